@@ -131,7 +131,7 @@ pub(crate) fn for_each_line(handler: &mut LineHandler) -> Result<Exit, Failure> 
     let read_error = |error| Failure::unreachable(format!("cannot read standard input: {error}"));
     let write_error = |error| Failure::unreachable(format!("cannot write standard output: {error}"));
     // Accept a byte order mark or UTF-16, as written by Windows and spreadsheets.
-    let mut input = BufReader::new(TextReader::interactive(std::io::stdin().lock(), None));
+    let mut input = BufReader::new(TextReader::interactive(std::io::stdin().lock()));
     let mut output = fen_export::lock_stdout();
     let (mut buffer, mut exit) = (Vec::new(), Exit::Success);
     for number in 1_u64.. {

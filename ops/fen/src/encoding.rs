@@ -1,4 +1,4 @@
-//! The `--encoding` option of the commands that read CSV files.
+//! The `--encoding` option of the commands that read text files.
 
 use crate::argument_error::ArgumentError;
 use fen_tabular::{TableError, TextEncoding};
@@ -11,7 +11,7 @@ pub(crate) fn parse_encoding(name: &str) -> Result<TextEncoding, ArgumentError> 
 
 /// Appends the remedy to the message of an encoding error.
 pub(crate) fn with_encoding_remedy(error: impl Display) -> String {
-    format!("{error}; specify the file's encoding with --encoding")
+    format!("{error}, or specify its encoding with --encoding")
 }
 
 /// Formats a table error, with the remedy if it is an encoding error.

@@ -92,7 +92,7 @@ pub(crate) fn run(arguments: &Arguments) -> Result<Exit, Failure> {
     let input_mode =
         if is_regular_file(std::io::stdin().as_fd()) { InputMode::File } else { InputMode::Interactive };
     if is_utf16(&mut input)? {
-        let mut input = BufReader::new(TextReader::interactive(input, None));
+        let mut input = BufReader::new(TextReader::interactive(input));
         return execute_lines(arguments, input_mode, &mut input, &mut output);
     }
     execute_lines(arguments, input_mode, &mut input, &mut output)

@@ -14,12 +14,14 @@ mod statements;
 mod voucher;
 
 use crate::books::LedgerArguments;
+use crate::encoding::{parse_encoding, with_encoding_remedy};
 use crate::exit::{Exit, Failure};
 use crate::i18n;
 use clap::{Args, Subcommand};
 use fen_accounting::rates::ExchangeRates;
 use fen_accounting::{AccountKind, AccountingError, Chart, DebitsAndCredits, PostingSide};
 use fen_ledger::Total;
+use fen_tabular::{EncodingError, TextEncoding, TextReader};
 use std::path::{Path, PathBuf};
 
 /// The general ledger: daily journal, balance sheet, income statement, period close, currencies, reconciliation.
@@ -61,25 +63,35 @@ struct ChartArguments {
     /// The chart of accounts, in TOML or CSV.
     #[arg(long, value_name = "FILE", default_value = "chart.toml")]
     chart: PathBuf,
+    /// The encoding of a CSV chart and of the rates, such as gb18030 [default: UTF-8, unless the file says otherwise].
+    #[arg(long, value_name = "NAME", value_parser = parse_encoding)]
+    encoding: Option<TextEncoding>,
     #[command(flatten)]
     books: LedgerArguments,
 }
 
 impl ChartArguments {
     fn read(&self) -> Result<Chart, Failure> {
-        read_chart(&self.chart)
+        read_chart(&self.chart, self.encoding)
+    }
+
+    fn read_rates(&self, chart: &Chart, path: &Path) -> Result<ExchangeRates, Failure> {
+        let bytes = std::fs::read(path).map_err(|error| rejected_file(path, &[error]))?;
+        ExchangeRates::parse(chart.currency, decode(path, &bytes, self.encoding)?.as_bytes())
+            .map_err(|errors| rejected_file(path, &errors))
     }
 
     /// Returns the chart and ledger arguments, for commands printed for copy and paste.
     fn to_command_line(&self) -> String {
         let chart = crate::print::shell_quote(&self.chart.display().to_string());
         let chart = if chart == "chart.toml" { String::new() } else { format!(" --chart {chart}") };
-        chart + &self.books.to_shell_arguments()
+        let encoding = self.encoding.map(|encoding| format!(" --encoding {encoding}"));
+        chart + &encoding.unwrap_or_default() + &self.books.to_shell_arguments()
     }
 }
 
 /// Reads a chart of accounts and reports all its errors.
-fn read_chart(path: &Path) -> Result<Chart, Failure> {
+fn read_chart(path: &Path, encoding: Option<TextEncoding>) -> Result<Chart, Failure> {
     let name = path.display();
     let is_csv = path.extension().is_some_and(|extension| extension.eq_ignore_ascii_case("csv"));
     let read_failure = |error: std::io::Error| {
@@ -87,19 +99,24 @@ fn read_chart(path: &Path) -> Result<Chart, Failure> {
             .with_help(text!("cli-gl-specify-chart-of-accounts-with-chart-file"))
     };
     let chart = if is_csv {
-        Chart::parse_csv(&name.to_string(), &std::fs::read(path).map_err(read_failure)?)
+        let text = decode(path, &std::fs::read(path).map_err(read_failure)?, encoding)?;
+        Chart::parse_csv(&name.to_string(), text.as_bytes())
     } else {
         Chart::parse(&fen_tabular::read_document_file(path).map_err(read_failure)?)
     };
-    chart.map_err(|errors| {
-        let errors: Vec<String> = errors.iter().map(|error| format!("{name}: {error}")).collect();
-        Failure::rejected(errors.join("\n"))
+    chart.map_err(|errors| rejected_file(path, &errors))
+}
+
+fn decode(path: &Path, bytes: &[u8], encoding: Option<TextEncoding>) -> Result<String, Failure> {
+    std::io::read_to_string(TextReader::new(bytes, encoding)).map_err(|error| {
+        let reason = EncodingError::from_io_error(&error).map_or(error.to_string(), with_encoding_remedy);
+        rejected_file(path, &[reason])
     })
 }
 
-fn read_rates(chart: &Chart, path: &Path) -> Result<ExchangeRates, Failure> {
-    ExchangeRates::read(chart.currency, path)
-        .map_err(|reason| Failure::rejected(format!("{}: {reason}", path.display())))
+fn rejected_file(path: &Path, errors: &[impl std::fmt::Display]) -> Failure {
+    let errors: Vec<String> = errors.iter().map(|error| format!("{}: {error}", path.display())).collect();
+    Failure::rejected(errors.join("\n"))
 }
 
 impl From<AccountingError> for Failure {

@@ -8,6 +8,7 @@ mod summary;
 
 use crate::argument_error::ArgumentError;
 use crate::books::{cluster_args, connect_for_long_job};
+use crate::encoding::parse_encoding;
 use crate::errors::open;
 use crate::exit::{Exit, Failure};
 use crate::progress;
@@ -19,6 +20,7 @@ use fen_import::{
     read_mapping, replay_into_cluster, replay_into_directory,
 };
 use fen_ledger::{Clock as _, Ledger, SystemClock};
+use fen_tabular::TextEncoding;
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -52,6 +54,10 @@ pub(crate) struct Arguments {
     /// Propose a mapping, show how the first rows would be read, and import nothing.
     #[arg(long, conflicts_with_all = ["map", "data", "endpoint"])]
     guess: bool,
+    /// With --guess: the file's encoding, such as gb18030 [default: UTF-8, unless the file says otherwise].
+    #[arg(long, value_name = "NAME", value_parser = parse_encoding, requires = "guess")]
+    #[arg(conflicts_with_all = ["map", "data", "endpoint"])]
+    encoding: Option<TextEncoding>,
     #[command(flatten)]
     books: LedgerAddress,
     /// List rows whose balance in the file differs from the ledger's in this file [default: in DIR/imports].
@@ -101,7 +107,9 @@ fn run_without_column_mapping(
 ) -> Result<Exit, Failure> {
     if arguments.guess {
         let file = arguments.files.first();
-        return file.map_or(Ok(Exit::Usage), |file| guess::run(file, original_name.unwrap_or(file), json));
+        return file.map_or(Ok(Exit::Usage), |file| {
+            guess::run(file, original_name.unwrap_or(file), arguments.encoding, json)
+        });
     }
     let mut files = Vec::with_capacity(arguments.files.len());
     for path in &arguments.files {

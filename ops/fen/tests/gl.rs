@@ -386,3 +386,39 @@ fn vouchers_and_exchanges_of_bank_accounts_match_one_shard() {
     assert_eq!(post_and_reverse_chains("4", false), expected, "four shards");
     assert_eq!(post_and_reverse_chains("1", true), expected, "a split");
 }
+
+#[test]
+fn files_are_read_in_the_specified_encoding() {
+    let bank = Bank { directory: tempfile::tempdir().unwrap() };
+    bank.run_ok(&["account", "open", "1", "--currency", "EUR", "--bank", "--code", "3201"]);
+    let write = |name: &str, bytes: &[u8]| {
+        let path = bank.directory.path().join(name);
+        std::fs::write(&path, bytes).unwrap();
+        path
+    };
+    let chart = write(
+        "chart.csv",
+        b"number;name;kind;codes\ncurrency;EUR;setting\nretained_earnings;0860;setting\n\
+          0860;Gewinnvortr\xe4ge fr\xfcherer Jahre;equity;3201\n",
+    );
+    let ascii_chart = write(
+        "ascii.csv",
+        b"number;name;kind;codes\ncurrency;EUR;setting\nretained_earnings;1;setting\n1;a;equity;3201\n",
+    );
+    let rates = write("rates.csv", b"currency;rate;note\nUSD;0,9;M\xe4rz\n");
+    let statement = write(
+        "theirs.sta",
+        b":20:A\n:25:1\n:28C:1\n:60F:C260301EUR0,\n:61:260302C5,NTRFNONREF\n:86:B\xe4cker\n:62F:C260302EUR5,\n-\n",
+    );
+    for (command, line, expected) in [
+        (&["gl", "chart", text(&chart)][..], 4, "Gewinnvorträge früherer Jahre"),
+        (&["gl", "revalue", "--preview", "--chart", text(&ascii_chart), "--rates", text(&rates)], 2, ""),
+        (&["gl", "reconcile", "1", text(&statement)], 6, "Bäcker"),
+    ] {
+        let (exit, _, error) = bank.try_run(command);
+        let cause = format!("line {line}: the text is not UTF-8");
+        assert!(exit == 1 && error.contains(&cause) && error.contains("--encoding"), "{error}");
+        let (_, output, error) = bank.try_run(&[command, &["--encoding", "windows-1252"]].concat());
+        assert!(error.is_empty() && output.contains(expected), "{command:?}: {output}{error}");
+    }
+}

@@ -404,6 +404,19 @@ fn past_rows_import_into_an_active_ledger() {
 }
 
 #[test]
+fn proposed_mapping_has_the_specified_encoding() {
+    let fixture = ImportFixture::new();
+    let file = fixture.path("sparkasse.csv");
+    fs::write(&file, b"Buchungstag;Verwendungszweck;Betrag (EUR)\n31.03.2025;Miete M\xe4rz;-700,00\n")
+        .unwrap();
+    let error = stderr_text(&run(&["import", "--guess", text(&file)], b""));
+    assert!(error.contains("line 2: the text is not UTF-8") && error.contains("--encoding"), "{error}");
+    let output = run(&["import", "--guess", text(&file), "--encoding", "latin-1"], b"");
+    assert!(stdout_text(&output).contains("encoding = \"windows-1252\""), "{}", stderr_text(&output));
+    assert_eq!(code(&run(&["import", text(&file), "--map", "map.toml", "--encoding", "latin-1"], b"")), 2);
+}
+
+#[test]
 fn guessed_mapping_imports_the_file() {
     let fixture = ImportFixture::new();
     let file = fixture.path("sparkasse.csv");

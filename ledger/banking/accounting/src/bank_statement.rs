@@ -14,7 +14,7 @@ use fen_tabular::{NotTextError, TextEncoding, TextReader};
 use fen_terms::{Currency, Day};
 use std::collections::HashSet;
 use std::fmt;
-use std::io::{self, Read as _};
+use std::io;
 
 /// An entry on the other bank's statement.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -220,15 +220,15 @@ pub fn find_statement_gaps(statements: &[BankStatement]) -> Vec<StatementGap> {
     missing
 }
 
-/// Parses the statements in a file, in file order.
+/// Parses the statements in a file, in file order. `encoding` applies unless the file names its own.
 ///
 /// # Errors
 /// Returns an error that includes the position in the file.
-pub fn read(bytes: &[u8]) -> Result<Vec<BankStatement>, BankStatementError> {
+pub fn read(bytes: &[u8], encoding: Option<TextEncoding>) -> Result<Vec<BankStatement>, BankStatementError> {
     if let Some(kind) = NotTextError::detect(bytes) {
         return Err(BankStatementError::NotText(kind));
     }
-    let text = decode_text(bytes).map_err(BankStatementError::Decode)?;
+    let text = decode_text(bytes, encoding).map_err(BankStatementError::Decode)?;
     let content =
         text.trim_start_matches(|ch: char| ch == '\u{feff}' || ch.is_whitespace() || ch.is_control());
     let statements = if content.starts_with('<') {
@@ -252,32 +252,18 @@ pub fn read(bytes: &[u8]) -> Result<Vec<BankStatement>, BankStatementError> {
 
 /// Returns whether a file is XML or contains SWIFT fields, and so is not CSV even if it is malformed.
 pub fn has_known_format(bytes: &[u8]) -> bool {
-    let text = decode_text(bytes).unwrap_or_default();
+    // The markers are ASCII, and every byte is valid in this encoding.
+    let text = decode_text(bytes, Some(TextEncoding::WINDOWS_1252)).unwrap_or_default();
     let content =
         text.trim_start_matches(|ch: char| ch == '\u{feff}' || ch.is_whitespace() || ch.is_control());
     content.starts_with('<') || mt940::looks_like_mt940(content)
 }
 
-/// Decodes a file. Amounts and references are ASCII in every encoding, so an undecodable character affects
-/// nothing but itself.
-fn decode_text(bytes: &[u8]) -> io::Result<String> {
-    let decode_as = |encoding| {
-        let mut text = String::new();
-        TextReader::new(bytes, Some(encoding)).read_to_string(&mut text).map(|_| text)
-    };
-    if let Ok(text) = decode_as(TextEncoding::UTF_8) {
-        return Ok(text);
-    }
-    let head = String::from_utf8_lossy(&bytes[..bytes.len().min(200)]).into_owned();
-    let declared = head.split_once("encoding=").map(|(_, rest)| rest.trim_start_matches(['"', '\'']));
-    let declared =
-        declared.and_then(|rest| rest.split(['"', '\'']).next()).and_then(TextEncoding::from_label);
-    match declared {
-        Some(encoding) if encoding != TextEncoding::UTF_8 => decode_as(encoding),
-        _ if head.contains('<') => Ok(String::from_utf8_lossy(bytes).into_owned()),
-        _ => decode_as(TextEncoding::guess_from_bytes(bytes))
-            .or_else(|_| Ok(String::from_utf8_lossy(bytes).into_owned())),
-    }
+/// Decodes a file in the encoding that its XML declaration names, or else in the stated one.
+fn decode_text(bytes: &[u8], stated: Option<TextEncoding>) -> io::Result<String> {
+    let head = String::from_utf8_lossy(&bytes[..bytes.len().min(200)]);
+    let declared = fen_payments::open::declared_encoding(&head).ok().flatten();
+    io::read_to_string(TextReader::new(bytes, declared.or(stated)))
 }
 
 /// Parses a statement amount into minor units. A leading minus reverses the direction.

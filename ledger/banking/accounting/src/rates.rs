@@ -8,7 +8,7 @@
 
 mod error;
 
-pub use error::{RateRowError, RatesError, RatesFileError};
+pub use error::{RateRowError, RatesError};
 
 use crate::error::AccountingError;
 use fen_messages::message;
@@ -20,7 +20,6 @@ use fen_tabular::{
 use fen_terms::{Currency, Day};
 use num_bigint::BigUint;
 use std::collections::HashMap;
-use std::path::Path;
 
 /// The number of decimal places in a stored rate.
 const RATE_DECIMALS: u8 = 9;
@@ -95,7 +94,6 @@ impl ExchangeRates {
     pub fn parse(base_currency: Currency, bytes: &[u8]) -> Result<Self, Vec<RatesError>> {
         let columns = ["currency", "rate", "per", "date"];
         let form = TableConfig {
-            encoding: fen_tabular::TextEncoding::guess_legacy_encoding(bytes),
             expected_column_names: columns.map(str::to_owned).to_vec(),
             allow_short_rows: true,
             ..TableConfig::default()
@@ -147,15 +145,6 @@ impl ExchangeRates {
             rates.push(rate);
         }
         if errors.is_empty() { Ok(Self { base_currency, rates }) } else { Err(errors) }
-    }
-
-    /// Reads and parses a rates file.
-    ///
-    /// # Errors
-    /// Returns an error if the file cannot be read or is invalid.
-    pub fn read(base_currency: Currency, path: &Path) -> Result<Self, RatesFileError> {
-        let bytes = std::fs::read(path).map_err(RatesFileError::Read)?;
-        Self::parse(base_currency, &bytes).map_err(RatesFileError::Invalid)
     }
 
     /// Returns the bank's base currency.

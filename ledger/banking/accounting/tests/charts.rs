@@ -96,11 +96,3 @@ fn chart_parses_from_csv() {
     let errors = Chart::parse_csv("ours", b"number,name,kind,codes\n1,Cash,money,1\n").unwrap_err();
     assert!(errors[0].to_string().starts_with("line 2: 'money' is not an account kind"), "{errors:?}");
 }
-
-#[test]
-fn csv_chart_in_a_legacy_encoding_is_read() {
-    let file = b"number;name;kind;codes\ncurrency;EUR;setting\nretained_earnings;0860;setting\n\
-        0860;Gewinnvortr\xe4ge fr\xfcherer Jahre;equity;3201\n";
-    let chart = Chart::parse_csv("chart", file).unwrap();
-    assert_eq!(chart.accounts[0].name, "Gewinnvorträge früherer Jahre");
-}

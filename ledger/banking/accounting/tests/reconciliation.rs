@@ -48,7 +48,7 @@ fn camt() -> String {
 
 #[test]
 fn mt940_and_camt_parse_identically() {
-    let [swift, xml] = [MT940, &camt()].map(|text| read(text.as_bytes()).unwrap().remove(0));
+    let [swift, xml] = [MT940, &camt()].map(|text| read(text.as_bytes(), None).unwrap().remove(0));
     assert_eq!((swift.account.as_str(), swift.currency), ("BE68539007547034", xml.currency));
     assert_eq!((swift.opening_balance, swift.closing_balance), (xml.opening_balance, xml.closing_balance));
     let entries = |statement: &fen_accounting::bank_statement::BankStatement| {
@@ -62,7 +62,7 @@ fn mt940_and_camt_parse_identically() {
 #[test]
 fn incomplete_statement_is_rejected() {
     let truncated = MT940.replace(":61:261203D40,00NCHGNONREF\n", "");
-    let truncated = read(truncated.as_bytes()).unwrap_err().to_string();
+    let truncated = read(truncated.as_bytes(), None).unwrap_err().to_string();
     assert!(
         truncated.contains("do not add up to the difference between its opening and closing balances"),
         "{truncated}"
@@ -74,7 +74,7 @@ fn incomplete_statement_is_rejected() {
         ("<Document><Stmt><Ntry></Ntry></Stmt></Document>", "entry has no amount"),
         ("<Document></Document>", "the file contains no statement"),
     ] {
-        let error = read(text.as_bytes()).unwrap_err().to_string();
+        let error = read(text.as_bytes(), None).unwrap_err().to_string();
         assert!(error.contains(expected), "{text}: {error}");
     }
 }
@@ -91,7 +91,7 @@ fn unmatched_entries_explain_balance_difference() {
     pay(&ledger, 502, (CASH, NOSTRO), 10_050, 156);
     pay(&ledger, 503, (CASH, NOSTRO), 3_000, 156);
     close_days(&ledger, "2026-12-04");
-    let statements = read(MT940.as_bytes()).unwrap();
+    let statements = read(MT940.as_bytes(), None).unwrap();
     let result = reconcile(&ledger, AccountId::new(NOSTRO.into()), &statements, 5).unwrap();
     assert_eq!((result.matched_count, result.period), (2, (day("2026-12-02"), day("2026-12-04"))));
     assert_eq!(result.only_in_statements.iter().map(|entry| entry.amount).collect::<Vec<_>>(), [-4_000]);
@@ -132,7 +132,7 @@ fn batch_booked_payments_match_individually() {
     };
     let statement = |details: &str| {
         let entries = entry("CRDT", &payment("200.00")) + &entry("DBIT", details);
-        read(format!("<Document><Stmt>{entries}</Stmt></Document>").as_bytes()).unwrap()
+        read(format!("<Document><Stmt>{entries}</Stmt></Document>").as_bytes(), None).unwrap()
     };
     let reconcile_with =
         |details: &str| reconcile(&ledger, AccountId::new(NOSTRO.into()), &statement(details), 5).unwrap();
@@ -161,7 +161,7 @@ fn german_structured_details_are_converted_to_text() {
         let text = format!(
             ":20:X\r\n:60F:C261201CNY0,\r\n:61:2612011201CY5,NTRFNONREF\r\n:86:{details}\r\n:62F:C261201CNY5,\r\n-}}"
         );
-        read(format!("\u{feff}{text}").as_bytes()).unwrap().remove(0).entries.remove(0)
+        read(format!("\u{feff}{text}").as_bytes(), None).unwrap().remove(0).entries.remove(0)
     };
     let structured = entry("166?00CREDIT?20EREF+47\r\n?2111SVWZ+Invoice 4?22711?30BANKDEFF?32A CUSTOMER");
     assert_eq!(structured.references, ["4711"]);
@@ -184,7 +184,7 @@ fn gaps_and_truncation_are_detected() {
         statement_for_day(2, "1005,00", "1010,00"),
         statement_for_day(4, "1110,00", "1115,00"),
     );
-    let missing = |text: &str| find_statement_gaps(&read(text.as_bytes()).unwrap());
+    let missing = |text: &str| find_statement_gaps(&read(text.as_bytes(), None).unwrap());
     assert_eq!(missing(&format!("{second}{first}")), []);
     let gap = StatementGap::BetweenStatements((day("2026-12-02"), 101_000), (day("2026-12-04"), 111_000));
     assert_eq!(missing(&format!("{fourth}{first}{second}")), [gap]);
@@ -195,7 +195,7 @@ fn gaps_and_truncation_are_detected() {
 
 #[test]
 fn missing_continuation_page_is_reported() {
-    let missing = |text: &str| find_statement_gaps(&read(text.as_bytes()).unwrap());
+    let missing = |text: &str| find_statement_gaps(&read(text.as_bytes(), None).unwrap());
     let next_page = [StatementGap::MissingNextPage(Some(day("2026-12-01")))];
     let first = statement_for_day(1, "1000,00", "1005,00").replace(":62F:", ":62M:");
     let second = statement_for_day(1, "1005,00", "1010,00").replace(":60F:", ":60M:");

@@ -5,7 +5,7 @@ use fen_accounting::bank_statement::{BankStatement, BankStatementError, Unbooked
 
 /// Returns the booking date and the amount in minor units of each entry, per statement.
 fn entries(file: &str) -> Vec<Vec<(String, i128)>> {
-    let statements = read(file.as_bytes()).unwrap_or_else(|error| panic!("{error}\n{file}"));
+    let statements = read(file.as_bytes(), None).unwrap_or_else(|error| panic!("{error}\n{file}"));
     let entries_of = |statement: &BankStatement| {
         statement.entries.iter().map(|entry| (entry.booked_on.to_string(), entry.amount)).collect()
     };
@@ -65,7 +65,7 @@ fn narrative_text_is_not_parsed_as_fields() {
         assert_eq!(entries(&file), [[("2026-03-02".to_owned(), -500)]], "{text}");
     }
     let several = message(":61:2603020302D5,00NMSCNONREF\n:86:RENT\n:86:OF MARCH", "C260302EUR95,00");
-    assert_eq!(read(several.as_bytes()).unwrap()[0].entries[0].text, "RENT OF MARCH");
+    assert_eq!(read(several.as_bytes(), None).unwrap()[0].entries[0].text, "RENT OF MARCH");
 }
 
 #[test]
@@ -100,13 +100,13 @@ fn headers_and_trailers_around_messages_are_skipped() {
 #[test]
 fn interim_and_expected_entries_are_excluded_with_reason() {
     let interim = ":20:INTERIM\n:25:1\n:28C:3/1\n:34F:EURD0,00\n:34F:EURC0,00\n:13D:2603021730+0000\n:61:2603020302D0,42NCHGNONREF\n:86:FEE\n:90D:1EUR0,42\n:90C:0EUR0,00\n";
-    let error = read(interim.as_bytes()).unwrap_err().to_string();
+    let error = read(interim.as_bytes(), None).unwrap_err().to_string();
     assert!(error.contains("interim report") && error.contains("MT940"), "{error}");
     let both = format!(
         "{interim}-\n{}",
         message(":61:2603020302EC9,00NTRFNONREF\n:61:2603020302C5,00NTRFNONREF", "C260302EUR105,00")
     );
-    let statements = read(both.as_bytes()).unwrap();
+    let statements = read(both.as_bytes(), None).unwrap();
     let excluded = |statement: &BankStatement| -> Vec<(UnbookedReason, i128)> {
         statement.unbooked_entries.iter().map(|(reason, entry)| (*reason, entry.amount)).collect()
     };
@@ -118,7 +118,7 @@ fn interim_and_expected_entries_are_excluded_with_reason() {
     // A statement with a creation time is still a statement, not an interim report.
     let with_creation_time = message(":61:2603020302C5,00NTRFNONREF", "C260302EUR105,00")
         .replace(":60F:", ":13D:2603021730+0000\n:60F:");
-    assert_eq!(read(with_creation_time.as_bytes()).unwrap()[0].entries.len(), 1);
+    assert_eq!(read(with_creation_time.as_bytes(), None).unwrap()[0].entries.len(), 1);
 }
 
 #[test]
@@ -130,7 +130,7 @@ fn last_balance_is_independent_of_page_order() {
     let second = page(2, "M:C260302EUR80,00", "C20,00", "M:C260302EUR100,00");
     let third = page(3, "M:C260302EUR100,00", "C5,00", "F:C260302EUR105,00");
     for file in [[&first, &second, &third], [&third, &first, &second], [&second, &third, &first]] {
-        let statements = read(file.map(String::as_str).concat().as_bytes()).unwrap();
+        let statements = read(file.map(String::as_str).concat().as_bytes(), None).unwrap();
         assert_eq!(last_balance(&statements), Some((day("2026-03-02"), 10_500)));
     }
 }
@@ -140,7 +140,7 @@ fn account_matches_regardless_of_formatting() {
     let statement_for = |name: &str| {
         let file =
             message(":61:2603020302C5,00NTRFNONREF", "C260302EUR105,00").replace("00000000/0000000001", name);
-        read(file.as_bytes()).unwrap().remove(0)
+        read(file.as_bytes(), None).unwrap().remove(0)
     };
     assert!(statement_for("NL00BANK0000000001 EUR").belongs_to_account("nl00 bank 0000 0000 01"));
     assert!(
@@ -199,7 +199,7 @@ fn camt_entry_date_falls_back_to_statement_date() {
 #[test]
 fn camt_midnight_balance_belongs_to_previous_day() {
     let last_day =
-        |body: &str| last_balance(&read(statement(body).as_bytes()).unwrap()).unwrap().0.to_string();
+        |body: &str| last_balance(&read(statement(body).as_bytes(), None).unwrap()).unwrap().0.to_string();
     let midnight = closing("<DtTm>2026-04-01T00:00:00+02:00</DtTm>");
     let entry_at = |date_time: &str| entry("BOOK", &format!("<BookgDt><DtTm>{date_time}</DtTm></BookgDt>"));
     assert_eq!(last_day(&(midnight.clone() + &entry_at("2026-03-31T10:00:00+02:00"))), "2026-03-31");
@@ -224,21 +224,28 @@ fn camt_multiple_documents_and_other_message_types_are_handled() {
     let pending = statement(
         &(closing("<Dt>2026-03-02</Dt>") + &entry("<Cd>PDNG</Cd>", "") + &entry("<Cd>BOOK</Cd>", "")),
     );
-    let parsed = read(pending.as_bytes()).unwrap().remove(0);
+    let parsed = read(pending.as_bytes(), None).unwrap().remove(0);
     assert_eq!((parsed.entries.len(), parsed.unbooked_entries.len()), (1, 1));
     for (message, part) in [("BkToCstmrAcctRpt", "Rpt"), ("BkToCstmrDbtCdtNtfctn", "Ntfctn")] {
         let other = one
             .replace("BkToCstmrStmt", message)
             .replace("<Stmt>", &format!("<{part}>"))
             .replace("</Stmt>", &format!("</{part}>"));
-        assert!(matches!(read(other.as_bytes()), Err(BankStatementError::OnlyInterimReports)), "{message}");
+        assert!(
+            matches!(read(other.as_bytes(), None), Err(BankStatementError::OnlyInterimReports)),
+            "{message}"
+        );
     }
-    // A character in another encoding corrupts only that character.
-    let mut bytes = statement(
-        &(closing("<Dt>2026-03-02</Dt>") + &entry("BOOK", "<AddtlNtryInf>Caf? Zo\u{eb}</AddtlNtryInf>")),
-    )
-    .into_bytes();
+    // A character in another encoding is rejected, unless that encoding is stated or declared.
+    let mut bytes =
+        statement(&(closing("<Dt>2026-03-02</Dt>") + &entry("BOOK", "<AddtlNtryInf>Caf?</AddtlNtryInf>")))
+            .into_bytes();
     let offset = bytes.windows(4).position(|window| window == b"Caf?").unwrap() + 3;
     bytes[offset] = 0xe9;
-    assert!(read(&bytes).unwrap()[0].entries[0].text.ends_with("Zo\u{eb}"));
+    assert!(read(&bytes, None).unwrap_err().to_string().starts_with("line 2: the text is not UTF-8"));
+    let stated = read(&bytes, Some(fen_tabular::TextEncoding::WINDOWS_1252)).unwrap();
+    assert!(stated[0].entries[0].text.ends_with("Caf\u{e9}"));
+    let label = bytes.windows(5).position(|window| window == b"UTF-8").unwrap();
+    bytes.splice(label..label + 5, *b"ISO-8859-1");
+    assert_eq!(read(&bytes, None).unwrap(), stated);
 }

@@ -387,7 +387,7 @@ mod tests {
         assert!(nameless.contains("no column for names"), "{nameless}");
         let mut other = CustomerImport::from_reader(&b"customer,name\n1,M\xfcller\n"[..], None).unwrap();
         let (line, error) = other.next_row().unwrap_err();
-        assert!(line == 2 && error.to_string().contains("--encoding windows-1252"), "{error}");
+        assert!(line == 2 && error.to_string().contains("with --encoding"), "{error}");
         assert_eq!(other.next_row(), Ok(None), "no rows follow an encoding error");
     }
 

@@ -15,6 +15,7 @@ mod mapping;
 
 use crate::date::{DateError, read_date};
 use crate::error::ImportError;
+use crate::row_error::table_error_message;
 use crate::target::ImportTarget;
 use fen_book::loan::order::{LoanAction, LoanOperation, Opening};
 use fen_book::loan::product::SpecifiedTerms;
@@ -23,7 +24,8 @@ use fen_connection::report_query;
 use fen_json::loan_reply::{ComponentAmounts, InstalmentView};
 use fen_json::loans::business_date;
 use fen_tabular::{
-    AmountError, AmountFormat, IntegerFormat, TableConfig, TableReader, TableRow, parse_formatted_integer,
+    AmountError, AmountFormat, IntegerFormat, TableConfig, TableError, TableReader, TableRow,
+    parse_formatted_integer,
 };
 use fen_terms::{Currency, Day, Percent, Rate};
 pub use mapping::is_loan_mapping;
@@ -173,13 +175,15 @@ fn read(path: &Path, mapping: &LoanMapping) -> Result<Vec<ImportedLoan>, ImportE
         allow_short_rows: true,
         ..TableConfig::default()
     };
-    let mut table = TableReader::open(file, &form).map_err(|error| rejected_file(error.to_string()))?;
+    let table_error =
+        |error: TableError| rejected_file(format!("line {}: {}", error.line(), table_error_message(&error)));
+    let mut table = TableReader::open(file, &form).map_err(table_error)?;
     let columns = ColumnIndexes::resolve_columns(mapping, &table).map_err(|error| {
         ImportError::usage(format!("{}: {error}", path.display()))
             .with_help(format!("the file's columns are {}", table.header().join(", ")))
     })?;
     let mut loans = Vec::new();
-    while let Some(row) = table.next_row().map_err(|error| rejected_file(error.to_string()))? {
+    while let Some(row) = table.next_row().map_err(table_error)? {
         let loan = parse_loan_row(row, mapping, &columns);
         loans.push(
             loan.map_err(|error| {

@@ -111,12 +111,8 @@ pub(crate) enum CellError {
 /// Describes an error without its line, and suggests the mapping key that corrects a wrong encoding.
 pub(crate) fn table_error_message(error: &TableError) -> String {
     match error {
-        TableError::Encoding(encoding) => {
-            format!(
-                "{}; if so, set file.encoding = \"{}\"",
-                error.message(),
-                encoding.likely_encoding.name().to_lowercase()
-            )
+        TableError::Encoding(error) => {
+            error.message() + ", or set its encoding in the mapping, such as file.encoding = \"windows-1252\""
         }
         TableError::TooManyCells { .. }
         | TableError::Truncated { .. }

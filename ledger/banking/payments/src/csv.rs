@@ -23,8 +23,7 @@ use crate::values::{AmountSeparators, excerpt};
 use column::ColumnHints;
 use fen_messages::{LocalizableMessage, message};
 use fen_tabular::{
-    EncodingError, SeparatorDetector, TableConfig, TableError, TableReader, TextEncoding, is_total_label,
-    same_name,
+    EncodingError, SeparatorDetector, TableConfig, TableError, TableReader, is_total_label, same_name,
 };
 use std::collections::VecDeque;
 use std::io::Read;
@@ -428,13 +427,6 @@ fn file_error(error: &TableError) -> FileError {
 
 /// Builds the error for a file whose encoding differs from the one used to read it.
 pub(crate) fn encoding_error(error: &EncodingError) -> FileError {
-    let (line, likely) = (error.line, error.likely_encoding);
-    let file_error =
-        FileError::malformed(message!("error-line", line), TableError::Encoding(*error).message());
-    if likely == TextEncoding::UTF_8 {
-        return file_error.with_help(message!("error-save-file-as-utf-8"));
-    }
-    let label = likely.name().to_ascii_lowercase();
-    file_error
-        .with_help(format!("set it in the rules: [csv] encoding = \"{label}\"; or save the file as UTF-8"))
+    FileError::malformed(message!("error-line", line = error.line), error.message())
+        .with_help("or set its encoding in the rules, such as [csv] encoding = \"windows-1252\"")
 }

@@ -98,13 +98,16 @@ fn unsupported_format(text: &str) -> Option<FileError> {
     )
 }
 
-/// Returns the encoding in the XML declaration, unless it is UTF-8.
-fn declared_encoding(text: &str) -> Result<Option<TextEncoding>, FileError> {
+/// Returns the encoding in the XML declaration, unless it is UTF-8 or UTF-16, which need no declaration.
+///
+/// # Errors
+/// Returns an error if the declared encoding is unknown.
+pub fn declared_encoding(text: &str) -> Result<Option<TextEncoding>, FileError> {
     let declaration = text.split_once("?>").map_or("", |(declaration, _)| declaration);
     let Some((_, rest)) = declaration.split_once("encoding") else { return Ok(None) };
     let label = rest.trim_start_matches([' ', '=']).split(['"', '\'']).nth(1).unwrap_or_default();
     match TextEncoding::from_label(label) {
-        Some(encoding) => Ok(Some(encoding).filter(|encoding| *encoding != TextEncoding::UTF_8)),
+        Some(encoding) => Ok(Some(encoding).filter(|encoding| !encoding.name().starts_with("UTF"))),
         None => Err(FileError::malformed("line 1", format!("unknown encoding '{}'", excerpt(label)))
             .with_help(message!("error-save-file-as-utf-8"))),
     }

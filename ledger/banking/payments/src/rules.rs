@@ -222,7 +222,7 @@ impl CollectRule {
 /// The reason why a rules file is invalid.
 #[derive(Debug, thiserror::Error)]
 pub enum RulesError {
-    /// The file is not text in a detectable encoding.
+    /// The file is neither UTF-8 nor UTF-16.
     #[error(transparent)]
     Decode(io::Error),
     /// The text is not TOML, or has an unknown key or a value of the wrong type.
@@ -291,10 +291,10 @@ impl PaymentFileRules {
         Ok(rules)
     }
 
-    /// Decodes a rules file, whichever encoding an editor saved it in.
+    /// Decodes a rules file in UTF-8 or UTF-16.
     ///
     /// # Errors
-    /// Returns an error if the bytes are not text in a detectable encoding.
+    /// Returns an error if the bytes are not text in one of these encodings.
     pub fn decode(bytes: &[u8]) -> Result<String, RulesError> {
         fen_tabular::read_document(bytes).map_err(RulesError::Decode)
     }

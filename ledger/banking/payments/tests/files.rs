@@ -263,6 +263,7 @@ fn hostile_input_is_rejected_within_limits() {
     let mut broken = plain().into_bytes();
     let offset = broken.windows(4).position(|window| window == b"Sons").unwrap();
     broken[offset] = 0xfc;
+    assert!(records(&broken, &rules).unwrap_err().help.unwrap().contains("in the XML declaration"));
     assert!(records(&broken, &rules).is_err());
     let row = format!("id,act,amount,currency\n\"{}", "x".repeat(10 << 20));
     assert_eq!(rejection(&row).reason, Reason::FormatInvalid);

@@ -2,40 +2,12 @@
 //!
 //! A parser's error about a look-alike character rarely helps the user, so this module names the character.
 
-use crate::text::{EncodingError, TextEncoding, TextReader};
+use crate::text::TextReader;
 use serde::de::DeserializeOwned;
 use std::fmt;
 use std::fs::File;
 use std::io::{self, Read};
 use std::path::Path;
-
-/// The error inside the I/O error that [`read_document`] returns for text in an unsupported encoding.
-#[derive(Clone, Copy, PartialEq, Eq, Debug, thiserror::Error)]
-#[error("line {line}: {}", self.reason())]
-pub struct NotUtf8Error {
-    /// The 1-based line of the invalid bytes.
-    pub line: u64,
-    likely_encoding: TextEncoding,
-}
-
-impl NotUtf8Error {
-    /// Extracts this error from an I/O error, if it contains one.
-    pub fn from_io_error(error: &io::Error) -> Option<Self> {
-        error.get_ref().and_then(|inner| inner.downcast_ref::<Self>()).copied()
-    }
-
-    /// Returns the message without the line number.
-    pub fn reason(&self) -> String {
-        // A stray invalid byte indicates corruption rather than another encoding.
-        let is_corrupt = self.likely_encoding == TextEncoding::UTF_8;
-        let likely = if is_corrupt {
-            "it is corrupt".to_owned()
-        } else {
-            format!("it looks like {}", self.likely_encoding)
-        };
-        format!("the text is not UTF-8 ({likely}); save the file as UTF-8")
-    }
-}
 
 /// Reads the text of a file with [`read_document`].
 ///
@@ -48,16 +20,10 @@ pub fn read_document_file(path: &Path) -> io::Result<String> {
 /// Reads an entire text in UTF-8 or UTF-16, with or without a byte order mark and with any line endings.
 ///
 /// # Errors
-/// Returns an error if reading fails or the text has another encoding, which cannot be detected reliably.
+/// Returns an error if reading fails or the text has another encoding.
 pub fn read_document(reader: impl Read) -> io::Result<String> {
     let mut text = String::new();
-    TextReader::new(reader, None).read_to_string(&mut text).map_err(|error| {
-        let Some(error) = EncodingError::from_io_error(&error) else { return error };
-        io::Error::new(
-            io::ErrorKind::InvalidData,
-            NotUtf8Error { line: error.line, likely_encoding: error.likely_encoding },
-        )
-    })?;
+    TextReader::new(reader, None).read_to_string(&mut text)?;
     // Convert the lone CR line endings of old programs to LF, because the parsers do not accept them.
     Ok(if text.contains('\r') && !text.contains('\n') { text.replace('\r', "\n") } else { text })
 }
@@ -123,6 +89,7 @@ fn describe_confusable(character: char) -> Option<&'static str> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::EncodingError;
 
     #[derive(serde::Deserialize, PartialEq, Eq, Debug)]
     struct Rule {
@@ -160,7 +127,7 @@ mod tests {
         };
         assert_error_contains(
             b"# a\n# b\ncolumn = \"W\xe4hrung, Stra\xdfe\"\n",
-            "line 3: the text is not UTF-8 (it looks like windows-1252)",
+            "line 3: the text is not UTF-8; save the file as UTF-8",
         );
         assert_error_contains(
             "a = 1\ncolumn = \u{201c}x\u{201d}\n".as_bytes(),
@@ -179,7 +146,7 @@ mod tests {
     #[test]
     fn encoding_error_has_its_line_as_a_field() {
         let error = read_document(&b"a = 1\nb = \"caf\xe9 noir\"\n"[..]).unwrap_err();
-        assert_eq!(NotUtf8Error::from_io_error(&error).map(|error| error.line), Some(2));
-        assert_eq!(NotUtf8Error::from_io_error(&io::Error::other(error.to_string())), None);
+        assert_eq!(EncodingError::from_io_error(&error).map(|error| error.line), Some(2));
+        assert_eq!(EncodingError::from_io_error(&io::Error::other(error.to_string())), None);
     }
 }

@@ -3,7 +3,7 @@
 //!
 //! | need | use |
 //! |---|---|
-//! | decode text in any encoding to UTF-8 | [`TextReader`], a [`std::io::Read`] adapter |
+//! | decode text in a stated encoding to UTF-8 | [`TextReader`], a [`std::io::Read`] adapter |
 //! | parse an amount into integer minor units | [`AmountFormat::read`] |
 //! | detect a file's decimal separator | [`SeparatorDetector`] |
 //! | read CSV rows, skipping titles and other lines around them | [`TableReader`] |
@@ -41,7 +41,7 @@ mod table;
 mod text;
 
 pub use amount::{AmountError, AmountErrorKind, AmountFormat, SeparatorDetector, Separators};
-pub use document::{NotUtf8Error, TomlError, confusable_hint, from_toml, read_document, read_document_file};
+pub use document::{TomlError, confusable_hint, from_toml, read_document, read_document_file};
 pub use name::{canonical_name, is_total_label, normalize_preserving_case, same_name};
 pub use number::{
     IntegerFormat, is_scientific_notation, pad_with_zeros, parse_formatted_integer, strip_leading_zeros,

@@ -90,11 +90,6 @@ impl<R> LineTrackingReader<R> {
         }
     }
 
-    /// Returns the underlying reader.
-    pub(crate) fn reader(&self) -> &R {
-        &self.reader
-    }
-
     /// Marks the record that started at `offset` as returned, and returns the line of its first cell.
     pub(crate) fn line_of_record(&mut self, offset: u64) -> u64 {
         (self.bytes_since_record, self.record_offset) = (0, offset);

@@ -284,11 +284,6 @@ impl<R: Read> TableReader<R> {
         self.delimiter
     }
 
-    /// Returns the encoding of the input read so far, or `None` while it has been pure ASCII.
-    pub fn encoding(&self) -> Option<TextEncoding> {
-        self.reader.get_ref().reader().get_ref().1.encoding()
-    }
-
     /// Returns the 0-based index of the named column. Prefers an exact match, then one that ignores case,
     /// spaces and Unicode normalization.
     ///
@@ -475,10 +470,7 @@ mod tests {
         let error = twice.find_column("Amount").unwrap_err().to_string();
         assert_eq!(error, "'Amount' appears in the header twice; select the column by its number: 1 or 3");
         assert_eq!(twice.find_column("currency"), Ok(Some(1)));
-        assert_eq!(
-            (table.header_line(), table.delimiter(), table.encoding()),
-            (1, b',', Some(TextEncoding::UTF_8))
-        );
+        assert_eq!((table.header_line(), table.delimiter()), (1, b','));
     }
 
     #[test]

@@ -1,24 +1,21 @@
-//! Streaming conversion of text in any encoding to UTF-8.
+//! Streaming conversion of text to UTF-8.
 //!
-//! Evidence in the text takes precedence over the configured encoding: a byte-order mark, the zero bytes of
-//! UTF-16, or sequences that are valid only as UTF-8. Otherwise the configured encoding applies, with UTF-8
-//! as the default.
+//! A byte-order mark selects the encoding, else the stated one applies, else UTF-8. Invalid bytes are an error
+//! that names their line: no legacy encoding is guessed, and no character is replaced.
+//!
+//! Unicode without a mark is recognised in two cases, because stored files and the ids of imported rows depend
+//! on it: UTF-16 that starts with an ASCII character, and UTF-8 for which a legacy encoding is stated.
 
 use crate::lines::LineCounter;
-use chardetng::EncodingDetector;
 use encoding_rs::{Decoder, DecoderResult, Encoding};
 use std::fmt;
-use std::io::{self, Read};
-use std::ops::RangeInclusive;
+use std::io::{self, BufRead as _, BufReader, Cursor, Read};
 
-/// The number of bytes read at a time, which is also the sample for detecting the encoding.
-const INPUT_BUFFER_BYTES: usize = 64 << 10;
-
-/// The output buffer size: at most three bytes per input byte, plus a few to flush the decoder.
-const OUTPUT_BUFFER_BYTES: usize = 3 * INPUT_BUFFER_BYTES + 16;
+/// The number of bytes that are decoded at a time.
+const CHUNK_BYTES: u64 = 64 << 10;
 
 /// A character encoding.
-#[derive(Clone, Copy, PartialEq, Eq)]
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct TextEncoding(&'static Encoding);
 
 impl TextEncoding {
@@ -49,47 +46,11 @@ impl TextEncoding {
     pub fn name(self) -> &'static str {
         self.0.name()
     }
-
-    /// Guesses the legacy encoding in which a spreadsheet saved a complete file. Returns `None` for UTF-8, even
-    /// if a few bytes are corrupt. Use it only where a wrong guess can garble labels but not ids or amounts.
-    pub fn guess_legacy_encoding(bytes: &[u8]) -> Option<Self> {
-        let (mut valid, mut invalid) = (0_usize, 0_usize);
-        for chunk in bytes.utf8_chunks() {
-            valid += chunk.valid().chars().filter(|character| !character.is_ascii()).count();
-            invalid += chunk.invalid().len();
-        }
-        (invalid * 4 > valid).then(|| Self::guess_from_bytes(bytes))
-    }
-
-    /// Guesses the most likely encoding of text that is not UTF-8. The guess is meant for a user to review.
-    pub fn guess_from_bytes(bytes: &[u8]) -> Self {
-        if let Some(utf_16_encoding) = detect_utf_16(bytes) {
-            return Self(utf_16_encoding);
-        }
-        let mut detector = EncodingDetector::new();
-        detector.feed(bytes, true);
-        let guess = detector.guess(None, true);
-        // The detector reports GBK, a subset of GB18030. A few Chinese names are also valid in Japanese and
-        // Korean encodings, but real text in those languages contains kana or hangul.
-        let is_chinese = match guess {
-            gbk if gbk == encoding_rs::GBK => true,
-            japanese if japanese == encoding_rs::EUC_JP => !has_lead_byte_in(bytes, 0xa4..=0xa5),
-            korean if korean == encoding_rs::EUC_KR => !has_lead_byte_in(bytes, 0xb0..=0xc8),
-            _ => false,
-        };
-        Self(if is_chinese { encoding_rs::GB18030 } else { guess })
-    }
 }
 
 impl fmt::Display for TextEncoding {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(self.name())
-    }
-}
-
-impl fmt::Debug for TextEncoding {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "TextEncoding({})", self.name())
     }
 }
 
@@ -101,14 +62,13 @@ pub struct EncodingError {
     pub line: u64,
     /// The encoding used to read the text.
     pub encoding: TextEncoding,
-    /// The most likely actual encoding, which the user can confirm by configuring it.
-    pub likely_encoding: TextEncoding,
 }
 
 impl EncodingError {
-    /// Returns the error message without the line number.
-    pub(crate) fn message(self) -> String {
-        format!("the text is not {}; it looks like {}", self.encoding, self.likely_encoding)
+    /// Returns the error message without the line number. A caller that lets the user state the encoding appends
+    /// how.
+    pub fn message(self) -> String {
+        format!("the text is not {}; save the file as UTF-8", self.encoding)
     }
 
     /// Extracts the encoding error from an I/O error of [`TextReader`], if it contains one.
@@ -161,216 +121,108 @@ impl NotTextError {
 ///
 /// All text before an error is returned first. Memory use is constant.
 pub struct TextReader<R> {
-    reader: R,
-    configured_encoding: Option<TextEncoding>,
-    /// Whether input is passed on immediately, as needed for interactive use.
-    is_interactive: bool,
-    /// `None` while the input has been pure ASCII, which most encodings share.
-    decoder: Option<Decoder>,
+    reader: BufReader<R>,
+    /// The number of bytes to wait for before decoding.
+    chunk_bytes_min: u64,
+    decoder: Decoder,
     input: Vec<u8>,
+    output: Cursor<Vec<u8>>,
     is_first_chunk: bool,
+    is_ascii_so_far: bool,
     is_eof: bool,
-    output: Vec<u8>,
-    /// The number of output bytes already returned.
-    output_offset: usize,
     line_counter: LineCounter,
     error: Option<EncodingError>,
-    not_text_error: Option<NotTextError>,
 }
 
 impl<R: Read> TextReader<R> {
-    /// Reads `reader` in the given encoding, or UTF-8 by default, unless the text itself indicates another.
-    pub fn new(reader: R, configured_encoding: Option<TextEncoding>) -> Self {
+    /// Reads `reader` in the stated encoding, or UTF-8 by default, unless the text is recognisably Unicode.
+    pub fn new(reader: R, encoding: Option<TextEncoding>) -> Self {
         Self {
-            reader,
-            configured_encoding,
-            is_interactive: false,
-            decoder: None,
+            reader: BufReader::new(reader),
+            chunk_bytes_min: CHUNK_BYTES,
+            decoder: encoding.unwrap_or(TextEncoding::UTF_8).0.new_decoder(),
             input: Vec::new(),
+            output: Cursor::default(),
             is_first_chunk: true,
+            is_ascii_so_far: true,
             is_eof: false,
-            output: Vec::new(),
-            output_offset: 0,
             line_counter: LineCounter::starting_at(1),
             error: None,
-            not_text_error: None,
         }
     }
 
-    /// Creates a reader for an interactive caller that waits for a response before writing more. Input is not
-    /// held back to fill a chunk, so the encoding is detected from the first bytes that arrive.
-    pub fn interactive(reader: R, configured: Option<TextEncoding>) -> Self {
-        Self { is_interactive: true, ..Self::new(reader, configured) }
+    /// Creates a reader of Unicode text for a caller that waits for a response before writing more. Input is not
+    /// held back to fill a chunk.
+    pub fn interactive(reader: R) -> Self {
+        Self { chunk_bytes_min: 1, ..Self::new(reader, None) }
     }
 
-    /// Returns the encoding used to read the text, or `None` while the input has been pure ASCII.
-    pub fn encoding(&self) -> Option<TextEncoding> {
-        self.decoder.as_ref().map(|decoder| TextEncoding(decoder.encoding()))
-    }
-
-    /// Reads and decodes the next chunk.
     fn decode_next_chunk(&mut self) -> io::Result<()> {
-        self.output.clear();
-        self.output_offset = 0;
-        while self.output.is_empty() && self.error.is_none() && !self.is_eof {
-            self.read_input()?;
-            if std::mem::take(&mut self.is_first_chunk) {
-                self.detect_bom_or_utf_16();
-                if self.not_text_error.is_some() {
-                    return Ok(());
-                }
-            }
-            if self.decoder.is_none() && !self.input.is_ascii() {
-                self.decoder = Some(self.detect_encoding().new_decoder_without_bom_handling());
-            }
-            self.decode();
+        // The first character of UTF-16 has two bytes.
+        let bytes_min = self.chunk_bytes_min.max(if self.is_first_chunk { 2 } else { 1 });
+        let size = self.reader.by_ref().take(bytes_min).read_to_end(&mut self.input)?;
+        self.input.extend_from_slice(self.reader.buffer());
+        self.reader.consume(self.reader.buffer().len());
+        if let Some(error) = self.is_first_chunk.then(|| NotTextError::detect(&self.input)).flatten() {
+            return Err(io::Error::new(io::ErrorKind::InvalidData, error));
         }
+        if let Some(encoding) = self.unicode_without_mark() {
+            self.decoder = encoding.new_decoder();
+        }
+        self.is_first_chunk = false;
+        self.is_ascii_so_far &= self.input.is_ascii();
+        self.is_eof = (size as u64) < bytes_min;
+
+        self.output.set_position(0);
+        let output = self.output.get_mut();
+        // At most three bytes for each input byte, plus a character that began in the previous chunk.
+        output.resize(3 * self.input.len() + 16, 0);
+        let (result, _, written) =
+            self.decoder.decode_to_utf8_without_replacement(&self.input, output, self.is_eof);
+        output.truncate(written);
+        self.input.clear();
+        let (line, encoding) = (self.line_counter.advance(output), TextEncoding(self.decoder.encoding()));
+        self.error = (result != DecoderResult::InputEmpty).then_some(EncodingError { line, encoding });
         Ok(())
     }
 
-    /// Reads a full chunk of input or, in interactive mode, whatever is available.
-    fn read_input(&mut self) -> io::Result<()> {
-        let buffered = self.input.len();
-        let capacity = INPUT_BUFFER_BYTES.saturating_sub(buffered);
-        if !self.is_interactive {
-            let read = self.reader.by_ref().take(capacity as u64).read_to_end(&mut self.input)?;
-            self.is_eof = read < capacity;
-            return Ok(());
-        }
-        // Detection needs at least two UTF-16 characters.
-        let needed = if self.is_first_chunk { 4 } else { 1 };
-        self.input.resize(buffered + capacity, 0);
-        let mut read = 0;
-        while read < needed && !self.is_eof {
-            match self.reader.read(&mut self.input[buffered + read..]) {
-                Ok(size) => {
-                    read += size;
-                    self.is_eof = size == 0;
-                }
-                Err(error) if error.kind() == io::ErrorKind::Interrupted => {}
-                Err(error) => {
-                    self.input.truncate(buffered + read);
-                    return Err(error);
-                }
+    /// Returns the Unicode encoding that replaces the stated one from the current chunk on, if any.
+    fn unicode_without_mark(&self) -> Option<&'static Encoding> {
+        let stated = self.decoder.encoding();
+        match self.input[..] {
+            _ if !self.is_ascii_so_far || !stated.is_ascii_compatible() => None,
+            [1..=127, 0, ..] if self.is_first_chunk => Some(encoding_rs::UTF_16LE),
+            [0, 1..=127, ..] if self.is_first_chunk => Some(encoding_rs::UTF_16BE),
+            _ => {
+                // An accidental UTF-8 sequence is rare in single-byte encodings, but not in double-byte ones.
+                let characters_min = if stated.is_single_byte() { 1 } else { 4 };
+                (count_utf_8_characters(&self.input) >= characters_min).then_some(encoding_rs::UTF_8)
             }
         }
-        self.input.truncate(buffered + read);
-        Ok(())
-    }
-
-    /// Selects the encoding from a leading byte-order mark, or from the zero bytes of UTF-16 without one.
-    fn detect_bom_or_utf_16(&mut self) {
-        self.not_text_error = NotTextError::detect(&self.input);
-        let bom = Encoding::for_bom(&self.input);
-        if let Some((_, length)) = bom {
-            self.input.drain(..length);
-        }
-        let utf_16_encoding = bom.map(|(encoding, _)| encoding).or_else(|| detect_utf_16(&self.input));
-        let configured = self
-            .configured_encoding
-            .map(|configured| configured.0)
-            .filter(|configured| !configured.is_ascii_compatible());
-        self.decoder = utf_16_encoding.or(configured).map(Encoding::new_decoder_without_bom_handling);
-    }
-
-    /// Selects the encoding from the first chunk that has non-ASCII characters.
-    fn detect_encoding(&self) -> &'static Encoding {
-        let configured = self.configured_encoding.map_or(encoding_rs::UTF_8, |configured| configured.0);
-        // An accidental valid UTF-8 sequence is rare in single-byte encodings, but not in double-byte ones.
-        let characters_min = if configured.is_single_byte() { 1 } else { 4 };
-        if count_utf_8_characters(&self.input).is_some_and(|characters| characters >= characters_min) {
-            encoding_rs::UTF_8
-        } else {
-            configured
-        }
-    }
-
-    fn decode(&mut self) {
-        let Some(decoder) = &mut self.decoder else {
-            std::mem::swap(&mut self.input, &mut self.output);
-            self.input.clear();
-            self.line_counter.advance(&self.output);
-            return;
-        };
-        self.output.resize(OUTPUT_BUFFER_BYTES, 0);
-        let (result, read, written) =
-            decoder.decode_to_utf8_without_replacement(&self.input, &mut self.output, self.is_eof);
-        self.output.truncate(written);
-        let line = self.line_counter.advance(&self.output);
-        if let DecoderResult::Malformed(..) = result {
-            let encoding = TextEncoding(decoder.encoding());
-            self.error = Some(EncodingError {
-                line,
-                encoding,
-                likely_encoding: TextEncoding::guess_from_bytes(&self.input),
-            });
-        }
-        self.input.drain(..read);
     }
 }
 
 impl<R: Read> Read for TextReader<R> {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
-        if self.output_offset == self.output.len() {
-            if self.error.is_none() && self.not_text_error.is_none() {
-                self.decode_next_chunk()?;
-            }
-            if let Some(not_text) = self.not_text_error {
-                return Err(io::Error::new(io::ErrorKind::InvalidData, not_text));
-            }
-            if let (Some(error), true) = (self.error, self.output_offset == self.output.len()) {
-                return Err(io::Error::new(io::ErrorKind::InvalidData, error));
+        while self.output.fill_buf()?.is_empty() {
+            match self.error {
+                Some(error) => return Err(io::Error::new(io::ErrorKind::InvalidData, error)),
+                None if self.is_eof => break,
+                None => self.decode_next_chunk()?,
             }
         }
-        let size = buffer.len().min(self.output.len() - self.output_offset);
-        buffer[..size].copy_from_slice(&self.output[self.output_offset..self.output_offset + size]);
-        self.output_offset += size;
-        Ok(size)
+        self.output.read(buffer)
     }
 }
 
-/// Detects UTF-16 without a byte-order mark. Its digits, delimiters and line endings have a zero in every
-/// other byte, and no other text contains zeros.
-fn detect_utf_16(bytes: &[u8]) -> Option<&'static Encoding> {
-    let pairs = bytes.chunks_exact(2).take(2_048);
-    let count = pairs.len();
-    let (mut first, mut second) = (0, 0);
-    for pair in pairs {
-        first += usize::from(pair[0] == 0);
-        second += usize::from(pair[1] == 0);
-    }
-    let is_wide = |zeros: usize, other_zeros: usize| zeros * 8 > count && other_zeros * 10 < zeros;
-    match () {
-        () if is_wide(second, first) => Some(encoding_rs::UTF_16LE),
-        () if is_wide(first, second) => Some(encoding_rs::UTF_16BE),
-        () => None,
-    }
-}
-
-/// Returns whether any double-byte character has a lead byte in the given range.
-fn has_lead_byte_in(bytes: &[u8], leads: RangeInclusive<u8>) -> bool {
-    let mut rest = bytes.iter();
-    while let Some(byte) = rest.next() {
-        if leads.contains(byte) {
-            return true;
-        }
-        if !byte.is_ascii() {
-            rest.next();
-        }
-    }
-    false
-}
-
-/// Counts the non-ASCII characters if all of them are valid UTF-8. The last one may be truncated.
-fn count_utf_8_characters(bytes: &[u8]) -> Option<usize> {
+/// Counts the non-ASCII characters, or returns 0 if the bytes are not UTF-8. The last character may be truncated.
+fn count_utf_8_characters(bytes: &[u8]) -> usize {
     let valid = match std::str::from_utf8(bytes) {
-        Ok(text) => text,
-        Err(error) if error.error_len().is_none() => {
-            std::str::from_utf8(&bytes[..error.valid_up_to()]).ok()?
-        }
-        Err(_) => return None,
+        Ok(text) if text.is_ascii() => 0,
+        Ok(text) => text.len(),
+        Err(error) => error.error_len().map_or(error.valid_up_to(), |_| 0),
     };
-    Some(valid.chars().filter(|character| !character.is_ascii()).count())
+    bytes[..valid].iter().filter(|byte| **byte >= 0xc0).count()
 }
 
 #[cfg(test)]
@@ -393,7 +245,7 @@ mod tests {
     const SAMPLE_TEXT: &str = "Datum;Betrag\r\n01.03.2025;1,50 €;Bäckerei Groß\r\n";
 
     #[test]
-    fn detected_encoding_overrides_configured_one() {
+    fn unicode_overrides_the_configured_encoding() {
         for configured in [None, Some("utf-8"), Some("latin-1"), Some("gb18030")] {
             assert_eq!(
                 read(format!("\u{feff}{SAMPLE_TEXT}").as_bytes(), configured).as_deref(),
@@ -408,7 +260,10 @@ mod tests {
             }
         }
         let chinese = "日期,金额,摘要\n2025-03-01,12.50,工资\n";
-        assert_eq!(read(&utf_16(chinese, u16::to_le_bytes), None).as_deref(), Ok(chinese));
+        assert!(read(&utf_16(chinese, u16::to_le_bytes), None).is_err());
+        assert_eq!(read(&utf_16(chinese, u16::to_le_bytes), Some("utf-16le")).as_deref(), Ok(chinese));
+        let late = "x".repeat(200_000) + SAMPLE_TEXT;
+        assert_eq!(read(late.as_bytes(), Some("latin-1")).as_deref(), Ok(&*late));
         assert_eq!(read(chinese.as_bytes(), Some("gb18030")).as_deref(), Ok(chinese));
         assert_eq!(read(SAMPLE_TEXT.as_bytes(), Some("latin-1")).as_deref(), Ok(SAMPLE_TEXT));
     }
@@ -436,21 +291,15 @@ mod tests {
     }
 
     #[test]
-    fn invalid_bytes_report_line_and_likely_encoding() {
+    fn invalid_bytes_report_their_line() {
         let (bytes, ..) = encoding_rs::WINDOWS_1252.encode(SAMPLE_TEXT);
         let error = read(&bytes, None).unwrap_err();
-        assert_eq!(error.to_string(), "line 2: the text is not UTF-8; it looks like windows-1252");
+        assert_eq!(error.to_string(), "line 2: the text is not UTF-8; save the file as UTF-8");
         let (bytes, ..) =
             encoding_rs::GB18030.encode("a\nb\n交易日期,金额,摘要,余额\n2025-03-01,12.50,工资收入,100.00\n");
-        let error = read(&bytes, None).unwrap_err();
-        assert_eq!((error.line, error.likely_encoding.name()), (3, "gb18030"));
-        for names in ["王伟,李娜", "张敏", "刘洋,陈静,杨丽"] {
-            let (bytes, ..) = encoding_rs::GB18030.encode(names);
-            let list = [b"id,creditor_name,amount\nA,", &*bytes, b",5\n"].concat();
-            assert_eq!(TextEncoding::guess_from_bytes(&list).name(), "gb18030", "{names}");
-        }
-        let (bytes, ..) = encoding_rs::EUC_JP.encode("取引日,金額,お支払い,ありがとうございます\n");
-        assert_eq!(TextEncoding::guess_from_bytes(&bytes).name(), "EUC-JP");
+        assert_eq!(read(&bytes, None).unwrap_err().line, 3);
+        let truncated = read(&bytes[..5], Some("gb18030")).unwrap_err();
+        assert_eq!((truncated.line, truncated.encoding.name()), (3, "gb18030"));
     }
 
     #[test]
@@ -482,7 +331,6 @@ mod tests {
         assert!(reader.read_to_end(&mut text).is_err());
         assert_eq!(text.len(), 200_000);
         assert!(reader.read(&mut [0; 8]).is_err());
-        assert_eq!(reader.encoding(), Some(TextEncoding::UTF_8));
     }
 
     #[test]
@@ -504,13 +352,13 @@ mod tests {
             vec![utf_16_bytes.clone()],
             vec![utf_16_bytes[..1].to_vec(), utf_16_bytes[1..].to_vec()],
         ] {
-            let mut reader = TextReader::interactive(ChunkedTestReader(chunks), None);
+            let mut reader = TextReader::interactive(ChunkedTestReader(chunks));
             let mut line = [0; 3];
             reader.read_exact(&mut line).unwrap();
             assert_eq!(&line, b"ja\n");
         }
         let mut all = String::new();
-        TextReader::interactive("a\n\u{e4}".as_bytes(), None).read_to_string(&mut all).unwrap();
+        TextReader::interactive("a\n\u{e4}".as_bytes()).read_to_string(&mut all).unwrap();
         assert_eq!(all, "a\nä");
     }
 
@@ -522,17 +370,5 @@ mod tests {
             let (bytes, ..) = encoding_rs::GB18030.encode(&text);
             assert_eq!(read(&bytes, Some("gb18030")).as_deref(), Ok(&*text));
         }
-    }
-
-    #[test]
-    fn legacy_files_are_distinguished_from_utf_8() {
-        for (label, text) in
-            [("windows-1252", SAMPLE_TEXT), ("gb18030", "1001,库存现金,asset\n1002,银行存款,asset\n")]
-        {
-            let (bytes, ..) = TextEncoding::from_label(label).unwrap().0.encode(text);
-            assert_eq!(TextEncoding::guess_legacy_encoding(&bytes).map(TextEncoding::name), Some(label));
-            assert_eq!(TextEncoding::guess_legacy_encoding(text.as_bytes()), None);
-        }
-        assert_eq!(TextEncoding::guess_legacy_encoding(&["äöüäöü".as_bytes(), &[0xff]].concat()), None);
     }
 }

@@ -138,8 +138,8 @@ pub(crate) fn decode_text(bytes: &[u8]) -> Result<Cow<'_, str>, FileError> {
         return Ok(Cow::Borrowed(text.strip_prefix('\u{feff}').unwrap_or(text)));
     }
     fen_tabular::read_document(bytes).map(Cow::Owned).map_err(|error| {
-        let (line, message) = match fen_tabular::NotUtf8Error::from_io_error(&error) {
-            Some(error) => (usize::try_from(error.line).unwrap_or(usize::MAX), error.reason()),
+        let (line, message) = match fen_tabular::EncodingError::from_io_error(&error) {
+            Some(error) => (usize::try_from(error.line).unwrap_or(usize::MAX), error.message()),
             None => (1, error.to_string()),
         };
         let is_text = !bytes.iter().take(512).any(|byte| matches!(byte, 0..9 | 14..32));

@@ -1,6 +1,7 @@
 //! `fen gl chart`: validates a chart of accounts, on its own or against a ledger.
 
 use crate::books::LedgerArguments;
+use crate::encoding::parse_encoding;
 use crate::exit::{Exit, Failure, print_stdout};
 use crate::i18n;
 use crate::print::{self, Column, count};
@@ -11,6 +12,7 @@ use fen_accounting::{Chart, ChartAccount, ChartMappingKey};
 use fen_book::loan::codes::CONTROL_CODE;
 use fen_connection::Connection;
 use fen_export::LedgerAddress;
+use fen_tabular::TextEncoding;
 use serde_json::json;
 use std::path::PathBuf;
 
@@ -28,6 +30,9 @@ pub(super) struct Arguments {
     /// The chart of accounts, in TOML or CSV.
     #[arg(value_name = "FILE", default_value = "chart.toml")]
     chart: PathBuf,
+    /// The encoding of a CSV chart, such as gb18030 [default: UTF-8, unless the file says otherwise].
+    #[arg(long, value_name = "NAME", value_parser = parse_encoding)]
+    encoding: Option<TextEncoding>,
     #[command(flatten)]
     books: LedgerAddress,
 }
@@ -63,8 +68,8 @@ fn compare_chart_with_ledger(chart: &Chart, books: &dyn Connection) -> Result<Ch
 
 /// Runs the command.
 pub(super) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
-    let Arguments { chart: path, books } = arguments;
-    let chart = super::read_chart(path)?;
+    let Arguments { chart: path, encoding, books } = arguments;
+    let chart = super::read_chart(path, *encoding)?;
     let is_standalone = books.is_missing();
     let comparison = if is_standalone {
         ChartComparison::default()

@@ -59,7 +59,8 @@ pub(super) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     let chart = arguments.charted.read()?;
     let (first, last) = arguments.period.first_and_last_day(chart.fiscal_year_start_month)?;
     let year = BusinessYear { first_day: first, last_day: last };
-    let rates = arguments.rates.as_deref().map(|path| super::read_rates(&chart, path)).transpose()?;
+    let rates =
+        arguments.rates.as_deref().map(|path| arguments.charted.read_rates(&chart, path)).transpose()?;
     let books = arguments.charted.books.open()?;
     let mut closing = close::plan_year_end_close(books.as_ref(), &chart, year, rates.as_ref())?;
     let mut omissions = omissions::check_period_end(books.as_ref(), &chart, rates.as_ref(), year)?;
@@ -99,7 +100,7 @@ fn close_months(
     let rates = chart
         .as_ref()
         .zip(rates.as_deref())
-        .map(|(chart, path)| super::read_rates(chart, path))
+        .map(|(chart, path)| chart_arguments.read_rates(chart, path))
         .transpose()?;
     let period = BusinessYear { first_day, last_day };
     let checked = match &chart {

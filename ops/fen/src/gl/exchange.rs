@@ -160,7 +160,7 @@ pub(super) fn show_currency_positions(arguments: &PositionsArguments, json: bool
 /// Runs `fen gl revalue`.
 pub(super) fn revalue_positions(arguments: &RevalueArguments, json: bool) -> Result<Exit, Failure> {
     let chart = arguments.charted.read()?;
-    let rates = super::read_rates(&chart, &arguments.rates)?;
+    let rates = arguments.charted.read_rates(&chart, &arguments.rates)?;
     let connection = arguments.charted.books.open()?;
     let day = match arguments.on {
         Some(day) => {
@@ -230,7 +230,7 @@ pub(super) fn run_currency_exchange(
     json: bool,
 ) -> Result<Exit, Failure> {
     let chart = arguments.charted.read()?;
-    let rates = super::read_rates(&chart, &arguments.rates)?;
+    let rates = arguments.charted.read_rates(&chart, &arguments.rates)?;
     let connection = arguments.charted.books.open()?;
     let [payer, payee] =
         [arguments.from, arguments.to].map(|id| order::require_account(connection.as_ref(), id));

@@ -1,16 +1,19 @@
 //! `fen gl reconcile`: reconciles another bank's statement with our nostro account.
 
 use crate::books::LedgerArguments;
+use crate::encoding::{parse_encoding, with_encoding_remedy};
 use crate::exit::{Exit, Failure, print_stdout};
 use crate::ids::parse_id_or_iban;
 use crate::order;
 use crate::print::{self, Column, count};
 use clap::Args;
 use fen_accounting::bank_statement::{
-    self, BankStatement, BankStatementEntry, StatementGap, UnbookedReason, find_statement_gaps,
+    self, BankStatement, BankStatementEntry, BankStatementError, StatementGap, UnbookedReason,
+    find_statement_gaps,
 };
 use fen_accounting::reconcile::{LedgerEntry, Reconciliation, reconcile};
 use fen_book::AccountId;
+use fen_tabular::TextEncoding;
 use serde_json::json;
 use std::path::{Path, PathBuf};
 
@@ -38,6 +41,9 @@ pub(super) struct Arguments {
     /// The mapping for statements in CSV, as for `fen import`.
     #[arg(long = "map", value_name = "MAP.toml")]
     map: Option<PathBuf>,
+    /// The encoding of camt.053 and MT940 files, such as gb18030 [default: UTF-8, unless the file says otherwise].
+    #[arg(long, value_name = "NAME", value_parser = parse_encoding)]
+    encoding: Option<TextEncoding>,
     /// How many days apart two entries of the same amount may be booked.
     #[arg(long, value_name = "DAYS", default_value_t = 5, value_parser = clap::value_parser!(u16).range(..=366))]
     days: u16,
@@ -49,7 +55,7 @@ pub(super) struct Arguments {
 pub(super) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     let mut statements = Vec::new();
     for path in &arguments.files {
-        add_unique_statements(&mut statements, read(path, arguments.map.as_deref())?);
+        add_unique_statements(&mut statements, read(path, arguments)?);
     }
     let connection = arguments.books.open()?;
     let ledger = order::require_account(connection.as_ref(), arguments.account)?.ledger.get();
@@ -128,14 +134,16 @@ fn add_unique_statements(statements: &mut Vec<BankStatement>, incoming: Vec<Bank
 }
 
 /// Reads the statements in a file of any supported format.
-fn read(path: &Path, map: Option<&Path>) -> Result<Vec<BankStatement>, Failure> {
+fn read(path: &Path, arguments: &Arguments) -> Result<Vec<BankStatement>, Failure> {
     let bytes =
         std::fs::read(path).map_err(|error| Failure::unreachable(format!("{}: {error}", path.display())))?;
-    let parsed = bank_statement::read(&bytes);
-    match (parsed, map) {
+    match (bank_statement::read(&bytes, arguments.encoding), &arguments.map) {
         (Ok(parsed), _) => Ok(parsed),
         (Err(_no_statement), Some(map)) if !bank_statement::has_known_format(&bytes) => {
             Ok(fen_import::read_statements(path, map, &crate::progress::import_progress_callback())?)
+        }
+        (Err(BankStatementError::Decode(error)), _) if bank_statement::has_known_format(&bytes) => {
+            Err(super::rejected_file(path, &[with_encoding_remedy(error)]))
         }
         (Err(message), _) => {
             let failure = Failure::rejected(format!("{}: {message}", path.display()));

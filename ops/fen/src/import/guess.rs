@@ -4,15 +4,21 @@ use crate::exit::{Exit, Failure, print_stdout};
 use crate::print::{self, Column};
 use crate::progress::import_progress_callback;
 use fen_import::{MappingDraft, MappingPreview, preview_mapping};
+use fen_tabular::TextEncoding;
 use std::fmt::Write as _;
 use std::io::{IsTerminal as _, Write as _};
 use std::path::Path;
 
 /// Runs the command: prints the mapping and, on a terminal, offers to save it next to the file.
 /// `display_path` is the file's display name, since `file` may be a temporary copy of a pipe.
-pub(super) fn run(file: &Path, display_path: &Path, json: bool) -> Result<Exit, Failure> {
+pub(super) fn run(
+    file: &Path,
+    display_path: &Path,
+    encoding: Option<TextEncoding>,
+    json: bool,
+) -> Result<Exit, Failure> {
     let is_interactive = !json && std::io::stdin().is_terminal() && std::io::stdout().is_terminal();
-    let mut draft = MappingDraft::infer(file, display_path)?;
+    let mut draft = MappingDraft::infer(file, display_path, encoding)?;
     if is_interactive && draft.is_currency_unknown() {
         draft
             .set_currency(&prompt_for_line("Currency of the amounts (three-letter code, such as EUR)? ")?)?;

@@ -18,6 +18,7 @@
 -limit = 最多显示多少条
 -deposit-account = 账户
 -file = 会计科目表，TOML 或 CSV 格式
+-chart-encoding = CSV 科目表和汇率文件的文本编码，如 gb18030 [默认：UTF-8，除非文件另有说明]
 -to = 截止营业日期（含当日）
 -amount = 金额，如 250.00
 -gl-from = 付款账户
@@ -912,6 +913,7 @@ help-fen-gl-chart = 检查会计科目表：账务中的一切都须恰好归入
         并列出其包含的账户代码和贷款产品的控制账户。不指定 --data 或 --endpoint 时只检查文件本身。
         退出码：0 一切都恰好归入一个科目，1 有的没有归入或归入多个，会一一指出。
     .arg-FILE = { -file }
+    .arg-encoding = CSV 科目表的文本编码，如 gb18030 [默认：UTF-8，除非文件另有说明]
     .arg-data = { -data }
     .arg-endpoint = { -account-endpoint }
     .arg-certificates = { -account-certificates }
@@ -928,6 +930,7 @@ help-fen-gl-day = 为本行会计系统生成已日结日子的日记账，CSV �
         退出码：0 已生成，1 该日尚未日结、科目表有缺漏或核对不符。
     .arg-DATE = 营业日期，须已日结
     .arg-chart = { -file }
+    .arg-encoding = { -chart-encoding }
     .arg-data = { -data }
     .arg-endpoint = { -account-endpoint }
     .arg-certificates = { -account-certificates }
@@ -945,6 +948,7 @@ help-fen-gl-balance-sheet = 打印某日日终的资产负债表；营业日期�
         退出码：0 资产负债表平衡，1 不平衡，或科目表有缺漏。
     .arg-DATE = 营业日期
     .arg-chart = { -file }
+    .arg-encoding = { -chart-encoding }
     .arg-data = { -data }
     .arg-endpoint = { -account-endpoint }
     .arg-certificates = { -account-certificates }
@@ -965,6 +969,7 @@ help-fen-gl-income = 打印某期间的利润表
     .arg-FROM = { -from }
     .arg-TO = { -to }
     .arg-chart = { -file }
+    .arg-encoding = { -chart-encoding }
     .arg-data = { -data }
     .arg-endpoint = { -account-endpoint }
     .arg-certificates = { -account-certificates }
@@ -992,6 +997,7 @@ help-fen-gl-close = 月末、季末或年末结账，此后不能再计入该期
         退出码：0 已结账，1 不能结账。
     .arg-PERIOD = 期间，如 2026-11、2026-Q4、2026 或 2026-04..2027-03
     .arg-chart = { -file }
+    .arg-encoding = { -chart-encoding }
     .arg-data = { -data }
     .arg-endpoint = { -account-endpoint }
     .arg-certificates = { -account-certificates }
@@ -1040,6 +1046,7 @@ help-fen-gl-adjust = 补记计入已日结日子的分录，如审计调整
     .arg-AMOUNT = { -amount }
     .arg-id = 此分录的编号；有了它，重复执行只记一次 [默认：新编号，入账后显示]
     .arg-chart = { -file }
+    .arg-encoding = { -chart-encoding }
     .arg-data = { -data }
     .arg-endpoint = { -account-endpoint }
     .arg-certificates = { -account-certificates }
@@ -1055,6 +1062,7 @@ help-fen-gl-reopen = 重新打开已结账的月、季或年及其后各期，�
         退出码：0 已重新打开，1 该期间没有结账。
     .arg-PERIOD = 期间，如 2026-11、2026-Q4 或 2026
     .arg-chart = { -file }
+    .arg-encoding = { -chart-encoding }
     .arg-data = { -data }
     .arg-endpoint = { -account-endpoint }
     .arg-certificates = { -account-certificates }
@@ -1068,6 +1076,7 @@ help-fen-gl-positions = 查看本行各外币头寸及其成本
         头寸为本行持有的外币减去所欠的外币，不含当年的外币收入和支出：它们单独列示，年终结账时并入。
         `fen gl revalue --preview` 显示两者的现值。
     .arg-chart = { -file }
+    .arg-encoding = { -chart-encoding }
     .arg-data = { -data }
     .arg-endpoint = { -account-endpoint }
     .arg-certificates = { -account-certificates }
@@ -1083,6 +1092,7 @@ help-fen-gl-revalue = 按当日汇率重估全部外汇头寸，并将损益入�
         分录在营业日期入账，因此请在日终之前重估。外币收入按当日汇率计，此后的价值变动计为损益。可以安全地重复执行。
         退出码：0 已完成，1 缺少汇率。
     .arg-chart = { -file }
+    .arg-encoding = { -chart-encoding }
     .arg-data = { -data }
     .arg-endpoint = { -account-endpoint }
     .arg-certificates = { -account-certificates }
@@ -1103,6 +1113,7 @@ help-fen-gl-exchange = 外币兑换：从一种币种的账户付到另一种币
     .arg-TO = 收款账户，为另一种币种
     .arg-AMOUNT = 金额，以付款账户的币种表示，如 250.00
     .arg-chart = { -file }
+    .arg-encoding = { -chart-encoding }
     .arg-data = { -data }
     .arg-endpoint = { -account-endpoint }
     .arg-certificates = { -account-certificates }
@@ -1126,6 +1137,7 @@ help-fen-gl-reconcile = 存放同业对账：将对方银行的对账单与本�
     .arg-FILE = 对方银行的对账单（camt.053 或 MT940；CSV 须配合 --map）
     .arg-statement-of = 对方银行对账单上的账号，用于文件中有多个账户时
     .arg-map = CSV 对账单的映射文件，与 `fen import` 相同
+    .arg-encoding = camt.053 和 MT940 文件的文本编码，如 gb18030 [默认：UTF-8，除非文件另有说明]
     .arg-days = 相同金额的两笔分录最多可相隔多少天
     .arg-data = { -data }
     .arg-endpoint = { -account-endpoint }
@@ -1166,6 +1178,7 @@ help-fen-hold-release = 解除冻结，或登记一方的同意
     .arg-by = 表示同意的持有人的账户（如解除需要同意）
 
 help-fen-import = 导入银行的 CSV 文件；可以中断和重复执行，每行只入账一次
+    .arg-encoding = 配合 --guess：文件的文本编码，如 gb18030 [默认：UTF-8，除非文件另有说明]
     .arg-data = 账务数据目录；不存在时新建
     .arg-endpoint = { -account-endpoint }
     .arg-certificates = { -account-certificates }

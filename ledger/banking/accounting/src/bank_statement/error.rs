@@ -12,7 +12,7 @@ pub enum BankStatementError {
     /// The file is binary.
     #[error(transparent)]
     NotText(NotTextError),
-    /// The text is not in the encoding that it declares.
+    /// The text is not in the declared or stated encoding.
     #[error(transparent)]
     Decode(io::Error),
     /// The text is neither XML nor MT940.

@@ -4,9 +4,7 @@ use super::error::{ChartAccountError, ChartError};
 use super::{AccountKind, Chart, ChartAccount};
 use fen_book::loan::control::Role;
 use fen_payments::values;
-use fen_tabular::{
-    TableConfig, TableReader, TextEncoding, canonical_name, from_toml, parse_formatted_integer, same_name,
-};
+use fen_tabular::{TableConfig, TableReader, canonical_name, from_toml, parse_formatted_integer, same_name};
 use fen_terms::Currency;
 use serde::Deserialize;
 use std::collections::BTreeMap;
@@ -131,9 +129,7 @@ impl Chart {
     /// Same as [`Chart::parse`].
     pub fn parse_csv(name: &str, bytes: &[u8]) -> Result<Self, Vec<ChartError>> {
         let expected_column_names = CSV_COLUMNS.map(str::to_owned).to_vec();
-        let encoding = TextEncoding::guess_legacy_encoding(bytes);
-        let form =
-            TableConfig { encoding, expected_column_names, allow_short_rows: true, ..TableConfig::default() };
+        let form = TableConfig { expected_column_names, allow_short_rows: true, ..TableConfig::default() };
         let mut table = TableReader::open(bytes, &form).map_err(|error| vec![error.into()])?;
         let mut positions = [None; CSV_COLUMNS.len()];
         for (position, column) in positions.iter_mut().zip(CSV_COLUMNS) {

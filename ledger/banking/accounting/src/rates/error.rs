@@ -2,19 +2,7 @@
 
 use fen_tabular::{AmbiguousColumnError, AmountError, TableError};
 use fen_terms::{Currency, Day};
-use std::io;
 use thiserror::Error;
-
-/// The reason why a rates file cannot be used.
-#[derive(Debug, Error)]
-pub enum RatesFileError {
-    /// The file cannot be read.
-    #[error(transparent)]
-    Read(io::Error),
-    /// The table has these errors, which are shown one per line.
-    #[error("{}", .0.iter().map(ToString::to_string).collect::<Vec<_>>().join("\n"))]
-    Invalid(Vec<RatesError>),
-}
 
 /// An error in a table of rates.
 #[derive(Clone, PartialEq, Eq, Debug, Error)]

@@ -78,13 +78,7 @@ fn row_error_message(error: &TableError) -> String {
 
 fn error_message(error: &TableError) -> String {
     match error {
-        TableError::Encoding(error) => {
-            let likely = error.likely_encoding;
-            format!(
-                "the file is not valid {}; it looks like {likely}: use --encoding {likely}",
-                error.encoding
-            )
-        }
+        TableError::Encoding(error) => error.message() + ", or specify its encoding with --encoding",
         TableError::TooManyCells { .. }
         | TableError::Truncated { .. }
         | TableError::RowTooLong { .. }

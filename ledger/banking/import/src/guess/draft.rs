@@ -75,17 +75,20 @@ enum AmountColumns {
 
 impl MappingDraft {
     /// Infers a draft from a file. `display_path` is its display name.
-    pub fn infer(path: &Path, display_path: &Path) -> Result<Self, ImportError> {
+    pub fn infer(
+        path: &Path,
+        display_path: &Path,
+        encoding: Option<TextEncoding>,
+    ) -> Result<Self, ImportError> {
         let rejection =
             |detail: String| ImportError::rejected(format!("{}: {detail}", display_path.display()));
-        let mut assumed_encoding = None;
-        let (table, sample_rows) = match read_sample(path, assumed_encoding) {
-            Err(TableError::Encoding(error)) => {
-                assumed_encoding = Some(error.likely_encoding);
-                read_sample(path, assumed_encoding).map_err(|error| rejection(error.to_string()))?
-            }
-            other => other.map_err(|error| rejection(error.to_string()))?,
-        };
+        let (table, sample_rows) = read_sample(path, encoding).map_err(|error| {
+            let is_encoding = matches!(error, TableError::Encoding(_));
+            rejection(
+                error.to_string()
+                    + if is_encoding { ", or specify its encoding with --encoding" } else { "" },
+            )
+        })?;
         let header = table.header().to_vec();
         if header.iter().all(String::is_empty) {
             return Err(rejection("the file is empty".to_owned()));
@@ -109,15 +112,11 @@ impl MappingDraft {
         let separators = seen.separators().unwrap_or_default();
         let stem =
             display_path.file_stem().map(|stem| stem.to_string_lossy().into_owned()).unwrap_or_default();
-        if let Some(encoding) = assumed_encoding {
-            warnings
-                .push(format!("the encoding is assumed to be {encoding}; check the non-ASCII characters"));
-        }
         warnings.extend(amount.ambiguous_sign_warning(&header, &sample_rows));
         warnings.extend(amount.duplicate_name_warning(&header));
         let mut draft = Self {
             delimiter: char::from(table.delimiter()),
-            encoding: assumed_encoding,
+            encoding,
             namespace: stem,
             currency: None,
             currency_column: None,

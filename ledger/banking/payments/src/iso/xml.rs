@@ -149,6 +149,9 @@ impl<R: Read> XmlReader<R> {
                         .handle_event(event)
                         .map_err(|error| FileError::malformed(format!("byte {position}"), error.to_string()))
                 }
+                Err(error @ quick_xml::Error::Encoding(_)) => Err(self
+                    .format_error(message!("error-malformed-xml", error))
+                    .with_help("save the file as UTF-8, or name its encoding in the XML declaration")),
                 Err(error) => Err(self.format_error(message!("error-malformed-xml", error))),
             };
             self.buffer = buffer;
