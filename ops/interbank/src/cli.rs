@@ -5,7 +5,7 @@ mod output;
 use crate::arguments::{InterbankArguments, InterbankSubcommand, PaymentOrderArguments};
 use crate::config::InterbankConfig;
 use crate::error::InterbankError;
-use crate::http::HttpClient;
+use crate::http::{self, RESPONSE_BYTES_MAX};
 use crate::{cards, ids, private_files, screening, service};
 use bytes::Bytes;
 use clap::Parser;
@@ -210,8 +210,9 @@ async fn send(
     let request =
         request.header("authorization", format!("Bearer {}", token.trim())).body(Full::new(body.into()));
     let request = request.map_err(|error| InterbankError::invalid("request", error))?;
-    let response = HttpClient::new(ca, None)?.send(request, REQUEST_TIMEOUT).await;
+    let response = http::client(ca, None)?.send(request, REQUEST_TIMEOUT, RESPONSE_BYTES_MAX).await;
     let (status, body) = response
+        .and_then(|response| Ok((response.status().as_u16(), response.into_body()?)))
         .map_err(|error| InterbankError::unavailable(format!("no service responds at {origin}"), error))?;
     if (200..300).contains(&status) {
         return Ok(body);

@@ -2,22 +2,16 @@
 
 use crate::error::InterbankError;
 use axum::Router;
-use bytes::Bytes;
-use http_body_util::{BodyExt as _, Full, Limited};
-use hyper::Request;
+use fen_http::{HttpClient, PemFileError, read_certificates, root_certificates};
 use hyper::server::conn::http1;
-use hyper_rustls::{HttpsConnector, HttpsConnectorBuilder};
-use hyper_util::client::legacy::Client;
-use hyper_util::client::legacy::connect::HttpConnector;
-use hyper_util::rt::{TokioExecutor, TokioIo, TokioTimer};
+use hyper_util::rt::{TokioIo, TokioTimer};
 use hyper_util::service::TowerToHyperService;
 use rustls::client::verify_server_name;
 use rustls::crypto::CryptoProvider;
 use rustls::pki_types::pem::PemObject as _;
-use rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName};
+use rustls::pki_types::{PrivateKeyDer, ServerName};
 use rustls::server::{ParsedCertificate, WebPkiClientVerifier};
-use rustls::{ClientConfig, RootCertStore, ServerConfig};
-use std::error::Error;
+use rustls::{RootCertStore, ServerConfig};
 use std::io;
 use std::net::SocketAddr;
 use std::path::Path;
@@ -30,7 +24,7 @@ use tokio_rustls::server::TlsStream;
 
 const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(10);
 const ACCEPT_RETRY_DELAY: Duration = Duration::from_millis(100);
-const RESPONSE_BYTES_MAX: usize = 1 << 30;
+pub(crate) const RESPONSE_BYTES_MAX: usize = 1 << 30;
 
 /// A certificate chain and its private key.
 #[derive(Clone, Copy)]
@@ -47,19 +41,14 @@ fn tls_error(error: impl std::fmt::Display) -> InterbankError {
     InterbankError::invalid("TLS", error)
 }
 
-fn load_certificates(file: &Path) -> Result<Vec<CertificateDer<'static>>, InterbankError> {
-    let chain = CertificateDer::pem_file_iter(file).and_then(Iterator::collect);
-    chain.map_err(|error| InterbankError::invalid(file.display(), error))
+impl From<PemFileError> for InterbankError {
+    fn from(PemFileError(file, error): PemFileError) -> Self {
+        Self::invalid(file.display(), error)
+    }
 }
 
 fn load_private_key(file: &Path) -> Result<PrivateKeyDer<'static>, InterbankError> {
     PrivateKeyDer::from_pem_file(file).map_err(|error| InterbankError::invalid(file.display(), error))
-}
-
-fn load_root_certificates(ca: Option<&Path>) -> Result<RootCertStore, InterbankError> {
-    let mut roots = RootCertStore::empty();
-    roots.add_parsable_certificates(ca.map(load_certificates).transpose()?.unwrap_or_default());
-    Ok(roots)
 }
 
 /// The only client that a listener admits: one whose certificate is from `ca` and valid for `name`.
@@ -82,7 +71,7 @@ impl TlsListener {
     ) -> Result<Self, InterbankError> {
         let verifier = match &client {
             Some(client) => WebPkiClientVerifier::builder_with_provider(
-                load_root_certificates(Some(client.ca))?.into(),
+                root_certificates(Some(client.ca))?.into(),
                 crypto_provider(),
             )
             .build()
@@ -94,7 +83,7 @@ impl TlsListener {
             .map_err(tls_error)?;
         let config = builder
             .with_client_cert_verifier(verifier)
-            .with_single_cert(load_certificates(identity.certificate)?, load_private_key(identity.key)?);
+            .with_single_cert(read_certificates(identity.certificate)?, load_private_key(identity.key)?);
         let acceptor = Arc::new(config.map_err(tls_error)?).into();
         Ok(Self { acceptor, client_name: client.map(|client| client.name) })
     }
@@ -154,64 +143,17 @@ async fn serve_connection(stream: Box<dyn ByteStream>, router: Router) {
         http1::Builder::new().timer(TokioTimer::new()).serve_connection(stream, service).await;
 }
 
-/// A client with a connection pool.
-#[derive(Clone)]
-pub(crate) struct HttpClient(Client<HttpsConnector<HttpConnector>, Full<Bytes>>);
-
-impl HttpClient {
-    /// Creates a client that trusts only `ca`, and presents `identity` to servers that request one.
-    pub(crate) fn new(ca: Option<&Path>, identity: Option<TlsIdentity<'_>>) -> Result<Self, InterbankError> {
-        let builder = ClientConfig::builder_with_provider(crypto_provider())
-            .with_safe_default_protocol_versions()
-            .map_err(tls_error)?;
-        let builder = builder.with_root_certificates(load_root_certificates(ca)?);
-        let tls = match identity {
-            Some(TlsIdentity { certificate, key }) => builder
-                .with_client_auth_cert(load_certificates(certificate)?, load_private_key(key)?)
-                .map_err(tls_error)?,
-            None => builder.with_no_client_auth(),
-        };
-        let mut tcp = HttpConnector::new();
-        tcp.enforce_http(false);
-        tcp.set_nodelay(true);
-        let connector = HttpsConnectorBuilder::new()
-            .with_tls_config(tls)
-            .https_or_http()
-            .enable_http1()
-            .wrap_connector(tcp);
-        Ok(Self(Client::builder(TokioExecutor::new()).build(connector)))
-    }
-
-    /// Sends a request, and returns the response's status and body.
-    pub(crate) async fn send(
-        &self,
-        request: Request<Full<Bytes>>,
-        timeout: Duration,
-    ) -> Result<(u16, Bytes), HttpError> {
-        let exchange = async {
-            let response = self.0.request(request).await.map_err(HttpError::Request)?;
-            let status = response.status().as_u16();
-            let body = Limited::new(response.into_body(), RESPONSE_BYTES_MAX).collect().await;
-            Ok((status, body.map_err(HttpError::Body)?.to_bytes()))
-        };
-        let result = tokio::time::timeout(timeout, exchange).await;
-        result.map_err(|_elapsed| HttpError::Timeout(timeout))?
-    }
-}
-
-/// A request that got no complete response.
-#[derive(Debug, thiserror::Error)]
-pub(crate) enum HttpError {
-    #[error("{}", format_error_chain(.0))]
-    Request(hyper_util::client::legacy::Error),
-    #[error(transparent)]
-    Body(Box<dyn Error + Send + Sync>),
-    #[error("no response within {} s", .0.as_secs())]
-    Timeout(Duration),
-}
-
-/// Formats an error with its sources, which usually hold the cause.
-fn format_error_chain(error: &(dyn Error + 'static)) -> String {
-    let chain = std::iter::successors(Some(error), |error| (*error).source());
-    chain.map(ToString::to_string).collect::<Vec<_>>().join(": ")
+/// Creates a client that trusts only `ca`, and presents `identity` to servers that request one.
+pub(crate) fn client(
+    ca: Option<&Path>,
+    identity: Option<TlsIdentity<'_>>,
+) -> Result<HttpClient, InterbankError> {
+    let roots = if ca.is_some() { root_certificates(ca)? } else { RootCertStore::empty() };
+    let identity = match identity {
+        Some(TlsIdentity { certificate, key }) => {
+            Some((read_certificates(certificate)?, load_private_key(key)?))
+        }
+        None => None,
+    };
+    HttpClient::new(roots, identity, None).map_err(tls_error)
 }

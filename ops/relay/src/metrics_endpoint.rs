@@ -5,11 +5,10 @@ use crate::status::{RelayReport, StatusRegistry, TargetReport};
 use axum::Router;
 use axum::http::header::CONTENT_TYPE;
 use axum::routing::get;
-use http_body_util::{BodyExt as _, Empty};
-use hyper::Uri;
-use hyper::body::Bytes;
-use hyper_util::client::legacy::Client;
-use hyper_util::rt::TokioExecutor;
+use fen_http::HttpClient;
+use http_body_util::Full;
+use hyper::Request;
+use rustls::RootCertStore;
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
@@ -39,19 +38,15 @@ pub(crate) async fn serve(address: SocketAddr, statuses: Arc<StatusRegistry>) ->
 
 /// Fetches the status of the running relay.
 pub(crate) async fn fetch_status(address: SocketAddr) -> Result<RelayReport, RelayError> {
-    let no_response = |reason: String| {
+    let fetch = async {
+        let request = Request::get(format!("http://{address}/status")).body(Full::default())?;
+        let client: HttpClient = HttpClient::new(RootCertStore::empty(), None, None)?;
+        let body = client.send(request, STATUS_TIMEOUT, usize::MAX).await?.into_body()?;
+        Ok(serde_json::from_slice(&body)?)
+    };
+    fetch.await.map_err(|reason: Box<dyn std::error::Error + Send + Sync>| {
         RelayError::unreachable(format!("no relay is responding at watch_address {address}: {reason}"))
-    };
-    let url: Uri =
-        format!("http://{address}/status").parse().map_err(|_| no_response("invalid address".to_owned()))?;
-    let client = Client::builder(TokioExecutor::new()).build_http::<Empty<Bytes>>();
-    let request = async {
-        let response = client.get(url).await.map_err(|error| error.to_string())?;
-        let body = response.into_body().collect().await.map_err(|error| error.to_string())?;
-        serde_json::from_slice(&body.to_bytes()).map_err(|error| error.to_string())
-    };
-    let result = tokio::time::timeout(STATUS_TIMEOUT, request).await;
-    result.unwrap_or_else(|_elapsed| Err("timed out".to_owned())).map_err(no_response)
+    })
 }
 
 /// Formats a status report as human-readable text.

@@ -6,24 +6,19 @@
 
 use crate::config::TokensConfig;
 use crate::error::BoxError;
-use axum::body::{Body, to_bytes};
+use axum::body::Body;
 use axum::http::uri::Scheme;
 use axum::http::{Request, StatusCode, Uri, header};
 use fen_access::token::TokenValidator;
-use hyper_util::rt::TokioIo;
-use rustls::pki_types::pem::PemObject;
-use rustls::pki_types::{CertificateDer, InvalidDnsNameError, ServerName};
-use rustls::{ClientConfig, RootCertStore};
+use fen_http::{HttpClient, HttpError, PemFileError};
+use rustls::RootCertStore;
 use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 use thiserror::Error;
-use tokio::io::{AsyncRead, AsyncWrite};
-use tokio::net::TcpStream;
 use tokio::sync::{Notify, watch};
 use tokio::time::Instant;
-use tokio_rustls::TlsConnector;
 
 /// The refresh interval, and the retry interval while no keys are loaded.
 const ISSUER_KEY_REFRESH_INTERVAL: Duration = Duration::from_mins(5);
@@ -44,12 +39,8 @@ pub(super) enum IssuerKeysError {
     InvalidFile { path: PathBuf, source: BoxError },
     #[error(transparent)]
     InvalidKeys(fen_access::token::KeySetError),
-    #[error("the URL has no host")]
-    MissingHost,
     #[error("https requires keys_authority: the PEM file of the CA that signed the issuer's certificate")]
     MissingCa,
-    #[error("request timed out")]
-    Timeout,
     #[error("the issuer returned {0}")]
     HttpErrorStatus(StatusCode),
     #[error("the response is not valid UTF-8")]
@@ -57,17 +48,13 @@ pub(super) enum IssuerKeysError {
     #[error(transparent)]
     Io(#[from] io::Error),
     #[error(transparent)]
-    Pem(#[from] rustls::pki_types::pem::Error),
+    Pem(#[from] PemFileError),
     #[error(transparent)]
     Tls(#[from] rustls::Error),
     #[error(transparent)]
-    ServerName(#[from] InvalidDnsNameError),
-    #[error(transparent)]
     Request(#[from] axum::http::Error),
     #[error(transparent)]
-    Http(#[from] hyper::Error),
-    #[error(transparent)]
-    Body(#[from] axum::Error),
+    Http(#[from] HttpError),
 }
 
 /// An issuer whose keys are refreshed for as long as a reference to it exists.
@@ -164,62 +151,25 @@ async fn run_blocking<T: Send + 'static>(
 }
 
 async fn fetch_issuer_keys(address: &Uri, ca_file: Option<&Path>) -> Result<String, IssuerKeysError> {
-    let name = address.host().ok_or(IssuerKeysError::MissingHost)?.trim_matches(['[', ']']);
-    let is_tls = address.scheme() == Some(&Scheme::HTTPS);
-    let port = address.port_u16().unwrap_or(if is_tls { 443 } else { 80 });
-    // The timeout excludes reading the CA file. Otherwise each retry would leave another thread blocked on a hung disk.
-    let connector = if is_tls {
-        Some(build_tls_connector(ca_file.ok_or(IssuerKeysError::MissingCa)?).await?)
-    } else {
-        None
-    };
-    let request = async {
-        let stream = TcpStream::connect((name, port)).await?;
-        let Some(connector) = connector else { return send_http_get(address, stream).await };
-        let stream = connector.connect(ServerName::try_from(name.to_owned())?, stream).await?;
-        send_http_get(address, stream).await
-    };
-    tokio::time::timeout(ISSUER_KEY_FETCH_TIMEOUT, request).await.unwrap_or(Err(IssuerKeysError::Timeout))
-}
-
-async fn build_tls_connector(ca_file: &Path) -> Result<TlsConnector, IssuerKeysError> {
-    let path = ca_file.to_owned();
-    let pem = run_blocking(move || std::fs::read(path))
-        .await
-        .map_err(|source| IssuerKeysError::ReadFile { path: ca_file.to_owned(), source })?;
     let mut roots = RootCertStore::empty();
-    for root in CertificateDer::pem_slice_iter(&pem) {
-        roots.add(root?).map_err(|error| IssuerKeysError::InvalidFile {
-            path: ca_file.to_owned(),
-            source: error.into(),
-        })?;
+    if address.scheme() == Some(&Scheme::HTTPS) {
+        let path = ca_file.ok_or(IssuerKeysError::MissingCa)?;
+        let file = path.to_owned();
+        // The timeout excludes reading the CA file. Otherwise each retry would leave another thread blocked on a hung disk.
+        for root in run_blocking(move || Ok(fen_http::read_certificates(&file))).await?? {
+            roots.add(root).map_err(|error| IssuerKeysError::InvalidFile {
+                path: path.to_owned(),
+                source: error.into(),
+            })?;
+        }
     }
-    let provider = Arc::new(rustls::crypto::ring::default_provider());
-    let config = ClientConfig::builder_with_provider(provider)
-        .with_safe_default_protocol_versions()?
-        .with_root_certificates(roots)
-        .with_no_client_auth();
-    Ok(TlsConnector::from(Arc::new(config)))
-}
-
-async fn send_http_get(
-    address: &Uri,
-    stream: impl AsyncRead + AsyncWrite + Send + Unpin + 'static,
-) -> Result<String, IssuerKeysError> {
-    let (mut sender, connection) = hyper::client::conn::http1::handshake(TokioIo::new(stream)).await?;
-    let connection_task = tokio::spawn(connection);
-    let path = address.path_and_query().map_or("/", |path| path.as_str());
-    let host = address.authority().map_or("", |authority| authority.as_str());
-    let request = Request::get(path).header(header::HOST, host).header(header::ACCEPT, "application/json");
-    let request = request.body(Body::empty())?;
-    let response = sender.send_request(request).await?;
-    let status = response.status();
-    let body = to_bytes(Body::new(response.into_body()), KEYS_BYTES_MAX).await;
-    connection_task.abort();
-    if status != StatusCode::OK {
-        return Err(IssuerKeysError::HttpErrorStatus(status));
+    let request = Request::get(address).header(header::ACCEPT, "application/json").body(Body::empty())?;
+    let response =
+        HttpClient::new(roots, None, None)?.send(request, ISSUER_KEY_FETCH_TIMEOUT, KEYS_BYTES_MAX).await?;
+    if response.status() != StatusCode::OK {
+        return Err(IssuerKeysError::HttpErrorStatus(response.status()));
     }
-    String::from_utf8(body?.to_vec()).map_err(|_| IssuerKeysError::NotUtf8)
+    String::from_utf8(response.into_body()?.to_vec()).map_err(|_| IssuerKeysError::NotUtf8)
 }
 
 #[cfg(test)]

@@ -3,10 +3,11 @@
 
 use crate::engine::{OutboundMessage, PaymentEngine};
 use crate::error::InterbankError;
-use crate::http::{self, ExpectedClient, HttpClient, HttpError, TlsIdentity, TlsListener};
+use crate::http::{self, ExpectedClient, RESPONSE_BYTES_MAX, TlsIdentity, TlsListener};
 use axum::Router;
 use axum::body::Body;
 use axum::routing::post;
+use fen_http::{HttpClient, HttpError};
 use http_body_util::{BodyExt as _, Full};
 use hyper::header::CONTENT_TYPE;
 use hyper::{Request, StatusCode, Uri};
@@ -58,7 +59,7 @@ impl HttpsTransport {
         let name = client_name.or(url.host()).unwrap_or_default().trim_matches(['[', ']']).to_owned();
         let name = ServerName::try_from(name)
             .map_err(|error| InterbankError::invalid("transport.client_name", error))?;
-        let client = HttpClient::new(Some(ca), Some(identity))?;
+        let client = http::client(Some(ca), Some(identity))?;
         Ok(Self { url, client, listen, tls: TlsListener::new(identity, Some(ExpectedClient { ca, name }))? })
     }
 
@@ -93,7 +94,9 @@ impl HttpsTransport {
     async fn deliver(&self, message: &OutboundMessage) -> Result<(), DeliveryError> {
         let request = Request::post(self.url.clone()).header(CONTENT_TYPE, "application/xml");
         let request = request.body(Full::new(message.bytes.clone()))?;
-        let (status, _) = self.client.send(request, REQUEST_TIMEOUT).await?;
+        let response = self.client.send(request, REQUEST_TIMEOUT, RESPONSE_BYTES_MAX).await?;
+        let status = response.status().as_u16();
+        response.into_body()?;
         if NON_RETRYABLE_STATUSES.contains(&status) {
             // The payment is unaffected: it waits for the response to a status request.
             tracing::warn!(hash = message.hash, status, "the clearing house rejected a message");

@@ -6,19 +6,10 @@ use crate::error::RelayError;
 use crate::event::RelayEvent;
 use crate::signature::SigningKeys;
 use bytes::Bytes;
-use http_body_util::{BodyExt as _, Full, Limited};
+use fen_http::HttpClient;
+use http_body_util::Full;
 use hyper::header::{CONTENT_TYPE, HeaderMap, RETRY_AFTER, USER_AGENT};
 use hyper::{Request, StatusCode, Uri};
-use hyper_rustls::{HttpsConnector, HttpsConnectorBuilder};
-use hyper_util::client::legacy::Client;
-use hyper_util::client::legacy::connect::HttpConnector;
-use hyper_util::rt::TokioExecutor;
-use rustls::pki_types::CertificateDer;
-use rustls::pki_types::pem::PemObject as _;
-use rustls::{ClientConfig, RootCertStore};
-use std::error::Error;
-use std::path::Path;
-use std::sync::Arc;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 /// The maximum number of response bytes that are read.
@@ -28,7 +19,7 @@ const RESPONSE_EXCERPT_CHARS_MAX: usize = 200;
 
 /// An HTTP webhook endpoint. See the module documentation.
 pub(crate) struct WebhookEndpoint {
-    client: Client<HttpsConnector<HttpConnector>, Full<Bytes>>,
+    client: HttpClient,
     url: Uri,
     keys: SigningKeys,
     timeout: Duration,
@@ -47,33 +38,6 @@ fn delivery_error(reason: impl Into<String>) -> DeliveryError {
     DeliveryError { reason: reason.into(), status: None, retry_delay: None }
 }
 
-/// Loads the trusted CA certificates from a file, or from the system store.
-fn root_certificates(file: Option<&Path>) -> Result<RootCertStore, RelayError> {
-    let mut roots = RootCertStore::empty();
-    let certificates: Vec<CertificateDer<'static>> = match file {
-        Some(file) => CertificateDer::pem_file_iter(file)
-            .and_then(Iterator::collect)
-            .map_err(|error| RelayError::usage(format!("{}: {error}", file.display())))?,
-        None => rustls_native_certs::load_native_certs().certs,
-    };
-    roots.add_parsable_certificates(certificates);
-    Ok(roots)
-}
-
-/// Formats an error with its chain of sources, which usually holds the real cause.
-fn error_chain(error: &dyn Error) -> String {
-    let mut messages = vec![error.to_string()];
-    let mut cause = error.source();
-    while let Some(error) = cause {
-        let text = error.to_string();
-        if !messages.iter().any(|message| message.contains(&text)) {
-            messages.push(text);
-        }
-        cause = error.source();
-    }
-    messages.join(": ")
-}
-
 fn retry_after(headers: &HeaderMap) -> Option<Duration> {
     parse_retry_after(headers.get(RETRY_AFTER)?.to_str().ok()?, SystemTime::now())
 }
@@ -82,16 +46,10 @@ impl WebhookEndpoint {
     /// Creates an endpoint from its configuration. It connects when the first event is sent.
     pub(crate) fn new(config: &WebhookConfig) -> Result<Self, RelayError> {
         let config_error = |reason: String| RelayError::usage(format!("webhook '{}': {reason}", config.name));
-        let roots = root_certificates(config.ca_certificates_file.as_deref())?;
-        let tls = ClientConfig::builder_with_provider(Arc::new(rustls::crypto::ring::default_provider()))
-            .with_safe_default_protocol_versions()
-            .map_err(|error| config_error(error.to_string()))?
-            .with_root_certificates(roots)
-            .with_no_client_auth();
-        let connector =
-            HttpsConnectorBuilder::new().with_tls_config(tls).https_or_http().enable_http1().build();
+        let roots = fen_http::root_certificates(config.ca_certificates_file.as_deref())
+            .map_err(|error| RelayError::usage(error.to_string()))?;
         Ok(Self {
-            client: Client::builder(TokioExecutor::new()).build(connector),
+            client: HttpClient::new(roots, None, None).map_err(|error| config_error(error.to_string()))?,
             url: config.url.parse().map_err(|error| config_error(format!("url: {error}")))?,
             keys: SigningKeys::read(&config.signing_keys_file)
                 .map_err(|error| config_error(error.to_string()))?,
@@ -110,24 +68,15 @@ impl WebhookEndpoint {
             .header("webhook-signature", self.keys.sign(&event.id, seconds, &event.body))
             .body(Full::new(Bytes::from(event.body.clone())))
             .map_err(|error| delivery_error(error.to_string()))?;
-        let result = tokio::time::timeout(self.timeout, self.post(request)).await;
-        result.unwrap_or_else(|_elapsed| {
-            Err(delivery_error(format!("no response within {} s", self.timeout.as_secs())))
-        })
-    }
-
-    async fn post(&self, request: Request<Full<Bytes>>) -> Result<(), DeliveryError> {
-        let response =
-            self.client.request(request).await.map_err(|error| delivery_error(error_chain(&error)))?;
+        let response = self.client.send(request, self.timeout, RESPONSE_BYTES_MAX).await;
+        let response = response.map_err(|error| delivery_error(error.to_string()))?;
         let (status, retry_delay) = (response.status(), retry_after(response.headers()));
-        // Read the body to the end so that the connection can be reused for the next event.
-        let body = Limited::new(response.into_body(), RESPONSE_BYTES_MAX).collect().await;
         if status.is_success() {
             return Ok(());
         }
-        let body =
-            body.map(|body| String::from_utf8_lossy(&body.to_bytes()).trim().to_owned()).unwrap_or_default();
-        let excerpt: String = body.chars().take(RESPONSE_EXCERPT_CHARS_MAX).collect();
+        let body = response.into_body().unwrap_or_default();
+        let excerpt: String =
+            String::from_utf8_lossy(&body).trim().chars().take(RESPONSE_EXCERPT_CHARS_MAX).collect();
         let hint = if status.is_redirection() { "; configure the URL that it redirects to" } else { "" };
         Err(DeliveryError {
             reason: describe_response(status, &excerpt) + hint,

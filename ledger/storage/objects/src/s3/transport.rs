@@ -1,27 +1,16 @@
-//! The HTTP client for `object_store`, on the hyper and rustls that Fen links anyway. It follows no redirects and uses no
-//! proxy, so requests go only to the configured endpoint.
+//! Connects `object_store` to the HTTP client that Fen links anyway.
 
 use crate::invalid_input;
 use async_trait::async_trait;
-use http_body_util::BodyExt as _;
 use hyper::{Method, StatusCode, Uri};
-use hyper_rustls::{HttpsConnector, HttpsConnectorBuilder};
-use hyper_util::client::legacy::Client;
-use hyper_util::client::legacy::connect::HttpConnector as TcpConnector;
-use hyper_util::rt::TokioExecutor;
 use object_store::ClientOptions;
 use object_store::client::{
     HttpClient, HttpConnector, HttpError, HttpErrorKind, HttpRequest, HttpRequestBody, HttpResponse,
     HttpResponseBody, HttpService,
 };
-use rustls::pki_types::CertificateDer;
-use rustls::pki_types::pem::PemObject as _;
-use rustls::{ClientConfig, RootCertStore};
-use std::error::Error;
 use std::io;
 use std::net::IpAddr;
 use std::path::Path;
-use std::sync::Arc;
 use std::time::Duration;
 
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
@@ -49,50 +38,14 @@ pub(super) fn check_endpoint(endpoint: &str, allows_http: bool) -> io::Result<()
 }
 
 #[derive(Clone, Debug)]
-pub(super) struct HyperTransport(Client<HttpsConnector<TcpConnector>, HttpRequestBody>);
+pub(super) struct HyperTransport(fen_http::HttpClient<HttpRequestBody>);
 
 impl HyperTransport {
     /// Creates a client that trusts the CA certificates in a file, or those of the system.
     pub(super) fn new(authority: Option<&Path>) -> io::Result<Self> {
-        let certificates: Vec<CertificateDer<'static>> = match authority {
-            Some(file) => CertificateDer::pem_file_iter(file)
-                .and_then(Iterator::collect)
-                .map_err(|error| invalid_input(format!("AWS_CA_BUNDLE: {}: {error}", file.display())))?,
-            None => rustls_native_certs::load_native_certs().certs,
-        };
-        let mut roots = RootCertStore::empty();
-        roots.add_parsable_certificates(certificates);
-        let tls = ClientConfig::builder_with_provider(Arc::new(rustls::crypto::ring::default_provider()))
-            .with_safe_default_protocol_versions()
-            .map_err(io::Error::other)?
-            .with_root_certificates(roots)
-            .with_no_client_auth();
-        let mut tcp = TcpConnector::new();
-        tcp.enforce_http(false);
-        tcp.set_nodelay(true);
-        tcp.set_connect_timeout(Some(CONNECT_TIMEOUT));
-        let connector = HttpsConnectorBuilder::new()
-            .with_tls_config(tls)
-            .https_or_http()
-            .enable_http1()
-            .wrap_connector(tcp);
-        Ok(Self(Client::builder(TokioExecutor::new()).build(connector)))
-    }
-
-    async fn send_request(&self, request: HttpRequest) -> Result<HttpResponse, HttpError> {
-        let method = request.method().clone();
-        let response = self.0.request(request).await.map_err(|error| {
-            http_error(
-                if error.is_connect() { HttpErrorKind::Connect } else { HttpErrorKind::Request },
-                &error,
-            )
-        })?;
-        let (parts, body) = response.into_parts();
-        let body = body.collect().await.map_err(|error| http_error(HttpErrorKind::Interrupted, &error))?;
-        let body = body.to_bytes();
-        check_response(&method, parts.status, &body)
-            .map_err(|error| HttpError::new(HttpErrorKind::Decode, error))?;
-        Ok(HttpResponse::from_parts(parts, HttpResponseBody::from(body)))
+        let roots = fen_http::root_certificates(authority)
+            .map_err(|error| invalid_input(format!("AWS_CA_BUNDLE: {error}")))?;
+        fen_http::HttpClient::new(roots, None, Some(CONNECT_TIMEOUT)).map(Self).map_err(io::Error::other)
     }
 }
 
@@ -127,19 +80,27 @@ fn check_response(method: &Method, status: StatusCode, body: &[u8]) -> Result<()
     Ok(())
 }
 
-/// Converts an error, with the innermost cause as its message.
-fn http_error(kind: HttpErrorKind, mut error: &(dyn Error + 'static)) -> HttpError {
-    while let Some(source) = error.source() {
-        error = source;
-    }
-    HttpError::new(kind, io::Error::other(error.to_string()))
+/// Classifies an error, so that `object_store` knows whether it may retry the request.
+fn http_error(error: fen_http::HttpError) -> HttpError {
+    let kind = match &error {
+        fen_http::HttpError::Request(error) if error.is_connect() => HttpErrorKind::Connect,
+        fen_http::HttpError::Request(_) => HttpErrorKind::Request,
+        fen_http::HttpError::Body(_) => HttpErrorKind::Interrupted,
+        fen_http::HttpError::Timeout(_) => HttpErrorKind::Timeout,
+    };
+    HttpError::new(kind, error)
 }
 
 #[async_trait]
 impl HttpService for HyperTransport {
     async fn call(&self, request: HttpRequest) -> Result<HttpResponse, HttpError> {
-        let response = tokio::time::timeout(REQUEST_TIMEOUT, self.send_request(request)).await;
-        response.map_err(|elapsed| HttpError::new(HttpErrorKind::Timeout, elapsed))?
+        let method = request.method().clone();
+        let response = self.0.send(request, REQUEST_TIMEOUT, usize::MAX).await.map_err(http_error)?;
+        let (parts, body) = response.into_parts();
+        let body = body.map_err(http_error)?;
+        check_response(&method, parts.status, &body)
+            .map_err(|error| HttpError::new(HttpErrorKind::Decode, error))?;
+        Ok(HttpResponse::from_parts(parts, HttpResponseBody::from(body)))
     }
 }
 
