@@ -3,6 +3,7 @@
 use super::error::WriteError;
 use super::reason::Reason;
 use super::values::{self, AMOUNT_MINOR_UNITS_MAX, AccountNumber, Agent, CurrencyAmount};
+use fen_payments::iso::writer::XmlWriter;
 use jiff::Timestamp;
 use jiff::civil::Date;
 
@@ -10,26 +11,20 @@ use jiff::civil::Date;
 pub(super) const ID_LENGTH_MAX: usize = 35;
 
 /// An XML document under construction. It keeps the first error, so callers check once at the end.
+/// Writing to memory cannot fail.
 pub(super) struct ElementWriter {
-    xml: String,
-    open_elements: Vec<&'static str>,
+    xml: XmlWriter<Vec<u8>>,
     error: Option<WriteError>,
 }
 
 impl ElementWriter {
     pub(super) fn new() -> Self {
-        let mut xml = String::with_capacity(2048);
-        xml.push_str("<?xml version=\"1.0\" encoding=\"UTF-8\"?>\n");
-        Self { xml, open_elements: Vec::new(), error: None }
+        Self { xml: XmlWriter::compact(), error: None }
     }
 
     /// Closes all open elements and returns the document.
-    pub(super) fn finish(mut self) -> Result<Vec<u8>, WriteError> {
-        while !self.open_elements.is_empty() {
-            self.close();
-        }
-        self.xml.push('\n');
-        self.error.map_or(Ok(self.xml.into_bytes()), Err)
+    pub(super) fn finish(self) -> Result<Vec<u8>, WriteError> {
+        self.error.map_or(Ok(self.xml.finish().unwrap_or_default()), Err)
     }
 
     pub(super) fn record_error_unless(
@@ -45,22 +40,16 @@ impl ElementWriter {
 
     /// Opens the nested elements of a path such as `Id/Othr`. One [`ElementWriter::close`] closes them all.
     pub(super) fn open(&mut self, path: &'static str) {
-        for name in path.split('/') {
-            self.xml.extend(["<", name, ">"]);
-        }
-        self.open_elements.push(path);
+        let _in_memory = self.xml.open(path);
     }
 
     /// Opens an element in the namespace of a message, such as `pacs.008.001.08`.
     pub(super) fn open_in_namespace(&mut self, name: &'static str, message_name: &str) {
-        self.xml.extend(["<", name, " xmlns=\"urn:iso:std:iso:20022:tech:xsd:", message_name, "\">"]);
-        self.open_elements.push(name);
+        let _in_memory = self.xml.open_in_namespace(name, message_name);
     }
 
     pub(super) fn close(&mut self) {
-        for name in self.open_elements.pop().into_iter().flat_map(|path| path.rsplit('/')) {
-            self.xml.extend(["</", name, ">"]);
-        }
+        let _in_memory = self.xml.close();
     }
 
     pub(super) fn write_text(&mut self, path: &'static str, text: &str, length_max: usize) {
@@ -69,18 +58,7 @@ impl ElementWriter {
             path,
             "is empty, too long or has a control character",
         );
-        self.open(path);
-        for character in text.chars() {
-            match character {
-                '&' => self.xml.push_str("&amp;"),
-                '<' => self.xml.push_str("&lt;"),
-                '>' => self.xml.push_str("&gt;"),
-                // A parser would turn a literal carriage return into a line feed.
-                '\r' => self.xml.push_str("&#13;"),
-                _ => self.xml.push(character),
-            }
-        }
-        self.close();
+        let _in_memory = self.xml.write_text_element(path, text);
     }
 
     pub(super) fn write_optional_text(&mut self, path: &'static str, text: Option<&str>, length_max: usize) {
@@ -122,17 +100,7 @@ impl ElementWriter {
     pub(super) fn write_amount(&mut self, name: &'static str, money: &CurrencyAmount) {
         self.record_error_unless(values::is_currency_code(&money.currency), name, "has an invalid currency");
         self.record_error_unless(money.minor <= AMOUNT_MINOR_UNITS_MAX, name, "has more than 18 digits");
-        self.xml.extend([
-            "<",
-            name,
-            " Ccy=\"",
-            &money.currency,
-            "\">",
-            &money.to_decimal_string(),
-            "</",
-            name,
-            ">",
-        ]);
+        let _in_memory = self.xml.write_decimal_amount(name, &money.to_decimal_string(), &money.currency);
     }
 
     pub(super) fn write_date(&mut self, path: &'static str, date: Option<Date>) {

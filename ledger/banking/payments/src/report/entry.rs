@@ -29,11 +29,11 @@ pub(super) fn write_statement_entry<W: Write>(
     if loan_posting(transfer) == Some("reversed") || ids::is_reversal(transfer) {
         writer.write_text_element("RvslInd", "true")?;
     }
-    writer.write_nested_text(&["Sts", "Cd"], "BOOK")?;
-    writer.write_nested_text(&["BookgDt", "Dt"], &format_business_date(line.booked_on))?;
-    writer.write_nested_text(&["ValDt", "Dt"], &format_business_date(line.value_on))?;
+    writer.write_text_element("Sts/Cd", "BOOK")?;
+    writer.write_text_element("BookgDt/Dt", &format_business_date(line.booked_on))?;
+    writer.write_text_element("ValDt/Dt", &format_business_date(line.value_on))?;
     writer.write_text_element("AcctSvcrRef", &id)?;
-    writer.write_nested_text(&["BkTxCd", "Prtry", "Cd"], &transfer.code.to_string())?;
+    writer.write_text_element("BkTxCd/Prtry/Cd", &transfer.code.to_string())?;
     writer.open("NtryDtls")?;
     writer.open("TxDtls")?;
     write_references(writer, &id, is_credit, details)?;
@@ -115,17 +115,13 @@ fn related_party<W: Write>(
     name: &str,
     id: &str,
 ) -> io::Result<()> {
-    if id.is_empty() {
-        return if name.is_empty() {
-            Ok(())
-        } else {
-            writer.write_nested_text(&[element, "Pty", "Nm"], name)
-        };
+    if id.is_empty() && name.is_empty() {
+        return Ok(());
     }
     writer.open(element)?;
     writer.open("Pty")?;
     writer.optional_text("Nm", name)?;
-    writer.write_nested_text(&["Id", "PrvtId", "Othr", "Id"], id)?;
+    writer.optional_text("Id/PrvtId/Othr/Id", id)?;
     writer.close()?;
     writer.close()
 }
@@ -133,9 +129,9 @@ fn related_party<W: Write>(
 /// Writes an account's `Id`: its IBAN if the payment specified it that way, otherwise its ledger id.
 pub(super) fn account_id<W: Write>(writer: &mut XmlWriter<W>, id: AccountId, name: &str) -> io::Result<()> {
     if account_id_from_iban(name) == Ok(id.get()) {
-        writer.write_nested_text(&["Id", "IBAN"], name)
+        writer.write_text_element("Id/IBAN", name)
     } else {
-        writer.write_nested_text(&["Id", "Othr", "Id"], &format_id(id.get()))
+        writer.write_text_element("Id/Othr/Id", &format_id(id.get()))
     }
 }
 
@@ -149,7 +145,7 @@ fn write_remittance<W: Write>(writer: &mut XmlWriter<W>, details: &RemittanceInf
         writer.write_text_element("Ustrd", line)?;
     }
     if !texts.reference.is_empty() {
-        writer.write_nested_text(&["Strd", "CdtrRefInf", "Ref"], &texts.reference)?;
+        writer.write_text_element("Strd/CdtrRefInf/Ref", &texts.reference)?;
     }
     writer.close()
 }

@@ -278,10 +278,10 @@ fn write_balance<W: Write>(
 ) -> io::Result<()> {
     let (credits, debits) = (balances.credits_posted.get(), balances.debits_posted.get());
     writer.open("Bal")?;
-    writer.write_nested_text(&["Tp", "CdOrPrtry", "Cd"], kind)?;
+    writer.write_text_element("Tp/CdOrPrtry/Cd", kind)?;
     writer.write_amount_element("Amt", credits.abs_diff(debits), ledger)?;
     writer.write_text_element("CdtDbtInd", if credits >= debits { "CRDT" } else { "DBIT" })?;
-    writer.write_nested_text(&["Dt", "Dt"], &date.to_string())?;
+    writer.write_text_element("Dt/Dt", &date.to_string())?;
     writer.close()
 }
 

@@ -270,7 +270,11 @@ fn write_amounts<W: Write>(
     writer.open("Amt")?;
     if requested == 0 && item.amount != AMOUNT_DUE_SENTINEL {
         // Echo the amount as written, even if it is invalid.
-        writer.write_unrounded_amount("InstdAmt", item.declared_amount, item.ledger)?;
+        writer.write_decimal_amount(
+            "InstdAmt",
+            &item.declared_amount.to_string(),
+            currency_code(item.ledger),
+        )?;
     } else {
         writer.write_amount_element("InstdAmt", requested, item.ledger)?;
     }
@@ -280,7 +284,7 @@ fn write_amounts<W: Write>(
 
 fn write_status_reason<W: Write>(writer: &mut XmlWriter<W>, code: &str, info: &str) -> std::io::Result<()> {
     writer.open("StsRsnInf")?;
-    writer.write_nested_text(&["Rsn", "Cd"], code)?;
+    writer.write_text_element("Rsn/Cd", code)?;
     let info: String = info.chars().take(ADDITIONAL_INFO_CHARACTERS_MAX).collect();
     writer.optional_text("AddtlInf", &info)?;
     writer.close()
