@@ -203,7 +203,8 @@ pub(super) fn back_up(options: &ClusterBackupArguments, json: bool) -> Result<()
     })?;
     bar.finish_and_clear();
     // Defects of earlier backups are reported below and do not affect this backup.
-    let is_verified = result.is_cross_shard_checked && result.shard_inconsistencies.is_empty();
+    let is_verified =
+        result.is_cross_shard_checked && result.shard_inconsistencies.is_empty() && result.lacks.is_empty();
     let notified = block_on(notify_nodes_of_backup(&options.reach, is_verified));
     if let Err(error) = notified {
         eprintln!("fen: the backup is complete, but no node could be notified: {error}");

@@ -10,8 +10,8 @@ use crate::ledger::PaymentLedger;
 use crate::outcome::{ItemOutcome, ItemStatus};
 use crate::plan::{ItemCommandBuilder, reservation_id};
 use crate::reason::Reason;
-use fen_book::loan::command::TIMESTAMPS_PER_EVENT;
 use fen_book::EVENTS_MAX;
+use fen_book::loan::command::TIMESTAMPS_PER_EVENT;
 
 /// What the ledger must have for a stored outcome to stand: a transfer with one of `ids`, from `timestamp_min` on.
 struct Evidence {
