@@ -106,6 +106,7 @@ const (
 	AgreementStatusRestAccountNotFound                             AgreementStatus = "rest_account_not_found"
 	AgreementStatusRuleNotFound                                    AgreementStatus = "rule_not_found"
 	AgreementStatusHoldNotFound                                    AgreementStatus = "hold_not_found"
+	AgreementStatusHoldAlreadyReleased                             AgreementStatus = "hold_already_released"
 	AgreementStatusExistsWithDifferentAmount                       AgreementStatus = "exists_with_different_amount"
 	AgreementStatusTooManyHolds                                    AgreementStatus = "too_many_holds"
 	AgreementStatusExists                                          AgreementStatus = "exists"

@@ -86,6 +86,7 @@ export const AgreementStatus = {
   rest_account_not_found: "rest_account_not_found",
   rule_not_found: "rule_not_found",
   hold_not_found: "hold_not_found",
+  hold_already_released: "hold_already_released",
   exists_with_different_amount: "exists_with_different_amount",
   too_many_holds: "too_many_holds",
   exists: "exists",

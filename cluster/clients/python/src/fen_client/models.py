@@ -97,6 +97,7 @@ class AgreementStatus(OpenEnum):
     REST_ACCOUNT_NOT_FOUND = "rest_account_not_found"
     RULE_NOT_FOUND = "rule_not_found"
     HOLD_NOT_FOUND = "hold_not_found"
+    HOLD_ALREADY_RELEASED = "hold_already_released"
     EXISTS_WITH_DIFFERENT_AMOUNT = "exists_with_different_amount"
     TOO_MANY_HOLDS = "too_many_holds"
     EXISTS = "exists"
