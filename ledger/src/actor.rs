@@ -55,12 +55,12 @@ impl Ledger {
     /// the caller is [`LOCAL_CALLER_NAME`].
     ///
     /// # Errors
-    /// Returns [`LedgerError::Unreadable`] if the name is empty or too long, or contains a line break or
+    /// Returns [`LedgerError::MalformedCommand`] if the name is empty or too long, or contains a line break or
     /// other control character.
     pub fn actor(&self, name: &str) -> LedgerResult<Actor<'_>> {
         if name.is_empty() || name.len() > CALLER_NAME_BYTES_MAX || name.chars().any(char::is_control) {
             let reason = format!("an actor name must be 1 to {CALLER_NAME_BYTES_MAX} bytes on a single line");
-            return Err(LedgerError::Unreadable(Arc::from(reason)));
+            return Err(LedgerError::MalformedCommand(Arc::from(reason)));
         }
         Ok(Actor { ledger: self, name: Arc::from(name) })
     }
@@ -205,7 +205,7 @@ pub fn opened_by(history: &impl HistorySource, ids: &[AccountId]) -> LedgerResul
 /// named, and `None` if it was not recorded or the transfer does not exist.
 ///
 /// # Errors
-/// Returns [`LedgerError::Stopped`] or [`LedgerError::Damaged`].
+/// Returns [`LedgerError::Stopped`] or [`LedgerError::CorruptHistory`].
 pub fn requested_by(history: &impl HistorySource, ids: &[TransferId]) -> LedgerResult<Vec<Option<String>>> {
     let requested_ids = ids.to_vec();
     let (lookups, callers, tail_start) = history.look(move |book| {
@@ -240,7 +240,7 @@ pub fn requested_by(history: &impl HistorySource, ids: &[TransferId]) -> LedgerR
 
 #[allow(clippy::needless_pass_by_value, reason = "`map_err` passes the error by value")]
 fn corruption_error(error: fen_store::journal::JournalError) -> LedgerError {
-    LedgerError::Damaged(error_message(&error))
+    LedgerError::CorruptHistory(error_message(&error))
 }
 
 /// Searches the sealed records before a number for the last caller named before a timestamp. Returns an empty

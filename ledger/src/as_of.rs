@@ -75,14 +75,14 @@ fn segment_of_record(number: RecordNumber) -> u32 {
 /// state.
 ///
 /// # Errors
-/// Returns [`LedgerError::Stopped`], or [`LedgerError::Damaged`] if a segment from that date on cannot be
+/// Returns [`LedgerError::Stopped`], or [`LedgerError::CorruptHistory`] if a segment from that date on cannot be
 /// read.
 pub fn read_as_of<T: Send + 'static>(
     history: &impl HistorySource,
     date: BusinessDate,
     reader: impl Fn(&AsOf<'_>) -> T + Send + Sync + 'static,
 ) -> LedgerResult<T> {
-    let corrupt = |error| LedgerError::Damaged(error_message(&error));
+    let corrupt = |error| LedgerError::CorruptHistory(error_message(&error));
     let (cutoff_timestamp, bound, mut sealed, accounts) = history.look(move |book| {
         let cutoff_timestamp = last_timestamp_of_day(book, date);
         (

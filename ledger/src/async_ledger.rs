@@ -49,7 +49,7 @@ impl QueryPool {
                 self.thread_count.fetch_sub(1, Ordering::AcqRel);
                 if threads == 0 {
                     self.in_flight.fetch_sub(1, Ordering::AcqRel);
-                    return Err(LedgerError::Open(error_message(&error)));
+                    return Err(LedgerError::CannotOpen(error_message(&error)));
                 }
             }
         }
@@ -62,7 +62,7 @@ impl QueryPool {
 impl Ledger {
     /// Runs a query on one of the ledger's threads and returns a future, so that async callers are not
     /// blocked while history is read from disk. Up to eight queries run concurrently; a query must not wait
-    /// for another. A query that panics returns [`LedgerError::Unreadable`] with the panic message.
+    /// for another. A query that panics returns [`LedgerError::MalformedCommand`] with the panic message.
     ///
     /// ```
     /// # use fen_ledger::{AccountId, Ledger, Timestamp};

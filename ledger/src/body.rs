@@ -91,7 +91,7 @@ impl Body {
             | Body::Caller(_)
             | Body::Pulse => Ok(()),
         };
-        decoded.map_err(|reason| LedgerError::Unreadable(Arc::from(reason.to_string())))
+        decoded.map_err(|reason| LedgerError::MalformedCommand(Arc::from(reason.to_string())))
     }
 
     /// Rejects a day-end that would close days after today, and a first business date after today. The ledger is

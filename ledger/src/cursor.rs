@@ -53,7 +53,7 @@ const CURSOR_BODY_BYTES: usize = 34;
 const CURSOR_BYTES: usize = CURSOR_BODY_BYTES + 4;
 
 fn cursor_error(reason: &dyn fmt::Display) -> LedgerError {
-    LedgerError::Cursor(Arc::from(reason.to_string()))
+    LedgerError::InvalidCursor(Arc::from(reason.to_string()))
 }
 
 impl Cursor {
@@ -166,11 +166,14 @@ mod tests {
             let mut changed = text.clone().into_bytes();
             changed[offset] = if changed[offset] == b'0' { b'1' } else { b'0' };
             let changed = String::from_utf8(changed).unwrap();
-            assert!(matches!(changed.parse::<Cursor>(), Err(LedgerError::Cursor(_))), "digit {offset}");
+            assert!(
+                matches!(changed.parse::<Cursor>(), Err(LedgerError::InvalidCursor(_))),
+                "digit {offset}"
+            );
         }
         for text in ["", "zz", "00", "分分分分分分分分分分分分分分分分分分分分分分分分分1"]
         {
-            assert!(matches!(text.parse::<Cursor>(), Err(LedgerError::Cursor(_))), "{text}");
+            assert!(matches!(text.parse::<Cursor>(), Err(LedgerError::InvalidCursor(_))), "{text}");
         }
     }
 }

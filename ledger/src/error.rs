@@ -9,7 +9,7 @@ use std::sync::Arc;
 pub enum LedgerError {
     /// The directory cannot be opened as a ledger. The message gives the path and the remedy.
     #[error("cannot open the ledger: {0}")]
-    Open(Arc<str>),
+    CannotOpen(Arc<str>),
     /// Storage failed while the ledger was running. The ledger stops, and the outcome of unacknowledged
     /// commands is unknown.
     #[error("the ledger has stopped: {0}")]
@@ -19,10 +19,10 @@ pub enum LedgerError {
     DiskFull(Arc<str>),
     /// Part of the history is corrupt. The rest is still readable.
     #[error("history cannot be read: {0}")]
-    Damaged(Arc<str>),
+    CorruptHistory(Arc<str>),
     /// The cursor is not valid for this query. The message gives the reason.
     #[error("invalid cursor: {0}")]
-    Cursor(Arc<str>),
+    InvalidCursor(Arc<str>),
     /// The command has too many events.
     #[error("{count} events in one command; at most {max} are allowed: send them in several commands")]
     TooManyEvents {
@@ -42,13 +42,13 @@ pub enum LedgerError {
     /// The command is malformed or fails an assertion in this release. Nothing was applied, and the ledger
     /// keeps running.
     #[error("cannot execute this command: {0}")]
-    Unreadable(Arc<str>),
+    MalformedCommand(Arc<str>),
     /// Only an in-memory ledger's clock can be advanced manually.
     #[error("only an in-memory ledger's clock can be advanced: a durable ledger uses the system clock")]
-    ClockIsNotOurs,
+    ClockNotManual,
     /// The clock would exceed the maximum timestamp.
     #[error("the clock cannot move past 2^63 - 1 nanoseconds")]
-    ClockAtItsEnd,
+    ClockOverflow,
     /// The request was rejected as a whole. Nothing was applied, and the ledger keeps running.
     #[error(transparent)]
     Invalid(#[from] InvalidRequest),
@@ -116,12 +116,12 @@ impl LedgerError {
             Self::DiskFull(_) => Remedy::SendAgain,
             Self::TooManyEvents { .. } | Self::TooLarge { .. } => Remedy::SendLess,
             Self::Stopped(_) => Remedy::OpenAgain,
-            Self::Cursor(_)
-            | Self::Unreadable(_)
-            | Self::ClockIsNotOurs
-            | Self::ClockAtItsEnd
+            Self::InvalidCursor(_)
+            | Self::MalformedCommand(_)
+            | Self::ClockNotManual
+            | Self::ClockOverflow
             | Self::Invalid(_) => Remedy::CorrectTheRequest,
-            Self::Open(_) | Self::Damaged(_) => Remedy::CallTheOperator,
+            Self::CannotOpen(_) | Self::CorruptHistory(_) => Remedy::CallTheOperator,
         }
     }
 

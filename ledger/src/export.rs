@@ -300,7 +300,7 @@ impl<'a> Export<'a> {
 
 #[expect(clippy::needless_pass_by_value, reason = "`map_err` passes the error by value")]
 fn corruption_error(error: fen_store::journal::JournalError) -> LedgerError {
-    LedgerError::Damaged(error_message(&error))
+    LedgerError::CorruptHistory(error_message(&error))
 }
 
 impl Iterator for Export<'_> {

@@ -141,7 +141,7 @@ pub struct FeedPage {
 }
 
 fn cursor_error(message: &dyn fmt::Display) -> LedgerError {
-    LedgerError::Cursor(Arc::from(message.to_string()))
+    LedgerError::InvalidCursor(Arc::from(message.to_string()))
 }
 
 impl FeedRequest {
@@ -458,7 +458,7 @@ fn build_feed_page(
 /// Returns the changes from a position onwards, oldest first.
 ///
 /// # Errors
-/// Returns [`LedgerError::Stopped`], or [`LedgerError::Cursor`] if the position is from another ledger or
+/// Returns [`LedgerError::Stopped`], or [`LedgerError::InvalidCursor`] if the position is from another ledger or
 /// shard.
 pub fn page(past: &impl HistorySource, request: &FeedRequest) -> LedgerResult<FeedPage> {
     let from = request.from;

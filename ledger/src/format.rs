@@ -20,7 +20,7 @@ pub(crate) struct FormatFile {
 }
 
 fn open_error(error: &dyn std::fmt::Display) -> LedgerError {
-    LedgerError::Open(error_message(error))
+    LedgerError::CannotOpen(error_message(error))
 }
 
 /// Reads and checks the `FORMAT` file, or creates it if the directory has none.

@@ -77,13 +77,13 @@ fn join_tail_and_sealed<T>(
 }
 
 fn corruption_error(error: &dyn std::fmt::Display) -> LedgerError {
-    LedgerError::Damaged(error_message(error))
+    LedgerError::CorruptHistory(error_message(error))
 }
 
 /// Returns an account's transfers from the in-memory part and the journal.
 ///
 /// # Errors
-/// Returns [`LedgerError::Damaged`] if a segment cannot be read.
+/// Returns [`LedgerError::CorruptHistory`] if a segment cannot be read.
 pub fn account_transfers(
     journal: &Journal,
     part: TailPart<Transfer>,
@@ -98,7 +98,7 @@ pub fn account_transfers(
 /// Returns an account's balance history from the in-memory part and the journal.
 ///
 /// # Errors
-/// Returns [`LedgerError::Damaged`] if a segment cannot be read.
+/// Returns [`LedgerError::CorruptHistory`] if a segment cannot be read.
 pub fn account_balances(
     journal: &Journal,
     part: TailPart<BalancesAfterEntry>,
@@ -122,7 +122,7 @@ pub fn tail_query(book: &Book, filter: &QueryFilter) -> (Vec<Transfer>, RecordNu
 /// Returns the transfers that match a filter.
 ///
 /// # Errors
-/// Returns [`LedgerError::Stopped`] or [`LedgerError::Damaged`].
+/// Returns [`LedgerError::Stopped`] or [`LedgerError::CorruptHistory`].
 pub fn query(past: &impl HistorySource, filter: &QueryFilter) -> LedgerResult<Vec<Transfer>> {
     let query_filter = *filter;
     let tail = past.look(move |book| tail_query(book, &query_filter))?;
@@ -135,7 +135,7 @@ pub fn query(past: &impl HistorySource, filter: &QueryFilter) -> LedgerResult<Ve
 /// Returns the transfers that match a filter, from the in-memory part and the journal.
 ///
 /// # Errors
-/// Returns [`LedgerError::Damaged`] if a segment cannot be read.
+/// Returns [`LedgerError::CorruptHistory`] if a segment cannot be read.
 pub fn query_transfers(
     journal: &Journal,
     lookup: Option<&Lookup>,
@@ -153,7 +153,7 @@ pub fn query_transfers(
 /// Looks up transfers by id. Unknown ids give `None`.
 ///
 /// # Errors
-/// Returns [`LedgerError::Stopped`] or [`LedgerError::Damaged`].
+/// Returns [`LedgerError::Stopped`] or [`LedgerError::CorruptHistory`].
 pub fn lookup(past: &impl HistorySource, ids: &[TransferId]) -> LedgerResult<Vec<Option<Transfer>>> {
     let owned_ids = ids.to_vec();
     let tail = past.look(move |book| tail_lookup(book, &owned_ids))?;
@@ -171,7 +171,7 @@ pub fn tail_lookup(book: &Book, ids: &[TransferId]) -> Vec<Option<Transfer>> {
 /// Completes a lookup by id, reading from the journal the transfers that were not found in memory.
 ///
 /// # Errors
-/// Returns [`LedgerError::Damaged`] if a segment cannot be read.
+/// Returns [`LedgerError::CorruptHistory`] if a segment cannot be read.
 pub fn lookup_transfers(
     journal: &Journal,
     ids: &[TransferId],
@@ -183,7 +183,7 @@ pub fn lookup_transfers(
 /// Like [`lookup_transfers`], but includes the records that are not transfers, such as burned ids.
 ///
 /// # Errors
-/// Returns [`LedgerError::Damaged`] if a segment cannot be read.
+/// Returns [`LedgerError::CorruptHistory`] if a segment cannot be read.
 pub fn lookup_records(
     journal: &Journal,
     ids: &[TransferId],

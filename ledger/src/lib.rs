@@ -227,7 +227,7 @@ impl Ledger {
     /// Opens the ledger in a directory, creating it if necessary. Recovers automatically after a crash.
     ///
     /// # Errors
-    /// Returns [`LedgerError::Open`] if the directory is locked by another process, is not writable, was
+    /// Returns [`LedgerError::CannotOpen`] if the directory is locked by another process, is not writable, was
     /// written by a newer release, or is corrupt. The message names the location and the remedy.
     pub fn open(directory: impl AsRef<Path>) -> LedgerResult<Self> {
         Self::open_with(directory, &Options::default())
@@ -239,7 +239,7 @@ impl Ledger {
     /// Same as [`Ledger::open`].
     pub fn open_with(directory: impl AsRef<Path>, options: &Options) -> LedgerResult<Self> {
         let disk = RealDisk::open(directory.as_ref())
-            .map_err(|error| LedgerError::Open(error::error_message(&error)))?;
+            .map_err(|error| LedgerError::CannotOpen(error::error_message(&error)))?;
         let disk: Arc<dyn Disk> = Arc::new(disk);
         let lookup = options
             .secondary_indexes
@@ -268,7 +268,7 @@ impl Ledger {
     /// work in parallel.
     ///
     /// # Errors
-    /// [`LedgerError::TooManyEvents`], [`LedgerError::TooLarge`], [`LedgerError::Unreadable`], [`LedgerError::Invalid`]:
+    /// [`LedgerError::TooManyEvents`], [`LedgerError::TooLarge`], [`LedgerError::MalformedCommand`], [`LedgerError::Invalid`]:
     /// nothing was applied, and the ledger keeps running.
     /// Returns [`LedgerError::Stopped`] if the ledger has stopped.
     pub fn submit(&self, body: Body) -> LedgerResult<Ticket> {
@@ -329,12 +329,12 @@ impl Ledger {
     /// Advances an in-memory ledger's clock and returns the new time.
     ///
     /// # Errors
-    /// Returns [`LedgerError::ClockIsNotOurs`] for a durable ledger, or [`LedgerError::ClockAtItsEnd`] if the
+    /// Returns [`LedgerError::ClockNotManual`] for a durable ledger, or [`LedgerError::ClockOverflow`] if the
     /// clock would overflow.
     pub fn tick(&self, nanoseconds: u64) -> LedgerResult<Timestamp> {
         match &self.backend {
             Backend::Memory(memory) => lock_memory_backend(memory).advance_clock(nanoseconds),
-            Backend::Durable(_) => Err(LedgerError::ClockIsNotOurs),
+            Backend::Durable(_) => Err(LedgerError::ClockNotManual),
         }
     }
 
@@ -377,7 +377,7 @@ impl Ledger {
     /// of segments moved.
     ///
     /// # Errors
-    /// Returns [`LedgerError::Damaged`] if a segment is corrupt or missing. That segment and all later ones
+    /// Returns [`LedgerError::CorruptHistory`] if a segment is corrupt or missing. That segment and all later ones
     /// stay in place.
     pub fn archive_sealed_segments_before(
         &self,
@@ -388,7 +388,7 @@ impl Ledger {
         let mut count = 0;
         for number in 0..durable.journal().sealed_chunk_count() {
             let outcome = durable.journal().archive_segment(number, before);
-            match outcome.map_err(|error| LedgerError::Damaged(error::error_message(&error)))? {
+            match outcome.map_err(|error| LedgerError::CorruptHistory(error::error_message(&error)))? {
                 fen_store::journal::ArchiveOutcome::Moved => {
                     count += 1;
                     on_archived(number);

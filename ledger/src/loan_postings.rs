@@ -70,7 +70,7 @@ pub fn control_role(id: AccountId) -> Option<&'static str> {
 /// belong to any single loan.
 ///
 /// # Errors
-/// Returns [`LedgerError::Stopped`](crate::LedgerError::Stopped) or [`LedgerError::Damaged`](crate::LedgerError::Damaged).
+/// Returns [`LedgerError::Stopped`](crate::LedgerError::Stopped) or [`LedgerError::CorruptHistory`](crate::LedgerError::CorruptHistory).
 pub fn loan_postings(
     past: &impl HistorySource,
     loan: LoanId,

@@ -39,7 +39,7 @@ impl MemoryBackend {
     fn clock_after(&self, nanoseconds: u64) -> LedgerResult<Timestamp> {
         match self.clock.get().checked_add(nanoseconds) {
             Some(clock_after) if clock_after <= TIMESTAMP_MAX.get() => Ok(Timestamp::new(clock_after)),
-            Some(_) | None => Err(LedgerError::ClockAtItsEnd),
+            Some(_) | None => Err(LedgerError::ClockOverflow),
         }
     }
 }

@@ -117,7 +117,7 @@ pub fn record_tree<P: HistorySource>(past: &P) -> LedgerResult<RecordTree<'_>> {
 /// [`HistoryHeadContent::TotalsAndBooks`], the head includes the digest of the entire ledger state.
 ///
 /// # Errors
-/// Returns [`LedgerError::Stopped`] if the ledger has stopped, or [`LedgerError::Damaged`] if a segment cannot be read.
+/// Returns [`LedgerError::Stopped`] if the ledger has stopped, or [`LedgerError::CorruptHistory`] if a segment cannot be read.
 pub fn history_head(
     past: &impl HistorySource,
     identity: u64,
@@ -258,7 +258,7 @@ impl<'a> RecordTree<'a> {
     /// Returns the root of the first `size` records, or `None` if there are fewer.
     ///
     /// # Errors
-    /// Returns [`LedgerError::Damaged`] if a segment cannot be read.
+    /// Returns [`LedgerError::CorruptHistory`] if a segment cannot be read.
     pub fn root(&mut self, size: u64) -> LedgerResult<Option<TreeHash>> {
         if size > self.size() {
             return Ok(None);
@@ -271,7 +271,7 @@ impl<'a> RecordTree<'a> {
     /// Returns the transfer with this id and its record number. A burned id is not a transfer.
     ///
     /// # Errors
-    /// Returns [`LedgerError::Damaged`] if a segment cannot be read.
+    /// Returns [`LedgerError::CorruptHistory`] if a segment cannot be read.
     pub fn find(&self, id: TransferId) -> LedgerResult<Option<(RecordNumber, Transfer)>> {
         let found = match (self.tail.find(id), self.journal) {
             (Some(tail), _) => Some(tail),
@@ -287,7 +287,7 @@ impl<'a> RecordTree<'a> {
     /// [id](fen_book::agreement::command::AgreementCommand::command_id). Scans all of history, newest first.
     ///
     /// # Errors
-    /// Returns [`LedgerError::Damaged`] if a segment cannot be read.
+    /// Returns [`LedgerError::CorruptHistory`] if a segment cannot be read.
     pub fn find_command_records(&self, id: u128) -> LedgerResult<Option<Range<u64>>> {
         // In a backward scan, a record's continuation parts come before its head.
         let mut parts: Vec<Transfer> = Vec::new();
@@ -314,7 +314,7 @@ impl<'a> RecordTree<'a> {
     /// not among them.
     ///
     /// # Errors
-    /// Returns [`LedgerError::Damaged`] if a segment cannot be read.
+    /// Returns [`LedgerError::CorruptHistory`] if a segment cannot be read.
     pub fn inclusion(&mut self, number: RecordNumber, size: u64) -> LedgerResult<Option<Vec<TreeHash>>> {
         if number.get() >= size || size > self.size() {
             return Ok(None);
@@ -328,7 +328,7 @@ impl<'a> RecordTree<'a> {
     /// first `size` records. Returns `None` if the record is not among them or has no recorded caller.
     ///
     /// # Errors
-    /// Returns [`LedgerError::Damaged`] if a segment cannot be read.
+    /// Returns [`LedgerError::CorruptHistory`] if a segment cannot be read.
     pub fn excerpt(&mut self, number: RecordNumber, size: u64) -> LedgerResult<Option<Excerpt>> {
         if number.get() >= size || size > self.size() {
             return Ok(None);
@@ -344,7 +344,7 @@ impl<'a> RecordTree<'a> {
     /// all among them.
     ///
     /// # Errors
-    /// Returns [`LedgerError::Damaged`] if a segment cannot be read.
+    /// Returns [`LedgerError::CorruptHistory`] if a segment cannot be read.
     pub fn excerpt_of(&mut self, numbers: Range<u64>, size: u64) -> LedgerResult<Option<Excerpt>> {
         if numbers.is_empty() || numbers.end > size || size > self.size() {
             return Ok(None);
@@ -386,7 +386,7 @@ impl<'a> RecordTree<'a> {
     /// `None` if there are too few records.
     ///
     /// # Errors
-    /// Returns [`LedgerError::Damaged`] if a segment cannot be read.
+    /// Returns [`LedgerError::CorruptHistory`] if a segment cannot be read.
     pub fn consistency(&mut self, older: u64, newer: u64) -> LedgerResult<Option<Vec<TreeHash>>> {
         if older > newer || newer > self.size() {
             return Ok(None);
@@ -431,7 +431,7 @@ impl<'a> RecordTree<'a> {
 
 #[expect(clippy::needless_pass_by_value, reason = "map_err passes it by value")]
 fn corruption_error(error: fen_store::journal::JournalError) -> LedgerError {
-    LedgerError::Damaged(error_message(&error))
+    LedgerError::CorruptHistory(error_message(&error))
 }
 
 impl Subtrees for RecordTree<'_> {

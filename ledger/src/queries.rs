@@ -80,7 +80,7 @@ impl Ledger {
     /// Looks up transfers by id. Unknown ids give `None`.
     ///
     /// # Errors
-    /// Returns [`crate::LedgerError::Stopped`] or [`crate::LedgerError::Damaged`].
+    /// Returns [`crate::LedgerError::Stopped`] or [`crate::LedgerError::CorruptHistory`].
     pub fn lookup_transfers(&self, ids: &[TransferId]) -> LedgerResult<Vec<Option<Transfer>>> {
         let owned_ids = ids.to_vec();
         let tail = self.look(move |book| history::tail_lookup(book, &owned_ids))?;
@@ -93,7 +93,7 @@ impl Ledger {
     /// Returns one account's transfers.
     ///
     /// # Errors
-    /// Returns [`crate::LedgerError::Stopped`] or [`crate::LedgerError::Damaged`].
+    /// Returns [`crate::LedgerError::Stopped`] or [`crate::LedgerError::CorruptHistory`].
     pub fn account_transfers(&self, filter: &AccountFilter) -> LedgerResult<Vec<Transfer>> {
         let filter = *filter;
         match &self.backend {
@@ -110,7 +110,7 @@ impl Ledger {
     /// Returns one account's balances after each of its transfers. The account must have the history flag.
     ///
     /// # Errors
-    /// Returns [`crate::LedgerError::Stopped`] or [`crate::LedgerError::Damaged`].
+    /// Returns [`crate::LedgerError::Stopped`] or [`crate::LedgerError::CorruptHistory`].
     pub fn account_balances(&self, filter: &AccountFilter) -> LedgerResult<Vec<BalancesAfterEntry>> {
         let filter = *filter;
         match &self.backend {
@@ -210,7 +210,7 @@ impl Ledger {
     /// Returns the transfers that match a filter.
     ///
     /// # Errors
-    /// Returns [`crate::LedgerError::Stopped`] or [`crate::LedgerError::Damaged`].
+    /// Returns [`crate::LedgerError::Stopped`] or [`crate::LedgerError::CorruptHistory`].
     pub fn query_transfers(&self, filter: &QueryFilter) -> LedgerResult<Vec<Transfer>> {
         history::query(self, filter)
     }

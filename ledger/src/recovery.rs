@@ -89,7 +89,7 @@ pub(crate) struct RebuiltShard {
 }
 
 fn open_error(error: &dyn std::fmt::Display) -> LedgerError {
-    LedgerError::Open(error_message(error))
+    LedgerError::CannotOpen(error_message(error))
 }
 
 /// Recovers a data directory. Commands that fail an assertion are skipped; see the module documentation.
@@ -206,7 +206,9 @@ impl RecoveryStorage {
     ) -> LedgerResult<Option<u64>> {
         let reason = panic_message(panic);
         if !replay.is_applying {
-            return Err(LedgerError::Open(Arc::from(format!("a ledger invariant was violated: {reason}"))));
+            return Err(LedgerError::CannotOpen(Arc::from(format!(
+                "a ledger invariant was violated: {reason}"
+            ))));
         }
         let book = replay.shard.book();
         let Some(failed) = replay.previously_failed_command else {
@@ -356,10 +358,10 @@ fn restore(disk: &Arc<dyn Disk>, journal: &Arc<Journal>) -> LedgerResult<Restore
 /// Adds the remedy to the error of a corrupt checkpoint that recovery could not replace with the previous one.
 fn with_restore_advice(error: LedgerError) -> LedgerError {
     const ADVICE: &str = "no earlier checkpoint is usable: restore the ledger from a backup";
-    if let LedgerError::Open(message) = &error {
-        LedgerError::Open(format!("{message}; {ADVICE}").into())
-    } else if let LedgerError::Damaged(message) = &error {
-        LedgerError::Damaged(format!("{message}; {ADVICE}").into())
+    if let LedgerError::CannotOpen(message) = &error {
+        LedgerError::CannotOpen(format!("{message}; {ADVICE}").into())
+    } else if let LedgerError::CorruptHistory(message) = &error {
+        LedgerError::CorruptHistory(format!("{message}; {ADVICE}").into())
     } else {
         error
     }

@@ -79,7 +79,7 @@ impl Ledger {
     ///
     /// # Errors
     /// Returns [`LedgerError::Stopped`](crate::LedgerError::Stopped) if the ledger has stopped, or
-    /// [`LedgerError::Damaged`](crate::LedgerError::Damaged) if a segment written since that date cannot be read.
+    /// [`LedgerError::CorruptHistory`](crate::LedgerError::CorruptHistory) if a segment written since that date cannot be read.
     pub fn trial_balance_as_of(&self, date: BusinessDate) -> LedgerResult<Vec<TrialBalanceLine>> {
         trial_balance_as_of(self, date)
     }

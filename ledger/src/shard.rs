@@ -89,7 +89,7 @@ impl Shard {
     /// Restores the shard from its last checkpoint. Replay resumes after [`Shard::applied`].
     ///
     /// # Errors
-    /// Returns [`LedgerError::Open`] if a page or the header is corrupt or from another release.
+    /// Returns [`LedgerError::CannotOpen`] if a page or the header is corrupt or from another release.
     pub fn restore(store: &PageStore, journal: Arc<Journal>) -> LedgerResult<Self> {
         Self::restore_with_indexes(store, journal, None)
     }
@@ -104,7 +104,11 @@ impl Shard {
             Err(format!("table {} is unknown to this release", page.table))
         });
         restored.map_err(|error| {
-            if let LedgerError::Damaged(message) = error { LedgerError::Open(message) } else { error }
+            if let LedgerError::CorruptHistory(message) = error {
+                LedgerError::CannotOpen(message)
+            } else {
+                error
+            }
         })
     }
 
@@ -112,7 +116,7 @@ impl Shard {
     /// pages are passed to `others` in order.
     ///
     /// # Errors
-    /// Returns [`LedgerError::Damaged`] if the data is corrupt, which another replica's copy can repair.
+    /// Returns [`LedgerError::CorruptHistory`] if the data is corrupt, which another replica's copy can repair.
     /// Otherwise same as [`Shard::restore`], plus any error from `others`.
     pub fn restore_with_other_tables(
         store: &PageStore,
@@ -128,7 +132,7 @@ impl Shard {
         indexes: Option<&Arc<dyn StoredIndexSource>>,
         others: &mut PageVisitor<'_>,
     ) -> LedgerResult<Self> {
-        let open_error = |error: &dyn std::fmt::Display| LedgerError::Open(error_message(error));
+        let open_error = |error: &dyn std::fmt::Display| LedgerError::CannotOpen(error_message(error));
         if store.generation_number() == 0 {
             let next_chunk_to_seal = 0;
             let (last_applied_index, replay_from) = (LogIndex::new(0), SegmentNumber::FIRST);
@@ -540,7 +544,11 @@ impl Shard {
 
 fn checkpoint_load_error(error: &CheckpointError) -> LedgerError {
     let message = error_message(error);
-    if error.is_corruption() { LedgerError::Damaged(message) } else { LedgerError::Open(message) }
+    if error.is_corruption() {
+        LedgerError::CorruptHistory(message)
+    } else {
+        LedgerError::CannotOpen(message)
+    }
 }
 
 /// Verifies the list of retired records and, if a page was found corrupt since the last start, every page.

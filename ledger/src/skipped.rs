@@ -177,7 +177,7 @@ impl SkippedCommandList {
 /// Builds the error returned to the sender of a skipped command.
 pub(crate) fn skipped_command_error(listed: &SkippedCommand) -> LedgerError {
     let SkippedCommand { entry, op, reason, .. } = listed;
-    LedgerError::Unreadable(Arc::from(format!(
+    LedgerError::MalformedCommand(Arc::from(format!(
         "{op} fails an assertion in this release ({reason}); it had no effect, and log entry {entry} \
          is skipped"
     )))
@@ -186,7 +186,7 @@ pub(crate) fn skipped_command_error(listed: &SkippedCommand) -> LedgerError {
 /// Reads the list of skipped commands from its file. A missing file is an empty list.
 fn read(disk: &dyn Disk) -> LedgerResult<Vec<SkippedCommand>> {
     let open_error = |error: &dyn std::fmt::Display| {
-        LedgerError::Open(Arc::from(format!("{SKIPPED_LIST_FILE_NAME}: {error}")))
+        LedgerError::CannotOpen(Arc::from(format!("{SKIPPED_LIST_FILE_NAME}: {error}")))
     };
     let file = match disk.open(Path::new(SKIPPED_LIST_FILE_NAME)) {
         Ok(file) => file,

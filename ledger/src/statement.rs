@@ -207,7 +207,7 @@ impl StatementQuery {
 /// Reads the in-memory part of a statement. Returns `None` for an unknown account.
 ///
 /// # Errors
-/// Returns [`crate::LedgerError::Cursor`] if the cursor does not belong to this statement.
+/// Returns [`crate::LedgerError::InvalidCursor`] if the cursor does not belong to this statement.
 fn read_statement_tail(book: &Book, request: &StatementQuery) -> LedgerResult<Option<UnsealedStatementPart>> {
     let Some(slot) = book.accounts().slot_of(request.account_id) else { return Ok(None) };
     let Some(account) = book.account(request.account_id) else { return Ok(None) };
@@ -256,7 +256,7 @@ fn read_statement_tail(book: &Book, request: &StatementQuery) -> LedgerResult<Op
 /// Returns a page of an account's statement, or `None` for an unknown account.
 ///
 /// # Errors
-/// Returns [`crate::LedgerError::Stopped`] if the ledger has stopped, or [`crate::LedgerError::Cursor`] if the cursor
+/// Returns [`crate::LedgerError::Stopped`] if the ledger has stopped, or [`crate::LedgerError::InvalidCursor`] if the cursor
 /// does not belong to this statement.
 pub fn statement(history: &impl HistorySource, request: &StatementQuery) -> LedgerResult<Option<Statement>> {
     if let Period::Valued { first, last } = request.period {
@@ -271,7 +271,7 @@ pub fn statement(history: &impl HistorySource, request: &StatementQuery) -> Ledg
 /// journal.
 ///
 /// # Errors
-/// Returns [`crate::LedgerError::Cursor`] if the cursor does not belong to this statement.
+/// Returns [`crate::LedgerError::InvalidCursor`] if the cursor does not belong to this statement.
 fn build_statement(
     journal: Option<&Journal>,
     tail_part: UnsealedStatementPart,

@@ -54,13 +54,13 @@ pub(crate) fn spawn(
         }
     };
     let thread = std::thread::Builder::new().name(name.to_owned()).spawn(guarded_run);
-    thread.map_err(|error| LedgerError::Open(error_message(&error)))
+    thread.map_err(|error| LedgerError::CannotOpen(error_message(&error)))
 }
 
 /// Runs caller-supplied code and converts a panic into an error.
 pub(crate) fn catch_panic<T>(query: impl FnOnce() -> T) -> LedgerResult<T> {
     catch_unwind(AssertUnwindSafe(query)).map_err(|panic| {
-        LedgerError::Unreadable(Arc::from(format!("the query panicked: {}", panic_message(&*panic))))
+        LedgerError::MalformedCommand(Arc::from(format!("the query panicked: {}", panic_message(&*panic))))
     })
 }
 
@@ -85,7 +85,7 @@ mod tests {
         assert!(receiver.recv().is_err());
         assert!(stop.wait_for_error().to_string().contains("debits equal credits"));
         thread.unwrap().join().unwrap();
-        stop.record(LedgerError::ClockAtItsEnd);
+        stop.record(LedgerError::ClockOverflow);
         assert!(
             stop.wait_for_error().to_string().contains("debits equal credits"),
             "the first reason is retained"

@@ -235,7 +235,7 @@ fn open_rejects_locked_or_incompatible_directory() {
     let first = Ledger::open(directory.path()).unwrap();
     let second = Ledger::open(directory.path());
     assert!(
-        matches!(&second, Err(LedgerError::Open(message)) if message.contains("in use")),
+        matches!(&second, Err(LedgerError::CannotOpen(message)) if message.contains("in use")),
         "{:?}",
         second.err()
     );
@@ -244,14 +244,14 @@ fn open_rejects_locked_or_incompatible_directory() {
     std::fs::write(directory.path().join("FORMAT"), "fen ledger, format 99\nidentity 1\n").unwrap();
     let newer = Ledger::open(directory.path());
     assert!(
-        matches!(&newer, Err(LedgerError::Open(message)) if message.contains("newer release")),
+        matches!(&newer, Err(LedgerError::CannotOpen(message)) if message.contains("newer release")),
         "{:?}",
         newer.err()
     );
     std::fs::write(directory.path().join("FORMAT"), "fen ledger, format 1\nidentity 1\n").unwrap();
     let older = Ledger::open(directory.path());
     assert!(
-        matches!(&older, Err(LedgerError::Open(message)) if message.contains("format 1 from an older release")),
+        matches!(&older, Err(LedgerError::CannotOpen(message)) if message.contains("format 1 from an older release")),
         "{:?}",
         older.err()
     );

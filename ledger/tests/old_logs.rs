@@ -122,7 +122,7 @@ fn invalid_commands_are_rejected_before_the_log() {
     let disk = MemoryDisk::new();
     let ledger = open(&disk);
     for body in [Body::Loans(vec![1, 2, 3]), Body::Batch(vec![1, 2, 3]), Body::Behave(Behaviour::new(99))] {
-        assert!(matches!(ledger.submit(body), Err(LedgerError::Unreadable(_))));
+        assert!(matches!(ledger.submit(body), Err(LedgerError::MalformedCommand(_))));
     }
     let large = Body::Loans(vec![0; 2 << 20]);
     assert!(matches!(ledger.submit(large), Err(LedgerError::TooLarge { .. })));

@@ -63,7 +63,7 @@ fn failing_command_is_skipped_without_affecting_others() {
     // All are in flight together. Commands behind the failing one still get their results.
     let tickets = [2, FAILING_ID, 3, 4].map(|id| ledger.submit(Body::Transfers(vec![transfer(id)])).unwrap());
     let [before, failed, after, last] = tickets.map(fen_ledger::Ticket::wait);
-    let Err(LedgerError::Unreadable(reason)) = failed else {
+    let Err(LedgerError::MalformedCommand(reason)) = failed else {
         panic!("the sender should get an error: {failed:?}")
     };
     assert!(reason.contains("an injected failure"), "{reason}");
@@ -73,7 +73,10 @@ fn failing_command_is_skipped_without_affecting_others() {
     assert_eq!(operation_names(&listed), ["create_transfers"]);
 
     // A resent command never reaches the log and causes no interruption.
-    assert!(matches!(ledger.create_transfers(&[transfer(FAILING_ID)]), Err(LedgerError::Unreadable(_))));
+    assert!(matches!(
+        ledger.create_transfers(&[transfer(FAILING_ID)]),
+        Err(LedgerError::MalformedCommand(_))
+    ));
     assert_eq!(ledger.skipped_commands(), listed);
     let digest = ledger.digest().unwrap();
     drop(ledger);

@@ -106,7 +106,7 @@ pub(crate) fn restore_ledger(
         restore_page(page, bytes).map_err(|error| error.to_string())
     });
     let mut shard = restored.map_err(|error| {
-        if matches!(error, LedgerError::Damaged(_)) {
+        if matches!(error, LedgerError::CorruptHistory(_)) {
             CorruptionError::new_io_error(error)
         } else {
             io::Error::other(error)

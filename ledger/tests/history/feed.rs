@@ -67,7 +67,7 @@ fn feed_returns_every_change_once_in_order() {
         pages(&world.ledger, FeedRequest { limit: 8_189, ..FeedRequest::default() }).pop().unwrap().next;
     let other_ledger = Ledger::in_memory(Timestamp::new(1));
     match other_ledger.feed(&FeedRequest { from: end, limit: 1, ..FeedRequest::default() }) {
-        Err(LedgerError::Cursor(message)) => {
+        Err(LedgerError::InvalidCursor(message)) => {
             assert!(message.contains("another ledger or shard"), "{message}");
         }
         other => panic!("{other:?}"),
@@ -76,12 +76,12 @@ fn feed_returns_every_change_once_in_order() {
     parts[0] = "70000".to_owned();
     let forged = FeedRequest { from: parts.join(".").parse().unwrap(), limit: 1, ..FeedRequest::default() };
     match world.ledger.feed(&forged) {
-        Err(LedgerError::Cursor(message)) => {
+        Err(LedgerError::InvalidCursor(message)) => {
             assert!(message.contains("the preceding entry in this ledger is different"), "{message}");
         }
         other => panic!("{other:?}"),
     }
-    assert!(matches!("1.2".parse::<FeedPosition>(), Err(LedgerError::Cursor(_))));
+    assert!(matches!("1.2".parse::<FeedPosition>(), Err(LedgerError::InvalidCursor(_))));
     // Before the first transfer, accounts distinguish one ledger from another.
     let first = FeedRequest { limit: 1, ..FeedRequest::default() };
     let from = world.ledger.feed(&first).unwrap().next;
@@ -94,7 +94,7 @@ fn feed_returns_every_change_once_in_order() {
         ..Account::default()
     };
     other_ledger.create_accounts(&[account]).unwrap();
-    assert!(matches!(other_ledger.feed(&FeedRequest { from, ..first }), Err(LedgerError::Cursor(_))));
+    assert!(matches!(other_ledger.feed(&FeedRequest { from, ..first }), Err(LedgerError::InvalidCursor(_))));
 
     // A corrupt block is reported as a gap, and everything else is returned.
     let corrupt = segment(&world.disk, 1);

@@ -154,7 +154,7 @@ fn foreign_cursor_is_rejected() {
         ledger.statement(&StatementQuery { limit, ..request }).unwrap().unwrap().next
     };
     let rejection = |request: &StatementQuery| match ledgers[1].statement(request) {
-        Err(LedgerError::Cursor(message)) => message.to_string(),
+        Err(LedgerError::InvalidCursor(message)) => message.to_string(),
         other => panic!("{other:?}"),
     };
     let local_cursor = cursor(&ledgers[1], 5);

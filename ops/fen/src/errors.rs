@@ -31,7 +31,7 @@ pub(crate) fn open(directory: &Path) -> Result<Ledger, Failure> {
     })
 }
 
-/// Returns the reason if a path is locked or is not a directory. [`LedgerError::Open`] has only English text, so
+/// Returns the reason if a path is locked or is not a directory. [`LedgerError::CannotOpen`] has only English text, so
 /// this repeats the failed step to get a typed error.
 fn unusable_directory(path: &Path) -> Option<String> {
     match RealDisk::open(path).err()? {
@@ -50,10 +50,10 @@ fn unusable_directory(path: &Path) -> Option<String> {
 /// Renders a ledger error in the user's language. The details stay in English.
 fn translate_ledger_error(error: &LedgerError) -> String {
     match error {
-        LedgerError::Open(reason) => translate!("cli-common-cannot-open-ledger", reason),
+        LedgerError::CannotOpen(reason) => translate!("cli-common-cannot-open-ledger", reason),
         LedgerError::DiskFull(reason) => translate!("cli-common-disk-is-full", reason),
-        LedgerError::Damaged(reason) => translate!("cli-common-history-is-corrupt", reason),
-        LedgerError::Cursor(reason) => translate!("cli-common-invalid-cursor", reason),
+        LedgerError::CorruptHistory(reason) => translate!("cli-common-history-is-corrupt", reason),
+        LedgerError::InvalidCursor(reason) => translate!("cli-common-invalid-cursor", reason),
         LedgerError::Invalid(InvalidRequest::FutureDay { through, today }) => {
             translate!("cli-common-day-is-after-today", through, today)
         }
@@ -61,9 +61,9 @@ fn translate_ledger_error(error: &LedgerError) -> String {
         | LedgerError::Stopped(_)
         | LedgerError::TooManyEvents { .. }
         | LedgerError::TooLarge { .. }
-        | LedgerError::Unreadable(_)
-        | LedgerError::ClockIsNotOurs
-        | LedgerError::ClockAtItsEnd => error.to_string(),
+        | LedgerError::MalformedCommand(_)
+        | LedgerError::ClockNotManual
+        | LedgerError::ClockOverflow => error.to_string(),
     }
 }
 
@@ -100,17 +100,19 @@ pub(crate) fn ca_failure(error: CertificateError) -> Failure {
 /// Converts a rejected query, corrupt history or a stopped ledger to a command failure.
 pub(crate) fn ledger_failure(error: &LedgerError) -> Failure {
     match error {
-        LedgerError::Cursor(_) => Failure::rejected(translate_ledger_error(error))
+        LedgerError::InvalidCursor(_) => Failure::rejected(translate_ledger_error(error))
             .with_help(text!("cli-common-start-again-without-cursor")),
-        LedgerError::Damaged(_) | LedgerError::Invalid(_) => Failure::rejected(translate_ledger_error(error)),
-        LedgerError::Open(_)
+        LedgerError::CorruptHistory(_) | LedgerError::Invalid(_) => {
+            Failure::rejected(translate_ledger_error(error))
+        }
+        LedgerError::CannotOpen(_)
         | LedgerError::Stopped(_)
         | LedgerError::DiskFull(_)
         | LedgerError::TooManyEvents { .. }
         | LedgerError::TooLarge { .. }
-        | LedgerError::Unreadable(_)
-        | LedgerError::ClockIsNotOurs
-        | LedgerError::ClockAtItsEnd => ledger_stopped_failure(error),
+        | LedgerError::MalformedCommand(_)
+        | LedgerError::ClockNotManual
+        | LedgerError::ClockOverflow => ledger_stopped_failure(error),
     }
 }
 
@@ -220,7 +222,12 @@ mod tests {
 
     #[test]
     fn english_translations_match_library_error_messages() {
-        for variant in [LedgerError::Open, LedgerError::DiskFull, LedgerError::Damaged, LedgerError::Cursor] {
+        for variant in [
+            LedgerError::CannotOpen,
+            LedgerError::DiskFull,
+            LedgerError::CorruptHistory,
+            LedgerError::InvalidCursor,
+        ] {
             let error = variant("detail".into());
             assert_eq!(super::translate_ledger_error(&error), error.to_string());
         }

@@ -165,14 +165,14 @@ fn execute(books: &dyn Connection, line: &str, command: ExecCommand) -> LineResu
     let reason = match error {
         // An error for this line only, such as a denial or a command that a sharded cluster cannot execute.
         ConnectionError::Rejected(rejected) => rejected.message,
-        ConnectionError::Ledger(end @ LedgerError::ClockAtItsEnd) => {
+        ConnectionError::Ledger(end @ LedgerError::ClockOverflow) => {
             format!("{end}; nothing more can be posted")
         }
         // The line had no effect, and the ledger is still running.
         ConnectionError::Ledger(
             error @ (LedgerError::DiskFull(_)
             | LedgerError::TooLarge { .. }
-            | LedgerError::Unreadable(_)
+            | LedgerError::MalformedCommand(_)
             | LedgerError::Invalid(_)),
         ) => error.to_string(),
         ConnectionError::Ledger(error) => return Err(ledger_stopped_failure(&error)),

@@ -190,10 +190,10 @@ fn store_product(
         Err(
             error @ (ConnectionError::Rejected(_)
             | ConnectionError::Ledger(
-                LedgerError::ClockAtItsEnd
+                LedgerError::ClockOverflow
                 | LedgerError::DiskFull(_)
                 | LedgerError::TooLarge { .. }
-                | LedgerError::Unreadable(_),
+                | LedgerError::MalformedCommand(_),
             )),
         ) => Err(rejected(&error.to_string()).with_code(error.code())),
         Err(error) => return Err(error.into()),

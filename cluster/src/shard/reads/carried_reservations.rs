@@ -163,7 +163,7 @@ impl ShardReader<'_> {
     }
 }
 
-/// A failed read of history. Unlike [`LedgerError::Damaged`], it distinguishes unavailable from corrupt segments.
+/// A failed read of history. Unlike [`LedgerError::CorruptHistory`], it distinguishes unavailable from corrupt segments.
 #[derive(Debug, thiserror::Error)]
 enum ReadError {
     #[error(transparent)]

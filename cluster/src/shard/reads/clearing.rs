@@ -27,7 +27,7 @@ fn settled_clearing_totals(
         let request = StatementQuery { account_id, period, direction, after, limit: LINES_MAX };
         let Some(page) = statement(past, &request)? else { break };
         if let Some(error) = page.faults.first() {
-            return Err(LedgerError::Damaged(error.clone()));
+            return Err(LedgerError::CorruptHistory(error.clone()));
         }
         for line in &page.lines {
             let is_source = line.transfer.credit_account_id == account_id;

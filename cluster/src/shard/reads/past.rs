@@ -79,16 +79,16 @@ impl ShardHistory<'_> {
     fn to_serve_error(&self, error: &LedgerError) -> ServeError {
         let read_error = self.read_error.lock().unwrap_or_else(PoisonError::into_inner).take();
         let cause = match error {
-            LedgerError::Cursor(_) => ErrorCause::for_field_path("after"),
-            LedgerError::Damaged(_)
-            | LedgerError::Open(_)
+            LedgerError::InvalidCursor(_) => ErrorCause::for_field_path("after"),
+            LedgerError::CorruptHistory(_)
+            | LedgerError::CannotOpen(_)
             | LedgerError::Stopped(_)
             | LedgerError::DiskFull(_) => ErrorCause::StorageFailure,
             LedgerError::TooManyEvents { .. }
             | LedgerError::TooLarge { .. }
-            | LedgerError::Unreadable(_)
-            | LedgerError::ClockIsNotOurs
-            | LedgerError::ClockAtItsEnd
+            | LedgerError::MalformedCommand(_)
+            | LedgerError::ClockNotManual
+            | LedgerError::ClockOverflow
             | LedgerError::Invalid(_) => ErrorCause::InvalidInput,
         };
         read_error.unwrap_or_else(|| ServeError::invalid(cause, error))

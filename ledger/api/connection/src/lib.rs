@@ -224,18 +224,18 @@ impl ConnectionError {
             Self::InvalidCursor(_)
             | Self::InvalidConfig(_)
             | Self::Ledger(
-                LedgerError::Cursor(_)
+                LedgerError::InvalidCursor(_)
                 | LedgerError::TooManyEvents { .. }
                 | LedgerError::TooLarge { .. }
-                | LedgerError::Unreadable(_)
-                | LedgerError::ClockIsNotOurs
-                | LedgerError::ClockAtItsEnd
+                | LedgerError::MalformedCommand(_)
+                | LedgerError::ClockNotManual
+                | LedgerError::ClockOverflow
                 | LedgerError::Invalid(_),
             ) => ErrorCode::InvalidRequest,
             Self::Unreachable(_)
-            | Self::Ledger(LedgerError::Open(_) | LedgerError::Stopped(_) | LedgerError::Damaged(_)) => {
-                ErrorCode::Unavailable
-            }
+            | Self::Ledger(
+                LedgerError::CannotOpen(_) | LedgerError::Stopped(_) | LedgerError::CorruptHistory(_),
+            ) => ErrorCode::Unavailable,
         }
     }
 }
