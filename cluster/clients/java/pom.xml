@@ -3,7 +3,7 @@
   <modelVersion>4.0.0</modelVersion>
   <groupId>fen</groupId>
   <artifactId>fen-client</artifactId>
-  <version>0.3.0</version>
+  <version>0.5.0</version>
   <name>fen-client</name>
   <description>Client for Fen, a core-banking ledger, with no dependencies</description>
   <properties>
