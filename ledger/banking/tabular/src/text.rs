@@ -4,7 +4,7 @@
 //! that names their line: no legacy encoding is guessed, and no character is replaced.
 //!
 //! Unicode without a mark is recognised in two cases, because stored files and the ids of imported rows depend
-//! on it: UTF-16 that starts with an ASCII character, and UTF-8 for which a legacy encoding is stated.
+//! on it: UTF-16, by its zero bytes, and UTF-8 for which a legacy encoding is stated.
 
 use crate::lines::LineCounter;
 use encoding_rs::{Decoder, DecoderResult, Encoding};
@@ -189,16 +189,14 @@ impl<R: Read> TextReader<R> {
     /// Returns the Unicode encoding that replaces the stated one from the current chunk on, if any.
     fn unicode_without_mark(&self) -> Option<&'static Encoding> {
         let stated = self.decoder.encoding();
-        match self.input[..] {
-            _ if !self.is_ascii_so_far || !stated.is_ascii_compatible() => None,
-            [1..=127, 0, ..] if self.is_first_chunk => Some(encoding_rs::UTF_16LE),
-            [0, 1..=127, ..] if self.is_first_chunk => Some(encoding_rs::UTF_16BE),
-            _ => {
-                // An accidental UTF-8 sequence is rare in single-byte encodings, but not in double-byte ones.
-                let characters_min = if stated.is_single_byte() { 1 } else { 4 };
-                (count_utf_8_characters(&self.input) >= characters_min).then_some(encoding_rs::UTF_8)
-            }
+        if !self.is_ascii_so_far || !stated.is_ascii_compatible() {
+            return None;
         }
+        // An accidental UTF-8 sequence is rare in single-byte encodings, but not in double-byte ones.
+        let characters_min = if stated.is_single_byte() { 1 } else { 4 };
+        let utf_16 = if self.is_first_chunk { detect_utf_16(&self.input) } else { None };
+        utf_16
+            .or_else(|| (count_utf_8_characters(&self.input) >= characters_min).then_some(encoding_rs::UTF_8))
     }
 }
 
@@ -212,6 +210,18 @@ impl<R: Read> Read for TextReader<R> {
             }
         }
         self.output.read(buffer)
+    }
+}
+
+/// Recognises UTF-16, whose digits, delimiters and line endings have a zero in every other byte. No other text has zeros.
+fn detect_utf_16(bytes: &[u8]) -> Option<&'static Encoding> {
+    let pairs = bytes.chunks_exact(2).take(2_048);
+    let zeros = |position: usize| pairs.clone().filter(|pair| pair[position] == 0).count();
+    let is_high_byte = |high, low| zeros(high) * 8 > pairs.len() && zeros(low) * 10 < zeros(high);
+    if is_high_byte(1, 0) {
+        Some(encoding_rs::UTF_16LE)
+    } else {
+        is_high_byte(0, 1).then_some(encoding_rs::UTF_16BE)
     }
 }
 
@@ -260,7 +270,7 @@ mod tests {
             }
         }
         let chinese = "日期,金额,摘要\n2025-03-01,12.50,工资\n";
-        assert!(read(&utf_16(chinese, u16::to_le_bytes), None).is_err());
+        assert_eq!(read(&utf_16(chinese, u16::to_le_bytes), None).as_deref(), Ok(chinese));
         assert_eq!(read(&utf_16(chinese, u16::to_le_bytes), Some("utf-16le")).as_deref(), Ok(chinese));
         let late = "x".repeat(200_000) + SAMPLE_TEXT;
         assert_eq!(read(late.as_bytes(), Some("latin-1")).as_deref(), Ok(&*late));
