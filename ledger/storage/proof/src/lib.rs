@@ -45,6 +45,5 @@ pub use excerpt::Excerpt;
 pub use file::{Consistency, Inclusion, RECORD_BYTES, VerifiedClaim, check};
 #[cfg(feature = "ring")]
 pub use note::{PublicKey, SigningKey};
-#[cfg(feature = "ring")]
 pub use sha256::{Sha256Hasher, sha256};
 pub use tree::TreeHash;
