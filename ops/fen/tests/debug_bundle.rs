@@ -70,7 +70,17 @@ fn bundle_has_diagnostics_and_nothing_private() {
     assert_eq!(again.status.code(), Some(1), "an existing directory is not overwritten");
 
     nodes.write_config(2, "decade");
-    let seed = ["cluster", "seed", "--config", "node-2.toml", "restore", "backup", "node-2.toml"];
+    let seed = [
+        "cluster",
+        "seed",
+        "--config",
+        "node-2.toml",
+        "restore",
+        "backup",
+        "node-2.toml",
+        "--key",
+        "authority/backup.key",
+    ];
     assert!(
         !nodes.run_ok(&seed).contains("nothing to do") && nodes.directory().join("node-2/shards").exists()
     );

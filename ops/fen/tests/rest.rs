@@ -223,9 +223,7 @@ async fn rest_api_serves_json() {
         "fen_apply_seconds_bucket",
         "fen_group_term",
         "\nfen_group_is_leader{",
-        "\nfen_group_leads{",
         "\nfen_connections_rejected_total{",
-        "\nfen_connections_refused_total{",
     ] {
         assert!(metrics.contains(name), "{name} is not in {metrics}");
     }

@@ -304,6 +304,10 @@ impl ScopedRoleGrant {
             // A backup copies the entire ledger.
             return self.scope() == Scope::default();
         }
+        if operation == Operation::WithdrawConsent {
+            // A consent applies to all currencies.
+            return self.ledger.is_none();
+        }
         // A product that is being registered is in no role's scope yet.
         // A hold or collateral can secure a loan of any product.
         let is_outside_products =
