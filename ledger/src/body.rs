@@ -79,7 +79,7 @@ impl Body {
                 Err(DecodeError::UnsupportedBehaviourVersion { version: *version })
             }
             Body::Caller(name) if name.len() > CALLER_NAME_BYTES_MAX => {
-                Err(DecodeError::CallerNameTooLong { bytes: name.len() })
+                Err(DecodeError::CallerNameTooLong { bytes: name.len(), max: CALLER_NAME_BYTES_MAX })
             }
             Body::Accounts(_)
             | Body::Transfers(_)

@@ -3,8 +3,8 @@
 //! A payment between customers on different shards has a record on each shard, both under the payment's own
 //! id: from the payer to the clearing account of the shard pair, and from that account to the payee. Both
 //! records have a [`TransferFlags::CROSS_SHARD`] flag and store the other shard's account in `pending_id`, so
-//! each identifies [payer and payee](as_asked). Until the payee's shard decides, the payer's shard holds the
-//! money [reserved](sent) without a record. A rejected payment consumes its id on both shards. Each shard
+//! each identifies [payer and payee](to_submitted_transfer). Until the payee's shard decides, the payer's shard holds the
+//! money [reserved](outgoing_reservation) without a record. A rejected payment consumes its id on both shards. Each shard
 //! holds its own part of a clearing account, and the parts sum to zero when no payment is in flight.
 //!
 //! Pending transfers, and all payments before the fifth [`Behaviour`](crate::Behaviour), use more records: on

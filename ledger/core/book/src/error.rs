@@ -3,7 +3,6 @@
 #![allow(missing_docs, reason = "each variant's message documents it")]
 
 use crate::behaviour::Behaviour;
-use crate::callers::CALLER_NAME_BYTES_MAX;
 
 /// A body that is not a valid command in this release.
 #[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
@@ -24,8 +23,8 @@ pub enum DecodeError {
     InvalidBehaviourVersion { bytes: usize },
     #[error("{bytes} bytes are not a valid caller name")]
     InvalidCallerName { bytes: usize },
-    #[error("a caller name may have at most {CALLER_NAME_BYTES_MAX} bytes, not {bytes}")]
-    CallerNameTooLong { bytes: usize },
+    #[error("a caller name may have at most {max} bytes, not {bytes}")]
+    CallerNameTooLong { bytes: usize, max: usize },
     #[error("this release supports behaviour versions up to {}, not {version}", Behaviour::NEWEST)]
     UnsupportedBehaviourVersion { version: Behaviour },
     #[error("{bytes} bytes are not a valid limit change")]

@@ -4,7 +4,7 @@
 //! A claim and all its parts are stored in the book of the debtor's account, so an assignment happens within
 //! one book. A sale pays the seller and moves the part atomically. If payer and payee are not both in this
 //! book, the part is reserved, the gateway pays with an ordinary transfer, and
-//! [`ReceivableAction::Settle`](order::ReceivableAct::Settle) reports the outcome. When the due date is
+//! [`ReceivableAction::Settle`](order::ReceivableAction::Settle) reports the outcome. When the due date is
 //! closed, the debtor's account pays every current holder. Any unpaid amount is retried at each day-end, and
 //! parties liable under recourse pay the holder and get the part back.
 //!
