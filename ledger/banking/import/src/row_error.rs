@@ -8,6 +8,18 @@ use thiserror::Error;
 const CURRENCY_HELP: &str = "set ledger.column and .values, exclude such rows with [[skip]], or list the column \
                              under `unchecked` if it is not the currency of the amount";
 
+/// A row that cannot be parsed with the mapping.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub(crate) struct BadRow {
+    /// The one-based line on which the row starts in the file.
+    pub(crate) line: u64,
+    /// The cause, with its column if it concerns one cell.
+    pub(crate) error: RowError,
+    /// The row's text, if it may be a title, total or note, meaning that nothing in it indicates a dated
+    /// transaction.
+    pub(crate) non_transaction_text: Option<String>,
+}
+
 /// The reason why a row cannot be parsed with the mapping.
 #[derive(Clone, PartialEq, Eq, Debug, Error)]
 pub(crate) enum RowError {

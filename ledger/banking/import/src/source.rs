@@ -12,7 +12,7 @@ use crate::key::{KeyFormat, derive_legacy_keys};
 use crate::mapping::{AccountNaming, ImportedKind, Mapping};
 use crate::row::{DirectionIndicator, ImportRow};
 use crate::row_checks::RowChecks;
-use crate::row_error::{CellError, CellLocation, RowError, table_error_message};
+use crate::row_error::{BadRow, CellError, CellLocation, RowError, table_error_message};
 use crate::summary_rows::{SummaryLabel, summary_kind};
 use fen_payments::values::lenient_iban_account_id;
 use fen_tabular::{
@@ -30,18 +30,6 @@ use uuid::Uuid;
 
 /// A row dated more than this many days in the future is assumed to have a mistyped year.
 const ROW_DATE_DAYS_AHEAD_MAX: u64 = 366;
-
-/// A row that cannot be parsed with the mapping.
-#[derive(Clone, PartialEq, Eq, Debug)]
-pub(crate) struct BadRow {
-    /// The one-based line on which the row starts in the file.
-    pub(crate) line: u64,
-    /// The cause, with its column if it concerns one cell.
-    pub(crate) error: RowError,
-    /// The row's text, if it may be a title, total or note, meaning that nothing in it indicates a dated
-    /// transaction.
-    pub(crate) non_transaction_text: Option<String>,
-}
 
 /// A successfully parsed row.
 pub(crate) struct ParsedRow {

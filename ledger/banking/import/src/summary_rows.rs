@@ -8,7 +8,7 @@
 
 use crate::report::SkippedLine;
 use crate::row::{DirectionIndicator, ImportRow};
-use crate::source::BadRow;
+use crate::row_error::BadRow;
 use fen_tabular::is_total_label;
 
 /// Maximum number of candidate rows held back until the whole file is read. Any further ones are treated as
