@@ -10,31 +10,32 @@
 mod departed_replicas;
 mod shard_supervisor;
 
-use crate::config::Config;
-use crate::directory::{self, Directory, DirectoryMachine};
-use crate::environment::{ClientListenerMode, NodeEnvironment};
-use crate::error::{FatalError, NodeError};
-use crate::gateway::listener::GatewayListener;
-use crate::gateway::{CallContext, Gateway};
-use crate::node::access::NodeAccess;
-use crate::node::backup::{is_partially_restored, read_restore_origin};
-use crate::node::disk_reports::PeerDiskReports;
-use crate::node::files::NodeFiles;
-use crate::node::health::{HealthProbeState, HostResources};
-use crate::node::identity::DataDirectoryIdentity;
-use crate::node::log_archive::LogArchiver;
-use crate::node::payer_texts::{RemittanceTextStore, archive::sync_texts_with_archives, catch_up};
-use crate::node::router::ShardRouter;
-use crate::node::router::timing::RequestTiming;
-use crate::node::stale_disk::{self, DiskIdentityRecords};
-use crate::node::upgrade::release_too_old_reason;
-use crate::node::{
-    NodeContext, certificate_renewal, clock_monitor, customers, disk_space, failed_commands, last_hour,
-    leadership_transfer, log_notices, reconciler, security_courier, standby, zone,
-};
+use fen_base::config::Config;
+use fen_base::environment::{ClientListenerMode, NodeEnvironment};
+use fen_base::error::{FatalError, NodeError};
+use fen_coordination::security_courier;
+use fen_gateway::listener::GatewayListener;
+use fen_gateway::{CallContext, Gateway};
 use fen_net::{
     ClusterId, Credentials, HandshakeContext, LinkPool, ListenerHandle, NodeId, PeerListener,
     ReleaseVersions, SecurityMode,
+};
+use fen_node::access::NodeAccess;
+use fen_node::backup::{is_partially_restored, read_restore_origin};
+use fen_node::directory::{self, Directory, DirectoryMachine};
+use fen_node::disk_reports::PeerDiskReports;
+use fen_node::files::NodeFiles;
+use fen_node::health::{HealthProbeState, HostResources};
+use fen_node::identity::DataDirectoryIdentity;
+use fen_node::log_archive::LogArchiver;
+use fen_node::payer_texts::{RemittanceTextStore, archive::sync_texts_with_archives, catch_up};
+use fen_node::router::ShardRouter;
+use fen_node::router::timing::RequestTiming;
+use fen_node::stale_disk::{self, DiskIdentityRecords};
+use fen_node::upgrade::release_too_old_reason;
+use fen_node::{
+    NodeContext, certificate_renewal, clock_monitor, customers, disk_space, failed_commands, last_hour,
+    leadership_transfer, log_notices, reconciler, standby, zone,
 };
 use fen_raft::{GroupId, GroupRegistry, LogWriter, ReplicationGroup, SnapshotInbox};
 use fen_store::disk_space::DiskSpace;
@@ -401,7 +402,7 @@ async fn open_log(
     cluster: ClusterId,
 ) -> Result<LogWriter, NodeError> {
     let (disk, executor, own) = (environment.disk.clone(), environment.executor.clone(), config.clone());
-    let open = move || crate::node::write_ahead_log::open(&executor, disk, &own, cluster);
+    let open = move || fen_node::write_ahead_log::open(&executor, disk, &own, cluster);
     let log_writer = environment.executor.run_blocking(open).await??;
     Ok(match &config.archive {
         Some(archive) => log_writer.with_retention(archive.unarchived_log_mb_max << 20),

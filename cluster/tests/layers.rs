@@ -1,5 +1,5 @@
-//! Checks the layering of a node, and that no crate has an import cycle, direct or indirect, between its files
-//! at any depth or between its top-level modules.
+//! Checks that no crate has an import cycle, direct or indirect, between its files at any depth or between its
+//! top-level modules.
 //!
 //! An import is a path, in a `use` declaration or in code, that starts with `crate`, `super`, `self`, a child
 //! module or an imported name. It is followed through re-exports to the file that defines the item. A `pub use`
@@ -17,10 +17,6 @@
 use crate::sources::{collect_crates, is_identifier_character, read_sources, tokens};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::path::Path;
-
-/// The layers of a node (`cluster/src`), from top to bottom. No layer may import one above it. Shared types
-/// are below all of them.
-const LAYERS: [&str; 5] = ["server", "gateway", "node", "directory", "shard"];
 
 /// The longest chain of re-exports that is followed.
 const REEXPORTS_MAX: usize = 8;
@@ -261,19 +257,6 @@ fn cycles(imports: &Imports) -> Vec<String> {
         .collect()
 }
 
-/// Describes every import of a higher layer by a lower one.
-fn layer_violations(imports: &Imports) -> Vec<String> {
-    let mut violations = Vec::new();
-    for (index, layer) in LAYERS.iter().enumerate() {
-        for (above, files) in imports.get(*layer).into_iter().flatten() {
-            if LAYERS[..index].contains(&above.as_str()) {
-                violations.push(format!("{files:?}: {layer} lies below {above} and must not import it"));
-            }
-        }
-    }
-    violations
-}
-
 #[test]
 fn imports_are_acyclic_and_layered() {
     let workspace = Path::new(env!("CARGO_MANIFEST_DIR")).parent().unwrap();
@@ -284,10 +267,6 @@ fn imports_are_acyclic_and_layered() {
         let top_level = top_level_imports(&imports);
         let found = file_cycles(&imports).into_iter().chain(cycles(&top_level));
         violations.extend(found.map(|cycle| format!("{name}: {cycle}")));
-        if name == "cluster" {
-            assert!(top_level.contains_key("gateway"), "the layer modules were not found");
-            violations.extend(layer_violations(&top_level));
-        }
     }
     assert!(names.len() > 30, "{names:?}");
     assert!(violations.is_empty(), "{}", violations.join("\n"));
@@ -354,12 +333,4 @@ fn a_cycle_that_is_closed_by_an_import_from_a_parent_is_detected() {
         ("crate::c", "use crate::a::b::B; pub struct C;"),
     ];
     assert_eq!(file_cycles(&imports_of(&sources)).len(), 1);
-}
-
-#[test]
-fn a_layer_must_not_import_a_higher_one() {
-    let sources =
-        [("crate", ""), ("crate::server", "struct S;"), ("crate::gateway::a", "use crate::server::S;")];
-    let violations = layer_violations(&top_level_imports(&imports_of(&sources)));
-    assert_eq!(violations, [r#"{"crate::gateway::a"}: gateway lies below server and must not import it"#]);
 }

@@ -25,7 +25,7 @@ STARTUP_SECONDS = 180
 def free_ports(offsets: Sequence[int]) -> int:
     """Returns a base port, below the ephemeral range, at which all `offsets` are free.
 
-    They stay reserved until this process exits, even while no node listens. As in `cluster/src/local.rs`, which searches the
+    They stay reserved until this process exits, even while no node listens. As in `cluster/base/src/local.rs`, which searches the
     same range, the reservation is a UDP socket on each port.
     """
     for _ in range(100):

@@ -7,7 +7,7 @@
 //! | version | changes |
 //! |---|---|
 //! | 3 | the hello message lists the versions that the node supports |
-//! | 4 | shard queries are identified by name and carry the client's original message (`fen_cluster`'s `cluster/src/peer_request/reads.rs`). A heartbeat is a separate request type (`fen_raft`'s `cluster/raft/src/network.rs`) |
+//! | 4 | shard queries are identified by name and carry the client's original message (`cluster/base/src/peer_request/reads.rs`). A heartbeat is a separate request type (`fen_raft`'s `cluster/raft/src/network.rs`) |
 //! | 5 | a node sends a single heartbeat for all idle groups that it leads (`fen_raft`'s `cluster/raft/src/idle.rs`). Before sending a snapshot, a leader sends the start positions of its terms (`cluster/raft/src/term_starts.rs`) |
 //!
 //! **Behaviour**: how nodes interpret the log. All replicas must derive the same state from it, whichever
@@ -18,10 +18,10 @@
 //! | version | changes |
 //! |---|---|
 //! | 1 | initial version |
-//! | 2 | corrected ledger rules, listed in `fen_book::behaviour` because standalone ledgers follow them too. A shard's time advances at half speed while it is ahead of its leader's clock (`fen_cluster`'s `cluster/src/shard/books/time.rs`). Nodes can be removed or moved, and are identified by their data directory. Nodes exchange log times (`fen_cluster`'s `cluster/src/log_time.rs`), and the cluster directory's log has entries that carry one. The cluster directory stores grants and proposals, and shard log entries record their callers |
-//! | 3 | deposits: products in the cluster directory, and commands for them. Cross-shard payments that the ledger ordered for receivables carry a flag (`fen_cluster`'s `cluster/src/shard/cross_shard_transfer/steps.rs`) |
+//! | 2 | corrected ledger rules, listed in `fen_book::behaviour` because standalone ledgers follow them too. A shard's time advances at half speed while it is ahead of its leader's clock (`cluster/shard/src/books/time.rs`). Nodes can be removed or moved, and are identified by their data directory. Nodes exchange log times (`cluster/base/src/log_time.rs`), and the cluster directory's log has entries that carry one. The cluster directory stores grants and proposals, and shard log entries record their callers |
+//! | 3 | deposits: products in the cluster directory, and commands for them. Cross-shard payments that the ledger ordered for receivables carry a flag (`cluster/shard/src/cross_shard_transfer/steps.rs`) |
 //! | 4 | corrected ledger rules for closed savings accounts, for decisions based on shared facts, and for holds that remain when a spending rule ends; loans are disbursed with their decisions. See `fen_book::behaviour` |
-//! | 5 | corrected ledger rules; see `fen_book::behaviour`. Nodes that support this version do not report a commit to followers before the entries are on their own disk (`fen_raft`'s `cluster/raft/src/peer_logs.rs`). The cluster directory's log checks a user's submissions against their daily total (`fen_cluster`'s `cluster/src/directory/daily_limits.rs`) |
+//! | 5 | corrected ledger rules; see `fen_book::behaviour`. Nodes that support this version do not report a commit to followers before the entries are on their own disk (`fen_raft`'s `cluster/raft/src/peer_logs.rs`). The cluster directory's log checks a user's submissions against their daily total (`cluster/node/src/directory/daily_limits.rs`) |
 //! | 6, 7 | the rules marked `V6` and `V7` in the tables of `fen_book::behaviour` |
 //!
 //! Any change to the effect of a log entry, any new command and any new kind of cluster directory change must

@@ -3,10 +3,10 @@
 //! The entries stay until they pin the write-ahead log, so that a replica that returns soon resumes from them. The
 //! shard's own directory is left to the operator.
 
-use crate::directory::Directory;
-use crate::error::NodeError;
-use crate::node::router::ShardRouter;
+use fen_base::error::NodeError;
 use fen_book::Behaviour;
+use fen_node::directory::Directory;
+use fen_node::router::ShardRouter;
 use fen_raft::{GroupId, LogWriter, SnapshotInbox};
 use std::time::Duration;
 use tokio::time::Instant;

@@ -3,26 +3,26 @@
 mod write_fence;
 
 use super::departed_replicas;
-use crate::config::Config;
-use crate::directory::{Directory, ShardEntry};
-use crate::environment::NodeEnvironment;
-use crate::error::NodeError;
-use crate::node::cross_shard_driver::CrossShardDriver;
-use crate::node::indexes::maintain_indexes;
-use crate::node::page_scrubber::run_page_scrubber;
-use crate::node::repair::{self, SnapshotFetcher};
-use crate::node::router::ShardRouter;
-use crate::node::wait_log::WaitLog;
-use crate::shard::copy_start::CopiedShardLogStart;
-use crate::shard::proposer::Proposer;
-use crate::shard::shard_dir::{CorruptionError, ShardDir};
-use crate::shard::{ShardMachine, read_snapshot_mark, shard_dir};
+use fen_base::config::Config;
+use fen_base::environment::NodeEnvironment;
+use fen_base::error::NodeError;
+use fen_coordination::cross_shard_driver::CrossShardDriver;
 use fen_lookup::Lookup;
 use fen_net::{LinkPool, NodeId};
+use fen_node::directory::{Directory, ShardEntry};
+use fen_node::indexes::maintain_indexes;
+use fen_node::page_scrubber::run_page_scrubber;
+use fen_node::repair::{self, SnapshotFetcher};
+use fen_node::router::ShardRouter;
+use fen_node::wait_log::WaitLog;
 use fen_raft::{
     GroupContext, GroupError, GroupId, GroupRegistry, LogWriter, Members, Peer, ReplicationGroup,
     SnapshotInbox, SnapshotMetadata, StateMachine,
 };
+use fen_shard::copy_start::CopiedShardLogStart;
+use fen_shard::proposer::Proposer;
+use fen_shard::shard_dir::{CorruptionError, ShardDir};
+use fen_shard::{ShardMachine, read_snapshot_mark, shard_dir};
 use fen_store::disk::Disk;
 use std::collections::BTreeMap;
 use std::path::PathBuf;

@@ -42,7 +42,7 @@ def wait_until(goal: str, is_reached: Callable[[], bool]) -> None:
 
 
 def free_ports(count: int) -> list[int]:
-    """Returns ports that no client or other check takes while their server is down. See `cluster/src/local.rs`."""
+    """Returns ports that no client or other check takes while their server is down. See `cluster/base/src/local.rs`."""
     ports = []
     for port in range(21_300, 21_600):
         with socket.socket() as probe:

@@ -1,5 +1,5 @@
 //! Checks a model of the cross-shard transfer protocol exhaustively. The protocol is described in
-//! `cluster/src/shard/cross_shard_transfer.rs`.
+//! `cluster/shard/src/cross_shard_transfer.rs`.
 //!
 //! The model follows one payment or reservation through `out`, `in`, `abandon`, `decide`, `end` and `ended`.
 //! Applying a command is atomic, because Raft is assumed to be correct. The environment may:

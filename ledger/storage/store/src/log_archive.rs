@@ -8,7 +8,7 @@
 //! Every byte is checksummed and each entry records its position, so a truncated, modified or misnamed file
 //! is rejected with an error that names it.
 //!
-//! Out of scope: choosing range boundaries and interpreting entries. `fen-cluster` does both.
+//! Out of scope: choosing range boundaries and interpreting entries. `fen-node` does both.
 
 use crate::disk::Disk;
 use std::io;

@@ -1,0 +1,432 @@
+//! Read-only queries to a shard. **To add a query, add one line to the table below.**
+//!
+//! From protocol [`NAMED_QUERIES_SINCE_PROTOCOL`] on, a query is sent between nodes as its name followed by the
+//! client's message. Released nodes use an earlier protocol that identifies queries by number. Those numbers
+//! stay next to the names for as long as upgrades from such nodes are supported.
+
+use super::cut::{CutRequest, InFlightTransfers, PastDayRequest};
+use super::decode_request_message;
+use super::error::PeerRequestError;
+use bytes::{Buf as _, BufMut as _, Bytes, BytesMut};
+use fen_api::wire;
+use fen_json::report::{Report, ReportDocument, ReportDocuments};
+use prost::Message;
+
+/// The first peer protocol version that identifies queries by name.
+pub(crate) const NAMED_QUERIES_SINCE_PROTOCOL: u16 = 4;
+
+/// The tag of a query identified by name. The length of the name, the name and the message follow.
+pub(super) const NAMED_QUERY_TAG: u8 = 36;
+
+/// The cost of a query. One that scans every account or loan, or much of history, is slow on a large book.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+enum QueryCost {
+    Quick,
+    Slow,
+    /// Slow, and runs on the thread that applies commands, which it blocks; see `ShardRouter::read_from_follower`.
+    BlocksStateMachine,
+}
+
+/// The parameters of a query. They are encoded only when the query is sent to another node.
+trait QueryMessage: Sized {
+    fn put(&self, bytes: &mut BytesMut);
+    fn parse(bytes: Bytes) -> Result<Self, PeerRequestError>;
+}
+
+impl<M: Message + Default> QueryMessage for M {
+    fn put(&self, bytes: &mut BytesMut) {
+        self.encode(bytes).expect("a growable buffer cannot run out of capacity");
+    }
+
+    fn parse(bytes: Bytes) -> Result<Self, PeerRequestError> {
+        decode_request_message(bytes)
+    }
+}
+
+/// A report request. Between nodes it is a [`wire::JsonCommandRequest`] with the line that `fen exec` accepts.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct ShardReportRequest(pub Box<Report>);
+
+impl QueryMessage for ShardReportRequest {
+    fn put(&self, bytes: &mut BytesMut) {
+        wire::JsonCommandRequest { json: self.0.to_request_line() }.put(bytes);
+    }
+
+    fn parse(bytes: Bytes) -> Result<Self, PeerRequestError> {
+        let report = Report::from_line(&wire::JsonCommandRequest::parse(bytes)?.json)
+            .map_err(|error| PeerRequestError::InvalidReport { field: error.field, reason: error.reason })?;
+        Ok(Self(Box::new(report)))
+    }
+}
+
+/// A query that a shard serves only if it has the expected number of slots; see `gateway/new_shards.rs`.
+#[derive(Clone, PartialEq, Debug)]
+pub struct SlotCheckedQuery {
+    /// The number of slots that the sender's cluster directory assigns to the shard.
+    pub slot_count: u32,
+    /// The query. It must not be a slot-checked query itself.
+    pub query: Box<ShardQuery>,
+}
+
+impl QueryMessage for SlotCheckedQuery {
+    fn put(&self, bytes: &mut BytesMut) {
+        bytes.put_u32_le(self.slot_count);
+        self.query.encode(NAMED_QUERIES_SINCE_PROTOCOL, bytes);
+    }
+
+    fn parse(mut bytes: Bytes) -> Result<Self, PeerRequestError> {
+        if bytes.len() < 6 {
+            return Err(PeerRequestError::TruncatedQuery);
+        }
+        let (slot_count, tag) = (bytes.get_u32_le(), bytes.get_u8());
+        // Nesting would make the depth of the recursion depend on the input.
+        if bytes[1..].starts_with(b"SlotChecked") {
+            return Err(PeerRequestError::UnknownQueryName("SlotChecked".to_owned()));
+        }
+        Ok(Self { slot_count, query: Box::new(ShardQuery::decode(tag, bytes)?) })
+    }
+}
+
+/// Converts a report's results to the message in which they are sent to another node or to a client.
+pub fn to_wire_documents(documents: ReportDocuments) -> wire::FoundLoans {
+    let message =
+        |found: Option<ReportDocument>| wire::FoundLoan { json: found.map(ReportDocument::into_json) };
+    wire::FoundLoans { found: documents.into_iter().map(message).collect() }
+}
+
+/// Defines the queries. Each line gives a query, its message and, if it has one, its number in protocol 3.
+macro_rules! queries {
+    ($($(#[$doc:meta])* $cost:ident $name:ident $(($request:ident: $message:ty))? $(= $number:literal)?;)*) => {
+        /// A read-only query to a shard.
+        #[derive(Clone, PartialEq, Debug)]
+        pub enum ShardQuery {
+            $($(#[$doc])* $name $(($message))?,)*
+        }
+
+        /// The query numbers of protocol 3.
+        const PROTOCOL_3_QUERY_NUMBERS: &[(u8, &str)] = &[$($(($number, stringify!($name)),)?)*];
+
+        impl ShardQuery {
+            /// Returns whether the query is slow on a large book.
+            pub fn is_slow_query(&self) -> bool {
+                let cost = match self.without_slot_check() {
+                    $(Self::$name { .. } => QueryCost::$cost,)*
+                };
+                cost != QueryCost::Quick
+            }
+
+            /// Returns whether the query blocks commands on the replica that serves it.
+            pub fn blocks_commands(&self) -> bool {
+                let cost = match self.without_slot_check() {
+                    $(Self::$name { .. } => QueryCost::$cost,)*
+                };
+                cost == QueryCost::BlocksStateMachine
+            }
+
+            fn name(&self) -> &'static str {
+                match self {
+                    $(Self::$name { .. } => stringify!($name),)*
+                }
+            }
+
+            fn put_message(&self, bytes: &mut BytesMut) {
+                match self {
+                    $(Self::$name $(($request))? => {
+                        $(QueryMessage::put($request, bytes);)?
+                    })*
+                }
+            }
+
+            #[allow(unused_variables, reason = "some queries have no message")]
+            fn by_name(name: &str, message: Bytes) -> Result<Self, PeerRequestError> {
+                match name {
+                    $(stringify!($name) => Ok(Self::$name $((<$message as QueryMessage>::parse(message)?))?),)*
+                    _ => Err(PeerRequestError::UnknownQueryName(name.to_owned())),
+                }
+            }
+        }
+    };
+}
+
+queries! {
+    /// Returns [`wire::Accounts`].
+    Quick Accounts(ids: wire::Ids) = 64;
+    /// Returns [`wire::Transfers`].
+    Quick Transfers(ids: wire::Ids) = 65;
+    /// The same with the records that are not transfers, such as burned ids. Since behaviour version 6.
+    Quick RecordsById(ids: wire::Ids);
+    /// Returns [`wire::Transfers`].
+    Quick AccountTransfers(filter: wire::AccountFilter) = 66;
+    /// Returns [`wire::BalanceHistory`].
+    Quick Balances(filter: wire::AccountFilter) = 67;
+    /// Returns each account with its reservations, as [`wire::AccountsWithPendingTransfers`].
+    Quick Positions(ids: wire::Ids) = 68;
+    /// The amounts that this shard's customers have reserved for accounts on other shards. Returns
+    /// [`wire::AccountsWithPendingTransfers`] with only those amounts set. A reservation that a split carried over is
+    /// listed under its hold's id, which earlier releases need, and again at the end under its original id.
+    Quick ReservedFor(ids: wire::Ids);
+    /// Returns [`wire::Accounts`].
+    Slow QueryAccounts(filter: wire::QueryFilter) = 69;
+    /// Returns [`wire::Transfers`].
+    Slow QueryTransfers(filter: wire::QueryFilter) = 70;
+    /// Returns [`wire::FoundLoans`].
+    Quick Loans(ids: wire::Ids) = 71;
+    /// Returns the report's results as [`wire::FoundLoans`].
+    Slow Report(request: ShardReportRequest);
+    /// The cross-shard payments that receivables are waiting for. Returns [`wire::Transfers`].
+    Quick ReceivablePayments;
+    /// The position of the shard's day-end; see `shard/reads/day_end.rs`. Since behaviour version 6.
+    Quick DayEndProgress;
+    /// Previews the shard's replies to messages about loan security. Request and response are encoded agreement
+    /// commands. Since behaviour version 6.
+    Quick SecurityReplies(command: Bytes);
+    /// A page of the undelivered messages about loan security, as an encoded agreement command. Since behaviour version 6.
+    Quick SecurityOutbox(offset: u64);
+    /// Returns [`wire::Ids`] with those of the given loans that this shard holds.
+    Quick LoansHere(ids: wire::Ids) = 72;
+    /// Returns [`wire::Ids`] with the loan of each given event, or zero if this shard does not have the event.
+    Quick LoansOfEvents(ids: wire::Ids);
+    /// Checks whether the given loan ids are unused on this shard. Returns one byte; see `shard/new_ids.rs`.
+    Quick LoanIdState(ids: wire::Ids);
+    /// The same check for receivable ids.
+    Quick ReceivableIdState(ids: wire::Ids);
+    /// The same check for credit decision ids.
+    Quick DecisionIdState(ids: wire::Ids);
+    /// This shard's objects and forwarding records for the given ids; see `shard/id_entries.rs`. Since behaviour
+    /// version 6.
+    Quick LocateIds(entries: Bytes);
+    /// One page of the objects that may predate forwarding records. Since behaviour version 6.
+    Quick UnrecordedIds(page: u64);
+    /// One page of all objects that this shard serves. Since behaviour version 6.
+    Slow ObjectIds(page: u64);
+    /// One page of the security that other shards have acknowledged; see `shard/reads/security.rs`. Since behaviour version 6.
+    Slow SecurityLinks(page: u64);
+    /// Whether a split created this shard. Returns a protobuf `bool`. Since behaviour version 6.
+    Quick HasParent;
+    /// Returns [`wire::TrialBalance`].
+    BlocksStateMachine Totals = 73;
+    /// Recomputes the ledger's totals. Returns [`wire::ReplicaVerification`].
+    Slow Audit = 75;
+    /// Audits the state right after the given log entry, if that has not been applied yet, so that replicas
+    /// can be compared under load. Earlier releases treat it as [`ShardQuery::Audit`].
+    Slow AuditBehind(index: u64);
+    /// Sums sealed history in preparation for later audits. This is slow but blocks no commands. The response
+    /// is empty.
+    Slow AuditHistory;
+    /// Replays the events of some loans, starting at a given position. Returns [`wire::VerifyLoansReply`].
+    Slow AuditLives(request: wire::VerifyLoansRequest) = 92;
+    /// The loans and credit lines of the given accounts. Returns [`wire::Ids`].
+    Slow LoansOf(ids: wire::Ids);
+    /// This shard's decisions on the legs of the given transfers. Returns
+    /// `fen_shard::cross_shard_transfer::steps::LegDecision`s.
+    Quick Verdicts(ids: wire::Ids) = 76;
+    /// The amounts that the given events of a loan moved. Returns [`wire::LoanEventAmountsReply`].
+    Quick Moved(query: wire::LoanEventAmountsRequest) = 96;
+    /// Returns the business date as a little-endian `i32`, or an empty response if there is none yet.
+    Quick BusinessDate = 74;
+    /// The first event of a loan command that would leave the shard with a business date; see
+    /// `shard/reads/first_date.rs`. Since behaviour version 6.
+    Quick FirstDatingLoanEvent(command: Bytes);
+    /// The same for the deposit openings of an agreement command.
+    Quick FirstDatingDeposit(command: Bytes);
+    /// Returns the entry of its parent's log at which this shard was copied, as a little-endian `u64`. Since behaviour
+    /// version 6.
+    Quick CopiedAt;
+    /// Whether the ledger contains the release of slots to the given new shard. Returns a protobuf `bool`. Since behaviour
+    /// version 6.
+    Quick HasSlotRelease(new_shard: u32);
+    /// The current version number of the product that the given command registers. Returns a protobuf `u32`; see
+    /// `shard/books/products.rs`. Since behaviour version 6.
+    Quick ProductVersion(command: Bytes);
+    /// One page of this shard's part of a statement, with a shard-local cursor. Returns [`wire::Statement`].
+    Slow Statement(request: wire::StatementRequest) = 77;
+    /// Returns [`wire::LoanStatement`].
+    Slow LoanStatement(request: wire::LoanStatementRequest) = 78;
+    /// The callers that submitted the given transfers. Returns JSON with an optional name for each.
+    Slow AskedBy(ids: wire::Ids);
+    /// The callers that opened the given accounts, in the same format.
+    Slow OpenedBy(ids: wire::Ids);
+    /// The amounts that a user was allowed to move without approval today across all shards; sent to the
+    /// first shard. Returns [`DailyTotal`](fen_access::day_sums::DailyTotal)s as JSON.
+    Quick AllowedToday(person: wire::JsonCommandRequest);
+    /// The details that loan events leave for the ledger to determine. Returns JSON with an `LoanEventDetails`
+    /// for each.
+    Quick Details(orders: wire::PackedLoanCommand);
+    /// The amounts held by open reservations. Returns JSON with an optional `ReservationDetails` for each.
+    Quick Reservations(ids: wire::Ids);
+    /// Whether the shard would authorise a command; see `shard/books/grants/preview.rs`.
+    Quick Authorisation(preview: wire::PackedLoanCommand);
+    /// Whether the shard has used the id of every event of a command; see `shard/books/grants/preview.rs`. Since
+    /// behaviour version 6.
+    Quick IsDuplicate(preview: wire::PackedLoanCommand);
+    /// Returns [`wire::ShardGeneralLedger`].
+    BlocksStateMachine GeneralLedger(request: wire::GeneralLedgerRequest) = 79;
+    /// The same for a past day, with the customers of the given slots. Since behaviour version 6.
+    BlocksStateMachine PastGeneralLedger(request: PastDayRequest);
+    /// Accounts at a consistent cut. Returns a [`ShardStateAtCut`](super::cut::ShardStateAtCut).
+    Slow AccountsAtCut(request: CutRequest);
+    /// The same for the sums by ledger and code.
+    BlocksStateMachine GeneralLedgerAtCut(request: CutRequest);
+    /// The same for the sums by ledger.
+    BlocksStateMachine TotalsAtCut(request: CutRequest);
+    /// The payees' side of transfers that were in flight at a cut. Returns [`InFlightTransfers`].
+    Slow PayeeSides(request: InFlightTransfers);
+    /// Runs another query, and has its cost and its response. Fails with `Busy` if the shard serves a different number
+    /// of slots. Since behaviour version 6.
+    Quick SlotChecked(request: SlotCheckedQuery);
+    /// Returns [`wire::Portfolio`].
+    BlocksStateMachine Portfolio = 80;
+    /// Returns [`wire::DayEndStatus`].
+    Quick DayEndStatus = 81;
+    /// One page of this shard's change feed, with shard-local positions. With `follow`, it waits briefly if
+    /// there are no new changes. Returns [`wire::FeedPage`].
+    Slow Feed(request: wire::FeedRequest) = 82;
+    /// Sums the transfers to and from other shards. Returns [`wire::ShardClearingState`].
+    Slow Clearing = 83;
+    /// One page of this shard's matches. Returns [`wire::FoundTransfers`].
+    Slow SearchTransfers(search: wire::TransferSearch) = 84;
+    /// Returns [`wire::ShardAccountSearchResult`].
+    Slow SearchAccounts(search: wire::AccountSearch) = 85;
+    /// This shard's turnover. A cross-shard transfer is counted by its source shard. Returns
+    /// [`wire::TurnoverReport`].
+    Slow Turnover(request: wire::TurnoverRequest) = 86;
+    /// Returns [`wire::ShardExportPage`].
+    Slow Export(request: wire::ShardExportRequest) = 87;
+    /// Returns [`wire::MerkleTreeHead`] without the cluster id, which the caller already knows.
+    Slow Head(request: wire::TreeHeadsRequest) = 88;
+    /// Returns [`wire::InclusionProofReply`].
+    Slow Inclusion(request: wire::InclusionProofRequest) = 89;
+    /// Returns [`wire::ConsistencyProofReply`].
+    Slow Consistency(request: wire::ConsistencyProofRequest) = 90;
+    /// Moves old segments of this replica's journal to its archive, which affects no query result. Returns
+    /// [`wire::ReplicaArchiveResult`] without the node id, which the caller already knows.
+    Slow Archive(request: wire::ArchiveJournalRequest) = 91;
+    /// Archives in the same way, and switches the archive to another directory from now on.
+    Slow ArchiveTo(request: wire::ArchiveJournalToPathRequest);
+    /// A chunk of one replica's snapshot; see `node/repair.rs`.
+    Slow StateSnapshotPiece(request: wire::SnapshotChunkRequest) = 112;
+    /// A chunk of one replica's journal segment.
+    Slow SegmentPiece(request: wire::SegmentChunkRequest) = 113;
+    /// A chunk of a backup's snapshot. Returns [`wire::BackupChunk`].
+    Slow BackupPiece(request: wire::BackupChunkRequest) = 114;
+}
+
+impl From<Report> for ShardQuery {
+    fn from(report: Report) -> Self {
+        Self::Report(ShardReportRequest(Box::new(report)))
+    }
+}
+
+impl ShardQuery {
+    fn without_slot_check(&self) -> &Self {
+        if let Self::SlotChecked(checked) = self { &checked.query } else { self }
+    }
+
+    /// Encodes the query for a node that uses `protocol`. A query that has no number in that protocol is sent
+    /// by name, and the node rejects it.
+    pub(super) fn encode(&self, protocol: u16, bytes: &mut BytesMut) {
+        let (name, is_old) = (self.name(), protocol < NAMED_QUERIES_SINCE_PROTOCOL);
+        if let Some((number, _)) = PROTOCOL_3_QUERY_NUMBERS.iter().find(|(_, known)| is_old && *known == name)
+        {
+            bytes.put_u8(*number);
+            self.put_message(bytes);
+        } else if let Self::AuditBehind(index) = self
+            && is_old
+        {
+            bytes.put_u8(AUDIT_TAG);
+            bytes.put_u64_le(*index);
+        } else {
+            bytes.put_u8(NAMED_QUERY_TAG);
+            bytes.put_u8(u8::try_from(name.len()).expect("query names fit in one length byte"));
+            bytes.put_slice(name.as_bytes());
+            self.put_message(bytes);
+        }
+    }
+
+    /// Decodes a query whose first byte has already been read.
+    pub(super) fn decode(tag: u8, mut bytes: Bytes) -> Result<Self, PeerRequestError> {
+        if tag == NAMED_QUERY_TAG && !bytes.is_empty() {
+            let length = usize::from(bytes.get_u8());
+            if bytes.len() < length {
+                return Err(PeerRequestError::TruncatedQuery);
+            }
+            let name = bytes.split_to(length);
+            return Self::by_name(&String::from_utf8_lossy(&name), bytes);
+        }
+        if let Some(index) = bytes.first_chunk().filter(|_| tag == AUDIT_TAG) {
+            return Ok(Self::AuditBehind(u64::from_le_bytes(*index)));
+        }
+        let name = PROTOCOL_3_QUERY_NUMBERS.iter().find(|(number, _)| *number == tag).map(|(_, name)| name);
+        Self::by_name(name.ok_or(PeerRequestError::UnknownQueryNumber(tag))?, bytes)
+    }
+}
+
+/// The protocol 3 number of an audit. If a log index follows it, a node of this release audits at that index.
+const AUDIT_TAG: u8 = 75;
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// The expected bytes come from the query table of released nodes.
+    #[test]
+    fn encoding_is_compatible_with_released_nodes() {
+        let ids = wire::Ids { ids: vec![wire::Uint128 { high: 1, low: 2 }] };
+        let encoded_ids = ids.encode_to_vec();
+        for (query, number, message) in [
+            (ShardQuery::Accounts(ids.clone()), 64_u8, encoded_ids.clone()),
+            (ShardQuery::Verdicts(ids), 76, encoded_ids),
+            (ShardQuery::Totals, 73, Vec::new()),
+            (ShardQuery::Archive(wire::ArchiveJournalRequest { before: 7 }), 91, vec![8, 14]),
+            (ShardQuery::AuditBehind(7), 75, vec![7, 0, 0, 0, 0, 0, 0, 0]),
+        ] {
+            let mut bytes = BytesMut::new();
+            query.encode(NAMED_QUERIES_SINCE_PROTOCOL - 1, &mut bytes);
+            assert_eq!((bytes[0], &bytes[1..]), (number, &message[..]), "{query:?}");
+            assert_eq!(ShardQuery::decode(number, Bytes::from(message)), Ok(query));
+        }
+        assert_eq!(PROTOCOL_3_QUERY_NUMBERS.len(), 33, "new queries must not be given a number");
+        let mut bytes = BytesMut::new();
+        ShardQuery::Portfolio.encode(NAMED_QUERIES_SINCE_PROTOCOL, &mut bytes);
+        assert_eq!(&bytes[..], b"\x24\x09Portfolio");
+        assert_eq!(
+            ShardQuery::decode(NAMED_QUERY_TAG, Bytes::from_static(b"\x05Alien")),
+            Err(PeerRequestError::UnknownQueryName("Alien".to_owned()))
+        );
+        assert!(ShardQuery::decode(NAMED_QUERY_TAG, Bytes::from_static(b"\x09Port")).is_err());
+    }
+
+    #[test]
+    fn slot_checked_query_round_trips_with_its_cost_and_cannot_be_nested() {
+        let check =
+            |query| ShardQuery::SlotChecked(SlotCheckedQuery { slot_count: 7, query: Box::new(query) });
+        let round_trip = |query: &ShardQuery| {
+            let mut bytes = BytesMut::new();
+            query.encode(NAMED_QUERIES_SINCE_PROTOCOL, &mut bytes);
+            ShardQuery::decode(bytes.get_u8(), bytes.freeze())
+        };
+        for query in [ShardQuery::Portfolio, ShardQuery::AuditBehind(7), ShardQuery::BusinessDate] {
+            let checked = check(query.clone());
+            assert_eq!(round_trip(&checked), Ok(checked.clone()));
+            assert_eq!(checked.is_slow_query(), query.is_slow_query());
+            assert_eq!(checked.blocks_commands(), query.blocks_commands());
+            assert!(round_trip(&check(checked)).is_err());
+        }
+    }
+
+    #[test]
+    fn report_is_sent_as_the_line_that_released_nodes_expect() {
+        let named_query = |line: &str| {
+            let message = wire::JsonCommandRequest { json: line.to_owned() }.encode_to_vec();
+            Bytes::from([b"\x06Report", &message[..]].concat())
+        };
+        let (query, expected) =
+            (ShardQuery::from(Report::Models(())), named_query(r#"{"op":"lookup_models"}"#));
+        let mut bytes = BytesMut::new();
+        query.encode(NAMED_QUERIES_SINCE_PROTOCOL, &mut bytes);
+        assert_eq!((bytes[0], &bytes[1..]), (NAMED_QUERY_TAG, &expected[..]));
+        assert_eq!(ShardQuery::decode(NAMED_QUERY_TAG, expected), Ok(query));
+        let unknown = ShardQuery::decode(NAMED_QUERY_TAG, named_query(r#"{"op":"lookup_aliens"}"#));
+        assert!(matches!(unknown, Err(PeerRequestError::InvalidReport { field, .. }) if field == "op"));
+    }
+}

@@ -1,0 +1,489 @@
+//! Submits the steps of cross-shard transfers to the target shard, and their responses to the source shard.
+//!
+//! **A payment that fails an assertion.** The payee's shard skips the step (`shard/skipped.rs`). Each payment
+//! is then sent individually, and the shard permanently rejects the one that fails: the payer's funds are
+//! returned, and the payer receives a status saying that the id is used up. A payment that has been credited
+//! but cannot be recorded on the payer's shard stays open, without blocking other payments.
+
+use super::aggregation::{AggregatedRequests, AggregatorChoice};
+use super::leaders::KnownLeaders;
+use super::responses::TargetShardResponses;
+use super::streams::{CrossShardStreamKey, StepRequest};
+use bytes::{Bytes, BytesMut};
+use fen_api::records;
+use fen_base::entry_batch::PackedCommand;
+use fen_base::error::ServeError;
+use fen_base::peer_request::PeerRequest;
+use fen_book::{CreateTransferStatus as Status, Transfer, TransferId};
+use fen_net::NodeId;
+use fen_node::directory::Directory;
+use fen_node::router::ShardRouter;
+use fen_node::router::backoff::RetryBackoff;
+use fen_node::router::credit_aggregation::{AddressedCredits, AggregationRequest};
+use fen_raft::GroupId;
+use fen_shard::cross_shard_transfer::decisions::decode_decisions;
+use fen_shard::cross_shard_transfer::ranges::{self, RANGES_ACCEPTED_RESPONSE};
+use fen_shard::cross_shard_transfer::steps::{self, LegDecision, LegEnd, RoundHint, TRANSFERS_PER_STEP_MAX};
+use fen_shard::cross_shard_transfer::table::{CrossShardStage, CrossShardTransfer};
+use fen_shard::kind;
+use fen_shard::proposer::Proposer;
+use futures_util::future::{join_all, join3};
+use std::pin::pin;
+use std::time::Duration;
+use tokio::time::Instant;
+use zerocopy::{Immutable, IntoBytes};
+
+/// Timeout for one attempt on the other shard. It is long because a second copy would only slow down a busy shard. The
+/// router retries sooner if the leader fails.
+const STEP_ATTEMPT_TIMEOUT: Duration = Duration::from_mins(1);
+/// The interval at which an attempt without a response is checked for whether it is still needed.
+const ATTEMPT_CHECK_INTERVAL: Duration = Duration::from_secs(5);
+/// Timeout for recording ranges, after which individual decisions are recorded instead.
+const RANGES_TIMEOUT: Duration = Duration::from_secs(5);
+/// The shortest delay between attempts.
+const STEP_RETRY_DELAY_MIN: Duration = Duration::from_millis(10);
+
+/// The responses of a stream whose request went through an aggregator, or its transfers if they must be sent directly.
+pub(super) type AggregatedOutcome =
+    (CrossShardStreamKey, Result<TargetShardResponses, Vec<CrossShardTransfer>>);
+
+/// The shard that a command is for.
+#[derive(Clone, Copy)]
+enum StepDestination<'a> {
+    SourceShard,
+    /// The shard of these transfers' payees, and the hint for a batch of their credits.
+    TargetShard(CrossShardStreamKey, &'a [CrossShardTransfer], Option<RoundHint>),
+}
+
+/// Submits the steps of one source shard.
+pub(super) struct CrossShardStepSender {
+    router: ShardRouter,
+    proposer: Proposer,
+    source_shard: u32,
+    known_leaders: KnownLeaders,
+}
+
+impl CrossShardStepSender {
+    pub(super) fn new(router: ShardRouter, proposer: Proposer) -> Self {
+        let source_shard = proposer.group().id().0;
+        Self { router, proposer, source_shard, known_leaders: KnownLeaders::default() }
+    }
+
+    /// Runs the next step of these transfers on their target shard. Returns `Busy` if a payee has moved.
+    pub(super) async fn send(
+        &self,
+        key: CrossShardStreamKey,
+        transfers: Vec<CrossShardTransfer>,
+        hint: Option<RoundHint>,
+    ) -> Result<TargetShardResponses, ServeError> {
+        // Pinned here, so that the step's large future is not moved into each enclosing one.
+        let step = pin!(self.run_target_step(key, transfers, hint));
+        self.router.run_step_with_probes(key.payee_shard, step).await
+    }
+
+    async fn run_target_step(
+        &self,
+        key: CrossShardStreamKey,
+        transfers: Vec<CrossShardTransfer>,
+        hint: Option<RoundHint>,
+    ) -> Result<TargetShardResponses, ServeError> {
+        let target =
+            StepDestination::TargetShard(key, &transfers, hint.filter(|_| key.awaits_target_decision));
+        if !key.awaits_target_decision {
+            let ids = Box::pin(self.resolve_legs(target, &transfers)).await?;
+            return Ok(TargetShardResponses::from_ended_legs(ids));
+        }
+        let requested = transfers.iter().map(requested_transfer);
+        let (response, failing) = self.run_step(target, kind::APPLY_LEG_ON_TARGET, requested).await?;
+        if failing.is_empty() {
+            return TargetShardResponses::decode(transfers, &response)
+                .map_err(|_| malformed_decisions_error());
+        }
+        let decisions =
+            Box::pin(self.abort_failing_payments(target, &transfers, (response, failing))).await?;
+        Ok(TargetShardResponses::from_decisions(&transfers, decisions))
+    }
+
+    /// Divides requests with credits into those for each aggregator and those that are sent directly.
+    pub(super) fn assign_aggregators(
+        &self,
+        requests: Vec<StepRequest>,
+        set_shards_max: usize,
+    ) -> (Vec<AggregatedRequests>, Vec<StepRequest>) {
+        let (directory, now) = (self.router.directory(), Instant::now());
+        let responsive_leader = |shard: GroupId| {
+            if shard.0 == self.source_shard {
+                return Some(self.router.node());
+            }
+            let has_missed_probe = |leader: &NodeId| self.router.clocks().has_missed_probe(leader.0);
+            // Only a direct request isolates a payment that fails an assertion.
+            self.known_leaders
+                .responsive_leader(shard, now)
+                .filter(|leader| !has_missed_probe(leader) && !directory.has_skipped_commands(shard))
+        };
+        let wall_clock_ns = self.proposer.now();
+        AggregatorChoice {
+            directory: &directory,
+            set_shards_max,
+            wall_clock_ns,
+            responsive_leader: &responsive_leader,
+        }
+        .assign(requests)
+    }
+
+    /// Makes one attempt to send credits through an aggregator. Returns the responses of each stream, or its transfers if none arrived.
+    pub(super) async fn send_aggregated(
+        &self,
+        AggregatedRequests { aggregator, requests }: AggregatedRequests,
+        hint: RoundHint,
+    ) -> Vec<AggregatedOutcome> {
+        let mut credits = Vec::with_capacity(requests.len());
+        for (destination, (key, transfers)) in &requests {
+            let requested = transfers.iter().map(requested_transfer);
+            let step = steps::encode_step_from_iter(key.source_and_target_shards, requested);
+            // The credits wait on the aggregator instead of the target.
+            credits.push(AddressedCredits::new(*destination, RoundHint::NO_WAIT.attach(step)));
+        }
+        let result = self.router.send_credits_through(aggregator, AggregationRequest { hint, credits }).await;
+        let decisions = result.unwrap_or_else(|error| {
+            tracing::debug!(node = aggregator.0.0, %error, "aggregator failed; sending its credits directly");
+            self.known_leaders.remove_node(aggregator.0);
+            vec![None; requests.len()]
+        });
+        let mut outcomes = Vec::with_capacity(requests.len());
+        for ((_, (key, transfers)), response) in requests.into_iter().zip(decisions) {
+            outcomes.push((key, TargetShardResponses::decode(transfers, &response.unwrap_or_default())));
+        }
+        outcomes
+    }
+
+    /// Records responses in the source shard's log. The commands are submitted together, so that they share a
+    /// log entry. `uses_ranges` is whether the shard's behaviour version allows ranges.
+    pub(super) async fn record_responses(
+        &self,
+        responses: &TargetShardResponses,
+        uses_ranges: bool,
+    ) -> Result<(), ServeError> {
+        let accepted: Vec<_> =
+            responses.accepted_groups().map(|group| self.record_accepted(group, uses_ranges)).collect();
+        let decided = responses
+            .other_decisions
+            .chunks(TRANSFERS_PER_STEP_MAX)
+            .map(|chunk| self.record_decisions(chunk));
+        let ended = responses
+            .posted_or_voided_ids
+            .chunks(TRANSFERS_PER_STEP_MAX)
+            .map(|chunk| self.record_leg_ends(chunk));
+        let (accepted, decided, ended) = join3(join_all(accepted), join_all(decided), join_all(ended)).await;
+        accepted.into_iter().chain(decided).chain(ended).collect()
+    }
+
+    /// Records accepted payments as ranges. If that fails for any reason, falls back to individual decisions, which
+    /// are retried and can isolate a payment that fails an assertion.
+    async fn record_accepted(
+        &self,
+        accepted: &[Vec<CrossShardTransfer>],
+        uses_ranges: bool,
+    ) -> Result<(), ServeError> {
+        let payments = || accepted.iter().flatten().map(requested_transfer);
+        if uses_ranges && !self.router.directory().has_skipped_commands(GroupId(self.source_shard)) {
+            let ranges = ranges::merge_into_ranges(payments().map(|payment| payment.timestamp).collect());
+            let command = encode_step_command(
+                StepDestination::SourceShard,
+                kind::ACCEPT_RANGES_ON_SOURCE,
+                ranges.iter(),
+            );
+            let response = self.router.submit_if_writable(&self.proposer, command);
+            let response = tokio::time::timeout(RANGES_TIMEOUT, response).await;
+            if matches!(response, Ok(Ok(response)) if response == RANGES_ACCEPTED_RESPONSE) {
+                return Ok(());
+            }
+        }
+        let decisions: Vec<LegDecision> =
+            payments().map(|payment| LegDecision::new(payment.id, Status::Created, payment.amount)).collect();
+        Box::pin(self.record_decisions(&decisions)).await
+    }
+
+    async fn record_decisions(&self, decisions: &[LegDecision]) -> Result<(), ServeError> {
+        let (_, failing) =
+            self.run_step(StepDestination::SourceShard, kind::DECIDE_ON_SOURCE, decisions.iter()).await?;
+        for decision in failing.into_iter().filter_map(|index| decisions.get(index)) {
+            tracing::error!(
+                transfer = decision.transfer_id.get(),
+                "cannot record the decision of the payee's shard; the payment stays open"
+            );
+        }
+        Ok(())
+    }
+
+    async fn record_leg_ends(&self, ids: &[TransferId]) -> Result<(), ServeError> {
+        self.submit_with_retry(
+            StepDestination::SourceShard,
+            &encode_step_command(StepDestination::SourceShard, kind::RECORD_LEG_END_ON_SOURCE, ids.iter()),
+        )
+        .await
+        .map(drop)
+    }
+
+    fn destination_group(&self, destination: StepDestination<'_>) -> GroupId {
+        match destination {
+            StepDestination::SourceShard => GroupId(self.source_shard),
+            StepDestination::TargetShard(key, ..) => key.payee_shard,
+        }
+    }
+
+    /// Returns whether a transfer now belongs to another stream.
+    fn has_any_transfer_changed_stream(&self, destination: StepDestination<'_>) -> bool {
+        let StepDestination::TargetShard(key, transfers, _) = destination else { return false };
+        let directory = self.router.directory();
+        transfers
+            .iter()
+            .any(|transfer| CrossShardStreamKey::for_transfer(transfer, self.source_shard, &directory) != key)
+    }
+
+    /// Sends a request to a shard's leader, directly if it is known.
+    async fn try_send_to_leader(&self, group: GroupId, request: &PeerRequest) -> Result<Bytes, ServeError> {
+        let now = Instant::now();
+        // A local replica has more recent knowledge, which the router uses.
+        let leader =
+            self.known_leaders.start_request(group, now).filter(|_| self.router.proposer(group).is_none());
+        let deadline = now + STEP_ATTEMPT_TIMEOUT;
+        let response = self.router.request_with_leader_hint(leader, group, request, deadline).await?;
+        self.known_leaders.record_leader(group, response.leader);
+        Ok(response.bytes)
+    }
+
+    /// Waits until a command is known to fail, its payees have moved, or this node is no longer the leader.
+    async fn wait_until_obsolete(&self, destination: StepDestination<'_>, command: &PackedCommand) {
+        loop {
+            tokio::time::sleep(ATTEMPT_CHECK_INTERVAL).await;
+            if self.router.directory().is_known_to_fail(self.destination_group(destination), command)
+                || self.has_any_transfer_changed_stream(destination)
+                || !self.proposer.group().status().is_leader
+            {
+                return;
+            }
+        }
+    }
+
+    /// Retries a command on a shard until it responds, as long as this node is leader and the payees have not
+    /// moved. Returns `None` if the command fails deterministically on the shard's replicas.
+    async fn submit_with_retry(
+        &self,
+        destination: StepDestination<'_>,
+        command: &PackedCommand,
+    ) -> Result<Option<Bytes>, ServeError> {
+        let (group, request) =
+            (self.destination_group(destination), PeerRequest::SubmitCommand(command.clone()));
+        let backoff = RetryBackoff::start_with_minimum(STEP_RETRY_DELAY_MIN);
+        loop {
+            if self.router.directory().is_known_to_fail(group, command) {
+                return Ok(None);
+            }
+            let response = tokio::select! {
+                biased;
+                response = self.try_send_to_leader(group, &request) => response,
+                () = self.wait_until_obsolete(destination, command) => {
+                    Err(ServeError::timed_out())
+                }
+            };
+            let error = match response {
+                Ok(response) if response.is_empty() && command.kind != kind::RECORD_LEG_END_ON_SOURCE => {
+                    ServeError::internal("the command was skipped")
+                }
+                Ok(response) => return Ok(Some(response)),
+                Err(error) => error,
+            };
+            if matches!(error, ServeError::InvalidRequest(_)) {
+                tracing::error!(source = self.source_shard, target = group.0, fault = %error, "cross-shard step rejected");
+            }
+            if self.has_any_transfer_changed_stream(destination) {
+                return Err(ServeError::Busy);
+            }
+            if !self.proposer.group().status().is_leader {
+                return Err(error);
+            }
+            tokio::time::sleep(backoff.next_delay()).await;
+        }
+    }
+
+    /// Runs one step for a batch of payments. If the shard fails deterministically on one of them, sends each
+    /// individually so that it blocks no others. Returns the concatenated responses and the indexes of the
+    /// failing payments.
+    async fn run_step<'a, T: IntoBytes + Immutable + 'a>(
+        &self,
+        destination: StepDestination<'_>,
+        command_kind: u16,
+        steps: impl ExactSizeIterator<Item = &'a T> + Clone,
+    ) -> Result<(Bytes, Vec<usize>), ServeError> {
+        let (group, directory) = (self.destination_group(destination), self.router.directory());
+        let submit =
+            move |command: PackedCommand| async move { self.submit_with_retry(destination, &command).await };
+        submit_isolating_failures(&directory, (group, destination), command_kind, steps, submit).await
+    }
+
+    /// Has the target permanently reject the payments on which it fails deterministically, which returns the
+    /// payers' funds. Returns the decisions on all transfers, with those payments at the end.
+    async fn abort_failing_payments(
+        &self,
+        target: StepDestination<'_>,
+        transfers: &[CrossShardTransfer],
+        (decisions, failing): (Bytes, Vec<usize>),
+    ) -> Result<Vec<LegDecision>, ServeError> {
+        let mut requested: Vec<Transfer> = transfers.iter().map(|open| open.transfer).collect();
+        let aborted: Vec<Transfer> =
+            failing.iter().filter_map(|index| requested.get(*index)).copied().collect();
+        let mut decisions = BytesMut::from(&decisions[..]);
+        for transfer in &aborted {
+            tracing::error!(transfer = transfer.id.get(), "payment fails on the payee's shard; aborting it");
+            let abandon = encode_step_command(target, kind::ABANDON_LEG_ON_TARGET, std::iter::once(transfer));
+            let response = self.submit_with_retry(target, &abandon).await?;
+            let fails = || ServeError::internal("aborting the payment also failed");
+            decisions.extend_from_slice(&response.ok_or_else(fails)?);
+        }
+        requested.retain(|transfer| aborted.iter().all(|other| other.id != transfer.id));
+        requested.extend(aborted);
+        decode_decisions(&decisions, requested.iter()).ok_or_else(malformed_decisions_error)
+    }
+
+    /// Posts or voids pending legs, and returns the ids of the transfers whose legs have ended.
+    async fn resolve_legs(
+        &self,
+        target: StepDestination<'_>,
+        transfers: &[CrossShardTransfer],
+    ) -> Result<Vec<TransferId>, ServeError> {
+        let leg_end = |transfer: &CrossShardTransfer| match transfer.stage() {
+            CrossShardStage::Posting => {
+                LegEnd::post(transfer.transfer.id, transfer.posted_amount_or_initiator)
+            }
+            CrossShardStage::AwaitingTargetDecision
+            | CrossShardStage::ReservedOnBothShards
+            | CrossShardStage::Voiding => LegEnd::void(transfer.transfer.id),
+        };
+        let ends: Vec<LegEnd> = transfers.iter().map(leg_end).collect();
+        let (response, failing) = self.run_step(target, kind::END_LEG_ON_TARGET, ends.iter()).await?;
+        let results = records::unpack_results(&response).unwrap_or_default();
+        let mut resolved = Vec::new();
+        let succeeded = ends.iter().enumerate().filter(|(index, _)| !failing.contains(index));
+        for ((_, leg_end), result) in succeeded.zip(results) {
+            match Status::from_number(result.status) {
+                Some(Status::Created | Status::Exists) => resolved.push(leg_end.transfer_id),
+                rejected => {
+                    tracing::error!(
+                        transfer = leg_end.transfer_id.get(),
+                        refused = ?rejected,
+                        "cannot post or void a cross-shard leg; its funds remain in the clearing account"
+                    );
+                }
+            }
+        }
+        Ok(resolved)
+    }
+}
+
+fn requested_transfer(open: &CrossShardTransfer) -> &Transfer {
+    &open.transfer
+}
+
+fn malformed_decisions_error() -> ServeError {
+    ServeError::malformed("cannot decode the target shard's decisions")
+}
+
+/// Chooses the commands of [`CrossShardStepSender::run_step`]. `submit` returns `None` for one that fails deterministically.
+async fn submit_isolating_failures<
+    'a,
+    T: IntoBytes + Immutable + 'a,
+    F: Future<Output = Result<Option<Bytes>, ServeError>>,
+>(
+    directory: &Directory,
+    (group, destination): (GroupId, StepDestination<'_>),
+    command_kind: u16,
+    steps: impl ExactSizeIterator<Item = &'a T> + Clone,
+    submit: impl Fn(PackedCommand) -> F,
+) -> Result<(Bytes, Vec<usize>), ServeError> {
+    let single = |step: &T| encode_step_command(destination, command_kind, std::iter::once(step));
+    let is_known_to_fail = directory.has_skipped_commands(group)
+        && steps.clone().any(|step| directory.is_known_to_fail(group, &single(step)));
+    if !is_known_to_fail {
+        let mut batch = encode_step_command(destination, command_kind, steps.clone());
+        if let StepDestination::TargetShard(.., Some(hint)) = destination {
+            batch.body = hint.attach(batch.body);
+        }
+        if let Some(response) = submit(batch).await? {
+            return Ok((response, Vec::new()));
+        }
+        if steps.len() == 1 {
+            return Ok((Bytes::new(), vec![0]));
+        }
+    }
+    let (mut responses, mut failing) = (BytesMut::new(), Vec::new());
+    for (index, step) in steps.enumerate() {
+        match submit(single(step)).await? {
+            Some(response) => responses.extend_from_slice(&response),
+            None => failing.push(index),
+        }
+    }
+    Ok((responses.freeze(), failing))
+}
+
+/// Encodes a step command. A command for the target shard also names the pair of shards whose clearing account it uses.
+fn encode_step_command<'a, T: IntoBytes + Immutable + 'a>(
+    destination: StepDestination<'_>,
+    kind: u16,
+    steps: impl ExactSizeIterator<Item = &'a T>,
+) -> PackedCommand {
+    let body = match destination {
+        StepDestination::SourceShard => {
+            let mut body = BytesMut::with_capacity(steps.len() * size_of::<T>());
+            steps.for_each(|step| body.extend_from_slice(step.as_bytes()));
+            body.freeze()
+        }
+        StepDestination::TargetShard(key, ..) => {
+            steps::encode_step_from_iter(key.source_and_target_shards, steps)
+        }
+    };
+    PackedCommand { kind, body }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use std::cell::RefCell;
+
+    const HINT: RoundHint = RoundHint { delay_ms_max: 4, request_count: 5 };
+
+    /// Sends payments with [`HINT`] to a shard that fails on every command. Returns the hint of each command that was sent,
+    /// and the indexes of the failing payments.
+    async fn send_failing_payments(payments: &[Transfer]) -> (Vec<Option<RoundHint>>, Vec<usize>) {
+        let directory = Directory::default();
+        let open: Vec<_> =
+            payments.iter().map(|payment| CrossShardTransfer::new_reserved(*payment, 2)).collect();
+        let key = CrossShardStreamKey::for_transfer(&open[0], 1, &directory);
+        let target = (key.payee_shard, StepDestination::TargetShard(key, &open, Some(HINT)));
+        let sent_hints = RefCell::new(Vec::new());
+        let submit = |command: PackedCommand| {
+            sent_hints.borrow_mut().push(RoundHint::read(&command.body));
+            std::future::ready(Ok(None))
+        };
+        let (responses, failing) =
+            submit_isolating_failures(&directory, target, kind::APPLY_LEG_ON_TARGET, payments.iter(), submit)
+                .await
+                .unwrap();
+        assert!(responses.is_empty());
+        (sent_hints.into_inner(), failing)
+    }
+
+    #[tokio::test]
+    async fn lone_failing_payment_is_sent_once() {
+        let (sent_hints, failing) = send_failing_payments(&[Transfer::default()]).await;
+        assert_eq!(sent_hints, [Some(HINT)]);
+        assert_eq!(failing, [0]);
+    }
+
+    #[tokio::test]
+    async fn payments_of_a_failing_batch_are_sent_individually_without_a_hint() {
+        let (sent_hints, failing) = send_failing_payments(&[Transfer::default(); 2]).await;
+        assert_eq!(sent_hints, [Some(HINT), None, None]);
+        assert_eq!(failing, [0, 1]);
+    }
+}

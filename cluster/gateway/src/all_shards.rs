@@ -1,0 +1,566 @@
+//! Lookups of accounts, transfers, loans and totals. Each merges the responses that `scatter` gathers from the shards.
+
+use super::new_shards::shards_of_home;
+use super::{CallContext, Gateway, LookupOption, malformed_response};
+use crate::cross_shard_transfers;
+use bytes::Bytes;
+use fen_access::Operation;
+use fen_api::{ErrorCause, records, wire};
+use fen_base::error::ServeError;
+use fen_base::peer_request::{self, ShardQuery};
+use fen_book::clearing::{Step, is_clearing, step_id};
+use fen_book::home::{self, Home};
+use fen_book::{AccountId, Behaviour, EVENTS_MAX, Transfer, TransferId};
+use fen_json::report::{Report, ReportDocuments};
+use fen_node::router::gather::ShardResponses;
+use fen_raft::GroupId;
+use std::collections::{BTreeMap, BTreeSet};
+use std::fmt::Display;
+
+impl Gateway {
+    pub(super) async fn lookup_accounts(
+        &self,
+        ids: &wire::Ids,
+        call: &CallContext,
+    ) -> Result<wire::Accounts, ServeError> {
+        Self::set_audit_subject(|| describe_accounts(ids));
+        let mut found = vec![wire::FoundAccount { account: None }; ids.ids.len()];
+        let parts = if let Some(parts) = self.accounts_at_consistent_cut(ids, call).await? {
+            parts
+        } else {
+            let parts = self.query_home_shards::<wire::Accounts>(ids, ShardQuery::Accounts, call).await?;
+            // A split has spread the accounts over several shards, so the retry needs a cut.
+            if call.lookup_option == Some(LookupOption::Snapshot) && parts.len() > 1 {
+                return Err(ServeError::Busy);
+            }
+            parts
+        };
+        let requires_every_part = call.lookup_option == Some(LookupOption::CompleteAccounts);
+        let mut incomplete = Vec::new();
+        for (indexes, part) in parts {
+            if part.found.len() != indexes.len() {
+                return Err(malformed_response());
+            }
+            for (index, shard_result) in indexes.into_iter().zip(part.found) {
+                if requires_every_part && shard_result.account.is_none() {
+                    incomplete.push(index);
+                }
+                add_account_part(&mut found[index], shard_result)?;
+            }
+        }
+        for index in incomplete {
+            found[index].account = None;
+        }
+        if let Some(scope) = self.caller_reading_scope(Operation::ReadAccounts) {
+            let is_in_scope = |account: &wire::Account| scope.allows_ledger_and_product(account.ledger, 0);
+            for found in &mut found {
+                found.account = found.account.take().filter(is_in_scope);
+            }
+        }
+        Ok(wire::Accounts { found })
+    }
+
+    pub(super) async fn lookup_positions(
+        &self,
+        ids: &wire::Ids,
+        call: &CallContext,
+    ) -> Result<wire::AccountsWithPendingTransfers, ServeError> {
+        Self::set_audit_subject(|| describe_accounts(ids));
+        let mut found = vec![wire::AccountWithPendingTransfers::default(); ids.ids.len()];
+        for (indexes, part) in self
+            .query_home_shards::<wire::AccountsWithPendingTransfers>(ids, ShardQuery::Positions, call)
+            .await?
+        {
+            if part.found.len() != indexes.len() {
+                return Err(malformed_response());
+            }
+            for (index, shard_result) in indexes.into_iter().zip(part.found) {
+                let merged = &mut found[index];
+                merged.pendings.extend(shard_result.pendings);
+                merged.limit = merged.limit.or(shard_result.limit);
+                merged.account = match (merged.account.take(), shard_result.account) {
+                    (Some(one), Some(other)) => Some(sum_bank_account_parts(&one, &other)?),
+                    (one, other) => one.or(other),
+                };
+            }
+        }
+        self.restore_payer_reservation_ids(ids, &mut found, call).await?;
+        if let Some(scope) = self.caller_reading_scope(Operation::ReadAccounts) {
+            let is_out_of_scope = |found: &&mut wire::AccountWithPendingTransfers| {
+                found.account.is_some_and(|account| !scope.allows_ledger_and_product(account.ledger, 0))
+            };
+            found
+                .iter_mut()
+                .filter(is_out_of_scope)
+                .for_each(|found| *found = wire::AccountWithPendingTransfers::default());
+        }
+        Ok(wire::AccountsWithPendingTransfers { found })
+    }
+
+    /// Replaces the payee-side ids of incoming cross-shard reservations with the payer's ids, which clients
+    /// know and use to post or void them.
+    async fn restore_payer_reservation_ids(
+        &self,
+        ids: &wire::Ids,
+        found: &mut [wire::AccountWithPendingTransfers],
+        call: &CallContext,
+    ) -> Result<(), ServeError> {
+        let directory = self.node_context.shard_router.directory();
+        let mut open: Vec<(wire::Uint128, &mut wire::AccountWithPendingTransfers)> = ids
+            .ids
+            .iter()
+            .copied()
+            .zip(found)
+            .filter(|(_, position)| !position.pendings.is_empty())
+            .collect();
+        if open.is_empty()
+            || directory.shards.len() < 2
+            || !self
+                .is_behaviour_active(
+                    Behaviour::first_with_rule(Behaviour::shows_payer_ids_of_reservations),
+                    call,
+                )
+                .await?
+        {
+            return Ok(());
+        }
+        let mut needs_payers = false;
+        for (account, position) in &open {
+            needs_payers = needs_payers || self.may_have_remote_payer(*account, position, call).await?;
+        }
+        if !needs_payers {
+            return Ok(());
+        }
+        let query = ShardQuery::ReservedFor(wire::Ids { ids: open.iter().map(|(id, _)| *id).collect() });
+        for (_group, response) in self.query_reachable_shards(&query, call).await? {
+            let part: wire::AccountsWithPendingTransfers = peer_request::decode_message(response)?;
+            for ((_, position), shard_result) in open.iter_mut().zip(part.found) {
+                let mut by_leg_id: BTreeMap<u128, &wire::OpenPendingTransfer> = BTreeMap::new();
+                for reserved in &shard_result.pendings {
+                    let id = TransferId::new(records::u128_from_wire(reserved.id));
+                    // The original of a reservation that a split carried over follows its hold, and replaces it here.
+                    for hold in [id, step_id(id, Step::Hold)] {
+                        by_leg_id.insert(step_id(hold, Step::Leg).get(), reserved);
+                    }
+                }
+                for listed in &mut position.pendings {
+                    if let Some(reserved) = by_leg_id.get(&records::u128_from_wire(listed.id)) {
+                        (listed.id, listed.expires_at) = (reserved.id, reserved.expires_at);
+                    }
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// Returns whether a customer of another shard may have reserved an amount for this account.
+    async fn may_have_remote_payer(
+        &self,
+        account: wire::Uint128,
+        position: &wire::AccountWithPendingTransfers,
+        call: &CallContext,
+    ) -> Result<bool, ServeError> {
+        if position.account.is_none_or(|account| records::u128_from_wire(account.credits_pending) == 0) {
+            return Ok(false);
+        }
+        let shards = self.home_shards(records::u128_from_wire(Some(account)))?;
+        if shards.len() > 1 || position.pendings.len() > EVENTS_MAX {
+            return Ok(true);
+        }
+        let ids = wire::Ids { ids: position.pendings.iter().filter_map(|pending| pending.id).collect() };
+        let response = self.read_shard(shards[0], &ShardQuery::Transfers(ids), call).await?;
+        let reservations: wire::Transfers = peer_request::decode_message(response)?;
+        let is_leg = |transfer: wire::Transfer| {
+            is_clearing(AccountId::new(records::u128_from_wire(transfer.debit_account_id)))
+        };
+        Ok(reservations.found.iter().any(|found| found.transfer.is_none_or(is_leg)))
+    }
+
+    pub(super) async fn lookup_transfers(
+        &self,
+        ids: wire::Ids,
+        call: &CallContext,
+    ) -> Result<wire::Transfers, ServeError> {
+        let transfers = self.lookup_transfers_unscoped(ids.clone(), call).await;
+        self.audit_and_filter_transfers(&ids, transfers)
+    }
+
+    /// Records a lookup in the audit stream, and removes the transfers outside the caller's grants.
+    pub(super) fn audit_and_filter_transfers(
+        &self,
+        ids: &wire::Ids,
+        transfers: Result<wire::Transfers, ServeError>,
+    ) -> Result<wire::Transfers, ServeError> {
+        // Looking up a customer's payment counts as access to that customer.
+        Self::set_audit_subject(|| match &transfers {
+            Ok(transfers) => describe_transfers(ids, transfers),
+            Err(_) => describe_wire_ids("transfer", ids),
+        });
+        let mut transfers = transfers?;
+        if let Some(scope) = self.caller_reading_scope(Operation::ReadTransfers) {
+            let is_in_scope = |transfer: &wire::Transfer| scope.allows_transfer(transfer);
+            transfers
+                .found
+                .iter_mut()
+                .for_each(|found| found.transfer = found.transfer.take().filter(is_in_scope));
+        }
+        Ok(transfers)
+    }
+
+    async fn lookup_transfers_unscoped(
+        &self,
+        ids: wire::Ids,
+        call: &CallContext,
+    ) -> Result<wire::Transfers, ServeError> {
+        let directory = self.node_context.shard_router.directory();
+        let is_internal = call.lookup_option == Some(LookupOption::InternalTransfers);
+        if !call.allows_replica_reads && !is_internal && directory.may_use_clearing_accounts() {
+            let ids: Vec<TransferId> =
+                ids.ids.into_iter().map(|id| TransferId::new(records::u128_from_wire(Some(id)))).collect();
+            let found =
+                cross_shard_transfers::lookup_transfers(&self.node_context.shard_router, &ids, call.deadline)
+                    .await?;
+            let message = |record: Option<Transfer>| wire::FoundTransfer {
+                transfer: record.as_ref().map(records::encode_transfer),
+            };
+            return Ok(wire::Transfers { found: found.into_iter().map(message).collect() });
+        }
+        let mut found = vec![wire::FoundTransfer { transfer: None }; ids.ids.len()];
+        let internal_shard = |id: &wire::Uint128| {
+            let (id, bank) =
+                (TransferId::new(records::u128_from_wire(Some(*id))), AccountId::new(u128::MAX - 1));
+            let transfer =
+                Transfer { id, debit_account_id: bank, credit_account_id: bank, ..Transfer::default() };
+            home::owning_slot(&transfer).and_then(|slot| directory.shard_of_slot(slot))
+        };
+        let shards: Option<BTreeSet<GroupId>> =
+            if is_internal { ids.ids.iter().map(internal_shard).collect() } else { None };
+        let query = ShardQuery::Transfers(ids);
+        let responses = match shards {
+            Some(shards) => self.query_shards(shards.into_iter().collect(), &query, call).await?,
+            None => self.query_shards_until_conclusive(&query, &has_all_transfers, call).await?,
+        };
+        for (_group, response) in responses {
+            let part: wire::Transfers = peer_request::decode_message(response)?;
+            for (merged, shard_result) in found.iter_mut().zip(part.found) {
+                merged.transfer = merged
+                    .transfer
+                    .take()
+                    .or(shard_result.transfer.and_then(cross_shard_transfers::to_client_transfer));
+            }
+        }
+        Ok(wire::Transfers { found })
+    }
+
+    pub(super) async fn lookup_loans(
+        &self,
+        ids: wire::Ids,
+        call: &CallContext,
+    ) -> Result<wire::FoundLoans, ServeError> {
+        Ok(peer_request::to_wire_documents(self.read_visible_loans(&ids, call).await?))
+    }
+
+    /// Returns each loan, or `None` if it does not exist or the caller may not read it.
+    pub(super) async fn read_visible_loans(
+        &self,
+        ids: &wire::Ids,
+        call: &CallContext,
+    ) -> Result<ReportDocuments, ServeError> {
+        let ids = ids.ids.iter().map(|id| records::u128_from_wire(Some(*id))).collect();
+        self.run_report_filtered_by_grants(&Report::Loans(ids), call).await
+    }
+
+    /// Returns the loans and credit lines of the given accounts.
+    pub(super) async fn loans_of_accounts(
+        &self,
+        accounts: &wire::Ids,
+        call: &CallContext,
+    ) -> Result<wire::Ids, ServeError> {
+        Self::set_audit_subject(|| describe_accounts(accounts));
+        let parts = self.query_home_shards::<wire::Ids>(accounts, ShardQuery::LoansOf, call).await?;
+        let mut ids = wire::Ids { ids: parts.into_iter().flat_map(|(_, part)| part.ids).collect() };
+        if self.caller_reading_scope(Operation::ReadLoans).is_some() && !ids.ids.is_empty() {
+            let found = self.read_visible_loans(&ids, call).await?;
+            let mut visible = found.iter().map(Option::is_some);
+            ids.ids.retain(|_| visible.next().unwrap_or(false));
+        }
+        Ok(ids)
+    }
+
+    /// Queries accounts on all shards, in timestamp order. An internal bank account is returned as the sum of
+    /// its parts, with the first part's timestamp.
+    pub(super) async fn query_accounts(
+        &self,
+        mut filter: wire::QueryFilter,
+        call: &CallContext,
+    ) -> Result<wire::Accounts, ServeError> {
+        Self::set_audit_subject(|| format!("all accounts, ledger {}, code {}", filter.ledger, filter.code));
+        if let Some(scope) = self.caller_reading_scope(Operation::ReadAccounts) {
+            filter.ledger = scope.resolve_ledger_filter(Some(filter.ledger))?.unwrap_or_default();
+        }
+        let mut accounts: Vec<wire::Account> = Vec::new();
+        for (_group, part) in self
+            .query_all_shards_and_decode::<wire::Accounts>(&ShardQuery::QueryAccounts(filter), call)
+            .await?
+        {
+            accounts.extend(part.found.into_iter().filter_map(|found| found.account));
+        }
+        let id = |account: &wire::Account| records::u128_from_wire(account.id);
+        accounts.sort_by_key(|account| (id(account), account.timestamp));
+        let mut merged: Vec<wire::Account> = Vec::with_capacity(accounts.len());
+        for account in accounts {
+            match merged.last_mut() {
+                Some(last) if id(last) == id(&account) => *last = sum_bank_account_parts(last, &account)?,
+                _another => merged.push(account),
+            }
+        }
+        merged.sort_by_key(|account| account.timestamp);
+        order_and_limit(&mut merged, filter.reversed, filter.limit);
+        let found = merged.into_iter().map(|account| wire::FoundAccount { account: Some(account) }).collect();
+        Ok(wire::Accounts { found })
+    }
+
+    pub(super) async fn query_transfers(
+        &self,
+        mut filter: wire::QueryFilter,
+        call: &CallContext,
+    ) -> Result<wire::Transfers, ServeError> {
+        Self::set_audit_subject(|| format!("all transfers, ledger {}, code {}", filter.ledger, filter.code));
+        if let Some(scope) = self.caller_reading_scope(Operation::ReadTransfers) {
+            filter.ledger = scope.resolve_ledger_filter(Some(filter.ledger))?.unwrap_or_default();
+        }
+        let mut transfers: Vec<wire::Transfer> = Vec::new();
+        for (_group, part) in self
+            .query_all_shards_and_decode::<wire::Transfers>(&ShardQuery::QueryTransfers(filter), call)
+            .await?
+        {
+            transfers.extend(part.found.into_iter().filter_map(|found| found.transfer));
+        }
+        if let Some(scope) = self.caller_reading_scope(Operation::ReadTransfers) {
+            transfers.retain(|transfer| scope.allows_transfer(transfer));
+        }
+        transfers.sort_by_key(|transfer| transfer.timestamp);
+        order_and_limit(&mut transfers, filter.reversed, filter.limit);
+        let found = |transfer| wire::FoundTransfer { transfer: Some(transfer) };
+        Ok(wire::Transfers { found: transfers.into_iter().map(found).collect() })
+    }
+
+    /// Returns the totals of each ledger across all shards.
+    pub(crate) async fn trial_balance(&self, call: &CallContext) -> Result<wire::TrialBalance, ServeError> {
+        let mut ledgers: BTreeMap<u32, Vec<wire::LedgerTotals>> = BTreeMap::new();
+        for (_group, part) in self.ledger_totals_by_shard(call).await? {
+            for totals in part.ledgers {
+                ledgers.entry(totals.ledger).or_default().push(totals);
+            }
+        }
+        if let Some(scope) = self.caller_reading_scope(Operation::ReadSums) {
+            ledgers.retain(|ledger, _| scope.allows_ledger_and_product(*ledger, 0));
+        }
+        let ledgers = ledgers.into_values().map(|parts| sum_totals(&parts));
+        Ok(wire::TrialBalance { ledgers: ledgers.collect::<Option<_>>().ok_or_else(malformed_response)? })
+    }
+
+    /// Returns the shards that hold an account or a part of it.
+    pub(super) fn home_shards(&self, account: u128) -> Result<Vec<GroupId>, ServeError> {
+        shards_of_home(&self.node_context.shard_router.directory(), home::home(AccountId::new(account)))
+    }
+
+    /// Queries the shard of a customer account, or every part of one of the bank's own accounts.
+    async fn query_account_parts(
+        &self,
+        account: u128,
+        query: &ShardQuery,
+        call: &CallContext,
+    ) -> Result<ShardResponses, ServeError> {
+        if home::home(AccountId::new(account)) == Home::Everywhere {
+            return self.query_all_shards(query, call).await;
+        }
+        self.query_shards(self.home_shards(account)?, query, call).await
+    }
+
+    /// Returns an account's transfers. For an internal bank account, merges those of all its parts in
+    /// timestamp order.
+    pub(super) async fn account_transfers(
+        &self,
+        filter: wire::AccountFilter,
+        call: &CallContext,
+    ) -> Result<wire::Transfers, ServeError> {
+        Self::set_audit_subject(|| {
+            describe_accounts(&wire::Ids { ids: filter.account_id.into_iter().collect() })
+        });
+        let (account, query) =
+            (records::u128_from_wire(filter.account_id), ShardQuery::AccountTransfers(filter));
+        let responses = self.query_account_parts(account, &query, call).await?;
+        let has_several_parts = responses.len() > 1;
+        let mut found: Vec<wire::FoundTransfer> = Vec::new();
+        for (_group, response) in responses {
+            found.extend(peer_request::decode_message::<wire::Transfers>(response)?.found);
+        }
+        if let Some(scope) = self.caller_reading_scope(Operation::ReadTransfers) {
+            found.retain(|found| found.transfer.is_none_or(|transfer| scope.allows_transfer(&transfer)));
+        }
+        if has_several_parts {
+            found.sort_by_key(|found| found.transfer.map_or(0, |transfer| transfer.timestamp));
+            order_and_limit(&mut found, filter.reversed, filter.limit);
+        }
+        Ok(wire::Transfers { found })
+    }
+
+    /// Returns whether the caller's grants cover an account. A scoped grant never covers a missing account.
+    pub(super) async fn is_account_in_scope(
+        &self,
+        account: u128,
+        call: &CallContext,
+    ) -> Result<bool, ServeError> {
+        if self.caller_reading_scope(Operation::ReadAccounts).is_none() {
+            return Ok(true);
+        }
+        let ids = wire::Ids { ids: vec![records::u128_to_wire(account).unwrap_or_default()] };
+        Ok(self.lookup_accounts(&ids, call).await?.found.iter().any(|found| found.account.is_some()))
+    }
+
+    /// Returns an account's balances after each entry, or nothing if the caller's grants do not cover it.
+    pub(super) async fn read_balance_history(
+        &self,
+        filter: wire::AccountFilter,
+        call: &CallContext,
+    ) -> Result<wire::BalanceHistory, ServeError> {
+        let account = records::u128_from_wire(filter.account_id);
+        Self::set_audit_subject(|| format!("account {account}"));
+        if !self.is_account_in_scope(account, call).await? {
+            return Ok(wire::BalanceHistory::default());
+        }
+        let response = self.query_home_shard(account, &ShardQuery::Balances(filter), call).await?;
+        peer_request::decode_message(response)
+    }
+
+    /// Queries the shard of one customer account.
+    async fn query_home_shard(
+        &self,
+        account: u128,
+        query: &ShardQuery,
+        call: &CallContext,
+    ) -> Result<Bytes, ServeError> {
+        if self.home_shards(account)?.len() == 1
+            && let [(_group, response)] = &self.query_account_parts(account, query, call).await?[..]
+        {
+            return Ok(response.clone());
+        }
+        Err(ServeError::invalid(
+            ErrorCause::SpansShards,
+            "internal bank accounts have a part on every shard: use a statement to get the \
+             balance after each entry",
+        ))
+    }
+}
+
+/// Returns whether the responses to a [`ShardQuery::Transfers`] have the payer's record of every id.
+fn has_all_transfers(responses: &ShardResponses) -> bool {
+    let mut are_found: Vec<bool> = Vec::new();
+    for (_group, response) in responses {
+        let Ok(part) = peer_request::decode_message::<wire::Transfers>(response.clone()) else {
+            return false;
+        };
+        are_found.resize(part.found.len(), false);
+        for (is_found, found) in are_found.iter_mut().zip(part.found) {
+            *is_found |= found.transfer.and_then(cross_shard_transfers::to_client_transfer).is_some();
+        }
+    }
+    !are_found.contains(&false)
+}
+
+/// The maximum number of ids in an audit stream line. The rest are only counted.
+pub(super) const AUDITED_IDS_MAX: usize = 100;
+
+/// Describes the ids of a query for the audit stream.
+pub(super) fn describe_wire_ids(kind: &str, ids: &wire::Ids) -> String {
+    describe_ids(kind, &ids.ids.iter().map(|id| records::u128_from_wire(Some(*id))).collect::<Vec<_>>())
+}
+
+/// Describes a list of ids of any type for the audit stream.
+pub(super) fn describe_ids(kind: &str, ids: &[impl Display]) -> String {
+    let text = ids.iter().take(AUDITED_IDS_MAX).map(|id| format!("{kind} {id}"));
+    let mut text = text.collect::<Vec<_>>().join(", ");
+    if ids.len() > AUDITED_IDS_MAX {
+        text.extend([format!(" and {} more", ids.len() - AUDITED_IDS_MAX)]);
+    }
+    text
+}
+
+pub(super) fn describe_transfers(ids: &wire::Ids, transfers: &wire::Transfers) -> String {
+    let found = transfers.found.iter().filter_map(|found| found.transfer).take(AUDITED_IDS_MAX);
+    let sides = found.flat_map(|transfer| [transfer.debit_account_id, transfer.credit_account_id]);
+    let accounts: BTreeSet<u128> =
+        sides.map(records::u128_from_wire).filter(|account| *account != 0).collect();
+    let accounts: Vec<u128> = accounts.into_iter().collect();
+    let names = [describe_wire_ids("transfer", ids), describe_ids("account", &accounts)];
+    names.into_iter().filter(|name| !name.is_empty()).collect::<Vec<_>>().join(", ")
+}
+
+pub(super) fn describe_accounts(ids: &wire::Ids) -> String {
+    describe_wire_ids("account", ids)
+}
+
+/// Applies a filter's order and limit.
+fn order_and_limit<T>(records: &mut Vec<T>, reversed: bool, limit: u32) {
+    if reversed {
+        records.reverse();
+    }
+    records.truncate(usize::try_from(limit).unwrap_or(usize::MAX));
+}
+
+/// Sums the totals of one ledger across all shards.
+fn sum_totals(parts: &[wire::LedgerTotals]) -> Option<wire::LedgerTotals> {
+    let first = parts.first()?;
+    let total = |field: fn(&wire::LedgerTotals) -> &String| {
+        parts.iter().map(|part| field(part).parse::<fen_ledger::Total>().ok()).try_fold(
+            fen_ledger::Total::default(),
+            |mut sum, part| {
+                sum.include(part?);
+                Some(sum)
+            },
+        )
+    };
+    let own_accounts = parts.iter().map(|part| part.own_accounts).max().unwrap_or(0);
+    let customers: u64 = parts.iter().map(|part| part.accounts - part.own_accounts.min(part.accounts)).sum();
+    Some(wire::LedgerTotals {
+        ledger: first.ledger,
+        accounts: customers + own_accounts,
+        debits_posted: total(|part| &part.debits_posted)?.to_string(),
+        credits_posted: total(|part| &part.credits_posted)?.to_string(),
+        debits_pending: total(|part| &part.debits_pending)?.to_string(),
+        credits_pending: total(|part| &part.credits_pending)?.to_string(),
+        own_accounts,
+    })
+}
+
+/// Adds one shard's result for an account to that of the other shards.
+pub(super) fn add_account_part(
+    sum: &mut wire::FoundAccount,
+    part: wire::FoundAccount,
+) -> Result<(), ServeError> {
+    sum.account = match (sum.account.take(), part.account) {
+        (Some(one), Some(other)) => Some(sum_bank_account_parts(&one, &other)?),
+        (one, other) => one.or(other),
+    };
+    Ok(())
+}
+
+/// Adds two parts of an internal bank account.
+pub(super) fn sum_bank_account_parts(
+    one: &wire::Account,
+    other: &wire::Account,
+) -> Result<wire::Account, ServeError> {
+    let add = |one: Option<wire::Uint128>, other: Option<wire::Uint128>| {
+        let sum = records::u128_from_wire(one).checked_add(records::u128_from_wire(other));
+        let overflow = || ServeError::conflict("the parts of an account add up to more than 2^128");
+        sum.map(records::u128_to_wire).ok_or_else(overflow)
+    };
+    Ok(wire::Account {
+        debits_pending: add(one.debits_pending, other.debits_pending)?,
+        debits_posted: add(one.debits_posted, other.debits_posted)?,
+        credits_pending: add(one.credits_pending, other.credits_pending)?,
+        credits_posted: add(one.credits_posted, other.credits_posted)?,
+        ..*one
+    })
+}

@@ -1,0 +1,602 @@
+//! Enforces a user's daily limits across all shards.
+//!
+//! The first shard stores the daily totals; shards are never merged, so it always stays the first. A
+//! command's amounts are reserved there before it is executed, conditional on the totals it was authorised
+//! against ([`allowed_sums`](fen_access::allowed_sums)), and released if the ledger rejects it. This costs
+//! one extra log entry, but only for users whose grants have a daily limit and only on a cluster with several
+//! shards. No other payments wait for it. With one shard, such a user's command costs one read instead, which
+//! confirms that the shard has not been split.
+//!
+//! **Invariant.** Two concurrent calls, on any nodes, never consume the same remaining allowance.
+
+use super::event_outcomes::{EventOutcome, EventOutcomes};
+use super::shard_parts::encode_by_shard;
+use super::{CallContext, Gateway, cross_shard_transfers, malformed_response};
+use bytes::Bytes;
+use fen_access::allowed_sums::{self, DailyLimitCommand, DailyLimitOutcome, DailyLimitResponse};
+use fen_access::check::{ApprovalRole, EffectivePermissions};
+use fen_access::day_sums::{DailyTotal, DailyTotalKind};
+use fen_access::{AccessDenial, Principal};
+use fen_api::{records, wire};
+use fen_base::entry_batch::PackedCommand;
+use fen_base::error::ServeError;
+use fen_base::peer_request::local_responses::collect_json_responses;
+use fen_base::peer_request::{PeerRequest, ShardQuery};
+use fen_book::command::kind as book;
+use fen_book::loan::command::LoanCommand;
+use fen_book::loan::order::LoanOperation;
+use fen_book::{AccountId, Behaviour, LimitChange, Transfer, TransferId};
+use fen_node::directory::command_content::{CommandContent, GatewayAuthorisationFacts};
+use fen_node::directory::{Directory, batch_split};
+use fen_raft::GroupId;
+use fen_shard::books::WRONG_SHARD_RESPONSE;
+use fen_shard::books::grants::preview::{DUPLICATE_RESPONSE, encode_access_preview_query};
+use fen_shard::caller::{Caller, CommandDailyLimitShare};
+use fen_shard::command_subjects::{self, LoanEventDetails, MovedAmount, ReservationDetails};
+use fen_shard::kind;
+use futures_util::future::join_all;
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use tokio::time::timeout_at;
+
+/// Builds the command that reserves an allowance, provided that the user's totals are still the expected ones.
+fn reserve_command(allowed: &CommandDailyLimitShare, expected_totals: &[DailyTotal]) -> DailyLimitCommand {
+    DailyLimitCommand::ReserveAmounts {
+        person: allowed.user.clone(),
+        command: allowed.command_id.clone(),
+        expected_totals: expected_totals.to_vec(),
+        amounts: allowed_sums::daily_increments(expected_totals, &allowed.moved_by_event),
+    }
+}
+
+/// Returns the amounts of an allowance that the applied events do not need, and the amounts that this attempt may have
+/// moved although an earlier one can release them. `was_resent` is whether this attempt reached a shard more than once.
+fn unused_and_created_amounts(
+    allowed: &CommandDailyLimitShare,
+    outcomes: &[EventOutcome],
+    was_resent: bool,
+) -> (Vec<DailyTotal>, Vec<DailyTotal>) {
+    let is_shared_with_earlier_attempt = allowed.is_retry && allowed.generation.is_none();
+    let [mut events, mut applied, mut created]: [Vec<Vec<MovedAmount>>; 3] = Default::default();
+    for (index, moved) in allowed.moved_by_event.iter().enumerate() {
+        let outcome = outcomes.get(index).copied().unwrap_or(EventOutcome::Rejected);
+        let may_be_own = outcome == EventOutcome::Created || (outcome == EventOutcome::Exists && was_resent);
+        // For a retry, an existing event may be the work of an earlier attempt.
+        let is_applied = may_be_own || (outcome == EventOutcome::Exists && allowed.is_retry);
+        // A retry does not know how much of a post came from the user's own reservations. It neither releases a
+        // rejected post nor charges an applied one again.
+        let is_retried_post =
+            allowed.is_retry && moved.iter().any(|(_, kind, _)| *kind == DailyTotalKind::PostedReservations);
+        if is_applied || !is_retried_post {
+            events.push(moved.clone());
+        }
+        if is_applied {
+            applied.push(moved.clone());
+        }
+        if is_shared_with_earlier_attempt && may_be_own && !is_retried_post {
+            created.push(moved.clone());
+        }
+    }
+    // Assuming no earlier reservations gives the smallest amount to release.
+    let before: &[DailyTotal] = if allowed.is_retry { &[] } else { &allowed.totals_before };
+    (
+        allowed_sums::unused_increments(before, &events, &applied),
+        allowed_sums::daily_increments(before, &created),
+    )
+}
+
+impl Gateway {
+    /// Authorises a command against the user's daily totals on all shards. If it is permitted, its amounts
+    /// are reserved.
+    pub(super) async fn authorise_daily_limit(
+        &self,
+        directory: &Directory,
+        content: &CommandContent<'_>,
+        (principal, approval): (&Principal, ApprovalRole),
+        call: &CallContext,
+    ) -> Result<(Result<(), AccessDenial>, Option<CommandDailyLimitShare>), ServeError> {
+        let mut facts = GatewayAuthorisationFacts::from_directory(directory);
+        self.look_up_bank_accounts(content, principal, &mut facts, call).await?;
+        let has_daily_limits = Behaviour::new(directory.behaviour_version).enforces_daily_limits();
+        let has_limit = has_daily_limits
+            && directory
+                .access_control
+                .permission_table()
+                .get(principal)
+                .is_some_and(EffectivePermissions::has_daily_limit);
+        let first = directory.shards.first().map(|shard| GroupId(shard.group));
+        // A single shard enforces the limit by itself.
+        let totals_shard = first.filter(|_| has_limit && directory.shards.len() > 1);
+        if has_limit {
+            self.confirm_if_single_shard(directory, call).await?;
+        }
+        if let Some(caller) = Caller::current() {
+            caller.set_relies_on_single_shard(has_limit && totals_shard.is_none());
+        }
+        // Check an approver here first. A rejection by the shard would end the proposal, although another user
+        // could have approved it.
+        let is_approval = has_daily_limits && approval == ApprovalRole::Checker;
+        if totals_shard.is_some() || is_approval {
+            self.look_up_authorisation_facts(content, &mut facts, call).await?;
+        }
+        if let Some(only) = first.filter(|_| is_approval && has_limit && totals_shard.is_none()) {
+            facts.daily_totals = self
+                .fetch_daily_limit_usage(only, directory.access_control.resolve_person_alias(principal), call)
+                .await?;
+            let decision = content.authorise(&facts.authoriser_for(Some(principal), approval));
+            let is_retry = decision.is_err()
+                && self.was_already_applied(content, &facts, (principal, approval), call).await?;
+            return Ok((if is_retry { Ok(()) } else { decision }, None));
+        }
+        let Some(totals_shard) = totals_shard else {
+            return Ok((content.authorise(&facts.authoriser_for(Some(principal), approval)), None));
+        };
+        let moved = content.moved_amounts(&facts);
+        if moved.iter().flatten().all(|(_, _, amount)| *amount == 0) {
+            return Ok((content.authorise(&facts.authoriser_for(Some(principal), approval)), None));
+        }
+        let user = directory.access_control.resolve_person_alias(principal);
+        let mut allowed = CommandDailyLimitShare {
+            user: user.clone(),
+            command_id: content.fingerprint(),
+            generation: None,
+            moved_by_event: moved,
+            totals_before: Vec::new(),
+            precedes_first_business_date: directory.last_closed_day.is_none(),
+            is_retry: false,
+            may_have_executed: false,
+        };
+        // Serialise the user's calls on this node, so that only calls on other nodes force a recheck.
+        let guard = timeout_at(call.deadline, self.node_context.access_control.lock_daily_totals(user)).await;
+        let mut cached_totals = guard.map_err(|_elapsed| ServeError::Busy)?;
+        let mut is_fresh = false;
+        loop {
+            facts.daily_totals.clone_from(&cached_totals);
+            let decision = content.authorise(&facts.authoriser_for(Some(principal), approval));
+            if let Err(rejection) = decision {
+                if is_fresh {
+                    // The search may wait for an unavailable shard, which must not delay the user's other calls.
+                    drop(cached_totals);
+                    let is_retry =
+                        self.was_already_applied(content, &facts, (principal, approval), call).await?;
+                    return Ok((if is_retry { Ok(()) } else { Err(rejection) }, None));
+                }
+                // This node's cached totals may be from yesterday, or include amounts that were never
+                // applied.
+                *cached_totals = self.fetch_daily_limit_usage(totals_shard, user, call).await?;
+                is_fresh = true;
+                continue;
+            }
+            let reserve = reserve_command(&allowed, &cached_totals);
+            let DailyLimitResponse { outcome, daily_totals, generation, .. } =
+                self.submit_daily_limit_command(totals_shard, &reserve, call).await?;
+            allowed.totals_before = std::mem::replace(&mut *cached_totals, daily_totals);
+            if outcome != DailyLimitOutcome::TotalsChanged {
+                allowed.is_retry = outcome == DailyLimitOutcome::AlreadyApplied;
+                allowed.generation = generation;
+                return Ok((Ok(()), Some(allowed)));
+            }
+            is_fresh = true;
+        }
+    }
+
+    /// Reserves the caller's allowance again if the first business date was set after it was reserved, because that
+    /// date starts new totals. As on one shard, the command is authorised against the earlier totals and counts towards
+    /// the new ones.
+    pub(super) async fn move_allowance_to_first_business_date(
+        &self,
+        call: &CallContext,
+    ) -> Result<(), ServeError> {
+        let Some(caller) = Caller::current() else { return Ok(()) };
+        let Some(mut allowed) = caller.take_allowance() else { return Ok(()) };
+        let has_date = self.node_context.shard_router.directory().last_closed_day.is_some();
+        let mut result = Ok(());
+        if allowed.precedes_first_business_date && has_date {
+            allowed.precedes_first_business_date = false;
+            result = Box::pin(self.reserve_allowance_again(&mut allowed, call)).await;
+        }
+        caller.set_allowance(Some(allowed));
+        result
+    }
+
+    /// Reserves an allowance regardless of the limit, unless today's totals include it.
+    async fn reserve_allowance_again(
+        &self,
+        allowed: &mut CommandDailyLimitShare,
+        call: &CallContext,
+    ) -> Result<(), ServeError> {
+        let Some(totals_shard) = self.daily_totals_shard() else { return Ok(()) };
+        let mut totals = Vec::new();
+        loop {
+            let reserve = reserve_command(allowed, &totals);
+            let reply = self.submit_daily_limit_command(totals_shard, &reserve, call).await?;
+            match reply.outcome {
+                DailyLimitOutcome::TotalsChanged => totals = reply.daily_totals,
+                DailyLimitOutcome::AlreadyApplied => {
+                    allowed.is_retry |= reply.may_be_shared(allowed.generation);
+                    allowed.generation = reply.generation;
+                    return Ok(());
+                }
+                DailyLimitOutcome::Applied => {
+                    (allowed.totals_before, allowed.is_retry) = (totals, false);
+                    allowed.generation = reply.generation;
+                    return Ok(());
+                }
+            }
+        }
+    }
+
+    fn daily_totals_shard(&self) -> Option<GroupId> {
+        self.node_context.shard_router.directory().shards.first().map(|shard| GroupId(shard.group))
+    }
+
+    /// Releases the amounts that were reserved for the caller's command but not moved, once its response
+    /// arrives. Without a response the outcome is unknown, so they stay reserved.
+    pub(super) async fn settle_daily_allowance<T: EventOutcomes>(
+        &self,
+        result: &Result<T, ServeError>,
+        call: &CallContext,
+    ) {
+        let Some(caller) = Caller::current() else { return };
+        let Some(allowed) = caller.take_allowance() else { return };
+        match result {
+            Ok(response) => {
+                self.adjust_daily_allowance(allowed, &response.outcomes(), caller.was_retried(), call).await;
+            }
+            Err(
+                ServeError::InvalidRequest(_)
+                | ServeError::Forbidden(_)
+                | ServeError::NeedsApproval(_)
+                | ServeError::AwaitingApproval { .. }
+                | ServeError::DiskFull(_),
+            ) if !caller.was_retried() => self.release_daily_allowance(Some(allowed), call).await,
+            Err(_) => {}
+        }
+    }
+
+    /// Releases the amounts reserved for a command that failed as a whole, unless a shard or an earlier
+    /// attempt may have executed a part of it.
+    pub(super) async fn release_daily_allowance(
+        &self,
+        allowed: Option<CommandDailyLimitShare>,
+        call: &CallContext,
+    ) {
+        if let Some(allowed) = allowed.filter(|allowed| !allowed.is_retry && !allowed.may_have_executed) {
+            self.adjust_daily_allowance(allowed, &[], false, call).await;
+        }
+    }
+
+    async fn adjust_daily_allowance(
+        &self,
+        allowed: CommandDailyLimitShare,
+        outcomes: &[EventOutcome],
+        was_resent: bool,
+        call: &CallContext,
+    ) {
+        let (unused, created) = unused_and_created_amounts(&allowed, outcomes, was_resent);
+        if unused.is_empty() && created.is_empty() {
+            return;
+        }
+        if let Err(error) = self.release_unused_amounts(allowed, unused, created, call).await {
+            tracing::warn!(fault = %error, "failed to adjust a daily allowance; the reserved amount counts until tomorrow");
+        }
+    }
+
+    /// Releases a command's unused amounts. Only the latest attempt can release them or, without generations, the first
+    /// to finish. `created` then holds the amounts that this retry may have moved: if a concurrent attempt finished
+    /// first, it released those too, so they are charged again.
+    async fn release_unused_amounts(
+        &self,
+        allowed: CommandDailyLimitShare,
+        unused: Vec<DailyTotal>,
+        created: Vec<DailyTotal>,
+        call: &CallContext,
+    ) -> Result<(), ServeError> {
+        let Some(totals_shard) = self.daily_totals_shard() else { return Ok(()) };
+        let CommandDailyLimitShare { user: person, command_id: command, generation, .. } = allowed;
+        let release = DailyLimitCommand::ReturnUnusedAmounts {
+            person: person.clone(),
+            command: command.clone(),
+            amounts: unused,
+            generation,
+        };
+        let mut reply = self.submit_daily_limit_command(totals_shard, &release, call).await?;
+        let mut must_charge = reply.outcome == DailyLimitOutcome::AlreadyApplied && !created.is_empty();
+        while must_charge {
+            let charge = DailyLimitCommand::ReserveAmounts {
+                person: person.clone(),
+                command: format!("{command}/retry"),
+                expected_totals: reply.daily_totals,
+                amounts: created.clone(),
+            };
+            reply = self.submit_daily_limit_command(totals_shard, &charge, call).await?;
+            must_charge = reply.outcome == DailyLimitOutcome::TotalsChanged;
+        }
+        Ok(())
+    }
+
+    async fn submit_daily_limit_command(
+        &self,
+        totals_shard: GroupId,
+        command: &DailyLimitCommand,
+        call: &CallContext,
+    ) -> Result<DailyLimitResponse, ServeError> {
+        let body = Bytes::from(serde_json::to_vec(command).map_err(|_| malformed_response())?);
+        let request = PeerRequest::SubmitCommand(PackedCommand { kind: kind::DAILY_ALLOWANCE, body });
+        // The totals are updated as the cluster itself, which needs no role.
+        let submission =
+            self.node_context.shard_router.request_from_leader(totals_shard, &request, call.deadline);
+        let response = Arc::new(Caller::cluster_internal()).run_in_scope(submission).await?;
+        serde_json::from_slice(&response.bytes).map_err(|_| malformed_response())
+    }
+
+    async fn fetch_daily_limit_usage(
+        &self,
+        totals_shard: GroupId,
+        user: &Principal,
+        call: &CallContext,
+    ) -> Result<Vec<DailyTotal>, ServeError> {
+        let request = ShardQuery::AllowedToday(wire::JsonCommandRequest { json: user.to_string() });
+        let call = call.with_leader_only_reads();
+        collect_json_responses(self.query_shards(vec![totals_shard], &request, &call))
+            .await?
+            .pop()
+            .ok_or_else(malformed_response)
+    }
+
+    /// Looks up the details that a command leaves to the ledger: the owner of a loan, and the amount due or
+    /// reserved.
+    pub(super) async fn look_up_authorisation_facts(
+        &self,
+        content: &CommandContent<'_>,
+        facts: &mut GatewayAuthorisationFacts<'_>,
+        call: &CallContext,
+    ) -> Result<(), ServeError> {
+        match content {
+            CommandContent::LoanEvents(orders) => self.look_up_loan_events(orders, facts, call).await,
+            CommandContent::AgreementOperations(orders) => {
+                let accounts = orders.iter().flat_map(super::receivables::referenced_accounts);
+                let accounts: BTreeSet<u128> = accounts.map(AccountId::get).collect();
+                facts.ledgers_by_account = self.fetch_account_currencies(accounts, call).await?;
+                facts.products_by_loan = self.look_up_products_of_loans(orders, call).await?;
+                Ok(())
+            }
+            CommandContent::PackedRecords(book::SET_LIMITS, bytes) => {
+                let changes = command_subjects::iter_packed_records::<LimitChange>(bytes);
+                facts.ledgers_by_account = self
+                    .fetch_account_currencies(changes.map(|change| change.account_id.get()).collect(), call)
+                    .await?;
+                Ok(())
+            }
+            CommandContent::PackedRecords(record_kind, bytes) => {
+                self.look_up_reservations((*record_kind, bytes), facts, call).await
+            }
+            CommandContent::LoanProduct(_)
+            | CommandContent::DepositProduct(_)
+            | CommandContent::DirectoryChange(_) => Ok(()),
+        }
+    }
+
+    /// Looks up the reservations to be posted, each on the shard that will receive its post. One that is not
+    /// found is either created by the same command or rejected by the ledger.
+    async fn look_up_reservations(
+        &self,
+        (record_kind, bytes): (u16, &[u8]),
+        facts: &mut GatewayAuthorisationFacts<'_>,
+        call: &CallContext,
+    ) -> Result<(), ServeError> {
+        if command_subjects::posted_reservation_ids(record_kind, bytes).is_empty() {
+            return Ok(());
+        }
+        let (directory, call) = (facts.cluster_directory, &call.with_leader_only_reads());
+        let parts = if record_kind == book::END_CHAINS {
+            let routes = self.route_chain_ends(directory, bytes, call).await?;
+            batch_split::split_chain_ends_by_shard(directory, bytes, &routes.shard_by_pending_id)?.1
+        } else {
+            let routes = self.route_posts_and_voids(directory, bytes, call).await?;
+            routes.split_by_shard(directory, bytes, &BTreeSet::new())?.sub_batches_by_shard
+        };
+        for (group, part) in parts {
+            let posted = command_subjects::posted_reservation_ids(record_kind, &part.records);
+            if posted.is_empty() {
+                continue;
+            }
+            let query =
+                ShardQuery::Reservations(super::execute::to_wire_ids(posted.iter().map(|id| id.get())));
+            let found: Vec<Vec<Option<ReservationDetails>>> =
+                collect_json_responses(self.query_shards(vec![group], &query, call)).await?;
+            for (pending, details) in posted.into_iter().zip(found.into_iter().flatten()) {
+                let Some(details) = details else { continue };
+                // If a command posts two reservations with one id, the larger one counts for both.
+                if facts
+                    .reservations
+                    .get(&pending)
+                    .is_none_or(|other| other.own_reserved_amount().1 < details.own_reserved_amount().1)
+                {
+                    facts.reservations.insert(pending, details);
+                }
+            }
+        }
+        Ok(())
+    }
+
+    async fn look_up_loan_events(
+        &self,
+        orders: &[LoanOperation],
+        facts: &mut GatewayAuthorisationFacts<'_>,
+        call: &CallContext,
+    ) -> Result<(), ServeError> {
+        let command = LoanCommand::Orders(orders.to_vec()).encode();
+        let request = ShardQuery::Details(wire::PackedLoanCommand { command });
+        let shards = self.shards_for_loan_events(orders, call).await?;
+        let parts: Vec<Vec<LoanEventDetails>> =
+            collect_json_responses(self.query_shards(shards, &request, &call.with_leader_only_reads()))
+                .await?;
+        for part in parts {
+            for (order, details) in orders.iter().zip(part).filter(|(_, details)| details.ledger != 0) {
+                facts.loan_event_details.insert(order.id, details);
+            }
+        }
+        Ok(())
+    }
+
+    /// Returns whether only the daily limit blocks the command, and its shards would apply none of its events because
+    /// they have used the ids. Such a retry gets its original result.
+    async fn was_already_applied(
+        &self,
+        content: &CommandContent<'_>,
+        facts: &GatewayAuthorisationFacts<'_>,
+        (principal, approval): (&Principal, ApprovalRole),
+        call: &CallContext,
+    ) -> Result<bool, ServeError> {
+        let without_totals = GatewayAuthorisationFacts { daily_totals: Vec::new(), ..facts.clone() };
+        if content.authorise(&without_totals.authoriser_for(Some(principal), approval)).is_err() {
+            return Ok(false);
+        }
+        let (directory, call) = (facts.cluster_directory, &call.with_leader_only_reads());
+        if Behaviour::new(directory.behaviour_version).recognises_retries_on_executing_shard() {
+            return Box::pin(self.is_duplicate_on_executing_shards(directory, content, call)).await;
+        }
+        // Under earlier rules, a shard rejects an approved duplicate that exceeds its own totals.
+        if directory.shards.len() < 2 {
+            return Ok(false);
+        }
+        Box::pin(self.are_ids_used_on_any_shard(content, call)).await
+    }
+
+    /// Asks the shard that would execute each part of a command whether that part is a duplicate.
+    async fn is_duplicate_on_executing_shards(
+        &self,
+        directory: &Directory,
+        content: &CommandContent<'_>,
+        call: &CallContext,
+    ) -> Result<bool, ServeError> {
+        let (kind_number, parts): (u16, Vec<(GroupId, Vec<u8>)>) = match content {
+            CommandContent::PackedRecords(
+                number @ (book::CREATE_TRANSFERS | book::CREATE_TRANSFERS_WITH_BALANCES),
+                bytes,
+            ) => {
+                let routes = self.route_posts_and_voids(directory, bytes, call).await?;
+                let split = routes.split_by_shard(directory, bytes, &BTreeSet::new())?;
+                if !self.were_applied_before_split(&split.unrouted_transfers, call).await? {
+                    return Ok(false);
+                }
+                let parts = split.sub_batches_by_shard.into_iter();
+                (*number, parts.map(|(group, part)| (group, part.records.to_vec())).collect())
+            }
+            CommandContent::LoanEvents(orders) => {
+                let shards = self.route_loan_events(directory, orders, call).await?;
+                let routed: Vec<(GroupId, LoanOperation)> =
+                    shards.into_iter().zip(orders.iter().cloned()).collect();
+                let parts = encode_by_shard(routed, |orders| LoanCommand::Orders(orders).encode());
+                (book::LOANS, parts.into_iter().map(|part| (part.group, part.body)).collect())
+            }
+            CommandContent::PackedRecords(..)
+            | CommandContent::AgreementOperations(_)
+            | CommandContent::LoanProduct(_)
+            | CommandContent::DepositProduct(_)
+            | CommandContent::DirectoryChange(_) => return Ok(false),
+        };
+        let mut queries = Vec::new();
+        for (group, body) in parts {
+            let command = encode_access_preview_query(&[], kind_number, &body);
+            let query = ShardQuery::IsDuplicate(wire::PackedLoanCommand { command });
+            queries.push(async move { self.read_shard(group, &query, call).await });
+        }
+        for response in join_all(queries).await {
+            let response = response?;
+            if &response[..] == WRONG_SHARD_RESPONSE {
+                return Err(ServeError::Busy);
+            }
+            if &response[..] != DUPLICATE_RESPONSE {
+                return Ok(false);
+            }
+        }
+        Ok(true)
+    }
+
+    /// Returns whether the transfers that no shard can execute all exist, as a chain that a split has separated does.
+    /// An ambiguous post does not count, because a later search may route it.
+    async fn were_applied_before_split(
+        &self,
+        unrouted: &[batch_split::UnroutedTransfers],
+        call: &CallContext,
+    ) -> Result<bool, ServeError> {
+        if unrouted.iter().any(|transfers| transfers.failing_event_index.is_some()) {
+            return Ok(false);
+        }
+        let ids: Vec<TransferId> = unrouted.iter().map(|transfers| transfers.first_transfer.id).collect();
+        let router = &self.node_context.shard_router;
+        let found = cross_shard_transfers::lookup_transfers(router, &ids, call.deadline).await?;
+        Ok(found.iter().all(Option::is_some))
+    }
+
+    /// Searches all shards for a command's ids. Used while the cluster may have nodes that lack
+    /// [`ShardQuery::IsDuplicate`].
+    async fn are_ids_used_on_any_shard(
+        &self,
+        content: &CommandContent<'_>,
+        call: &CallContext,
+    ) -> Result<bool, ServeError> {
+        match content {
+            CommandContent::PackedRecords(
+                book::CREATE_TRANSFERS | book::CREATE_TRANSFERS_WITH_BALANCES,
+                bytes,
+            ) => {
+                let ids = command_subjects::iter_packed_records::<Transfer>(bytes)
+                    .map(|transfer| transfer.id.get());
+                let lookup = self.lookup_transfers(super::execute::to_wire_ids(ids), call);
+                let found = Arc::new(Caller::cluster_internal()).run_in_scope(lookup).await?.found;
+                Ok(found.iter().all(|found| found.transfer.is_some()))
+            }
+            CommandContent::LoanEvents(orders) => {
+                let ids: BTreeSet<u128> = orders.iter().map(|order| order.id).collect();
+                let request = ShardQuery::LoansHere(super::execute::to_wire_ids(ids.iter().copied()));
+                let mut found = BTreeSet::new();
+                for (_group, local_ids) in
+                    self.query_all_shards_and_decode::<wire::Ids>(&request, call).await?
+                {
+                    found.extend(local_ids.ids.into_iter().map(|id| records::u128_from_wire(Some(id))));
+                }
+                Ok(found == ids)
+            }
+            CommandContent::PackedRecords(..)
+            | CommandContent::AgreementOperations(_)
+            | CommandContent::LoanProduct(_)
+            | CommandContent::DepositProduct(_)
+            | CommandContent::DirectoryChange(_) => Ok(false),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn retry_charges_what_it_may_have_moved_if_an_earlier_attempt_can_release_it() {
+        let payment = vec![DailyTotal::new(156, DailyTotalKind::Paid, 100)];
+        for (generation, outcome, was_resent, is_charged) in [
+            (None, EventOutcome::Created, false, true),
+            (None, EventOutcome::Exists, true, true),
+            (None, EventOutcome::Exists, false, false),
+            (Some(2), EventOutcome::Created, false, false),
+            (Some(2), EventOutcome::Exists, true, false),
+        ] {
+            let retry = CommandDailyLimitShare {
+                user: "li".parse().unwrap(),
+                command_id: "a".to_owned(),
+                generation,
+                moved_by_event: vec![vec![(156, DailyTotalKind::Paid, 100)]],
+                totals_before: Vec::new(),
+                precedes_first_business_date: false,
+                is_retry: true,
+                may_have_executed: true,
+            };
+            let (unused, created) = unused_and_created_amounts(&retry, &[outcome], was_resent);
+            assert_eq!(unused, []);
+            let expected = if is_charged { payment.clone() } else { Vec::new() };
+            assert_eq!(created, expected, "{generation:?}, {outcome:?}, resent: {was_resent}");
+        }
+    }
+}

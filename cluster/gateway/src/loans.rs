@@ -1,0 +1,450 @@
+//! Loans across all shards. Loan commands are routed to the loan's shard. Products go through the cluster
+//! directory, so that shards added later receive them too. Day-end is in `loans/day_end.rs`.
+
+mod day_end;
+pub(super) mod first_date;
+
+use super::locate::{IdWithShardHint, should_locate_by_home_shard, split_at_id_conflicts};
+use super::split_authorisation::authorises_on_shards;
+use super::{CallContext, Gateway, not_bootstrapped_error};
+use data_encoding::HEXLOWER;
+use fen_access::Operation;
+use fen_api::{records, wire};
+use fen_base::error::ServeError;
+use fen_base::peer_request::{self, BATCH_JOB_OPERATIONS_MIN, ShardQuery};
+use fen_book::Behaviour;
+use fen_book::agreement::command::AgreementCommand;
+use fen_book::home;
+use fen_book::loan::command::LoanCommand;
+use fen_book::loan::control::{Role, control_account};
+use fen_book::loan::order::LoanOperation;
+use fen_book::loan::product::{Product, ProductId};
+use fen_book::loan::product_status::ProductStatus;
+use fen_book::loan::status::LoanStatus;
+use fen_json::product_reply::ProductResponse;
+use fen_node::directory::command_content::CommandContent;
+use fen_node::directory::{Directory, ProductEntry};
+use fen_node::router::gather::ShardResponses;
+use fen_raft::GroupId;
+use fen_shard::kind;
+use fen_shard::new_ids::{IdKind, OwningCustomer, id_created_by_loan_event, opened_loan_id};
+use first_date::lacks_business_date;
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+impl Gateway {
+    /// Executes one encoded loan command.
+    pub(super) async fn execute_loan_command(
+        &self,
+        command: &[u8],
+        call: &CallContext,
+    ) -> Result<wire::LoanCommandReply, ServeError> {
+        if AgreementCommand::is_agreement_command(command) {
+            let results = self.execute_agreement_command(command, call).await?;
+            return Ok(wire::LoanCommandReply { results, day_end: None });
+        }
+        match LoanCommand::decode(command).map_err(ServeError::invalid_input)? {
+            LoanCommand::PutProduct(product) => {
+                let result = self.put_product(&product, call).await?;
+                Ok(wire::LoanCommandReply { results: vec![result], day_end: None })
+            }
+            LoanCommand::Orders(orders) => {
+                let results = self.submit_loan_commands(orders, call).await?;
+                Ok(wire::LoanCommandReply { results, day_end: None })
+            }
+            LoanCommand::DayEnd { through, loans_max } => {
+                self.authorize_current_caller(Operation::CloseDay)?;
+                call.check_day_to_close(through)?;
+                let day_end = self.day_end_step(through, loans_max, call).await?;
+                Ok(wire::LoanCommandReply { results: Vec::new(), day_end: Some(day_end) })
+            }
+        }
+    }
+
+    /// Registers a product in every shard's catalog through the cluster directory.
+    pub(super) async fn put_product(
+        &self,
+        product: &Product,
+        call: &CallContext,
+    ) -> Result<wire::Result, ServeError> {
+        let result_of = |name: &str| wire::Result {
+            timestamp: 0,
+            status: u32::from(name != ProductStatus::Created.name()),
+            name: name.to_owned(),
+        };
+        let command = LoanCommand::PutProduct(Box::new(product.clone())).encode();
+        let entry = ProductEntry {
+            id: product.id.to_string(),
+            ledger: product.ledger.get(),
+            encoded_command_hex: HEXLOWER.encode(&command),
+        };
+        let mut directory = self.directory_for_product_change(product.required_behaviour(), call).await?;
+        if let Some(status) = product_rejection(&directory, product) {
+            return Ok(result_of(status.name()));
+        }
+        let accounts = Role::ALL.iter().map(|role| control_account(product.id, *role).get());
+        if directory.latest_product(product.id).is_none() && self.any_account_exists(accounts, call).await? {
+            // The accounts may be those of a version that another caller has just registered.
+            directory = self.node_context.shard_router.read_latest_directory(call.deadline).await?;
+            let is_new = directory.latest_product(product.id).is_none();
+            let collision = is_new.then_some(ProductStatus::ControlAccountExists);
+            if let Some(status) = collision.or_else(|| product_rejection(&directory, product)) {
+                return Ok(result_of(status.name()));
+            }
+        }
+        let is_known = directory.latest_product(product.id) == Some(&entry);
+        // Checked first so that no approval is requested for an invalid or already active product.
+        self.register_product(&entry, (!is_known).then_some(CommandContent::LoanProduct(product)), call)
+            .await?;
+        let status = if is_known { ProductStatus::Exists } else { ProductStatus::Created };
+        Ok(result_of(status.name()))
+    }
+
+    /// Returns the current version of each product, or `None` for an unknown one. It reads this node's copy of the
+    /// directory, which the caller brings up to date.
+    pub(super) fn lookup_products(&self, ids: &[ProductId]) -> Vec<Option<ProductResponse>> {
+        let directory = self.node_context.shard_router.directory();
+        let look_up = |id: &ProductId| {
+            let name = id.to_string();
+            let mut versions = directory.products.iter().filter(|entry| entry.id == name);
+            let version = u32::try_from(versions.clone().count()).ok()?;
+            decode_product_entry(versions.next_back()?).map(|product| ProductResponse { product, version })
+        };
+        ids.iter().map(look_up).collect()
+    }
+
+    /// Returns the cluster directory after checking that its behaviour version supports `needs`. A node that
+    /// recently started or joined may have a stale copy, in which case the directory's leader is queried.
+    pub(super) async fn directory_supporting_behaviour(
+        &self,
+        needs: Behaviour,
+        call: &CallContext,
+    ) -> Result<Arc<Directory>, ServeError> {
+        let router = &self.node_context.shard_router;
+        let cached = router.directory();
+        // Every node supports the first behaviour version, even one that has not received a directory yet.
+        if needs.get() <= cached.behaviour_version.max(Behaviour::V1.get()) {
+            return Ok(cached);
+        }
+        let directory = router.read_latest_directory(call.deadline).await?;
+        if !directory.is_initialised() {
+            return Err(not_bootstrapped_error());
+        }
+        require_behaviour(&directory, needs)?;
+        Ok(directory)
+    }
+
+    /// Returns whether this behaviour version is active. A node that just joined may have to query the
+    /// directory's leader.
+    pub(super) async fn is_behaviour_active(
+        &self,
+        behaviour: Behaviour,
+        call: &CallContext,
+    ) -> Result<bool, ServeError> {
+        let router = &self.node_context.shard_router;
+        Ok(router.directory().behaviour_version >= behaviour.get()
+            || router.read_latest_directory(call.deadline).await?.behaviour_version >= behaviour.get())
+    }
+
+    /// Routes each loan event to the shard that holds, or will hold, the loan.
+    pub(super) async fn submit_loan_commands(
+        &self,
+        orders: Vec<LoanOperation>,
+        call: &CallContext,
+    ) -> Result<Vec<wire::Result>, ServeError> {
+        let content = CommandContent::LoanEvents(&orders);
+        self.authorize_and_run(content, call, || self.submit_authorized_loan_events(&orders, call)).await
+    }
+
+    async fn submit_authorized_loan_events(
+        &self,
+        orders: &[LoanOperation],
+        call: &CallContext,
+    ) -> Result<Vec<wire::Result>, ServeError> {
+        let directory = self.node_context.shard_router.directory();
+        self.check_first_date(&directory, orders.iter().map(|order| order.effective_on).collect(), call)
+            .await?;
+        let is_sharded = directory.shards.len() > 1;
+        let runs =
+            if is_sharded { split_at_id_conflicts(orders, id_created_by_loan_event) } else { vec![orders] };
+        let encode = |orders| LoanCommand::Orders(orders).encode();
+        if (runs.len() > 1 || lacks_business_date(&directory)) && authorises_on_shards(&directory) {
+            let shards = Box::pin(self.route_loan_events(&directory, orders, call)).await?;
+            let routed = shards.into_iter().zip(orders.iter().cloned()).collect();
+            self.authorise_routed_commands(routed, kind::LOANS, encode, call).await?;
+        }
+        let mut results = Vec::with_capacity(orders.len());
+        for run in runs {
+            let routed = self
+                .check_and_route_loan_events(run, call)
+                .await?
+                .into_iter()
+                .zip(run.iter().cloned())
+                .collect();
+            results.extend(self.submit_routed_commands(routed, kind::LOANS, encode, call).await?);
+        }
+        if lacks_business_date(&directory) && orders.iter().any(|order| order.act.opening().is_some()) {
+            self.share_unexpected_first_date(&directory, &results, call).await;
+        }
+        if is_sharded {
+            self.cache_opened_loans(orders, &results);
+        } else if results.iter().any(may_be_found_on_another_shard) {
+            self.confirm_if_single_shard(&directory, call).await?;
+        }
+        Ok(results)
+    }
+
+    /// Caches the borrowers of new loans, which saves their first repayment a query.
+    fn cache_opened_loans(&self, orders: &[LoanOperation], results: &[wire::Result]) {
+        let mut cache = self.id_location_cache.lock_generations();
+        for (order, result) in orders.iter().zip(results) {
+            // A further draw need not name the borrower.
+            if let Some(loan) =
+                id_created_by_loan_event(order).filter(|loan| loan.owner != OwningCustomer::BANK)
+                && result.name == LoanStatus::Created.name()
+            {
+                cache.insert(loan);
+            }
+        }
+    }
+
+    /// Returns the shard of each loan event, after ensuring that the cluster supports its terms and has a
+    /// business date.
+    pub(super) async fn check_and_route_loan_events(
+        &self,
+        orders: &[LoanOperation],
+        call: &CallContext,
+    ) -> Result<Vec<GroupId>, ServeError> {
+        let required = orders.iter().map(|order| order.act.required_behaviour()).max().unwrap_or_default();
+        let directory = self.directory_supporting_behaviour(required, call).await?;
+        let shards = match &directory.shards[..] {
+            [] => return Err(not_bootstrapped_error()),
+            [only] => vec![GroupId(only.group); orders.len()],
+            _several => self.route_loan_events(&directory, orders, call).await?,
+        };
+        self.set_first_date_from_loans(&directory, (orders, &shards), call).await?;
+        if directory.shards.len() > 1 {
+            let opening_shards: BTreeSet<GroupId> = shards
+                .iter()
+                .zip(orders)
+                .filter(|(_, order)| order.act.opening().is_some())
+                .map(|(group, _)| *group)
+                .collect();
+            self.ensure_business_date(opening_shards, call).await?;
+        }
+        Ok(shards)
+    }
+
+    /// Returns the shards that would receive these events.
+    pub(super) async fn shards_for_loan_events(
+        &self,
+        orders: &[LoanOperation],
+        call: &CallContext,
+    ) -> Result<Vec<GroupId>, ServeError> {
+        let directory = self.node_context.shard_router.directory();
+        if !should_locate_by_home_shard(&directory) {
+            return self.home_shards(u128::MAX);
+        }
+        let shards: BTreeSet<GroupId> =
+            self.route_loan_events(&directory, orders, call).await?.into_iter().collect();
+        Ok(shards.into_iter().collect())
+    }
+
+    /// Routes each command to its loan's shard if the loan exists; otherwise to the borrower's shard, to the
+    /// shard on which an earlier command opens the loan, or to the id's home shard. A waiver or reversal
+    /// without a loan id goes to the shard of the event that it refers to.
+    pub(super) async fn route_loan_events(
+        &self,
+        directory: &Directory,
+        orders: &[LoanOperation],
+        call: &CallContext,
+    ) -> Result<Vec<GroupId>, ServeError> {
+        let call = &call.with_leader_only_reads();
+        let account_shard =
+            |order: &LoanOperation| directory.shard_of_slot(home::home(order.act.account()?).slot()?);
+        let with_loan = orders.iter().filter(|order| order.loan_id != 0);
+        // A new loan is on no shard yet, so give no hint: only the id's home shard can confirm that it is unused.
+        let wanted = |order: &LoanOperation| {
+            (order.loan_id, account_shard(order).filter(|_| opened_loan_id(order).is_none()))
+        };
+        let loan_shards = if should_locate_by_home_shard(directory) {
+            let owners = if orders.len() >= BATCH_JOB_OPERATIONS_MIN {
+                let if_existing = |order| opened_loan_id(order).is_none().then(|| wanted(order));
+                let existing: Vec<Option<IdWithShardHint>> = with_loan.clone().map(if_existing).collect();
+                self.find_owners_on_local_replicas(directory, IdKind::Loan, &existing).await
+            } else {
+                vec![None; with_loan.clone().count()]
+            };
+            let wanted: Vec<IdWithShardHint> = with_loan.map(wanted).collect();
+            self.locate_owning_shards_in_order(directory, IdKind::Loan, (&wanted, owners), call).await?
+        } else {
+            let ids: Vec<u128> = with_loan.map(|order| order.loan_id).collect();
+            let found = self.search_loans(ids.iter().copied().collect(), call).await?;
+            ids.iter().map(|id| found.get(id).copied()).collect()
+        };
+        let mut loan_shards = loan_shards.into_iter();
+        let bare_event =
+            |order: &LoanOperation| order.act.referenced_event_id().filter(|_| order.loan_id == 0);
+        let events: BTreeSet<u128> = orders.iter().filter_map(bare_event).collect();
+        let events = Box::pin(self.locate_loan_events(&events, call)).await?;
+        let mut opened: BTreeMap<u128, GroupId> = BTreeMap::new();
+        let route = |order: &LoanOperation| {
+            let existing = if order.loan_id == 0 {
+                bare_event(order).and_then(|event| events.get(&event).copied())
+            } else {
+                loan_shards.next().flatten()
+            };
+            let opening_shard = || opened.get(&order.loan_id).copied();
+            let fallback = || match opened_loan_id(order) {
+                Some(_) => directory.shard_of_owner(OwningCustomer::BANK),
+                None => directory.home_shard_of(order.loan_id),
+            };
+            let group =
+                existing.or_else(|| account_shard(order)).or_else(opening_shard).unwrap_or_else(fallback);
+            if let Some(id) = opened_loan_id(order) {
+                opened.entry(id).or_insert(group);
+            }
+            group
+        };
+        Ok(orders.iter().map(route).collect())
+    }
+
+    /// Searches all shards for loans, and returns the shard of each one that exists.
+    async fn search_loans(
+        &self,
+        ids: BTreeSet<u128>,
+        call: &CallContext,
+    ) -> Result<BTreeMap<u128, GroupId>, ServeError> {
+        if ids.is_empty() {
+            return Ok(BTreeMap::new());
+        }
+        let query = ShardQuery::LoansHere(super::execute::to_wire_ids(ids.iter().copied()));
+        let has_all = |responses: &ShardResponses| {
+            decode_shards_by_loan_id(responses).is_ok_and(|found| found.len() == ids.len())
+        };
+        decode_shards_by_loan_id(&self.query_shards_until_conclusive(&query, &has_all, call).await?)
+    }
+}
+
+/// Returns whether a shard rejected a loan event because it lacks the loan or the event that it refers to, possibly
+/// in an earlier attempt.
+fn may_be_found_on_another_shard(result: &wire::Result) -> bool {
+    [
+        LoanStatus::LoanNotFound,
+        LoanStatus::EventNotFound,
+        LoanStatus::ChargeNotFound,
+        LoanStatus::IdAlreadyFailed,
+    ]
+    .iter()
+    .any(|status| status.name() == result.name)
+}
+
+/// Decodes the responses to a [`ShardQuery::LoansHere`].
+fn decode_shards_by_loan_id(responses: &ShardResponses) -> Result<BTreeMap<u128, GroupId>, ServeError> {
+    let mut shards = BTreeMap::new();
+    for (group, response) in responses {
+        let found: wire::Ids = peer_request::decode_message(response.clone())?;
+        shards.extend(found.ids.into_iter().map(|id| (records::u128_from_wire(Some(id)), *group)));
+    }
+    Ok(shards)
+}
+
+/// Rejects terms that a replica of an older release could not decode and would halt on.
+fn require_behaviour(directory: &Directory, needs: Behaviour) -> Result<(), ServeError> {
+    if needs.get() <= directory.behaviour_version {
+        return Ok(());
+    }
+    Err(ServeError::upgrade_required(
+        needs.get(),
+        format!(
+            "these terms require behaviour version {needs}, but the cluster is at version {}: run `fen \
+         cluster upgrade` first",
+            directory.behaviour_version
+        ),
+    ))
+}
+
+/// Returns the status with which every shard would reject a product, in the book's order of checks. The
+/// cluster directory must not store such a product, because it would block all later products forever.
+fn product_rejection(directory: &Directory, product: &Product) -> Option<ProductStatus> {
+    use fen_book::loan::control::product_bits_from_product_id;
+    let existing = directory.latest_product(product.id);
+    let changes_ledger = existing.is_some_and(|existing| existing.ledger != product.ledger.get());
+    let contradiction = product.first_validation_error();
+    if changes_ledger && contradiction.is_none_or(|status| status > ProductStatus::LedgerMustNotChange) {
+        return Some(ProductStatus::LedgerMustNotChange);
+    }
+    if contradiction.is_some() {
+        return contradiction;
+    }
+    let product_id = product.id.to_string();
+    if directory
+        .products
+        .iter()
+        .any(|entry| entry.id == product_id && reassigns_funder_account(entry, product))
+    {
+        return Some(ProductStatus::FundersMustKeepTheirPlace);
+    }
+    let collides = |other: &ProductEntry| {
+        let id = other.id.parse::<u128>().ok();
+        id.is_some_and(|id| {
+            id != product.id && product_bits_from_product_id(id) == product_bits_from_product_id(product.id)
+        })
+    };
+    directory.products.iter().any(collides).then_some(ProductStatus::IdCollides)
+}
+
+/// Decodes the product in a cluster directory entry.
+fn decode_product_entry(entry: &ProductEntry) -> Option<Product> {
+    match LoanCommand::decode(&HEXLOWER.decode(entry.encoded_command_hex.as_bytes()).ok()?).ok()? {
+        LoanCommand::PutProduct(product) => Some(*product),
+        LoanCommand::Orders(_) | LoanCommand::DayEnd { .. } => None,
+    }
+}
+
+/// Returns whether a different funder would take the position, and so the account, of a funder in an earlier
+/// version.
+fn reassigns_funder_account(earlier: &ProductEntry, product: &Product) -> bool {
+    let Some(earlier) = decode_product_entry(earlier) else { return false };
+    earlier.funders.iter().zip(&product.funders).any(|(before, after)| before.id != after.id)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use fen_book::LedgerCode;
+    use fen_book::loan::product::{Funder, SpecifiedTerms};
+    use fen_terms::Percent;
+
+    fn sample_product(ledger: u32, funders: &[u128], periods: u16) -> Product {
+        let funder = |id: &u128| Funder { id: *id, share: Percent::new(10, 1).unwrap() };
+        let terms = SpecifiedTerms { periods: Some(periods), ..SpecifiedTerms::default() };
+        let funders = funders.iter().map(funder).collect();
+        Product { id: 7, ledger: LedgerCode::new(ledger), terms, funders, ..Product::default() }
+    }
+
+    #[test]
+    fn invalid_products_are_rejected_before_the_directory() {
+        let mut directory = Directory::default();
+        let first = sample_product(156, &[1, 2], 5);
+        let encoded_command_hex = HEXLOWER.encode(&LoanCommand::PutProduct(Box::new(first.clone())).encode());
+        directory.products.push(ProductEntry { id: "7".to_owned(), ledger: 156, encoded_command_hex });
+        assert_eq!(product_rejection(&directory, &first), None);
+        assert_eq!(product_rejection(&directory, &sample_product(156, &[1, 2, 3], 5)), None);
+        let moved = product_rejection(&directory, &sample_product(156, &[2, 1], 5));
+        assert_eq!(moved, Some(ProductStatus::FundersMustKeepTheirPlace));
+        // The book's order of checks: a missing currency, then a changed currency, then other contradictions.
+        assert_eq!(
+            product_rejection(&directory, &sample_product(978, &[1], 0)),
+            Some(ProductStatus::LedgerMustNotChange)
+        );
+        assert_eq!(
+            product_rejection(&directory, &sample_product(0, &[1], 0)),
+            Some(ProductStatus::LedgerMustNotBeZero)
+        );
+        assert_eq!(
+            product_rejection(&directory, &sample_product(156, &[2], 0)),
+            Some(ProductStatus::PeriodsOutOfRange)
+        );
+    }
+}

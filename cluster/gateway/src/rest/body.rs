@@ -1,0 +1,67 @@
+//! Extracts and parses a request body, reporting failures in the API's standard error format.
+
+use super::error_response_for_status;
+use axum::body::Bytes;
+use axum::extract::{FromRequest, Request};
+use axum::http::StatusCode;
+use axum::response::Response;
+use fen_base::config::REQUEST_MB_MAX;
+use fen_base::error::ServeError;
+use fen_json::terms::ObjectFields;
+use fen_json::{FieldError, FieldPath, Json, parse_request};
+use tonic::{Code, Status};
+
+/// Parses a body as JSON.
+pub(super) fn parse_body(body: &[u8]) -> Result<Json<'_>, FieldError> {
+    let text = std::str::from_utf8(body).map_err(|error| {
+        FieldPath::Root.field_error(format!("invalid UTF-8 after byte {}", error.valid_up_to()))
+    })?;
+    parse_request(text).map_err(|malformed| FieldPath::Root.field_error(malformed.to_string()))
+}
+
+/// Parses a body that is an object with the `known` fields.
+pub(super) fn parse_body_fields<T>(
+    body: &[u8],
+    known: &[&str],
+    read: fn(&ObjectFields<'_, '_>) -> Result<T, FieldError>,
+) -> Result<T, FieldError> {
+    let (json, root) = (parse_body(body)?, FieldPath::Root);
+    let fields = ObjectFields::from_json(&json, &root, known)?;
+    read(&fields)
+}
+
+/// A completely received request body.
+pub(super) struct FullBody(pub(super) Bytes);
+
+impl<S: Send + Sync> FromRequest<S> for FullBody {
+    type Rejection = Response;
+
+    async fn from_request(request: Request, state: &S) -> Result<Self, Response> {
+        let rejection = match Bytes::from_request(request, state).await {
+            Ok(bytes) => return Ok(Self(bytes)),
+            Err(rejection) => rejection,
+        };
+        // Per-client limits are enforced at the listener, for both gRPC and REST, and arrive here as a gRPC
+        // status.
+        let mut cause: Option<&(dyn std::error::Error + 'static)> = Some(&rejection);
+        while let Some(source) = cause {
+            if let Some(status) = source.downcast_ref::<Status>() {
+                let code = if status.code() == Code::DeadlineExceeded {
+                    StatusCode::REQUEST_TIMEOUT
+                } else {
+                    StatusCode::TOO_MANY_REQUESTS
+                };
+                return Err(error_response_for_status(code, "", status.message()));
+            }
+            cause = source.source();
+        }
+        if rejection.status() == StatusCode::PAYLOAD_TOO_LARGE {
+            let reason = format!("the body exceeds the limit of {REQUEST_MB_MAX} MiB: send several requests");
+            let mut response =
+                super::serve_error_response(&ServeError::limit_exceeded(REQUEST_MB_MAX << 20, reason));
+            *response.status_mut() = StatusCode::PAYLOAD_TOO_LARGE;
+            return Err(response);
+        }
+        Err(error_response_for_status(rejection.status(), "", &rejection.body_text()))
+    }
+}

@@ -1,0 +1,62 @@
+//! Batches as packed records, which any language can encode with its standard library. Accounts and transfers
+//! are 128 bytes each, in the log's layout. The response has one 16-byte result per record, in order.
+//!
+//! A result holds the event's timestamp in its first 8 bytes and its status number in the next 2, both
+//! little-endian. The status names are served as well, so clients need no list of their own. If another node
+//! is the leader, `Fen-Leader` identifies it.
+
+use super::body::FullBody;
+use super::{call_from_headers, error_response, json_response_with_status};
+use crate::{ExecuteError, Gateway};
+use axum::extract::State;
+use axum::http::{HeaderMap, StatusCode, header};
+use axum::response::{IntoResponse, Response};
+use fen_api::LEADER_ADDRESS_METADATA_KEY;
+use fen_book::{CreateAccountStatus, CreateTransferStatus};
+use fen_shard::kind;
+use serde_json::{Map, Value, json as value};
+
+/// Creates accounts.
+pub(super) async fn create_packed_accounts(
+    State(gateway): State<Gateway>,
+    headers: HeaderMap,
+    records: FullBody,
+) -> Response {
+    submit(&gateway, kind::CREATE_ACCOUNTS, &headers, records).await
+}
+
+/// Posts transfers.
+pub(super) async fn post_packed_transfers(
+    State(gateway): State<Gateway>,
+    headers: HeaderMap,
+    records: FullBody,
+) -> Response {
+    submit(&gateway, kind::CREATE_TRANSFERS, &headers, records).await
+}
+
+async fn submit(gateway: &Gateway, kind: u16, headers: &HeaderMap, FullBody(records): FullBody) -> Response {
+    match gateway.submit_records(kind, records, &call_from_headers(headers)).await {
+        Ok((results, leader)) => {
+            let mut response =
+                ([(header::CONTENT_TYPE, "application/octet-stream")], results).into_response();
+            let leader = gateway.remote_leader_address(leader).and_then(|address| address.parse().ok());
+            if let Some(leader) = leader {
+                response.headers_mut().insert(LEADER_ADDRESS_METADATA_KEY, leader);
+            }
+            response
+        }
+        Err(error) => error_response(&ExecuteError::Serve(error)),
+    }
+}
+
+/// Returns the status names by number.
+pub(super) async fn list_status_names() -> Response {
+    let accounts = CreateAccountStatus::ALL.iter().map(|status| (status.number(), status.name()));
+    let transfers = CreateTransferStatus::ALL.iter().map(|status| (status.number(), status.name()));
+    let body = value!({"accounts": status_names_by_number(accounts), "transfers": status_names_by_number(transfers)});
+    json_response_with_status(StatusCode::OK, body.to_string())
+}
+
+fn status_names_by_number(statuses: impl Iterator<Item = (u16, &'static str)>) -> Map<String, Value> {
+    statuses.map(|(number, name)| (number.to_string(), Value::from(name))).collect()
+}

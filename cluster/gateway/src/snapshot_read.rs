@@ -1,0 +1,441 @@
+//! Reads accounts of several shards at one point in time, without pausing any payment.
+//!
+//! **The cut.** Every log entry has a log time, and an entry that another one caused has a later time, in
+//! whichever log it is (`log_time.rs`). The entries up to one log time therefore never contain a step of a
+//! cross-shard transfer without the steps before it. A replica has only its current state, so the gateway
+//! chooses a log time slightly in the future:
+//! ```text
+//! gateway   chooses T = now + lead, and sends the read to one replica of each shard
+//! replica   catches up, then runs the read just before it applies the first entry with a time after T
+//! gateway   after the lead, appends an empty command to each shard that has not responded, to create such an entry
+//! ```
+//! A replica that has already passed T reports a miss, and the gateway retries with a longer lead. Clocks affect
+//! only the number of attempts, never the result.
+//!
+//! **Transfers in flight.** In the cut, the payee's shard may have credited a transfer that the payer's shard
+//! still holds reserved, or not yet have posted a reservation that the payer's shard has. Each shard lists its
+//! transfers in flight, the gateway looks up their payees' side as of the cut, and the payer's account is
+//! shown as the payee's shard has it. Each transfer thus appears on both sides or on neither, and clearing
+//! accounts are not needed to balance the result. A client's transfer is acknowledged only when both sides
+//! agree, so no acknowledged transfer is hidden.
+//!
+//! **Limits.** A cut needs behaviour version 6 and shards that accept writes. Tested in `tests/cross_shard.rs`.
+
+use super::{CallContext, Gateway, LookupOption, malformed_response};
+use bytes::Bytes;
+use fen_api::records::{self, u128_from_wire, u128_to_wire};
+use fen_api::{ErrorCause, reports, wire};
+use fen_base::clock::ProposalClock as _;
+use fen_base::entry_batch::PackedCommand;
+use fen_base::error::{ErrorDetail, ServeError};
+use fen_base::peer_request::cut::{
+    CutRequest, InFlightTransfer, InFlightTransfers, PastDayRequest, ShardStateAtCut,
+};
+use fen_base::peer_request::{self, PeerRequest, ShardQuery};
+use fen_book::clearing::is_clearing;
+use fen_book::home::{Home, SLOTS, Slot, Slots, home};
+use fen_book::{AccountId, Amount, Behaviour, EVENTS_MAX};
+use fen_ledger::reports::TrialBalanceLine;
+use fen_node::directory::Directory;
+use fen_node::router::gather::require_all_shard_results;
+use fen_raft::GroupId;
+use fen_shard::books::cut::sum_by_ledger;
+use fen_shard::kind;
+use futures_util::future::{BoxFuture, join_all, try_join_all};
+use prost::Message;
+use std::collections::BTreeMap;
+use std::time::Duration;
+use tokio::time::Instant;
+use zerocopy::IntoBytes;
+
+/// The lead time of the first attempt to read accounts: how far in the future the cut is. It must cover one
+/// request to a shard's leader.
+const ACCOUNT_CUT_LEAD_TIME: Duration = Duration::from_millis(10);
+/// The lead time of the first attempt at a trial balance, which a follower serves and which is costly to repeat.
+const TRIAL_BALANCE_CUT_LEAD_TIME: Duration = Duration::from_millis(40);
+/// The factor by which the lead time grows after a shard misses the cut, up to `CUT_LEAD_TIME_MAX`.
+const CUT_LEAD_GROWTH_FACTOR: u32 = 3;
+const CUT_LEAD_TIME_MAX: Duration = Duration::from_secs(2);
+
+/// The part of each shard in a cut.
+type ShardStatesAtCut = BTreeMap<GroupId, ShardStateAtCut>;
+
+/// The accounts that each shard returned, with their indexes in the request.
+type AccountsPerShard = Vec<(Vec<usize>, wire::Accounts)>;
+
+/// A read from a cut.
+#[derive(Clone, Copy)]
+struct ConsistentCutRead<'a> {
+    build_shard_query: fn(CutRequest) -> ShardQuery,
+    /// The accounts to read, or `None` for the sums of all shards.
+    accounts: Option<&'a wire::Ids>,
+}
+
+impl Gateway {
+    /// Reads accounts at one point in time if the caller requested that. Returns `None` if an ordinary read
+    /// is sufficient.
+    pub(super) async fn accounts_at_consistent_cut(
+        &self,
+        ids: &wire::Ids,
+        call: &CallContext,
+    ) -> Result<Option<AccountsPerShard>, ServeError> {
+        if call.lookup_option != Some(LookupOption::Snapshot)
+            || accounts_by_shard(&self.node_context.shard_router.directory(), ids).len() < 2
+        {
+            return Ok(None);
+        }
+        if ids.ids.len() > EVENTS_MAX {
+            return Err(ServeError::limit_exceeded(
+                EVENTS_MAX,
+                format!("a snapshot read takes at most {EVENTS_MAX} accounts"),
+            ));
+        }
+        if let Some(reason) = self.cut_unavailable_reason(call).await? {
+            let message = format!("a snapshot read is not available: {reason}");
+            return Err(ServeError::InvalidRequest(reason.with_message(message)));
+        }
+        let read = ConsistentCutRead { build_shard_query: ShardQuery::AccountsAtCut, accounts: Some(ids) };
+        let part = |part: ShardStateAtCut| {
+            let accounts: BTreeMap<u128, wire::Account> =
+                part.accounts.into_iter().map(|account| (u128_from_wire(account.id), account)).collect();
+            let found = ids.ids.iter().enumerate().filter_map(|(index, id)| {
+                Some((
+                    index,
+                    wire::FoundAccount { account: Some(*accounts.get(&u128_from_wire(Some(*id)))?) },
+                ))
+            });
+            let (indexes, found): (Vec<usize>, Vec<wire::FoundAccount>) = found.unzip();
+            (indexes, wire::Accounts { found })
+        };
+        Ok(Some(self.read_consistent_cut(read, call).await?.into_values().map(part).collect()))
+    }
+
+    /// Returns each shard's part of the trial balance by ledger and code.
+    pub(super) async fn general_ledger_parts(
+        &self,
+        request: wire::GeneralLedgerRequest,
+        call: &CallContext,
+    ) -> Result<Vec<(GroupId, wire::ShardGeneralLedger)>, ServeError> {
+        self.repeat_if_shard_added(call, move |directory| async move {
+            self.try_general_ledger_parts(&directory, request, call).await
+        })
+        .await
+    }
+
+    async fn try_general_ledger_parts(
+        &self,
+        directory: &Directory,
+        request: wire::GeneralLedgerRequest,
+        call: &CallContext,
+    ) -> Result<Vec<(GroupId, wire::ShardGeneralLedger)>, ServeError> {
+        let query = ShardQuery::GeneralLedger(request);
+        let cut = match request.as_of {
+            None => self.totals_at_consistent_cut(ShardQuery::GeneralLedgerAtCut, call).await?,
+            Some(_past_day) => None,
+        };
+        let Some(cut) = cut else {
+            let is_upgraded = Behaviour::new(directory.behaviour_version).reads_consistent_cuts();
+            let mut parts = match request.as_of.filter(|_| is_upgraded) {
+                Some(day) => self.past_general_ledger_parts(directory, day, call).await?,
+                None => self.read_totals_without_cut(directory, &query, call).await?,
+            };
+            // Clearing accounts are netted only once the cluster is upgraded, so that until then nodes of all
+            // releases report the same lines. A day that was closed before the upgrade keeps its original
+            // amounts.
+            let is_final = request.as_of.is_some_and(|day| Some(day) <= directory.last_gross_clearing_day);
+            if is_upgraded && !is_final {
+                net_clearing_accounts(&mut parts);
+            }
+            return Ok(parts);
+        };
+        let part = |part: ShardStateAtCut| wire::ShardGeneralLedger { lines: part.lines, own: part.accounts };
+        Ok(cut.into_iter().map(|(group, cut_part)| (group, part(cut_part))).collect())
+    }
+
+    /// Returns each shard's part of the trial balance of a past day. One version of the directory assigns all
+    /// slots, so each customer is counted once, even during a split.
+    async fn past_general_ledger_parts(
+        &self,
+        directory: &Directory,
+        day: i32,
+        call: &CallContext,
+    ) -> Result<Vec<(GroupId, wire::ShardGeneralLedger)>, ServeError> {
+        let mut reads = Vec::with_capacity(directory.shards.len());
+        for shard in &directory.shards {
+            let (group, mut slots) = (GroupId(shard.group), Slots::NONE);
+            for slot in (0..SLOTS).filter_map(Slot::from_number) {
+                if directory.shard_of_slot(slot) == Some(group) {
+                    slots.add(slot.number());
+                }
+            }
+            let query =
+                ShardQuery::PastGeneralLedger(PastDayRequest { day, slots: slots.as_bytes().to_vec() });
+            reads.push(async move {
+                self.read_part(directory, group, query, call).await.map(|part| (group, part))
+            });
+        }
+        if reads.is_empty() {
+            return Err(super::not_bootstrapped_error());
+        }
+        let responses = require_all_shard_results(join_all(reads).await)?.into_iter();
+        responses.map(|(group, response)| Ok((group, peer_request::decode_message(response)?))).collect()
+    }
+
+    /// Returns each shard's part of the totals by ledger.
+    pub(super) async fn ledger_totals_by_shard(
+        &self,
+        call: &CallContext,
+    ) -> Result<Vec<(GroupId, wire::TrialBalance)>, ServeError> {
+        self.repeat_if_shard_added(call, move |directory| async move {
+            self.try_ledger_totals_by_shard(&directory, call).await
+        })
+        .await
+    }
+
+    /// Reads each shard separately. Returns `Busy` after a split, because the next attempt may need a cut.
+    async fn read_totals_without_cut<M: Message + Default>(
+        &self,
+        directory: &Directory,
+        query: &ShardQuery,
+        call: &CallContext,
+    ) -> Result<Vec<(GroupId, M)>, ServeError> {
+        let responses =
+            self.read_parts(directory, Home::Everywhere, &|_| query.clone(), call).await?.into_iter();
+        responses.map(|(group, response)| Ok((group, peer_request::decode_message(response)?))).collect()
+    }
+
+    async fn try_ledger_totals_by_shard(
+        &self,
+        directory: &Directory,
+        call: &CallContext,
+    ) -> Result<Vec<(GroupId, wire::TrialBalance)>, ServeError> {
+        let Some(cut) = self.totals_at_consistent_cut(ShardQuery::TotalsAtCut, call).await? else {
+            return self.read_totals_without_cut(directory, &ShardQuery::Totals, call).await;
+        };
+        let part = |(group, part): (GroupId, ShardStateAtCut)| {
+            let accounts: Result<Vec<_>, _> = part.accounts.iter().map(records::decode_account).collect();
+            let mut ledgers = part.totals;
+            ledgers.extend(sum_by_ledger(accounts.map_err(|_| malformed_response())?.into_iter()));
+            Ok((group, wire::TrialBalance { ledgers }))
+        };
+        cut.into_iter().map(part).collect()
+    }
+
+    /// Sums all shards at one point in time. Returns `None` if each shard is to be read separately instead.
+    async fn totals_at_consistent_cut(
+        &self,
+        build_shard_query: fn(CutRequest) -> ShardQuery,
+        call: &CallContext,
+    ) -> Result<Option<ShardStatesAtCut>, ServeError> {
+        // This node's copy of the directory suffices, so that the report does not need the directory's leader.
+        let directory = self.node_context.shard_router.directory();
+        if call.allows_replica_reads
+            || directory.shards.len() < 2
+            || !Behaviour::new(directory.behaviour_version).reads_consistent_cuts()
+            || self.node_context.shard_router.read_only_reason().is_some()
+        {
+            return Ok(None);
+        }
+        match self.read_consistent_cut(ConsistentCutRead { build_shard_query, accounts: None }, call).await {
+            // A shard with a full disk cannot append the entry that completes the cut, but the ledger must stay
+            // readable.
+            Err(ServeError::DiskFull(_)) => Ok(None),
+            result => result.map(Some),
+        }
+    }
+
+    /// Returns why the cluster cannot provide a cut, if it cannot.
+    async fn cut_unavailable_reason(&self, call: &CallContext) -> Result<Option<ErrorDetail>, ServeError> {
+        if let Some(reason) = self.node_context.shard_router.read_only_reason() {
+            return Ok(Some(ErrorDetail::new(ErrorCause::ReadOnlySite, reason)));
+        }
+        let behaviour = Behaviour::first_with_rule(Behaviour::reads_consistent_cuts);
+        let is_active = self.is_behaviour_active(behaviour, call).await?;
+        let cause = ErrorCause::UpgradeRequired { behaviour_version: behaviour.get() };
+        Ok((!is_active).then(|| ErrorDetail::new(cause, "run `fen cluster upgrade` first")))
+    }
+
+    /// Reads a cut, with the payers of transfers in flight adjusted to the payees' side.
+    fn read_consistent_cut<'a>(
+        &'a self,
+        read: ConsistentCutRead<'a>,
+        call: &'a CallContext,
+    ) -> BoxFuture<'a, Result<ShardStatesAtCut, ServeError>> {
+        Box::pin(async move {
+            let mut lead =
+                if read.accounts.is_some() { ACCOUNT_CUT_LEAD_TIME } else { TRIAL_BALANCE_CUT_LEAD_TIME };
+            loop {
+                let (directory, started) = (self.node_context.shard_router.directory(), Instant::now());
+                match self.try_read_consistent_cut(read, &directory, lead, call).await {
+                    Ok(mut cut) => {
+                        self.align_in_flight_transfer_sides(&mut cut, &directory, call).await?;
+                        return Ok(cut);
+                    }
+                    Err(ServeError::Busy)
+                        if Instant::now() + lead * CUT_LEAD_GROWTH_FACTOR < call.deadline =>
+                    {
+                        tokio::time::sleep_until(started + ACCOUNT_CUT_LEAD_TIME).await;
+                        lead = (lead * CUT_LEAD_GROWTH_FACTOR).min(CUT_LEAD_TIME_MAX);
+                    }
+                    Err(error) => return Err(error),
+                }
+            }
+        })
+    }
+
+    /// Reads the cut that is `lead` in the future. Returns `Busy` if a shard had already passed it.
+    async fn try_read_consistent_cut(
+        &self,
+        read: ConsistentCutRead<'_>,
+        directory: &Directory,
+        lead: Duration,
+        call: &CallContext,
+    ) -> Result<ShardStatesAtCut, ServeError> {
+        let lead_ns = u64::try_from(lead.as_nanos()).unwrap_or(u64::MAX);
+        let log_time = self.node_context.shard_router.clocks().next_log_time().saturating_add(lead_ns);
+        let due = Instant::now() + lead;
+        let shards: BTreeMap<GroupId, Vec<wire::Uint128>> = match read.accounts {
+            Some(ids) => accounts_by_shard(directory, ids),
+            None => directory.shards.iter().map(|shard| (GroupId(shard.group), Vec::new())).collect(),
+        };
+        let reads = shards.into_iter().map(|(group, accounts)| async move {
+            let query =
+                (read.build_shard_query)(CutRequest { log_time, slot_count: directory.slot_count(group), accounts });
+            let response = tokio::select! {
+                biased;
+                response = self.read_shard(group, &query, call) => response?,
+                Err(error) = self.advance_log_time_past_cut(group, (log_time, due), call) => return Err(error),
+            };
+            let part: ShardStateAtCut = peer_request::decode_message(response)?;
+            if part.is_missed { Err(ServeError::Busy) } else { Ok((group, part)) }
+        });
+        Ok(try_join_all(reads).await?.into_iter().collect())
+    }
+
+    /// Once a cut is due, appends an entry with a later log time to a shard's log.
+    async fn advance_log_time_past_cut(
+        &self,
+        group: GroupId,
+        (log_time, due): (u64, Instant),
+        call: &CallContext,
+    ) -> Result<(), ServeError> {
+        tokio::time::sleep_until(due).await;
+        // The request carries this node's log time to the shard's leader.
+        self.node_context.shard_router.clocks().log_time().observe(log_time);
+        let pulse = PeerRequest::SubmitCommand(PackedCommand { kind: kind::PULSE, body: Bytes::new() });
+        self.node_context.shard_router.request_from_leader(group, &pulse, call.deadline).await.map(drop)
+    }
+
+    /// Replaces the payer's side of each transfer in flight with the payee's side. A transfer to a shard
+    /// outside the cut is left as it is.
+    async fn align_in_flight_transfer_sides(
+        &self,
+        cut: &mut ShardStatesAtCut,
+        directory: &Directory,
+        call: &CallContext,
+    ) -> Result<(), ServeError> {
+        let mut by_target: BTreeMap<GroupId, Vec<InFlightTransfer>> = BTreeMap::new();
+        for transfer in cut.values().flat_map(|part| &part.in_flight) {
+            if let Home::Slot(slot) = home(AccountId::new(u128_from_wire(transfer.payee)))
+                && let Some(target) = directory.shard_of_slot(slot)
+            {
+                by_target.entry(target).or_default().push(*transfer);
+            }
+        }
+        let mut lookups = Vec::new();
+        for (target, transfers) in by_target {
+            if let Some(part) = cut.get(&target) {
+                lookups.push(self.pair_payer_and_payee_sides(target, part.clock, transfers, call));
+            }
+        }
+        let sides = try_join_all(lookups).await?;
+        let accounts = cut.values_mut().flat_map(|part| &mut part.accounts);
+        let mut accounts: BTreeMap<u128, &mut wire::Account> =
+            accounts.map(|account| (u128_from_wire(account.id), account)).collect();
+        for (at_payer, at_payee) in sides.into_iter().flatten() {
+            let payer = accounts.get_mut(&u128_from_wire(at_payer.payer)).ok_or_else(malformed_response)?;
+            payer.debits_pending =
+                replace_balance_component(payer.debits_pending, at_payer.pending, at_payee.pending)?;
+            payer.debits_posted =
+                replace_balance_component(payer.debits_posted, at_payer.posted, at_payee.posted)?;
+        }
+        Ok(())
+    }
+
+    /// Pairs the payer's side of each transfer with its side on the target shard as of `clock`.
+    async fn pair_payer_and_payee_sides(
+        &self,
+        target: GroupId,
+        clock: u64,
+        transfers: Vec<InFlightTransfer>,
+        call: &CallContext,
+    ) -> Result<Vec<(InFlightTransfer, InFlightTransfer)>, ServeError> {
+        let mut sides = Vec::with_capacity(transfers.len());
+        for chunk in transfers.chunks(EVENTS_MAX) {
+            let query = ShardQuery::PayeeSides(InFlightTransfers { clock, transfers: chunk.to_vec() });
+            let response = self.read_shard(target, &query, call).await?;
+            let found: InFlightTransfers = peer_request::decode_message(response)?;
+            if found.transfers.len() != chunk.len() {
+                return Err(malformed_response());
+            }
+            sides.extend(chunk.iter().copied().zip(found.transfers));
+        }
+        Ok(sides)
+    }
+}
+
+/// Groups account ids by the shards that hold them or a part of them.
+fn accounts_by_shard(directory: &Directory, ids: &wire::Ids) -> BTreeMap<GroupId, Vec<wire::Uint128>> {
+    let mut accounts: BTreeMap<GroupId, Vec<wire::Uint128>> = BTreeMap::new();
+    for id in &ids.ids {
+        let shards: Vec<GroupId> = match home(AccountId::new(u128_from_wire(Some(*id)))) {
+            Home::Slot(slot) => directory.shard_of_slot(slot).into_iter().collect(),
+            Home::Everywhere => directory.shards.iter().map(|shard| GroupId(shard.group)).collect(),
+            Home::Inherited => Vec::new(),
+        };
+        for shard in shards {
+            accounts.entry(shard).or_default().push(*id);
+        }
+    }
+    accounts
+}
+
+/// Replaces one part of a balance with another amount.
+fn replace_balance_component(
+    balance: Option<wire::Uint128>,
+    old: Option<wire::Uint128>,
+    new: Option<wire::Uint128>,
+) -> Result<Option<wire::Uint128>, ServeError> {
+    let replaced = u128_from_wire(balance)
+        .checked_sub(u128_from_wire(old))
+        .and_then(|rest| rest.checked_add(u128_from_wire(new)));
+    replaced.map(u128_to_wire).ok_or_else(malformed_response)
+}
+
+/// Replaces the parts of each clearing account with their difference, so that a cross-shard transfer counts once.
+/// The difference is the money in transit: transfers that only one of the two shards had booked.
+fn net_clearing_accounts(parts: &mut [(GroupId, wire::ShardGeneralLedger)]) {
+    let mut clearing: BTreeMap<u128, (wire::Account, u128, u128)> = BTreeMap::new();
+    for (_, part) in parts.iter_mut() {
+        for account in
+            part.own.extract_if(.., |account| is_clearing(AccountId::new(u128_from_wire(account.id))))
+        {
+            let (_, debits, credits) = clearing.entry(u128_from_wire(account.id)).or_insert((account, 0, 0));
+            *debits = debits.saturating_add(u128_from_wire(account.debits_posted));
+            *credits = credits.saturating_add(u128_from_wire(account.credits_posted));
+        }
+    }
+    let unsettled = clearing.into_values().filter(|(_, debits, credits)| debits != credits);
+    let lines = unsettled.map(|(account, debits, credits)| {
+        let code = u16::try_from(account.code).unwrap_or_default();
+        let mut line =
+            TrialBalanceLine { ledger: account.ledger, code, accounts: 1, ..TrialBalanceLine::default() };
+        line.debits.add(Amount::new(debits.saturating_sub(credits)));
+        line.credits.add(Amount::new(credits.saturating_sub(debits)));
+        (line.debit_balances, line.credit_balances) = (line.debits, line.credits);
+        reports::encode_general_ledger_line(&line)
+    });
+    if let Some((_, first)) = parts.first_mut() {
+        first.lines.extend(lines);
+    }
+}

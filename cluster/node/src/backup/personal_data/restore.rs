@@ -1,0 +1,201 @@
+//! Restores the keys, texts and audit trails, without anything that is known to have been erased since.
+//!
+//! | source | keys and erasures | texts | audit trails |
+//! |---|---|---|---|
+//! | the backup | yes | yes | yes |
+//! | the newest backup of each of the bank's clusters in the directory | yes | tombstones | |
+//! | the log archive | yes | tombstones; all if its logs are replayed | |
+//!
+//! Every node gets all texts and the keys of its shards. Each audit trail goes to one node, so a query returns a line once.
+
+use super::{Chunk, Listing};
+use crate::access::AUDIT_DIRECTORY;
+use crate::backup::{BackupDirectory, BackupError, Manifest, file_error};
+use crate::customers::key_archive::for_each_archived_file;
+use crate::customers::key_backup::{KEY_DIRECTORIES, KeyInstaller, KnownErasures};
+use crate::directory::Directory;
+use crate::files::is_backed_up_path;
+use crate::payer_texts::REMITTANCE_TEXTS_DIR;
+use crate::payer_texts::copies::{TextDirectory, is_tombstone};
+use fen_base::config::Config;
+use fen_store::disk::Disk;
+use fen_store::log_archive::write_file_atomically;
+use std::collections::{BTreeMap, BTreeSet};
+use std::io;
+use std::path::Path;
+use std::sync::Arc;
+
+/// Returns the directories of a node's data that this module writes.
+pub(in crate::backup) fn restored_directories() -> impl Iterator<Item = &'static str> {
+    KEY_DIRECTORIES.into_iter().chain([REMITTANCE_TEXTS_DIR, AUDIT_DIRECTORY])
+}
+
+fn text_names(listing: &Listing) -> impl Iterator<Item = &str> {
+    listing.files.keys().filter_map(|path| path.strip_prefix(REMITTANCE_TEXTS_DIR)?.strip_prefix('/'))
+}
+
+/// What a restore writes outside the logs. See the module documentation.
+pub(in crate::backup) struct PersonalDataRestore<'a> {
+    backup_dir: &'a BackupDirectory,
+    cluster: &'a str,
+    listing: Listing,
+    /// The keys of the backup and of the newest ones.
+    key_chunks: Vec<Chunk>,
+    /// The clusters of the same bank that have backups in the directory.
+    related_clusters: BTreeSet<String>,
+    archive: Option<Arc<dyn Disk>>,
+    erasures: KnownErasures,
+    /// The texts and tombstones to restore.
+    text_names: BTreeSet<String>,
+    /// What the restored cluster will lack.
+    pub(in crate::backup) lacks: Vec<String>,
+}
+
+impl<'a> PersonalDataRestore<'a> {
+    /// Reads the erasures of a backup and of the newest ones. Writes nothing.
+    pub(in crate::backup) fn plan(
+        backup_dir: &'a BackupDirectory,
+        name: &str,
+        manifest: &'a Manifest,
+    ) -> Result<Self, BackupError> {
+        let listing =
+            manifest.personal_data.as_ref().map(|chunk| backup_dir.read_listing(chunk)).transpose()?;
+        let mut restore = Self {
+            backup_dir,
+            cluster: &manifest.source_cluster_id,
+            listing: Listing::default(),
+            key_chunks: Vec::new(),
+            related_clusters: BTreeSet::new(),
+            archive: None,
+            erasures: KnownErasures::default(),
+            text_names: BTreeSet::new(),
+            lacks: Vec::new(),
+        };
+        if let Some(listing) = listing {
+            restore.add_erasures(&listing)?;
+            restore.text_names.extend(text_names(&listing).map(str::to_owned));
+            restore.lacks.clone_from(&listing.lacks);
+            restore.listing = listing;
+        } else {
+            let lacks = [
+                "the keys of customers' names and of payment texts",
+                "the texts of payment files",
+                "the audit trail",
+            ];
+            restore.lacks =
+                lacks.map(|what| format!("{what}, which an earlier release did not back up")).into();
+        }
+        for other_name in backup_dir.list_backups()?.iter().rev() {
+            let Ok(other) = backup_dir.read_manifest(other_name) else { continue };
+            let is_related = other.origin_cluster_id() == manifest.origin_cluster_id();
+            if !is_related || restore.related_clusters.contains(&other.source_cluster_id) {
+                continue;
+            }
+            let listing = other.personal_data.filter(|_| other_name != name);
+            // An older backup is often restored because the newest is corrupt.
+            match listing.map_or(Ok(()), |chunk| restore.add_erasures(&backup_dir.read_listing(&chunk)?)) {
+                Ok(()) => drop(restore.related_clusters.insert(other.source_cluster_id)),
+                Err(error) => {
+                    restore.lacks.push(format!("the erasures that only {other_name} records: {error}"));
+                }
+            }
+        }
+        restore.related_clusters.insert(manifest.source_cluster_id.clone());
+        Ok(restore)
+    }
+
+    fn add_erasures(&mut self, listing: &Listing) -> Result<(), BackupError> {
+        self.text_names.extend(text_names(listing).filter(|name| is_tombstone(name)).map(str::to_owned));
+        for chunk in &listing.entries {
+            let entries = self.backup_dir.read_chunk(chunk)?;
+            self.erasures.add_entries(&entries).map_err(file_error(&self.backup_dir.chunk_path(chunk)))?;
+        }
+        for chunk in &listing.keys {
+            self.erasures.add_rows(&self.backup_dir.read_chunk(chunk)?);
+            if !self.key_chunks.contains(chunk) {
+                self.key_chunks.push(chunk.clone());
+            }
+        }
+        Ok(())
+    }
+
+    /// Reads the erasures in a log archive. If its logs are replayed, its texts are restored too. Writes nothing.
+    pub(in crate::backup) fn add_archive(
+        &mut self,
+        path: &Path,
+        is_replayed: bool,
+    ) -> Result<(), BackupError> {
+        let archive = self.backup_dir.open_archive(path)?;
+        for cluster in &self.related_clusters {
+            let mut add_rows = |rows: &[u8]| {
+                self.erasures.add_rows(rows);
+                Ok(())
+            };
+            for_each_archived_file(&*archive, cluster, &mut add_rows).map_err(file_error(path))?;
+            let names = TextDirectory::of_archive(&*archive, cluster).names().map_err(file_error(path))?;
+            let has_texts = is_replayed && cluster == self.cluster;
+            self.text_names.extend(names.into_iter().filter(|name| has_texts || is_tombstone(name)));
+        }
+        self.archive = Some(archive);
+        Ok(())
+    }
+
+    fn read_file(&self, chunks: &[Chunk]) -> io::Result<Vec<u8>> {
+        let parts: Result<Vec<_>, _> = chunks.iter().map(|chunk| self.backup_dir.read_chunk(chunk)).collect();
+        Ok(parts.map_err(io::Error::other)?.concat())
+    }
+
+    /// Writes a node's share. `directory` is that of the restored cluster.
+    pub(in crate::backup) fn write(
+        &self,
+        config: &Config,
+        disk: &dyn Disk,
+        directory: &Directory,
+    ) -> Result<(), BackupError> {
+        let written = self
+            .write_keys(config, directory)
+            .and_then(|()| self.write_texts(disk))
+            .and_then(|()| self.write_audit_trails(config.node_id, disk, directory));
+        written.map_err(|error| error.downcast().unwrap_or_else(file_error(&config.data_dir)))
+    }
+
+    fn write_keys(&self, config: &Config, directory: &Directory) -> io::Result<()> {
+        let read = |chunk: &Chunk| self.backup_dir.read_chunk(chunk).map_err(io::Error::other);
+        let mut installer = KeyInstaller::new(&config.data_dir, config.node_id, directory, &self.erasures)?;
+        self.key_chunks.iter().try_for_each(|chunk| installer.add_rows(&read(chunk)?))?;
+        if let Some(archive) = &self.archive {
+            for_each_archived_file(&**archive, self.cluster, &mut |rows| installer.add_rows(rows))?;
+        }
+        installer.finish(self.listing.entries.iter().map(read))
+    }
+
+    fn write_texts(&self, disk: &dyn Disk) -> io::Result<()> {
+        let read = |name: &str| match (
+            self.listing.files.get(&format!("{REMITTANCE_TEXTS_DIR}/{name}")),
+            &self.archive,
+        ) {
+            (Some(chunks), _) => self.read_file(chunks),
+            (None, Some(archive)) => TextDirectory::of_archive(&**archive, self.cluster).read(name),
+            (None, None) => Ok(Vec::new()),
+        };
+        TextDirectory::of_node(disk).merge(&self.text_names, &read, 0)
+    }
+
+    fn write_audit_trails(&self, node: u64, disk: &dyn Disk, directory: &Directory) -> io::Result<()> {
+        let mut trails: BTreeMap<&Path, Vec<(&Path, &[Chunk])>> = BTreeMap::new();
+        for (path, chunks) in self.listing.files.iter().filter(|(path, _)| is_backed_up_path(path)) {
+            let path = Path::new(path);
+            if let Some(trail) = path.parent().filter(|trail| trail.starts_with(AUDIT_DIRECTORY)) {
+                trails.entry(trail).or_default().push((path, chunks));
+            }
+        }
+        let assigned = trails.into_iter().zip(directory.nodes.keys().cycle());
+        for ((trail, files), _) in assigned.filter(|(_, holder)| **holder == node) {
+            disk.create_dir(trail)?;
+            for (path, chunks) in files {
+                write_file_atomically(disk, path, &self.read_file(chunks)?, 0).map_err(io::Error::other)?;
+            }
+        }
+        Ok(())
+    }
+}

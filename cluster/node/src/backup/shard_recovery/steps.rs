@@ -1,0 +1,245 @@
+//! Derives from the other shards' logs what a lost shard did after its own log ends.
+//!
+//! | another shard's log has | so the lost shard had |
+//! |---|---|
+//! | `in`, accepted | sent the transfer |
+//! | `end` | posted or voided its reservation |
+//! | `decide`, accepted | received the transfer |
+//! | `ended` | posted or voided the leg of that shard's reservation |
+//! | a payment for one of its receivables | ordered that payment at a day-end |
+//!
+//! Each of these entries has a later log time than the lost shard's step that caused it, so earlier entries can be
+//! ignored.
+
+use crate::directory::Directory;
+use fen_base::entry_batch::{self, PackedCommand};
+use fen_book::home::{Home, home};
+use fen_book::reversal::reversed_payment_id;
+use fen_book::{AccountId, Amount, CreateTransferStatus, Transfer, TransferId};
+use fen_raft::{EntryBatch, GroupId, LogPosition, ResponseRecipient, StateMachine as _};
+use fen_shard::ShardMachine;
+use fen_shard::books::ShardLedger;
+use fen_shard::cross_shard_transfer::decisions::decode_decisions;
+use fen_shard::cross_shard_transfer::steps::{self, LegDecision, LegEnd};
+use fen_shard::cross_shard_transfer::table::{CrossShardStage, CrossShardTransfer};
+use fen_shard::kind;
+use fen_shard::slot_check::unwrap_command;
+use std::io;
+use zerocopy::FromBytes;
+
+/// A cross-shard step that the lost shard took. `pair` holds the source and target shards, which identify the
+/// clearing account.
+#[derive(Debug)]
+pub(super) enum LostShardStep {
+    /// The lost shard received a transfer. `amount` is `None` if the source shard is still waiting for the decision.
+    ReceivedTransfer { pair: (u32, u32), transfer: Transfer, amount: Option<Amount> },
+    /// The lost shard posted or voided the leg of another shard's reservation.
+    PostedOrVoidedIncomingLeg { pair: (u32, u32), end: LegEnd },
+    /// The lost shard sent a transfer, of which the target shard accepted `amount`. If the transfer reverses a posted
+    /// cross-shard reservation, `reversed_post` is the target shard's record of that post.
+    SentTransfer { target: u32, transfer: Transfer, amount: Amount, reversed_post: Option<Transfer> },
+    /// The lost shard posted or voided a reservation, if the id belongs to one of its own.
+    PostedOrVoidedReservation(LegEnd),
+    /// The lost shard changed lending state that this command restores.
+    ChangedLendingState(PackedCommand),
+    /// A day-end, possibly the lost shard's, ordered a payment. Unless another shard has posted it, the lost shard decides it.
+    OrderedDayEndPayment { payment: Transfer, is_posted: bool },
+}
+
+pub(super) struct LostShardStepCollector<'a> {
+    cluster_directory: &'a Directory,
+    lost_shard: u32,
+    after_log_time: u64,
+    /// The steps with their log times.
+    steps: Vec<(u64, LostShardStep)>,
+    /// The day-end payments in the log that is being replayed, with their log times.
+    day_end_payments: Vec<(u64, Transfer)>,
+}
+
+/// Decodes records from unaligned bytes.
+fn decode_unaligned_records<T: FromBytes>(bytes: &[u8]) -> Vec<T> {
+    bytes.chunks_exact(size_of::<T>()).filter_map(|record| T::read_from_bytes(record).ok()).collect()
+}
+
+/// Returns the payments of a command that a day-end has ordered. Recourse need not involve the debtor's shard at all.
+fn day_end_payments_in(command: &PackedCommand) -> impl Iterator<Item = Transfer> {
+    let transfers = match unwrap_command(command) {
+        (kind::RESERVE_ON_SOURCE, body) => decode_unaligned_records(body),
+        (kind::APPLY_LEG_ON_TARGET, body) => {
+            decode_unaligned_records(body.get(steps::STEP_HEADER_BYTES..).unwrap_or_default())
+        }
+        _ => Vec::new(),
+    };
+    transfers.into_iter().filter(steps::pays_due_receivable)
+}
+
+fn is_accepted(decision: &LegDecision) -> bool {
+    decision.status() == Some(CreateTransferStatus::Created)
+}
+
+pub(super) fn has_posted(books: &ShardLedger, id: TransferId) -> io::Result<bool> {
+    Ok(books
+        .shard()
+        .find_record(id)
+        .map_err(io::Error::other)?
+        .is_some_and(|record| record.is_money_transfer()))
+}
+
+/// Returns the post of a cross-shard reservation that an incoming transfer reverses, if any.
+fn find_reversed_post(books: &ShardLedger, transfer: &Transfer) -> io::Result<Option<Transfer>> {
+    let Some(payment) = reversed_payment_id(transfer) else { return Ok(None) };
+    let record = books.shard().find_record(payment).map_err(io::Error::other)?;
+    Ok(record.filter(|record| steps::reverses_cross_shard_post(transfer, record)))
+}
+
+impl<'a> LostShardStepCollector<'a> {
+    pub(super) fn new(cluster_directory: &'a Directory, lost_shard: u32, after_log_time: u64) -> Self {
+        Self {
+            cluster_directory,
+            lost_shard,
+            after_log_time,
+            steps: Vec::new(),
+            day_end_payments: Vec::new(),
+        }
+    }
+
+    /// Returns whether the lost shard serves an account, which was on shard `then` when the transfer started.
+    fn is_on_lost_shard(&self, account: AccountId, then: u32) -> bool {
+        match home(account) {
+            Home::Slot(slot) => self.cluster_directory.shard_of_slot(slot) == Some(GroupId(self.lost_shard)),
+            Home::Everywhere | Home::Inherited => then == self.lost_shard,
+        }
+    }
+
+    /// Applies an entry of another shard's log, and records the steps that it proves.
+    pub(super) fn apply(
+        &mut self,
+        machine: &mut ShardMachine,
+        position: LogPosition,
+        batch: &EntryBatch,
+    ) -> io::Result<()> {
+        let time = entry_batch::entry_batch_log_time(&batch.body);
+        if time <= self.after_log_time {
+            return machine.apply(position, batch, ResponseRecipient::Discard).map(drop);
+        }
+        let commands = entry_batch::unpack_entry_batch(batch.body.clone()).map_err(io::Error::other)?;
+        // Inspect the commands before they are applied, because they remove the open transfers that they refer to.
+        for command in &commands {
+            self.add_steps_from_outcomes(machine.books(), command, time);
+            self.day_end_payments.extend(day_end_payments_in(command).map(|payment| (time, payment)));
+        }
+        let responses =
+            entry_batch::split_responses(machine.apply(position, batch, ResponseRecipient::Client)?.0);
+        for (command, response) in commands.iter().zip(responses.unwrap_or_default()) {
+            let body = command.body.get(steps::STEP_HEADER_BYTES..).unwrap_or_default();
+            if command.kind == kind::END_LEG_ON_TARGET {
+                self.steps.extend(
+                    decode_unaligned_records::<LegEnd>(body)
+                        .into_iter()
+                        .map(|end| (time, LostShardStep::PostedOrVoidedReservation(end))),
+                );
+            } else if [kind::APPLY_LEG_ON_TARGET, kind::ABANDON_LEG_ON_TARGET].contains(&command.kind) {
+                let (source, target) = steps::decode_source_and_target(&command.body);
+                let requested = decode_unaligned_records::<Transfer>(body);
+                // A step that was skipped or sent to the wrong shard has no decisions.
+                let decisions = decode_decisions(&response, requested.iter()).unwrap_or_default();
+                for (transfer, decision) in requested.into_iter().zip(decisions) {
+                    if is_accepted(&decision) && self.is_on_lost_shard(transfer.debit_account_id, source) {
+                        let (amount, reversed_post) =
+                            (decision.amount, find_reversed_post(machine.books(), &transfer)?);
+                        self.steps.push((
+                            time,
+                            LostShardStep::SentTransfer { target, transfer, amount, reversed_post },
+                        ));
+                    }
+                }
+            }
+        }
+        Ok(())
+    }
+
+    fn add_steps_from_outcomes(&mut self, books: &ShardLedger, command: &PackedCommand, time: u64) {
+        let open = |id: TransferId| books.cross_shard_transfers().get(id);
+        if [kind::DECIDE_ON_SOURCE, kind::ACCEPT_RANGES_ON_SOURCE].contains(&command.kind) {
+            let decisions = if command.kind == kind::DECIDE_ON_SOURCE {
+                decode_unaligned_records(&command.body)
+            } else {
+                books.cross_shard_transfers().expand_ranges(&decode_unaligned_records(&command.body))
+            };
+            for decision in decisions.into_iter().filter(is_accepted) {
+                if let Some(open) = open(decision.transfer_id)
+                    .filter(|open| open.stage() == CrossShardStage::AwaitingTargetDecision)
+                {
+                    self.add_next_step(books, &open, Some(decision.amount), time);
+                }
+            }
+        } else if command.kind == kind::RECORD_LEG_END_ON_SOURCE {
+            for open in decode_unaligned_records::<TransferId>(&command.body).into_iter().filter_map(open) {
+                if open.stage() != CrossShardStage::AwaitingTargetDecision {
+                    self.add_next_step(books, &open, None, time);
+                }
+            }
+        }
+    }
+
+    /// Adds the steps that a shard is still waiting for. The lost shard may have taken them, and spent the money.
+    pub(super) fn add_unacknowledged_steps(&mut self, books: &ShardLedger) {
+        for open in books.cross_shard_transfers().by_id() {
+            self.add_next_step(books, &open, None, u64::MAX);
+        }
+    }
+
+    /// Adds the day-end payments of a shard's log, given its final ledger.
+    pub(super) fn add_day_end_payments(&mut self, books: &ShardLedger) -> io::Result<()> {
+        for (time, payment) in self.day_end_payments.drain(..) {
+            let is_posted = has_posted(books, payment.id)?;
+            self.steps.push((time, LostShardStep::OrderedDayEndPayment { payment, is_posted }));
+        }
+        Ok(())
+    }
+
+    /// Records the step that an open transfer needs next from the lost shard, if any.
+    fn add_next_step(
+        &mut self,
+        books: &ShardLedger,
+        open: &CrossShardTransfer,
+        amount: Option<Amount>,
+        time: u64,
+    ) {
+        let (pair, transfer) = ((open.source_shard(books.number()), open.target_shard), open.transfer);
+        let step = match open.stage() {
+            CrossShardStage::AwaitingTargetDecision => {
+                LostShardStep::ReceivedTransfer { pair, transfer, amount }
+            }
+            CrossShardStage::Posting => LostShardStep::PostedOrVoidedIncomingLeg {
+                pair,
+                end: LegEnd::post(transfer.id, open.posted_amount_or_initiator),
+            },
+            CrossShardStage::Voiding => {
+                LostShardStep::PostedOrVoidedIncomingLeg { pair, end: LegEnd::void(transfer.id) }
+            }
+            CrossShardStage::ReservedOnBothShards => return,
+        };
+        if self.is_on_lost_shard(transfer.credit_account_id, open.target_shard) {
+            self.steps.push((time, step));
+        }
+    }
+
+    /// Returns the steps in the order in which to repeat them: credits first, because debits may depend on them. The
+    /// lending commands go in between, because they can release holds and have no suspense account to fall back on.
+    pub(super) fn finish(mut self, lending_commands: Vec<PackedCommand>) -> Vec<LostShardStep> {
+        self.steps.extend(
+            lending_commands
+                .into_iter()
+                .map(|command| (u64::MAX, LostShardStep::ChangedLendingState(command))),
+        );
+        let phase = |step: &LostShardStep| match step {
+            LostShardStep::ReceivedTransfer { .. } | LostShardStep::PostedOrVoidedIncomingLeg { .. } => 0,
+            LostShardStep::ChangedLendingState(_) => 1,
+            LostShardStep::SentTransfer { .. } | LostShardStep::PostedOrVoidedReservation(_) => 2,
+            LostShardStep::OrderedDayEndPayment { .. } => 3,
+        };
+        self.steps.sort_by_key(|(time, step)| (phase(step), *time));
+        self.steps.into_iter().map(|(_, step)| step).collect()
+    }
+}

@@ -1,0 +1,236 @@
+//! The keys of customer records in a backup. A backup reads them after its snapshot, so each of the snapshot's records has
+//! either its key or a later erasure among them.
+//!
+//! **Invariants.** A restore installs no key that a known erasure covers. It leaves the erasures in the node's local file,
+//! and the running node logs them (`migration.rs`). The restored shards are therefore identical on all nodes, even if
+//! these have learned of different erasures.
+
+use super::key_archive::decode_key_rows;
+use super::key_ring::{KeyRef, KeyRing, StoredKey};
+use super::protocol::CustomerLeaderRequest;
+use super::{CUSTOMER_KEYS_DIR, LOCAL_FILE_DIR, replicates_customer_records};
+use crate::NodeContext;
+use crate::directory::Directory;
+use data_encoding::BASE64;
+use fen_base::error::ServeError;
+use fen_customers::{CustomerStore, EntryKind, SealedEntry};
+use fen_raft::GroupId;
+use fen_shard::books::CustomerRecordsView;
+use fen_shard::customer_records::{CustomerRecordId, RecordHeader};
+use serde::{Deserialize, Serialize};
+use std::collections::{BTreeMap, BTreeSet};
+use std::io;
+use std::path::{Path, PathBuf};
+use tokio::time::Instant;
+
+const RECORDS_PER_PAGE: usize = 8_192;
+
+/// The directories of a node's data that a restore of the keys writes.
+pub(crate) const KEY_DIRECTORIES: [&str; 2] = [CUSTOMER_KEYS_DIR, LOCAL_FILE_DIR];
+
+/// A position among all keys of a cluster. The default is the start.
+#[derive(Clone, Copy, Default, Serialize, Deserialize)]
+pub struct KeyCursor {
+    /// The position in the local file, before behaviour version 6.
+    bucket: usize,
+    shard: u32,
+    after: Option<CustomerRecordId>,
+}
+
+/// Some keys of one shard.
+#[derive(Default, Serialize, Deserialize)]
+pub struct KeyPage {
+    /// Keys and erasures as rows of the key file, in base64.
+    pub(crate) rows: String,
+    /// Whole entries of the local file in base64, before behaviour version 6.
+    pub(crate) entries: String,
+    /// The number of records whose key no node has.
+    pub(crate) unreadable_count: u64,
+    pub(crate) next: Option<KeyCursor>,
+}
+
+/// Returns the next records that a shard serves, ordered by slot and id.
+fn records_after(
+    view: &CustomerRecordsView,
+    after: Option<CustomerRecordId>,
+) -> Vec<(CustomerRecordId, RecordHeader)> {
+    let after = after.map(|id| (id.slot(), id));
+    let slots = view.records.occupied_slots();
+    let slots = slots.filter(|slot| view.serves_slot(*slot) && after.is_none_or(|(first, _)| *slot >= first));
+    let records = slots.flat_map(|slot| {
+        let records = view.records.records_in_slot(slot).filter(|(id, _)| Some((slot, *id)) > after);
+        records.collect::<BTreeMap<_, _>>()
+    });
+    records.take(RECORDS_PER_PAGE).collect()
+}
+
+impl NodeContext {
+    /// Reads a page of a shard's keys, as its leader.
+    pub(super) async fn read_key_page(
+        &self,
+        group: GroupId,
+        after: Option<CustomerRecordId>,
+        has_rows: bool,
+    ) -> Result<KeyPage, ServeError> {
+        // The file may have records, keys and erasures that the shard does not have yet.
+        if self.check_site_is_writable().is_ok()
+            && self.customer_record_state.local_customer_file.exists().await
+        {
+            return Err(ServeError::Busy);
+        }
+        let records = records_after(&self.read_records_as_leader(group).await?, after);
+        let live = records.iter().filter(|(_, record)| !record.is_erased());
+        let mut missing: BTreeSet<KeyRef> =
+            live.map(|(id, record)| KeyRef::for_record(*id, *record)).collect();
+        let mut rows = Vec::new();
+        if !missing.is_empty() {
+            rows = self.local_keys(missing.iter().copied().collect()).await?;
+            rows.retain(|key| missing.remove(&key.key_ref()));
+        }
+        if !missing.is_empty() {
+            let fetched = self.fetch_keys(group, missing.iter().copied().collect()).await?;
+            rows.extend(fetched.into_iter().filter(|key| missing.remove(&key.key_ref())));
+            // An erasure may have destroyed a key since the records were read.
+            let now = self.read_records_as_leader(group).await?.records;
+            let current_key = |id| now.live_record(id).map(|record| KeyRef::for_record(id, record));
+            if missing.iter().any(|key| current_key(key.record) != Some(*key)) {
+                return Err(ServeError::Busy);
+            }
+        }
+        rows.extend(records.iter().filter_map(|(id, record)| StoredKey::for_erasure(*id, *record)));
+        let rows: Vec<u8> = rows.iter().filter(|_| has_rows).flat_map(StoredKey::encode).collect();
+        let last = records.last().filter(|_| records.len() == RECORDS_PER_PAGE);
+        Ok(KeyPage {
+            rows: BASE64.encode(&rows),
+            entries: String::new(),
+            unreadable_count: missing.len() as u64,
+            next: last.map(|(id, _)| KeyCursor { bucket: 0, shard: group.0, after: Some(*id) }),
+        })
+    }
+
+    /// Returns a page of the cluster's keys, for a backup. The shards are read in order. A split moves customers only to a
+    /// shard with a higher number, so none is missed.
+    pub async fn export_keys(&self, cursor: KeyCursor, deadline: Instant) -> Result<KeyPage, ServeError> {
+        if !self.are_customers_stored_in_shards(deadline).await? {
+            if cursor.bucket == 0 {
+                self.merge_local_files().await;
+            }
+            let page = self.export_customers(cursor.bucket, deadline).await?;
+            let next = page.next.map(|bucket| KeyCursor { bucket, ..cursor });
+            return Ok(KeyPage { entries: page.entries, next, ..KeyPage::default() });
+        }
+        let first_shard = |directory: &Directory, from: u32| {
+            directory.shards.iter().map(|shard| shard.group).find(|group| *group >= from)
+        };
+        let directory = self.shard_router.read_latest_directory(deadline).await?;
+        let Some(shard) = first_shard(&directory, cursor.shard) else { return Ok(KeyPage::default()) };
+        let request = CustomerLeaderRequest::Keys { after: cursor.after, has_rows: true };
+        let page: KeyPage = self.request_customer_shard_when_free(GroupId(shard), &request, deadline).await?;
+        let directory = self.shard_router.read_latest_directory(deadline).await?;
+        if directory.active_split().is_some() {
+            return Err(ServeError::not_ready("a shard is being created: retry when it is ready"));
+        }
+        let next_shard =
+            first_shard(&directory, shard + 1).map(|shard| KeyCursor { shard, ..KeyCursor::default() });
+        Ok(KeyPage { next: page.next.or(next_shard), ..page })
+    }
+
+    /// Returns the number of a shard's records whose key no node has.
+    pub async fn count_unreadable_records(
+        &self,
+        group: GroupId,
+        deadline: Instant,
+    ) -> Result<u64, ServeError> {
+        if !replicates_customer_records(&self.shard_router.directory()) {
+            return Ok(0);
+        }
+        let (mut count, mut after) = (0, None);
+        loop {
+            let request = CustomerLeaderRequest::Keys { after, has_rows: false };
+            let page: KeyPage = self.request_customer_shard_when_free(group, &request, deadline).await?;
+            count += page.unreadable_count;
+            let Some(next) = page.next else { return Ok(count) };
+            after = next.after;
+        }
+    }
+}
+
+/// The erasures that a restore knows of: the latest version for each customer and payment text.
+#[derive(Default)]
+pub(crate) struct KnownErasures(BTreeMap<(u8, u64), SealedEntry>);
+
+impl KnownErasures {
+    fn add(&mut self, tombstone: SealedEntry) {
+        let subject = (tombstone.kind as u8, tombstone.subject_id);
+        if self.0.get(&subject).is_none_or(|known| known.version < tombstone.version) {
+            self.0.insert(subject, tombstone);
+        }
+    }
+
+    /// Adds the erasures among some rows of keys.
+    pub(crate) fn add_rows(&mut self, rows: &[u8]) {
+        for row in decode_key_rows(rows).filter(StoredKey::is_erasure) {
+            let subject = (EntryKind::Customer, row.record.customer_id);
+            self.add(SealedEntry::from_parts(subject, row.first_record_version, row.key, Vec::new()));
+        }
+    }
+
+    /// Adds the erasures among some entries of a local file.
+    pub(crate) fn add_entries(&mut self, entries: &[u8]) -> io::Result<()> {
+        for tombstone in SealedEntry::decode_all(entries)?.into_iter().filter(SealedEntry::is_erased) {
+            self.add(tombstone);
+        }
+        Ok(())
+    }
+
+    fn covers(&self, key: &StoredKey) -> bool {
+        let erasure = self.0.get(&(EntryKind::Customer as u8, key.record.customer_id));
+        erasure.is_some_and(|erasure| key.first_record_version <= erasure.version)
+    }
+}
+
+/// Writes keys into the data directory of a node that is being restored.
+pub(crate) struct KeyInstaller<'a> {
+    ring: KeyRing,
+    local_file_dir: PathBuf,
+    node: u64,
+    directory: &'a Directory,
+    erasures: &'a KnownErasures,
+}
+
+impl<'a> KeyInstaller<'a> {
+    pub(crate) fn new(
+        data: &Path,
+        node: u64,
+        directory: &'a Directory,
+        erasures: &'a KnownErasures,
+    ) -> io::Result<Self> {
+        let ring = KeyRing::load(&data.join(CUSTOMER_KEYS_DIR))?;
+        Ok(Self { ring, local_file_dir: data.join(LOCAL_FILE_DIR), node, directory, erasures })
+    }
+
+    /// Installs the keys among these rows that belong to the node's shards.
+    pub(crate) fn add_rows(&mut self, rows: &[u8]) -> io::Result<()> {
+        let is_held = |key: &StoredKey| {
+            let shard = self.directory.shard_of_slot(key.record.slot());
+            let shard = shard.and_then(|group| self.directory.shard_entry(group));
+            shard.is_some_and(|shard| shard.replica_nodes.contains(&self.node))
+        };
+        let keys = decode_key_rows(rows)
+            .filter(|key| !key.is_erasure() && !self.erasures.covers(key) && is_held(key));
+        self.ring.insert(keys.collect())
+    }
+
+    /// Writes the local file: the entries of a cluster before behaviour version 6, and the erasures.
+    pub(crate) fn finish(self, entries: impl Iterator<Item = io::Result<Vec<u8>>>) -> io::Result<()> {
+        let store = CustomerStore::new(self.local_file_dir, self.node);
+        // A standby receives the erasures in the primary's log.
+        if self.directory.standby.is_none() || !replicates_customer_records(self.directory) {
+            store.store_if_newer(self.erasures.0.values().cloned().collect())?;
+        }
+        for bytes in entries {
+            store.store_if_newer(SealedEntry::decode_all(&bytes?)?)?;
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,173 @@
+//! Serves requests about customer records on a shard's leader. Reads are linearizable.
+
+use super::protocol::{self, CustomerLeaderRequest, RECORD_BYTES_PER_MESSAGE};
+use super::run_blocking;
+use crate::NodeContext;
+use bytes::Bytes;
+use fen_base::error::ServeError;
+use fen_customers::{CustomerDetails, CustomerReply, CustomerRequest, DetailField, EntryPage, SealedEntry};
+use fen_raft::GroupId;
+use fen_shard::books::CustomerRecordsView;
+use fen_shard::customer_records::{CustomerRecordId, CustomerRecords, all_slots, slot_of_customer};
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+
+/// Returns whether a shard serves what a query's sender expects. If not, a split is ending and the sender retries.
+fn serves_expected_slots(view: &CustomerRecordsView, request: &CustomerRequest, expected_slots: u32) -> bool {
+    if let CustomerRequest::Names(customers) = request {
+        return customers.iter().all(|customer| view.serves_slot(slot_of_customer(*customer)));
+    }
+    if let CustomerRequest::Read(customer) = request {
+        return view.serves_slot(slot_of_customer(*customer));
+    }
+    let served = all_slots().iter().filter(|slot| view.serves_slot(**slot)).count();
+    // A shard that was never split has no record of its slots.
+    served == all_slots().len() || u32::try_from(served) == Ok(expected_slots)
+}
+
+impl NodeContext {
+    pub(super) async fn serve_as_leader(
+        self: &Arc<Self>,
+        group: GroupId,
+        request: CustomerLeaderRequest,
+    ) -> Result<Bytes, ServeError> {
+        Ok(match request {
+            CustomerLeaderRequest::Query { request, slots } => {
+                protocol::encode(&self.query_records(group, request, slots).await?)
+            }
+            CustomerLeaderRequest::Change(part) => {
+                self.ensure_migrated(group).await?;
+                protocol::encode(&self.change_records(group, &part).await?)
+            }
+            CustomerLeaderRequest::Export { from, to } => {
+                protocol::encode(&self.export_slots(group, from, to).await?)
+            }
+            CustomerLeaderRequest::Keys { after, has_rows } => {
+                protocol::encode(&self.read_key_page(group, after, has_rows).await?)
+            }
+            CustomerLeaderRequest::Import(entries) => {
+                self.ensure_migrated(group).await?;
+                let state = self.customer_record_state.leader_state(group);
+                let _changing = state.record_change_lock.lock().await;
+                protocol::encode(&self.import_entries(group, &protocol::decode_entries(&entries)?).await?)
+            }
+            CustomerLeaderRequest::CheckKeyArchive => {
+                self.read_records_as_leader(group).await?;
+                let state = self.customer_record_state.leader_state(group);
+                state.is_archive_check_requested.store(true, Ordering::Release);
+                protocol::encode(&())
+            }
+        })
+    }
+
+    async fn query_records(
+        &self,
+        group: GroupId,
+        request: CustomerRequest,
+        expected_slots: u32,
+    ) -> Result<CustomerReply, ServeError> {
+        let mut view = self.read_records_as_leader(group).await?;
+        if !view.records.is_migrated() {
+            let reply = self.query_unmigrated_shard(group, request.clone()).await?;
+            // The local file is removed after the migration, so the reply is valid only if the shard is still not
+            // migrated.
+            view = self.read_records_as_leader(group).await?;
+            if !view.records.is_migrated() && serves_expected_slots(&view, &request, expected_slots) {
+                return Ok(reply);
+            }
+        }
+        if !serves_expected_slots(&view, &request, expected_slots) {
+            return Err(ServeError::Busy);
+        }
+        let records = &view.records;
+        match request {
+            CustomerRequest::Names(customers) => {
+                let ids = customers
+                    .into_iter()
+                    .map(|customer| Some(CustomerRecordId::for_customer_details(customer)))
+                    .collect();
+                self.read_field(group, records, ids, DetailField::Name).await
+            }
+            CustomerRequest::ReadPaymentPurposes(payments) => {
+                let text = |payment| {
+                    records.payment_text_record_id(payment).filter(|id| view.serves_slot(id.slot()))
+                };
+                let ids = payments.into_iter().map(text).collect();
+                self.read_field(group, records, ids, DetailField::OtherName).await
+            }
+            CustomerRequest::Read(customer) => {
+                let details = self
+                    .read_records(group, records, &[CustomerRecordId::for_customer_details(customer)])
+                    .await?;
+                Ok(CustomerReply::Details(details.into_values().next()))
+            }
+            CustomerRequest::Find { text, limit } => {
+                let mut found = self.search_shard(group, records, (&text, limit)).await?;
+                found.retain(|found| view.serves_slot(slot_of_customer(found.customer)));
+                Ok(CustomerReply::Found(found))
+            }
+            CustomerRequest::Change(_)
+            | CustomerRequest::Erase(_)
+            | CustomerRequest::SetPaymentPurpose { .. }
+            | CustomerRequest::ExportBucket(_) => Err(protocol::malformed_message_error()),
+        }
+    }
+
+    /// Decrypts records. Those that are erased or whose keys are gone are omitted.
+    pub(super) async fn read_records(
+        &self,
+        group: GroupId,
+        records: &CustomerRecords,
+        ids: &[CustomerRecordId],
+    ) -> Result<BTreeMap<CustomerRecordId, CustomerDetails>, ServeError> {
+        let entries = self.encrypted_entries_with_keys(group, records, ids).await?;
+        run_blocking(move || entries.into_iter().map(|(id, entry)| Ok((id, entry.open()?))).collect()).await
+    }
+
+    async fn read_field(
+        &self,
+        group: GroupId,
+        records: &CustomerRecords,
+        ids: Vec<Option<CustomerRecordId>>,
+        field: DetailField,
+    ) -> Result<CustomerReply, ServeError> {
+        let existing: Vec<CustomerRecordId> = ids.iter().flatten().copied().collect();
+        let details = self.read_records(group, records, &existing).await?;
+        let texts = ids.into_iter().map(|id| Some(details.get(&id?)?.get(field).to_owned()));
+        Ok(CustomerReply::Names(texts.collect()))
+    }
+
+    async fn export_slots(
+        self: &Arc<Self>,
+        group: GroupId,
+        from: usize,
+        to: usize,
+    ) -> Result<EntryPage, ServeError> {
+        let mut view = self.read_records_as_leader(group).await?;
+        // A standby cannot migrate a shard, and need not if it has no local file.
+        let can_skip = self.check_site_is_writable().is_err()
+            && !self.customer_record_state.local_customer_file.exists().await;
+        if !view.records.is_migrated() && !can_skip {
+            self.ensure_migrated(group).await?;
+            view = self.read_records_as_leader(group).await?;
+        }
+        let (mut ids, mut bytes, mut next) = (Vec::new(), 0, from);
+        for slot in all_slots().get(from..to).ok_or_else(protocol::malformed_message_error)? {
+            if !view.serves_slot(*slot) {
+                return Err(ServeError::Busy);
+            }
+            for (id, record) in view.records.records_in_slot(*slot) {
+                ids.push(id);
+                bytes += record.ciphertext_bytes;
+            }
+            next += 1;
+            if bytes >= RECORD_BYTES_PER_MESSAGE {
+                break;
+            }
+        }
+        let entries: Vec<SealedEntry> =
+            self.encrypted_entries_with_keys(group, &view.records, &ids).await?.into_values().collect();
+        Ok(EntryPage { entries: protocol::encode_entries(&entries), next: Some(next) })
+    }
+}

@@ -1,0 +1,604 @@
+//! Drives the cluster towards the desired state in the cluster directory: group membership, products in every
+//! catalog, and days closed on every shard. It also runs the balancer. Runs on the directory's leader.
+//!
+//! **Invariants.** The reconciler's only state is how long something has been stalled. Each round compares
+//! the desired state with the actual state and takes at most one step per group, so it can be killed at any
+//! point and the next leader resumes. Every step is idempotent. Tested step by step in
+//! [`membership`](fen_shard::membership), and on real processes in `ops/fen/tests/membership.rs`.
+
+mod balancer;
+mod day_end;
+mod quorum_checks;
+mod quorum_selection;
+mod shard_split;
+
+pub use day_end::PrepareDayEndChunks;
+
+use crate::directory::{Directory, DirectoryChange, LEAVING_SINCE, ShardEntry};
+use crate::disk_reports::{DiskReport, PeerDiskReports};
+use crate::plan::{BalancerView, ReconcilerPlan};
+use crate::poll_interval::ShardPollInterval;
+use crate::router::ShardRouter;
+use balancer::BalancerTimers;
+use bytes::Bytes;
+use data_encoding::HEXLOWER;
+use day_end::DayEndTimersByShard;
+use fen_api::wire;
+use fen_base::config::BalancerConfig;
+use fen_base::entry_batch::PackedCommand;
+use fen_base::error::ServeError;
+use fen_base::peer_request::{self, MembershipRequest, PeerRequest, ShardQuery};
+use fen_book::Behaviour;
+use fen_net::NodeId;
+use fen_raft::GroupId;
+use fen_shard::books::grants::AUTHORIZATION_BEHAVIOUR_MIN as GRANTS_SINCE;
+use fen_shard::books::products::{ConditionalProduct, loan_or_agreement_kind};
+use fen_shard::kind;
+use fen_shard::membership::{self, MembershipStep, next_membership_step};
+use quorum_checks::QuorumChecks;
+use quorum_selection::{describe_blocked_change, find_shards_without_quorum};
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex, PoisonError};
+use std::time::Duration;
+use tokio::sync::watch;
+use tokio::time::Instant;
+
+/// The interval between rounds while work is pending. A directory change starts a round immediately.
+const RECONCILE_BUSY_INTERVAL: Duration = Duration::from_millis(100);
+/// While all pending steps are waiting, for example for a copy or a node, the interval is the idle one divided by this number.
+const RECONCILE_WAITING_INTERVAL_DIVISOR: u32 = 10;
+/// The interval between rounds while no work is pending.
+const RECONCILE_IDLE_INTERVAL: ShardPollInterval = ShardPollInterval {
+    per_shard: Duration::from_millis(250),
+    min: Duration::from_secs(1),
+    max: Duration::from_secs(10),
+};
+/// The timeout for one step of a group.
+const STEP_TIMEOUT: Duration = Duration::from_secs(3);
+
+/// Runs until the node stops.
+pub async fn run(
+    router: ShardRouter,
+    plan: Arc<Mutex<ReconcilerPlan>>,
+    config: BalancerConfig,
+    disk_reports: PeerDiskReports,
+    prepare_day_end_chunks: PrepareDayEndChunks,
+) {
+    let mut changes = router.subscribe_to_directory();
+    let mut day_end_timers_by_shard = DayEndTimersByShard::new();
+    let mut balancer_timers = BalancerTimers::new(config.clone());
+    let mut quorum_checks = QuorumChecks::default();
+    loop {
+        let is_leader = is_confirmed_leader(&router).await;
+        let directory = changes.borrow_and_update().clone();
+        let outcome = if is_leader && directory.is_initialised() {
+            balancer_timers.update_for_round(&router, &directory, &disk_reports);
+            let shards_without_quorum =
+                find_shards_without_quorum(&router, &directory, &balancer_timers, &mut quorum_checks).await;
+            let (day_end_timers_by_shard, balancer_timers, leaders_by_group) =
+                (&mut day_end_timers_by_shard, &mut balancer_timers, BTreeMap::new());
+            ReconcilerRound {
+                router: &router,
+                prepare_day_end_chunks: &prepare_day_end_chunks,
+                cluster_directory: &directory,
+                disk_reports: &disk_reports,
+                day_end_timers_by_shard,
+                balancer_timers,
+                shards_without_quorum,
+                stalled_day_ends: Vec::new(),
+                leaders_by_group,
+                voters_by_group: BTreeMap::new(),
+                lagging_learners_by_group: BTreeMap::new(),
+                pending_steps: Vec::new(),
+                running_day_ends: 0,
+                has_advanced: false,
+            }
+            .run()
+            .await
+        } else {
+            // A stall of the quorum must not postpone the repair of a lost node.
+            if !router.directory_group().is_some_and(|group| group.status().is_leader) {
+                balancer_timers = BalancerTimers::new(config.clone());
+            }
+            ReconcilerRoundOutcome::default()
+        };
+        let ReconcilerRoundOutcome { pending_steps: steps, balancer_view, busy_interval } = outcome;
+        *plan.lock().unwrap_or_else(PoisonError::into_inner) = ReconcilerPlan {
+            compared_cluster_directory: is_leader.then_some(directory),
+            remaining_steps: steps,
+            balancer_view,
+            was_read_by_status_request: false,
+        };
+        let is_running = if let Some(interval) = busy_interval {
+            wait_for_change(&mut changes, Instant::now() + interval).await.is_some()
+        } else {
+            wait_while_idle(&router, &plan, &mut changes).await.is_some()
+        };
+        if !is_running {
+            return;
+        }
+    }
+}
+
+/// Returns whether this node leads the cluster directory and has applied all its changes. A deposed or newly elected leader
+/// would send outdated products and voters to the shards.
+async fn is_confirmed_leader(router: &ShardRouter) -> bool {
+    let Some(group) = router.directory_group().filter(|group| group.status().is_leader) else { return false };
+    matches!(tokio::time::timeout(STEP_TIMEOUT, group.read_index()).await, Ok(Ok(_)))
+}
+
+/// Returns whether the cluster directory changes before `deadline`, or `None` if the node stops.
+async fn wait_for_change(changes: &mut watch::Receiver<Arc<Directory>>, deadline: Instant) -> Option<bool> {
+    match tokio::time::timeout_at(deadline, changes.changed()).await {
+        Ok(changed) => changed.ok().map(|()| true),
+        Err(_elapsed) => Some(false),
+    }
+}
+
+/// Waits until the next round is due. The idle interval is the shortest one while an operator is reading the plan or
+/// a node is unresponsive, and on a node that is not the leader. Returns `None` if the node stops.
+async fn wait_while_idle(
+    router: &ShardRouter,
+    plan: &Mutex<ReconcilerPlan>,
+    changes: &mut watch::Receiver<Arc<Directory>>,
+) -> Option<()> {
+    let directory = router.directory();
+    let poll_tick = router.clocks().poll_tick();
+    let mut remaining = RECONCILE_IDLE_INTERVAL.for_shards(directory.shards.len());
+    while !wait_for_change(changes, poll_tick.deadline(RECONCILE_IDLE_INTERVAL.min)).await? {
+        remaining = remaining.saturating_sub(RECONCILE_IDLE_INTERVAL.min);
+        let needs_refresh = {
+            let plan = plan.lock().unwrap_or_else(PoisonError::into_inner);
+            plan.was_read_by_status_request || plan.compared_cluster_directory.is_none()
+        };
+        let has_unresponsive_node = directory.nodes.keys().any(|node| router.clocks().is_unresponsive(*node));
+        if needs_refresh || has_unresponsive_node || remaining.is_zero() {
+            break;
+        }
+    }
+    Some(())
+}
+
+struct ReconcilerRound<'a> {
+    router: &'a ShardRouter,
+    prepare_day_end_chunks: &'a PrepareDayEndChunks,
+    cluster_directory: &'a Directory,
+    disk_reports: &'a PeerDiskReports,
+    day_end_timers_by_shard: &'a mut DayEndTimersByShard,
+    balancer_timers: &'a mut BalancerTimers,
+    /// The shards that this round skips. They add nothing to `pending_steps`, so the balancer does not wait for them.
+    shards_without_quorum: Vec<u32>,
+    /// The shards whose day-end this round resumes.
+    stalled_day_ends: Vec<GroupId>,
+    /// The leader of each group that has responded in this round.
+    leaders_by_group: BTreeMap<u32, u64>,
+    /// The voters that each of those leaders has reported.
+    voters_by_group: BTreeMap<u32, Vec<u64>>,
+    /// The new replica for which a group is waiting in this round.
+    lagging_learners_by_group: BTreeMap<u32, u64>,
+    /// The pending steps found in this round.
+    pending_steps: Vec<String>,
+    /// How many of those steps are day-ends that their caller is still driving.
+    running_day_ends: usize,
+    /// Whether this round has taken a step that the next one can follow immediately.
+    has_advanced: bool,
+}
+
+#[derive(Default)]
+struct ReconcilerRoundOutcome {
+    pending_steps: Vec<String>,
+    balancer_view: BalancerView,
+    /// The pause before the next round, if any step is the reconciler's own work.
+    busy_interval: Option<Duration>,
+}
+
+impl ReconcilerRound<'_> {
+    async fn run(mut self) -> ReconcilerRoundOutcome {
+        let voters = self.cluster_directory.directory_voters.clone();
+        // Every node has the directory; those that are not voters replicate it as learners.
+        let is_learner =
+            |node: &&u64| !voters.contains(*node) && !self.cluster_directory.departing_nodes.contains(*node);
+        let learners: Vec<u64> = self.cluster_directory.nodes.keys().filter(is_learner).copied().collect();
+        self.reconcile_group_membership(GroupId::DIRECTORY, &voters, &learners).await;
+        let mut blocked_changes = Vec::new();
+        for shard in &self.cluster_directory.shards {
+            if self.shards_without_quorum.contains(&shard.group) {
+                blocked_changes.extend(describe_blocked_change(self.cluster_directory, shard));
+                continue;
+            }
+            let group = GroupId(shard.group);
+            let is_settled = self.reconcile_group_membership(group, &shard.desired_voters, &[]).await;
+            if is_settled && sorted_ids(&shard.replica_nodes) != sorted_ids(&shard.desired_voters) {
+                let voters = if self.cluster_directory.has_balancer() {
+                    shard.desired_voters.clone()
+                } else {
+                    Vec::new()
+                };
+                self.try_change_directory(&DirectoryChange::DepartingReplicasRemoved {
+                    group: shard.group,
+                    voters,
+                })
+                .await;
+            }
+            // Do not act on state that came from another site's log, or wait again for a leader that has not responded.
+            if self.router.read_only_reason().is_none() && self.leaders_by_group.contains_key(&shard.group) {
+                self.activate_behaviour(shard).await;
+                self.propagate_grants(shard).await;
+                self.register_products(shard).await;
+                self.check_day_end(shard).await;
+            }
+        }
+        if self.router.read_only_reason().is_none() {
+            self.resume_day_ends().await;
+            self.advance_split().await;
+            // The backfill needs every shard.
+            if self.shards_without_quorum.is_empty()
+                && let Some(step) = self.router.record_existing_ids().await
+            {
+                self.pending_steps.push(step);
+                self.has_advanced = true;
+            }
+        }
+        self.record_data_dir_ids().await;
+        for node in &self.cluster_directory.departing_nodes {
+            if self.cluster_directory.all_shard_entries().any(|shard| shard.replica_nodes.contains(node)) {
+                continue;
+            }
+            if self.pending_steps.is_empty() {
+                self.router.destroy_keys_of_departing_node(*node).await;
+                self.try_change_directory(&DirectoryChange::NodeRemovalCompleted { node: *node }).await;
+            }
+        }
+        let balancer_view = if self.cluster_directory.has_balancer() {
+            self.rebalance_one_step().await
+        } else {
+            BalancerView::default()
+        };
+        ReconcilerRoundOutcome {
+            busy_interval: self.busy_interval(),
+            pending_steps: [self.pending_steps, blocked_changes].concat(),
+            balancer_view,
+        }
+    }
+
+    /// Returns the pause before the next round, or `None` if the reconciler has no work of its own.
+    fn busy_interval(&self) -> Option<Duration> {
+        let directory = self.cluster_directory;
+        let blocks_customers = directory
+            .split_in_progress
+            .as_ref()
+            .is_some_and(|split| split.is_slot_release_requested || split.parent_release_log_index.is_some());
+        let interval = if self.has_advanced || blocks_customers {
+            RECONCILE_BUSY_INTERVAL
+        } else {
+            RECONCILE_IDLE_INTERVAL.for_shards(directory.shards.len()) / RECONCILE_WAITING_INTERVAL_DIVISOR
+        };
+        (self.pending_steps.len() > self.running_day_ends).then_some(interval)
+    }
+
+    /// Records each node's data directory id, so that no node can return with a different directory.
+    async fn record_data_dir_ids(&mut self) {
+        if self.cluster_directory.behaviour_version < LEAVING_SINCE {
+            return;
+        }
+        let directory = self.cluster_directory;
+        for node in directory.nodes.keys().filter(|node| !directory.data_dir_ids_by_node.contains_key(node)) {
+            // An unresponsive node is recorded once it responds.
+            if let Some(folder_id) = self.router.data_dir_id_of(*node) {
+                self.try_change_directory(&DirectoryChange::RecordDataDirectoryId {
+                    node: *node,
+                    data_dir_id: folder_id,
+                })
+                .await;
+            }
+        }
+    }
+
+    async fn try_change_directory(&mut self, change: &DirectoryChange) {
+        if let Err(error) = self.router.submit_directory_change(change, Instant::now() + STEP_TIMEOUT).await {
+            self.pending_steps.push(format!("cannot change the cluster directory at the moment: {error}"));
+        }
+    }
+
+    /// Takes one membership step for a group. Returns `true` if none is left.
+    async fn reconcile_group_membership(
+        &mut self,
+        group: GroupId,
+        desired: &[u64],
+        learners: &[u64],
+    ) -> bool {
+        let status = match self.send_membership_request(group, MembershipRequest::Status).await {
+            Ok(response) => peer_request::decode_message::<wire::RaftGroupStatus>(response),
+            Err(error) => Err(error),
+        };
+        let status = match status {
+            Ok(status) => status,
+            Err(error) => {
+                self.pending_steps.push(format!("{group}: {error}"));
+                return false;
+            }
+        };
+        self.leaders_by_group.insert(group.0, status.leader);
+        self.voters_by_group.insert(group.0, status.voters.clone());
+        let step = if self.must_postpone_growth(group, &status, desired).await {
+            let postponed = desired.iter().filter(|node| !status.voters.contains(node));
+            let learners: Vec<u64> = learners.iter().chain(postponed).copied().collect();
+            next_membership_step(&status, &status.voters, &learners)
+        } else {
+            next_membership_step(&status, desired, learners)
+        };
+        if let MembershipStep::WaitForCatchUp { node, .. } = step {
+            self.lagging_learners_by_group.insert(group.0, node);
+        }
+        let Some(description) = step.describe(group) else { return true };
+        if let Some(unresponsive) = self.unresponsive_required_voter(group, &step, &status).await {
+            let outage = self.balancer_timers.describe_outage(unresponsive);
+            self.pending_steps.push(format!("{description}: {outage}"));
+            return false;
+        }
+        let ids = |ids: Vec<u64>| wire::NodeIds { ids };
+        let request = match step {
+            MembershipStep::Done | MembershipStep::WaitForCatchUp { .. } => None,
+            MembershipStep::AddLearner(node) => self.cluster_directory.nodes.get(&node).map(|entry| {
+                MembershipRequest::AddLearner(wire::Node {
+                    id: node,
+                    peer_address: entry.peer_address.clone(),
+                    client_address: entry.client_address.clone(),
+                })
+            }),
+            MembershipStep::SetVoters(nodes) => Some(MembershipRequest::SetVoters(ids(nodes))),
+            MembershipStep::RemoveLearners(nodes) => Some(MembershipRequest::RemoveLearners(ids(nodes))),
+            MembershipStep::TransferLeadership(node) => {
+                let Some(node) = self.choose_leader_successor(group, node, desired).await else {
+                    let outage = self.balancer_timers.describe_outage(node);
+                    self.pending_steps.push(format!("{description}: {outage}"));
+                    return false;
+                };
+                Some(MembershipRequest::TransferLeadership(ids(vec![node])))
+            }
+        };
+        let mut description = description;
+        if let Some(request) = request {
+            // A change in progress rejects the next one, so the next round retries.
+            match self.send_membership_request(group, request).await {
+                Ok(_done) => {
+                    tracing::info!(words = %description, "membership");
+                    self.has_advanced = true;
+                }
+                Err(error) => description = format!("{description} ({error})"),
+            }
+        }
+        self.pending_steps.push(description);
+        false
+    }
+
+    /// Returns whether a group's new replicas stay learners until a voter that is down returns or is replaced. That
+    /// can take indefinitely, so it is not a pending step, for which commands and the balancer would wait.
+    async fn must_postpone_growth(
+        &self,
+        group: GroupId,
+        status: &wire::RaftGroupStatus,
+        desired: &[u64],
+    ) -> bool {
+        // A split counts its new shard as fully replicated once no step is left.
+        let is_new_shard =
+            self.cluster_directory.active_split().is_some_and(|split| split.new_shard.group == group.0);
+        if is_new_shard || !membership::growth_raises_quorum(&status.voters, desired) {
+            return false;
+        }
+        let mut down_voter_count = 0;
+        // The leader has just responded, even if only through a relay.
+        for voter in status.voters.iter().filter(|voter| **voter != status.leader) {
+            if self.balancer_timers.is_down(*voter) || !self.can_replicate(*voter, group).await {
+                down_voter_count += 1;
+            }
+        }
+        membership::growth_endangers_quorum(&status.voters, desired, down_voter_count)
+    }
+
+    /// Returns the replica to which a departing leader hands over: the preferred one, unless only another has
+    /// applied the log. A new replica can have every entry and still need seconds to apply them, during which it
+    /// would acknowledge nothing. Returns `None` if no candidate responds, because a transfer to an unresponsive node
+    /// stops the group until the next election. Nodes whose disk was slow or is nearly full are tried last.
+    async fn choose_leader_successor(&self, group: GroupId, preferred: u64, desired: &[u64]) -> Option<u64> {
+        let mut candidates = desired.to_vec();
+        candidates
+            .sort_by_key(|node| (self.balancer_timers.is_last_choice_as_leader(*node), *node != preferred));
+        let mut first_responsive = None;
+        for node in candidates {
+            if self.balancer_timers.is_down(node) || !self.can_replicate(node, group).await {
+                continue;
+            }
+            if group == GroupId::DIRECTORY || self.router.is_caught_up(NodeId(node), group).await {
+                return Some(node);
+            }
+            first_responsive = first_responsive.or(Some(node));
+        }
+        first_responsive
+    }
+
+    /// Returns whether a node responds, its disk is writable and its replica of a group has not failed. It could otherwise
+    /// neither vote nor acknowledge entries.
+    async fn can_replicate(&self, node: u64, group: GroupId) -> bool {
+        self.fetch_disk_report(node).await.is_some_and(|disk| disk.can_replicate(group.0))
+    }
+
+    async fn fetch_disk_report(&self, node: u64) -> Option<DiskReport> {
+        let address = self.cluster_directory.nodes.get(&node).map_or("", |entry| &entry.peer_address);
+        self.router.probe_node(NodeId(node), address).await.ok().map(|(_release, disk)| disk)
+    }
+
+    /// Returns an unresponsive node for which a change of voters must wait: one that would be promoted, or one without
+    /// which the next voters have no quorum. Such a change could be neither committed nor reverted.
+    async fn unresponsive_required_voter(
+        &self,
+        group: GroupId,
+        step: &MembershipStep,
+        status: &wire::RaftGroupStatus,
+    ) -> Option<u64> {
+        let MembershipStep::SetVoters(voters) = step else { return None };
+        // A node with a full disk replicates until its last log segment is full. A group whose quorum already depends on
+        // such nodes risks nothing by a change, and needs one to move to other disks.
+        let down_count = status.voters.iter().filter(|voter| self.balancer_timers.is_down(**voter)).count();
+        let depends_on_full_disks = down_count * 2 >= status.voters.len();
+        let mut unresponsive = Vec::new();
+        for node in voters {
+            let is_full_disk_allowed = depends_on_full_disks && status.voters.contains(node);
+            let can_replicate = self.fetch_disk_report(*node).await.is_some_and(|mut disk| {
+                disk.is_full &= !is_full_disk_allowed;
+                disk.can_replicate(group.0)
+            });
+            if !can_replicate {
+                unresponsive.push(*node);
+            }
+        }
+        let lacks_quorum = unresponsive.len() * 2 >= voters.len();
+        // A node that would be promoted comes first: a current voter may be the lost node that it replaces.
+        let promoted = unresponsive.iter().find(|node| !status.voters.contains(node));
+        promoted.or_else(|| unresponsive.first().filter(|_| lacks_quorum)).copied()
+    }
+
+    async fn send_membership_request(
+        &self,
+        group: GroupId,
+        request: MembershipRequest,
+    ) -> Result<Bytes, ServeError> {
+        if group == GroupId::DIRECTORY {
+            let directory = self.router.directory_group().ok_or(ServeError::NotLeader(None))?;
+            return membership::serve_membership_request(&directory, request).await;
+        }
+        self.request_from_leader(group, &PeerRequest::Membership(request)).await
+    }
+
+    async fn request_from_leader(&self, group: GroupId, request: &PeerRequest) -> Result<Bytes, ServeError> {
+        Ok(self.router.request_from_leader(group, request, Instant::now() + STEP_TIMEOUT).await?.bytes)
+    }
+
+    async fn submit_loan_command(
+        &self,
+        group: GroupId,
+        command: Vec<u8>,
+    ) -> Result<wire::LoanCommandReply, ServeError> {
+        let kind = loan_or_agreement_kind(&command);
+        let request = PeerRequest::SubmitCommand(PackedCommand { kind, body: Bytes::from(command) });
+        peer_request::decode_message(self.request_from_leader(group, &request).await?)
+    }
+
+    /// Activates the cluster's behaviour version on a shard, through an entry in the shard's log.
+    async fn activate_behaviour(&mut self, shard: &ShardEntry) {
+        let (group, version) = (shard.group, self.cluster_directory.behaviour_version);
+        if shard.behaviour_version >= version {
+            return;
+        }
+        let body = Bytes::copy_from_slice(&version.to_le_bytes());
+        let request = PeerRequest::SubmitCommand(PackedCommand { kind: kind::ACTIVATE_BEHAVIOUR, body });
+        match self.request_from_leader(GroupId(group), &request).await {
+            Ok(_done) => {
+                self.try_change_directory(&DirectoryChange::ShardBehaviourVersionReached { group, version })
+                    .await;
+            }
+            Err(error) => {
+                self.pending_steps.push(format!("shard {group}: activating version {version}: {error}"));
+            }
+        }
+    }
+
+    /// Sends the current grants to a shard, through entries in the shard's log.
+    async fn propagate_grants(&mut self, shard: &ShardEntry) {
+        let (group, mut since) = (shard.group, shard.grants_version);
+        if shard.behaviour_version < GRANTS_SINCE {
+            return;
+        }
+        while let Some(update) = self.cluster_directory.access_control.next_grants_update(since) {
+            let body = Bytes::from(serde_json::to_vec(&update).expect("grants always serialise"));
+            let request = PeerRequest::SubmitCommand(PackedCommand { kind: kind::REPLACE_GRANTS, body });
+            if let Err(error) = self.request_from_leader(GroupId(group), &request).await {
+                self.pending_steps
+                    .push(format!("shard {group}: the latest grants are not applied yet: {error}"));
+                return;
+            }
+            since = update.version;
+            self.try_change_directory(&DirectoryChange::ShardGrantsVersionReached { group, version: since })
+                .await;
+        }
+    }
+
+    /// Registers the directory's products in a shard's catalog, in order. The number of registered products is
+    /// recorded in the directory after each one. Only the last product can therefore be sent twice, and the book
+    /// recognises it as the current version.
+    async fn register_products(&mut self, shard: &ShardEntry) {
+        for (index, product) in
+            self.cluster_directory.products.iter().enumerate().skip(shard.registered_product_count)
+        {
+            let Ok(command) = HEXLOWER.decode(product.encoded_command_hex.as_bytes()) else {
+                self.pending_steps.push(format!("product {}: malformed definition", product.id));
+                return;
+            };
+            match self.submit_product(shard, index, command).await {
+                Ok(reply) => {
+                    let outcome = reply.results.first().map_or("nothing", |result| &result.name);
+                    // A product that collides with a shard's accounts is skipped. Its loans on that shard are
+                    // rejected, and later products are still registered.
+                    if !["created", "exists", "control_account_exists"].contains(&outcome) {
+                        self.pending_steps
+                            .push(format!("shard {}: product {}: {outcome}", shard.group, product.id));
+                        return;
+                    }
+                    self.try_change_directory(&DirectoryChange::ProductsRegistered {
+                        group: shard.group,
+                        count: index + 1,
+                    })
+                    .await;
+                }
+                Err(error) => {
+                    self.pending_steps
+                        .push(format!("shard {}: product {}: {error}", shard.group, product.id));
+                    return;
+                }
+            }
+        }
+    }
+
+    /// Sends the product at `index` in the directory's list, provided that it is the shard's next one.
+    ///
+    /// The order of the two reads makes a stall at any point harmless. A later product is sent only after the directory
+    /// has counted this one. If it has not by the second read, any later version follows the first read, and the shard
+    /// rejects the command because the version number differs.
+    async fn submit_product(
+        &self,
+        shard: &ShardEntry,
+        index: usize,
+        command: Vec<u8>,
+    ) -> Result<wire::LoanCommandReply, ServeError> {
+        let group = GroupId(shard.group);
+        if !Behaviour::new(self.cluster_directory.behaviour_version).registers_products_conditionally() {
+            self.confirm_next_product(group, index).await?;
+            return self.submit_loan_command(group, command).await;
+        }
+        if !Behaviour::new(shard.behaviour_version).registers_products_conditionally() {
+            return Err(ServeError::not_ready("the shard's behaviour version is being activated"));
+        }
+        let query = PeerRequest::Read(ShardQuery::ProductVersion(Bytes::copy_from_slice(&command)));
+        let expected_version: u32 =
+            peer_request::decode_message(self.request_from_leader(group, &query).await?)?;
+        self.confirm_next_product(group, index).await?;
+        let request =
+            PeerRequest::SubmitCommand(ConditionalProduct { expected_version, command: &command }.encode());
+        peer_request::decode_message(self.request_from_leader(group, &request).await?)
+    }
+
+    /// Checks with a linearizable read that the directory counts exactly `index` products as registered on a shard.
+    async fn confirm_next_product(&self, group: GroupId, index: usize) -> Result<(), ServeError> {
+        let latest = self.router.read_latest_directory(Instant::now() + STEP_TIMEOUT).await?;
+        if latest.shard_entry(group).is_some_and(|shard| shard.registered_product_count == index) {
+            return Ok(());
+        }
+        Err(ServeError::conflict("it is not the shard's next product"))
+    }
+}
+
+fn sorted_ids(ids: &[u64]) -> Vec<u64> {
+    let mut ids = ids.to_vec();
+    ids.sort_unstable();
+    ids
+}

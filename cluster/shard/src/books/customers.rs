@@ -1,0 +1,71 @@
+//! Applies commands to a shard's customer records, and restricts the records to the slots that it serves.
+
+use super::{ShardLedger, WRONG_SHARD_RESPONSE};
+use crate::customer_records::{CustomerRecords, CustomerRecordsCommand, VERSION_CONFLICT_RESPONSE};
+use bytes::Bytes;
+use fen_book::home::{Slot, Slots};
+
+/// A shard's customer records at one log position.
+#[derive(Clone)]
+pub struct CustomerRecordsView {
+    pub records: CustomerRecords,
+    /// Whether the shard's behaviour version allows commands on the records.
+    pub accepts_commands: bool,
+    /// The slots that the shard serves, if it was ever part of a split.
+    served_slots: Option<Box<Slots>>,
+}
+
+impl CustomerRecordsView {
+    pub fn serves_slot(&self, slot: Slot) -> bool {
+        self.served_slots.as_ref().is_none_or(|served| served.has(slot))
+    }
+}
+
+impl ShardLedger {
+    /// Sets the records that a checkpoint contains.
+    #[must_use]
+    pub(crate) fn with_customer_records(self, customer_records: CustomerRecords) -> Self {
+        Self { customer_records, ..self }
+    }
+
+    pub(crate) fn customer_records_mut(&mut self) -> &mut CustomerRecords {
+        &mut self.customer_records
+    }
+
+    pub fn customer_records_view(&self) -> CustomerRecordsView {
+        let served_slots = self.slot_ownership.as_ref().map(|ownership| {
+            Box::new(if ownership.shard == self.shard_number { ownership.served_slots } else { Slots::NONE })
+        });
+        let accepts_commands = self.storage.book().behaviour().logs_customer_records();
+        CustomerRecordsView { records: self.customer_records.clone(), accepts_commands, served_slots }
+    }
+
+    pub(super) fn apply_customer_command(
+        &mut self,
+        proposed_time_ns: u64,
+        command: CustomerRecordsCommand,
+    ) -> Bytes {
+        let owns_all = self.slot_ownership.as_ref().is_none_or(|ownership| {
+            ownership.shard == self.shard_number
+                && command.expected_versions().all(|(id, _)| ownership.accepts_writes_in_slot(id.slot()))
+        });
+        if !owns_all || !self.storage.book().behaviour().logs_customer_records() {
+            return Bytes::from_static(WRONG_SHARD_RESPONSE);
+        }
+        if self.customer_records.apply(command, proposed_time_ns) {
+            Bytes::new()
+        } else {
+            Bytes::from_static(VERSION_CONFLICT_RESPONSE)
+        }
+    }
+
+    /// Drops the records of the other shard once a split can no longer be aborted.
+    pub(super) fn drop_unserved_customer_records(&mut self) {
+        if let Some(ownership) = &self.slot_ownership
+            && ownership.shard == self.shard_number
+            && ownership.departing_customers.is_none()
+        {
+            self.customer_records.retain_slots(|slot| ownership.served_slots.has(slot));
+        }
+    }
+}

@@ -1,0 +1,342 @@
+//! Authorises client commands against the grants at the current position of the shard's log. The result is
+//! the same on every replica, regardless of what the admitting node knew.
+//!
+//! A gateway checks first, against its copy of the cluster directory, and records how many grant changes that
+//! copy had ([`CallerEntry`]). If the shard's log has not reached that version, a command that would be
+//! rejected must be retried instead, because its grant may still be in flight.
+//!
+//! **Invariants.** A rejected command changes nothing. Cross-shard steps follow from a command that was
+//! authorised on the shard that received it. Tested here and by the simulator, which changes grants while
+//! clients pay.
+
+mod facts;
+mod limit_usage;
+pub mod preview;
+mod rule_changes;
+
+use super::{ShardLedger, WRONG_SHARD_RESPONSE, invalid_entry_error};
+use crate::command_subjects::{CommandAuthoriser, is_consent_copy};
+use crate::cross_shard_transfer::steps::{self, LEDGER_INITIATED_FLAG};
+use crate::kind;
+use bytes::Bytes;
+use fen_access::shard_grants::{GrantsUpdate, RequesterAndApprover};
+use fen_access::{AccessDenial, Operation, ShardGrants};
+use fen_base::error::{ErrorDetail, ServeError};
+use fen_book::agreement::command::{AgreementAction, AgreementCommand, AgreementOperation};
+use fen_book::agreement::lending::DecidedLoan;
+use fen_book::callers::CALLER_NAME_BYTES_MAX;
+use fen_book::command::kind as book;
+use fen_book::loan::command::LoanCommand;
+use fen_book::loan::order::LoanOperation;
+use fen_book::receivables::order::ReceivableAction;
+use fen_book::{Behaviour, Command, Transfer};
+use std::io;
+use thiserror::Error;
+
+/// First behaviour version in which shards authorise commands.
+pub const AUTHORIZATION_BEHAVIOUR_MIN: u16 = 3;
+
+pub const NANOSECONDS_PER_DAY: u64 = 86_400_000_000_000;
+
+/// The first byte of the response to a command that was rejected as a whole; a message follows. No other
+/// response starts with it and has a length of one more than a multiple of [`RESPONSE_ALIGNMENT`].
+const FORBIDDEN_RESPONSE_TAG: u8 = 0xfe;
+const RESPONSE_ALIGNMENT: usize = 16;
+
+/// The caller of the subsequent commands, as recorded in a log entry: the number of grant changes that the
+/// authorising gateway knew, then the name as stored in history. An empty body denotes the cluster itself.
+#[derive(Clone, Default, PartialEq, Eq, Debug)]
+pub(crate) struct CallerEntry {
+    pub(crate) grants_version: u32,
+    pub(crate) name: String,
+}
+
+/// The reason why a [`CallerEntry`] cannot be decoded.
+#[derive(PartialEq, Eq, Debug, Error)]
+pub(super) enum CallerEntryError {
+    #[error("caller record has no name")]
+    MissingName,
+    #[error("caller name is not valid UTF-8 or is too long")]
+    InvalidName,
+}
+
+impl CallerEntry {
+    pub(crate) fn encode(grants_version: u32, name: &str) -> Bytes {
+        if name.is_empty() {
+            Bytes::new()
+        } else {
+            [&grants_version.to_le_bytes(), name.as_bytes()].concat().into()
+        }
+    }
+
+    pub(super) fn decode(body: &[u8]) -> Result<Self, CallerEntryError> {
+        let Some((grants_version, name)) = body.split_first_chunk::<4>() else {
+            return if body.is_empty() { Ok(Self::default()) } else { Err(CallerEntryError::MissingName) };
+        };
+        let name = String::from_utf8(name.to_vec()).ok().filter(|name| name.len() <= CALLER_NAME_BYTES_MAX);
+        let name = name.ok_or(CallerEntryError::InvalidName)?;
+        Ok(Self { grants_version: u32::from_le_bytes(*grants_version), name })
+    }
+}
+
+/// Encodes a rejection response.
+pub fn encode_forbidden_response(rejection: &AccessDenial, behaviour: Behaviour) -> Bytes {
+    let text = ErrorDetail::from(rejection).to_text(behaviour.sends_error_causes());
+    let mut response = vec![FORBIDDEN_RESPONSE_TAG];
+    let needs_approval = matches!(rejection, AccessDenial::NeedsApproval { .. });
+    response.extend_from_slice(fen_base::compat_0_2_0_3::encode_denial(&text, needs_approval).as_bytes());
+    let padded = (response.len() - 1).next_multiple_of(RESPONSE_ALIGNMENT) + 1;
+    response.resize(padded, b' ');
+    response.into()
+}
+
+/// Returns the rejection message if the response is a rejection.
+pub fn parse_rejection(response: &[u8]) -> Option<String> {
+    parse_denial(response).map(|denial| denial.to_string())
+}
+
+/// Returns the error for the client if the response is a rejection.
+pub fn parse_denial(response: &[u8]) -> Option<ServeError> {
+    let (first, message) = response.split_first()?;
+    let is_rejection = *first == FORBIDDEN_RESPONSE_TAG
+        && !message.is_empty()
+        && message.len().is_multiple_of(RESPONSE_ALIGNMENT);
+    is_rejection.then(|| fen_base::compat_0_2_0_3::decode_denial(String::from_utf8_lossy(message).trim_end()))
+}
+
+impl ShardLedger {
+    /// Returns the grants recorded in this shard's log.
+    pub fn grants(&self) -> &ShardGrants {
+        &self.access_grants
+    }
+
+    /// Sets the grants loaded from a checkpoint.
+    #[must_use]
+    pub(crate) fn with_grants(self, access_grants: ShardGrants) -> Self {
+        Self { access_grants, ..self }
+    }
+
+    /// Sets the caller of the subsequent commands.
+    pub(super) fn apply_set_caller_command(&mut self, body: &[u8]) -> io::Result<()> {
+        self.current_caller = CallerEntry::decode(body).map_err(invalid_entry_error)?;
+        let name = &self.current_caller.name;
+        self.storage.set_caller(name);
+        // Usually this is the previous caller, with an empty one between log entries.
+        if !name.is_empty() && *name != self.cached_parsed_caller.0 {
+            self.cached_parsed_caller = (name.clone(), RequesterAndApprover::parse(name));
+        }
+        Ok(())
+    }
+
+    /// Applies a grants update from the log and records it in history.
+    ///
+    /// An outdated update changes nothing. The last one of a series is rejected, so that its sender does not report the
+    /// shard as up to date. The others succeed: after a split or a restore, the series starts again from version 0, and
+    /// the shard needs its last update.
+    pub(super) fn apply_grants(&mut self, proposed_time: u64, body: &[u8]) -> io::Result<Bytes> {
+        let update: GrantsUpdate = serde_json::from_slice(body).map_err(invalid_entry_error)?;
+        if update.version < self.access_grants.version()
+            && self.storage.book().behaviour().skips_outdated_grants()
+        {
+            let response: &'static [u8] =
+                if update.includes_all_changes { WRONG_SHARD_RESPONSE } else { &[] };
+            return Ok(Bytes::from_static(response));
+        }
+        if self.access_grants.apply(self.shard_number, update) {
+            self.storage.record_grants(std::str::from_utf8(body).map_err(invalid_entry_error)?);
+            // Counts this as a command, so that ledgers at the same command count are identical.
+            self.timestamp_and_apply(proposed_time, &Command::Pulse)?;
+        }
+        Ok(Bytes::new())
+    }
+
+    /// Returns the response to a command that its callers are not authorised for, or `None` if they are.
+    pub(super) fn access_denial_response(&self, number: u16, body: &[u8]) -> io::Result<Option<Bytes>> {
+        let anonymous = RequesterAndApprover::default();
+        let callers =
+            if self.current_caller.name.is_empty() { &anonymous } else { &self.cached_parsed_caller.1 };
+        self.access_denial_response_for((callers, self.current_caller.grants_version), number, body)
+    }
+
+    /// Like [`ShardLedger::access_denial_response`], for the given callers and the grants version that admitted them.
+    fn access_denial_response_for(
+        &self,
+        (callers, grants_version): (&RequesterAndApprover, u32),
+        number: u16,
+        body: &[u8],
+    ) -> io::Result<Option<Bytes>> {
+        if !self.access_grants.is_enforced() || self.behaviour() < AUTHORIZATION_BEHAVIOUR_MIN {
+            return Ok(None);
+        }
+        #[cfg(feature = "mutations")]
+        if fen_raft::mutations::is_injected(fen_raft::mutations::InjectableBug::GrantsOfGateway) {
+            return Ok(None);
+        }
+        let retry = || Some(Bytes::from_static(WRONG_SHARD_RESPONSE));
+        Ok(match self.authorize_command(callers, number, body)? {
+            Some(_) if !self.access_grants.has_complete_grants_for_shard(self.shard_number) => retry(),
+            None | Some(Ok(())) => None,
+            Some(Err(_)) if grants_version > self.access_grants.version() => retry(),
+            Some(Err(AccessDenial::NeedsApproval { .. })) if self.is_duplicate(number, body)? => None,
+            Some(Err(_)) if self.is_approved_duplicate(callers, number, body)? => None,
+            Some(Err(rejection)) => {
+                Some(encode_forbidden_response(&rejection, self.storage.book().behaviour()))
+            }
+        })
+    }
+
+    /// Authorises a command. Returns `None` for the cluster's internal commands.
+    fn authorize_command(
+        &self,
+        callers: &RequesterAndApprover,
+        number: u16,
+        body: &[u8],
+    ) -> io::Result<Option<Result<(), AccessDenial>>> {
+        let records = |authoriser: CommandAuthoriser<'_>| authoriser.authorise_records(number, body);
+        if number == kind::RESERVE_ON_SOURCE {
+            let events: &[Transfer] = steps::borrow_aligned_records(body).map_err(invalid_entry_error)?;
+            // Payments that a ledger initiated are submitted by the cluster itself and need no authorisation.
+            let is_ordered = events.iter().all(|event| event.flags.contains(LEDGER_INITIATED_FLAG));
+            return Ok((!is_ordered).then(|| self.authorize_with_check(callers, records)));
+        }
+        if number > kind::RESERVE_ON_SOURCE {
+            return Ok(None);
+        }
+        if number == book::LOANS {
+            return Ok(match LoanCommand::decode(body) {
+                Ok(LoanCommand::Orders(orders)) => Some(
+                    self.authorize_with_check(callers, |authoriser| authoriser.check_loan_events(&orders)),
+                ),
+                // The cluster also closes days on its own, once an operator has requested it.
+                Ok(LoanCommand::DayEnd { .. }) if !self.current_caller.name.is_empty() => {
+                    Some(self.authorize_with_check(callers, |authoriser| {
+                        authoriser
+                            .permissions
+                            .check_role(authoriser.principal, Operation::CloseDay)
+                            .map(|_| ())
+                    }))
+                }
+                // Products come from the cluster directory. An undecodable command has no effect.
+                Ok(LoanCommand::DayEnd { .. } | LoanCommand::PutProduct(_)) | Err(_) => None,
+            });
+        }
+        Ok(match Command::decode_log_entry(number, body).map_err(invalid_entry_error)? {
+            Command::CreateAccounts(_)
+            | Command::CreateTransfers(_)
+            | Command::CreateTransfersWithBalances(_)
+            | Command::OpenAccounts(_)
+            | Command::SetLimits(_)
+            | Command::EndChains(_) => Some(self.authorize_with_check(callers, records)),
+            Command::Agreements(command) => match AgreementCommand::decode(command) {
+                // Gateways never accept a settlement or a security message from a client.
+                Ok(AgreementCommand::Orders(orders)) if orders.iter().all(is_receivable_settlement) => None,
+                Ok(AgreementCommand::Orders(orders)) if self.are_consent_copies(&orders) => None,
+                Ok(AgreementCommand::Orders(orders)) => Some(
+                    self.authorize_with_check(callers, |authoriser| authoriser.authorise_agreements(&orders)),
+                ),
+                Ok(AgreementCommand::Lend(loans)) => Some(self.authorize_with_check(callers, |authoriser| {
+                    let decisions: Vec<AgreementOperation> =
+                        loans.iter().map(DecidedLoan::to_decision_operation).collect();
+                    authoriser.authorise_agreements(&decisions)?;
+                    let orders: Vec<LoanOperation> = loans.iter().map(|loan| loan.order.clone()).collect();
+                    authoriser.check_loan_events(&orders)
+                })),
+                // Products come from the cluster directory.
+                Ok(AgreementCommand::PutProduct(_)) | Err(_) => None,
+            },
+            Command::Loans(_)
+            | Command::Batch(_)
+            | Command::Behave(_)
+            | Command::Caller(_)
+            | Command::Unreadable { .. }
+            | Command::Pulse => None,
+        })
+    }
+
+    /// Returns whether the cluster itself sent these operations, to copy withdrawals that another shard has authorised.
+    fn are_consent_copies(&self, operations: &[AgreementOperation]) -> bool {
+        self.storage.book().behaviour().copies_consent_withdrawals()
+            && self.current_caller.name.is_empty()
+            && operations.iter().all(is_consent_copy)
+    }
+
+    fn authorize_with_check(
+        &self,
+        callers: &RequesterAndApprover,
+        check: impl Fn(CommandAuthoriser<'_>) -> Result<(), AccessDenial>,
+    ) -> Result<(), AccessDenial> {
+        let behaviour_version = Behaviour::new(self.behaviour());
+        self.access_grants.authorize(callers, |permissions, principal, eyes| {
+            check(CommandAuthoriser {
+                permissions,
+                principal,
+                approval_role: eyes,
+                authorisation_facts: self,
+                behaviour_version,
+            })
+        })
+    }
+
+    /// Returns whether an approved command is a duplicate that its requester may send without the approver, whose daily
+    /// total already includes it.
+    fn is_approved_duplicate(
+        &self,
+        callers: &RequesterAndApprover,
+        number: u16,
+        body: &[u8],
+    ) -> io::Result<bool> {
+        if callers.approver.is_none()
+            || !self.storage.book().behaviour().recognises_retries_on_executing_shard()
+        {
+            return Ok(false);
+        }
+        let requester = RequesterAndApprover { requester: callers.requester.clone(), approver: None };
+        let decision = self.authorize_command(&requester, number, body)?;
+        Ok(matches!(decision, Some(Err(AccessDenial::NeedsApproval { .. })))
+            && self.is_duplicate(number, body)?)
+    }
+
+    /// Returns whether every event of a command was applied before. A retry then gets the original response,
+    /// regardless of the current daily totals.
+    fn is_duplicate(&self, number: u16, body: &[u8]) -> io::Result<bool> {
+        if !self.storage.book().behaviour().authorises_all_money_movements() {
+            return Ok(false);
+        }
+        match number {
+            kind::RESERVE_ON_SOURCE | book::CREATE_TRANSFERS | book::CREATE_TRANSFERS_WITH_BALANCES => {
+                for event in steps::borrow_aligned_records::<Transfer>(body).map_err(invalid_entry_error)? {
+                    if self.cross_shard_transfers().get(event.id).is_none()
+                        && self.find_transfer_record(event.id)?.is_none()
+                    {
+                        return Ok(false);
+                    }
+                }
+                Ok(true)
+            }
+            book::LOANS => Ok(match LoanCommand::decode(body) {
+                Ok(LoanCommand::Orders(orders)) => {
+                    orders.iter().all(|order| self.storage.book().loans().contains_event(order.id))
+                }
+                Ok(LoanCommand::DayEnd { .. } | LoanCommand::PutProduct(_)) | Err(_) => false,
+            }),
+            book::AGREEMENTS if self.storage.book().behaviour().recognises_retries_on_executing_shard() => {
+                Ok(match AgreementCommand::decode(body) {
+                    Ok(AgreementCommand::Lend(loans)) => {
+                        loans.iter().all(|loan| self.storage.book().loans().contains_event(loan.order.id))
+                    }
+                    Ok(AgreementCommand::Orders(_) | AgreementCommand::PutProduct(_)) | Err(_) => false,
+                })
+            }
+            _other => Ok(false),
+        }
+    }
+}
+
+/// Returns whether a command reports the outcome of a receivable payment.
+fn is_receivable_settlement(order: &AgreementOperation) -> bool {
+    matches!(&order.act, AgreementAction::Receivable(order) if matches!(order.act, ReceivableAction::Settle { .. }))
+        || order.act.as_microfinance().is_some_and(|action| action.message().is_some())
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,171 @@
+//! Keeps a shard's loans within its share of each product's limits, and its approvals within its share of each sandbox;
+//! see `shard/lending_quotas.rs`.
+
+use super::{ShardLedger, WRONG_SHARD_RESPONSE, invalid_entry_error};
+use crate::kind;
+use crate::lending_quotas::{
+    LendingQuotas, NEEDS_QUOTA_RESPONSE_TAG, QuotaCommand, QuotaDemand, QuotaResponse,
+};
+use bytes::Bytes;
+use fen_book::agreement::command::{AgreementAction, AgreementCommand, AgreementOperation};
+use fen_book::decision::CreditDecision;
+use fen_book::loan::command::LoanCommand;
+use fen_book::loan::order::{LoanAction, LoanOperation};
+use fen_book::loan::product::ProductId;
+use std::collections::BTreeMap;
+use std::io;
+
+/// A draw can add more exposure than its amount, such as a financed fee, so its demand is this multiple.
+const QUOTA_DEMAND_FACTOR: u128 = 2;
+
+fn decode_loan_events(number: u16, body: &[u8]) -> Vec<LoanOperation> {
+    if number == kind::LOANS
+        && let Ok(LoanCommand::Orders(orders)) = LoanCommand::decode(body)
+    {
+        return orders;
+    }
+    if number == kind::AGREEMENTS
+        && let Ok(AgreementCommand::Lend(loans)) = AgreementCommand::decode(body)
+    {
+        return loans.into_iter().map(|loan| loan.order).collect();
+    }
+    Vec::new()
+}
+
+fn decode_credit_decisions(body: &[u8]) -> Vec<CreditDecision> {
+    let decision = |order: AgreementOperation| {
+        if let AgreementAction::Decide(decision) = order.act { Some(*decision) } else { None }
+    };
+    match AgreementCommand::decode(body) {
+        Ok(AgreementCommand::Orders(orders)) => orders.into_iter().filter_map(decision).collect(),
+        Ok(AgreementCommand::Lend(loans)) => loans.into_iter().map(|loan| loan.decision).collect(),
+        Ok(AgreementCommand::PutProduct(_)) | Err(_) => Vec::new(),
+    }
+}
+
+impl ShardLedger {
+    pub fn lending_quotas(&self) -> &LendingQuotas {
+        &self.lending_quotas
+    }
+
+    /// Sets the quotas that a checkpoint contains.
+    #[must_use]
+    pub(crate) fn with_lending_quotas(self, lending_quotas: LendingQuotas) -> Self {
+        Self { lending_quotas, ..self }
+    }
+
+    pub(super) fn apply_quota_command(&mut self, proposed_time_ns: u64, body: &[u8]) -> io::Result<Bytes> {
+        let command: QuotaCommand = serde_json::from_slice(body).map_err(invalid_entry_error)?;
+        if !self.storage.book().behaviour().limits_products_across_shards() {
+            return Ok(Bytes::from_static(WRONG_SHARD_RESPONSE));
+        }
+        let usage = self.storage.book().product_usage(command.product);
+        let (is_accepted, highest_round_number) =
+            self.lending_quotas.apply(&command, usage, proposed_time_ns);
+        let response = QuotaResponse {
+            is_accepted,
+            highest_round_number,
+            usage,
+            routing_slot_count: self.routing_slot_count(),
+        };
+        Ok(serde_json::to_vec(&response).map_err(invalid_entry_error)?.into())
+    }
+
+    /// Returns an empty demand for each product whose quota this shard exceeds.
+    pub fn exceeded_quotas(&self) -> impl Iterator<Item = QuotaDemand> {
+        let (book, quotas) = (self.storage.book(), &self.lending_quotas);
+        book.limited_products().filter_map(move |product| {
+            let limits = book.product_limits(product);
+            let is_exceeded = quotas.is_exceeded(product, limits, book.product_usage(product));
+            is_exceeded.then_some(QuotaDemand { product, limits, added_usage_max: [0; 2] })
+        })
+    }
+
+    /// Returns, for each product with limits, an upper bound on the usage that a command adds.
+    fn quota_demands(&self, number: u16, body: &[u8]) -> Vec<QuotaDemand> {
+        let book = self.storage.book();
+        if !matches!(number, kind::LOANS | kind::AGREEMENTS)
+            || !book.behaviour().limits_products_across_shards()
+            || !book.has_product_limits()
+        {
+            return Vec::new();
+        }
+        let mut demands: BTreeMap<ProductId, QuotaDemand> = BTreeMap::new();
+        for order in decode_loan_events(number, body) {
+            let LoanAction::Disburse(opening) = &order.act else { continue };
+            let (product, limits) = (opening.product_id, book.product_limits(opening.product_id));
+            if limits == [None; 2] || book.loans().contains_event(order.id) {
+                continue;
+            }
+            let exposure =
+                i128::try_from(opening.amount.get().saturating_mul(QUOTA_DEMAND_FACTOR)).unwrap_or(i128::MAX);
+            let amount = &mut demands
+                .entry(product)
+                .or_insert(QuotaDemand { product, limits, added_usage_max: [0; 2] })
+                .added_usage_max;
+            *amount = [amount[0].saturating_add(exposure), amount[1] + 1];
+        }
+        demands.into_values().collect()
+    }
+
+    /// Returns, for each sandbox, an upper bound on the usage that a command adds. If its decisions state different limits,
+    /// the demand has the lowest.
+    fn sandbox_demands(&self, number: u16, body: &[u8]) -> Vec<QuotaDemand> {
+        let book = self.storage.book();
+        if number != kind::AGREEMENTS || !book.behaviour().limits_sandboxes_across_shards() {
+            return Vec::new();
+        }
+        let to_signed = |amount: u128| i128::try_from(amount).unwrap_or(i128::MAX);
+        let mut demands: BTreeMap<ProductId, QuotaDemand> = BTreeMap::new();
+        for decision in decode_credit_decisions(body) {
+            let Some(sandbox) = decision.sandbox.filter(|_| decision.is_approval()) else { continue };
+            // Models and policies are never removed, so the book rejects a decision that has no capacity here.
+            if book.decisions().get(decision.id).is_some() || !book.decisions().has_capacity(&decision) {
+                continue;
+            }
+            let product = decision.sandbox_id();
+            let limits = [Some(to_signed(sandbox.amount.get())), Some(i128::from(sandbox.approvals))];
+            let demand =
+                demands.entry(product).or_insert(QuotaDemand { product, limits, added_usage_max: [0; 2] });
+            demand.limits = [demand.limits[0].min(limits[0]), demand.limits[1].min(limits[1])];
+            let [amount, count] = demand.added_usage_max;
+            demand.added_usage_max =
+                [amount.saturating_add(to_signed(decision.approved_amount().get())), count + 1];
+        }
+        demands.into_values().collect()
+    }
+
+    /// Restricts the book to this shard's quotas for one command, and returns the products concerned. If a quota
+    /// may not suffice, returns the command's response instead.
+    pub(super) fn enforce_quotas(
+        &mut self,
+        proposed_time_ns: u64,
+        number: u16,
+        body: &[u8],
+    ) -> Result<Vec<ProductId>, Bytes> {
+        let (mut demands, book) = (self.quota_demands(number, body), self.storage.book());
+        demands.extend(self.sandbox_demands(number, body));
+        let is_unmet = |demand: &&QuotaDemand| {
+            !self.lending_quotas.covers_demand(demand, book.product_usage(demand.product), proposed_time_ns)
+        };
+        let unmet: Vec<&QuotaDemand> = demands.iter().filter(is_unmet).collect();
+        if !unmet.is_empty() {
+            let mut response = vec![NEEDS_QUOTA_RESPONSE_TAG];
+            serde_json::to_writer(&mut response, &unmet).expect("demands always serialise");
+            return Err(response.into());
+        }
+        let products: Vec<ProductId> = demands.iter().map(|demand| demand.product).collect();
+        for product in &products {
+            self.storage
+                .set_remote_product_usage(*product, self.lending_quotas.begin_command_under_quota(*product));
+        }
+        Ok(products)
+    }
+
+    /// Removes the restrictions that [`Self::enforce_quotas`] set. They are never part of a checkpoint.
+    pub(super) fn clear_quota_restrictions(&mut self, products: &[ProductId]) {
+        for product in products {
+            self.storage.set_remote_product_usage(*product, [0; 2]);
+        }
+    }
+}

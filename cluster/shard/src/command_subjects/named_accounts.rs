@@ -1,0 +1,19 @@
+//! Lists the accounts that an event uses, for the rule that a teller uses only customers' accounts and cash.
+
+use super::moved::POST_OR_VOID;
+use fen_book::agreement::command::AgreementOperation;
+use fen_book::{AccountId, Transfer};
+
+/// Returns the accounts of a payment or reservation. A post or void counts only with the payer of its reservation,
+/// because the shard that decides it may not have the payee.
+pub fn of_transfer(transfer: &Transfer) -> impl Iterator<Item = AccountId> + use<> {
+    let is_new = !transfer.flags.intersects(POST_OR_VOID);
+    is_new.then_some([transfer.debit_account_id, transfer.credit_account_id]).into_iter().flatten()
+}
+
+/// Returns an agreement's account, the payee of its automatic transfers and the holders of its receivable.
+pub fn of_agreement(order: &AgreementOperation) -> impl Iterator<Item = AccountId> {
+    let assignment = order.act.receivable().and_then(|receivable| receivable.act.assignment());
+    let holders = assignment.into_iter().flat_map(|assignment| [assignment.from, assignment.to]);
+    std::iter::once(order.account_id).chain(order.act.automatic_transfer_payee()).chain(holders)
+}

@@ -1,0 +1,535 @@
+//! Shared state between a shard's state machine and its node's tasks: the number of transfers in flight, a
+//! work notification, and the listeners that wait for transfer outcomes.
+
+use crate::cross_shard_transfer::pacing::{Pacing, PacingSelector};
+use crate::cross_shard_transfer::sorted_waits::SortedWaits;
+use crate::cross_shard_transfer::steps;
+use crate::cross_shard_transfer::table::{CrossShardStage, CrossShardTable, CrossShardTransfer};
+use fen_api::records::PackedResult;
+use fen_book::slots::{SlotIndex, hash_of};
+use fen_book::{Transfer, TransferId};
+use std::collections::HashMap;
+use std::num::NonZeroU32;
+use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use tokio::sync::Notify;
+
+pub use crate::cross_shard_transfer::milestone::TransferMilestone;
+
+/// The results delivered to a listener, each with its index in the listener's list.
+type DeliveredResults = Vec<(usize, PackedResult)>;
+
+/// Waits for all in-flight transfers of a batch. Dropping it cancels the wait.
+pub struct TransferOutcomeWaiter {
+    all_waiting_listeners: Arc<Mutex<WaitingListeners>>,
+    listener_id: u64,
+    pacing: Pacing,
+    /// This listener's rows in the shared table.
+    wait_table_rows: Vec<RowNumber>,
+    inbox: Arc<OutcomeInbox>,
+}
+
+#[derive(Default)]
+struct OutcomeInbox {
+    delivered_results: Mutex<DeliveredResults>,
+    notify: Notify,
+}
+
+/// One event that a listener waits for.
+#[derive(Clone, Copy)]
+struct AwaitedMilestone {
+    transfer_id: TransferId,
+    milestone: TransferMilestone,
+    pacing: Pacing,
+    /// The listener's unique number, or zero if the row is free.
+    listener_id: u64,
+    index_in_listener: usize,
+    /// The neighbours in the list of rows that wait for the same event. The index contains only the first.
+    previous_row: Option<RowNumber>,
+    next_row: Option<RowNumber>,
+}
+
+/// A one-based row number.
+type RowNumber = NonZeroU32;
+
+/// All waiting listeners, indexed by transfer id. Payments arrive by the thousand, so each costs one row and
+/// no separate allocation. A batch may name one reservation thousands of times, so the rows that wait for the
+/// same event form a linked list.
+#[derive(Default)]
+struct WaitingListeners {
+    inboxes: HashMap<u64, Arc<OutcomeInbox>>,
+    last_listener_id: u64,
+    /// The number of listeners whose pacing is not [`Pacing::Online`].
+    delayed_listener_count: usize,
+    row_index_by_transfer_id: SlotIndex,
+    awaited_milestones: Vec<AwaitedMilestone>,
+    free_rows: Vec<RowNumber>,
+    /// The listeners that need no rows.
+    sorted_waits: SortedWaits,
+}
+
+fn row_number_to_index(row: RowNumber) -> usize {
+    usize::try_from(row.get() - 1).unwrap_or(usize::MAX)
+}
+
+impl WaitingListeners {
+    fn insert(&mut self, awaited: AwaitedMilestone) -> RowNumber {
+        let row = self.free_rows.pop().unwrap_or_else(|| {
+            self.awaited_milestones.push(awaited);
+            let row = u32::try_from(self.awaited_milestones.len()).ok().and_then(RowNumber::new);
+            row.expect("fewer than 2^32 payments are in flight")
+        });
+        let first = self.first_waiting_row(awaited.transfer_id, awaited.milestone);
+        let next_row =
+            first.and_then(|first| self.awaited_milestones[row_number_to_index(first)].next_row.replace(row));
+        if let Some(next_row) = next_row {
+            self.awaited_milestones[row_number_to_index(next_row)].previous_row = Some(row);
+        }
+        if first.is_none() {
+            self.row_index_by_transfer_id.insert(hash_of(awaited.transfer_id.get()), row.get());
+        }
+        self.awaited_milestones[row_number_to_index(row)] =
+            AwaitedMilestone { previous_row: first, next_row, ..awaited };
+        row
+    }
+
+    fn remove(&mut self, row: RowNumber) -> AwaitedMilestone {
+        let awaited = self.awaited_milestones[row_number_to_index(row)];
+        if let Some(next) = awaited.next_row {
+            self.awaited_milestones[row_number_to_index(next)].previous_row = awaited.previous_row;
+        }
+        if let Some(previous) = awaited.previous_row {
+            self.awaited_milestones[row_number_to_index(previous)].next_row = awaited.next_row;
+        } else {
+            let hash = hash_of(awaited.transfer_id.get());
+            self.row_index_by_transfer_id.remove(hash, row.get());
+            if let Some(next) = awaited.next_row {
+                self.row_index_by_transfer_id.insert(hash, next.get());
+            }
+        }
+        self.awaited_milestones[row_number_to_index(row)].listener_id = 0;
+        self.free_rows.push(row);
+        awaited
+    }
+
+    /// Loads the index entries of these ids into the CPU cache. These reads overlap, whereas the lookups that follow
+    /// would wait for each miss in turn.
+    fn preload_index(&self, ids: impl Iterator<Item = TransferId>) {
+        std::hint::black_box(ids.fold(0, |entries, id| {
+            entries ^ self.row_index_by_transfer_id.touch_home_bucket(hash_of(id.get()))
+        }));
+    }
+
+    /// Like [`Self::preload_index`], before lookups. They do not read an empty index.
+    fn preload_for_lookups(&self, ids: impl Iterator<Item = TransferId>) {
+        if !self.row_index_by_transfer_id.is_empty() {
+            self.preload_index(ids);
+        }
+    }
+
+    /// Returns the pacing of the oldest listener among the first row and the sorted batch that wait for this event.
+    #[inline]
+    fn pacing_of(&mut self, id: TransferId, milestone: TransferMilestone) -> Option<Pacing> {
+        let row = self
+            .first_waiting_row(id, milestone)
+            .map(|row| &self.awaited_milestones[row_number_to_index(row)]);
+        let row = row.map(|row| (row.listener_id, row.pacing));
+        let sorted = self.sorted_waits.find(id, milestone).map(|wait| (wait.listener_id, wait.pacing));
+        row.into_iter().chain(sorted).min_by_key(|(listener_id, _)| *listener_id).map(|(_, pacing)| pacing)
+    }
+
+    /// Returns the first row that waits for this event.
+    #[inline]
+    fn first_waiting_row(&self, id: TransferId, milestone: TransferMilestone) -> Option<RowNumber> {
+        if self.row_index_by_transfer_id.is_empty() {
+            return None;
+        }
+        let is_match = |row| {
+            let awaited = RowNumber::new(row).map(|row| &self.awaited_milestones[row_number_to_index(row)]);
+            awaited.is_some_and(|awaited| awaited.transfer_id == id && awaited.milestone == milestone)
+        };
+        self.row_index_by_transfer_id.find(hash_of(id.get()), is_match).and_then(RowNumber::new)
+    }
+
+    /// Removes and returns one row that waits for this event, if any.
+    #[inline]
+    fn take_milestone_waiter(
+        &mut self,
+        id: TransferId,
+        milestone: TransferMilestone,
+    ) -> Option<AwaitedMilestone> {
+        self.first_waiting_row(id, milestone).map(|row| self.remove(row))
+    }
+
+    /// Passes results to a listener, and clears them.
+    fn deliver_to_listener(&self, listener: u64, results: &mut DeliveredResults) {
+        if let Some(inbox) = self.inboxes.get(&listener) {
+            inbox.push_results(results);
+        }
+        results.clear();
+    }
+}
+
+/// Shared state between a shard's state machine and its node's tasks. See the module documentation.
+#[derive(Default)]
+pub struct CrossShardTracker {
+    open_transfer_count: AtomicUsize,
+    last_step_queue_sequence: AtomicU64,
+    /// Increases when a split moves customers away. Their listeners receive no result.
+    split_count: AtomicUsize,
+    /// The target shards to which no new transfer is admitted.
+    congested_target_shards: Mutex<Vec<u32>>,
+    work_available: Notify,
+    pacing_selector: Mutex<PacingSelector>,
+    /// The number of [`PeriodicReservation`] guards.
+    periodic_reservation_count: AtomicUsize,
+    is_periodic_round_requested: AtomicBool,
+    waiting_listeners: Arc<Mutex<WaitingListeners>>,
+}
+
+/// Held while a periodic batch is being reserved. Dropping the last one starts their round.
+pub(crate) struct PeriodicReservation<'a>(&'a CrossShardTracker);
+
+impl Drop for PeriodicReservation<'_> {
+    fn drop(&mut self) {
+        if self.0.periodic_reservation_count.fetch_sub(1, Ordering::AcqRel) == 1 {
+            self.0.is_periodic_round_requested.store(true, Ordering::Release);
+            self.0.work_available.notify_one();
+        }
+    }
+}
+
+fn lock_ignoring_poison<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+impl CrossShardTracker {
+    /// Publishes the state of the machine's cross-shard transfers.
+    pub fn publish_table_state(&self, table: &CrossShardTable) {
+        self.open_transfer_count.store(table.len(), Ordering::Relaxed);
+        *lock_ignoring_poison(&self.congested_target_shards) = table.congested_targets().collect();
+        if self.last_step_queue_sequence.swap(table.last_sequence(), Ordering::Relaxed)
+            != table.last_sequence()
+        {
+            self.work_available.notify_one();
+        }
+    }
+
+    pub(crate) fn publish_split_count(&self, count: usize) {
+        self.split_count.store(count, Ordering::Relaxed);
+    }
+
+    pub(crate) fn split_count(&self) -> usize {
+        self.split_count.load(Ordering::Relaxed)
+    }
+
+    /// Returns the table's [last sequence number](CrossShardTable::last_sequence).
+    pub fn last_sequence(&self) -> u64 {
+        self.last_step_queue_sequence.load(Ordering::Relaxed)
+    }
+
+    /// Returns whether a batch of `out` may be submitted: none of its events starts a transfer to a congested
+    /// shard. Posts and voids start none.
+    pub fn can_admit_batch(&self, events: &[Transfer]) -> bool {
+        let congested = lock_ignoring_poison(&self.congested_target_shards).clone();
+        let mut targets = events.iter().filter_map(steps::unmark_cross_shard).map(|(_, target)| target);
+        congested.is_empty() || !targets.any(|target| congested.contains(&target))
+    }
+
+    /// Returns the recent traffic by which the pacing of a request is chosen.
+    pub fn pacing_selector(&self) -> MutexGuard<'_, PacingSelector> {
+        lock_ignoring_poison(&self.pacing_selector)
+    }
+
+    /// Makes the round of periodic batches wait for one more reservation.
+    pub(crate) fn start_periodic_reservation(&self) -> PeriodicReservation<'_> {
+        self.periodic_reservation_count.fetch_add(1, Ordering::AcqRel);
+        PeriodicReservation(self)
+    }
+
+    /// Returns whether the reservations of a periodic round have ended since the last call.
+    pub fn take_periodic_round_request(&self) -> bool {
+        self.is_periodic_round_requested.swap(false, Ordering::AcqRel)
+    }
+
+    /// Returns the number of open cross-shard transfers.
+    pub fn open_transfer_count(&self) -> usize {
+        self.open_transfer_count.load(Ordering::Relaxed)
+    }
+
+    /// Waits until a cross-shard transfer is ready for its next step.
+    pub async fn wait_for_due_step(&self) {
+        self.work_available.notified().await;
+    }
+
+    /// Registers a listener that is notified when this node settles any of these events.
+    pub fn register_listener(
+        &self,
+        milestones: &[(TransferId, TransferMilestone)],
+        pacing: Pacing,
+    ) -> TransferOutcomeWaiter {
+        let inbox = Arc::new(OutcomeInbox::default());
+        let mut waiting = lock_ignoring_poison(&self.waiting_listeners);
+        waiting.last_listener_id += 1;
+        waiting.delayed_listener_count += usize::from(pacing != Pacing::Online);
+        let listener_id = waiting.last_listener_id;
+        waiting.inboxes.insert(listener_id, inbox.clone());
+        let is_sorted = waiting.sorted_waits.try_insert(listener_id, pacing, milestones);
+        let milestones = if is_sorted { &[] } else { milestones };
+        waiting.preload_index(milestones.iter().map(|(id, _)| *id));
+        let register = |(index_in_listener, (id, milestone)): (usize, &(TransferId, TransferMilestone))| {
+            let (previous_row, next_row) = (None, None);
+            waiting.insert(AwaitedMilestone {
+                transfer_id: *id,
+                milestone: *milestone,
+                pacing,
+                listener_id,
+                index_in_listener,
+                previous_row,
+                next_row,
+            })
+        };
+        let wait_table_rows = milestones.iter().enumerate().map(register).collect();
+        TransferOutcomeWaiter {
+            all_waiting_listeners: self.waiting_listeners.clone(),
+            listener_id,
+            pacing,
+            wait_table_rows,
+            inbox,
+        }
+    }
+
+    /// Visits each transfer with the pacing of the first request that waits for its next step. If none waits, as
+    /// after a leader change, the pacing is [`Pacing::Online`].
+    pub fn visit_with_pacing<'a>(
+        &self,
+        transfers: impl Iterator<Item = &'a CrossShardTransfer> + Clone,
+        mut visit: impl FnMut(&CrossShardTransfer, Pacing),
+    ) {
+        let mut waiting = lock_ignoring_poison(&self.waiting_listeners);
+        if waiting.delayed_listener_count == 0 {
+            drop(waiting);
+            return transfers.for_each(|open| visit(open, Pacing::Online));
+        }
+        waiting.preload_for_lookups(transfers.clone().map(|open| open.transfer.id));
+        for open in transfers {
+            let is_undecided = open.stage() == CrossShardStage::AwaitingTargetDecision;
+            let milestone = if is_undecided {
+                TransferMilestone::TargetShardDecided
+            } else {
+                TransferMilestone::PostedOrVoided
+            };
+            visit(open, waiting.pacing_of(open.transfer.id, milestone).unwrap_or(Pacing::Online));
+        }
+    }
+
+    /// Delivers results to all listeners that wait for them.
+    pub fn deliver_results(&self, results: Vec<(TransferMilestone, TransferId, PackedResult)>) {
+        if results.is_empty() {
+            return;
+        }
+        let mut waiting = lock_ignoring_poison(&self.waiting_listeners);
+        if waiting.inboxes.is_empty() {
+            return;
+        }
+        waiting.preload_for_lookups(results.iter().map(|(_, id, _)| *id));
+        // Transfers that settle together were usually submitted together.
+        let (mut listener, mut batch) = (0, DeliveredResults::with_capacity(results.len()));
+        for (milestone, id, result) in results {
+            let mut deliver = |waiting: &WaitingListeners, listener_id, index_in_listener| {
+                if listener_id != listener {
+                    waiting.deliver_to_listener(std::mem::replace(&mut listener, listener_id), &mut batch);
+                }
+                batch.push((index_in_listener, result));
+            };
+            if let Some(wait) = waiting.sorted_waits.find(id, milestone) {
+                deliver(&waiting, wait.listener_id, wait.index_in_listener);
+            }
+            while let Some(awaited) = waiting.take_milestone_waiter(id, milestone) {
+                deliver(&waiting, awaited.listener_id, awaited.index_in_listener);
+            }
+        }
+        waiting.deliver_to_listener(listener, &mut batch);
+    }
+}
+
+impl OutcomeInbox {
+    fn push_results(&self, results: &[(usize, PackedResult)]) {
+        lock_ignoring_poison(&self.delivered_results).extend_from_slice(results);
+        self.notify.notify_one();
+    }
+}
+
+impl TransferOutcomeWaiter {
+    /// Waits for new results and returns all that arrived since the last call.
+    pub async fn recv(&self) -> DeliveredResults {
+        loop {
+            let results = std::mem::take(&mut *lock_ignoring_poison(&self.inbox.delivered_results));
+            if !results.is_empty() {
+                return results;
+            }
+            self.inbox.notify.notified().await;
+        }
+    }
+
+    /// Returns the results that have already arrived, without waiting.
+    #[cfg(test)]
+    pub fn try_recv(&self) -> DeliveredResults {
+        std::mem::take(&mut *lock_ignoring_poison(&self.inbox.delivered_results))
+    }
+}
+
+impl Drop for TransferOutcomeWaiter {
+    fn drop(&mut self) {
+        let mut waiting = lock_ignoring_poison(&self.all_waiting_listeners);
+        waiting.inboxes.remove(&self.listener_id);
+        if self.wait_table_rows.is_empty() {
+            waiting.sorted_waits.remove(self.listener_id);
+        }
+        waiting.delayed_listener_count -= usize::from(self.pacing != Pacing::Online);
+        for row in &self.wait_table_rows {
+            // Most results have been delivered, and their rows may now belong to another listener.
+            if waiting.awaited_milestones[row_number_to_index(*row)].listener_id == self.listener_id {
+                waiting.remove(*row);
+            }
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use fen_book::Timestamp;
+
+    fn sample_result(status: u16) -> PackedResult {
+        PackedResult { timestamp: Timestamp::new(1), status }
+    }
+
+    fn received_outcomes(listener: &TransferOutcomeWaiter) -> Vec<(usize, u16)> {
+        listener.try_recv().into_iter().map(|(position, result)| (position, result.status)).collect()
+    }
+
+    #[test]
+    fn results_reach_exactly_their_listeners() {
+        let (tracker, id) = (CrossShardTracker::default(), TransferId::new);
+        let decision = |number| (id(number), TransferMilestone::TargetShardDecided);
+        let first = tracker.register_listener(
+            &[decision(1), decision(2), (id(2), TransferMilestone::PostedOrVoided), decision(1)],
+            Pacing::Online,
+        );
+        let second = tracker.register_listener(&[decision(2), decision(3)], Pacing::Online);
+        tracker.deliver_results(vec![
+            (TransferMilestone::TargetShardDecided, id(2), sample_result(7)),
+            (TransferMilestone::TargetShardDecided, id(9), sample_result(8)),
+        ]);
+        assert_eq!((received_outcomes(&first), received_outcomes(&second)), (vec![(1, 7)], vec![(0, 7)]));
+        // The delivered rows now belong to another listener, which keeps them when the first one is dropped.
+        let third = tracker.register_listener(&[decision(2), decision(1)], Pacing::Online);
+        drop(first);
+        let deliver_one = |milestone, number, status| {
+            tracker.deliver_results(vec![(milestone, id(number), sample_result(status))]);
+        };
+        deliver_one(TransferMilestone::TargetShardDecided, 1, 5);
+        deliver_one(TransferMilestone::PostedOrVoided, 2, 6);
+        deliver_one(TransferMilestone::TargetShardDecided, 2, 0);
+        assert_eq!((received_outcomes(&second), received_outcomes(&third)), (vec![], vec![(1, 5), (0, 0)]));
+        drop((second, third));
+        let waiting = lock_ignoring_poison(&tracker.waiting_listeners);
+        assert!(
+            waiting.row_index_by_transfer_id.is_empty() && waiting.inboxes.is_empty(),
+            "no listener remains"
+        );
+    }
+
+    proptest::proptest! {
+        /// The batches ascend or descend, and may overlap or repeat each other. Some listeners have been dropped.
+        #[test]
+        fn every_listener_of_a_batch_receives_its_decisions(
+            batches in proptest::collection::vec((1..12_u128, 1..=2_usize, 60..70_usize, 0..8_u8), 1..8),
+            decided in proptest::collection::btree_set(1..900_u128, 0..600),
+        ) {
+            let (tracker, decision) = (CrossShardTracker::default(), TransferMilestone::TargetShardDecided);
+            let mut listeners = Vec::new();
+            for (start, step, count, kind) in batches {
+                let mut ids: Vec<u128> = (start * 64..).step_by(step).take(count).collect();
+                if kind == 0 {
+                    ids.reverse();
+                }
+                let milestones: Vec<_> = ids.iter().map(|id| (TransferId::new(*id), decision)).collect();
+                let listener = tracker.register_listener(&milestones, Pacing::Batch);
+                listeners.extend((kind != 1).then_some((listener, ids)));
+            }
+            for id in &decided {
+                let open = CrossShardTransfer::new_reserved(Transfer { id: TransferId::new(*id), ..Transfer::default() }, 2);
+                let is_awaited = listeners.iter().any(|(_, ids)| ids.contains(id));
+                tracker.visit_with_pacing([open].iter(), |_, pacing| assert_eq!(pacing == Pacing::Batch, is_awaited));
+            }
+            let results = |milestone| {
+                decided.iter().map(move |id| (milestone, TransferId::new(*id), sample_result(u16::try_from(*id).unwrap())))
+            };
+            tracker.deliver_results(results(TransferMilestone::PostedOrVoided).chain(results(decision)).collect());
+            for (listener, ids) in listeners {
+                let mut received = received_outcomes(&listener);
+                received.sort_unstable();
+                let expected = ids.iter().enumerate().filter(|(_, id)| decided.contains(id));
+                proptest::prop_assert!(expected.map(|(index, id)| (index, u16::try_from(*id).unwrap())).eq(received));
+            }
+        }
+    }
+
+    #[test]
+    fn transfer_has_the_pacing_of_its_waiting_request() {
+        let (tracker, id) = (CrossShardTracker::default(), TransferId::new);
+        let open = [1, 2, 3].map(|number| {
+            CrossShardTransfer::new_reserved(Transfer { id: id(number), ..Transfer::default() }, 2)
+        });
+        let pacings = || {
+            let mut pacings = Vec::new();
+            tracker.visit_with_pacing(open.iter(), |_, pacing| pacings.push(pacing));
+            pacings
+        };
+        let bulk = tracker.register_listener(&[(id(1), TransferMilestone::TargetShardDecided)], Pacing::Bulk);
+        let _normal =
+            tracker.register_listener(&[(id(2), TransferMilestone::TargetShardDecided)], Pacing::Online);
+        assert_eq!(pacings(), [Pacing::Bulk, Pacing::Online, Pacing::Online]);
+        drop(bulk);
+        assert_eq!(pacings(), [Pacing::Online; 3]);
+    }
+
+    #[test]
+    fn a_periodic_round_is_requested_once_after_its_last_reservation() {
+        let tracker = CrossShardTracker::default();
+        let [first, second] = [(); 2].map(|()| tracker.start_periodic_reservation());
+        drop(first);
+        assert!(!tracker.take_periodic_round_request());
+        drop(second);
+        assert_eq!([(); 2].map(|()| tracker.take_periodic_round_request()), [true, false]);
+    }
+
+    #[test]
+    fn listeners_for_one_event_share_an_index_slot() {
+        let (tracker, hold) = (CrossShardTracker::default(), TransferId::new(5));
+        let milestones = vec![(hold, TransferMilestone::TargetShardDecided); 8_189];
+        let listeners = [
+            tracker.register_listener(&milestones, Pacing::Online),
+            tracker.register_listener(&milestones[..3], Pacing::Online),
+            tracker.register_listener(&milestones, Pacing::Online),
+        ];
+        assert_eq!(lock_ignoring_poison(&tracker.waiting_listeners).row_index_by_transfer_id.len(), 1);
+        // Drop the first listener; the middle and last ones still receive the result.
+        let [first, second, third] = listeners;
+        drop(first);
+        tracker.deliver_results(vec![
+            (TransferMilestone::PostedOrVoided, hold, sample_result(1)),
+            (TransferMilestone::TargetShardDecided, hold, sample_result(7)),
+        ]);
+        let sorted_results = |listener| {
+            let mut results = received_outcomes(listener);
+            results.sort_unstable();
+            results
+        };
+        assert_eq!(sorted_results(&second), [(0, 7), (1, 7), (2, 7)]);
+        assert_eq!(sorted_results(&third), (0..8_189).map(|position| (position, 7)).collect::<Vec<_>>());
+        assert!(lock_ignoring_poison(&tracker.waiting_listeners).row_index_by_transfer_id.is_empty());
+    }
+}

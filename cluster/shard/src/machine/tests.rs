@@ -1,0 +1,146 @@
+//! Tests of a shard's state machine in isolation: its notifications to waiters, and its snapshots.
+
+#![allow(clippy::unwrap_used, reason = "a test reports failure by panicking")]
+
+use super::*;
+use crate::cross_shard_transfer::steps::{self, LegDecision};
+use crate::cross_shard_transfer::tracker::TransferMilestone;
+use crate::kind;
+use fen_base::entry_batch::EntryBatchPacker;
+use fen_book::{
+    Account, AccountId, Amount, Code, CreateTransferStatus, LedgerCode, Transfer, TransferFlags, TransferId,
+};
+use fen_net::ReleaseVersions;
+use fen_raft::LatencyModel;
+use fen_store::disk::{Disk, MemoryDisk};
+use std::time::Duration;
+
+pub(crate) const BANK_ACCOUNT: AccountId = AccountId::new((u64::MAX as u128) << 64 | 1);
+const CNY_LEDGER: LedgerCode = LedgerCode::new(156);
+
+pub(crate) fn customer_account_id(number: u128) -> AccountId {
+    AccountId::new(number << 64 | 1)
+}
+
+pub(crate) fn sample_account(id: AccountId) -> Account {
+    Account { id, ledger: CNY_LEDGER, code: Code::new(1), ..Account::default() }
+}
+
+/// Builds a payment from the bank's account.
+pub fn sample_bank_payment(id: u128, credit: AccountId, flags: TransferFlags) -> Transfer {
+    Transfer {
+        id: TransferId::new(id),
+        debit_account_id: BANK_ACCOUNT,
+        credit_account_id: credit,
+        amount: Amount::new(100 + id),
+        ledger: CNY_LEDGER,
+        code: Code::new(7),
+        flags,
+        ..Transfer::default()
+    }
+}
+
+/// A schedule without delays.
+struct NoJobDelay;
+
+impl LatencyModel for NoJobDelay {
+    fn job_delay(&self, _worker: &str) -> Duration {
+        Duration::ZERO
+    }
+}
+
+/// Creates an empty shard that uses no threads.
+pub fn empty_test_machine() -> ShardMachine {
+    let disk: Arc<dyn Disk> = Arc::new(MemoryDisk::new());
+    let shard_directory = ShardDir::open(disk, PathBuf::from("shards/1")).unwrap();
+    let executor = Executor::AsyncRuntimeTasks(Arc::new(NoJobDelay));
+    ShardMachine::open(
+        1,
+        ReleaseVersions::CURRENT.behaviour_version_max,
+        executor,
+        shard_directory,
+        &DiskSpace::default(),
+    )
+    .unwrap()
+}
+
+/// Applies a log entry with one command.
+pub(crate) fn apply(machine: &mut ShardMachine, index: u64, kind: u16, body: &[u8]) {
+    let mut packer = EntryBatchPacker::default();
+    packer.add_command(&PackedCommand { kind, body: Bytes::copy_from_slice(body) });
+    let time = 1_780_000_000_000_000_000 + index;
+    let entry_batch = EntryBatch { timestamp: time, body: packer.finish_with_log_time(time) };
+    machine.apply(LogPosition { term: 1, index }, &entry_batch, ResponseRecipient::Discard).unwrap();
+}
+
+#[test]
+fn waiter_is_notified_whichever_node_settles_the_payment() {
+    let mut machine = empty_test_machine();
+    apply(&mut machine, 1, kind::CREATE_ACCOUNTS, [sample_account(customer_account_id(5))].as_bytes());
+    let payment = Transfer {
+        debit_account_id: customer_account_id(5),
+        ..sample_bank_payment(3, customer_account_id(9), TransferFlags::NONE)
+    };
+    let listener = machine.shared_cross_shard_outcomes().register_listener(
+        &[(payment.id, TransferMilestone::TargetShardDecided)],
+        crate::cross_shard_transfer::pacing::Pacing::Online,
+    );
+    apply(&mut machine, 2, kind::RESERVE_ON_SOURCE, steps::mark_cross_shard(&payment, 2).as_bytes());
+    assert_eq!(listener.try_recv(), [], "the payment is still in flight");
+    let decision = LegDecision::new(payment.id, CreateTransferStatus::Created, payment.amount);
+    apply(&mut machine, 3, kind::DECIDE_ON_SOURCE, decision.as_bytes());
+    let outcomes: Vec<(usize, u16)> =
+        listener.try_recv().into_iter().map(|(index, result)| (index, result.status)).collect();
+    assert_eq!(outcomes, [(0, CreateTransferStatus::Created.number())]);
+}
+
+/// Nodes of release 0.3.0 would misread a compressed command, and they run up to behaviour version 5.
+#[test]
+fn compression_is_allowed_only_from_behaviour_version_6() {
+    let mut machine = empty_test_machine();
+    let hints = machine.proposer_hints();
+    for (index, version) in [(1, 5_u16), (2, 6)] {
+        assert!(!hints.allows_compression());
+        apply(&mut machine, index, kind::ACTIVATE_BEHAVIOUR, &version.to_le_bytes());
+    }
+    assert!(hints.allows_compression());
+}
+
+/// Returns a snapshot of a shard that has one segment, and the shard's journal.
+fn snapshot_with_one_segment() -> (StateSnapshot, Arc<Journal>) {
+    let (mut machine, customer) = (empty_test_machine(), customer_account_id(5));
+    apply(
+        &mut machine,
+        1,
+        kind::CREATE_ACCOUNTS,
+        [sample_account(BANK_ACCOUNT), sample_account(customer)].as_bytes(),
+    );
+    let payments: Vec<Transfer> = (1..=fen_book::CHUNK_RECORDS as u128 + 1)
+        .map(|id| sample_bank_payment(id, customer, TransferFlags::NONE))
+        .collect();
+    for (index, batch) in (2..).zip(payments.chunks(1_024)) {
+        apply(&mut machine, index, kind::CREATE_TRANSFERS, batch.as_bytes());
+    }
+    machine.checkpoint(SnapshotMetadata::default()).unwrap();
+    loop {
+        if let CheckpointProgress::Complete(snapshot) = machine.step_checkpoint().unwrap() {
+            return (snapshot, machine.shard().journal().clone());
+        }
+    }
+}
+
+#[test]
+fn snapshot_install_indexes_the_segment_of_an_attempt_that_filled_the_disk() {
+    let (snapshot, source) = snapshot_with_one_segment();
+    let disk = MemoryDisk::new();
+    let directory = ShardDir::open(Arc::new(disk.clone()), PathBuf::from("shards/1")).unwrap();
+    let journal = directory.open_journal().unwrap();
+    let (hash, bytes) = source.read_segment(0).unwrap();
+    disk.set_capacity(Some(disk.used_bytes() + bytes.len() as u64));
+    assert!(journal.install_segment_and_merge(0, &hash, &bytes).unwrap_err().is_full());
+    assert_eq!(journal.segment_hash(0), Some(hash), "only the index did not fit");
+    disk.set_capacity(None);
+    let next = directory.next_checkpoint_dir().unwrap();
+    install::unpack_snapshot(&*snapshot.content, &next, &journal, None).unwrap();
+    assert!(journal.find_transfer(TransferId::new(1)).unwrap().is_some());
+}
