@@ -368,7 +368,7 @@ impl CustomerRecords {
 
     /// Applies a command that was proposed at `now_ns`. Returns `false` if a record has another version than the command expects,
     /// or its request is not new.
-    pub(crate) fn apply(&mut self, command: CustomerRecordsCommand, now_ns: u64) -> bool {
+    pub fn apply(&mut self, command: CustomerRecordsCommand, now_ns: u64) -> bool {
         let is_later = |write: &RecordWrite| {
             write.record.version > write.expected_version
                 // A customer's tombstone also covers their payment texts.
@@ -438,7 +438,7 @@ impl CustomerRecords {
     }
 
     /// Drops the records of the slots that another shard has taken over.
-    pub(crate) fn retain_slots(&mut self, is_served: impl Fn(Slot) -> bool) {
+    pub fn retain_slots(&mut self, is_served: impl Fn(Slot) -> bool) {
         if self.occupied_slots().all(&is_served) {
             return;
         }

@@ -50,6 +50,8 @@ pub mod slot_check;
 pub mod slot_ownership;
 pub mod snapshot;
 pub mod tally;
+#[cfg(any(test, feature = "testing"))]
+pub mod testing;
 
 pub use checkpoint_tables::{CHECKPOINT_TIME_PAGE, decode_latest_log_time, restore_ledger};
 pub use machine::ShardMachine;

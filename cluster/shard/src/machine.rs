@@ -17,7 +17,7 @@ mod free_memory;
 mod seal_schedule;
 mod sealer;
 #[cfg(test)]
-pub(crate) mod tests;
+mod tests;
 
 pub use seal_schedule::SEALER_THREAD_NAME;
 

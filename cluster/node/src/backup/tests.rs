@@ -10,7 +10,7 @@ use fen_net::{INITIAL_BEHAVIOUR, NodeId, ReleaseVersions};
 use fen_raft::{CheckpointProgress, Peer, SnapshotMetadata, StateMachine as _};
 use fen_shard::cross_shard_transfer::steps;
 use fen_shard::kind;
-use fen_shard::machine::tests::{
+use fen_shard::testing::{
     BANK_ACCOUNT, apply, customer_account_id, empty_test_machine, sample_account, sample_bank_payment,
 };
 use zerocopy::IntoBytes as _;

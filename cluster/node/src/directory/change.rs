@@ -269,7 +269,7 @@ impl DirectoryChange {
 impl Directory {
     /// Applies a change, or returns the reason for rejecting it. After a rejection, this directory value must
     /// be discarded.
-    pub(crate) fn apply_change(&mut self, change: DirectoryChange) -> Result<(), ChangeError> {
+    pub fn apply_change(&mut self, change: DirectoryChange) -> Result<(), ChangeError> {
         if !matches!(change, DirectoryChange::Found { .. } | DirectoryChange::FoundAtVersion { .. })
             && !self.is_initialised()
         {

@@ -376,7 +376,7 @@ mod tests {
     use fen_shard::books::WRONG_SHARD_RESPONSE;
     use fen_shard::books::split_command::SplitCommand;
     use fen_shard::cross_shard_transfer::table::CrossShardTable;
-    use fen_shard::machine::tests::{customer_account_id, sample_account};
+    use fen_shard::testing::{customer_account_id, sample_account};
     use fen_store::checkpoint::PageStore;
     use fen_store::disk::{Disk, MemoryDisk};
     use fen_store::journal::Journal;

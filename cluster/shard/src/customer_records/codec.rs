@@ -108,7 +108,7 @@ impl CustomerRecordsCommand {
         out.into()
     }
 
-    pub(crate) fn decode(mut bytes: &[u8]) -> Option<Self> {
+    pub fn decode(mut bytes: &[u8]) -> Option<Self> {
         let receipt = if decode_bool(&mut bytes)? { Some(RequestReceipt::decode(&mut bytes)?) } else { None };
         let completes_migration = decode_bool(&mut bytes)?;
         let mut writes = Vec::new();
@@ -135,8 +135,8 @@ impl CustomerRecords {
     }
 
     /// Encodes the whole state for [`Self::decode`].
-    #[cfg(test)]
-    pub(crate) fn encode(&self) -> Vec<u8> {
+    #[cfg(any(test, feature = "testing"))]
+    pub fn encode(&self) -> Vec<u8> {
         let (mut out, texts) = (self.encode_resident_records(), &self.0.paged_texts);
         let ids: Vec<CustomerRecordId> =
             texts.slots().flat_map(|slot| texts.headers_in_slot(slot)).map(|(id, _)| id).collect();
@@ -175,7 +175,7 @@ impl CustomerRecords {
         }
     }
 
-    pub(crate) fn decode(mut bytes: &[u8]) -> Option<Self> {
+    pub fn decode(mut bytes: &[u8]) -> Option<Self> {
         if bytes.is_empty() {
             return Some(Self::default());
         }

@@ -6,72 +6,9 @@ use super::*;
 use crate::cross_shard_transfer::steps::{self, LegDecision};
 use crate::cross_shard_transfer::tracker::TransferMilestone;
 use crate::kind;
-use fen_base::entry_batch::EntryBatchPacker;
-use fen_book::{
-    Account, AccountId, Amount, Code, CreateTransferStatus, LedgerCode, Transfer, TransferFlags, TransferId,
-};
-use fen_net::ReleaseVersions;
-use fen_raft::LatencyModel;
-use fen_store::disk::{Disk, MemoryDisk};
-use std::time::Duration;
-
-pub(crate) const BANK_ACCOUNT: AccountId = AccountId::new((u64::MAX as u128) << 64 | 1);
-const CNY_LEDGER: LedgerCode = LedgerCode::new(156);
-
-pub(crate) fn customer_account_id(number: u128) -> AccountId {
-    AccountId::new(number << 64 | 1)
-}
-
-pub(crate) fn sample_account(id: AccountId) -> Account {
-    Account { id, ledger: CNY_LEDGER, code: Code::new(1), ..Account::default() }
-}
-
-/// Builds a payment from the bank's account.
-pub fn sample_bank_payment(id: u128, credit: AccountId, flags: TransferFlags) -> Transfer {
-    Transfer {
-        id: TransferId::new(id),
-        debit_account_id: BANK_ACCOUNT,
-        credit_account_id: credit,
-        amount: Amount::new(100 + id),
-        ledger: CNY_LEDGER,
-        code: Code::new(7),
-        flags,
-        ..Transfer::default()
-    }
-}
-
-/// A schedule without delays.
-struct NoJobDelay;
-
-impl LatencyModel for NoJobDelay {
-    fn job_delay(&self, _worker: &str) -> Duration {
-        Duration::ZERO
-    }
-}
-
-/// Creates an empty shard that uses no threads.
-pub fn empty_test_machine() -> ShardMachine {
-    let disk: Arc<dyn Disk> = Arc::new(MemoryDisk::new());
-    let shard_directory = ShardDir::open(disk, PathBuf::from("shards/1")).unwrap();
-    let executor = Executor::AsyncRuntimeTasks(Arc::new(NoJobDelay));
-    ShardMachine::open(
-        1,
-        ReleaseVersions::CURRENT.behaviour_version_max,
-        executor,
-        shard_directory,
-        &DiskSpace::default(),
-    )
-    .unwrap()
-}
-
-/// Applies a log entry with one command.
-pub(crate) fn apply(machine: &mut ShardMachine, index: u64, kind: u16, body: &[u8]) {
-    let mut packer = EntryBatchPacker::default();
-    packer.add_command(&PackedCommand { kind, body: Bytes::copy_from_slice(body) });
-    let time = 1_780_000_000_000_000_000 + index;
-    let entry_batch = EntryBatch { timestamp: time, body: packer.finish_with_log_time(time) };
-    machine.apply(LogPosition { term: 1, index }, &entry_batch, ResponseRecipient::Discard).unwrap();
-}
+use crate::testing::*;
+use fen_book::{CreateTransferStatus, Transfer, TransferFlags, TransferId};
+use fen_store::disk::MemoryDisk;
 
 #[test]
 fn waiter_is_notified_whichever_node_settles_the_payment() {

@@ -114,8 +114,8 @@ fn referenced_keys(command: &PackedCommand) -> Option<ReferencedKeys> {
 mod tests {
     use super::*;
     use crate::cross_shard_transfer::steps;
-    use crate::machine::tests::{customer_account_id, sample_bank_payment};
     use crate::slot_check::wrap_command;
+    use crate::testing::{customer_account_id, sample_bank_payment};
     use bytes::Bytes;
     use fen_book::TransferFlags;
 

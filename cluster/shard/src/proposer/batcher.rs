@@ -332,9 +332,9 @@ fn send_responses(result: Result<MachineResponse, ServeError>, waiters: Vec<Opti
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::machine::tests::{customer_account_id, sample_account};
     use crate::new_ids::PendingCreationIds;
     use crate::shard_dir::ShardDir;
+    use crate::testing::{customer_account_id, sample_account};
     use fen_base::clock::SystemClock;
     use fen_net::{ClusterId, LinkPool, ReleaseVersions, SecurityMode};
     use fen_raft::{
