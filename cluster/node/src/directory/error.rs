@@ -9,7 +9,7 @@ use thiserror::Error;
 
 /// The reason why a change is rejected.
 #[derive(Debug, Error)]
-pub(crate) enum ChangeError {
+pub enum ChangeError {
     #[error("the cluster has not been initialised yet: run fen cluster init")]
     NotInitialised,
     #[error("the cluster is already initialised")]
