@@ -1,125 +1,20 @@
-//! The book: accounts, open pending transfers and the in-memory tail of the journal. Only commands modify it.
-//!
-//! This module holds the state and its accessors; `apply` modifies it one command at a time.
-//!
-//! **Invariants.** After every command, debits equal credits in every ledger, both posted and pending. An
-//! account's pending balances are the sum of its open pending transfers. A closed account stays closed until
-//! the pending transfer that closed it ends. The book deliberately uses no clock, disk, thread or `Result`: a
-//! rejection is a status, and a violated invariant is a panic that stops the node.
+//! The parts of a book's state that its owner reads, and the activation of behaviour versions.
 
+use crate::Book;
 use crate::account::Balances;
 use crate::accounts::Accounts;
 use crate::behaviour::Behaviour;
-use crate::callers::CallerTrackingState;
-use crate::collections::CollectionCaseRegister;
-use crate::day_end_task::DayEndTask;
 use crate::decision::register::Decisions;
-use crate::deposit::register::Deposits;
-use crate::loan::control::TransferLeg;
+use crate::journal::tail::Tail;
 use crate::loan::loans::Loans;
-use crate::microfinance::MicrofinanceRegister;
-use crate::packed::SpillArea;
+use crate::payment::pendings::Pendings;
 use crate::payment_files::Batches;
-use crate::pendings::Pendings;
 use crate::purpose::register::AccountRestrictionRegister;
 use crate::purpose::{PaymentStep, RemotePayee};
 use crate::quantity::{AccountSlot, Timestamp, TransferId};
-use crate::receivables::register::Receivables;
-use crate::retirement::RecordRetirementState;
-use crate::tail::Tail;
-use crate::transfer::Transfer;
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Arc;
-
-/// The in-memory state machine. See the module documentation.
-pub struct Book {
-    pub(crate) accounts: Accounts,
-    pub(crate) pendings: Pendings,
-    pub(crate) journal_tail: Tail,
-    /// Products, loans and the business date.
-    pub(crate) loans: Loans,
-    /// Interest-bearing accounts.
-    pub(crate) deposits: Deposits,
-    /// Spending restrictions on accounts.
-    pub(crate) account_restrictions: AccountRestrictionRegister,
-    /// Credit decisions.
-    pub(crate) credit_decisions: Decisions,
-    /// Collection cases and the portfolio at each month-end.
-    pub(crate) collections: CollectionCaseRegister,
-    /// The payees on other shards of the current command's transfers.
-    pub(crate) remote_payees: BTreeMap<TransferId, RemotePayee>,
-    /// The current command's transfers that pay an amount due on a claim on another shard.
-    pub(crate) remote_claim_payments: BTreeSet<TransferId>,
-    /// The current command's transfers that are steps of cross-shard payments.
-    pub(crate) payment_steps: BTreeMap<TransferId, PaymentStep>,
-    /// Whether the current command's transfers may be steps of cross-shard payments.
-    pub(crate) is_cross_shard_command: bool,
-    /// Whether the current command's posts of cross-shard reservations come from a client.
-    pub(crate) has_client_posts: bool,
-    /// The current command's posts whose payee is on another shard and closed.
-    pub(crate) posts_to_closed_payees: BTreeSet<TransferId>,
-    /// See [`Book::declare_conversion_loan_ids`].
-    pub(crate) conversion_loan_ids: Option<BTreeMap<u128, bool>>,
-    /// Claims against accounts, and their holders.
-    pub(crate) receivables: Receivables,
-    /// Takings loans, and the security of all loans.
-    pub(crate) microfinance: MicrofinanceRegister,
-    /// Payment files.
-    pub(crate) payment_files: Batches,
-    /// The callers of commands.
-    pub(crate) callers: CallerTrackingState,
-    /// The state of record retirement: the checkpoint that holds the retired records, and the progress of the sweep.
-    pub(crate) record_retirement: RecordRetirementState,
-    /// The scratch storage that holds the records of customers that have moved to another shard, and its read cache.
-    pub(crate) spill_area: Option<Arc<SpillArea>>,
-    /// The timestamp of the last applied event.
-    pub(crate) clock: Timestamp,
-    /// A buffer for the transfers of a loan event, reused between events.
-    pub(crate) leg_buffer: Vec<TransferLeg>,
-    /// Pending transfers that ended during the current command.
-    pub(crate) ended_pendings: BTreeMap<TransferId, Transfer>,
-    /// The item that a day-end is processing.
-    pub(crate) current_day_end_task: Option<DayEndTask>,
-}
-
-impl Default for Book {
-    fn default() -> Self {
-        Self::new()
-    }
-}
 
 impl Book {
-    /// Creates an empty book.
-    pub fn new() -> Self {
-        Self {
-            accounts: Accounts::new(),
-            pendings: Pendings::new(),
-            journal_tail: Tail::new(),
-            loans: Loans::default(),
-            deposits: Deposits::default(),
-            account_restrictions: AccountRestrictionRegister::default(),
-            credit_decisions: Decisions::default(),
-            collections: CollectionCaseRegister::default(),
-            remote_payees: BTreeMap::new(),
-            remote_claim_payments: BTreeSet::new(),
-            payment_steps: BTreeMap::new(),
-            is_cross_shard_command: false,
-            has_client_posts: false,
-            posts_to_closed_payees: BTreeSet::new(),
-            conversion_loan_ids: None,
-            receivables: Receivables::default(),
-            microfinance: MicrofinanceRegister::default(),
-            payment_files: Batches::default(),
-            callers: CallerTrackingState::default(),
-            record_retirement: RecordRetirementState::default(),
-            spill_area: None,
-            clock: Timestamp::ZERO,
-            leg_buffer: Vec::new(),
-            ended_pendings: BTreeMap::new(),
-            current_day_end_task: None,
-        }
-    }
-
     /// Returns the active behaviour version.
     pub fn behaviour(&self) -> Behaviour {
         self.loans.behaviour
@@ -235,7 +130,7 @@ impl Book {
     }
 
     /// Allows the next command's transfers to be steps of cross-shard payments, as built by
-    /// [`clearing`](crate::clearing). Called by a log owner that has this information.
+    /// [`clearing`](crate::payment::clearing). Called by a log owner that has this information.
     pub fn allow_cross_shard_steps(&mut self) {
         self.is_cross_shard_command = true;
     }

@@ -5,15 +5,15 @@ pub use crate::outcome::{
 };
 
 use crate::account::{Account, Balances};
+use crate::account_opening::{AccountOpening, ChainEnd, LimitChange};
 use crate::agreement::command::{AGREEMENT_OPERATIONS_MAX, AgreementCommand};
-use crate::agreement::status::AgreementStatus;
 use crate::behaviour::Behaviour;
-use crate::callers::CALLER_NAME_BYTES_MAX;
 use crate::error::DecodeError;
+use crate::history::callers::CALLER_NAME_BYTES_MAX;
 use crate::loan::command::{LOAN_OPERATIONS_MAX, LoanCommand, LoanReply};
-use crate::opening::{AccountOpening, ChainEnd, LimitChange};
 use crate::payment_files::{BatchOperation, BatchReply};
 use crate::quantity::{AccountId, Amount, Timestamp, TransferId};
+use crate::status::agreement::AgreementStatus;
 use crate::status::{CreateAccountStatus, CreateTransferStatus, SetLimitStatus};
 use crate::transfer::Transfer;
 use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout};
@@ -47,7 +47,7 @@ pub enum Command<'a> {
     /// Activates a behaviour version; see [`Behaviour`]. The reply is [`Reply::Done`].
     Behave(&'a Behaviour),
     /// Names the caller of the following commands, to be recorded in history; see
-    /// [`callers`](crate::callers). The reply is [`Reply::Done`].
+    /// [`callers`](crate::history::callers). The reply is [`Reply::Done`].
     Caller(&'a str),
     /// An entry of a known kind with a malformed body. It has no effect. Current releases never append such a
     /// command to the log, but 0.1.0 did. The reply is [`Reply::Done`].

@@ -5,7 +5,7 @@
 //! A transfer or loan command fails if it has an injected id. A day-end fails when it reaches the loan with
 //! that id.
 
-use crate::book::Book;
+use crate::Book;
 use crate::command::Command;
 use crate::loan::register::{BorrowerKey, OpenLoansByBorrower};
 use crate::quantity::TransferId;

@@ -29,18 +29,16 @@ compile_error!("Fen's records are little-endian in memory and on disk");
 mod flags;
 
 pub mod account;
+mod account_opening;
 pub mod accounts;
 pub mod agreement;
 mod apply;
 mod bank_ids;
 pub mod behaviour;
-pub mod book;
-pub mod callers;
-pub mod clearing;
+mod book;
 mod codec;
 pub mod collections;
 pub mod command;
-mod command_batch;
 mod cpu_cache;
 pub mod customer;
 mod day_end_task;
@@ -53,56 +51,47 @@ mod history;
 pub mod home;
 pub mod journal;
 pub mod loan;
-mod look_ahead;
 pub mod microfinance;
-pub mod movement;
-pub mod non_money;
-pub mod opening;
 pub mod operations;
 pub mod other_shards;
 mod outcome;
 mod packed;
-mod packing;
 pub mod pages;
+mod payment;
 pub mod payment_files;
-pub mod pendings;
-mod plan;
-mod post;
 pub mod prefetch;
 pub mod purpose;
 pub mod quantity;
 pub mod read;
 pub mod receivables;
-mod recorded;
+mod remote_security;
 mod restored_index;
 pub mod retirement;
-mod retirement_sweep;
-pub mod reversal;
 mod shard_split;
 pub mod slots;
 pub mod snapshot;
-mod spending_change;
 pub mod status;
 mod tables;
-pub mod tail;
 pub mod transfer;
 pub mod voucher;
 
 pub use account::{Account, AccountFlags, Balances};
+pub use account_opening::{AccountOpening, ChainEnd, LimitChange};
 pub use behaviour::Behaviour;
-pub use book::Book;
 pub use command::{
     AccountFilter, BalancesAfterEntry, CHAIN_ENDS_MAX, ChainOutcome, Command, EVENTS_MAX, OpenPending,
     OpeningStatus, QueryFilter, Reply, TimestampedStatus, TransferOutcomeWithBalances,
 };
 pub use day_end_task::DayEndTask;
 pub use error::{DecodeError, RestoreError};
+pub use history::{callers, non_money};
 pub use home::ShardSplitSide;
 pub use journal::{CHUNK_RECORDS, Chunk, NO_SLOT, OpeningBalance, PartialPost};
+pub use journal::{movement, tail};
 pub use loan::bank_days::BankDays;
-pub use opening::{AccountOpening, ChainEnd, LimitChange};
 pub use packed::SpillStorage;
-pub use plan::first_difference;
+pub use payment::plan::first_difference;
+pub use payment::{clearing, pendings, reversal};
 pub use prefetch::{Prefetch, ReferencedKeys};
 pub use quantity::{
     AccountId, AccountSlot, Amount, BusinessDate, Code, LedgerCode, RecordNumber, TIMESTAMP_MAX,
@@ -111,3 +100,117 @@ pub use quantity::{
 pub use read::{AccountJournalEntry, AccountWithReservations, TimestampRange};
 pub use status::{CreateAccountStatus, CreateTransferStatus, SetLimitStatus};
 pub use transfer::{Transfer, TransferFlags};
+
+use crate::accounts::Accounts;
+use crate::collections::CollectionCaseRegister;
+use crate::decision::register::Decisions;
+use crate::deposit::register::Deposits;
+use crate::history::callers::CallerTrackingState;
+use crate::journal::tail::Tail;
+use crate::loan::control::TransferLeg;
+use crate::loan::loans::Loans;
+use crate::microfinance::MicrofinanceRegister;
+use crate::packed::SpillArea;
+use crate::payment::pendings::Pendings;
+use crate::payment_files::Batches;
+use crate::purpose::register::AccountRestrictionRegister;
+use crate::purpose::{PaymentStep, RemotePayee};
+use crate::receivables::register::Receivables;
+use crate::retirement::RecordRetirementState;
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+/// The state machine. It holds the state of every subject, and each subject implements its own methods.
+///
+/// **Invariants.** After every command, debits equal credits in every ledger, both posted and pending. An
+/// account's pending balances are the sum of its open pending transfers. A closed account stays closed until
+/// the pending transfer that closed it ends. The book deliberately uses no clock, disk, thread or `Result`: a
+/// rejection is a status, and a violated invariant is a panic that stops the node.
+pub struct Book {
+    accounts: Accounts,
+    pendings: Pendings,
+    journal_tail: Tail,
+    /// Products, loans and the business date.
+    loans: Loans,
+    /// Interest-bearing accounts.
+    deposits: Deposits,
+    /// Spending restrictions on accounts.
+    account_restrictions: AccountRestrictionRegister,
+    /// Credit decisions.
+    credit_decisions: Decisions,
+    /// Collection cases and the portfolio at each month-end.
+    collections: CollectionCaseRegister,
+    /// The payees on other shards of the current command's transfers.
+    remote_payees: BTreeMap<TransferId, RemotePayee>,
+    /// The current command's transfers that pay an amount due on a claim on another shard.
+    remote_claim_payments: BTreeSet<TransferId>,
+    /// The current command's transfers that are steps of cross-shard payments.
+    payment_steps: BTreeMap<TransferId, PaymentStep>,
+    /// Whether the current command's transfers may be steps of cross-shard payments.
+    is_cross_shard_command: bool,
+    /// Whether the current command's posts of cross-shard reservations come from a client.
+    has_client_posts: bool,
+    /// The current command's posts whose payee is on another shard and closed.
+    posts_to_closed_payees: BTreeSet<TransferId>,
+    /// See [`Book::declare_conversion_loan_ids`].
+    conversion_loan_ids: Option<BTreeMap<u128, bool>>,
+    /// Claims against accounts, and their holders.
+    receivables: Receivables,
+    /// Takings loans, and the security of all loans.
+    microfinance: MicrofinanceRegister,
+    /// Payment files.
+    payment_files: Batches,
+    /// The callers of commands.
+    callers: CallerTrackingState,
+    /// The state of record retirement: the checkpoint that holds the retired records, and the progress of the sweep.
+    record_retirement: RecordRetirementState,
+    /// The scratch storage that holds the records of customers that have moved to another shard, and its read cache.
+    spill_area: Option<Arc<SpillArea>>,
+    /// The timestamp of the last applied event.
+    clock: Timestamp,
+    /// A buffer for the transfers of a loan event, reused between events.
+    leg_buffer: Vec<TransferLeg>,
+    /// Pending transfers that ended during the current command.
+    ended_pendings: BTreeMap<TransferId, Transfer>,
+    /// The item that a day-end is processing.
+    current_day_end_task: Option<DayEndTask>,
+}
+
+impl Default for Book {
+    fn default() -> Self {
+        Self::new()
+    }
+}
+
+impl Book {
+    /// Creates an empty book.
+    pub fn new() -> Self {
+        Self {
+            accounts: Accounts::new(),
+            pendings: Pendings::new(),
+            journal_tail: Tail::new(),
+            loans: Loans::default(),
+            deposits: Deposits::default(),
+            account_restrictions: AccountRestrictionRegister::default(),
+            credit_decisions: Decisions::default(),
+            collections: CollectionCaseRegister::default(),
+            remote_payees: BTreeMap::new(),
+            remote_claim_payments: BTreeSet::new(),
+            payment_steps: BTreeMap::new(),
+            is_cross_shard_command: false,
+            has_client_posts: false,
+            posts_to_closed_payees: BTreeSet::new(),
+            conversion_loan_ids: None,
+            receivables: Receivables::default(),
+            microfinance: MicrofinanceRegister::default(),
+            payment_files: Batches::default(),
+            callers: CallerTrackingState::default(),
+            record_retirement: RecordRetirementState::default(),
+            spill_area: None,
+            clock: Timestamp::ZERO,
+            leg_buffer: Vec::new(),
+            ended_pendings: BTreeMap::new(),
+            current_day_end_task: None,
+        }
+    }
+}

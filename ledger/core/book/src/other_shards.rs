@@ -5,7 +5,7 @@
 //! [sandbox id](crate::decision::CreditDecision::sandbox_id) takes the place of the product id, and the quantities are the
 //! amount and the number of approvals.
 
-use crate::book::Book;
+use crate::Book;
 use crate::loan::product::ProductId;
 use crate::quantity::{AccountId, TransferId};
 use std::collections::BTreeSet;

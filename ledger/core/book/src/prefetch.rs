@@ -7,12 +7,12 @@
 
 use crate::account::{Account, AccountFlags};
 use crate::agreement::command::AgreementCommand;
-use crate::clearing::{Step, step_id};
 use crate::command::Command;
 use crate::loan::command::LoanCommand;
 use crate::outcome::EVENTS_MAX;
+use crate::payment::clearing::{Step, step_id};
+use crate::payment::reversal::{earlier_attempt_ids, previous_attempt_id, reversed_payment_id};
 use crate::quantity::{Timestamp, TransferId};
-use crate::reversal::{earlier_attempt_ids, previous_attempt_id, reversed_payment_id};
 use crate::transfer::{EXCHANGE_CODE, Transfer, TransferFlags};
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -7,9 +7,9 @@
 
 pub use crate::tables::{Table, TablePage};
 
+use crate::Book;
 use crate::accounts::Accounts;
 use crate::behaviour::Behaviour;
-use crate::book::Book;
 use crate::callers::CallerTrackingState;
 use crate::collections::{CollectionCaseRecord, CollectionCaseRegister, CollectionTables};
 use crate::decision::register::{DecisionTable, Decisions};

@@ -5,8 +5,6 @@
 //! every loan command, so that the same field can hold either.
 
 use super::lending::DecidedLoan;
-use super::status::AgreementStatus;
-use crate::clearing::posting_step_ids;
 use crate::codec::{FieldReader, FieldWriter};
 use crate::collections::CollectionCaseOperation;
 use crate::customer::CustomerRecord;
@@ -17,10 +15,12 @@ use crate::error::DecodeError;
 use crate::loan::order::LoanAction;
 use crate::loan::timestamps::TIMESTAMPS_PER_EVENT;
 use crate::microfinance::{MicrofinanceAction, TIMESTAMPS_PER_MICROFINANCE_ACTION};
+use crate::payment::clearing::posting_step_ids;
 use crate::purpose::register::PARTIES_MAX;
 use crate::purpose::rule::SpendingRule;
 use crate::quantity::{AccountId, Amount, BusinessDate, TransferId};
 use crate::receivables::order::{ReceivableAction, ReceivableOperation};
+use crate::status::agreement::AgreementStatus;
 use fen_terms::Day;
 
 /// Maximum number of operations in one command.

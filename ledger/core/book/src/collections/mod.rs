@@ -16,6 +16,7 @@
 //!
 //! **Not included, by design.** Contact details and notes are personal data, and live in the customer file.
 
+mod apply;
 mod lending;
 mod measures;
 mod month_end;

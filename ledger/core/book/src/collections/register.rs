@@ -7,7 +7,6 @@ use super::measures::{
     TakingsLoanCaseRecord,
 };
 use super::order::{CollectionAction, CollectionCaseOperation, is_valid_label};
-use crate::agreement::status::AgreementStatus as Status;
 use crate::behaviour::Behaviour;
 use crate::codec::{FieldReader, FieldWriter};
 use crate::error::RestoreError;
@@ -18,6 +17,7 @@ use crate::microfinance::register::TakingsLoanKey;
 use crate::pages::{AnyTieredTable, LoadedPage, PageCopy, PagedTable, TieredTable, per_page};
 use crate::quantity::{AccountId, AccountSlot, Amount, Timestamp};
 use crate::retirement::first_hashed_page;
+use crate::status::agreement::AgreementStatus as Status;
 use crate::tables::{Table, TablePage};
 use fen_terms::{Day, named};
 use std::collections::{BTreeMap, BTreeSet};

@@ -9,6 +9,7 @@
 //! [`MODELS_OR_POLICIES_MAX`] models and as many policies. A decision uses 128 bytes of memory and about a kilobyte of
 //! history.
 
+mod apply;
 mod codec;
 pub mod order;
 pub mod performance;

@@ -16,13 +16,16 @@
 //! is in the general ledger as of the last day-end (`accruals`).
 
 mod accruals;
+mod apply;
 mod details;
 mod dormant;
 mod index;
 pub(crate) mod overdrafts;
 pub(crate) mod paid_interest;
 mod payments;
+mod postings;
 pub mod product;
+mod queries;
 pub mod register;
 pub mod sweep;
 mod up_to_date_cache;

@@ -1,21 +1,23 @@
-//! Writes history other than transfers: [non-money records](crate::non_money) of applied commands and their
+//! Writes history other than transfers: [non-money records](crate::history::non_money) of applied commands and their
 //! callers.
 
-mod callers;
+pub mod callers;
+pub mod non_money;
+mod recording;
 
+use crate::Book;
+use crate::account_opening::LimitChange;
 use crate::agreement::command::{AgreementAction, AgreementCommand, AgreementOperation};
-use crate::book::Book;
 use crate::deposit::product::DepositProduct;
+use crate::history::non_money::{
+    AGREEMENT_CODE, BODY_MAX, BUSINESS_DATE_CODE, DEPOSIT_PRODUCT_CODE, GRANTS_CODE, LIMIT_CODE,
+    NonMoneyRecord, PAYMENT_FILE_RECORD_CODE, PRODUCT_CODE,
+};
 use crate::journal::NO_SLOT;
 use crate::loan::codes::EVENT_CODE;
 use crate::loan::command::LoanCommand;
 use crate::loan::order::LoanOperation;
 use crate::loan::product::{Product, ProductId};
-use crate::non_money::{
-    AGREEMENT_CODE, BODY_MAX, BUSINESS_DATE_CODE, DEPOSIT_PRODUCT_CODE, GRANTS_CODE, LIMIT_CODE,
-    NonMoneyRecord, PAYMENT_FILE_RECORD_CODE, PRODUCT_CODE,
-};
-use crate::opening::LimitChange;
 use crate::payment_files::BatchOperation;
 use crate::quantity::{AccountId, Amount, BusinessDate, Code, LedgerCode, Timestamp};
 use fen_terms::Day;
@@ -181,7 +183,7 @@ impl Book {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::non_money::trailing_non_money_record;
+    use crate::history::non_money::trailing_non_money_record;
 
     #[test]
     fn new_day_records_the_closed_day() {

@@ -16,21 +16,21 @@
 
 mod action;
 pub(crate) mod amortisation;
+pub(crate) mod apply;
 mod codec;
 pub(crate) mod cost;
 pub(crate) mod register;
 pub(crate) mod remote;
 pub(crate) mod security;
-mod status;
 pub(crate) mod takings;
 pub(crate) mod takings_account;
 pub(crate) mod terms;
 pub mod view;
 
+pub use crate::status::microfinance::MicrofinanceStatus;
 pub use action::{CollateralKind, GROUP_MEMBERS_MAX, MicrofinanceAction, ProvisionCoverPolicy};
 pub use register::MicrofinanceRegister;
 pub use remote::SecurityMessage;
-pub use status::MicrofinanceStatus;
 pub use terms::TakingsTerms;
 
 /// The code of the disbursement of a takings loan.

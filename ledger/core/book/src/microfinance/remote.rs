@@ -26,11 +26,11 @@
 
 pub(super) mod codec;
 
-use super::status::MicrofinanceStatus;
 use crate::loan::money::Money;
 use crate::loan::order::LoanId;
 use crate::loan::product::ProductId;
 use crate::quantity::{AccountId, LedgerCode};
+use crate::status::microfinance::MicrofinanceStatus;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The way in which a party secures a loan.

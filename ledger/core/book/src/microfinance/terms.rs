@@ -1,8 +1,8 @@
 //! The terms of a loan that is repaid from takings.
 
-use super::status::MicrofinanceStatus as Status;
 use crate::loan::money::{MONEY_MAX, Money};
 use crate::quantity::Amount;
+use crate::status::microfinance::MicrofinanceStatus as Status;
 use core::ops::RangeInclusive;
 use fen_terms::{Day, Percent};
 

@@ -13,6 +13,7 @@
 //! **Limits.** [`rule::PAYEES_MAX`] payees; [`register::HOLDS_MAX`] holds per account. For a cross-shard
 //! payment, the owner of the log supplies the payee and its account code ([`RemotePayee`]).
 
+mod apply;
 pub mod register;
 pub mod rule;
 

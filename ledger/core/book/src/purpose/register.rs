@@ -3,9 +3,9 @@
 use super::rule::SpendingRule;
 use crate::codec::{FieldReader, FieldWriter};
 use crate::customer::Customers;
+use crate::customer::spending_change::SpendingChange;
 use crate::error::RestoreError;
 use crate::quantity::{AccountId, AccountSlot, Amount, Timestamp, TransferId};
-use crate::spending_change::SpendingChange;
 use fen_terms::Day;
 use std::collections::{BTreeMap, BTreeSet};
 

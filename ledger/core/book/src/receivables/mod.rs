@@ -16,19 +16,21 @@
 //! **Limits.** A claim has at most [`CLAIM_PARTS_MAX`] parts at a time, totalling at most [`AMOUNT_MAX`] minor
 //! units. No part can be assigned after the due date.
 
+mod apply;
 mod back_links;
 pub(crate) mod discounts;
 pub mod order;
 mod packing;
+mod queries;
 pub mod register;
 mod retirement;
 mod sale_reversal;
-pub mod status;
 pub(crate) mod tables;
 pub mod view;
 
 use crate::bank_ids::LOW_64_BITS_MASK;
 use crate::quantity::{AccountId, Amount, LedgerCode};
+pub use crate::status::receivable as status;
 pub use crate::transfer::{CLAIM_DUE_PAYMENT_CODE, RECOURSE_CODE};
 
 /// The code of the transfer that pays for a part of a claim.

@@ -4,8 +4,8 @@
 use super::order::ReceivableAssignment;
 use super::register::Receivables;
 use super::tables::{Assignment, FLAG_PAYMENT_IN_FLIGHT, FLAG_PAYMENT_REJECTED, Hand};
+use crate::payment::reversal::rejected_attempts_before;
 use crate::quantity::{Amount, TransferId};
-use crate::reversal::rejected_attempts_before;
 
 impl Receivables {
     /// Returns the payment of the sale that another sale reverses, and the number of earlier reversal

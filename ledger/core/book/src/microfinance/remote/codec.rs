@@ -8,8 +8,8 @@ use super::{
 use crate::codec::{FieldReader, FieldWriter};
 use crate::loan::money::Money;
 use crate::microfinance::action::GROUP_MEMBERS_MAX;
-use crate::microfinance::status::MicrofinanceStatus;
 use crate::quantity::LedgerCode;
+use crate::status::microfinance::MicrofinanceStatus;
 use std::collections::BTreeSet;
 
 fn write_amounts(writer: &mut FieldWriter, amounts: &[Money]) {

@@ -1,13 +1,13 @@
 //! The operations of the receivables register on discounts.
 
 use super::{DiscountsByAccrualPeriod, EarnedDiscounts, total_discount_earned_by};
+use crate::payment::reversal::rejected_attempts_before;
 use crate::quantity::{AccountId, TransferId};
 use crate::receivables::register::Receivables;
 use crate::receivables::tables::{
     Assignment, FLAG_BOUGHT_BY_BANK, FLAG_CANCELS_DISCOUNT, FLAG_PAYMENT_IN_FLIGHT, FLAG_PAYMENT_REJECTED,
     Hand,
 };
-use crate::reversal::rejected_attempts_before;
 use std::collections::{BTreeMap, VecDeque};
 
 /// A part of a claim that one account bought and holds, as reconstructed from the assignments to calculate its discount.

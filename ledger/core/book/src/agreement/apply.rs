@@ -1,0 +1,97 @@
+//! Applies agreement operations to the book in order and records each in history.
+
+use crate::Book;
+use crate::agreement::command::{AgreementAction, AgreementCommand};
+use crate::outcome::TimestampedStatus;
+use crate::prefetch::Prefetch;
+use crate::quantity::Timestamp;
+use crate::status::agreement::AgreementStatus as Status;
+use crate::status::receivable::ReceivableStatus;
+
+const UNDECODABLE_COMMAND_MESSAGE: &str = "the log accepts only decodable agreement commands";
+
+impl Book {
+    /// Applies an agreement command from the log.
+    ///
+    /// # Panics
+    /// Panics if the bytes are not an agreement command. The log accepts only commands that decode.
+    pub(crate) fn apply_encoded_agreement_command(
+        &mut self,
+        body: &[u8],
+        last: Timestamp,
+        prefetch: &Prefetch,
+    ) -> Vec<TimestampedStatus<Status>> {
+        let operations = match AgreementCommand::decode(body).expect(UNDECODABLE_COMMAND_MESSAGE) {
+            AgreementCommand::PutProduct(product) => {
+                let status = self.put_deposit_product(*product, last, prefetch);
+                return vec![TimestampedStatus { timestamp: last, status }];
+            }
+            AgreementCommand::Orders(operations) => operations,
+            AgreementCommand::Lend(loans) => {
+                return self.record_decisions_and_disburse(loans, last, prefetch);
+            }
+        };
+        let timestamps_per_operation = AgreementCommand::timestamps_per_operation(body);
+        let count = u64::try_from(operations.len()).unwrap_or(u64::MAX);
+        let mut timestamp =
+            Timestamp::new(last.get().saturating_sub(count.saturating_mul(timestamps_per_operation)));
+        let mut outcomes = Vec::with_capacity(operations.len());
+        for operation in &operations {
+            let previous_timestamp = timestamp;
+            timestamp = Timestamp::new(timestamp.get().saturating_add(timestamps_per_operation));
+            let status = match &operation.act {
+                AgreementAction::OpenDeposit { product_id, renews } => {
+                    self.open_deposit(operation, *product_id, *renews, previous_timestamp)
+                }
+                AgreementAction::CloseDeposit => self.close_deposit(operation, previous_timestamp, prefetch),
+                AgreementAction::SetRule(rule) => self.set_spending_rule(operation.account_id, rule),
+                AgreementAction::EndRule => self.end_spending_rule(operation.account_id),
+                AgreementAction::Decide(decision) => {
+                    self.record_decision(operation.account_id, decision, timestamp)
+                }
+                AgreementAction::WithdrawConsent { consent } => {
+                    self.withdraw_consent(operation.account_id, *consent, timestamp)
+                }
+                AgreementAction::ValueTransfer { transfer_id, value_on, correction } => self
+                    .set_transfer_value_date(
+                        operation,
+                        (*transfer_id, *value_on, *correction),
+                        previous_timestamp,
+                        prefetch,
+                    ),
+                AgreementAction::SetSweep(sweep) => self.set_sweep(operation.account_id, *sweep),
+                AgreementAction::Microfinance(action) => {
+                    self.apply_microfinance(operation, action, previous_timestamp, prefetch)
+                }
+                AgreementAction::EndSweep => self.end_sweep(operation.account_id),
+                AgreementAction::Reactivate => self.reactivate_dormant_account(operation.account_id),
+                AgreementAction::Collections(order) => {
+                    self.apply_collection_case_operation(operation.account_id, order)
+                }
+                AgreementAction::SetCustomer(record) => self.set_customer(operation.account_id, record),
+                AgreementAction::ClosePeriod { through } => self.close_accounting_period(*through),
+                AgreementAction::ReopenPeriod { from } => self.reopen_accounting_period(*from),
+                AgreementAction::Hold { reference, amount, released_by } => {
+                    self.place_hold(operation.account_id, *reference, *amount, released_by)
+                }
+                AgreementAction::Release { reference, left, by } => {
+                    let status = self.release_hold(operation.account_id, *reference, *left, *by);
+                    if status == Status::Created {
+                        self.microfinance
+                            .cross_shard_security
+                            .queue_guarantee_cover_report(operation.account_id, *reference);
+                    }
+                    status
+                }
+                AgreementAction::Receivable(receivable) => {
+                    self.apply_receivable_operation(operation.account_id, receivable, timestamp, prefetch)
+                }
+            };
+            if matches!(status, Status::Created | Status::Receivable(ReceivableStatus::Created)) {
+                self.record_agreement(operation, timestamp);
+            }
+            outcomes.push(TimestampedStatus { timestamp, status });
+        }
+        outcomes
+    }
+}

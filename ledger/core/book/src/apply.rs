@@ -1,0 +1,132 @@
+//! Applies commands from the log to the book. This module dispatches each command to its handler.
+//!
+//! The path of one transfer: [`Book::apply`] expires overdue pending transfers, assigns the event its
+//! timestamp and its position in a chain (`command_batch`), plans it against a view of the book (`plan`), and
+//! posts the plan (`post`).
+//!
+//! Loan commands and day-end are in `loans`. Account agreements are dispatched by `agreements`.
+
+use crate::Book;
+use crate::account_opening::create::AccountBatch;
+use crate::account_opening::open::AccountOpeningBatch;
+use crate::command::{Command, Reply};
+use crate::payment::batch::{
+    TransferBatch, TransferWithReceiptBatch, has_payment_steps, run, run_payment_steps,
+};
+use crate::payment_files::{BatchOperation, BatchReply, BatchStatus};
+use crate::prefetch::Prefetch;
+use crate::purpose::PaymentStep;
+use crate::quantity::Timestamp;
+use crate::status::CreateTransferStatus;
+
+impl Book {
+    /// Applies one log entry. `timestamp` is that of its last event. See [`Command`].
+    ///
+    /// # Panics
+    /// Panics if the log violates its contract: the timestamp does not exceed the previous one, or there are
+    /// more than [`EVENTS_MAX`](crate::EVENTS_MAX) events. Both are checked when commands enter the log.
+    pub fn apply(&mut self, command: &Command<'_>, timestamp: Timestamp, prefetch: &Prefetch) -> Reply {
+        let now = self.begin_command(self.timestamp_count(command), timestamp);
+        assert!(
+            command.event_count() <= command.event_count_max(),
+            "a command's event count is within the log's limit"
+        );
+        #[cfg(feature = "fault-injection")]
+        crate::fault_injection::fail_if_injected(command);
+        self.expire_pending_transfers(now);
+        // The passage of time has no caller to record.
+        if !matches!(command, Command::Pulse | Command::Behave(_) | Command::Caller(_)) {
+            self.record_caller();
+        }
+        let reply = match command {
+            Command::CreateAccounts(events) => {
+                Reply::Accounts(run::<AccountBatch>(self, events, timestamp, prefetch))
+            }
+            Command::CreateTransfers(events) if has_payment_steps(self, events) => {
+                Reply::Transfers(run_payment_steps(self, events, timestamp, prefetch))
+            }
+            Command::CreateTransfers(events) => {
+                Reply::Transfers(self.apply_client_transfers::<TransferBatch>(events, timestamp, prefetch))
+            }
+            Command::CreateTransfersWithBalances(events) => Reply::Receipts(
+                self.apply_client_transfers::<TransferWithReceiptBatch>(events, timestamp, prefetch),
+            ),
+            Command::OpenAccounts(events) => {
+                Reply::Openings(run::<AccountOpeningBatch>(self, events, timestamp, prefetch))
+            }
+            Command::SetLimits(events) => Reply::Limits(self.set_limits(events, timestamp)),
+            Command::EndChains(events) => {
+                Reply::ChainEnds(self.resolve_pending_chains(events, timestamp, prefetch))
+            }
+            Command::Loans(body) => Reply::Loans(self.apply_encoded_loan_command(body, timestamp, prefetch)),
+            Command::Agreements(body) => {
+                Reply::Agreements(self.apply_encoded_agreement_command(body, timestamp, prefetch))
+            }
+            Command::Batch(body) => Reply::Batch(self.apply_payment_file_command(body, timestamp)),
+            Command::Behave(version) => {
+                self.set_behaviour_version(**version);
+                Reply::Done
+            }
+            Command::Caller(name) => {
+                self.set_caller(name);
+                Reply::Done
+            }
+            Command::Pulse => {
+                self.reject_abandoned_payment_ids();
+                Reply::Done
+            }
+            Command::Unreadable { .. } => Reply::Done,
+        };
+        self.end_command(timestamp);
+        reply
+    }
+
+    /// Starts a command that uses this many timestamps, ending at `last`. Returns the time before its first event.
+    fn begin_command(&mut self, timestamp_count: usize, last: Timestamp) -> Timestamp {
+        let count = u64::try_from(timestamp_count).expect("a command's timestamp count fits in 64 bits");
+        let now =
+            last.get().checked_sub(count).expect("a command's timestamp is at least its timestamp count");
+        assert!(Timestamp::new(now) >= self.clock, "timestamps increase from command to command");
+        self.ended_pendings.clear();
+        self.current_day_end_task = None;
+        Timestamp::new(now)
+    }
+
+    /// Advances the clock, and discards the state that applied only to the command.
+    fn end_command(&mut self, last: Timestamp) {
+        self.clock = last;
+        self.remote_payees.clear();
+        self.payment_steps.clear();
+        self.is_cross_shard_command = false;
+        self.has_client_posts = false;
+        self.posts_to_closed_payees.clear();
+        self.free_temporary_record_copies();
+    }
+
+    /// Marks as permanently rejected the ids of cross-shard payments that the log owner has declared to fail on every attempt.
+    fn reject_abandoned_payment_ids(&mut self) {
+        let steps = core::mem::take(&mut self.payment_steps).into_iter();
+        for (id, _) in steps.filter(|(_, step)| *step == PaymentStep::GivenUp) {
+            self.mark_leg_id_rejected(id, CreateTransferStatus::IdAlreadyFailed);
+        }
+    }
+
+    /// Applies a command to the payment file registry.
+    fn apply_payment_file_command(&mut self, body: &[u8], timestamp: Timestamp) -> BatchReply {
+        let command =
+            BatchOperation::decode(body).expect("the log accepts only registry commands that decode");
+        let version = self.behaviour();
+        let reply = self.payment_files.apply_with_behaviour(version, &command, timestamp);
+        if reply.outcome.status == BatchStatus::Created {
+            self.record_file_command(&command, timestamp);
+        }
+        reply
+    }
+
+    /// Expires every pending transfer that has timed out at `now`.
+    fn expire_pending_transfers(&mut self, now: Timestamp) {
+        while let Some(pending) = self.pendings.first_expired(now) {
+            self.post_expiry(&pending, now);
+        }
+    }
+}

@@ -1,0 +1,69 @@
+//! The day-end step that changes a loan's rate to the one that its product has announced.
+
+use crate::Book;
+use crate::bank_ids::{Originator, bank_generated_transfer_id};
+use crate::loan::order::{LoanAction, LoanOperation, Reschedule};
+use crate::loan::register::LoanSlot;
+use crate::loan::status::LoanStatus;
+use crate::loan::timestamps::TIMESTAMPS_PER_EVENT;
+use crate::prefetch::Prefetch;
+use crate::quantity::{BusinessDate, Timestamp};
+use fen_terms::Day;
+
+impl Book {
+    /// Applies a loan's next repricing if it is effective before `day`.
+    ///
+    /// One unit of the chunk budget has timestamps for only one repricing. If another is due, this puts the
+    /// loan back into the calendar for `day` and returns `true`. The caller must then postpone the loan's other
+    /// day-end steps until the loan is taken from the calendar again.
+    pub(super) fn reprice_or_requeue(
+        &mut self,
+        slot: LoanSlot,
+        day: Day,
+        timestamp: &mut Timestamp,
+        prefetch: &Prefetch,
+    ) -> bool {
+        let Some(applied_on) = self.apply_next_repricing(slot, day, timestamp, prefetch) else {
+            return false;
+        };
+        let next = self.loans.next_repricing_date_of(slot, &self.accounts);
+        let is_due = next.is_some_and(|due| applied_on < due && due < day)
+            && self.loans.register.record(slot).next_processing_day() == Some(day);
+        if is_due {
+            self.loans.register.day_end_schedule.schedule(day, slot);
+        }
+        is_due
+    }
+
+    /// Returns the effective date of the repricing, if one was applied.
+    fn apply_next_repricing(
+        &mut self,
+        slot: LoanSlot,
+        day: Day,
+        timestamp: &mut Timestamp,
+        prefetch: &Prefetch,
+    ) -> Option<Day> {
+        let due = self.loans.next_repricing_date_of(slot, &self.accounts).filter(|due| *due < day)?;
+        let yesterday = day.plus_days(-1)?;
+        let id = bank_generated_transfer_id(Timestamp::new(timestamp.get().saturating_add(1))).get();
+        *timestamp = Timestamp::new(timestamp.get().saturating_add(TIMESTAMPS_PER_EVENT));
+        self.loans.business_date = Some(yesterday.max(self.loans.today()));
+        let loan_id = self.loans.register.record(slot).id;
+        // A repricing starts after any closed period.
+        let first_open =
+            self.account_restrictions.periods_closed_through.and_then(|closed| closed.plus_days(1));
+        let earliest = first_open.map_or(due, |open| open.max(due)).min(yesterday);
+        let attempts =
+            self.loans.repricing_attempts(&self.loans.loan_at(slot, &self.accounts), earliest, yesterday);
+        for (on, rate) in attempts {
+            let act = LoanAction::Reschedule(Reschedule { rate: Some(rate), ..Reschedule::default() });
+            let mut operation =
+                LoanOperation { id, loan_id, effective_on: BusinessDate::new(on.number()), act };
+            let outcome = self.apply_loan_operation(&mut operation, Originator::Bank, *timestamp, prefetch);
+            if outcome.status == LoanStatus::Created {
+                return Some(on);
+            }
+        }
+        None
+    }
+}

@@ -1,0 +1,51 @@
+//! Posts the gain or loss on the sale of a loan.
+
+use crate::Book;
+use crate::account::Account;
+use crate::account_opening::create::AccountBatch;
+use crate::loan::control::{Role, TransferLeg};
+use crate::loan::plan::LoanPlan;
+use crate::loan::sale::{SALE_RESULT_CODE, sale_result_account};
+use crate::loan::status::LoanStatus;
+use crate::loan::timestamps::TIMESTAMPS_PER_EVENT;
+use crate::payment::batch::run;
+use crate::prefetch::Prefetch;
+use crate::quantity::{Code, Timestamp};
+
+impl Book {
+    /// Returns the transfer between the control account for loan buyers and the account for gains and losses,
+    /// if the plan changes the gain on a sale. Opens the account for gains and losses if necessary, at the
+    /// first of the event's timestamps.
+    ///
+    /// # Errors
+    /// Returns a status if a client has opened a different account with the id of the account for gains and losses.
+    pub(super) fn sale_gain_or_loss_leg(
+        &mut self,
+        plan: &LoanPlan,
+        last: Timestamp,
+        prefetch: &Prefetch,
+    ) -> Result<Option<TransferLeg>, LoanStatus> {
+        let gain = plan.sale_gain;
+        if gain.is_zero() {
+            return Ok(None);
+        }
+        let versions = self.loans.products.get(&plan.product_id).expect("a planned event's product exists");
+        let (ledger, buyers) =
+            (versions.current().ledger, versions.control_account_slots[usize::from(Role::Sold.number())]);
+        let (id, code) = (sale_result_account(ledger), Code::new(SALE_RESULT_CODE));
+        if self.accounts.slot_of(id).is_none() {
+            let first = Timestamp::new(last.get().saturating_add(1).saturating_sub(TIMESTAMPS_PER_EVENT));
+            run::<AccountBatch>(self, &[Account { id, ledger, code, ..Account::default() }], first, prefetch);
+        }
+        let result = self.accounts.slot_of(id).filter(|slot| {
+            let account = self.accounts.get(*slot);
+            (account.ledger, account.code) == (ledger, code)
+        });
+        let result = result.ok_or(LoanStatus::ControlAccountExists)?;
+        Ok(Some(if gain.is_positive() {
+            TransferLeg { debit: buyers, credit: result, amount: gain }
+        } else {
+            TransferLeg { debit: result, credit: buyers, amount: -gain }
+        }))
+    }
+}

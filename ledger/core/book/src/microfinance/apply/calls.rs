@@ -1,0 +1,217 @@
+//! Calls guarantees and groups, that is, collects a loan's overdue amount from a guarantor or from the members of a
+//! joint-liability group. Also undoes a call whose repayment is reversed.
+//!
+//! A party on another shard pays through the product's clearing account, a moment after the call. Until then, the
+//! amount cannot be called again.
+
+use super::lookups::SecuredLoanSummary;
+use super::{OperationResult, require};
+use crate::Book;
+use crate::bank_ids::{Originator, bank_generated_transfer_id};
+use crate::loan::control::{Role, control_account};
+use crate::loan::money::Money;
+use crate::loan::order::{LoanAction, LoanId, LoanOperation};
+use crate::loan::status::LoanStatus;
+use crate::loan::timestamps::TIMESTAMPS_PER_EVENT;
+use crate::microfinance::MicrofinanceStatus as Status;
+use crate::microfinance::remote::{SecurityLink, SecurityProviderRole};
+use crate::prefetch::Prefetch;
+use crate::quantity::{AccountId, BusinessDate, Timestamp};
+use crate::status::agreement::AgreementStatus;
+
+/// Divides an amount equally. The part that a member cannot pay is divided among those with more funds.
+fn divide_among_members(
+    mut amount: Money,
+    mut funds: Vec<(Money, SecurityLink)>,
+) -> Vec<(SecurityLink, Money)> {
+    funds.sort_by_key(|(available, _)| *available);
+    let mut remaining = i128::try_from(funds.len()).unwrap_or(i128::MAX);
+    let mut parts = Vec::new();
+    for (available, link) in funds {
+        let part = Money::new(amount.get().checked_div(remaining).unwrap_or(0)).min(available);
+        amount -= part;
+        remaining = remaining.saturating_sub(1);
+        parts.extend(part.is_positive().then_some((link, part)));
+    }
+    parts
+}
+
+impl Book {
+    /// Returns the overdue amount that no call in flight covers.
+    fn arrears_not_yet_called(&self, loan: &SecuredLoanSummary) -> Result<Money, Status> {
+        let amount = loan.overdue - self.microfinance.cross_shard_security.uncollected_calls_total(loan.id);
+        if amount.is_positive() { Ok(amount) } else { Err(Status::NothingOverdue) }
+    }
+
+    /// Returns a guarantor's current liability.
+    fn guarantor_liability(&self, link: &SecurityLink) -> Option<Money> {
+        Some(
+            self.microfinance
+                .security_by_loan
+                .get(&link.loan_id)?
+                .guarantees
+                .get(&link.provider_account)?
+                .amount_on_hold,
+        )
+    }
+
+    pub(super) fn call_guarantee(
+        &mut self,
+        ids: (AccountId, LoanId),
+        guarantor: AccountId,
+        context: (Timestamp, &Prefetch),
+    ) -> OperationResult {
+        let loan = self.find_securable_loan(ids)?;
+        let link = loan.security_link(guarantor, SecurityProviderRole::Guarantor);
+        let liability = self.guarantor_liability(&link).ok_or(Status::GuaranteeNotFound)?;
+        let callable = self.funded_guarantee_amount(guarantor, loan.id, liability)
+            - self.microfinance.cross_shard_security.security_link_state(&link).called_uncollected;
+        let amount = self.arrears_not_yet_called(&loan)?.min(callable);
+        require(amount.is_positive(), Status::NothingToCall)?;
+        self.call_on_security_provider(&loan, (link, amount), context)
+    }
+
+    pub(super) fn call_group_guarantee(
+        &mut self,
+        ids: (AccountId, LoanId),
+        (mut after, prefetch): (Timestamp, &Prefetch),
+    ) -> OperationResult {
+        let loan = self.find_securable_loan(ids)?;
+        let leader = self
+            .microfinance
+            .security_by_loan
+            .get(&loan.id)
+            .and_then(|security| security.liable_group_leader);
+        let members = self.microfinance.group_members_of(leader.ok_or(Status::GroupNotFound)?);
+        let funds_of = |member: &AccountId| {
+            let link = loan.security_link(*member, SecurityProviderRole::GroupMember);
+            let state = self.microfinance.cross_shard_security.security_link_state(&link);
+            let remote = (state.available_cover.unwrap_or_default() - state.called_uncollected)
+                .clamp_to_non_negative();
+            (
+                self.accounts
+                    .slot_of(*member)
+                    .map_or(remote, |slot| self.unencumbered_balance(slot, Money::ZERO)),
+                link,
+            )
+        };
+        let funds = members.iter().filter(|member| **member != loan.account_id).map(funds_of).collect();
+        let mut result = Err(Status::NothingToCall.into());
+        for part in divide_among_members(self.arrears_not_yet_called(&loan)?, funds) {
+            // The call has succeeded once any member has paid.
+            result = result.or(self.call_on_security_provider(&loan, part, (after, prefetch)));
+            after = Timestamp::new(after.get().saturating_add(TIMESTAMPS_PER_EVENT));
+        }
+        result
+    }
+
+    fn call_on_security_provider(
+        &mut self,
+        loan: &SecuredLoanSummary,
+        (link, amount): (SecurityLink, Money),
+        context: (Timestamp, &Prefetch),
+    ) -> OperationResult {
+        if self.is_local_account(link.provider_account) {
+            return self.repay_from_security_provider(loan, (link, amount), context);
+        }
+        self.request_remote_party_payment(link, amount);
+        Ok(())
+    }
+
+    /// Repays a loan of either kind from a party's account, or from the clearing account if the party is on
+    /// another shard. Uses the timestamps of one loan event.
+    pub(crate) fn repay_from_security_provider(
+        &mut self,
+        loan: &SecuredLoanSummary,
+        (link, amount): (SecurityLink, Money),
+        (after, prefetch): (Timestamp, &Prefetch),
+    ) -> OperationResult {
+        let is_local = self.is_local_account(link.provider_account);
+        let account_id =
+            if is_local { link.provider_account } else { control_account(loan.product_id, Role::Clearing) };
+        let payer = self.accounts.slot_of(account_id).ok_or(AgreementStatus::AccountNotFound)?;
+        let liability = self.guarantor_liability(&link).unwrap_or_default();
+        let held_before = self.locally_held_liability(link.provider_account, loan.id, liability);
+        let id = bank_generated_transfer_id(Timestamp::new(after.get().saturating_add(1))).get();
+        if let Some(key) = self.microfinance.takings_loans_by_id.get(&loan.id).copied() {
+            self.post_takings_repayment(key, (payer, amount), after);
+        } else {
+            let act = if loan.is_written_off {
+                LoanAction::Recover { account_id, amount: amount.to_amount() }
+            } else {
+                LoanAction::Repay { account_id, amount: amount.to_amount(), in_advance: None }
+            };
+            let effective_on = BusinessDate::new(self.loans.today().number());
+            let mut operation = LoanOperation { id, loan_id: loan.id, effective_on, act };
+            let last = Timestamp::new(after.get().saturating_add(TIMESTAMPS_PER_EVENT));
+            let status = self.apply_loan_operation(&mut operation, Originator::Bank, last, prefetch).status;
+            require(status == LoanStatus::Created, AgreementStatus::Loan(status))?;
+            self.microfinance.security_call_repayments.insert(id, (link, amount));
+        }
+        self.record_remote_party_clearing(link, amount);
+        self.record_guarantee_call_payment(link, liability, amount);
+        // The repayment lowered the hold in proportion to the debt, at most to zero, and recording the payment raised it
+        // again. That must not restore a part that the bank has released.
+        let held = self.locally_held_liability(link.provider_account, loan.id, liability);
+        let restored = (held - (held_before - amount).clamp_to_non_negative()).clamp_to_non_negative();
+        self.adjust_guarantee_hold(link.provider_account, loan.id, -restored);
+        Ok(())
+    }
+
+    /// Records that a loan took an amount from the clearing account, or returned it if it is negative. Does nothing
+    /// for a party in this book.
+    fn record_remote_party_clearing(&mut self, link: SecurityLink, amount: Money) {
+        if self.is_local_account(link.provider_account) {
+            return;
+        }
+        self.microfinance
+            .cross_shard_security
+            .borrower_side_links
+            .entry(link)
+            .or_default()
+            .payments_applied += amount;
+        if let Some(versions) = self.loans.products.get_mut(&link.product_id) {
+            versions.third_party_settlements[Role::Clearing] += amount;
+        }
+    }
+
+    /// Records a party's payment, or its reversal if the amount is negative. `liability` is the guarantor's
+    /// liability before the loan changed.
+    fn record_guarantee_call_payment(&mut self, link: SecurityLink, liability: Money, amount: Money) {
+        let debt = self.secured_loan_summary(link.loan_id).map_or(Money::ZERO, |loan| loan.debt);
+        let Some(security) = self.microfinance.security_by_loan.get_mut(&link.loan_id) else { return };
+        if link.role == SecurityProviderRole::GroupMember {
+            security.paid_by_group += amount;
+        } else if let Some(guarantee) = security.guarantees.get_mut(&link.provider_account) {
+            // Clamping to the guaranteed amount matters only if the guarantee was released and given again between
+            // a payment and its reversal.
+            guarantee.paid_by_guarantor =
+                (guarantee.paid_by_guarantor + amount).clamp_to_non_negative().min(guarantee.amount);
+            guarantee.baseline_liability = (liability - amount)
+                .clamp_to_non_negative()
+                .min(guarantee.amount - guarantee.paid_by_guarantor);
+            guarantee.baseline_loan_debt = debt;
+        }
+        self.update_security(link.loan_id);
+    }
+
+    /// Updates a loan's security after an event. Reversing a called repayment refunds the party and restores their
+    /// liability. The refund is already queued if the party paid directly, before a split moved them away.
+    #[inline]
+    pub(crate) fn update_security_after_event(&mut self, operation: &LoanOperation, is_refund_queued: bool) {
+        if let LoanAction::Reverse { event_id } = &operation.act
+            && let Some((link, amount)) = self.microfinance.security_call_repayments.remove(event_id)
+        {
+            if !is_refund_queued {
+                self.record_remote_party_clearing(link, -amount);
+            }
+            self.record_guarantee_call_payment(
+                link,
+                self.guarantor_liability(&link).unwrap_or_default(),
+                -amount,
+            );
+            self.sync_remote_security_link(link);
+        }
+        self.update_security(operation.loan_id);
+    }
+}

@@ -1,0 +1,317 @@
+//! Repays takings loans from sales, in the command that posts each sale.
+//!
+//! Every record needs its own timestamp, so in a book with takings loans a transfer gets eight:
+//!
+//! ```text
+//! | refund, if the transfer reverses a sale (3) | the transfer | repayment, if it is a sale (4) |
+//! ```
+//!
+//! The refund comes first because the reversal needs its funds. A book without takings loans runs its transfers
+//! as if this module did not exist. In any other, a transfer between other accounts costs two bit tests.
+//!
+//! **Invariant.** Later members of a linked chain are planned against a balance that never exceeds the actual
+//! balance after posting, so a chain cannot spend the part of a sale that repays a loan.
+
+use super::posting::{OVERFLOW_SAFE_TOTAL_MAX, PostingDetails};
+use crate::Book;
+use crate::bank_ids::Originator;
+use crate::command::Command;
+use crate::loan::money::Money;
+use crate::microfinance::takings::TakingsLoan;
+use crate::microfinance::takings_account::{SaleReversalRefund, TakingsAccount};
+use crate::microfinance::{TAKINGS_REFUND_CODE, TAKINGS_SHARE_CODE, TIMESTAMPS_PER_TRANSFER_WITH_TAKINGS};
+use crate::outcome::TimestampedStatus;
+use crate::payment::batch::{BatchProcessor, EventPosition, run};
+use crate::payment::clearing::{Step, is_clearing, step_id};
+use crate::payment::plan::{
+    BalanceEffect, PlannedChainChanges, PlanningView, SpendingKind, TransferPlan, TransferRequest,
+};
+use crate::payment::reversal::reversed_payment_id;
+use crate::prefetch::Prefetch;
+use crate::quantity::{AccountSlot, Timestamp};
+use crate::transfer::{Transfer, TransferFlags};
+use core::marker::PhantomData;
+
+/// [`TIMESTAMPS_PER_TRANSFER_WITH_TAKINGS`] as a number of timestamps.
+const TIMESTAMPS_PER_TRANSFER_WITH_TAKINGS_U64: u64 = 8;
+const _: () = assert!(TIMESTAMPS_PER_TRANSFER_WITH_TAKINGS == 8, "the two constants must be equal");
+
+/// The number of a transfer's timestamps that precede its own.
+const REFUND_TIMESTAMP_COUNT: u64 = 3;
+
+/// The flags that an exact reversal cannot have.
+const FLAGS_EXCLUDING_EXACT_REVERSAL: TransferFlags = TransferFlags::PENDING
+    .with(TransferFlags::POST_PENDING_TRANSFER)
+    .with(TransferFlags::VOID_PENDING_TRANSFER)
+    .with(TransferFlags::BALANCING_DEBIT)
+    .with(TransferFlags::BALANCING_CREDIT);
+
+/// A batch of transfers, extended by the repayments and refunds that they cause.
+struct BatchWithSalesRepayments<B>(PhantomData<B>);
+
+impl<B: BatchProcessor<Event = Transfer, Plan = TransferPlan>> BatchProcessor
+    for BatchWithSalesRepayments<B>
+{
+    type Event = Transfer;
+    type Plan = (TransferPlan, Option<Box<SaleReversalRefund>>);
+    type Status = B::Status;
+    type Output = B::Output;
+
+    const TIMESTAMPS_PER_EVENT: u64 = TIMESTAMPS_PER_TRANSFER_WITH_TAKINGS_U64;
+    const LINKED_EVENT_FAILED: B::Status = B::LINKED_EVENT_FAILED;
+    const LINKED_EVENT_CHAIN_OPEN: B::Status = B::LINKED_EVENT_CHAIN_OPEN;
+
+    fn is_linked(event: &Transfer) -> bool {
+        B::is_linked(event)
+    }
+
+    #[inline]
+    fn plan(
+        view: PlanningView<'_>,
+        events: &[Transfer],
+        position: EventPosition,
+    ) -> Result<Self::Plan, TimestampedStatus<B::Status>> {
+        let transfer = &events[position.index];
+        let refund =
+            if transfer.user_data_128 == 0 { None } else { plan_sale_reversal_refund(view, transfer) };
+        let refunded = refund.map(|(slot, refund)| {
+            let mut overlay = view.planned_chain_changes.cloned().unwrap_or_default();
+            overlay.record_takings_repayment(view.book, slot, -refund.amount);
+            overlay
+        });
+        let view =
+            PlanningView { planned_chain_changes: refunded.as_ref().or(view.planned_chain_changes), ..view };
+        Ok((B::plan(view, events, position)?, refund.map(|(_, refund)| Box::new(refund))))
+    }
+
+    fn preview(overlay: &mut PlannedChainChanges, book: &Book, (plan, refund): &Self::Plan) {
+        if let Some(refund) = refund {
+            overlay.record_takings_repayment(book, plan.debit, -refund.amount);
+        }
+        B::preview(overlay, book, plan);
+        let is_safe = || {
+            book.has_overflow_safe_totals(plan.credit) && plan.record.amount.get() < OVERFLOW_SAFE_TOTAL_MAX
+        };
+        let Some(account) =
+            book.microfinance.find_takings_account(plan.credit).filter(|_| is_posted(plan) && is_safe())
+        else {
+            return;
+        };
+        let (planned, may_reopen) = overlay.planned_takings_repayment(plan.credit);
+        let loans = account.loans.iter().filter(|loan| may_reopen || loan.amount_owed().is_positive());
+        let share =
+            loans.map(|loan| loan.loan_share_of_incoming_transfer(&plan.record)).max().unwrap_or_default();
+        // After a refund in the chain, any of the loans may be owed again.
+        let repayment = if may_reopen {
+            share
+        } else {
+            share.min((account.total_owed() - planned).clamp_to_non_negative())
+        };
+        overlay.record_takings_repayment(book, plan.credit, repayment);
+    }
+
+    fn timestamp((plan, _): &Self::Plan) -> Timestamp {
+        B::timestamp(plan)
+    }
+
+    #[inline]
+    fn post(book: &mut Book, (plan, refund): &Self::Plan) -> B::Output {
+        if let Some(refund) = refund {
+            book.post_sale_reversal_refund(plan, **refund);
+        }
+        let output = B::post(book, plan);
+        if plan.record.flags.contains(TransferFlags::TO_OTHER_SHARD) {
+            if book.microfinance.find_takings_account(plan.debit).is_some() {
+                book.resolve_in_flight_refund(plan);
+            }
+        } else if book.microfinance.find_takings_account(plan.credit).is_some() && is_posted(plan) {
+            book.repay_from_sale(plan);
+        }
+        output
+    }
+
+    fn record_rejection(book: &mut Book, event: &Transfer, status: B::Status) {
+        B::record_rejection(book, event, status);
+    }
+
+    fn rejected(outcome: TimestampedStatus<B::Status>) -> B::Output {
+        B::rejected(outcome)
+    }
+
+    fn look_ahead(book: &Book, events: &[Transfer], next: usize) -> usize {
+        B::look_ahead(book, events, next)
+    }
+}
+
+const fn is_posted(plan: &TransferPlan) -> bool {
+    matches!(plan.effect, BalanceEffect::Post | BalanceEffect::PostReservation { .. })
+}
+
+/// Returns the borrower's account and the refund if a transfer reverses a sale that repaid a loan.
+fn plan_sale_reversal_refund(
+    view: PlanningView<'_>,
+    transfer: &Transfer,
+) -> Option<(AccountSlot, SaleReversalRefund)> {
+    let (book, payment) = (view.book, reversed_payment_id(transfer)?);
+    let slot = book.accounts.slot_of(transfer.debit_account_id)?;
+    let account = book.microfinance.find_takings_account(slot)?;
+    if transfer.flags.intersects(FLAGS_EXCLUDING_EXACT_REVERSAL) || !book.has_overflow_safe_totals(slot) {
+        return None;
+    }
+    let (timestamp, chain_start_timestamp) = (Timestamp::ZERO, Timestamp::ZERO);
+    let request =
+        TransferRequest { transfer, timestamp, chain_start_timestamp, initiator: Originator::Client };
+    let Ok(SpendingKind::Reversal(_)) = view.classify_spending(request) else { return None };
+    // A sale of the same chain has repaid nothing yet, and reversing it there refunds nothing.
+    let posted = PlanningView { planned_chain_changes: None, ..view };
+    let is_credit = |record: &&Transfer| record.credit_account_id == transfer.debit_account_id;
+    let sale = posted.find_record(payment).filter(is_credit);
+    let refund = match sale.or_else(|| posted.find_record(step_id(payment, Step::Leg)).filter(is_credit)) {
+        Some(sale) => account.refund_for_sale(sale, book.booking_date_of(sale.timestamp)),
+        None if is_clearing(transfer.credit_account_id) => account.refund_for_unidentified_sale(transfer),
+        None => None,
+    }?;
+    // Earlier refunds of the chain may already return a part of what the loan has received.
+    let (planned, _) = view
+        .planned_chain_changes
+        .map_or((Money::ZERO, false), |overlay| overlay.planned_takings_repayment(slot));
+    let amount = refund.amount.min(account.loans[refund.loan_index].repaid + planned.min(Money::ZERO));
+    amount.is_positive().then_some((slot, SaleReversalRefund { amount, ..refund }))
+}
+
+impl Book {
+    /// Returns the number of timestamps that a command uses in this book. It exceeds
+    /// [`Command::timestamp_count`] for transfers once the book has a takings loan, so a log owner must reserve
+    /// this number.
+    pub fn timestamp_count(&self, command: &Command<'_>) -> usize {
+        if self.microfinance.has_takings_loans() {
+            command.timestamp_count_with_takings()
+        } else {
+            command.timestamp_count()
+        }
+    }
+
+    /// Returns the number of timestamps per transfer in this book.
+    pub(crate) fn timestamps_per_transfer(&self) -> u64 {
+        if self.microfinance.has_takings_loans() { TIMESTAMPS_PER_TRANSFER_WITH_TAKINGS_U64 } else { 1 }
+    }
+
+    /// Runs a client's transfers, whose timestamps end at `last`.
+    pub(crate) fn apply_client_transfers<B: BatchProcessor<Event = Transfer, Plan = TransferPlan>>(
+        &mut self,
+        events: &[Transfer],
+        last: Timestamp,
+        prefetch: &Prefetch,
+    ) -> Vec<B::Output> {
+        // Imported transfers keep their own timestamps. They are not a merchant's takings, so they repay no loan.
+        let is_imported = events.first().is_some_and(|event| event.flags.contains(TransferFlags::IMPORTED));
+        if !self.microfinance.has_takings_loans() || is_imported {
+            return run::<B>(self, events, last, prefetch);
+        }
+        let shifted = Timestamp::new(last.get().saturating_add(REFUND_TIMESTAMP_COUNT));
+        run::<BatchWithSalesRepayments<B>>(self, events, shifted, prefetch)
+    }
+
+    #[inline(never)]
+    fn repay_from_sale(&mut self, plan: &TransferPlan) {
+        let (slot, sale) = (plan.credit, &plan.record);
+        let Some(index) =
+            self.microfinance.find_takings_account(slot).and_then(TakingsAccount::active_loan_index)
+        else {
+            return;
+        };
+        let loan = self.microfinance.loan((slot, index));
+        let amount = loan.loan_share_of_incoming_transfer(sale).min(loan.amount_owed());
+        // A sale that was reserved on another shard and posted later is reversed under the id of its post, which
+        // only the payer's shard knows.
+        let is_unidentified =
+            is_clearing(sale.debit_account_id) && sale.flags.contains(TransferFlags::POST_PENDING_TRANSFER);
+        let sale_date = (!is_unidentified).then(|| self.loans.today());
+        self.post_sale_share(
+            slot,
+            SaleReversalRefund { loan_index: index, amount, sale_date },
+            sale.timestamp,
+        );
+    }
+
+    /// Posts the share of a sale that repays a loan. `share` holds the loan, amount and day in the form of the
+    /// refund that would reverse this repayment.
+    fn post_sale_share(
+        &mut self,
+        slot: AccountSlot,
+        share: SaleReversalRefund,
+        preceding_timestamp: Timestamp,
+    ) {
+        let (amount, evaluation_date) = (share.amount, self.loans.today());
+        if !amount.is_positive() || !self.has_overflow_safe_totals(slot) {
+            return;
+        }
+        let details = PostingDetails {
+            external_account_change: Some((slot, amount)),
+            transfer_code: TAKINGS_SHARE_CODE,
+            evaluation_date,
+            preceding_timestamp,
+        };
+        self.update_and_post_takings_loan((slot, share.loan_index), details, &|loan: &mut TakingsLoan| {
+            loan.repay(amount, share.sale_date.unwrap_or(evaluation_date));
+            if share.sale_date.is_none() {
+                loan.repaid_via_other_shards += amount;
+            }
+        });
+    }
+
+    #[cold]
+    fn post_sale_reversal_refund(&mut self, reversal: &TransferPlan, refund: SaleReversalRefund) {
+        let (slot, evaluation_date) = (reversal.debit, self.loans.today());
+        let amount = refund.amount.min(self.microfinance.loan((slot, refund.loan_index)).repaid);
+        let preceding_timestamp =
+            Timestamp::new(reversal.record.timestamp.get().saturating_sub(REFUND_TIMESTAMP_COUNT + 1));
+        let details = PostingDetails {
+            external_account_change: Some((slot, -amount)),
+            transfer_code: TAKINGS_REFUND_CODE,
+            evaluation_date,
+            preceding_timestamp,
+        };
+        self.update_and_post_takings_loan((slot, refund.loan_index), details, &|loan: &mut TakingsLoan| {
+            if refund.sale_date.is_none() {
+                loan.repaid_via_other_shards =
+                    (loan.repaid_via_other_shards - amount).clamp_to_non_negative();
+            }
+            loan.reverse_repayment(amount, refund.sale_date.unwrap_or(evaluation_date));
+        });
+        if reversal.record.flags.contains(TransferFlags::TO_OTHER_SHARD) {
+            let in_flight = &mut self.microfinance.account_mut(slot).refunds_in_flight;
+            in_flight.insert(reversal.record.id, SaleReversalRefund { amount, ..refund });
+        }
+    }
+
+    /// Handles another shard's decision on a payment. If it rejects a reversal, the sale stands and repays the
+    /// loan again.
+    #[cold]
+    fn resolve_in_flight_refund(&mut self, plan: &TransferPlan) {
+        if matches!(plan.effect, BalanceEffect::Reserve(_)) {
+            return;
+        }
+        let refund = self.microfinance.account_mut(plan.debit).refunds_in_flight.remove(&plan.record.id);
+        if let (Some(refund), BalanceEffect::Release { .. }) = (refund, plan.effect) {
+            let amount =
+                refund.amount.min(self.microfinance.loan((plan.debit, refund.loan_index)).amount_owed());
+            self.post_sale_share(plan.debit, SaleReversalRefund { amount, ..refund }, plan.record.timestamp);
+        }
+    }
+}
+
+impl Command<'_> {
+    /// Returns the number of timestamps that the command uses in a book with takings loans.
+    pub fn timestamp_count_with_takings(&self) -> usize {
+        let has_transfers = matches!(
+            self,
+            Self::CreateTransfers(_) | Self::CreateTransfersWithBalances(_) | Self::EndChains(_)
+        );
+        self.timestamp_count().saturating_mul(if has_transfers {
+            TIMESTAMPS_PER_TRANSFER_WITH_TAKINGS
+        } else {
+            1
+        })
+    }
+}

@@ -1,0 +1,243 @@
+//! Disburses, repays and writes off takings loans.
+
+use super::posting::PostingDetails;
+use super::{OperationResult, check_id, require};
+use crate::Book;
+use crate::account::AccountFlags;
+use crate::home::{Home, home};
+use crate::loan::control::{Position, Role, control_account};
+use crate::loan::money::Money;
+use crate::loan::order::LoanId;
+use crate::loan::product::{Product, ProductId};
+use crate::loan::register::{BorrowerKey, customer_id_of};
+use crate::loan::status::LoanStatus;
+use crate::microfinance::register::TakingsLoanKey;
+use crate::microfinance::takings::TakingsLoan;
+use crate::microfinance::{
+    MicrofinanceStatus as Status, TAKINGS_DISBURSEMENT_CODE, TAKINGS_REPAYMENT_CODE, TAKINGS_WRITE_OFF_CODE,
+    TakingsTerms,
+};
+use crate::payment::plan::{PaymentToCheck, PlanningView};
+use crate::prefetch::Prefetch;
+use crate::quantity::{AccountId, AccountSlot, Amount, Timestamp};
+use crate::status::agreement::AgreementStatus;
+use fen_terms::Day;
+use std::collections::BTreeSet;
+
+/// Converts the amount of an operation, which must be positive.
+pub(super) fn require_positive(amount: Amount) -> Result<Money, AgreementStatus> {
+    let amount = Money::from_amount(amount).filter(|amount| amount.is_positive());
+    amount.ok_or(AgreementStatus::Microfinance(Status::AmountOutOfRange))
+}
+
+impl Book {
+    /// Returns the slot of an open customer account that can hold a credit balance.
+    pub(crate) fn eligible_customer_account_slot(
+        &self,
+        id: AccountId,
+    ) -> Result<AccountSlot, AgreementStatus> {
+        let slot = self.accounts.slot_of(id).ok_or(AgreementStatus::AccountNotFound)?;
+        let flags = self.accounts.get(slot).flags;
+        let is_closed =
+            flags.contains(AccountFlags::CLOSED) || self.account_restrictions.customers.is_closed(id);
+        require(!is_closed, AgreementStatus::AccountAlreadyClosed)?;
+        let is_eligible = home(id) != Home::Everywhere
+            && !flags.contains(AccountFlags::CREDITS_MUST_NOT_EXCEED_DEBITS)
+            && self.has_overflow_safe_totals(slot);
+        require(is_eligible, Status::AccountNotEligible).map(|()| slot)
+    }
+
+    pub(super) fn disburse_takings_loan(
+        &mut self,
+        account_id: AccountId,
+        (loan_id, product_id): (LoanId, ProductId),
+        terms: &TakingsTerms,
+        preceding_timestamp: Timestamp,
+    ) -> OperationResult {
+        check_id(loan_id)?;
+        if let Some(key) = self.microfinance.takings_loans_by_id.get(&loan_id) {
+            let loan = self.microfinance.loan(*key);
+            let is_same = (self.accounts.get(key.0).id, loan.product_id, loan.terms)
+                == (account_id, product_id, *terms);
+            require(is_same, AgreementStatus::Loan(LoanStatus::LoanExists))?;
+            return Err(AgreementStatus::Exists);
+        }
+        require(self.borrower_of(loan_id).is_none(), AgreementStatus::Loan(LoanStatus::LoanExists))?;
+        if let Some(status) = terms.first_validation_error() {
+            return Err(status.into());
+        }
+        let product = self.loans.product(product_id).ok_or(AgreementStatus::ProductNotFound)?;
+        let slot = self.eligible_customer_account_slot(account_id)?;
+        let has_same_ledger = self.accounts.get(slot).ledger == product.ledger;
+        require(has_same_ledger, AgreementStatus::AccountMustHaveTheProductsLedger)?;
+        let today = self.loans.business_date.ok_or(Status::NoBusinessDate)?;
+        require(terms.can_start_on(today), Status::FinalOnOutOfRange)?;
+        let has_third_parties =
+            !product.funders.is_empty() || product.subsidy.is_some() || product.compensation.is_some();
+        require(!has_third_parties && product.limits.regions.is_empty(), Status::ProductNotForTakings)?;
+        require(!self.microfinance.has_outstanding_takings_loan(slot), Status::AccountHasATakingsLoan)?;
+        let amount = require_positive(terms.amount)?;
+        if let Some(status) = self.first_exceeded_lending_limit(product, account_id, amount, today) {
+            return Err(AgreementStatus::Loan(status));
+        }
+        let version = self.loans.product_version(product_id).unwrap_or(0);
+        let key =
+            self.microfinance.add_loan(slot, TakingsLoan::new(loan_id, (product_id, version), *terms, today));
+        let external_account_change = Some((slot, -amount));
+        let details = PostingDetails {
+            external_account_change,
+            transfer_code: TAKINGS_DISBURSEMENT_CODE,
+            evaluation_date: today,
+            preceding_timestamp,
+        };
+        self.post_takings_loan(key, &Position::default(), details, &|_| {});
+        Ok(())
+    }
+
+    /// Checks the limits of the product and the customer against their ordinary and takings loans together.
+    fn first_exceeded_lending_limit(
+        &self,
+        product: &Product,
+        account: AccountId,
+        amount: Money,
+        today: Day,
+    ) -> Option<LoanStatus> {
+        let (limits, customers) = (&product.limits, &self.account_restrictions.customers);
+        let versions = self.loans.products.get(&product.id)?;
+        let borrower = BorrowerKey { product_id: product.id, customer: customer_id_of(account) };
+        let ordinary = self.loans.register.principal_owed_by(borrower, &self.accounts);
+        let (mut exposure, mut own) = (versions.exposure + amount, ordinary.unwrap_or_default() + amount);
+        let (mut in_currency, mut borrowers) = (amount, BTreeSet::new());
+        let has_limits = limits.borrowers.is_some()
+            || limits.exposure.is_some()
+            || limits.exposure_per_borrower.is_some()
+            || customers.owner_of(account).is_some_and(|entry| entry.record.owed_max.is_some());
+        let loans = has_limits.then(|| self.takings_loans()).into_iter().flatten();
+        for loan in loans.filter(|loan| loan.principal.is_positive() && loan.ledger == product.ledger) {
+            let is_own = customer_id_of(loan.account_id) == borrower.customer;
+            in_currency += if is_own { loan.principal } else { Money::ZERO };
+            if loan.product_id == product.id {
+                exposure += loan.principal;
+                own += if is_own { loan.principal } else { Money::ZERO };
+                borrowers.insert(customer_id_of(loan.account_id));
+            }
+        }
+        let is_new = ordinary.is_none() && !borrowers.contains(&borrower.customer);
+        let count =
+            versions.borrower_count.saturating_add(u32::try_from(borrowers.len()).unwrap_or(u32::MAX));
+        let may_owe = customers.may_increase_debt(
+            (&self.accounts, &self.loans),
+            account,
+            product.ledger,
+            in_currency.get(),
+        );
+        let rules = [
+            (product.is_stopped, LoanStatus::ProductStopped),
+            (product.amount.is_value_below(amount), LoanStatus::AmountBelowProductMinimum),
+            (product.amount.is_value_above(amount), LoanStatus::AmountAboveProductMaximum),
+            (limits.ends_on.is_some_and(|last| today > last), LoanStatus::ProductEnded),
+            (is_new && limits.borrowers.is_some_and(|limit| count >= limit), LoanStatus::ExceedsBorrowers),
+            (limits.exposure.is_some_and(|limit| exposure > limit), LoanStatus::ExceedsExposure),
+            (
+                limits.exposure_per_borrower.is_some_and(|limit| own > limit),
+                LoanStatus::ExceedsExposurePerBorrower,
+            ),
+            (!customers.may_pay(account), LoanStatus::CustomerMayNotBorrow),
+            (!may_owe, LoanStatus::ExceedsCustomerOwedMax),
+        ];
+        rules.into_iter().find_map(|(is_violated, status)| is_violated.then_some(status))
+    }
+
+    /// Finds a takings loan of an account.
+    fn find_takings_loan_key(
+        &self,
+        (account, loan_id): (AccountId, LoanId),
+    ) -> Result<TakingsLoanKey, AgreementStatus> {
+        let key = self.microfinance.takings_loans_by_id.get(&loan_id).copied();
+        let key = key.filter(|key| self.accounts.slot_of(account) == Some(key.0));
+        key.ok_or(AgreementStatus::Loan(LoanStatus::LoanNotFound))
+    }
+
+    /// Applies a borrower's voluntary repayment of a takings loan. The part that is not overdue is a payment like any other,
+    /// so the account's spending rule and the customer's limits apply to it.
+    pub(super) fn repay_takings_loan(
+        &mut self,
+        ids: (AccountId, LoanId),
+        amount: Amount,
+        (after, prefetch): (Timestamp, &Prefetch),
+    ) -> OperationResult {
+        let key = self.find_takings_loan_key(ids)?;
+        let (loan, amount, today) =
+            (self.microfinance.loan(key), require_positive(amount)?, self.loans.today());
+        require(amount <= loan.amount_owed(), Status::ExceedsOwed)?;
+        require(amount <= self.unencumbered_balance(key.0, Money::ZERO), Status::ExceedsFreeFunds)?;
+        let voluntary = (amount - loan.arrears(today).0).clamp_to_non_negative().to_amount();
+        let (payee, payer) = (control_account(loan.product_id, Role::Principal), self.accounts.get(key.0));
+        if !voluntary.is_zero() && payer.flags.contains(AccountFlags::RESTRICTED) {
+            let check = PaymentToCheck {
+                payer: (key.0, payer),
+                payee: (payee, None),
+                amount: voluntary,
+                today,
+                repays_own_debt: true,
+            };
+            if let Some(status) = (PlanningView { book: self, prefetch, planned_chain_changes: None })
+                .first_violated_restriction(&check)
+            {
+                return Err(AgreementStatus::Payment(status));
+            }
+            self.count_operation_as_spending(
+                (key.0, payee),
+                voluntary,
+                Timestamp::new(after.get().saturating_add(1)),
+            );
+        }
+        self.post_takings_repayment(key, (key.0, amount), after);
+        Ok(())
+    }
+
+    /// Repays a takings loan from an account that has the funds.
+    pub(super) fn post_takings_repayment(
+        &mut self,
+        key: TakingsLoanKey,
+        (payer, amount): (AccountSlot, Money),
+        preceding_timestamp: Timestamp,
+    ) {
+        let evaluation_date = self.loans.today();
+        let details = PostingDetails {
+            external_account_change: Some((payer, amount)),
+            transfer_code: TAKINGS_REPAYMENT_CODE,
+            evaluation_date,
+            preceding_timestamp,
+        };
+        self.update_and_post_takings_loan(key, details, &|loan| loan.repay(amount, evaluation_date));
+    }
+
+    pub(super) fn write_off_takings_loan(
+        &mut self,
+        ids: (AccountId, LoanId),
+        after: Timestamp,
+    ) -> OperationResult {
+        let key = self.find_takings_loan_key(ids)?;
+        let loan = self.microfinance.loan(key);
+        require(loan.repaid_at_write_off.is_none(), AgreementStatus::Exists)?;
+        require(loan.amount_owed().is_positive(), Status::NothingOwed)?;
+        self.post_takings_write_off(key, self.loans.today(), after);
+        Ok(())
+    }
+
+    pub(super) fn post_takings_write_off(
+        &mut self,
+        key: TakingsLoanKey,
+        evaluation_date: Day,
+        preceding_timestamp: Timestamp,
+    ) -> Timestamp {
+        let details = PostingDetails {
+            external_account_change: None,
+            transfer_code: TAKINGS_WRITE_OFF_CODE,
+            evaluation_date,
+            preceding_timestamp,
+        };
+        self.update_and_post_takings_loan(key, details, &|loan| loan.repaid_at_write_off = Some(loan.repaid))
+    }
+}

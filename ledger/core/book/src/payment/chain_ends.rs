@@ -1,0 +1,118 @@
+//! Resolves entire chains of pending transfers atomically: all transfers are posted or voided, or none is.
+
+use crate::Book;
+use crate::account_opening::ChainEnd;
+use crate::outcome::{ChainOutcome, EVENTS_MAX, TimestampedStatus};
+use crate::payment::batch::TransferBatch;
+use crate::payment::pendings::Pending;
+use crate::payment::plan::{PlanningView, reject};
+use crate::prefetch::Prefetch;
+use crate::quantity::{Amount, Timestamp, TransferId};
+use crate::status::CreateTransferStatus;
+use crate::transfer::{Transfer, TransferFlags};
+
+impl Book {
+    /// Resolves each event's chain with one linked chain of posts or voids; see [`ChainEnd`].
+    pub(crate) fn resolve_pending_chains(
+        &mut self,
+        events: &[ChainEnd],
+        last: Timestamp,
+        prefetch: &Prefetch,
+    ) -> Vec<ChainOutcome> {
+        let timestamps_per_event =
+            u64::try_from(EVENTS_MAX).unwrap_or(u64::MAX).saturating_mul(self.timestamps_per_transfer());
+        let mut previous_timestamp = last
+            .get()
+            .saturating_sub(timestamps_per_event.saturating_mul(u64::try_from(events.len()).unwrap_or(0)));
+        let mut outcomes = Vec::with_capacity(events.len());
+        for event in events {
+            outcomes.push(self.resolve_pending_chain(event, Timestamp::new(previous_timestamp), prefetch));
+            previous_timestamp = previous_timestamp.saturating_add(timestamps_per_event);
+        }
+        outcomes
+    }
+
+    fn resolve_pending_chain(
+        &mut self,
+        event: &ChainEnd,
+        previous_timestamp: Timestamp,
+        prefetch: &Prefetch,
+    ) -> ChainOutcome {
+        let view = PlanningView { book: self, prefetch, planned_chain_changes: None };
+        let timestamp = Timestamp::new(previous_timestamp.get().saturating_add(1));
+        if let Some(outcome) = precheck_chain_resolution(view, event, timestamp) {
+            return ChainOutcome { outcome, members: 0 };
+        }
+        let transfers = self.build_chain_posts_or_voids(event);
+        let count = u64::try_from(transfers.len()).unwrap_or(u64::MAX);
+        let timestamps = count.saturating_mul(self.timestamps_per_transfer());
+        let outcomes = self.apply_client_transfers::<TransferBatch>(
+            &transfers,
+            Timestamp::new(previous_timestamp.get().saturating_add(timestamps)),
+            prefetch,
+        );
+        let failed = CreateTransferStatus::LinkedEventFailed;
+        let decisive = outcomes.iter().find(|result| result.status != failed);
+        let outcome = *decisive.expect("a chain has a transfer that was created or that caused it to fail");
+        if outcome.status.burns_id() && outcomes.first() != Some(&outcome) {
+            // Whichever post or void of the pending chain was rejected, the client sees the failure under the first id, so
+            // mark that id as permanently rejected too.
+            self.mark_id_permanently_rejected(event.id);
+        }
+        let is_done = outcome.status == CreateTransferStatus::Created;
+        ChainOutcome { outcome, members: if is_done { u32::try_from(count).unwrap_or(u32::MAX) } else { 0 } }
+    }
+
+    /// Returns the linked posts or voids that resolve a chain. If nothing is pending, returns a single
+    /// transfer that will be rejected.
+    fn build_chain_posts_or_voids(&self, event: &ChainEnd) -> Vec<Transfer> {
+        let is_void = event.flags.contains(TransferFlags::VOID_PENDING_TRANSFER);
+        let make_transfer = |pending_id: TransferId, offset: u128, flags: TransferFlags| Transfer {
+            id: TransferId::new(event.id.get().wrapping_add(offset)),
+            pending_id,
+            amount: if is_void { Amount::ZERO } else { Amount::MAX },
+            flags,
+            ..Transfer::default()
+        };
+        let Some(pending) = self.pendings.get(event.pending_id) else {
+            return vec![make_transfer(event.pending_id, 0, event.flags)];
+        };
+        let pendings: Vec<&Pending> = self.pendings.in_linked_chain(pending.chain).collect();
+        let last = pendings.len().saturating_sub(1);
+        let flags = |index| if index == last { event.flags } else { event.flags.with(TransferFlags::LINKED) };
+        let numbered = pendings.iter().enumerate().zip(0u128..);
+        numbered
+            .map(|((index, chained), offset)| make_transfer(chained.transfer.id, offset, flags(index)))
+            .collect()
+    }
+}
+
+/// Returns the outcome of an event if it can be determined without reading the chain: invalid flags, or an id
+/// that was already used.
+fn precheck_chain_resolution(
+    view: PlanningView<'_>,
+    event: &ChainEnd,
+    timestamp: Timestamp,
+) -> Option<TimestampedStatus<CreateTransferStatus>> {
+    let flags = event.flags;
+    if flags != TransferFlags::POST_PENDING_TRANSFER && flags != TransferFlags::VOID_PENDING_TRANSFER {
+        return Some(reject(CreateTransferStatus::FlagsAreMutuallyExclusive, timestamp));
+    }
+    let existing = view.find_record(event.id)?;
+    let reject_with = |status| Some(reject(status, timestamp));
+    if existing.flags.contains(TransferFlags::BURNED) {
+        return reject_with(CreateTransferStatus::IdAlreadyFailed);
+    }
+    if existing.flags.without(TransferFlags::LINKED) != flags {
+        return reject_with(CreateTransferStatus::ExistsWithDifferentFlags);
+    }
+    let id_range = event.id.get()..event.id.get().saturating_add(u128::try_from(EVENTS_MAX).unwrap_or(0));
+    let is_resolved_by_event = match view.resolving_transfer(event.pending_id) {
+        Some(resolution) => id_range.contains(&resolution.id.get()),
+        None => false,
+    };
+    if !is_resolved_by_event {
+        return reject_with(CreateTransferStatus::ExistsWithDifferentPendingId);
+    }
+    Some(TimestampedStatus { timestamp: existing.timestamp, status: CreateTransferStatus::Exists })
+}
