@@ -7,7 +7,6 @@
 //! Loan commands and day-end are in `loans`. Account agreements are dispatched by `agreements`.
 
 use crate::Book;
-use crate::account_opening::create::AccountBatch;
 use crate::account_opening::open::AccountOpeningBatch;
 use crate::command::{Command, Reply};
 use crate::payment::batch::{
@@ -32,7 +31,13 @@ impl Book {
             "a command's event count is within the log's limit"
         );
         #[cfg(feature = "fault-injection")]
-        crate::fault_injection::fail_if_injected(command);
+        if let Command::CreateTransfers(events) = command {
+            crate::fault_injection::fail_transfers_if_injected(events);
+        } else if let Command::Loans(body) = command {
+            crate::fault_injection::fail_if_any_injected(&crate::loan::command::LoanCommand::transfer_ids(
+                body,
+            ));
+        }
         self.expire_pending_transfers(now);
         // The passage of time has no caller to record.
         if !matches!(command, Command::Pulse | Command::Behave(_) | Command::Caller(_)) {
@@ -40,7 +45,7 @@ impl Book {
         }
         let reply = match command {
             Command::CreateAccounts(events) => {
-                Reply::Accounts(run::<AccountBatch>(self, events, timestamp, prefetch))
+                Reply::Accounts(self.create_accounts(events, timestamp, prefetch))
             }
             Command::CreateTransfers(events) if has_payment_steps(self, events) => {
                 Reply::Transfers(run_payment_steps(self, events, timestamp, prefetch))
@@ -79,6 +84,17 @@ impl Book {
         };
         self.end_command(timestamp);
         reply
+    }
+
+    /// Returns the number of timestamps that a command uses in this book. It exceeds
+    /// [`Command::timestamp_count`] for transfers once the book has a takings loan, so a log owner must reserve
+    /// this number.
+    pub fn timestamp_count(&self, command: &Command<'_>) -> usize {
+        if self.microfinance.has_takings_loans() {
+            command.timestamp_count_with_takings()
+        } else {
+            command.timestamp_count()
+        }
     }
 
     /// Starts a command that uses this many timestamps, ending at `last`. Returns the time before its first event.

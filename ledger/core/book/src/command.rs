@@ -5,12 +5,14 @@ pub use crate::outcome::{
 };
 
 use crate::account::{Account, Balances};
-use crate::account_opening::{AccountOpening, ChainEnd, LimitChange};
+use crate::account_opening::{AccountOpening, LimitChange};
 use crate::agreement::command::{AGREEMENT_OPERATIONS_MAX, AgreementCommand};
 use crate::behaviour::Behaviour;
 use crate::error::DecodeError;
 use crate::history::callers::CALLER_NAME_BYTES_MAX;
 use crate::loan::command::{LOAN_OPERATIONS_MAX, LoanCommand, LoanReply};
+use crate::outcome::TIMESTAMPS_PER_TRANSFER_WITH_TAKINGS;
+use crate::payment::ChainEnd;
 use crate::payment_files::{BatchOperation, BatchReply};
 use crate::quantity::{AccountId, Amount, Timestamp, TransferId};
 use crate::status::agreement::AgreementStatus;
@@ -336,4 +338,19 @@ pub struct OpenPending {
     pub amount: Amount,
     /// The pending transfer's expiry time; zero means never.
     pub expires_at: Timestamp,
+}
+
+impl Command<'_> {
+    /// Returns the number of timestamps that the command uses in a book with takings loans.
+    pub fn timestamp_count_with_takings(&self) -> usize {
+        let has_transfers = matches!(
+            self,
+            Self::CreateTransfers(_) | Self::CreateTransfersWithBalances(_) | Self::EndChains(_)
+        );
+        self.timestamp_count().saturating_mul(if has_transfers {
+            TIMESTAMPS_PER_TRANSFER_WITH_TAKINGS
+        } else {
+            1
+        })
+    }
 }

@@ -5,9 +5,8 @@
 //! A transfer or loan command fails if it has an injected id. A day-end fails when it reaches the loan with
 //! that id.
 
-use crate::Book;
-use crate::command::Command;
-use crate::loan::register::{BorrowerKey, OpenLoansByBorrower};
+pub use crate::loan::register::fault_injection::inject_corrupt_borrower_lists;
+
 use crate::quantity::TransferId;
 use crate::transfer::{Transfer, TransferFlags};
 use std::sync::{Mutex, PoisonError};
@@ -37,16 +36,9 @@ fn has_injected_failure(id: u128) -> bool {
     FAILING_IDS.lock().unwrap_or_else(PoisonError::into_inner).contains(&id)
 }
 
-pub(crate) fn fail_if_injected(command: &Command<'_>) {
-    let ids: Vec<TransferId> = if let Command::CreateTransfers(events) = command {
-        assert!(!events.iter().any(fails_on_arrival), "an injected failure of a payment from another shard");
-        events.iter().map(|event| event.id).collect()
-    } else if let Command::Loans(body) = command {
-        crate::loan::command::LoanCommand::transfer_ids(body)
-    } else {
-        return;
-    };
-    fail_if_any_injected(&ids);
+pub(crate) fn fail_transfers_if_injected(events: &[Transfer]) {
+    assert!(!events.iter().any(fails_on_arrival), "an injected failure of a payment from another shard");
+    fail_if_any_injected(&events.iter().map(|event| event.id).collect::<Vec<_>>());
 }
 
 pub(crate) fn fail_if_any_injected(ids: &[TransferId]) {
@@ -56,20 +48,4 @@ pub(crate) fn fail_if_any_injected(ids: &[TransferId]) {
 
 pub(crate) fn fail_loan_if_injected(id: u128) {
     assert!(!has_injected_failure(id), "an injected failure of loan {id}");
-}
-
-/// Rebuilds the borrower lists with only the given loans, identified by slot. If `separately` is set, each
-/// loan gets a separate list.
-pub fn inject_corrupt_borrower_lists(book: &mut Book, listed: &[u32], separately: bool) {
-    let register = &book.loans.register;
-    let borrower_of = |slot| {
-        let borrower = register.borrower(slot, &book.accounts);
-        let offset = if separately { u128::from(slot) } else { 0 };
-        BorrowerKey { customer: borrower.customer.saturating_add(offset), ..borrower }
-    };
-    let mut borrowers = OpenLoansByBorrower::default();
-    for slot in listed {
-        borrowers.add(*slot, borrower_of);
-    }
-    book.loans.register.open_loans_by_borrower = borrowers;
 }

@@ -190,6 +190,13 @@ pub fn slot_route(transfer: &Transfer) -> SlotRoute {
     }
 }
 
+/// Returns the customer of an account: the upper half of its id, or the entire id if that half is zero.
+#[inline]
+pub(crate) fn customer_id_of(account: AccountId) -> u128 {
+    let upper = account.get() >> 64;
+    if upper == 0 { account.get() } else { upper }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -64,6 +64,7 @@ pub mod purpose;
 pub mod quantity;
 pub mod read;
 pub mod receivables;
+mod referenced_keys;
 mod remote_security;
 mod restored_index;
 pub mod retirement;
@@ -76,7 +77,7 @@ pub mod transfer;
 pub mod voucher;
 
 pub use account::{Account, AccountFlags, Balances};
-pub use account_opening::{AccountOpening, ChainEnd, LimitChange};
+pub use account_opening::{AccountOpening, LimitChange};
 pub use behaviour::Behaviour;
 pub use command::{
     AccountFilter, BalancesAfterEntry, CHAIN_ENDS_MAX, ChainOutcome, Command, EVENTS_MAX, OpenPending,
@@ -91,13 +92,14 @@ pub use journal::{movement, tail};
 pub use loan::bank_days::BankDays;
 pub use packed::SpillStorage;
 pub use payment::plan::first_difference;
-pub use payment::{clearing, pendings, reversal};
-pub use prefetch::{Prefetch, ReferencedKeys};
+pub use payment::{ChainEnd, clearing, pendings, reversal};
+pub use prefetch::Prefetch;
 pub use quantity::{
     AccountId, AccountSlot, Amount, BusinessDate, Code, LedgerCode, RecordNumber, TIMESTAMP_MAX,
     TimeoutSeconds, Timestamp, TransferId,
 };
 pub use read::{AccountJournalEntry, AccountWithReservations, TimestampRange};
+pub use referenced_keys::ReferencedKeys;
 pub use status::{CreateAccountStatus, CreateTransferStatus, SetLimitStatus};
 pub use transfer::{Transfer, TransferFlags};
 

@@ -49,3 +49,7 @@ pub struct ChainOutcome {
     /// Number of pending transfers resolved.
     pub members: u32,
 }
+
+/// The number of timestamps per transfer in a book that has takings loans: three for a refund before the
+/// transfer, its own, and four for a repayment after it.
+pub const TIMESTAMPS_PER_TRANSFER_WITH_TAKINGS: usize = 8;

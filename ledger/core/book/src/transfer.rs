@@ -126,3 +126,9 @@ impl Transfer {
         if self.flags.intersects(TransferFlags::CROSS_SHARD) { TransferId::ZERO } else { self.pending_id }
     }
 }
+
+/// Returns whether a transfer is a receivable, recourse or remainder that day-end requested with a value date.
+pub(crate) fn is_cross_shard_day_end_payment(record: &Transfer) -> bool {
+    matches!(record.code.get(), CLAIM_DUE_PAYMENT_CODE | RECOURSE_CODE | RULE_REMAINDER_TRANSFER_CODE)
+        && record.user_data_64 == VALUE_DATE_USER_DATA_MARKER
+}

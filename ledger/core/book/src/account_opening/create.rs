@@ -5,8 +5,10 @@ use crate::account::{Account, AccountFlags};
 use crate::account_opening::plan::AccountRequest;
 use crate::outcome::TimestampedStatus;
 use crate::payment::batch::envelope::{ImportCheckStatuses, ImportFlagsAndTimestamp};
+use crate::payment::batch::run;
 use crate::payment::batch::{BatchProcessor, BatchTimestamps, EventPosition};
 use crate::payment::plan::{AccountPlan, PlannedChainChanges, PlanningView, reject};
+use crate::prefetch::Prefetch;
 use crate::quantity::Timestamp;
 use crate::status::CreateAccountStatus as Status;
 
@@ -78,5 +80,17 @@ impl BatchProcessor for AccountBatch {
 
     fn rejected(outcome: TimestampedStatus<Status>) -> TimestampedStatus<Status> {
         outcome
+    }
+}
+
+impl Book {
+    /// Creates accounts. Their timestamps end at `last`.
+    pub(crate) fn create_accounts(
+        &mut self,
+        accounts: &[Account],
+        last: Timestamp,
+        prefetch: &Prefetch,
+    ) -> Vec<TimestampedStatus<Status>> {
+        run::<AccountBatch>(self, accounts, last, prefetch)
     }
 }

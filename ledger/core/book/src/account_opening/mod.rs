@@ -1,7 +1,6 @@
-//! Extensions to plain account creation: limits, opening balances, and resolving a whole chain of pending
-//! transfers.
+//! Opening accounts, with or without a limit and an opening balance, and changing their limits.
 
-pub(crate) mod create;
+mod create;
 mod limits;
 pub(crate) mod open;
 pub(crate) mod plan;
@@ -86,21 +85,3 @@ pub struct LimitChange {
     /// The account's new limit. Zero removes it.
     pub limit: Amount,
 }
-
-/// Atomically posts or voids the open pending transfers that one linked chain created.
-///
-/// The resolving transfers get the ids `id`, `id + 1`, ... in chain order. A retry returns `exists`.
-#[derive(Clone, Copy, Default, PartialEq, Eq, Debug, FromBytes, IntoBytes, Immutable, KnownLayout)]
-#[repr(C)]
-pub struct ChainEnd {
-    /// The id of the first resolving transfer.
-    pub id: TransferId,
-    /// The id of any open pending transfer in the chain.
-    pub pending_id: TransferId,
-    /// The chain's resolution: [`TransferFlags::POST_PENDING_TRANSFER`] or [`TransferFlags::VOID_PENDING_TRANSFER`].
-    pub flags: TransferFlags,
-    /// Reserved space, which must be zero.
-    pub reserved: [u16; 7],
-}
-
-const _: () = assert!(size_of::<ChainEnd>() == 48);

@@ -1,7 +1,11 @@
 //! Applies agreement operations to the book in order and records each in history.
 
+use super::command::{TIMESTAMPS_PER_DECIDED_LOAN, TIMESTAMPS_PER_OPERATION};
+use super::lending::DecidedLoan;
 use crate::Book;
 use crate::agreement::command::{AgreementAction, AgreementCommand};
+use crate::bank_ids::Originator;
+use crate::deposit::value_date::ValueDateRequest;
 use crate::outcome::TimestampedStatus;
 use crate::prefetch::Prefetch;
 use crate::quantity::Timestamp;
@@ -40,10 +44,19 @@ impl Book {
             let previous_timestamp = timestamp;
             timestamp = Timestamp::new(timestamp.get().saturating_add(timestamps_per_operation));
             let status = match &operation.act {
-                AgreementAction::OpenDeposit { product_id, renews } => {
-                    self.open_deposit(operation, *product_id, *renews, previous_timestamp)
-                }
-                AgreementAction::CloseDeposit => self.close_deposit(operation, previous_timestamp, prefetch),
+                AgreementAction::OpenDeposit { product_id, renews } => self.open_deposit(
+                    operation.account_id,
+                    operation.effective_on,
+                    *product_id,
+                    *renews,
+                    previous_timestamp,
+                ),
+                AgreementAction::CloseDeposit => self.close_deposit(
+                    operation.account_id,
+                    operation.effective_on,
+                    previous_timestamp,
+                    prefetch,
+                ),
                 AgreementAction::SetRule(rule) => self.set_spending_rule(operation.account_id, rule),
                 AgreementAction::EndRule => self.end_spending_rule(operation.account_id),
                 AgreementAction::Decide(decision) => {
@@ -54,15 +67,23 @@ impl Book {
                 }
                 AgreementAction::ValueTransfer { transfer_id, value_on, correction } => self
                     .set_transfer_value_date(
-                        operation,
-                        (*transfer_id, *value_on, *correction),
+                        operation.account_id,
+                        ValueDateRequest {
+                            transfer_id: *transfer_id,
+                            value_on: *value_on,
+                            correction: *correction,
+                        },
                         previous_timestamp,
                         prefetch,
                     ),
                 AgreementAction::SetSweep(sweep) => self.set_sweep(operation.account_id, *sweep),
-                AgreementAction::Microfinance(action) => {
-                    self.apply_microfinance(operation, action, previous_timestamp, prefetch)
-                }
+                AgreementAction::Microfinance(action) => self.apply_microfinance(
+                    operation.account_id,
+                    operation.effective_on,
+                    action,
+                    previous_timestamp,
+                    prefetch,
+                ),
                 AgreementAction::EndSweep => self.end_sweep(operation.account_id),
                 AgreementAction::Reactivate => self.reactivate_dormant_account(operation.account_id),
                 AgreementAction::Collections(order) => {
@@ -91,6 +112,38 @@ impl Book {
                 self.record_agreement(operation, timestamp);
             }
             outcomes.push(TimestampedStatus { timestamp, status });
+        }
+        outcomes
+    }
+
+    /// Records each decision and disburses its loan. Once the decision is recorded, the outcome is the loan's
+    /// own status.
+    fn record_decisions_and_disburse(
+        &mut self,
+        loans: Vec<DecidedLoan>,
+        last: Timestamp,
+        prefetch: &Prefetch,
+    ) -> Vec<TimestampedStatus<Status>> {
+        let count = u64::try_from(loans.len()).unwrap_or(u64::MAX);
+        let mut timestamp =
+            Timestamp::new(last.get().saturating_sub(count.saturating_mul(TIMESTAMPS_PER_DECIDED_LOAN)));
+        let mut outcomes = Vec::with_capacity(loans.len());
+        for mut loan in loans {
+            let decision_timestamp = Timestamp::new(timestamp.get().saturating_add(TIMESTAMPS_PER_OPERATION));
+            timestamp = Timestamp::new(timestamp.get().saturating_add(TIMESTAMPS_PER_DECIDED_LOAN));
+            let decision_status = loan.check_matches_decision().unwrap_or_else(|| {
+                self.record_decision(loan.account_id(), &loan.decision, decision_timestamp)
+            });
+            if decision_status == Status::Created {
+                self.record_agreement(&loan.to_decision_operation(), decision_timestamp);
+            }
+            outcomes.push(if matches!(decision_status, Status::Created | Status::Exists) {
+                let TimestampedStatus { timestamp, status } =
+                    self.apply_loan_operation(&mut loan.order, Originator::Client, timestamp, prefetch);
+                TimestampedStatus { timestamp, status: Status::Loan(status) }
+            } else {
+                TimestampedStatus { timestamp: decision_timestamp, status: decision_status }
+            });
         }
         outcomes
     }

@@ -4,6 +4,8 @@
 //! A command is a kind byte, a count, and then the elements. The kind bytes differ from the first byte of
 //! every loan command, so that the same field can hold either.
 
+pub use crate::deposit::value_date::Correction;
+
 use super::lending::DecidedLoan;
 use crate::codec::{FieldReader, FieldWriter};
 use crate::collections::CollectionCaseOperation;
@@ -65,23 +67,6 @@ const TAG_VALUE_DATE_WITH_CORRECTION: u8 = 14;
 const TAG_RECEIVABLE_OPERATION: u8 = 30;
 const TAG_MICROFINANCE_OPERATION: u8 = 50;
 const TAG_DEBT_COLLECTION_OPERATION: u8 = 60;
-
-/// The adjustments to a deposit's already posted interest and tax after a value date change, in minor units: positive if
-/// too little was posted, negative if too much.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub struct Correction {
-    /// The interest adjustment.
-    pub interest: i128,
-    /// The adjustment of the tax on the posted interest.
-    pub tax: i128,
-}
-
-impl Correction {
-    /// Returns the total amount that the correction moves, regardless of direction.
-    pub(crate) const fn gross_amount(self) -> u128 {
-        self.interest.unsigned_abs().saturating_add(self.tax.unsigned_abs())
-    }
-}
 
 /// An agreement command.
 #[derive(Clone, PartialEq, Eq, Debug)]

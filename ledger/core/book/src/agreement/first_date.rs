@@ -24,6 +24,6 @@ impl Book {
     /// Returns whether an operation opens a deposit and is expected to be accepted.
     pub fn is_deposit_opening_acceptable(&self, operation: &AgreementOperation) -> bool {
         let AgreementAction::OpenDeposit { product_id, renews } = operation.act else { return false };
-        self.plan_deposit_opening(operation, product_id, renews).is_ok()
+        self.plan_deposit_opening(operation.account_id, operation.effective_on, product_id, renews).is_ok()
     }
 }

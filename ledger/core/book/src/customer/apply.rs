@@ -2,9 +2,9 @@
 
 use crate::Book;
 use crate::account::AccountFlags;
-use crate::customer::{Customer, CustomerRecord, CustomerState, loan_debt_of};
+use crate::customer::{Customer, CustomerRecord, CustomerState};
+use crate::home::customer_id_of;
 use crate::home::{Home, home};
-use crate::loan::register::customer_id_of;
 use crate::quantity::{AccountId, AccountSlot};
 use crate::status::agreement::AgreementStatus as Status;
 
@@ -61,7 +61,7 @@ impl Book {
             if deposit.is_some_and(|index| self.deposits.record(index).is_open()) {
                 return Some(Status::CustomerHasADeposit);
             }
-            let lent = loan_debt_of(account_id, account.ledger, (&self.accounts, &self.loans));
+            let lent = self.loans.customer_debt(account_id, account.ledger, &self.accounts);
             if lent != 0
                 || self.microfinance.has_outstanding_takings_loan(slot)
                 || self.loans.register.has_unsettled_loan(customer_id_of(account_id))

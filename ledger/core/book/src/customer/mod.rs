@@ -13,13 +13,10 @@ mod apply;
 pub(crate) mod spending_change;
 
 use crate::account::Account;
-use crate::accounts::Accounts;
 use crate::codec::{FieldReader, FieldWriter};
 use crate::customer::spending_change::SpendingChange;
+use crate::home::customer_id_of;
 use crate::home::{Home, home};
-use crate::loan::loans::Loans;
-use crate::loan::money::Money;
-use crate::loan::register::{BorrowerKey, customer_id_of};
 use crate::quantity::{AccountId, AccountSlot, Amount, LedgerCode, Timestamp};
 use fen_terms::{Day, named};
 use std::collections::{BTreeMap, BTreeSet};
@@ -112,6 +109,21 @@ impl Customer {
         self.record = record.clone();
     }
 
+    /// Returns whether the customer's combined debt on accounts and loans in a currency may increase by this
+    /// amount. The accounts and loans are read only if the customer has a limit.
+    pub(crate) fn may_increase_debt(
+        &self,
+        ledger: LedgerCode,
+        increase: i128,
+        account_at: impl Fn(AccountSlot) -> Account,
+        loan_debt: impl FnOnce() -> i128,
+    ) -> bool {
+        let Some(limit) = self.record.owed_max.filter(|_| self.record.ledger == ledger) else { return true };
+        let owned = self.accounts.iter().map(|slot| account_at(*slot)).filter(|owned| owned.ledger == ledger);
+        let overdrawn = owned.map(|owned| available_balance(&owned).min(0)).fold(0, i128::saturating_sub);
+        overdrawn.saturating_add(loan_debt()).saturating_add(increase) <= saturating_signed_amount(limit)
+    }
+
     /// Counts a payment to others, or an amount returned to the customer.
     pub(crate) fn record_spending_change(&mut self, change: &SpendingChange) {
         // An account with its own spending rule gets here even if it has not been added to the customer's record.
@@ -130,37 +142,6 @@ impl Customer {
         };
         paid.record_spending(change.today, (change.paid.unwrap_or(0), returned), Some(change.counted_on));
     }
-}
-
-impl Customer {
-    /// Returns whether the customer's combined debt on accounts and loans in a currency may increase by this
-    /// amount.
-    pub(crate) fn may_increase_debt(
-        &self,
-        (accounts, loans): (&Accounts, &Loans),
-        account_at: &dyn Fn(AccountSlot) -> Account,
-        (account, ledger, increase): (AccountId, LedgerCode, i128),
-    ) -> bool {
-        let Some(limit) = self.record.owed_max.filter(|_| self.record.ledger == ledger) else { return true };
-        let owned = self.accounts.iter().map(|slot| account_at(*slot)).filter(|owned| owned.ledger == ledger);
-        let overdrawn = owned.map(|owned| available_balance(&owned).min(0)).fold(0, i128::saturating_sub);
-        let lent = loan_debt_of(account, ledger, (accounts, loans));
-        overdrawn.saturating_add(lent).saturating_add(increase) <= saturating_signed_amount(limit)
-    }
-}
-
-/// Returns a customer's debt on loans in a currency.
-pub(crate) fn loan_debt_of(
-    account: AccountId,
-    ledger: LedgerCode,
-    (accounts, loans): (&Accounts, &Loans),
-) -> i128 {
-    let products = loans.products.iter().filter(|(_, versions)| versions.current().ledger == ledger);
-    let lent = products.filter_map(|(product_id, _)| {
-        let borrower = BorrowerKey { product_id: *product_id, customer: customer_id_of(account) };
-        loans.register.principal_owed_by(borrower, accounts)
-    });
-    lent.map(Money::get).fold(0, i128::saturating_add)
 }
 
 impl DayAndYearSpending {
@@ -269,19 +250,6 @@ impl Customers {
         if let Some(entry) = self.by_number.get_mut(&customer_id_of(change.account)) {
             entry.record_spending_change(change);
         }
-    }
-
-    /// Returns whether the combined debt of the account's customer on accounts and loans may increase by this
-    /// amount.
-    pub(crate) fn may_increase_debt(
-        &self,
-        (accounts, loans): (&Accounts, &Loans),
-        account: AccountId,
-        ledger: LedgerCode,
-        increase: i128,
-    ) -> bool {
-        let Some(entry) = self.owner_of(account) else { return true };
-        entry.may_increase_debt((accounts, loans), &|slot| *accounts.get(slot), (account, ledger, increase))
     }
 
     pub(crate) fn write(&self, writer: &mut FieldWriter) {

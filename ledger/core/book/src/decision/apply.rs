@@ -1,13 +1,7 @@
-//! Applies credit decisions, the loans disbursed with them, and consent withdrawals to the book. Each is
-//! validated first, then written.
+//! Applies credit decisions and consent withdrawals to the book. Each is validated first, then written.
 
 use crate::Book;
-use crate::agreement::command::{TIMESTAMPS_PER_DECIDED_LOAN, TIMESTAMPS_PER_OPERATION};
-use crate::agreement::lending::DecidedLoan;
-use crate::bank_ids::Originator;
 use crate::decision::order::CreditDecision;
-use crate::outcome::TimestampedStatus;
-use crate::prefetch::Prefetch;
 use crate::quantity::{AccountId, Timestamp};
 use crate::status::agreement::AgreementStatus as Status;
 
@@ -15,38 +9,6 @@ use crate::status::agreement::AgreementStatus as Status;
 const NANOSECONDS_PER_DAY: u64 = 86_400_000_000_000;
 
 impl Book {
-    /// Records each decision and disburses its loan. Once the decision is recorded, the outcome is the loan's
-    /// own status.
-    pub(crate) fn record_decisions_and_disburse(
-        &mut self,
-        loans: Vec<DecidedLoan>,
-        last: Timestamp,
-        prefetch: &Prefetch,
-    ) -> Vec<TimestampedStatus<Status>> {
-        let count = u64::try_from(loans.len()).unwrap_or(u64::MAX);
-        let mut timestamp =
-            Timestamp::new(last.get().saturating_sub(count.saturating_mul(TIMESTAMPS_PER_DECIDED_LOAN)));
-        let mut outcomes = Vec::with_capacity(loans.len());
-        for mut loan in loans {
-            let decision_timestamp = Timestamp::new(timestamp.get().saturating_add(TIMESTAMPS_PER_OPERATION));
-            timestamp = Timestamp::new(timestamp.get().saturating_add(TIMESTAMPS_PER_DECIDED_LOAN));
-            let decision_status = loan.check_matches_decision().unwrap_or_else(|| {
-                self.record_decision(loan.account_id(), &loan.decision, decision_timestamp)
-            });
-            if decision_status == Status::Created {
-                self.record_agreement(&loan.to_decision_operation(), decision_timestamp);
-            }
-            outcomes.push(if matches!(decision_status, Status::Created | Status::Exists) {
-                let TimestampedStatus { timestamp, status } =
-                    self.apply_loan_operation(&mut loan.order, Originator::Client, timestamp, prefetch);
-                TimestampedStatus { timestamp, status: Status::Loan(status) }
-            } else {
-                TimestampedStatus { timestamp: decision_timestamp, status: decision_status }
-            });
-        }
-        outcomes
-    }
-
     pub(crate) fn record_decision(
         &mut self,
         account: AccountId,

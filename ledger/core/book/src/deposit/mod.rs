@@ -29,6 +29,7 @@ mod queries;
 pub mod register;
 pub mod sweep;
 mod up_to_date_cache;
+pub(crate) mod value_date;
 pub(crate) mod value_days;
 pub mod view;
 

@@ -6,7 +6,7 @@ use crate::account::AccountFlags;
 use crate::bank_ids::LOW_64_BITS_MASK;
 use crate::deposit::register::holder_balance;
 use crate::deposit::{INTEREST_CODE, PENALTY_CODE, TAX_CODE};
-use crate::loan::register::customer_id_of;
+use crate::home::customer_id_of;
 use crate::payment::plan::{BalanceEffect, SpendingKind, TransferPlan};
 use crate::payment::reversal::returned_payment;
 use crate::quantity::{AccountSlot, Timestamp};

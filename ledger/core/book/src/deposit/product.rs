@@ -4,6 +4,8 @@
 use crate::bank_ids::LOW_64_BITS_MASK;
 use crate::loan::control::product_bits_from_product_id;
 use crate::quantity::{AccountId, Amount, LedgerCode};
+use crate::status::agreement::AgreementStatus as Status;
+use fen_deposits::DepositStatus;
 use fen_deposits::DepositTerms;
 use fen_terms::{Day, Money};
 use std::collections::BTreeMap;
@@ -195,5 +197,32 @@ impl DepositProduct {
     /// Returns whether any field added after the original product format is set.
     pub(crate) fn has_extended_fields(&self) -> bool {
         self.charges.has_extended_fields() || self.dormant_after > 0
+    }
+}
+
+impl DepositProduct {
+    /// Returns the first validation rule that the product violates, independently of ledger state.
+    pub fn first_validation_error(&self) -> Option<Status> {
+        if self.id == 0 {
+            return Some(Status::IdMustNotBeZero);
+        }
+        if self.id == u128::MAX {
+            return Some(Status::IdMustNotBeIntMax);
+        }
+        if self.ledger.is_zero() {
+            return Some(Status::LedgerMustNotBeZero);
+        }
+        let change_tier_counts = self.terms.changes.iter().map(|change| change.tiers.len());
+        let introductory_tier_counts =
+            self.terms.introductory.iter().map(|introductory| introductory.tiers.len());
+        let held_rate_count = self.terms.held_rates.len();
+        let tiers = change_tier_counts
+            .chain(introductory_tier_counts)
+            .chain([held_rate_count])
+            .fold(self.terms.tiers.len(), usize::saturating_add);
+        if tiers > TIERS_MAX || self.terms.changes.len() > TIERS_MAX {
+            return Some(Status::Terms(DepositStatus::TooManyTiers));
+        }
+        self.terms.check().err().map(Status::Terms)
     }
 }

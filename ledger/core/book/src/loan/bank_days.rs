@@ -11,10 +11,8 @@
 //! Limits: 12 bytes per day in the checkpoint. Tested here and by the ledger's statement tests.
 
 use crate::quantity::{BusinessDate, NANOSECONDS_PER_SECOND, Timestamp};
-use crate::transfer::{
-    BACKDATED_ENTRY_CODE, BACKDATED_ENTRY_USER_DATA_MARKER, CLAIM_DUE_PAYMENT_CODE, RECOURSE_CODE,
-    RULE_REMAINDER_TRANSFER_CODE, Transfer, VALUE_DATE_USER_DATA_MARKER,
-};
+use crate::transfer::is_cross_shard_day_end_payment;
+use crate::transfer::{BACKDATED_ENTRY_CODE, BACKDATED_ENTRY_USER_DATA_MARKER, Transfer};
 use fen_terms::Day;
 
 const NANOSECONDS_PER_DAY: u64 = NANOSECONDS_PER_SECOND.saturating_mul(86_400);
@@ -36,12 +34,6 @@ pub fn calendar_day(timestamp: Timestamp) -> Day {
 fn end_of_calendar_day(day: Day) -> Timestamp {
     let days = u64::try_from(i64::from(day.number()).saturating_add(1)).unwrap_or(0);
     Timestamp::new(days.saturating_mul(NANOSECONDS_PER_DAY).saturating_sub(1))
-}
-
-/// Returns whether a transfer is a receivable, recourse or remainder that day-end requested with a value date.
-pub(crate) fn is_cross_shard_day_end_payment(record: &Transfer) -> bool {
-    matches!(record.code.get(), CLAIM_DUE_PAYMENT_CODE | RECOURSE_CODE | RULE_REMAINDER_TRANSFER_CODE)
-        && record.user_data_64 == VALUE_DATE_USER_DATA_MARKER
 }
 
 /// Returns a transfer's explicit value date. Loan transfers, backdated entries and cross-shard payments of

@@ -14,12 +14,16 @@ use super::position::{compute_loan_position, next_position_change_date};
 use super::product::{PRODUCTS_MAX, Product, ProductId};
 use super::product_status::ProductStatus;
 pub use super::record::Loan;
-use super::register::{CreditLineState, LoanRecord, LoanRegister, LoanSlot, customer_id_of, to_usize};
+use super::register::BorrowerKey;
+use super::register::{CreditLineState, LoanRecord, LoanRegister, LoanSlot, to_usize};
 use super::status::LoanStatus;
 use super::unbilled::{ProductUnbilledInterest, UnbilledAccrual};
 use crate::accounts::Accounts;
 use crate::behaviour::Behaviour;
-use crate::quantity::{AccountId, AccountSlot, BusinessDate, Timestamp};
+use crate::home::customer_id_of;
+use crate::quantity::AccountId;
+use crate::quantity::LedgerCode;
+use crate::quantity::{AccountSlot, BusinessDate, Timestamp};
 use fen_terms::{Day, Rate};
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
@@ -86,6 +90,16 @@ pub struct Loans {
 }
 
 impl Loans {
+    /// Returns the principal that the customer of an account owes in a currency.
+    pub(crate) fn customer_debt(&self, account: AccountId, ledger: LedgerCode, accounts: &Accounts) -> i128 {
+        let products = self.products.iter().filter(|(_, versions)| versions.current().ledger == ledger);
+        let lent = products.filter_map(|(product_id, _)| {
+            let borrower = BorrowerKey { product_id: *product_id, customer: customer_id_of(account) };
+            self.register.principal_owed_by(borrower, accounts)
+        });
+        lent.map(Money::get).fold(0, i128::saturating_add)
+    }
+
     /// Returns the business date.
     pub fn business_date(&self) -> Option<BusinessDate> {
         self.business_date.map(|day| BusinessDate::new(day.number()))

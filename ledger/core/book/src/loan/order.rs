@@ -168,6 +168,15 @@ pub enum LoanAction {
     },
 }
 
+/// The direction in which a loan event moves its amount.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum PaymentDirection {
+    /// The amount moves from the customer's account to the loan.
+    Collected,
+    /// The amount moves from the loan to the customer's account.
+    PaidOut,
+}
+
 /// A change to a loan's schedule. Normally it specifies exactly one of a due date shift, a rate or a number of
 /// instalments. With `first_due_on`, the balance is instead restructured into `periods` instalments from that
 /// date, with a new rate and period if specified. With `is_reamortisation`, the arrears are spread over the
@@ -242,6 +251,28 @@ impl LoanAction {
             | Self::ChargeOff
             | Self::WriteOff
             | Self::Sell { .. } => None,
+        }
+    }
+
+    /// Returns the direction in which the action moves its amount, if it moves money.
+    pub const fn payment_direction(&self) -> Option<PaymentDirection> {
+        match self {
+            Self::Repay { .. } | Self::Prepay { .. } | Self::Recover { .. } | Self::Settle { .. } => {
+                Some(PaymentDirection::Collected)
+            }
+            Self::Disburse(_) | Self::Chargeback { .. } | Self::Refund { .. } => {
+                Some(PaymentDirection::PaidOut)
+            }
+            Self::OpenLine(_)
+            | Self::Charge { .. }
+            | Self::Waive { .. }
+            | Self::Reverse { .. }
+            | Self::Reschedule(_)
+            | Self::ChargeOff
+            | Self::WriteOff
+            | Self::Sell { .. }
+            | Self::SellAt { .. }
+            | Self::WaiveDebt { .. } => None,
         }
     }
 

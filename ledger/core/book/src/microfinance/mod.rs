@@ -27,6 +27,7 @@ pub(crate) mod takings_account;
 pub(crate) mod terms;
 pub mod view;
 
+pub use crate::outcome::TIMESTAMPS_PER_TRANSFER_WITH_TAKINGS;
 pub use crate::status::microfinance::MicrofinanceStatus;
 pub use action::{CollateralKind, GROUP_MEMBERS_MAX, MicrofinanceAction, ProvisionCoverPolicy};
 pub use register::MicrofinanceRegister;
@@ -49,10 +50,6 @@ pub const PROVISION_CODE: u16 = 9_506;
 pub const CROSS_SHARD_GUARANTEE_PAYMENT_CODE: u16 = 9_507;
 /// The code of the refund of a loan payment to an account on another shard.
 pub const CROSS_SHARD_REFUND_CODE: u16 = 9_508;
-
-/// The number of timestamps per transfer in a book that has takings loans: three for a refund before the
-/// transfer, its own, and four for a repayment after it.
-pub const TIMESTAMPS_PER_TRANSFER_WITH_TAKINGS: usize = 8;
 
 /// The number of timestamps per operation, enough for a loan event for each member of a group.
 pub(crate) const TIMESTAMPS_PER_MICROFINANCE_ACTION: u64 = 1_024;

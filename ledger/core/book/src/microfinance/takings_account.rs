@@ -6,8 +6,8 @@
 
 use super::takings::TakingsLoan;
 use super::terms::{LEDGER_POSTING_CODES, share_of_sale};
+use crate::home::customer_id_of;
 use crate::loan::money::Money;
-use crate::loan::register::customer_id_of;
 use crate::payment::reversal::is_reversal;
 use crate::quantity::{Timestamp, TransferId};
 use crate::transfer::{Transfer, TransferFlags};

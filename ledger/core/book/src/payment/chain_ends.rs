@@ -1,7 +1,6 @@
 //! Resolves entire chains of pending transfers atomically: all transfers are posted or voided, or none is.
 
 use crate::Book;
-use crate::account_opening::ChainEnd;
 use crate::outcome::{ChainOutcome, EVENTS_MAX, TimestampedStatus};
 use crate::payment::batch::TransferBatch;
 use crate::payment::pendings::Pending;
@@ -10,6 +9,25 @@ use crate::prefetch::Prefetch;
 use crate::quantity::{Amount, Timestamp, TransferId};
 use crate::status::CreateTransferStatus;
 use crate::transfer::{Transfer, TransferFlags};
+use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout};
+
+/// Atomically posts or voids the open pending transfers that one linked chain created.
+///
+/// The resolving transfers get the ids `id`, `id + 1`, ... in chain order. A retry returns `exists`.
+#[derive(Clone, Copy, Default, PartialEq, Eq, Debug, FromBytes, IntoBytes, Immutable, KnownLayout)]
+#[repr(C)]
+pub struct ChainEnd {
+    /// The id of the first resolving transfer.
+    pub id: TransferId,
+    /// The id of any open pending transfer in the chain.
+    pub pending_id: TransferId,
+    /// The chain's resolution: [`TransferFlags::POST_PENDING_TRANSFER`] or [`TransferFlags::VOID_PENDING_TRANSFER`].
+    pub flags: TransferFlags,
+    /// Reserved space, which must be zero.
+    pub reserved: [u16; 7],
+}
+
+const _: () = assert!(size_of::<ChainEnd>() == 48);
 
 impl Book {
     /// Resolves each event's chain with one linked chain of posts or voids; see [`ChainEnd`].

@@ -18,3 +18,5 @@ pub(crate) mod plan;
 mod post;
 mod recorded;
 pub mod reversal;
+
+pub use chain_ends::ChainEnd;

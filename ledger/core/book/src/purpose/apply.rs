@@ -6,9 +6,8 @@ use crate::account::{Account, AccountFlags};
 use crate::bank_ids::bank_generated_transfer_id;
 use crate::customer::spending_change::SpendingChange;
 use crate::day_end_task::DayEndTask;
+use crate::home::customer_id_of;
 use crate::home::{Home, Slots, home};
-use crate::loan::register::customer_id_of;
-use crate::payment::batch::{InternalTransferBatch, run};
 use crate::prefetch::Prefetch;
 use crate::purpose::RULE_REMAINDER_TRANSFER_CODE;
 use crate::purpose::register::{AccountHold, AccountRestrictions, HOLDS_MAX, SpendingRuleRemainderPayment};
@@ -324,7 +323,7 @@ impl Book {
                 code: Code::new(RULE_REMAINDER_TRANSFER_CODE),
                 ..Transfer::default()
             };
-            run::<InternalTransferBatch>(self, &[transfer], *timestamp, prefetch);
+            self.post_bank_transfers(&[transfer], *timestamp, prefetch);
         }
         if has_queued && counts_queued { budget } else { count }
     }

@@ -1,7 +1,6 @@
 //! The reasons for rejecting a deposit product or an agreement, in the order in which they are checked. The
 //! numeric codes never change.
 
-use crate::deposit::product::{DepositProduct, TIERS_MAX};
 use crate::loan::status::LoanStatus;
 use crate::microfinance::MicrofinanceStatus;
 use crate::status::CreateTransferStatus;
@@ -144,33 +143,5 @@ named! {
         Terms(DepositStatus) = 10_000;
         /// The status of an operation on a takings loan or on security. Codes start at 5,000.
         Microfinance(MicrofinanceStatus) = 5_000;
-    }
-}
-
-impl DepositProduct {
-    /// Returns the first validation rule that the product violates, independently of ledger state.
-    pub fn first_validation_error(&self) -> Option<AgreementStatus> {
-        use AgreementStatus as Status;
-        if self.id == 0 {
-            return Some(Status::IdMustNotBeZero);
-        }
-        if self.id == u128::MAX {
-            return Some(Status::IdMustNotBeIntMax);
-        }
-        if self.ledger.is_zero() {
-            return Some(Status::LedgerMustNotBeZero);
-        }
-        let change_tier_counts = self.terms.changes.iter().map(|change| change.tiers.len());
-        let introductory_tier_counts =
-            self.terms.introductory.iter().map(|introductory| introductory.tiers.len());
-        let held_rate_count = self.terms.held_rates.len();
-        let tiers = change_tier_counts
-            .chain(introductory_tier_counts)
-            .chain([held_rate_count])
-            .fold(self.terms.tiers.len(), usize::saturating_add);
-        if tiers > TIERS_MAX || self.terms.changes.len() > TIERS_MAX {
-            return Some(Status::Terms(DepositStatus::TooManyTiers));
-        }
-        self.terms.check().err().map(Status::Terms)
     }
 }

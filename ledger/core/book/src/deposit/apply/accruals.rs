@@ -4,7 +4,6 @@ use crate::Book;
 use crate::bank_ids::bank_generated_transfer_id;
 use crate::deposit::ACCRUED_CODE;
 use crate::deposit::product::{DepositRole, deposit_control_account};
-use crate::payment::batch::{InternalTransferBatch, run};
 use crate::prefetch::Prefetch;
 use crate::quantity::{Amount, Code, Timestamp};
 use crate::status::CreateTransferStatus;
@@ -216,7 +215,7 @@ impl Book {
         // If an account rejects the posting because it is closed or would overflow, the next day-end posts
         // the amount.
         for (side, outcome) in
-            posted_sides.into_iter().zip(run::<InternalTransferBatch>(self, &transfers, *timestamp, prefetch))
+            posted_sides.into_iter().zip(self.post_bank_transfers(&transfers, *timestamp, prefetch))
         {
             if outcome.status == CreateTransferStatus::Created {
                 posted[side] = earned[side];

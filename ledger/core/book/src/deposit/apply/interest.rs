@@ -8,7 +8,6 @@ use crate::day_end_task::DayEndTask;
 use crate::deposit::product::{DepositRole, deposit_control_account};
 use crate::deposit::register::{DepositRecord, day_from_number};
 use crate::deposit::{CHARGES_CODE, INTEREST_CODE, PENALTY_CODE, TAX_CODE};
-use crate::payment::batch::{InternalTransferBatch, run};
 use crate::prefetch::Prefetch;
 use crate::quantity::{AccountId, Amount, Code, Timestamp};
 use crate::status::CreateTransferStatus;
@@ -120,7 +119,7 @@ impl Book {
             flags: if is_balancing { TransferFlags::BALANCING_DEBIT } else { TransferFlags::NONE },
             ..Transfer::default()
         };
-        run::<InternalTransferBatch>(self, &[transfer], *timestamp, prefetch);
+        self.post_bank_transfers(&[transfer], *timestamp, prefetch);
     }
 
     /// Builds the complete history of a term deposit up to a day.
@@ -417,7 +416,7 @@ impl Book {
         *timestamp = Timestamp::new(
             timestamp.get().saturating_add(u64::try_from(transfers.len()).unwrap_or(u64::MAX)),
         );
-        let outcomes = run::<InternalTransferBatch>(self, &transfers, *timestamp, prefetch);
+        let outcomes = self.post_bank_transfers(&transfers, *timestamp, prefetch);
         let is_posted = outcomes.iter().all(|outcome| outcome.status == CreateTransferStatus::Created);
         if is_posted {
             let record = self.deposits.record_mut(index);

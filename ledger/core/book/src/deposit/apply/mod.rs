@@ -11,13 +11,12 @@ mod value_dates;
 
 use crate::Book;
 use crate::account::{Account, AccountFlags};
-use crate::account_opening::create::AccountBatch;
-use crate::agreement::command::AgreementOperation;
 use crate::deposit::PRODUCTS_MAX;
 use crate::deposit::product::{DepositProduct, DepositRole, deposit_control_account};
 use crate::deposit::register::{DepositRecord, FLAG_OPEN, FLAG_RENEWS_AT_MATURITY, NO_PROCESSING_DAY};
-use crate::payment::batch::run;
 use crate::prefetch::Prefetch;
+use crate::quantity::AccountId;
+use crate::quantity::BusinessDate;
 use crate::quantity::{AccountSlot, Code, Timestamp};
 use crate::status::CreateTransferStatus;
 use crate::status::agreement::AgreementStatus as Status;
@@ -75,7 +74,7 @@ impl Book {
             return Status::TooManyProducts;
         }
         if self.deposits.current_product_version(product.id).is_none() {
-            run::<AccountBatch>(self, &accounts, last, prefetch);
+            self.create_accounts(&accounts, last, prefetch);
         }
         self.record_deposit_product(&product, last);
         self.deposits.prepare_product_change(&product, self.loans.today());
@@ -106,15 +105,17 @@ impl Book {
 
     pub(crate) fn open_deposit(
         &mut self,
-        operation: &AgreementOperation,
+        account_id: AccountId,
+        effective_on: BusinessDate,
         product_id: u128,
         renews_at_maturity: bool,
         previous_timestamp: Timestamp,
     ) -> Status {
-        let opening = match self.plan_deposit_opening(operation, product_id, renews_at_maturity) {
-            Ok(opening) => opening,
-            Err(status) => return status,
-        };
+        let opening =
+            match self.plan_deposit_opening(account_id, effective_on, product_id, renews_at_maturity) {
+                Ok(opening) => opening,
+                Err(status) => return status,
+            };
         let DepositOpeningPlan { account_slot, product_version_index, opened_on: on, renews_at_maturity } =
             opening;
         self.begin_business_date(
@@ -151,13 +152,14 @@ impl Book {
 
     pub(crate) fn plan_deposit_opening(
         &self,
-        operation: &AgreementOperation,
+        account_id: AccountId,
+        effective_on: BusinessDate,
         product_id: u128,
         renews: bool,
     ) -> Result<DepositOpeningPlan, Status> {
         let (product_version_index, product) =
             self.deposits.current_product_version(product_id).ok_or(Status::ProductNotFound)?;
-        let account_slot = self.accounts.slot_of(operation.account_id).ok_or(Status::AccountNotFound)?;
+        let account_slot = self.accounts.slot_of(account_id).ok_or(Status::AccountNotFound)?;
         let account = self.accounts.get(account_slot);
         if account.ledger != product.ledger {
             return Err(Status::AccountMustHaveTheProductsLedger);
@@ -165,7 +167,7 @@ impl Book {
         if account.flags.contains(AccountFlags::CLOSED) {
             return Err(Status::AccountAlreadyClosed);
         }
-        let on = self.deposit_operation_date(operation);
+        let on = self.deposit_operation_date(effective_on);
         if let Some(index) = self
             .deposits
             .index_of_account(account_slot)
@@ -178,7 +180,7 @@ impl Book {
             return Err(if is_identical { Status::Exists } else { Status::AccountIsADeposit });
         }
         if self.behaviour().rejects_deposits_of_closed_customers()
-            && self.account_restrictions.customers.is_closed(operation.account_id)
+            && self.account_restrictions.customers.is_closed(account_id)
         {
             return Err(Status::Payment(CreateTransferStatus::CustomerIsClosed));
         }
@@ -201,8 +203,8 @@ impl Book {
 
     /// Returns the date of an operation, which must be the business date. A bank's first operation sets that
     /// date.
-    fn deposit_operation_date(&self, operation: &AgreementOperation) -> Result<Day, Status> {
-        let requested = Some(operation.effective_on.get()).filter(|number| *number != 0);
+    fn deposit_operation_date(&self, effective_on: BusinessDate) -> Result<Day, Status> {
+        let requested = Some(effective_on.get()).filter(|number| *number != 0);
         let requested =
             requested.map(|number| Day::from_number(number).ok_or(Status::DateOutOfRange)).transpose()?;
         match (self.loans.business_date, requested) {
@@ -215,11 +217,12 @@ impl Book {
 
     pub(crate) fn close_deposit(
         &mut self,
-        operation: &AgreementOperation,
+        account_id: AccountId,
+        effective_on: BusinessDate,
         previous_timestamp: Timestamp,
         prefetch: &Prefetch,
     ) -> Status {
-        let Some(slot) = self.accounts.slot_of(operation.account_id) else { return Status::AccountNotFound };
+        let Some(slot) = self.accounts.slot_of(account_id) else { return Status::AccountNotFound };
         let Some(index) = self.deposits.index_of_account(slot) else { return Status::DepositNotFound };
         if !self.deposits.record(index).is_open() {
             return Status::Exists;
@@ -227,7 +230,7 @@ impl Book {
         if self.deposits.is_dormant(slot) {
             return Status::DepositIsDormant;
         }
-        let today = match self.deposit_operation_date(operation) {
+        let today = match self.deposit_operation_date(effective_on) {
             Ok(today) => today,
             Err(status) => return status,
         };

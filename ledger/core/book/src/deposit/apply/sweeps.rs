@@ -7,7 +7,6 @@ use crate::customer::{CustomerState, available_balance, saturating_signed_amount
 use crate::day_end_task::DayEndTask;
 use crate::deposit::sweep::{SWEEP_CODE, Sweep, SweepEntry};
 use crate::home::{Home, home};
-use crate::payment::batch::{InternalTransferBatch, run};
 use crate::prefetch::Prefetch;
 use crate::quantity::{AccountId, AccountSlot, Amount, Code, Timestamp};
 use crate::status::CreateTransferStatus;
@@ -171,7 +170,7 @@ impl Book {
             code: Code::new(SWEEP_CODE),
             ..Transfer::default()
         };
-        let outcomes = run::<InternalTransferBatch>(self, &[transfer], *timestamp, prefetch);
+        let outcomes = self.post_bank_transfers(&[transfer], *timestamp, prefetch);
         let is_swept = outcomes.iter().all(|outcome| outcome.status == CreateTransferStatus::Created);
         // Activity on either account counts as activity on both.
         let last_activity_on = [deposit_index, agreement.target_deposit_index]

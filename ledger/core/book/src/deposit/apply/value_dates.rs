@@ -23,16 +23,17 @@
 use super::interest::DepositAmountsToPost;
 use super::periods::day_before;
 use crate::Book;
-use crate::agreement::command::{AgreementOperation, Correction};
 use crate::bank_ids::is_bank_generated_id;
 use crate::deposit::paid_interest::{NonEarningInterestState, ValueDateChange};
 use crate::deposit::register::{day_from_number, holder_balance};
-use crate::loan::bank_days::{explicit_value_date, is_cross_shard_day_end_payment};
+use crate::deposit::value_date::{Correction, ValueDateRequest};
+use crate::loan::bank_days::explicit_value_date;
 use crate::payment::clearing::{POSTING_STEPS, posting_step_ids};
 use crate::payment::reversal::returned_payment;
 use crate::prefetch::Prefetch;
 use crate::quantity::{AccountId, Timestamp, TransferId};
 use crate::status::agreement::AgreementStatus as Status;
+use crate::transfer::is_cross_shard_day_end_payment;
 use crate::transfer::{Transfer, TransferFlags};
 use fen_deposits::{
     BalanceRule, Compounding, Deposit, DepositStatus, DepositTerms, InterestPosting, Movement, PostingKind,
@@ -123,18 +124,18 @@ impl Book {
     /// Sets the value date of a transfer on a deposit.
     pub(crate) fn set_transfer_value_date(
         &mut self,
-        operation: &AgreementOperation,
-        (transfer_id, value_on, correction): (TransferId, Day, Option<Correction>),
+        account_id: AccountId,
+        ValueDateRequest { transfer_id, value_on, correction }: ValueDateRequest,
         before: Timestamp,
         prefetch: &Prefetch,
     ) -> Status {
-        let Some(slot) = self.accounts.slot_of(operation.account_id) else { return Status::AccountNotFound };
+        let Some(slot) = self.accounts.slot_of(account_id) else { return Status::AccountNotFound };
         let open = self
             .deposits
             .index_of_account(slot)
             .filter(|deposit_index| self.deposits.record(*deposit_index).is_open());
         let Some(deposit_index) = open else { return Status::DepositNotFound };
-        let movement_change = self.posted_net_credit(operation.account_id, transfer_id, prefetch);
+        let movement_change = self.posted_net_credit(account_id, transfer_id, prefetch);
         let Some((amount, transfer_record)) = movement_change else {
             return Status::TransferNotFound;
         };

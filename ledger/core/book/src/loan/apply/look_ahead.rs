@@ -8,8 +8,9 @@
 use super::precalculation::PrecalculatedLoan;
 use crate::Book;
 use crate::bank_ids::bank_generated_transfer_id;
+use crate::home::customer_id_of;
 use crate::loan::order::{LoanAction, LoanOperation, Opening};
-use crate::loan::register::{BorrowerKey, LoanSlot, customer_id_of};
+use crate::loan::register::{BorrowerKey, LoanSlot};
 use crate::loan::timestamps::TIMESTAMPS_PER_EVENT;
 use crate::quantity::{Timestamp, TransferId};
 use crate::slots::hash_of;

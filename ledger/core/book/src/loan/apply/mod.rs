@@ -11,7 +11,6 @@ mod sale;
 
 use crate::Book;
 use crate::account::{Account, AccountFlags};
-use crate::account_opening::create::AccountBatch;
 use crate::bank_ids::Originator;
 use crate::loan::codes::{CONTROL_CODE, EVENT_CODE};
 use crate::loan::command::{DECODE_INVARIANT_MESSAGE, LoanCommand, LoanOperationDecoder, LoanReply};
@@ -26,7 +25,6 @@ use crate::loan::register::LoanSlot;
 use crate::loan::status::LoanStatus;
 use crate::loan::timestamps::TIMESTAMPS_PER_EVENT;
 use crate::outcome::TimestampedStatus;
-use crate::payment::batch::run;
 use crate::prefetch::Prefetch;
 use crate::quantity::{AccountSlot, Amount, Code, Timestamp, TransferId};
 use fen_terms::Day;
@@ -84,7 +82,7 @@ impl Book {
                     ..Account::default()
                 })
                 .collect();
-            run::<AccountBatch>(self, &accounts, last, prefetch);
+            self.create_accounts(&accounts, last, prefetch);
         }
         let registered = self.loans.register_product(product, &self.accounts);
         registered.expect("an activated product has its control accounts");

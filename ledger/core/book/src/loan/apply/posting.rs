@@ -17,7 +17,7 @@ use crate::loan::control::{
 use crate::loan::money::Money;
 use crate::loan::product::ProductId;
 use crate::loan::status::LoanStatus;
-use crate::payment::batch::{InternalTransferBatch, plan_as_one_chain, run};
+use crate::payment::batch::{InternalTransferBatch, plan_as_one_chain};
 use crate::payment::plan::{BalanceEffect, PlanningView, SpendingKind, TransferPlan};
 use crate::prefetch::Prefetch;
 use crate::quantity::{AccountSlot, Amount, Code, LedgerCode, Timestamp, TransferId};
@@ -188,7 +188,7 @@ impl Book {
         prefetch: &Prefetch,
     ) -> Result<(), LoanStatus> {
         let transfers = chain.build_transfers(self);
-        let outcomes = run::<InternalTransferBatch>(self, &transfers, last, prefetch);
+        let outcomes = self.post_bank_transfers(&transfers, last, prefetch);
         let rejection = outcomes.iter().map(|outcome| outcome.status).find(|status| {
             !matches!(status, CreateTransferStatus::Created | CreateTransferStatus::LinkedEventFailed)
         });

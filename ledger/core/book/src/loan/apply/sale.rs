@@ -2,13 +2,11 @@
 
 use crate::Book;
 use crate::account::Account;
-use crate::account_opening::create::AccountBatch;
 use crate::loan::control::{Role, TransferLeg};
 use crate::loan::plan::LoanPlan;
 use crate::loan::sale::{SALE_RESULT_CODE, sale_result_account};
 use crate::loan::status::LoanStatus;
 use crate::loan::timestamps::TIMESTAMPS_PER_EVENT;
-use crate::payment::batch::run;
 use crate::prefetch::Prefetch;
 use crate::quantity::{Code, Timestamp};
 
@@ -35,7 +33,7 @@ impl Book {
         let (id, code) = (sale_result_account(ledger), Code::new(SALE_RESULT_CODE));
         if self.accounts.slot_of(id).is_none() {
             let first = Timestamp::new(last.get().saturating_add(1).saturating_sub(TIMESTAMPS_PER_EVENT));
-            run::<AccountBatch>(self, &[Account { id, ledger, code, ..Account::default() }], first, prefetch);
+            self.create_accounts(&[Account { id, ledger, code, ..Account::default() }], first, prefetch);
         }
         let result = self.accounts.slot_of(id).filter(|slot| {
             let account = self.accounts.get(*slot);

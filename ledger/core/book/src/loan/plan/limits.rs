@@ -5,12 +5,13 @@ use super::LoanPlanner;
 use super::state::events_through;
 use crate::bank_ids::Originator;
 use crate::customer::CustomerState;
+use crate::home::customer_id_of;
 use crate::loan::event::EventKind;
 use crate::loan::money::Money;
 use crate::loan::order::{LoanAction, LoanOperation};
 use crate::loan::product::{Product, ProductId};
 use crate::loan::record::Loan;
-use crate::loan::register::{BorrowerKey, customer_id_of};
+use crate::loan::register::BorrowerKey;
 use crate::loan::row::RowKind;
 use crate::loan::status::LoanStatus as Status;
 use crate::quantity::AccountId;
@@ -156,8 +157,12 @@ impl LoanPlanner<'_> {
             if entry.is_some_and(|entry| entry.record.state != CustomerState::Active) {
                 return Err(Status::CustomerMayNotBorrow);
             }
-            let (parties, exposure_increase) = ((self.accounts, self.loans), draw.exposure_increase.get());
-            if !customers.may_increase_debt(parties, draw.account_id, product.ledger, exposure_increase) {
+            let account_at = |slot| *self.accounts.get(slot);
+            let loan_debt = || self.loans.customer_debt(draw.account_id, product.ledger, self.accounts);
+            let increase = draw.exposure_increase.get();
+            if entry.is_some_and(|entry| {
+                !entry.may_increase_debt(product.ledger, increase, account_at, loan_debt)
+            }) {
                 return Err(Status::ExceedsCustomerOwedMax);
             }
         }

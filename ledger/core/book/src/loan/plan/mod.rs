@@ -16,13 +16,13 @@ use crate::loan::control::{Position, Role, control_account};
 use crate::loan::event::{Event, EventId, EventKind};
 use crate::loan::loans::{LoanEvaluation, Loans};
 use crate::loan::money::Money;
+use crate::loan::order::PaymentDirection;
 use crate::loan::order::{LoanAction, LoanOperation, event_kind};
 use crate::loan::product::{Product, ProductId};
 use crate::loan::record::Loan;
 use crate::loan::register::LoanSlot;
 use crate::loan::status::LoanStatus as Status;
 use crate::loan::unbilled::UnbilledAccrual;
-use crate::operations::LoanPaymentDirection;
 use crate::purpose::register::AccountRestrictionRegister;
 use crate::quantity::{AccountId, AccountSlot, Timestamp};
 use fen_terms::Day;
@@ -303,8 +303,7 @@ impl LoanPlanner<'_> {
         if is_repricing || matches!(reversed.act, LoanAction::Reverse { .. }) {
             return Err(Status::EventNotReversible);
         }
-        let direction =
-            reversed.act.operation().spec().payment.map(|payment| payment == LoanPaymentDirection::PaidOut);
+        let direction = reversed.act.payment_direction();
         if self.loans.register.events.record(event).is_reversed != 0 {
             return Err(Status::EventAlreadyReversed);
         }
@@ -317,7 +316,7 @@ impl LoanPlanner<'_> {
         // Only a credit can be completed later: the other shard could reject a debit for lack of funds.
         let clearing = self
             .clearing_for_remote_payee(account, loan.account_id, self.loans.product_of(&loan))
-            .filter(|_| direction == Some(false));
+            .filter(|_| direction == Some(PaymentDirection::Collected));
         let remote_payee = clearing.map(|_| account);
         let account = clearing.or_else(|| self.accounts.slot_of(account)).ok_or(Status::AccountNotFound)?;
         let mut loan = loan.into_owned();
@@ -342,7 +341,8 @@ impl LoanPlanner<'_> {
             self.loans.evaluate_within_subsidy_cap(&mut loan, product, today).map_err(reversal_status)?;
         let is_draw = matches!(reversed.act, LoanAction::Disburse(_));
         let moved = if is_draw { net_disbursement(&loan, amount) } else { amount };
-        let external = direction.map(|is_debit| (account, if is_debit { moved } else { -moved }));
+        let external = direction
+            .map(|direction| (account, if direction == PaymentDirection::PaidOut { moved } else { -moved }));
         let plan = LoanPlan::for_expanded_loan(loan, &evaluation, external, Some(event_id), today);
         Ok(LoanPlan { remote_payee, ..plan })
     }
@@ -356,8 +356,8 @@ impl LoanPlanner<'_> {
         let slot = self.loans.register.slot_of(operation.loan_id).ok_or(Status::LoanNotFound)?;
         let agreement = self.loans.register.agreement(slot);
         let product = self.loans.product_at_version(agreement.product_id, agreement.product_version);
-        let signed = |payment| if payment == LoanPaymentDirection::Collected { amount } else { -amount };
-        let moved = operation.act.account().zip(operation.act.operation().spec().payment.map(signed));
+        let signed = |payment| if payment == PaymentDirection::Collected { amount } else { -amount };
+        let moved = operation.act.account().zip(operation.act.payment_direction().map(signed));
         let mut remote_payee = None;
         let external_account_change = match moved {
             // The loan's own account needs no lookup.

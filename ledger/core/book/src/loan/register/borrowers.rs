@@ -5,16 +5,9 @@
 //! loans has no list. The lists are derived from the loan records and are not stored in checkpoints.
 
 use super::LoanSlot;
-use crate::quantity::AccountId;
 use crate::slots::{BulkLoader, DuplicateHashPolicy, LoadedIndex, SlotIndex, StoredIndex, hash_of};
 
 const END_OF_LIST: LoanSlot = LoanSlot::MAX;
-
-/// Returns the customer of an account: the upper half of its id, or the entire id if that half is zero.
-pub(crate) fn customer_id_of(account: AccountId) -> u128 {
-    let upper = account.get() >> 64;
-    if upper == 0 { account.get() } else { upper }
-}
 
 /// A borrower of a product, identified by the product id and the customer.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]

@@ -14,6 +14,8 @@ mod blobs;
 mod borrowers;
 mod calendar;
 mod events;
+#[cfg(feature = "fault-injection")]
+pub(crate) mod fault_injection;
 mod packing;
 mod record;
 mod restored_loans;
@@ -23,7 +25,7 @@ mod unsettled;
 
 pub(crate) use agreements::{InternedLoanAgreements, LoanAgreement};
 pub(crate) use blobs::BlobStore;
-pub(crate) use borrowers::{BorrowerKey, OpenLoansByBorrower, customer_id_of};
+pub(crate) use borrowers::{BorrowerKey, OpenLoansByBorrower};
 pub(crate) use calendar::LoanDayEndSchedule;
 pub(crate) use events::LoanEventStore;
 pub(crate) use record::{
@@ -39,6 +41,7 @@ use super::order::{LoanAction, LoanId, LoanOperation, Opening, event_kind};
 use super::record::Loan;
 use crate::accounts::Accounts;
 use crate::behaviour::Behaviour;
+use crate::home::customer_id_of;
 use crate::packed::PackedIndex;
 use crate::quantity::{AccountSlot, Amount, BusinessDate, Timestamp};
 use crate::slots::{SlotIndex, hash_of};

@@ -1,9 +1,10 @@
 //! Collects what a restart derives from the loan records, while each page is in the CPU cache. The agreements and
 //! the size of the other tables are known only later, so the records are validated at the end, from this summary.
 
-use super::borrowers::{BorrowerKey, OpenLoansByBorrower, customer_id_of};
+use super::borrowers::{BorrowerKey, OpenLoansByBorrower};
 use super::record::{EventSlot, LoanRecord};
 use super::{InternedLoanAgreements, LoanSlot, to_usize};
+use crate::home::customer_id_of;
 use crate::quantity::AccountId;
 use crate::restored_index::RestoreIndexBuilder;
 use crate::slots::{DuplicateHashPolicy, hash_of};

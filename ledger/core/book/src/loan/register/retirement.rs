@@ -7,8 +7,9 @@
 #![allow(clippy::arithmetic_side_effects, reason = "slots and page numbers are bounded by a table's length")]
 
 use super::record::STORAGE_FORM_BLOB;
-use super::{EventRecord, LoanRecord, LoanRegister, LoanSlot, customer_id_of, to_usize};
+use super::{EventRecord, LoanRecord, LoanRegister, LoanSlot, to_usize};
 use crate::accounts::Accounts;
+use crate::home::customer_id_of;
 use crate::loan::loans::Loans;
 use crate::loan::record::Loan;
 use crate::pages::{AnyTieredTable, per_page};

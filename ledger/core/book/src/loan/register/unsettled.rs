@@ -4,7 +4,8 @@
 //! **Invariant.** The list contains exactly those of these loans that have no compact state. It is derived
 //! from the loans and is not stored in checkpoints.
 
-use super::{LoanRegister, LoanSlot, customer_id_of, to_usize};
+use super::{LoanRegister, LoanSlot, to_usize};
+use crate::home::customer_id_of;
 use crate::loan::control::Role;
 use crate::loan::record::Loan;
 

@@ -2,12 +2,13 @@
 //! provisions for secured loans. Reconciles both with the control accounts.
 
 use crate::Book;
+use crate::home::customer_id_of;
 use crate::loan::classes::Class;
 use crate::loan::control::{Position, Role};
 use crate::loan::money::Money;
 use crate::loan::portfolio::{AGEING_BUCKETS, LoanGroupTotals, Portfolio, ProductPortfolio};
 use crate::loan::product::ProductId;
-use crate::loan::register::{BorrowerKey, customer_id_of};
+use crate::loan::register::BorrowerKey;
 use crate::microfinance::view::TakingsLoanSummary;
 use std::collections::{BTreeMap, BTreeSet};
 

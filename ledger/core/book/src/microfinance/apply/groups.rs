@@ -4,8 +4,8 @@
 use super::lookups::SecuredLoanSummary;
 use super::{OperationResult, require};
 use crate::Book;
+use crate::home::customer_id_of;
 use crate::loan::order::LoanId;
-use crate::loan::register::customer_id_of;
 use crate::microfinance::MicrofinanceStatus as Status;
 use crate::microfinance::security::JointLiabilityGroup;
 use crate::quantity::{AccountId, LedgerCode};

@@ -11,11 +11,12 @@ mod security;
 mod takings;
 
 use crate::Book;
-use crate::agreement::command::AgreementOperation;
 use crate::loan::status::LoanStatus;
 use crate::microfinance::{MicrofinanceAction as Action, MicrofinanceStatus};
 use crate::prefetch::Prefetch;
-use crate::quantity::{AccountId, Timestamp};
+use crate::quantity::AccountId;
+use crate::quantity::BusinessDate;
+use crate::quantity::Timestamp;
 use crate::status::agreement::AgreementStatus;
 
 /// The result of a microfinance operation. The error is any status other than `Created`, including `Exists`.
@@ -41,28 +42,27 @@ impl Book {
     /// Applies a microfinance operation. Its records get the timestamps that follow `after`.
     pub(crate) fn apply_microfinance(
         &mut self,
-        operation: &AgreementOperation,
+        account_id: AccountId,
+        effective_on: BusinessDate,
         action: &Action,
         after: Timestamp,
         prefetch: &Prefetch,
     ) -> AgreementStatus {
         let payment = action.loan_id().zip(action.payment_id());
-        if let Some(status) =
-            payment.and_then(|key| self.retried_payment_status(operation.account_id, key, action))
-        {
+        if let Some(status) = payment.and_then(|key| self.retried_payment_status(account_id, key, action)) {
             return status;
         }
-        let is_current = operation.effective_on.is_zero()
-            || self.loans.business_date() == Some(operation.effective_on)
+        let is_current = effective_on.is_zero()
+            || self.loans.business_date() == Some(effective_on)
             || action.new_loan_id().is_some_and(|id| self.microfinance.takings_loans_by_id.contains_key(&id));
         let applied = require(is_current, AgreementStatus::EffectiveOnMustBeTheBusinessDate)
             .and_then(|()| action.payment_id().map_or(Ok(()), check_id))
-            .and_then(|()| self.dispatch_microfinance(operation.account_id, action, after, prefetch));
+            .and_then(|()| self.dispatch_microfinance(account_id, action, after, prefetch));
         // Record a client's rejected microfinance payments too, so that a retry with the same id cannot post later, when
         // the balances would allow it.
         if let Some(key) = payment
             && check_id(key.1).is_ok()
-            && self.borrower_of(key.0) == Some(operation.account_id)
+            && self.borrower_of(key.0) == Some(account_id)
         {
             self.microfinance.requested_payments.insert(key, (action.clone(), applied.is_ok()));
         }

@@ -15,11 +15,11 @@
 use super::posting::{OVERFLOW_SAFE_TOTAL_MAX, PostingDetails};
 use crate::Book;
 use crate::bank_ids::Originator;
-use crate::command::Command;
 use crate::loan::money::Money;
 use crate::microfinance::takings::TakingsLoan;
 use crate::microfinance::takings_account::{SaleReversalRefund, TakingsAccount};
-use crate::microfinance::{TAKINGS_REFUND_CODE, TAKINGS_SHARE_CODE, TIMESTAMPS_PER_TRANSFER_WITH_TAKINGS};
+use crate::microfinance::{TAKINGS_REFUND_CODE, TAKINGS_SHARE_CODE};
+use crate::outcome::TIMESTAMPS_PER_TRANSFER_WITH_TAKINGS;
 use crate::outcome::TimestampedStatus;
 use crate::payment::batch::{BatchProcessor, EventPosition, run};
 use crate::payment::clearing::{Step, is_clearing, step_id};
@@ -180,17 +180,6 @@ fn plan_sale_reversal_refund(
 }
 
 impl Book {
-    /// Returns the number of timestamps that a command uses in this book. It exceeds
-    /// [`Command::timestamp_count`] for transfers once the book has a takings loan, so a log owner must reserve
-    /// this number.
-    pub fn timestamp_count(&self, command: &Command<'_>) -> usize {
-        if self.microfinance.has_takings_loans() {
-            command.timestamp_count_with_takings()
-        } else {
-            command.timestamp_count()
-        }
-    }
-
     /// Returns the number of timestamps per transfer in this book.
     pub(crate) fn timestamps_per_transfer(&self) -> u64 {
         if self.microfinance.has_takings_loans() { TIMESTAMPS_PER_TRANSFER_WITH_TAKINGS_U64 } else { 1 }
@@ -298,20 +287,5 @@ impl Book {
                 refund.amount.min(self.microfinance.loan((plan.debit, refund.loan_index)).amount_owed());
             self.post_sale_share(plan.debit, SaleReversalRefund { amount, ..refund }, plan.record.timestamp);
         }
-    }
-}
-
-impl Command<'_> {
-    /// Returns the number of timestamps that the command uses in a book with takings loans.
-    pub fn timestamp_count_with_takings(&self) -> usize {
-        let has_transfers = matches!(
-            self,
-            Self::CreateTransfers(_) | Self::CreateTransfersWithBalances(_) | Self::EndChains(_)
-        );
-        self.timestamp_count().saturating_mul(if has_transfers {
-            TIMESTAMPS_PER_TRANSFER_WITH_TAKINGS
-        } else {
-            1
-        })
     }
 }

@@ -4,10 +4,10 @@ use super::lookups::SecuredLoanSummary;
 use super::takings::require_positive;
 use super::{OperationResult, check_id, require};
 use crate::Book;
+use crate::home::customer_id_of;
 use crate::loan::money::Money;
 use crate::loan::order::LoanId;
 use crate::loan::product::ProductId;
-use crate::loan::register::customer_id_of;
 use crate::loan::status::LoanStatus;
 use crate::microfinance::remote::{SecurityLink, SecurityProviderRole};
 use crate::microfinance::security::{

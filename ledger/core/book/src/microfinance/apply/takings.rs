@@ -4,12 +4,13 @@ use super::posting::PostingDetails;
 use super::{OperationResult, check_id, require};
 use crate::Book;
 use crate::account::AccountFlags;
+use crate::home::customer_id_of;
 use crate::home::{Home, home};
 use crate::loan::control::{Position, Role, control_account};
 use crate::loan::money::Money;
 use crate::loan::order::LoanId;
 use crate::loan::product::{Product, ProductId};
-use crate::loan::register::{BorrowerKey, customer_id_of};
+use crate::loan::register::BorrowerKey;
 use crate::loan::status::LoanStatus;
 use crate::microfinance::register::TakingsLoanKey;
 use crate::microfinance::takings::TakingsLoan;
@@ -125,12 +126,11 @@ impl Book {
         let is_new = ordinary.is_none() && !borrowers.contains(&borrower.customer);
         let count =
             versions.borrower_count.saturating_add(u32::try_from(borrowers.len()).unwrap_or(u32::MAX));
-        let may_owe = customers.may_increase_debt(
-            (&self.accounts, &self.loans),
-            account,
-            product.ledger,
-            in_currency.get(),
-        );
+        let account_at = |slot| *self.accounts.get(slot);
+        let loan_debt = || self.loans.customer_debt(account, product.ledger, &self.accounts);
+        let may_owe = customers.owner_of(account).is_none_or(|entry| {
+            entry.may_increase_debt(product.ledger, in_currency.get(), account_at, loan_debt)
+        });
         let rules = [
             (product.is_stopped, LoanStatus::ProductStopped),
             (product.amount.is_value_below(amount), LoanStatus::AmountBelowProductMinimum),

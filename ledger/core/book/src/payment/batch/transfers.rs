@@ -1,12 +1,14 @@
 //! The `create_transfers` command, with and without resulting balances, and the bank's own postings.
 
 use super::envelope::{ImportCheckStatuses, ImportFlagsAndTimestamp};
+use super::run;
 use super::{BatchProcessor, EventPosition};
 use crate::Book;
 use crate::bank_ids::Originator;
 use crate::outcome::{TimestampedStatus, TransferOutcomeWithBalances};
 use crate::payment::clearing::debits_clearing_account;
 use crate::payment::plan::{PlannedChainChanges, PlanningView, TransferPlan, TransferRequest, reject};
+use crate::prefetch::Prefetch;
 use crate::quantity::Timestamp;
 use crate::status::CreateTransferStatus as Status;
 use crate::transfer::{Transfer, TransferFlags};
@@ -159,6 +161,18 @@ impl BatchProcessor for TransferWithReceiptBatch {
 
     fn look_ahead(book: &Book, events: &[Transfer], next: usize) -> usize {
         TransferBatch::look_ahead(book, events, next)
+    }
+}
+
+impl Book {
+    /// Posts transfers that the bank itself creates. Their timestamps end at `last`.
+    pub(crate) fn post_bank_transfers(
+        &mut self,
+        transfers: &[Transfer],
+        last: Timestamp,
+        prefetch: &Prefetch,
+    ) -> Vec<TimestampedStatus<Status>> {
+        run::<InternalTransferBatch>(self, transfers, last, prefetch)
     }
 }
 

@@ -17,14 +17,14 @@ use super::{BalanceEffect, PlanningView, SpendingKind, TransferPlan, TransferRej
 use crate::account::AccountFlags;
 use crate::bank_ids::{Originator, is_bank_generated_id};
 use crate::customer::CustomerState;
-use crate::loan::bank_days::is_cross_shard_day_end_payment;
-use crate::microfinance::TIMESTAMPS_PER_TRANSFER_WITH_TAKINGS;
+use crate::outcome::TIMESTAMPS_PER_TRANSFER_WITH_TAKINGS;
 use crate::payment::clearing::is_clearing;
 use crate::payment::reversal::reversed_payment_id;
 use crate::purpose::PaymentStep;
 use crate::quantity::{AccountSlot, TransferId};
 use crate::receivables::tables::Hand;
 use crate::status::CreateTransferStatus as Status;
+use crate::transfer::is_cross_shard_day_end_payment;
 use crate::transfer::{EXCHANGE_CODE, Transfer, TransferFlags};
 
 /// The maximum distance between the legs of a reversed exchange. A chain can contain thousands of transfers.

@@ -4,7 +4,7 @@
 use super::PlanningView;
 use crate::account::Account;
 use crate::customer::{CustomerState, available_balance, saturating_signed_amount};
-use crate::loan::register::customer_id_of;
+use crate::home::customer_id_of;
 use crate::payment::plan::PaymentToCheck;
 use crate::quantity::Amount;
 use crate::status::CreateTransferStatus;
@@ -46,11 +46,11 @@ impl PlanningView<'_> {
         }
         let available = available_balance(debit).max(0);
         let overdrawn = saturating_signed_amount(amount).saturating_sub(available).max(0);
-        let parties = (&self.book.accounts, &self.book.loans);
+        let loan_debt = || self.book.loans.customer_debt(debit.id, debit.ledger, &self.book.accounts);
         let account_at = |slot| if sees_chains { *self.account(slot) } else { *self.book.accounts.get(slot) };
         let may_owe = overdrawn == 0
             || owes_as_before
-            || entry.may_increase_debt(parties, &account_at, (debit.id, debit.ledger, overdrawn));
+            || entry.may_increase_debt(debit.ledger, overdrawn, account_at, loan_debt);
         (!may_owe).then_some(CreateTransferStatus::ExceedsCustomerOwedMax)
     }
 

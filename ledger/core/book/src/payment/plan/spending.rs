@@ -12,8 +12,8 @@ use crate::Book;
 use crate::bank_ids::{Originator, is_bank_generated_id};
 use crate::customer::CustomerState;
 use crate::customer::spending_change::SpendingChange;
+use crate::home::customer_id_of;
 use crate::loan::codes::{DAY_END_CODE, EVENT_CODE};
-use crate::loan::register::customer_id_of;
 use crate::payment::clearing::{Step, is_clearing, step_id, to_submitted_transfer};
 use crate::payment::pendings::Pending;
 use crate::payment::reversal::{
@@ -21,8 +21,9 @@ use crate::payment::reversal::{
 };
 use crate::purpose::{PaymentStep, RULE_REMAINDER_TRANSFER_CODE};
 use crate::quantity::{Amount, Timestamp, TransferId};
-use crate::receivables::{CLAIM_DUE_PAYMENT_CODE, RECOURSE_CODE};
 use crate::status::CreateTransferStatus as Status;
+use crate::transfer::CLAIM_DUE_PAYMENT_CODE;
+use crate::transfer::RECOURSE_CODE;
 use crate::transfer::{Transfer, TransferFlags};
 use fen_terms::Day;
 

@@ -1,7 +1,7 @@
 //! Tracks, at posting time, the spending of accounts with a rule and of customers with limits.
 
 use crate::Book;
-use crate::loan::register::customer_id_of;
+use crate::home::customer_id_of;
 use crate::payment::plan::{BalanceEffect, SpendingKind, TransferPlan};
 use crate::quantity::Timestamp;
 use fen_terms::Day;

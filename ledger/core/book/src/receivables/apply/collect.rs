@@ -15,7 +15,6 @@ use crate::loan::order::{LoanAction, LoanOperation, Opening};
 use crate::loan::product::SpecifiedTerms;
 use crate::loan::status::LoanStatus;
 use crate::loan::timestamps::TIMESTAMPS_PER_EVENT;
-use crate::payment::batch::{InternalTransferBatch, run};
 use crate::prefetch::Prefetch;
 use crate::purpose::register::AccountRestrictions;
 use crate::quantity::{AccountId, Amount, BusinessDate, Code, Timestamp, TransferId};
@@ -404,7 +403,7 @@ impl Book {
                 }),
                 ..Transfer::default()
             };
-            let paid = run::<InternalTransferBatch>(self, &[payment], *timestamp, prefetch);
+            let paid = self.post_bank_transfers(&[payment], *timestamp, prefetch);
             if paid.first().is_none_or(|outcome| outcome.status != CreateTransferStatus::Created) {
                 return false;
             }

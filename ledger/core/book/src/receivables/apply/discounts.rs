@@ -2,10 +2,8 @@
 
 use crate::Book;
 use crate::account::{Account, AccountFlags};
-use crate::account_opening::create::AccountBatch;
 use crate::bank_ids::{LOW_64_BITS_MASK, bank_generated_transfer_id};
 use crate::loan::day_end::PRODUCT_ACCRUALS_PER_WORK_UNIT;
-use crate::payment::batch::{InternalTransferBatch, run};
 use crate::prefetch::Prefetch;
 use crate::quantity::{AccountId, Amount, Code, LedgerCode, Timestamp};
 use crate::receivables::{DISCOUNT_CODE, DISCOUNT_INCOME_CODE, discount_income_account};
@@ -100,14 +98,14 @@ impl Book {
             code: Code::new(DISCOUNT_CODE),
             ..Transfer::default()
         };
-        let outcomes = run::<InternalTransferBatch>(self, &[transfer], *timestamp, prefetch);
+        let outcomes = self.post_bank_transfers(&[transfer], *timestamp, prefetch);
         outcomes.first().is_some_and(|outcome| outcome.status == CreateTransferStatus::Created)
     }
 
     fn open_account_if_missing(&mut self, account: Account, timestamp: &mut Timestamp, prefetch: &Prefetch) {
         if self.accounts.slot_of(account.id).is_none() {
             *timestamp = Timestamp::new(timestamp.get().saturating_add(1));
-            run::<AccountBatch>(self, &[account], *timestamp, prefetch);
+            self.create_accounts(&[account], *timestamp, prefetch);
         }
     }
 }

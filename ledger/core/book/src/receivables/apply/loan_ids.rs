@@ -4,8 +4,8 @@
 //! with each day-end chunk which ids it has reserved.
 
 use crate::Book;
+use crate::home::customer_id_of;
 use crate::loan::order::LoanId;
-use crate::loan::register::customer_id_of;
 use crate::quantity::{AccountId, BusinessDate, Timestamp};
 use crate::receivables::tables::Claim;
 use std::collections::BTreeMap;

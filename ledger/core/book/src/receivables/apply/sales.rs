@@ -5,12 +5,8 @@
 //! it, and the buyer's original payment no longer counts as spending.
 
 use crate::Book;
-use crate::agreement::command::{AgreementAction, AgreementCommand};
-use crate::command::Command;
-use crate::payment::reversal::reversed_payment_id;
 use crate::quantity::{Amount, Code, TransferId};
 use crate::receivables::SALE_CODE;
-use crate::receivables::order::ReceivableAction;
 use crate::receivables::tables::Assignment;
 use crate::transfer::Transfer;
 
@@ -34,22 +30,5 @@ impl Book {
             code: Code::new(SALE_CODE),
             ..Transfer::default()
         }
-    }
-
-    /// Builds the new payment for each receivable sale in a command that reverses an earlier sale. Each references
-    /// the original payment, which storage must prefetch.
-    pub fn build_sale_reversal_payments(&self, command: &Command<'_>) -> Vec<Transfer> {
-        let Command::Agreements(body) = command else { return Vec::new() };
-        if !self.receivables.has_claims() {
-            return Vec::new();
-        }
-        let Ok(AgreementCommand::Orders(orders)) = AgreementCommand::decode(body) else { return Vec::new() };
-        let payments = orders.iter().filter_map(|order| {
-            let AgreementAction::Receivable(order) = &order.act else { return None };
-            let ReceivableAction::Sell { passing, price } = &order.act else { return None };
-            let claim = self.receivables.find_claim_index(order.receivable_id)?;
-            Some(self.build_sale_payment(&Assignment::for_sale(claim, passing, *price)))
-        });
-        payments.filter(|payment| reversed_payment_id(payment).is_some()).collect()
     }
 }
