@@ -83,7 +83,7 @@ pub(crate) struct IdIndex {
 }
 
 fn entry_at(bytes: &[u8], position: usize) -> IdSlotEntry {
-    let entry = FieldReader::new(&bytes[position * ENTRY_BYTES..]).read_id_slot_entry();
+    let entry = read_entry(&mut FieldReader::new(&bytes[position * ENTRY_BYTES..]));
     entry.expect("a leaf's entries fit in its page")
 }
 
@@ -238,7 +238,7 @@ impl IdIndex {
             assert!(page < 1 << (u32::BITS - INDEX_TAG_BITS), "an index has fewer than 2^24 leaves");
             let mut writer = FieldWriter { bytes: Vec::with_capacity(PAGE_BYTES) };
             for entry in part {
-                writer.write_id_slot_entry(*entry);
+                write_entry(&mut writer, *entry);
             }
             writer.bytes.resize(PAGE_BYTES, 0);
             self.uncheckpointed_pages.insert(page, Arc::new(writer.bytes));
@@ -292,10 +292,10 @@ impl IdIndex {
     pub(super) fn encode(&self, writer: &mut FieldWriter) {
         writer.u32(self.allocated_page_count);
         writer.list(&self.levels, |writer, level| {
-            writer.write_id_slot_entry(level.compaction_cursor);
+            write_entry(writer, level.compaction_cursor);
             writer.map(&level.leaves, |writer, (first, leaf)| {
-                writer.write_id_slot_entry(*first);
-                writer.write_id_slot_entry(leaf.last_entry);
+                write_entry(writer, *first);
+                write_entry(writer, leaf.last_entry);
                 writer.u32(leaf.page);
                 writer.u16(leaf.len);
             });
@@ -308,15 +308,10 @@ impl IdIndex {
             return None;
         }
         for _ in 0..reader.u16()? {
-            let mut level =
-                LeafLevel { compaction_cursor: reader.read_id_slot_entry()?, ..LeafLevel::default() };
+            let mut level = LeafLevel { compaction_cursor: read_entry(reader)?, ..LeafLevel::default() };
             for _ in 0..reader.u32()? {
-                let first = reader.read_id_slot_entry()?;
-                let leaf = Leaf {
-                    last_entry: reader.read_id_slot_entry()?,
-                    page: reader.u32()?,
-                    len: reader.u16()?,
-                };
+                let first = read_entry(reader)?;
+                let leaf = Leaf { last_entry: read_entry(reader)?, page: reader.u32()?, len: reader.u16()? };
                 if first > leaf.last_entry
                     || leaf.page >= index.allocated_page_count
                     || usize::from(leaf.len) > LEAF_ENTRIES_MAX
@@ -332,15 +327,11 @@ impl IdIndex {
     }
 }
 
-impl FieldWriter {
-    fn write_id_slot_entry(&mut self, (id, slot): IdSlotEntry) {
-        self.u128(id);
-        self.u64(slot);
-    }
+fn write_entry(writer: &mut FieldWriter, (id, slot): IdSlotEntry) {
+    writer.u128(id);
+    writer.u64(slot);
 }
 
-impl FieldReader<'_> {
-    fn read_id_slot_entry(&mut self) -> Option<IdSlotEntry> {
-        Some((self.u128()?, self.u64()?))
-    }
+fn read_entry(reader: &mut FieldReader<'_>) -> Option<IdSlotEntry> {
+    Some((reader.u128()?, reader.u64()?))
 }
