@@ -98,7 +98,7 @@ impl Book {
     }
 
     /// Starts a command that uses this many timestamps, ending at `last`. Returns the time before its first event.
-    fn begin_command(&mut self, timestamp_count: usize, last: Timestamp) -> Timestamp {
+    pub(crate) fn begin_command(&mut self, timestamp_count: usize, last: Timestamp) -> Timestamp {
         let count = u64::try_from(timestamp_count).expect("a command's timestamp count fits in 64 bits");
         let now =
             last.get().checked_sub(count).expect("a command's timestamp is at least its timestamp count");
@@ -109,7 +109,7 @@ impl Book {
     }
 
     /// Advances the clock, and discards the state that applied only to the command.
-    fn end_command(&mut self, last: Timestamp) {
+    pub(crate) fn end_command(&mut self, last: Timestamp) {
         self.clock = last;
         self.remote_payees.clear();
         self.payment_steps.clear();
@@ -140,7 +140,7 @@ impl Book {
     }
 
     /// Expires every pending transfer that has timed out at `now`.
-    fn expire_pending_transfers(&mut self, now: Timestamp) {
+    pub(crate) fn expire_pending_transfers(&mut self, now: Timestamp) {
         while let Some(pending) = self.pendings.first_expired(now) {
             self.post_expiry(&pending, now);
         }

@@ -13,7 +13,6 @@ use crate::quantity::{Timestamp, TransferId};
 use crate::receivables::order::ReceivableAction;
 use crate::receivables::tables::Assignment;
 use crate::transfer::{EXCHANGE_CODE, Transfer, TransferFlags};
-use std::collections::{BTreeMap, BTreeSet};
 
 /// The keys that a command refers to and that storage must look up, because their records may be sealed.
 #[derive(Clone, Default, PartialEq, Eq, Debug)]

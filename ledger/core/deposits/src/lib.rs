@@ -29,6 +29,7 @@ mod accruing;
 mod annual;
 mod breakdown;
 mod breakdown_line;
+mod codec;
 mod count;
 mod exact;
 mod fast_path;
@@ -47,6 +48,7 @@ pub use accruing::{AccrualCalculator, Accrued, BalancesByTier};
 pub use annual::AnnualYield;
 pub use breakdown::{InterestBreakdown, breakdown, breakdown_with_reversals};
 pub use breakdown_line::{BREAKDOWN_SCALE, BreakdownLine};
+pub use codec::TIERS_MAX;
 pub use count::DepositDayCount;
 pub use interest::{
     Interest, interest, interest_on_principal, interest_on_principal_before_version_5,

@@ -7,13 +7,14 @@
 pub use crate::deposit::value_date::Correction;
 
 use super::lending::DecidedLoan;
-use crate::codec::{FieldReader, FieldWriter};
+use crate::codec::{AtMost, FieldReader, FieldWriter, Present};
 use crate::collections::CollectionCaseOperation;
 use crate::customer::CustomerRecord;
 use crate::decision::CreditDecision;
 use crate::deposit::product::DepositProduct;
 use crate::deposit::sweep::Sweep;
 use crate::error::DecodeError;
+use crate::layout;
 use crate::loan::order::LoanAction;
 use crate::loan::timestamps::TIMESTAMPS_PER_EVENT;
 use crate::microfinance::{MicrofinanceAction, TIMESTAMPS_PER_MICROFINANCE_ACTION};
@@ -45,28 +46,6 @@ const KIND_LOANS_WITH_DECISIONS: u8 = 104;
 const KIND_PRODUCT_WITH_EXTENDED_TERMS: u8 = 105;
 /// Operations of which at least one concerns a takings loan or security. Each reserves more timestamps.
 const KIND_MICROFINANCE: u8 = 106;
-
-// The tags of the actions in the log.
-const TAG_OPEN_DEPOSIT: u8 = 1;
-const TAG_CLOSE_DEPOSIT: u8 = 2;
-const TAG_SET_SPENDING_RULE: u8 = 3;
-const TAG_END_SPENDING_RULE: u8 = 4;
-const TAG_PLACE_HOLD: u8 = 5;
-const TAG_RELEASE_HOLD: u8 = 6;
-const TAG_RECORD_CREDIT_DECISION: u8 = 20;
-const TAG_WITHDRAW_CONSENT: u8 = 21;
-const TAG_SET_CUSTOMER: u8 = 7;
-const TAG_CLOSE_PERIOD: u8 = 8;
-const TAG_REOPEN_PERIOD: u8 = 9;
-const TAG_CHANGE_VALUE_DATE: u8 = 10;
-const TAG_SET_SWEEP: u8 = 11;
-const TAG_END_SWEEP: u8 = 12;
-const TAG_REACTIVATE_ACCOUNT: u8 = 13;
-/// A value date change that also corrects posted interest.
-const TAG_VALUE_DATE_WITH_CORRECTION: u8 = 14;
-const TAG_RECEIVABLE_OPERATION: u8 = 30;
-const TAG_MICROFINANCE_OPERATION: u8 = 50;
-const TAG_DEBT_COLLECTION_OPERATION: u8 = 60;
 
 /// An agreement command.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -224,26 +203,26 @@ impl AgreementCommand {
                     (false, false) => KIND_PUT_DEPOSIT_PRODUCT,
                 });
                 writer.u32(1);
-                writer.deposit_product(product);
+                writer.put(product);
                 if has_extended_fields {
-                    writer.write_extended_product_fields(product);
+                    product.write_extended_fields(&mut writer);
                 }
                 if has_extended_terms {
-                    writer.v5_deposit_terms(&product.terms);
+                    product.terms.write_extended_fields(&mut writer);
                 }
             }
             Self::Orders(operations) => {
                 writer.u8(command_kind_byte(operations));
                 writer.u32(u32::try_from(operations.len()).unwrap_or(u32::MAX));
                 for operation in operations {
-                    writer.write_agreement_operation(operation);
+                    writer.put(operation);
                 }
             }
             Self::Lend(loans) => {
                 writer.u8(KIND_LOANS_WITH_DECISIONS);
                 writer.u32(u32::try_from(loans.len()).unwrap_or(u32::MAX));
                 for loan in loans {
-                    writer.decided_loan(loan);
+                    writer.put(loan);
                 }
             }
         }
@@ -295,26 +274,27 @@ impl AgreementCommand {
     fn read(body: &[u8]) -> Option<Self> {
         let mut reader = FieldReader::new(body);
         let command = match (reader.u8()?, reader.u32()?) {
-            (KIND_PUT_DEPOSIT_PRODUCT, 1) => Self::PutProduct(Box::new(reader.deposit_product()?)),
-            (KIND_EXTENDED_PRODUCT, 1) => {
-                let product = reader.deposit_product()?;
-                Self::PutProduct(Box::new(reader.read_extended_product_fields(product)?))
-            }
-            (KIND_PRODUCT_WITH_EXTENDED_TERMS, 1) => {
-                let product = reader.deposit_product()?;
-                let mut product = reader.read_extended_product_fields(product)?;
-                product.terms = reader.v5_deposit_terms(product.terms)?;
-                Self::PutProduct(Box::new(product))
+            (
+                kind @ (KIND_PUT_DEPOSIT_PRODUCT | KIND_EXTENDED_PRODUCT | KIND_PRODUCT_WITH_EXTENDED_TERMS),
+                1,
+            ) => {
+                let mut product: Box<DepositProduct> = reader.get()?;
+                if kind != KIND_PUT_DEPOSIT_PRODUCT {
+                    product.read_extended_fields(&mut reader)?;
+                }
+                if kind == KIND_PRODUCT_WITH_EXTENDED_TERMS {
+                    product.terms.read_extended_fields(&mut reader)?;
+                }
+                Self::PutProduct(product)
             }
             (kind @ (KIND_AGREEMENT_OPERATIONS | KIND_MICROFINANCE), count) => {
                 let count = usize::try_from(count).ok().filter(|count| *count <= AGREEMENT_OPERATIONS_MAX)?;
-                let operations =
-                    (0..count).map(|_| reader.read_agreement_operation()).collect::<Option<Vec<_>>>();
+                let operations = (0..count).map(|_| reader.get()).collect::<Option<Vec<_>>>();
                 Self::Orders(operations.filter(|operations| command_kind_byte(operations) == kind)?)
             }
             (KIND_LOANS_WITH_DECISIONS, count) => {
                 let count = usize::try_from(count).ok().filter(|count| *count <= AGREEMENT_OPERATIONS_MAX)?;
-                Self::Lend((0..count).map(|_| reader.decided_loan()).collect::<Option<_>>()?)
+                Self::Lend((0..count).map(|_| reader.get()).collect::<Option<_>>()?)
             }
             _ => return None,
         };
@@ -392,135 +372,6 @@ impl AgreementCommand {
     }
 }
 
-impl FieldWriter {
-    pub(crate) fn write_agreement_operation(&mut self, operation: &AgreementOperation) {
-        self.u128(operation.account_id.get());
-        self.date(operation.effective_on);
-        match &operation.act {
-            AgreementAction::OpenDeposit { product_id, renews } => {
-                self.u8(TAG_OPEN_DEPOSIT);
-                self.u128(*product_id);
-                self.flag(*renews);
-            }
-            AgreementAction::CloseDeposit => self.u8(TAG_CLOSE_DEPOSIT),
-            AgreementAction::SetRule(rule) => {
-                self.u8(TAG_SET_SPENDING_RULE);
-                self.spending_rule(rule);
-            }
-            AgreementAction::EndRule => self.u8(TAG_END_SPENDING_RULE),
-            AgreementAction::Hold { reference, amount, released_by } => {
-                self.u8(TAG_PLACE_HOLD);
-                self.u128(*reference);
-                self.amount(*amount);
-                self.list(released_by, |writer, party| writer.u128(party.get()));
-            }
-            AgreementAction::Release { reference, left, by } => {
-                self.u8(TAG_RELEASE_HOLD);
-                self.u128(*reference);
-                self.amount(*left);
-                self.optional(*by, |writer, party| writer.u128(party.get()));
-            }
-            AgreementAction::Receivable(operation) => {
-                self.u8(TAG_RECEIVABLE_OPERATION);
-                self.write_receivable_operation(operation);
-            }
-            AgreementAction::Decide(decision) => {
-                self.u8(TAG_RECORD_CREDIT_DECISION);
-                self.write_credit_decision(decision);
-            }
-            AgreementAction::WithdrawConsent { consent } => {
-                self.u8(TAG_WITHDRAW_CONSENT);
-                self.u128(*consent);
-            }
-            AgreementAction::ValueTransfer { transfer_id, value_on, correction } => {
-                self.u8(correction.map_or(TAG_CHANGE_VALUE_DATE, |_| TAG_VALUE_DATE_WITH_CORRECTION));
-                self.u128(transfer_id.get());
-                self.day(*value_on);
-                if let Some(Correction { interest, tax }) = correction {
-                    self.u128(interest.cast_unsigned());
-                    self.u128(tax.cast_unsigned());
-                }
-            }
-            AgreementAction::SetSweep(sweep) => {
-                self.u8(TAG_SET_SWEEP);
-                self.sweep(sweep);
-            }
-            AgreementAction::Microfinance(action) => {
-                self.u8(TAG_MICROFINANCE_OPERATION);
-                self.write_microfinance_action(action);
-            }
-            AgreementAction::EndSweep => self.u8(TAG_END_SWEEP),
-            AgreementAction::Reactivate => self.u8(TAG_REACTIVATE_ACCOUNT),
-            AgreementAction::Collections(order) => {
-                self.u8(TAG_DEBT_COLLECTION_OPERATION);
-                self.write_collection_operation(order);
-            }
-            AgreementAction::SetCustomer(record) => {
-                self.u8(TAG_SET_CUSTOMER);
-                self.write_customer_record(record);
-            }
-            AgreementAction::ClosePeriod { through } => {
-                self.u8(TAG_CLOSE_PERIOD);
-                self.day(*through);
-            }
-            AgreementAction::ReopenPeriod { from } => {
-                self.u8(TAG_REOPEN_PERIOD);
-                self.day(*from);
-            }
-        }
-    }
-}
-
-impl FieldReader<'_> {
-    pub(crate) fn read_agreement_operation(&mut self) -> Option<AgreementOperation> {
-        let (account_id, effective_on) = (AccountId::new(self.u128()?), BusinessDate::new(self.i32()?));
-        let action = match self.u8()? {
-            TAG_OPEN_DEPOSIT => {
-                AgreementAction::OpenDeposit { product_id: self.u128()?, renews: self.flag()? }
-            }
-            TAG_CLOSE_DEPOSIT => AgreementAction::CloseDeposit,
-            TAG_SET_SPENDING_RULE => AgreementAction::SetRule(Box::new(self.spending_rule()?)),
-            TAG_END_SPENDING_RULE => AgreementAction::EndRule,
-            TAG_RECORD_CREDIT_DECISION => AgreementAction::Decide(Box::new(self.read_credit_decision()?)),
-            TAG_WITHDRAW_CONSENT => AgreementAction::WithdrawConsent { consent: self.u128()? },
-            TAG_CHANGE_VALUE_DATE => AgreementAction::ValueTransfer {
-                transfer_id: TransferId::new(self.u128()?),
-                value_on: self.day()?,
-                correction: None,
-            },
-            TAG_VALUE_DATE_WITH_CORRECTION => AgreementAction::ValueTransfer {
-                transfer_id: TransferId::new(self.u128()?),
-                value_on: self.day()?,
-                correction: Some(Correction {
-                    interest: self.u128()?.cast_signed(),
-                    tax: self.u128()?.cast_signed(),
-                }),
-            },
-            TAG_SET_SWEEP => AgreementAction::SetSweep(self.sweep()?),
-            TAG_MICROFINANCE_OPERATION => AgreementAction::Microfinance(self.read_microfinance_action()?),
-            TAG_END_SWEEP => AgreementAction::EndSweep,
-            TAG_REACTIVATE_ACCOUNT => AgreementAction::Reactivate,
-            TAG_DEBT_COLLECTION_OPERATION => AgreementAction::Collections(self.read_collection_operation()?),
-            TAG_SET_CUSTOMER => AgreementAction::SetCustomer(Box::new(self.read_customer_record()?)),
-            TAG_CLOSE_PERIOD => AgreementAction::ClosePeriod { through: self.day()? },
-            TAG_REOPEN_PERIOD => AgreementAction::ReopenPeriod { from: self.day()? },
-            TAG_PLACE_HOLD => AgreementAction::Hold {
-                reference: self.u128()?,
-                amount: self.amount()?,
-                released_by: self.list(PARTIES_MAX, |reader| reader.u128().map(AccountId::new))?,
-            },
-            TAG_RELEASE_HOLD => AgreementAction::Release {
-                reference: self.u128()?,
-                left: self.amount()?,
-                by: self.optional(|reader| reader.u128().map(AccountId::new))?,
-            },
-            TAG_RECEIVABLE_OPERATION => AgreementAction::Receivable(self.read_receivable_operation()?),
-            _ => return None,
-        };
-        Some(AgreementOperation { account_id, effective_on, act: action })
-    }
-}
-
 impl DecidedLoan {
     /// Returns the borrower's account.
     pub fn account_id(&self) -> AccountId {
@@ -547,3 +398,26 @@ impl DecidedLoan {
         (!matches_decision).then_some(AgreementStatus::LoanIsNotAsDecided)
     }
 }
+
+layout!(AgreementOperation { account_id, effective_on, act });
+layout!(enum AgreementAction: u8 {
+    1 => OpenDeposit { product_id, renews },
+    2 => CloseDeposit,
+    3 => SetRule(rule),
+    4 => EndRule,
+    5 => Hold { reference, amount, released_by as AtMost<PARTIES_MAX> },
+    6 => Release { reference, left, by },
+    7 => SetCustomer(record),
+    8 => ClosePeriod { through },
+    9 => ReopenPeriod { from },
+    10 => ValueTransfer { transfer_id, value_on; correction: None },
+    11 => SetSweep(sweep),
+    12 => EndSweep,
+    13 => Reactivate,
+    14 => ValueTransfer { transfer_id, value_on, correction as Present },
+    20 => Decide(decision),
+    21 => WithdrawConsent { consent },
+    30 => Receivable(operation),
+    50 => Microfinance(action),
+    60 => Collections(operation),
+});

@@ -3,8 +3,8 @@
 //! A lender that decides in real time therefore waits for only one log write, and nothing is disbursed on a
 //! decision that the ledger rejects. History records the two as consecutive events.
 
-use crate::codec::{FieldReader, FieldWriter};
 use crate::decision::CreditDecision;
+use crate::layout;
 use crate::loan::order::LoanOperation;
 
 /// A loan with the credit decision that approves it.
@@ -16,15 +16,4 @@ pub struct DecidedLoan {
     pub order: LoanOperation,
 }
 
-impl FieldWriter {
-    pub(crate) fn decided_loan(&mut self, loan: &DecidedLoan) {
-        self.write_credit_decision(&loan.decision);
-        self.write_loan_operation(&loan.order);
-    }
-}
-
-impl FieldReader<'_> {
-    pub(crate) fn decided_loan(&mut self) -> Option<DecidedLoan> {
-        Some(DecidedLoan { decision: self.read_credit_decision()?, order: self.read_loan_operation()? })
-    }
-}
+layout!(DecidedLoan { decision, order });

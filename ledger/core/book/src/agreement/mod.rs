@@ -2,7 +2,6 @@
 //! single command type carries all of them; `deposit` and `purpose` define their semantics.
 
 mod apply;
-mod codec;
 pub mod command;
 mod first_date;
 pub mod lending;

@@ -6,16 +6,19 @@ use super::measures::{
     CollectionCaseRecord, CountAndAmountTally, Measure, MonthlyLoanTotals, ReportingMonth,
     TakingsLoanCaseRecord,
 };
+use super::order::Label;
 use super::order::{CollectionAction, CollectionCaseOperation, is_valid_label};
 use crate::behaviour::Behaviour;
-use crate::codec::{FieldReader, FieldWriter};
+use crate::codec::Format;
+use crate::codec::{Field, FieldReader, FieldWriter};
 use crate::error::RestoreError;
+use crate::layout;
 use crate::loan::money::Money;
 use crate::loan::order::LoanId;
 use crate::loan::register::{LoanSlot, to_usize};
 use crate::microfinance::register::TakingsLoanKey;
 use crate::pages::{AnyTieredTable, LoadedPage, PageCopy, PagedTable, TieredTable, per_page};
-use crate::quantity::{AccountId, AccountSlot, Amount, Timestamp};
+use crate::quantity::{AccountId, Amount, Timestamp};
 use crate::retirement::first_hashed_page;
 use crate::status::agreement::AgreementStatus as Status;
 use crate::tables::{Table, TablePage};
@@ -349,18 +352,12 @@ impl CollectionCaseRegister {
         for count in [self.records.len(), self.month_end_totals.len(), self.inherited_total_count] {
             writer.u64(u64::try_from(count).unwrap_or(u64::MAX));
         }
-        writer.list(&self.teams, |writer, (officer, branch)| {
-            writer.write_collection_label(officer);
-            writer.write_collection_label(branch);
-        });
-        writer.map(&self.promises, |writer, (loan_id, promises)| {
-            writer.u128(*loan_id);
-            writer.list(promises, write_promise);
-        });
-        writer.map(&self.takings_loan_cases, write_takings_case_record);
-        writer.optional(self.next_month_start, FieldWriter::day);
-        writer.optional(self.last_month_ended_at.map(Timestamp::get), FieldWriter::u64);
-        writer.optional(self.month_end_in_progress.as_ref(), write_month_end_pass);
+        writer.put(&self.teams);
+        writer.put(&self.promises);
+        writer.put(&self.takings_loan_cases);
+        writer.put(&self.next_month_start);
+        writer.put(&self.last_month_ended_at);
+        writer.put(&self.month_end_in_progress);
         writer.bytes
     }
 
@@ -378,20 +375,18 @@ impl CollectionCaseRegister {
         reader.u8().filter(|format| *format == FORMAT_VERSION)?;
         let mut count = || usize::try_from(reader.u64()?).ok();
         let (record_count, total_count, inherited_total_count) = (count()?, count()?, count()?);
-        let teams = reader.list(usize::from(u16::MAX), |reader| {
-            Some((reader.read_collection_label()?, reader.read_collection_label()?))
+        let teams: Vec<(String, String)> =
+            reader.list(usize::MAX, |reader| Some((Label::read(reader)?, Label::read(reader)?)))?;
+        let promises = reader.map(|reader| {
+            Some((reader.u128()?, reader.list(PROMISES_PER_LOAN_MAX, FieldReader::get::<PromiseToPay>)?))
         })?;
-        let promises =
-            reader.map(|reader| Some((reader.u128()?, reader.list(PROMISES_PER_LOAN_MAX, read_promise)?)))?;
         let open_promises = promises.iter().filter_map(|(loan_id, promises)| {
             let open = promises.last().filter(|last| last.state == PromiseState::Open)?;
             Some((open.due_on, *loan_id))
         });
         let open_promises = open_promises.collect();
-        let takings_loan_cases = reader.map(read_takings_case_record)?;
-        let next_month_start = reader.optional(FieldReader::day)?;
-        let last_month_ended_at = reader.optional(FieldReader::u64)?.map(Timestamp::new);
-        let month_end_in_progress = reader.optional(read_month_end_pass)?;
+        let (takings_loan_cases, next_month_start, last_month_ended_at, month_end_in_progress) =
+            reader.get()?;
         let is_complete = reader.has_only_zeros()
             && records.restore_len(record_count)
             && month_end_totals.restore_len(total_count);
@@ -412,73 +407,19 @@ impl CollectionCaseRegister {
     }
 }
 
-fn write_promise(writer: &mut FieldWriter, promise: &PromiseToPay) {
-    writer.u128(promise.id);
-    writer.day(promise.made_on);
-    writer.day(promise.due_on);
-    for money in [promise.amount, promise.paid, promise.total_paid_before_promise] {
-        writer.u128(money.get().cast_unsigned());
+layout!(numbered PromiseState, Measure);
+layout!(PromiseToPay { id, made_on, due_on, amount, paid, total_paid_before_promise, state });
+layout!(TakingsLoanCaseRecord { case, repaid_plus_overdue });
+layout!(MonthEndPass { month, ended_at, next_loan_slot, tallies });
+layout!(ReportingMonth { first_day, end_day_exclusive, began_at });
+layout!(CountAndAmountTally { loans, amount });
+
+impl Field for CollectionCaseRecord {
+    fn write(&self, writer: &mut FieldWriter) {
+        writer.list(self.as_bytes(), FieldWriter::put);
     }
-    writer.u8(promise.state.number());
-}
 
-fn read_promise(reader: &mut FieldReader<'_>) -> Option<PromiseToPay> {
-    let (id, made_on, due_on) = (reader.u128()?, reader.day()?, reader.day()?);
-    let mut money = || reader.u128().map(|bits| Money::new(bits.cast_signed()));
-    let (amount, paid, total_paid_before_promise) = (money()?, money()?, money()?);
-    let state = PromiseState::from_number(reader.u8()?)?;
-    Some(PromiseToPay { id, made_on, due_on, amount, paid, state, total_paid_before_promise })
-}
-
-fn write_takings_case_record(
-    writer: &mut FieldWriter,
-    ((account, index), record): (&TakingsLoanKey, &TakingsLoanCaseRecord),
-) {
-    writer.u32(account.get());
-    writer.u32(u32::try_from(*index).unwrap_or(u32::MAX));
-    writer.list(record.case.as_bytes(), |writer, byte| writer.u8(*byte));
-    writer.u128(record.repaid_plus_overdue.get().cast_unsigned());
-}
-
-fn read_takings_case_record(reader: &mut FieldReader<'_>) -> Option<(TakingsLoanKey, TakingsLoanCaseRecord)> {
-    let key = (AccountSlot::new(reader.u32()?), usize::try_from(reader.u32()?).ok()?);
-    let case = CollectionCaseRecord::read_from_bytes(
-        &reader.list(size_of::<CollectionCaseRecord>(), FieldReader::u8)?,
-    )
-    .ok()?;
-    Some((key, TakingsLoanCaseRecord { case, repaid_plus_overdue: Money::new(reader.u128()?.cast_signed()) }))
-}
-
-fn write_month_end_pass(writer: &mut FieldWriter, pass: &MonthEndPass) {
-    writer.day(pass.month.first_day);
-    writer.day(pass.month.end_day_exclusive);
-    writer.optional(pass.month.began_at.map(Timestamp::get), FieldWriter::u64);
-    writer.u64(pass.ended_at.get());
-    writer.u32(pass.next_loan_slot);
-    writer.map(&pass.tallies, |writer, ((product, team, measure, detail), tally)| {
-        writer.u128(*product);
-        writer.u16(*team);
-        writer.u16(measure.number());
-        writer.i32(*detail);
-        writer.u64(tally.loans.cast_unsigned());
-        writer.u128(tally.amount.cast_unsigned());
-    });
-}
-
-fn read_month_end_pass(reader: &mut FieldReader<'_>) -> Option<MonthEndPass> {
-    let (first_day, end_day_exclusive) = (reader.day()?, reader.day()?);
-    let month = ReportingMonth {
-        first_day,
-        end_day_exclusive,
-        began_at: reader.optional(FieldReader::u64)?.map(Timestamp::new),
-    };
-    let (ended_at, next_loan_slot) = (Timestamp::new(reader.u64()?), reader.u32()?);
-    let tallies = reader.map(|reader| {
-        let key = (reader.u128()?, reader.u16()?, Measure::from_number(reader.u16()?)?, reader.i32()?);
-        Some((
-            key,
-            CountAndAmountTally { loans: reader.u64()?.cast_signed(), amount: reader.u128()?.cast_signed() },
-        ))
-    })?;
-    Some(MonthEndPass { month, ended_at, next_loan_slot, tallies })
+    fn read(reader: &mut FieldReader<'_>) -> Option<Self> {
+        Self::read_from_bytes(&reader.get::<Vec<u8>>()?).ok()
+    }
 }

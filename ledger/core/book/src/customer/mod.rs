@@ -17,6 +17,7 @@ use crate::codec::{FieldReader, FieldWriter};
 use crate::customer::spending_change::SpendingChange;
 use crate::home::customer_id_of;
 use crate::home::{Home, home};
+use crate::layout;
 use crate::quantity::{AccountId, AccountSlot, Amount, LedgerCode, Timestamp};
 use fen_terms::{Day, named};
 use std::collections::{BTreeMap, BTreeSet};
@@ -253,14 +254,7 @@ impl Customers {
     }
 
     pub(crate) fn write(&self, writer: &mut FieldWriter) {
-        writer.u32(u32::try_from(self.by_number.len()).unwrap_or(u32::MAX));
-        for (number, entry) in &self.by_number {
-            writer.u128(*number);
-            writer.write_customer_record(&entry.record);
-            writer.u32(u32::try_from(entry.accounts.len()).unwrap_or(u32::MAX));
-            entry.accounts.iter().for_each(|slot| writer.u32(slot.get()));
-            writer.write_spending(entry.spending);
-        }
+        writer.put(&self.by_number);
     }
 
     /// Returns whether there is data for the fields added by later releases.
@@ -273,35 +267,20 @@ impl Customers {
     /// Writes the customer fields added by later releases, after all the original fields.
     pub(crate) fn write_extensions(&self, writer: &mut FieldWriter) {
         for entry in self.by_number.values() {
-            writer.map(&entry.other_currency_spending, |writer, (ledger, paid)| {
-                writer.u32(ledger.get());
-                writer.write_spending(*paid);
-            });
-            writer.map(&entry.spending_counted_after, |writer, (slot, since)| {
-                writer.u32(slot.get());
-                writer.u64(since.get());
-            });
+            writer.put(&entry.other_currency_spending);
+            writer.put(&entry.spending_counted_after);
         }
     }
 
     pub(crate) fn read_extensions(&mut self, reader: &mut FieldReader<'_>) -> Option<()> {
         for entry in self.by_number.values_mut() {
-            entry.other_currency_spending =
-                reader.map(|reader| Some((LedgerCode::new(reader.u32()?), reader.read_spending()?)))?;
-            entry.spending_counted_after = reader
-                .map(|reader| Some((AccountSlot::new(reader.u32()?), Timestamp::new(reader.u64()?))))?;
+            (entry.other_currency_spending, entry.spending_counted_after) = reader.get()?;
         }
         Some(())
     }
 
     pub(crate) fn read(reader: &mut FieldReader<'_>) -> Option<Self> {
-        let mut by_number = BTreeMap::new();
-        for _ in 0..reader.u32()? {
-            let (number, record, count) = (reader.u128()?, reader.read_customer_record()?, reader.u32()?);
-            let accounts = (0..count).map(|_| reader.u32().map(AccountSlot::new)).collect::<Option<_>>()?;
-            let customer = Customer { accounts, spending: reader.read_spending()?, ..Customer::new(&record) };
-            by_number.insert(number, customer);
-        }
+        let by_number: BTreeMap<u128, Customer> = reader.get()?;
         let is_restricted = |entry: &Customer| entry.record.state != CustomerState::Active;
         let restricted =
             by_number.iter().filter(|(_, entry)| is_restricted(entry)).map(|(number, _)| *number);
@@ -309,46 +288,20 @@ impl Customers {
     }
 }
 
-impl FieldWriter {
-    fn write_spending(&mut self, paid: DayAndYearSpending) {
-        self.u128(paid.day_total);
-        self.u128(paid.year_total);
-        self.optional(paid.day, Self::day);
-    }
-
-    pub(crate) fn write_customer_record(&mut self, record: &CustomerRecord) {
-        self.u8(record.state.number());
-        self.u8(record.level);
-        self.u32(record.ledger.get());
-        for limit in [record.day_max, record.year_max, record.balance_max, record.owed_max] {
-            self.optional(limit, Self::amount);
-        }
-        self.flag(record.shares_facts);
-        self.u128(record.reference);
-    }
-}
-
-impl FieldReader<'_> {
-    fn read_spending(&mut self) -> Option<DayAndYearSpending> {
-        Some(DayAndYearSpending {
-            day_total: self.u128()?,
-            year_total: self.u128()?,
-            day: self.optional(Self::day)?,
-        })
-    }
-
-    pub(crate) fn read_customer_record(&mut self) -> Option<CustomerRecord> {
-        let limit = |reader: &mut Self| reader.optional(|reader| reader.u128().map(Amount::new));
-        Some(CustomerRecord {
-            state: CustomerState::from_number(self.u8()?)?,
-            level: self.u8()?,
-            ledger: LedgerCode::new(self.u32()?),
-            day_max: limit(self)?,
-            year_max: limit(self)?,
-            balance_max: limit(self)?,
-            owed_max: limit(self)?,
-            shares_facts: self.flag()?,
-            reference: self.u128()?,
-        })
-    }
-}
+layout!(numbered CustomerState);
+layout!(CustomerRecord {
+    state,
+    level,
+    ledger,
+    day_max,
+    year_max,
+    balance_max,
+    owed_max,
+    shares_facts,
+    reference
+});
+layout!(DayAndYearSpending { day_total, year_total, day });
+layout!(Customer {
+    record, accounts, spending;
+    other_currency_spending: BTreeMap::new(), spending_counted_after: BTreeMap::new()
+});

@@ -10,7 +10,6 @@
 //! history.
 
 mod apply;
-mod codec;
 pub mod order;
 pub mod performance;
 pub mod register;

@@ -1,7 +1,10 @@
 //! This module defines the types that make up a credit decision as it is stored in the log.
 
 use super::Hash;
+use super::SIGNED_FEATURE_SOURCES_MAX;
 use super::score::{Score, ScoreScale};
+use crate::codec::AtMost;
+use crate::layout;
 use crate::quantity::{Amount, LedgerCode};
 use fen_terms::{Day, Percent, named};
 use sha2::{Digest, Sha256};
@@ -123,3 +126,11 @@ pub(super) fn derive_sandbox_id(model: &Hash, ledger: LedgerCode) -> u128 {
     first.copy_from_slice(&digest[..16]);
     u128::from_le_bytes(first)
 }
+
+layout!(numbered DecisionOutcome, DecisionCause);
+layout!(CreditDecision {
+    id, model, policy, features, hash, outcome, cause, scale, score, ledger, amount, limit, annual_rate,
+    periods, shared as AtMost<SIGNED_FEATURE_SOURCES_MAX>, sandbox,
+});
+layout!(SignedFeatureSource { consent, record });
+layout!(ModelTrialLimits { approvals, amount, last_day });

@@ -396,14 +396,14 @@ impl Decisions {
         writer.u32(to_u32(self.records.len()));
         writer.u32(to_u32(self.models.len()));
         for model in &self.models {
-            writer.write_hash(&model.hash);
+            writer.put(&model.hash);
             writer.u32(model.ledger.get());
-            writer.write_score_scale(model.scale);
+            writer.put(&model.scale);
             writer.u64(model.approval_count);
             writer.u128(model.approved_amount);
         }
         writer.u32(to_u32(self.policies.len()));
-        self.policies.iter().for_each(|policy| writer.write_hash(policy));
+        self.policies.iter().for_each(|policy| writer.put(policy));
         writer.bytes
     }
 
@@ -423,8 +423,8 @@ impl Decisions {
                 return None;
             }
             for position in 0..reader.u32()? {
-                let (hash, ledger) = (reader.read_hash()?, LedgerCode::new(reader.u32()?));
-                let scale = reader.read_score_scale()?;
+                let (hash, ledger) = (reader.get()?, LedgerCode::new(reader.u32()?));
+                let scale = reader.get()?;
                 let (approval_count, approved_amount) = (reader.u64()?, reader.u128()?);
                 decisions.models.push(RegisteredModel {
                     hash,
@@ -437,7 +437,7 @@ impl Decisions {
                 decisions.model_indices.insert((hash, ledger), position);
             }
             for position in 0..reader.u32()? {
-                let hash = reader.read_hash()?;
+                let hash = reader.get()?;
                 decisions.policies.push(hash);
                 decisions.policy_indices.insert(hash, position);
             }

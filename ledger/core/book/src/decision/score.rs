@@ -1,6 +1,8 @@
 //! Fixed-point scores and the bands used to monitor them. The bands are the same for all policies, so that
 //! months and shards can be compared.
 
+use crate::codec::{Field, FieldReader, FieldWriter};
+use crate::layout;
 use core::fmt;
 use core::str::FromStr;
 use fen_terms::named;
@@ -113,6 +115,18 @@ impl ScoreScale {
         };
         let end = |index: i64| index.checked_mul(width).map(Score);
         (end(band), band.checked_add(1).and_then(end))
+    }
+}
+
+layout!(numbered ScoreScale);
+
+impl Field for Score {
+    fn write(&self, writer: &mut FieldWriter) {
+        writer.i64(self.0);
+    }
+
+    fn read(reader: &mut FieldReader<'_>) -> Option<Self> {
+        reader.i64().map(Self::new)
     }
 }
 

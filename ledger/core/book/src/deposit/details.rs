@@ -171,96 +171,42 @@ impl DepositDetails {
         let extended: Vec<(u32, &DepositProduct)> = extended.collect();
         writer.list(&extended, |writer, (position, product)| {
             writer.u32(*position);
-            writer.v5_deposit_terms(&product.terms);
+            product.terms.write_extended_fields(writer);
         });
-        let effective_on: Vec<(&u32, &Day)> = self.version_effective_dates.iter().collect();
-        writer.list(&effective_on, |writer, (version, on)| {
-            writer.u32(**version);
-            writer.day(**on);
-        });
-        writer.optional(self.penalties_counted_from, FieldWriter::day);
-        writer.u32(u32::try_from(self.early_withdrawal_penalties.len()).unwrap_or(u32::MAX));
-        for (index, penalty) in &self.early_withdrawal_penalties {
-            writer.u32(*index);
-            writer.u128(penalty.cast_unsigned());
-        }
-        writer.u32(u32::try_from(self.future_valued_transfers.len()).unwrap_or(u32::MAX));
-        for ((index, transfer), (on, amount)) in &self.future_valued_transfers {
-            writer.u32(*index);
-            writer.u128(*transfer);
-            writer.day(*on);
-            writer.u128(amount.cast_unsigned());
-        }
-        writer.u32(u32::try_from(self.charged_overdrawn_days.len()).unwrap_or(u32::MAX));
-        for (index, ChargedOverdraftDays { month, days }) in &self.charged_overdrawn_days {
-            writer.u32(*index);
-            writer.u32(month.cast_unsigned());
-            writer.u32(*days);
-        }
-        writer.u32(u32::try_from(self.payment_counts.len()).unwrap_or(u32::MAX));
-        for ((index, month), count) in &self.payment_counts {
-            writer.u32(*index);
-            writer.u32(month.cast_unsigned());
-            writer.u32(u32::from(*count));
-        }
+        writer.put(&self.version_effective_dates.clone().into_iter().collect::<Vec<_>>());
+        writer.put(&self.penalties_counted_from);
+        writer.put(&self.early_withdrawal_penalties);
+        writer.put(&self.future_valued_transfers);
+        writer.put(&self.charged_overdrawn_days);
+        writer.map(&self.payment_counts, |writer, (key, count)| writer.put(&(*key, u32::from(*count))));
     }
 
     /// Writes the reversals, whose section is stored after all others.
     pub(crate) fn write_reversals(&self, writer: &mut FieldWriter) {
-        writer.map(&self.reversals, |writer, ((index, payment), reversal)| {
-            writer.u32(*index);
-            writer.u128(*payment);
-            writer.day(reversal.paid_on);
-            writer.day(reversal.back_on);
-            writer.u128(reversal.amount.cast_unsigned());
-        });
-        writer.map(&self.reversals_in_flight, |writer, (id, paid_at)| {
-            writer.u128(id.get());
-            writer.u64(paid_at.get());
-        });
+        writer.put(&self.reversals);
+        writer.put(&self.reversals_in_flight);
     }
 
     pub(crate) fn read_reversals(&mut self, reader: &mut FieldReader<'_>) -> Option<()> {
-        self.reversals = reader.map(|reader| {
-            let key = (reader.u32()?, reader.u128()?);
-            let (paid_on, back_on) = (reader.day()?, reader.day()?);
-            Some((key, ReversedPayment { paid_on, back_on, amount: reader.u128()?.cast_signed() }))
-        })?;
-        self.reversals_in_flight =
-            reader.map(|reader| Some((TransferId::new(reader.u128()?), Timestamp::new(reader.u64()?))))?;
+        (self.reversals, self.reversals_in_flight) = reader.get()?;
         Some(())
     }
 
     pub(crate) fn read(reader: &mut FieldReader<'_>, versions: &mut [DepositProduct]) -> Option<Self> {
         let mut details = Self::default();
         reader.list(super::PRODUCTS_MAX, |reader| {
-            let position = usize::try_from(reader.u32()?).ok()?;
-            let product = versions.get_mut(position)?;
-            product.terms = reader.v5_deposit_terms(product.terms.clone())?;
-            Some(())
+            versions.get_mut(reader.get::<usize>()?)?.terms.read_extended_fields(reader)
         })?;
-        let effective_on = reader.list(super::PRODUCTS_MAX, |reader| Some((reader.u32()?, reader.day()?)))?;
-        details.version_effective_dates = effective_on.into_iter().collect();
-        details.penalties_counted_from = reader.optional(FieldReader::day)?;
+        details.version_effective_dates =
+            reader.list(super::PRODUCTS_MAX, FieldReader::get::<(u32, Day)>)?.into_iter().collect();
+        details.penalties_counted_from = reader.get()?;
+        details.early_withdrawal_penalties = reader.get()?;
         for _ in 0..reader.u32()? {
-            details.early_withdrawal_penalties.insert(reader.u32()?, reader.u128()?.cast_signed());
+            details.set_future_value_date(reader.get()?, reader.get()?, Some(reader.get()?));
         }
-        for _ in 0..reader.u32()? {
-            let (index, transfer) = (reader.u32()?, reader.u128()?);
-            details.set_future_value_date(
-                index,
-                transfer,
-                Some((reader.day()?, reader.u128()?.cast_signed())),
-            );
-        }
-        for _ in 0..reader.u32()? {
-            let (index, month) = (reader.u32()?, reader.u32()?.cast_signed());
-            details.charged_overdrawn_days.insert(index, ChargedOverdraftDays { month, days: reader.u32()? });
-        }
-        for _ in 0..reader.u32()? {
-            let key = (reader.u32()?, reader.u32()?.cast_signed());
-            details.payment_counts.insert(key, u16::try_from(reader.u32()?).ok()?);
-        }
+        details.charged_overdrawn_days = reader.get()?;
+        details.payment_counts =
+            reader.map(|reader| Some((reader.get()?, u16::try_from(reader.u32()?).ok()?)))?;
         Some(details)
     }
 

@@ -7,6 +7,7 @@
 //! behaviour version 6.
 
 use crate::codec::{FieldReader, FieldWriter};
+use crate::layout;
 use fen_terms::Day;
 use std::collections::BTreeMap;
 
@@ -95,24 +96,17 @@ impl PastOverdrafts {
     }
 
     pub(crate) fn write(&self, writer: &mut FieldWriter) {
-        writer.map(&self.0, |writer, (index, ranges)| {
-            writer.u32(*index);
-            writer.list(ranges, |writer, range| {
-                writer.day(range.from);
-                writer.day(range.to);
-                writer.u128(range.balance.cast_unsigned());
-            });
-        });
+        writer.put(&self.0);
     }
 
     pub(crate) fn read(reader: &mut FieldReader<'_>) -> Option<Self> {
-        let range = |reader: &mut FieldReader<'_>| {
-            let (from, to) = (reader.day()?, reader.day()?);
-            Some(OverdrawnRange { from, to, balance: reader.u128()?.cast_signed() }).filter(|_| from < to)
-        };
-        reader.map(|reader| Some((reader.u32()?, reader.list(OVERDRAWN_RANGES_MAX, range)?))).map(Self)
+        reader
+            .map(|reader| Some((reader.u32()?, reader.list(OVERDRAWN_RANGES_MAX, FieldReader::get)?)))
+            .map(Self)
     }
 }
+
+layout!(OverdrawnRange { from, to, balance } if |range| range.from < range.to);
 
 #[cfg(test)]
 mod tests {

@@ -16,7 +16,7 @@
 
 mod register;
 
-use crate::codec::FieldReader;
+use crate::layout;
 use fen_deposits::{Movement, ReversedPayment};
 use fen_terms::Day;
 use std::collections::BTreeSet;
@@ -331,27 +331,14 @@ impl NonEarningInterestState {
     pub(crate) fn reversals(&self) -> Vec<ReversedPayment> {
         self.reversals.iter().map(|(_, reversal)| *reversal).collect()
     }
-
-    /// Reads the state from a checkpoint that stores it inline.
-    pub(super) fn read(reader: &mut FieldReader<'_>) -> Option<Self> {
-        let on = reader.day()?;
-        let (opening_balance, non_earning_interest) =
-            (reader.u128()?.cast_signed(), reader.u128()?.cast_signed());
-        let daily_movements = reader.list(usize::from(u16::MAX), |reader| {
-            let on = reader.day()?;
-            let (net_movement, net_interest_posted) =
-                (reader.u128()?.cast_signed(), reader.u128()?.cast_signed());
-            Some(DailyNetMovement { value_date: on, net_movement, net_interest_posted })
-        })?;
-        Some(Self {
-            daily_movements,
-            current_day: on,
-            opening_balance,
-            non_earning_interest,
-            reversals: Vec::new(),
-        })
-    }
 }
+
+// Only checkpoints of an earlier format store the state inline.
+layout!(NonEarningInterestState {
+    current_day, opening_balance, non_earning_interest, daily_movements; reversals: Vec::new()
+});
+layout!(DailyNetMovement { value_date, net_movement, net_interest_posted });
+layout!(ReversedPayment { paid_on, back_on, amount });
 
 #[cfg(test)]
 mod tests {

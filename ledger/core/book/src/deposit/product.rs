@@ -1,7 +1,11 @@
 //! A deposit product: the terms shared by many accounts, and the control accounts that their interest is
 //! posted through.
 
+pub use fen_deposits::TIERS_MAX;
+
 use crate::bank_ids::LOW_64_BITS_MASK;
+use crate::codec::{FieldReader, FieldWriter};
+use crate::layout;
 use crate::loan::control::product_bits_from_product_id;
 use crate::quantity::{AccountId, Amount, LedgerCode};
 use crate::status::agreement::AgreementStatus as Status;
@@ -9,9 +13,6 @@ use fen_deposits::DepositStatus;
 use fen_deposits::DepositTerms;
 use fen_terms::{Day, Money};
 use std::collections::BTreeMap;
-
-/// The maximum number of tiers across all of a product's rates, so that a product fits in one history record.
-pub const TIERS_MAX: usize = 1_000;
 
 /// The charges on an account, other than interest. They are taken when a period's interest is posted, up to
 /// the available funds.
@@ -226,3 +227,24 @@ impl DepositProduct {
         self.terms.check().err().map(Status::Terms)
     }
 }
+
+// The fields of the first product format.
+layout!(DepositProduct { id, ledger, terms, charges; dormant_after: 0 });
+layout!(Charges { opening, monthly, payment, free_payments; ..Charges::default() });
+
+impl DepositProduct {
+    /// Writes the fields that were added after the first product format.
+    pub(crate) fn write_extended_fields(&self, writer: &mut FieldWriter) {
+        let Charges { overdraft_day, overdraft_month_max, may_overdraw, .. } = self.charges;
+        writer.put(&(overdraft_day, overdraft_month_max, may_overdraw, self.dormant_after));
+    }
+
+    /// Reads the fields that were added after the first product format.
+    pub(crate) fn read_extended_fields(&mut self, reader: &mut FieldReader<'_>) -> Option<()> {
+        let Charges { overdraft_day, overdraft_month_max, may_overdraw, .. } = &mut self.charges;
+        (*overdraft_day, *overdraft_month_max, *may_overdraw, self.dormant_after) = reader.get()?;
+        Some(())
+    }
+}
+
+layout!(ChargedOverdraftDays { month, days });

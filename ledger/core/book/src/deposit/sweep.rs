@@ -15,6 +15,7 @@
 mod register;
 
 use crate::codec::{FieldReader, FieldWriter};
+use crate::layout;
 use crate::quantity::{AccountId, Amount};
 use fen_terms::Day;
 use std::collections::{BTreeMap, BTreeSet};
@@ -126,23 +127,15 @@ impl Sweeps {
     }
 
     pub(crate) fn write(&self, writer: &mut FieldWriter) {
-        writer.optional(self.last_run_on, FieldWriter::day);
-        writer.u32(u32::try_from(self.by_deposit.len()).unwrap_or(u32::MAX));
-        for (index, entry) in &self.by_deposit {
-            writer.u32(*index);
-            writer.u32(entry.target_deposit_index);
-            writer.sweep(&entry.sweep);
-            writer.optional(entry.next_check_on, FieldWriter::day);
-        }
+        writer.put(&self.last_run_on);
+        writer.put(&self.by_deposit);
     }
 
     pub(crate) fn read(reader: &mut FieldReader<'_>) -> Option<Self> {
-        let through = reader.optional(FieldReader::day)?;
+        let through = reader.get()?;
         let mut sweeps = Self::default();
         for _ in 0..reader.u32()? {
-            let (index, target_deposit_index) = (reader.u32()?, reader.u32()?);
-            let (sweep, next_check_on) = (reader.sweep()?, reader.optional(FieldReader::day)?);
-            sweeps.insert(index, SweepEntry { sweep, target_deposit_index, next_check_on });
+            sweeps.insert(reader.get()?, reader.get()?);
         }
         sweeps.last_run_on = through;
         Some(sweeps)
@@ -156,3 +149,6 @@ impl Sweeps {
             .all(|(index, entry)| is_in_bounds(*index) && is_in_bounds(entry.target_deposit_index))
     }
 }
+
+layout!(Sweep { to, ceiling, floor });
+layout!(SweepEntry { target_deposit_index, sweep, next_check_on });

@@ -1,5 +1,6 @@
 //! A request to change the value date of a transfer on a deposit.
 
+use crate::layout;
 use crate::quantity::TransferId;
 use fen_terms::Day;
 
@@ -27,3 +28,5 @@ impl Correction {
         self.interest.unsigned_abs().saturating_add(self.tax.unsigned_abs())
     }
 }
+
+layout!(Correction { interest, tax });

@@ -5,6 +5,7 @@
 
 use super::day_end::{DayEndReply, TIMESTAMPS_PER_CHUNK};
 use super::order::LoanOperation;
+use super::order::read_event_and_reversed_id;
 use super::product::Product;
 use super::product_status::ProductStatus;
 use super::status::LoanStatus;
@@ -70,14 +71,14 @@ impl LoanCommand {
             Self::PutProduct(product) => {
                 writer.u8(KIND_PUT_PRODUCT);
                 writer.u32(1);
-                writer.write_loan_product(product);
+                writer.put(product);
             }
             Self::Orders(orders) => {
                 writer.bytes.reserve(orders.len().saturating_mul(RESERVED_BYTES_PER_EVENT));
                 writer.u8(KIND_LOAN_OPERATIONS);
                 writer.u32(u32::try_from(orders.len()).unwrap_or(u32::MAX));
                 for order in orders {
-                    writer.write_loan_operation(order);
+                    writer.put(order);
                 }
             }
             Self::DayEnd { through, loans_max } => {
@@ -121,7 +122,7 @@ impl LoanCommand {
         }
         let mut reader = FieldReader::new(body);
         let command = match (reader.u8()?, reader.u32()?) {
-            (KIND_PUT_PRODUCT, 1) => Self::PutProduct(Box::new(reader.read_loan_product()?)),
+            (KIND_PUT_PRODUCT, 1) => Self::PutProduct(reader.get()?),
             (KIND_DAY_END, 1) => {
                 Self::DayEnd { through: BusinessDate::new(reader.i32()?), loans_max: reader.u32()? }
             }
@@ -192,7 +193,7 @@ impl<'a> LoanOperationDecoder<'a> {
     fn event_and_reversed_ids(mut self) -> Option<Vec<TransferId>> {
         let mut ids = Vec::with_capacity(usize::try_from(self.remaining).unwrap_or(0));
         for _ in 0..self.remaining {
-            let (id, reversed_id) = self.reader.read_event_and_reversed_id()?;
+            let (id, reversed_id) = read_event_and_reversed_id(&mut self.reader)?;
             ids.push(TransferId::new(id));
             ids.extend(reversed_id.map(TransferId::new));
         }
@@ -206,7 +207,7 @@ impl Iterator for LoanOperationDecoder<'_> {
     /// Also returns `None` if an event is malformed. See [`LoanOperationDecoder::is_at_end`].
     fn next(&mut self) -> Option<LoanOperation> {
         let remaining = self.remaining.checked_sub(1)?;
-        let order = self.reader.read_loan_operation()?;
+        let order = self.reader.get()?;
         self.remaining = remaining;
         Some(order)
     }

@@ -27,7 +27,6 @@ pub mod bank_days;
 mod bullet;
 mod charges;
 pub mod classes;
-mod codec;
 pub mod codes;
 pub mod command;
 pub(crate) mod compact;

@@ -4,6 +4,7 @@
 //! limited to [`MONEY_MAX`] when it enters the book, which is low enough that no sum over a loan, a product
 //! or a ledger can overflow. The operators are checked nevertheless: an overflow is a bug and panics.
 
+use crate::codec::{Field, FieldReader, FieldWriter};
 use crate::quantity::Amount;
 use core::fmt;
 use core::iter::Sum;
@@ -224,5 +225,15 @@ impl AddAssign for Parts {
 impl Sum for Parts {
     fn sum<I: Iterator<Item = Self>>(items: I) -> Self {
         items.fold(Self::ZERO, |sum, item| sum + item)
+    }
+}
+
+impl Field for Money {
+    fn write(&self, writer: &mut FieldWriter) {
+        writer.i128(self.0);
+    }
+
+    fn read(reader: &mut FieldReader<'_>) -> Option<Self> {
+        reader.i128().map(Self)
     }
 }

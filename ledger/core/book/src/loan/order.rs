@@ -1,45 +1,25 @@
 //! Loan operations that clients submit, one per event, and their log encoding.
 
+pub use super::record::{LoanId, OriginationData};
+
 use super::allocation::InAdvance;
 use super::event::{ChargeKind, EventId, EventKind, WaivedDebtKind};
 use super::money::Money;
 use super::product::{ProductId, SpecifiedTerms};
 use super::status::LoanStatus;
 use crate::behaviour::Behaviour;
-use crate::codec::{FieldReader, FieldWriter};
+use crate::codec::FieldReader;
+use crate::layout;
 use crate::quantity::{AccountId, Amount, BusinessDate};
 use fen_terms::{Day, Percent, Period};
-
-/// The id of a loan.
-pub type LoanId = u128;
 
 /// A sentinel repayment amount that means everything due on the repayment date. It is far above any real loan
 /// amount.
 pub const ALL_AMOUNTS_DUE: Amount = Amount::new(u128::MAX - 1);
 
 /// The numbers of the operations that open a credit line or loan. See [`LoanAction::number`].
-pub(super) const TAG_OPEN_CREDIT_LINE: u16 = 1;
-pub(super) const TAG_DISBURSE: u16 = 2;
-
-/// The log tag of a sale for a price. Every other action is tagged with its number.
-const TAG_SELL_AT_PRICE: u16 = 0x800e;
-
-/// Origination data, recorded at approval. It is stored with the loan, but the book reads only the region.
-#[derive(Clone, Copy, Default, PartialEq, Eq, Debug)]
-pub struct OriginationData {
-    /// The id of the credit decision.
-    pub decision: u128,
-    /// The version of the model that made the decision.
-    pub model_version: u32,
-    /// The model's score.
-    pub score: u32,
-    /// The borrower's region, in the bank's own numbering.
-    pub region: u32,
-    /// Whether this is the borrower's first loan with any bank.
-    pub is_first_time_borrower: bool,
-    /// The id of the collateral in the bank's own register.
-    pub collateral: u128,
-}
+const TAG_OPEN_CREDIT_LINE: u16 = 1;
+const TAG_DISBURSE: u16 = 2;
 
 /// The terms of a new loan or credit line.
 #[derive(Clone, Default, PartialEq, Eq, Debug)]
@@ -430,106 +410,37 @@ fn reschedule_event(change: &Reschedule) -> Option<EventKind> {
     })
 }
 
-impl FieldWriter {
-    pub(crate) fn write_loan_operation(&mut self, order: &LoanOperation) {
-        self.u128(order.id);
-        self.u128(order.loan_id);
-        self.date(order.effective_on);
-        self.u16(if matches!(order.act, LoanAction::SellAt { .. }) {
-            TAG_SELL_AT_PRICE
-        } else {
-            order.act.number()
-        });
-        match &order.act {
-            LoanAction::OpenLine(opening) | LoanAction::Disburse(opening) => self.write_loan_opening(opening),
-            LoanAction::Repay { account_id, amount, in_advance } => {
-                self.u128(account_id.get());
-                self.amount(*amount);
-                self.optional(*in_advance, Self::in_advance);
-            }
-            LoanAction::Prepay { account_id, amount }
-            | LoanAction::Chargeback { account_id, amount }
-            | LoanAction::Refund { account_id, amount }
-            | LoanAction::Settle { account_id, amount }
-            | LoanAction::Recover { account_id, amount } => {
-                self.u128(account_id.get());
-                self.amount(*amount);
-            }
-            LoanAction::Charge { kind, amount, due_on } => {
-                self.charge_kind(*kind);
-                self.amount(*amount);
-                self.date(*due_on);
-            }
-            LoanAction::Waive { event_id, forgive } => {
-                self.u128(*event_id);
-                self.optional(*forgive, |writer, (kind, amount)| {
-                    writer.charge_kind(kind);
-                    writer.amount(amount);
-                });
-            }
-            LoanAction::Reverse { event_id } => self.u128(*event_id),
-            LoanAction::Reschedule(change) => {
-                self.optional(change.shift, |writer, (from, to)| {
-                    writer.date(from);
-                    writer.date(to);
-                });
-                self.optional(change.rate, Self::percent);
-                self.optional(change.periods, Self::u16);
-                self.optional(change.first_due_on, Self::date);
-                self.optional(change.period, Self::write_period);
-                self.flag(change.is_reamortisation);
-            }
-            LoanAction::ChargeOff | LoanAction::WriteOff => {}
-            LoanAction::Sell { owner } => self.u128(*owner),
-            LoanAction::SellAt { owner, price } => {
-                self.u128(*owner);
-                self.amount(*price);
-            }
-            LoanAction::WaiveDebt { kind, amount } => {
-                self.debt_kind(*kind);
-                self.amount(*amount);
-            }
-        }
-    }
-}
+layout!(LoanOperation { id, loan_id, effective_on, act });
+layout!(Opening { product_id, account_id, amount, terms, facts });
+layout!(Reschedule { shift, rate, periods, first_due_on, period, is_reamortisation });
 
-impl FieldReader<'_> {
-    pub(super) fn read_loan_action(&mut self, number: u16) -> Option<LoanAction> {
-        Some(match number {
-            TAG_OPEN_CREDIT_LINE => LoanAction::OpenLine(Box::new(self.read_loan_opening()?)),
-            TAG_DISBURSE => LoanAction::Disburse(Box::new(self.read_loan_opening()?)),
-            3 => LoanAction::Repay {
-                account_id: self.account()?,
-                amount: self.amount()?,
-                in_advance: self.optional(Self::in_advance)?,
-            },
-            4 => LoanAction::Prepay { account_id: self.account()?, amount: self.amount()? },
-            5 => {
-                LoanAction::Charge { kind: self.charge_kind()?, amount: self.amount()?, due_on: self.date()? }
-            }
-            6 => LoanAction::Waive {
-                event_id: self.u128()?,
-                forgive: self.optional(|reader| Some((reader.charge_kind()?, reader.amount()?)))?,
-            },
-            7 => LoanAction::Reverse { event_id: self.u128()? },
-            8 => LoanAction::Chargeback { account_id: self.account()?, amount: self.amount()? },
-            9 => LoanAction::Refund { account_id: self.account()?, amount: self.amount()? },
-            10 => LoanAction::Reschedule(Reschedule {
-                shift: self.optional(|reader| Some((reader.date()?, reader.date()?)))?,
-                rate: self.optional(Self::percent)?,
-                periods: self.optional(Self::u16)?,
-                first_due_on: self.optional(Self::date)?,
-                period: self.optional(Self::read_period)?,
-                is_reamortisation: self.flag()?,
-            }),
-            11 => LoanAction::ChargeOff,
-            12 => LoanAction::WriteOff,
-            13 => LoanAction::Recover { account_id: self.account()?, amount: self.amount()? },
-            14 => LoanAction::Sell { owner: self.u128()? },
-            TAG_SELL_AT_PRICE => LoanAction::SellAt { owner: self.u128()?, price: self.amount()? },
-            15 => LoanAction::WaiveDebt { kind: self.debt_kind()?, amount: self.amount()? },
-            16 => LoanAction::Settle { account_id: self.account()?, amount: self.amount()? },
-            _ => return None,
-        })
+// An action is tagged with its number, except a sale for a price.
+layout!(enum LoanAction: u16 {
+    TAG_OPEN_CREDIT_LINE => OpenLine(opening),
+    TAG_DISBURSE => Disburse(opening),
+    3 => Repay { account_id, amount, in_advance },
+    4 => Prepay { account_id, amount },
+    5 => Charge { kind, amount, due_on },
+    6 => Waive { event_id, forgive },
+    7 => Reverse { event_id },
+    8 => Chargeback { account_id, amount },
+    9 => Refund { account_id, amount },
+    10 => Reschedule(change),
+    11 => ChargeOff,
+    12 => WriteOff,
+    13 => Recover { account_id, amount },
+    14 => Sell { owner },
+    0x800e => SellAt { owner, price },
+    15 => WaiveDebt { kind, amount },
+    16 => Settle { account_id, amount },
+});
+
+/// Reads an operation, and returns only its id and the id of the event that it reverses, if any.
+pub(super) fn read_event_and_reversed_id(reader: &mut FieldReader<'_>) -> Option<(EventId, Option<EventId>)> {
+    let (id, _loan_id, _effective_on): (EventId, LoanId, BusinessDate) = reader.get()?;
+    // Loan openings are the most common operations. Decoding them as a boxed `LoanAction` would double the cost.
+    if matches!(reader.clone().u16()?, TAG_OPEN_CREDIT_LINE | TAG_DISBURSE) {
+        return reader.get::<(u16, Opening)>().map(|_| (id, None));
     }
+    Some((id, if let LoanAction::Reverse { event_id } = reader.get()? { Some(event_id) } else { None }))
 }

@@ -6,13 +6,35 @@ use super::event::Event;
 use super::event_behaviours::EventBehaviourVersions;
 use super::lifecycle::LoanLifecycle;
 use super::money::Money;
-use super::order::{LoanId, OriginationData};
 use super::product::ProductId;
 use super::status::LoanStatus;
 use super::unbilled::UnbilledAccrual;
 use crate::behaviour::Behaviour;
+use crate::layout;
 use crate::quantity::AccountId;
 use fen_terms::Day;
+
+/// The id of a loan.
+pub type LoanId = u128;
+
+/// Origination data, recorded at approval. It is stored with the loan, but the book reads only the region.
+#[derive(Clone, Copy, Default, PartialEq, Eq, Debug)]
+pub struct OriginationData {
+    /// The id of the credit decision.
+    pub decision: u128,
+    /// The version of the model that made the decision.
+    pub model_version: u32,
+    /// The model's score.
+    pub score: u32,
+    /// The borrower's region, in the bank's own numbering.
+    pub region: u32,
+    /// Whether this is the borrower's first loan with any bank.
+    pub is_first_time_borrower: bool,
+    /// The id of the collateral in the bank's own register.
+    pub collateral: u128,
+}
+
+layout!(OriginationData { decision, model_version, score, region, is_first_time_borrower, collateral });
 
 /// A loan with its events, which is the input to a fold. A loan in compact state is expanded to this form
 /// only on demand.

@@ -29,6 +29,7 @@ use super::product::{Funder, Product};
 use super::row::{RowKind, ScheduleRow};
 use super::share::bank_share;
 use crate::Behaviour;
+use crate::layout;
 use fen_terms::{Accruing, Day, RoundingMode, TickRate};
 use num_bigint::BigInt;
 use num_integer::Integer;
@@ -407,3 +408,7 @@ impl LoanLifecycle<'_> {
         }
     }
 }
+
+layout!(TickRate { numerator, denominator, clock } if |rate| rate.denominator != 0);
+layout!(SameRateAccrualGroup { balance_sum, balance_start_tick_sum });
+layout!(ProductUnbilledInterest { groups_by_rate, recognised_early, posted; posted_for_moved_loans: Money::ZERO });

@@ -24,7 +24,7 @@
 //! **Limits.** Links and commitments are never removed, because their sequence numbers are needed to reject late
 //! messages.
 
-pub(super) mod codec;
+mod codec;
 
 use crate::loan::money::Money;
 use crate::loan::order::LoanId;

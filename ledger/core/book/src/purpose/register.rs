@@ -1,10 +1,11 @@
 //! Spending rules and holds by account, with the amount spent under each rule.
 
 use super::rule::SpendingRule;
-use crate::codec::{FieldReader, FieldWriter};
+use crate::codec::{AtMost, Field, FieldReader, FieldWriter, Format};
 use crate::customer::Customers;
 use crate::customer::spending_change::SpendingChange;
 use crate::error::RestoreError;
+use crate::layout;
 use crate::quantity::{AccountId, AccountSlot, Amount, Timestamp, TransferId};
 use fen_terms::Day;
 use std::collections::{BTreeMap, BTreeSet};
@@ -175,29 +176,9 @@ impl AccountRestrictionRegister {
         if has_none && !self.has_tables_added_later() {
             return writer.bytes;
         }
-        writer.optional(self.periods_closed_through, FieldWriter::day);
+        writer.put(&self.periods_closed_through);
         self.customers.write(&mut writer);
-        writer.u32(u32::try_from(self.by_account.len()).unwrap_or(u32::MAX));
-        for (slot, restrictions) in &self.by_account {
-            writer.u32(slot.get());
-            writer.optional(restrictions.rule.as_ref(), FieldWriter::spending_rule);
-            writer.u16(u16::try_from(restrictions.holds.len()).unwrap_or(u16::MAX));
-            for (reference, hold) in &restrictions.holds {
-                writer.u128(*reference);
-                writer.u128(hold.amount.get());
-                writer.list(&hold.released_by, |writer, party| writer.u128(party.get()));
-                let approvals: Vec<(AccountId, Amount)> =
-                    hold.approvals.iter().map(|(party, remaining)| (*party, *remaining)).collect();
-                writer.list(&approvals, |writer, (party, remaining)| {
-                    writer.u128(party.get());
-                    writer.amount(*remaining);
-                });
-            }
-            writer.u128(restrictions.spent);
-            writer.u32(restrictions.payments);
-            writer.u128(restrictions.spent_today);
-            writer.optional(restrictions.day, FieldWriter::day);
-        }
+        writer.put(&self.by_account);
         self.write_fields_added_later(&mut writer);
         writer.bytes
     }
@@ -218,62 +199,43 @@ impl AccountRestrictionRegister {
         if !self.has_tables_added_later() && !has_rules_since && !self.customers.has_extensions() {
             return;
         }
-        writer.flag(true);
+        writer.put(&true);
         self.by_account
             .values()
             .for_each(|restrictions| writer.u64(restrictions.spending_counted_after.get()));
         self.customers.write_extensions(writer);
-        writer.map(&self.spending_timestamps, |writer, (id, counted_at)| {
-            writer.u128(id.get());
-            writer.u64(counted_at.get());
-        });
-        writer.map(&self.cross_shard_remainders, |writer, (id, remainder)| {
-            writer.u128(id.get());
-            writer.u32(remainder.from.get());
-            writer.u128(remainder.to.get());
-            writer.amount(remainder.amount);
-        });
+        writer.put(&self.spending_timestamps);
+        writer.put(&self.cross_shard_remainders);
         let has_released_holds = !self.released_holds.is_empty();
         if has_released_holds
             || self.cross_shard_remainders.values().any(|remainder| remainder.value_on.is_some())
         {
             for remainder in self.cross_shard_remainders.values() {
-                writer.optional(remainder.value_on, FieldWriter::day);
+                writer.put(&remainder.value_on);
             }
         }
         if has_released_holds {
-            writer.u32(u32::try_from(self.released_holds.len()).unwrap_or(u32::MAX));
-            for (slot, reference) in &self.released_holds {
-                writer.u32(slot.get());
-                writer.u128(*reference);
-            }
+            writer.put(&self.released_holds);
         }
     }
 
     fn read_fields_added_later(&mut self, reader: &mut FieldReader<'_>) -> Option<()> {
-        if reader.has_only_zeros() || !reader.flag()? {
+        if reader.has_only_zeros() || !reader.get::<bool>()? {
             return Some(());
         }
         for restrictions in self.by_account.values_mut() {
             restrictions.spending_counted_after = Timestamp::new(reader.u64()?);
         }
         self.customers.read_extensions(reader)?;
-        self.spending_timestamps =
-            reader.map(|reader| Some((TransferId::new(reader.u128()?), Timestamp::new(reader.u64()?))))?;
-        self.cross_shard_remainders = reader.map(|reader| {
-            let id = TransferId::new(reader.u128()?);
-            let (from, to) = (AccountSlot::new(reader.u32()?), reader.account()?);
-            Some((id, SpendingRuleRemainderPayment { from, to, amount: reader.amount()?, value_on: None }))
-        })?;
+        self.spending_timestamps = reader.get()?;
+        self.cross_shard_remainders = reader.get()?;
         if !reader.has_only_zeros() {
             for remainder in self.cross_shard_remainders.values_mut() {
-                remainder.value_on = reader.optional(FieldReader::day)?;
+                remainder.value_on = reader.get()?;
             }
         }
         if !reader.has_only_zeros() {
-            for _ in 0..reader.u32()? {
-                self.released_holds.insert((AccountSlot::new(reader.u32()?), reader.u128()?));
-            }
+            self.released_holds = reader.get()?;
         }
         Some(())
     }
@@ -289,11 +251,10 @@ impl AccountRestrictionRegister {
             if reader.is_at_end() {
                 return Some(purposes);
             }
-            purposes.periods_closed_through = reader.optional(FieldReader::day)?;
+            purposes.periods_closed_through = reader.get()?;
             purposes.customers = Customers::read(reader)?;
             for _ in 0..reader.u32()? {
-                let slot = AccountSlot::new(reader.u32()?);
-                let restrictions = read_restrictions(reader)?;
+                let (slot, restrictions) = reader.get()?;
                 purposes.update_restrictions(slot, |empty| *empty = restrictions);
             }
             purposes.read_fields_added_later(reader)?;
@@ -318,28 +279,27 @@ fn remainder_payment_date(restrictions: &AccountRestrictions) -> Option<Day> {
     }
 }
 
-fn read_restrictions(reader: &mut FieldReader<'_>) -> Option<AccountRestrictions> {
-    let rule = reader.optional(FieldReader::spending_rule)?;
-    let mut holds = BTreeMap::new();
-    for _ in 0..reader.u16()? {
-        let (reference, amount) = (reader.u128()?, reader.amount()?);
-        let released_by = reader.list(PARTIES_MAX, |reader| reader.u128().map(AccountId::new))?;
-        let approvals =
-            reader.list(PARTIES_MAX, |reader| Some((AccountId::new(reader.u128()?), reader.amount()?)))?;
-        holds.insert(
-            reference,
-            AccountHold { amount, released_by, approvals: approvals.into_iter().collect() },
-        );
+layout!(AccountRestrictions {
+    rule, holds as ShortMap<{ usize::MAX }>, spent, payments, spent_today, day;
+    spending_counted_after: Timestamp::ZERO
+});
+layout!(AccountHold { amount, released_by as AtMost<PARTIES_MAX>, approvals as ShortMap<PARTIES_MAX> });
+layout!(SpendingRuleRemainderPayment { from, to, amount; value_on: None });
+
+/// A map that is stored as a list of at most `MAX` entries.
+struct ShortMap<const MAX: usize>;
+
+impl<K: Field + Ord, V: Field, const MAX: usize> Format<BTreeMap<K, V>> for ShortMap<MAX> {
+    fn write(map: &BTreeMap<K, V>, writer: &mut FieldWriter) {
+        writer.list(&map.iter().collect::<Vec<_>>(), |writer, (key, value)| {
+            writer.put(*key);
+            writer.put(*value);
+        });
     }
-    Some(AccountRestrictions {
-        rule,
-        holds,
-        spent: reader.u128()?,
-        payments: reader.u32()?,
-        spent_today: reader.u128()?,
-        day: reader.optional(FieldReader::day)?,
-        spending_counted_after: Timestamp::ZERO,
-    })
+
+    fn read(reader: &mut FieldReader<'_>) -> Option<BTreeMap<K, V>> {
+        Some(reader.list(MAX, FieldReader::get::<(K, V)>)?.into_iter().collect())
+    }
 }
 
 #[cfg(test)]

@@ -1,5 +1,7 @@
 //! Spending rules, which restrict the payments from an account.
 
+use crate::codec::AtMost;
+use crate::layout;
 use crate::quantity::{AccountId, Amount, Code};
 use fen_terms::Day;
 
@@ -49,3 +51,8 @@ impl SpendingRule {
             || code.is_some_and(|code| self.payee_codes.contains(&code))
     }
 }
+
+layout!(SpendingRule {
+    payees as AtMost<PAYEES_MAX>, payee_codes as AtMost<PAYEES_MAX>, from, until, payment_max, day_max,
+    total_max, payments_max, rest_to,
+});

@@ -16,8 +16,7 @@
 
 mod register;
 
-use crate::codec::{FieldReader, FieldWriter};
-use crate::quantity::AccountId;
+use crate::layout;
 use num_bigint::BigInt;
 use num_rational::BigRational;
 use num_traits::{ToPrimitive, Zero};
@@ -87,35 +86,4 @@ pub(crate) fn total_discount_earned_by(lines: &DiscountsByAccrualPeriod, day: i3
     floor.to_i128().unwrap_or(0).saturating_add(i128::from(rounds_up))
 }
 
-impl FieldWriter {
-    pub(crate) fn write_discounts(&mut self, discounts: &BTreeMap<AccountId, EarnedDiscounts>) {
-        self.u32(u32::try_from(discounts.len()).unwrap_or(u32::MAX));
-        for (holder, earned) in discounts {
-            self.u128(holder.get());
-            self.u128(earned.posted_income.cast_unsigned());
-            self.u128(earned.unposted_income.cast_unsigned());
-            self.u32(u32::try_from(earned.by_accrual_period.len()).unwrap_or(u32::MAX));
-            for ((from, to), discount) in &earned.by_accrual_period {
-                self.i32(*from);
-                self.i32(*to);
-                self.u128(discount.cast_unsigned());
-            }
-        }
-    }
-}
-
-impl FieldReader<'_> {
-    pub(crate) fn read_discounts(&mut self) -> Option<BTreeMap<AccountId, EarnedDiscounts>> {
-        let mut discounts = BTreeMap::new();
-        for _ in 0..self.u32()? {
-            let holder = AccountId::new(self.u128()?);
-            let (posted_income, unposted_income) = (self.u128()?.cast_signed(), self.u128()?.cast_signed());
-            let mut by_accrual_period = DiscountsByAccrualPeriod::new();
-            for _ in 0..self.u32()? {
-                by_accrual_period.insert((self.i32()?, self.i32()?), self.u128()?.cast_signed());
-            }
-            discounts.insert(holder, EarnedDiscounts { by_accrual_period, posted_income, unposted_income });
-        }
-        Some(discounts)
-    }
-}
+layout!(EarnedDiscounts { posted_income, unposted_income, by_accrual_period });

@@ -1,6 +1,6 @@
 //! Commands for receivables, and their log encoding.
 
-use crate::codec::{FieldReader, FieldWriter};
+use crate::layout;
 use crate::loan::product::ProductId;
 use crate::quantity::{AccountId, Amount};
 use fen_terms::Day;
@@ -143,89 +143,18 @@ impl ReceivableAction {
     }
 }
 
-// The tags of the actions in the log.
-const TAG_CONFIRM_CLAIM: u8 = 1;
-const TAG_ASSIGN_CLAIM: u8 = 2;
-const TAG_SELL_CLAIM: u8 = 3;
-const TAG_SETTLE_ASSIGNMENT: u8 = 4;
-const TAG_CONFIRM_WITH_TERMS: u8 = 5;
-
-impl FieldWriter {
-    fn write_assignment(&mut self, assignment: &ReceivableAssignment) {
-        self.u128(assignment.id);
-        self.u128(assignment.from.get());
-        self.u128(assignment.to.get());
-        self.amount(assignment.amount);
-        self.flag(assignment.with_recourse);
-        self.flag(assignment.is_elsewhere);
-    }
-
-    pub(crate) fn write_receivable_operation(&mut self, operation: &ReceivableOperation) {
-        self.u128(operation.receivable_id);
-        match &operation.act {
-            ReceivableAction::Confirm { supplier, amount, due_on, is_elsewhere, late } => {
-                let has_terms = *late != LatePaymentTerms::default();
-                self.u8(if has_terms { TAG_CONFIRM_WITH_TERMS } else { TAG_CONFIRM_CLAIM });
-                self.u128(supplier.get());
-                self.amount(*amount);
-                self.day(*due_on);
-                self.flag(*is_elsewhere);
-                if has_terms {
-                    self.u32(late.penalty_rate);
-                    self.u128(late.product_id);
-                }
-            }
-            ReceivableAction::Pass(assignment) => {
-                self.u8(TAG_ASSIGN_CLAIM);
-                self.write_assignment(assignment);
-            }
-            ReceivableAction::Sell { passing: assignment, price } => {
-                self.u8(TAG_SELL_CLAIM);
-                self.write_assignment(assignment);
-                self.amount(*price);
-            }
-            ReceivableAction::Settle { id, is_paid } => {
-                self.u8(TAG_SETTLE_ASSIGNMENT);
-                self.u128(*id);
-                self.flag(*is_paid);
-            }
-        }
-    }
+impl LatePaymentTerms {
+    /// The terms of a claim that states none.
+    const NONE: Self = Self { penalty_rate: 0, product_id: 0 };
 }
 
-impl FieldReader<'_> {
-    fn read_assignment(&mut self) -> Option<ReceivableAssignment> {
-        Some(ReceivableAssignment {
-            id: self.u128()?,
-            from: AccountId::new(self.u128()?),
-            to: AccountId::new(self.u128()?),
-            amount: self.amount()?,
-            with_recourse: self.flag()?,
-            is_elsewhere: self.flag()?,
-        })
-    }
-
-    pub(crate) fn read_receivable_operation(&mut self) -> Option<ReceivableOperation> {
-        let receivable_id = self.u128()?;
-        let action = match self.u8()? {
-            kind @ (TAG_CONFIRM_CLAIM | TAG_CONFIRM_WITH_TERMS) => ReceivableAction::Confirm {
-                supplier: AccountId::new(self.u128()?),
-                amount: self.amount()?,
-                due_on: self.day()?,
-                is_elsewhere: self.flag()?,
-                late: if kind == TAG_CONFIRM_CLAIM {
-                    LatePaymentTerms::default()
-                } else {
-                    LatePaymentTerms { penalty_rate: self.u32()?, product_id: self.u128()? }
-                },
-            },
-            TAG_ASSIGN_CLAIM => ReceivableAction::Pass(self.read_assignment()?),
-            TAG_SELL_CLAIM => {
-                ReceivableAction::Sell { passing: self.read_assignment()?, price: self.amount()? }
-            }
-            TAG_SETTLE_ASSIGNMENT => ReceivableAction::Settle { id: self.u128()?, is_paid: self.flag()? },
-            _ => return None,
-        };
-        Some(ReceivableOperation { receivable_id, act: action })
-    }
-}
+layout!(ReceivableOperation { receivable_id, act });
+layout!(enum ReceivableAction: u8 {
+    1 => Confirm { supplier, amount, due_on, is_elsewhere; late: LatePaymentTerms::NONE },
+    2 => Pass(assignment),
+    3 => Sell { passing, price },
+    4 => Settle { id, is_paid },
+    5 => Confirm { supplier, amount, due_on, is_elsewhere, late },
+});
+layout!(LatePaymentTerms { penalty_rate, product_id });
+layout!(ReceivableAssignment { id, from, to, amount, with_recourse, is_elsewhere });

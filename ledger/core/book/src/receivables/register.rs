@@ -473,7 +473,7 @@ impl Receivables {
                     .map(to_u32);
             lengths.into_iter().chain([self.free_part_list_head]).for_each(|number| writer.u32(number));
             if !self.discount_income.is_empty() {
-                writer.write_discounts(&self.discount_income);
+                writer.put(&self.discount_income);
             }
         }
         writer.bytes
@@ -497,7 +497,7 @@ impl Receivables {
                 *length = reader.u32()?;
             }
             if !reader.has_only_zeros() {
-                receivables.discount_income = reader.read_discounts()?;
+                receivables.discount_income = reader.get()?;
             }
         }
         let [claims, parts, assignments, guarantors, free] = lengths;

@@ -28,7 +28,7 @@ impl Book {
     }
 
     /// Sends the next request to a party on another shard, if anything has changed since the last one.
-    pub(in crate::microfinance::apply) fn sync_remote_security_link(&mut self, link: SecurityLink) {
+    pub(crate) fn sync_remote_security_link(&mut self, link: SecurityLink) {
         if !self.is_local_account(link.provider_account) {
             // After a split moves a party away from the borrower, the party's hold already exists but no request
             // was ever sent. Send the first one even if nothing has changed.
@@ -54,7 +54,7 @@ impl Book {
 
     /// Requests a new report from a loan's guarantors on other shards. Their books do not report when the bank collects
     /// other debts from the held funds.
-    pub(in crate::microfinance::apply) fn refresh_remote_guarantees(&mut self, loan_id: LoanId) {
+    pub(crate) fn refresh_remote_guarantees(&mut self, loan_id: LoanId) {
         let Some(security) = self.microfinance.security_by_loan.get(&loan_id) else { return };
         for link in security.links(loan_id) {
             if link.role == SecurityProviderRole::Guarantor && !self.is_local_account(link.provider_account) {
@@ -64,11 +64,7 @@ impl Book {
     }
 
     /// Requests a payment of `amount` from a party on another shard.
-    pub(in crate::microfinance::apply) fn request_remote_party_payment(
-        &mut self,
-        link: SecurityLink,
-        amount: Money,
-    ) {
+    pub(crate) fn request_remote_party_payment(&mut self, link: SecurityLink, amount: Money) {
         self.microfinance
             .cross_shard_security
             .borrower_side_links
@@ -97,7 +93,7 @@ impl Book {
     }
 
     /// Requests a loan's outstanding refunds again.
-    pub(in crate::microfinance::apply) fn retry_remote_refunds(&mut self, loan_id: LoanId) {
+    pub(crate) fn retry_remote_refunds(&mut self, loan_id: LoanId) {
         let links = &self.microfinance.cross_shard_security.borrower_side_links;
         let outstanding: Vec<SecurityLink> = links
             .range(SecurityLink::first_key_for_loan(loan_id)..)

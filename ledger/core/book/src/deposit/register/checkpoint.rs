@@ -1,6 +1,6 @@
 //! Writes the deposit register to a checkpoint, restores it, and supplies its bytes for the digest.
 
-use super::{ClosingBalanceTable, DepositRecord, DepositTable, Deposits, day_from_number};
+use super::{ClosingBalanceTable, DepositRecord, DepositTable, Deposits};
 use crate::codec::{FieldReader, FieldWriter};
 use crate::deposit::PRODUCTS_MAX;
 use crate::deposit::details::DepositDetails;
@@ -13,6 +13,8 @@ use crate::deposit::value_days::{NonEarningInterestStore, PackedNonEarningIntere
 use crate::error::RestoreError;
 use crate::pages::PageCopy;
 use crate::tables::{Table, TablePage};
+use fen_terms::Day;
+use std::collections::BTreeMap;
 use zerocopy::IntoBytes;
 
 impl Deposits {
@@ -54,22 +56,12 @@ impl Deposits {
             return writer.bytes;
         }
         writer.u32(to_u32(self.product_versions.len()));
-        self.product_versions.iter().for_each(|product| writer.deposit_product(product));
+        self.product_versions.iter().for_each(|product| writer.put(product));
         writer.u32(to_u32(self.records.len()));
         writer.u32(to_u32(self.closing_balances.len()));
         writer.u32(self.free_list_head);
-        writer.u32(to_u32(self.accruals.posted_by_group.len()));
-        for (group, (payable, receivable)) in &self.accruals.posted_by_group {
-            writer.u32(*group);
-            writer.u128(payable.cast_unsigned());
-            writer.u128(receivable.cast_unsigned());
-        }
-        writer.u32(to_u32(self.specified_value_date.len()));
-        for ((index, transfer), on) in &self.specified_value_date {
-            writer.u32(*index);
-            writer.u128(*transfer);
-            writer.day(day_from_number(*on));
-        }
+        writer.put(&self.accruals.posted_by_group);
+        writer.put(&self.specified_value_date);
         self.write_extensions(&mut writer);
         writer.bytes
     }
@@ -94,7 +86,7 @@ impl Deposits {
         });
         writer.list(&extended, |writer, (position, product)| {
             writer.u32(to_u32(*position));
-            writer.write_extended_product_fields(product);
+            product.write_extended_fields(writer);
         });
         self.sweeps.write(writer);
         if has_details {
@@ -118,10 +110,7 @@ impl Deposits {
         let format_version = reader.u8().filter(|format_version| (1..=4).contains(format_version))?;
         let versions = &mut self.product_versions;
         reader.list(PRODUCTS_MAX, |reader| {
-            let position = to_usize(reader.u32()?);
-            let product = reader.read_extended_product_fields(versions.get(position)?.clone())?;
-            versions[position] = product;
-            Some(())
+            versions.get_mut(reader.get::<usize>()?)?.read_extended_fields(reader)
         })?;
         self.sweeps = Sweeps::read(reader)?;
         if format_version > 1 {
@@ -141,7 +130,7 @@ impl Deposits {
         self.value_date_movements = NonEarningInterestStore::restore(value_days)?;
         if format_version == 2 {
             // In this format, each deposit's value days were stored inline rather than in their own pages.
-            let paid = reader.map(|reader| Some((reader.u32()?, NonEarningInterestState::read(reader)?)))?;
+            let paid: BTreeMap<u32, NonEarningInterestState> = reader.get()?;
             for (index, paid) in &paid {
                 self.value_date_movements.insert(*index, paid);
             }
@@ -176,17 +165,11 @@ impl Deposits {
         let mut reader = FieldReader::new(bytes);
         if !reader.is_at_end() {
             for _ in 0..reader.u32()? {
-                deposits.product_versions.push(reader.deposit_product()?);
+                deposits.product_versions.push(reader.get()?);
             }
             let (records, closing_balances) = (reader.u32()?, reader.u32()?);
             deposits.free_list_head = reader.u32()?;
-            for _ in 0..reader.u32()? {
-                let (group, posted) = (reader.u32()?, (reader.u128()?, reader.u128()?));
-                deposits
-                    .accruals
-                    .posted_by_group
-                    .insert(group, (posted.0.cast_signed(), posted.1.cast_signed()));
-            }
+            deposits.accruals.posted_by_group = reader.get()?;
             if !deposits.records.restore_len(to_usize(records))
                 || !deposits.closing_balances.restore_len(to_usize(closing_balances))
             {
@@ -194,10 +177,8 @@ impl Deposits {
             }
         }
         if !deposits.product_versions.is_empty() {
-            for _ in 0..reader.u32()? {
-                let (index, transfer, on) = (reader.u32()?, reader.u128()?, reader.day()?);
-                deposits.specified_value_date.insert((index, transfer), on.number());
-            }
+            deposits.specified_value_date =
+                reader.map(|reader| Some((reader.get()?, reader.get::<Day>()?.number())))?;
             deposits.read_extensions(&mut reader, value_days)?;
         }
         let versions = deposits.product_versions.len();

@@ -51,7 +51,7 @@ fn encode_agreement(
     let mut writer = FieldWriter::default();
     writer.u128(product_id);
     writer.u32(version);
-    writer.write_specified_terms(loan_terms);
+    writer.put(loan_terms);
     if behaviour > Behaviour::V1 {
         writer.u16(behaviour.get());
     }
@@ -147,7 +147,7 @@ impl InternedLoanAgreements {
             let bytes = entry?;
             let mut reader = FieldReader::new(&bytes);
             let (product_id, version) = (reader.u128()?, reader.u32()?);
-            let loan_terms = reader.read_specified_terms()?;
+            let loan_terms = reader.get()?;
             let behaviour = if reader.is_at_end() { Behaviour::V1 } else { Behaviour::new(reader.u16()?) };
             let product = product(product_id, version).filter(|_| reader.is_at_end())?;
             let contract = product.contract_for_behaviour(&loan_terms, behaviour).ok()?;

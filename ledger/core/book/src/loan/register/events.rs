@@ -170,14 +170,14 @@ impl LoanEventStore {
     /// Reads a command whose fields are in the blob store.
     pub(super) fn read_from_blobs(&self, event: &EventRecord) -> LoanOperation {
         let read = self.blobs.read(event.amount);
-        let order = read.and_then(|(bytes, _)| FieldReader::new(&bytes).read_loan_operation());
+        let order = read.and_then(|(bytes, _)| FieldReader::new(&bytes).get());
         order.expect("the event blob store must contain only valid loan commands")
     }
 
     /// Writes a command to the blob store.
     pub(super) fn write_command_blob(&mut self, order: &LoanOperation) -> u64 {
         let mut writer = FieldWriter::default();
-        writer.write_loan_operation(order);
+        writer.put(order);
         self.blobs.write(&writer.bytes)
     }
 

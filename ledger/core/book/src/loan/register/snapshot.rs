@@ -4,9 +4,7 @@
 use super::super::bank_days::BankDays;
 use super::super::control::{Position, Role};
 use super::super::loans::{Loans, ProductVersions};
-use super::super::money::Money;
 use super::super::product::Product;
-use super::super::unbilled::{ProductUnbilledInterest, SameRateAccrualGroup};
 use super::events::{slot_to_index_value, to_event_slot};
 use super::restored_loans::{DerivedLoanState, RestoredLoansSummary};
 use super::retirement::to_slot;
@@ -20,11 +18,11 @@ use crate::codec::{FieldReader, FieldWriter};
 use crate::error::RestoreError;
 use crate::loan::record::Loan;
 use crate::pages::{AnyTieredTable, LoadedPage};
-use crate::quantity::{AccountId, Timestamp};
+use crate::quantity::AccountId;
 use crate::restored_index::{IdIndexKind, RestoreIndexBuilder, StoredIndexSource};
 use crate::retirement::first_hashed_page;
 use crate::tables::{Table, TablePage};
-use fen_terms::{Clock, Day, TickRate};
+use fen_terms::Day;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -265,54 +263,6 @@ impl LoanRegister {
     }
 }
 
-impl FieldWriter {
-    fn write_count(&mut self, count: usize) {
-        self.u32(u32::try_from(count).unwrap_or(u32::MAX));
-    }
-
-    fn write_signed_money(&mut self, money: Money) {
-        self.u128(money.get().cast_unsigned());
-    }
-
-    fn write_unbilled_interest(&mut self, accruals: &ProductUnbilledInterest) {
-        self.write_count(accruals.groups_by_rate.len());
-        for (rate, line) in &accruals.groups_by_rate {
-            self.u128(rate.numerator);
-            self.u128(rate.denominator);
-            self.u8(rate.clock.number());
-            self.u128(line.balance_sum.cast_unsigned());
-            self.u128(line.balance_start_tick_sum.cast_unsigned());
-        }
-        self.write_signed_money(accruals.recognised_early);
-        self.write_signed_money(accruals.posted);
-    }
-}
-
-impl FieldReader<'_> {
-    fn read_signed_money(&mut self) -> Option<Money> {
-        self.u128().map(|value| Money::new(value.cast_signed()))
-    }
-
-    fn read_unbilled_interest(&mut self) -> Option<ProductUnbilledInterest> {
-        let mut accruals = ProductUnbilledInterest::default();
-        for _ in 0..self.u32()? {
-            let (numerator, denominator) = (self.u128()?, self.u128()?);
-            let clock = Clock::from_number(self.u8()?)?;
-            let line = SameRateAccrualGroup {
-                balance_sum: self.u128()?.cast_signed(),
-                balance_start_tick_sum: self.u128()?.cast_signed(),
-            };
-            if denominator == 0 {
-                return None;
-            }
-            accruals.groups_by_rate.insert(TickRate { numerator, denominator, clock }, line);
-        }
-        accruals.recognised_early = self.read_signed_money()?;
-        accruals.posted = self.read_signed_money()?;
-        Some(accruals)
-    }
-}
-
 impl Loans {
     /// Serializes the products and dates. Empty for a book without products.
     pub(crate) fn encode_products_and_dates(&self) -> Vec<u8> {
@@ -321,34 +271,30 @@ impl Loans {
             return writer.bytes;
         }
         writer.i32(self.business_date.map_or(i32::MIN, Day::number));
-        writer.write_count(self.business_days.day_start_timestamps().len());
-        for (day, timestamp) in self.business_days.day_start_timestamps() {
-            writer.i32(day.number());
-            writer.u64(timestamp.get());
+        writer.put(&self.business_days.day_start_timestamps().len());
+        for day_start in self.business_days.day_start_timestamps() {
+            writer.put(day_start);
         }
-        writer.write_count(self.products.len());
+        writer.put(&self.products.len());
         for product_entry in self.products.values() {
-            writer.write_count(product_entry.versions.len());
+            writer.put(&product_entry.versions.len());
             for version in &product_entry.versions {
-                writer.write_loan_product(version);
+                writer.put(version);
             }
             for role in Role::ALL {
-                writer.write_signed_money(product_entry.posted_position[*role]);
+                writer.put(&product_entry.posted_position[*role]);
             }
-            writer.write_signed_money(product_entry.exposure);
-            writer.write_unbilled_interest(&product_entry.unbilled_interest);
+            writer.put(&product_entry.exposure);
+            writer.put(&product_entry.unbilled_interest);
         }
-        writer.u32(u32::try_from(self.blocked_products.len()).unwrap_or(u32::MAX));
-        for id in &self.blocked_products {
-            writer.u128(*id);
-        }
+        writer.put(&self.blocked_products);
         let with_separate_accruals = self
             .products
             .iter()
             .filter(|(_, product_entry)| !product_entry.unbilled_interest.posted_for_moved_loans.is_zero());
         for (id, product_entry) in with_separate_accruals {
             writer.u128(*id);
-            writer.write_signed_money(product_entry.unbilled_interest.posted_for_moved_loans);
+            writer.put(&product_entry.unbilled_interest.posted_for_moved_loans);
         }
         for (id, product_entry) in &self.products {
             for role in
@@ -358,7 +304,7 @@ impl Loans {
                 writer.u128(u128::MAX);
                 writer.u128(*id);
                 writer.u8(role.number());
-                writer.write_signed_money(product_entry.third_party_settlements[*role]);
+                writer.put(&product_entry.third_party_settlements[*role]);
             }
         }
         writer.bytes
@@ -372,37 +318,34 @@ impl Loans {
         let mut loans = Self { business_date: Day::from_number(reader.i32()?), ..Self::default() };
         let mut day_starts = Vec::new();
         for _ in 0..reader.u32()? {
-            day_starts.push((Day::from_number(reader.i32()?)?, Timestamp::new(reader.u64()?)));
+            day_starts.push(reader.get()?);
         }
         loans.business_days = BankDays::restore(day_starts)?;
         for _ in 0..reader.u32()? {
             let mut id = None;
             for _ in 0..reader.u32()? {
-                let product = reader.read_loan_product()?;
+                let product: Product = reader.get()?;
                 id = Some(product.id);
                 loans.register_product(&product, accounts)?;
             }
             let mut posted = Position::default();
             for role in Role::ALL {
-                posted[*role] = reader.read_signed_money()?;
+                posted[*role] = reader.get()?;
             }
             let product_entry = loans.products.get_mut(&id?)?;
             product_entry.posted_position = posted;
-            product_entry.exposure = reader.read_signed_money()?;
-            product_entry.unbilled_interest = reader.read_unbilled_interest()?;
+            product_entry.exposure = reader.get()?;
+            product_entry.unbilled_interest = reader.get()?;
         }
-        for _ in 0..reader.u32()? {
-            loans.blocked_products.insert(reader.u128()?);
-        }
+        loans.blocked_products = reader.get()?;
         while !reader.is_at_end() {
             let id = reader.u128()?;
             if id == u128::MAX {
                 let product_entry = loans.products.get_mut(&reader.u128()?)?;
                 let role = *Role::ALL.get(usize::from(reader.u8()?))?;
-                product_entry.third_party_settlements[role] = reader.read_signed_money()?;
+                product_entry.third_party_settlements[role] = reader.get()?;
             } else {
-                loans.products.get_mut(&id)?.unbilled_interest.posted_for_moved_loans =
-                    reader.read_signed_money()?;
+                loans.products.get_mut(&id)?.unbilled_interest.posted_for_moved_loans = reader.get()?;
             }
         }
         Some(loans)

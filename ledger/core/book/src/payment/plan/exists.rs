@@ -11,7 +11,7 @@ use crate::transfer::{Transfer, TransferFlags};
 
 impl PlanningView<'_> {
     #[cold]
-    pub(super) fn duplicate_transfer_outcome(
+    pub(crate) fn duplicate_transfer_outcome(
         &self,
         request: TransferRequest<'_>,
         existing: &Transfer,

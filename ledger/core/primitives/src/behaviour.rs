@@ -13,15 +13,15 @@
 //! | 4 | see [`Behaviour::V4`] |
 //! | 5 to 7 | one named rule per change, in `behaviour/payments.rs`, `deposits.rs`, `loans.rs`, `collections.rs` and `cluster.rs` |
 //!
-//! **Activation.** A ledger in a data directory writes [`Command::Behave`](crate::Command::Behave) before the
+//! **Activation.** A ledger in a data directory writes `Command::Behave` before the
 //! first command from a newer release. A cluster activates a version with `fen cluster upgrade` once every
-//! node supports it, and a new cluster starts with the newest. [`Book::behaviour`](crate::Book::behaviour)
+//! node supports it, and a new cluster starts with the newest. `Book::behaviour`
 //! returns the active version.
 //!
 //! **Checking the version.** Where old and new behaviour differ, the code checks a predicate named after the
 //! rule. A rule for a transfer, product or day uses the book's version:
 //! `if self.behaviour().charges_each_month_once()`. A loan keeps the rules it was originated under: its
-//! [`Contract::behaviour`](crate::loan::contract::Contract::behaviour) is the version of its first command, so
+//! `Contract::behaviour` is the version of its first command, so
 //! an upgrade never changes a borrower's schedule. From version 6, a loan rule uses the version under which
 //! each event was accepted. The old rule stays in the code alongside the new one.
 //!
@@ -43,6 +43,7 @@ macro_rules! rules {
     };
 }
 
+#[path = "../../book/src/behaviour/cluster.rs"]
 mod cluster;
 mod collections;
 mod deposits;

@@ -3,7 +3,7 @@
 use super::Behaviour;
 
 rules! {
-    pub(crate),
+    pub,
 
     /// A loan event can start or continue a probation period.
     starts_probation_periods since V2;

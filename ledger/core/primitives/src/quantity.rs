@@ -1,8 +1,9 @@
-//! Newtypes for the book's quantities, so that an account id can never be added to an amount.
+//! Newtypes for the ledger's quantities, so that an account id can never be added to an amount.
 //!
 //! All are plain little-endian integers in memory and on disk. They do no validation: whether an id may be
 //! zero is a command's rule (`id_must_not_be_zero`), and a violated rule is reported as a status.
 
+use crate::codec::{Field, FieldReader, FieldWriter};
 use core::fmt;
 use core::num::ParseIntError;
 use core::str::FromStr;
@@ -25,20 +26,35 @@ macro_rules! quantity {
             pub const MAX: Self = Self(<$inner>::MAX);
 
             /// Wraps the integer without validation.
+            #[inline]
             pub const fn new(value: $inner) -> Self {
                 Self(value)
             }
             /// Returns the integer.
+            #[inline]
             pub const fn get(self) -> $inner {
                 self.0
             }
             /// Returns whether this is [`Self::ZERO`].
+            #[inline]
             pub const fn is_zero(self) -> bool {
                 self.0 == 0
             }
             /// Returns whether this is [`Self::MAX`].
+            #[inline]
             pub const fn is_max(self) -> bool {
                 self.0 == <$inner>::MAX
+            }
+        }
+
+        impl Field for $name {
+            #[inline]
+            fn write(&self, writer: &mut FieldWriter) {
+                writer.put(&self.0);
+            }
+            #[inline]
+            fn read(reader: &mut FieldReader<'_>) -> Option<Self> {
+                reader.get().map(Self)
             }
         }
 
@@ -136,11 +152,13 @@ pub const NANOSECONDS_PER_SECOND: u64 = 1_000_000_000;
 impl Timestamp {
     /// Returns whether a client may send this as an event's timestamp: above zero and at most
     /// [`TIMESTAMP_MAX`].
+    #[inline]
     pub const fn is_in_range(self) -> bool {
         self.get() > 0 && self.get() <= TIMESTAMP_MAX.get()
     }
 
     /// Returns this timestamp plus a timeout, or `None` if the result exceeds [`TIMESTAMP_MAX`].
+    #[inline]
     pub fn checked_after(self, timeout: TimeoutSeconds) -> Option<Timestamp> {
         let nanoseconds = u64::from(timeout.get()).checked_mul(NANOSECONDS_PER_SECOND)?;
         let timestamp = Timestamp::new(self.get().checked_add(nanoseconds)?);
@@ -150,6 +168,7 @@ impl Timestamp {
 
 impl Amount {
     /// Returns the sum, or `None` if it overflows 128 bits.
+    #[inline]
     pub const fn checked_add(self, other: Amount) -> Option<Amount> {
         match self.get().checked_add(other.get()) {
             Some(sum) => Some(Amount::new(sum)),
@@ -159,11 +178,13 @@ impl Amount {
 
     /// Returns the sum, or the largest amount if it overflows 128 bits.
     #[must_use]
+    #[inline]
     pub const fn saturating_add(self, other: Amount) -> Amount {
         Amount::new(self.get().saturating_add(other.get()))
     }
 
     /// Returns the difference, or `None` if it would be negative.
+    #[inline]
     pub const fn checked_sub(self, other: Amount) -> Option<Amount> {
         match self.get().checked_sub(other.get()) {
             Some(difference) => Some(Amount::new(difference)),
@@ -173,6 +194,7 @@ impl Amount {
 
     /// Returns the difference, or zero if it would be negative.
     #[must_use]
+    #[inline]
     pub const fn saturating_sub(self, other: Amount) -> Amount {
         Amount::new(self.get().saturating_sub(other.get()))
     }

@@ -9,11 +9,11 @@
 use crate::quantity::{TIMESTAMP_MAX, Timestamp, TransferId};
 
 /// 64 one bits: the upper half of the bank's reserved ids, and the mask for the lower half of an id.
-pub(crate) const LOW_64_BITS_MASK: u128 = 0xffff_ffff_ffff_ffff;
+pub const LOW_64_BITS_MASK: u128 = 0xffff_ffff_ffff_ffff;
 
 /// The originator of a transfer or loan event.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(crate) enum Originator {
+pub enum Originator {
     /// The sender of the command.
     Client,
     /// The book itself, for the postings of a loan event or day-end.
@@ -23,41 +23,44 @@ pub(crate) enum Originator {
 impl Originator {
     /// Returns whether this originator is not allowed to use the id.
     #[inline]
-    pub(crate) fn may_not_use_id(self, id: u128) -> bool {
+    pub fn may_not_use_id(self, id: u128) -> bool {
         self == Self::Client && is_bank_generated_id(id)
     }
 }
 
 /// Returns the id of a transfer that the bank itself creates.
-pub(crate) fn bank_generated_transfer_id(timestamp: Timestamp) -> TransferId {
+#[inline]
+pub fn bank_generated_transfer_id(timestamp: Timestamp) -> TransferId {
     TransferId::new(LOW_64_BITS_MASK << 64 | u128::from(timestamp.get()))
 }
 
-pub(crate) fn is_bank_generated_id(id: u128) -> bool {
+/// Returns whether an id is reserved for the transfers that the bank itself creates.
+#[inline]
+pub fn is_bank_generated_id(id: u128) -> bool {
     id >> 64 == LOW_64_BITS_MASK && id & LOW_64_BITS_MASK <= u128::from(TIMESTAMP_MAX.get())
 }
 
 /// The highest client id and the highest bank id in a set. Ids that increase over time are recognised as new
 /// without a lookup; the two kinds are tracked separately so that neither masks the other.
 #[derive(Clone, Copy, Default)]
-pub(crate) struct HighestIds([u128; 2]);
+pub struct HighestIds([u128; 2]);
 
 impl HighestIds {
     /// Returns whether `id` is greater than every recorded id of its kind.
     #[inline]
-    pub(crate) fn is_above_recorded_ids(self, id: u128) -> bool {
+    pub fn is_above_recorded_ids(self, id: u128) -> bool {
         id > self.0[usize::from(id >> 64 == LOW_64_BITS_MASK)]
     }
 
     /// Records an id in the set.
     #[inline]
-    pub(crate) fn record(&mut self, id: u128) {
+    pub fn record(&mut self, id: u128) {
         let highest = &mut self.0[usize::from(id >> 64 == LOW_64_BITS_MASK)];
         *highest = id.max(*highest);
     }
 
     /// Records all ids of another set.
-    pub(crate) fn merge(&mut self, other: Self) {
+    pub fn merge(&mut self, other: Self) {
         for id in other.0 {
             self.record(id);
         }

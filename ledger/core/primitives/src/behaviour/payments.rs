@@ -3,7 +3,7 @@
 use super::Behaviour;
 
 rules! {
-    pub(crate),
+    pub,
 
     /// A spending rule whose last day has passed cannot be set.
     rejects_expired_spending_rules since V4;

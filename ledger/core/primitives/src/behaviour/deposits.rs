@@ -3,7 +3,7 @@
 use super::Behaviour;
 
 rules! {
-    pub(crate),
+    pub,
 
     /// A half month earns interest on its opening balance less all withdrawals in it, regardless of deposits.
     deducts_withdrawals_from_half_months since V4;
