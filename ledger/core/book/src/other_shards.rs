@@ -6,8 +6,8 @@
 //! amount and the number of approvals.
 
 use crate::Book;
-use crate::loan::product::ProductId;
 use crate::quantity::{AccountId, TransferId};
+use fen_loans::product::ProductId;
 use std::collections::BTreeSet;
 
 /// The quantities that a loan product limits across all borrowers: the outstanding principal in minor units, and
@@ -44,7 +44,7 @@ impl Book {
     pub fn product_limits(&self, product: ProductId) -> [Option<i128>; 2] {
         self.loans.product(product).map_or([None; 2], |product| {
             let limits = &product.limits;
-            [limits.exposure.map(crate::loan::money::Money::get), limits.borrowers.map(i128::from)]
+            [limits.exposure.map(fen_loans::money::Money::get), limits.borrowers.map(i128::from)]
         })
     }
 

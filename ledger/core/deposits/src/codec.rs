@@ -1,5 +1,6 @@
 //! The binary encoding of deposit terms, for the log and for checkpoints.
 
+use crate::ReversedPayment;
 use crate::count::DepositDayCount;
 use crate::rate::{AnnualRate, RoundingUnit};
 use crate::terms::{
@@ -38,6 +39,7 @@ layout!(enum Term: u8 {
 });
 layout!(EarlyWithdrawalTerms { way, annual_rate, less, days, part });
 layout!(AfterMaturity { annual_rate, on });
+layout!(ReversedPayment { paid_on, back_on, amount });
 layout!(HoldingPeriodRate { months, annual_rate });
 layout!(IntroductoryRates { months, tiers as AtMost<TIERS_MAX> });
 

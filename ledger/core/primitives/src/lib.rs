@@ -4,6 +4,7 @@
 //! |---|---|
 //! | [`quantity`] | ids, amounts, timestamps and dates |
 //! | [`bank_ids`] | the ids that are reserved for the bank's own transfers |
+//! | [`status`] | the reasons for rejecting an account or a transfer |
 //! | [`behaviour`] | the versions of the business rules |
 //! | [`codec`] | the binary encoding of the log and of checkpoints |
 
@@ -13,3 +14,4 @@ pub mod bank_ids;
 pub mod behaviour;
 pub mod codec;
 pub mod quantity;
+pub mod status;

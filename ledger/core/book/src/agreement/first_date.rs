@@ -9,7 +9,7 @@
 use crate::Book;
 use crate::agreement::command::{AgreementAction, AgreementOperation};
 use crate::loan::order::LoanOperation;
-use crate::loan::status::LoanStatus;
+use fen_loans::status::LoanStatus;
 
 impl Book {
     /// Returns whether a loan event with an explicit date is expected to be accepted.

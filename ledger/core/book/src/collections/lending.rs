@@ -2,14 +2,14 @@
 
 use crate::accounts::Accounts;
 use crate::loan::loans::Loans;
-use crate::loan::money::Money;
 use crate::loan::order::LoanId;
-use crate::loan::performance::{LoanPerformance, LoanPortfolioStatus};
-use crate::loan::product::ProductId;
 use crate::loan::register::LoanSlot;
 use crate::microfinance::register::{MicrofinanceRegister, TakingsLoanKey};
 use crate::microfinance::takings::TakingsLoan;
 use crate::quantity::AccountSlot;
+use fen_loans::money::Money;
+use fen_loans::performance::{LoanPerformance, LoanPortfolioStatus};
+use fen_loans::product::ProductId;
 use fen_terms::Day;
 
 /// The location of a loan.

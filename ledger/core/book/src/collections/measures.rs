@@ -5,12 +5,12 @@
 //! flow of this month, or older than the recording, so that its flows are unknown and left out.
 
 use super::lending::{AllLoans, takings_performance};
-use crate::loan::money::Money;
-use crate::loan::performance::{LoanPerformance, LoanPortfolioStatus};
-use crate::loan::product::ProductId;
 use crate::loan::register::LoanSlot;
 use crate::microfinance::takings::TakingsLoan;
 use crate::quantity::Timestamp;
+use fen_loans::money::Money;
+use fen_loans::performance::{LoanPerformance, LoanPortfolioStatus};
+use fen_loans::product::ProductId;
 use fen_terms::{Day, named};
 use std::collections::BTreeMap;
 use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout};

@@ -10,9 +10,9 @@ use super::measures::{
 };
 use super::register::{CollectionCaseRegister, MonthEndPass, MonthEndTotalRecord, PromiseState};
 use crate::loan::order::LoanId;
-use crate::loan::performance::LoanPortfolioStatus;
 use crate::loan::register::LoanSlot;
 use crate::quantity::Timestamp;
+use fen_loans::performance::LoanPortfolioStatus;
 use fen_terms::Day;
 
 impl MonthEndPass {

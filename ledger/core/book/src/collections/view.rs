@@ -6,13 +6,13 @@
 use super::lending::{AllLoans, LoanLocation, OpenLoanListEntry};
 use super::measures::{CountAndAmountTally, Measure, MonthlyLoanTotals, ReportingMonth, month_start};
 use super::register::{CollectionCaseRegister, PromiseState, PromiseToPay};
-use crate::loan::money::Money;
 use crate::loan::order::LoanId;
-use crate::loan::performance::LoanPortfolioStatus;
-use crate::loan::product::ProductId;
 use crate::quantity::{AccountId, LedgerCode};
 use core::fmt;
 use core::str::FromStr;
+use fen_loans::money::Money;
+use fen_loans::performance::LoanPortfolioStatus;
+use fen_loans::product::ProductId;
 use fen_terms::Day;
 use std::collections::BTreeMap;
 

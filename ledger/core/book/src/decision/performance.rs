@@ -8,9 +8,9 @@ use super::register::{DecisionRecord, Decisions};
 use super::score::ScoreScale;
 use crate::accounts::Accounts;
 use crate::loan::loans::Loans;
-use crate::loan::money::Money;
 use crate::loan::portfolio::LoanCreditOutcome;
 use crate::quantity::LedgerCode;
+use fen_loans::money::Money;
 use fen_terms::Day;
 use std::collections::BTreeMap;
 

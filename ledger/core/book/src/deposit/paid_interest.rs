@@ -338,7 +338,6 @@ layout!(NonEarningInterestState {
     current_day, opening_balance, non_earning_interest, daily_movements; reversals: Vec::new()
 });
 layout!(DailyNetMovement { value_date, net_movement, net_interest_posted });
-layout!(ReversedPayment { paid_on, back_on, amount });
 
 #[cfg(test)]
 mod tests {

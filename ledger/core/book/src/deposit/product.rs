@@ -6,11 +6,11 @@ pub use fen_deposits::TIERS_MAX;
 use crate::bank_ids::LOW_64_BITS_MASK;
 use crate::codec::{FieldReader, FieldWriter};
 use crate::layout;
-use crate::loan::control::product_bits_from_product_id;
 use crate::quantity::{AccountId, Amount, LedgerCode};
 use crate::status::agreement::AgreementStatus as Status;
 use fen_deposits::DepositStatus;
 use fen_deposits::DepositTerms;
+use fen_loans::control::product_bits_from_product_id;
 use fen_terms::{Day, Money};
 use std::collections::BTreeMap;
 

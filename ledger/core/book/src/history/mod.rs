@@ -14,12 +14,12 @@ use crate::history::non_money::{
     NonMoneyRecord, PAYMENT_FILE_RECORD_CODE, PRODUCT_CODE,
 };
 use crate::journal::NO_SLOT;
-use crate::loan::codes::EVENT_CODE;
 use crate::loan::command::LoanCommand;
 use crate::loan::order::LoanOperation;
-use crate::loan::product::{Product, ProductId};
 use crate::payment_files::BatchOperation;
 use crate::quantity::{AccountId, Amount, BusinessDate, Code, LedgerCode, Timestamp};
+use fen_loans::codes::EVENT_CODE;
+use fen_loans::product::{Product, ProductId};
 use fen_terms::Day;
 use zerocopy::IntoBytes;
 

@@ -27,10 +27,10 @@ use crate::account_opening::LimitChange;
 use crate::agreement::command::AgreementCommand;
 use crate::error::DecodeError;
 use crate::loan::command::LoanCommand;
-use crate::loan::product::ProductId;
 use crate::payment_files::BatchOperation;
 use crate::quantity::{Amount, BusinessDate, Code, LedgerCode, TimeoutSeconds, Timestamp};
 use crate::transfer::{Transfer, TransferFlags};
+use fen_loans::product::ProductId;
 use zerocopy::FromBytes;
 
 /// The non-money record code for a new business date.

@@ -5,13 +5,13 @@
 //! summary. The sums are checked at a single point in time. Each loan is checked against its events
 //! independently, so loans can be audited in batches while commands continue in between.
 
-use super::control::{Position, Role, control_account};
 use super::loans::Loans;
-use super::money::Money;
-use super::product::ProductId;
 use super::register::{LoanSlot, to_usize};
-use super::unbilled::{ProductUnbilledInterest, UnbilledAccrual};
 use crate::accounts::Accounts;
+use fen_loans::control::{Position, Role, control_account};
+use fen_loans::money::Money;
+use fen_loans::product::ProductId;
+use fen_loans::unbilled::{ProductUnbilledInterest, UnbilledAccrual};
 use fen_terms::Day;
 use num_traits::Zero;
 use std::collections::BTreeMap;

@@ -39,7 +39,7 @@ fn end_of_calendar_day(day: Day) -> Timestamp {
 /// Returns a transfer's explicit value date. Loan transfers, backdated entries and cross-shard payments of
 /// receivables and remainders have one. A plain transfer takes effect on its booking date.
 pub fn explicit_value_date(record: &Transfer) -> Option<Day> {
-    use super::codes::{DAY_END_CODE, EVENT_CODE};
+    use fen_loans::codes::{DAY_END_CODE, EVENT_CODE};
     let is_loan_transfer = (EVENT_CODE..=DAY_END_CODE).contains(&record.code.get());
     let is_late =
         record.code.get() == BACKDATED_ENTRY_CODE && record.user_data_128 == BACKDATED_ENTRY_USER_DATA_MARKER;

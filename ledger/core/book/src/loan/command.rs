@@ -6,14 +6,14 @@
 use super::day_end::{DayEndReply, TIMESTAMPS_PER_CHUNK};
 use super::order::LoanOperation;
 use super::order::read_event_and_reversed_id;
-use super::product::Product;
-use super::product_status::ProductStatus;
-use super::status::LoanStatus;
 pub use super::timestamps::TIMESTAMPS_PER_EVENT;
 use crate::codec::{FieldReader, FieldWriter};
 use crate::error::DecodeError;
 use crate::outcome::TimestampedStatus;
 use crate::quantity::{BusinessDate, TransferId};
+use fen_loans::product::Product;
+use fen_loans::product_status::ProductStatus;
+use fen_loans::status::LoanStatus;
 
 /// Maximum number of loan events in one command. A product or a day-end step counts as one.
 pub const LOAN_OPERATIONS_MAX: usize = 1_024;
@@ -28,10 +28,12 @@ const RESERVED_BYTES_PER_EVENT: usize = 80;
 /// Timestamps reserved for a product: one per control account.
 const TIMESTAMPS_PER_PRODUCT: usize = 32;
 
-const _: () =
-    assert!(super::control::ROLES <= TIMESTAMPS_PER_PRODUCT, "each control account has its own timestamp");
+const _: () = assert!(
+    fen_loans::control::ROLES <= TIMESTAMPS_PER_PRODUCT,
+    "each control account has its own timestamp"
+);
 
-const _: () = assert!(super::control::ROLES < 32, "an event has fewer transfers than timestamps");
+const _: () = assert!(fen_loans::control::ROLES < 32, "an event has fewer transfers than timestamps");
 
 /// An invariant checked by `Command::decode` and by every caller that appends commands to the log.
 pub(crate) const DECODE_INVARIANT_MESSAGE: &str = "the log only accepts loan commands that decode";

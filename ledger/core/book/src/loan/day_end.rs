@@ -1,11 +1,11 @@
 //! The size of one day-end step, and its reply.
 
-use super::control::ROLES;
-use super::product::PRODUCTS_MAX;
-use super::status::LoanStatus;
 use super::timestamps::TIMESTAMPS_PER_EVENT;
 use crate::outcome::TimestampedStatus;
 use crate::quantity::BusinessDate;
+use fen_loans::control::ROLES;
+use fen_loans::product::PRODUCTS_MAX;
+use fen_loans::status::LoanStatus;
 
 /// Maximum number of loans in a day-end chunk. This is the chunk's budget in units: each loan uses one unit,
 /// and postings made for all loans of a product use units too.

@@ -4,24 +4,24 @@
 //!
 //! A finding is not corruption. Acknowledged results never change, so the bank corrects them with new events.
 
-use super::control::{Position, Role};
-use super::event_behaviours::EventBehaviourVersions;
-use super::lifecycle::LoanLifecycle;
 use super::loans::Loans;
-use super::money::{Money, Parts};
 use super::order::LoanId;
-use super::position::compute_loan_position;
-use super::product::Product;
-use super::record::Loan;
 use super::register::to_usize;
-use super::row::{RowKind, ScheduleRow};
-use super::share::bank_share;
-use super::status::LoanStatus;
-use super::unbilled::{ProductUnbilledInterest, UnbilledAccrual};
 use crate::accounts::Accounts;
 use crate::behaviour::Behaviour;
 use crate::quantity::LedgerCode;
 use core::fmt;
+use fen_loans::control::{Position, Role};
+use fen_loans::event_behaviours::EventBehaviourVersions;
+use fen_loans::lifecycle::LoanLifecycle;
+use fen_loans::money::{Money, Parts};
+use fen_loans::position::compute_loan_position;
+use fen_loans::product::Product;
+use fen_loans::record::Loan;
+use fen_loans::row::{RowKind, ScheduleRow};
+use fen_loans::share::bank_share;
+use fen_loans::status::LoanStatus;
+use fen_loans::unbilled::{ProductUnbilledInterest, UnbilledAccrual};
 use fen_terms::Day;
 
 const INTEREST_INCOME_LABEL: &str = "interest income";

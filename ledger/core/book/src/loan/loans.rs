@@ -1,29 +1,29 @@
 //! The loan state of a book: products, the loan register and the business date.
 
 use super::bank_days::{BankDays, calendar_day};
-use super::compact::{CompactLoanState, CompactLoanTerms};
-use super::control::{
-    ControlAccountSlots, Position, ROLES, Role, control_account, counterparty_product_and_role,
-    product_bits_from_account_id, product_bits_from_product_id,
-};
-use super::event::{Event, EventId};
-use super::lifecycle::LoanLifecycle;
-use super::money::Money;
 use super::order::{LoanAction, LoanId, LoanOperation, Opening};
-use super::position::{compute_loan_position, next_position_change_date};
-use super::product::{PRODUCTS_MAX, Product, ProductId};
-use super::product_status::ProductStatus;
-pub use super::record::Loan;
 use super::register::BorrowerKey;
 use super::register::{CreditLineState, LoanRecord, LoanRegister, LoanSlot, to_usize};
-use super::status::LoanStatus;
-use super::unbilled::{ProductUnbilledInterest, UnbilledAccrual};
 use crate::accounts::Accounts;
 use crate::behaviour::Behaviour;
 use crate::home::customer_id_of;
 use crate::quantity::AccountId;
 use crate::quantity::LedgerCode;
 use crate::quantity::{AccountSlot, BusinessDate, Timestamp};
+use fen_loans::compact::{CompactLoanState, CompactLoanTerms};
+use fen_loans::control::{
+    ControlAccountSlots, Position, ROLES, Role, control_account, counterparty_product_and_role,
+    product_bits_from_account_id, product_bits_from_product_id,
+};
+use fen_loans::event::{Event, EventId};
+use fen_loans::lifecycle::LoanLifecycle;
+use fen_loans::money::Money;
+use fen_loans::position::{compute_loan_position, next_position_change_date};
+use fen_loans::product::{PRODUCTS_MAX, Product, ProductId};
+use fen_loans::product_status::ProductStatus;
+pub use fen_loans::record::Loan;
+use fen_loans::status::LoanStatus;
+use fen_loans::unbilled::{ProductUnbilledInterest, UnbilledAccrual};
 use fen_terms::{Day, Rate};
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
@@ -306,7 +306,7 @@ impl Loans {
     pub fn lifecycle<'a>(&self, loan: &'a Loan) -> LoanLifecycle<'a> {
         let state_of = loan.replay_events(&loan.events, self.today());
         let state_of = state_of.expect("a loan's events were folded successfully before they were accepted");
-        LoanLifecycle { posting_behaviour: loan.behaviour, ..state_of.with_event_behaviour(self.behaviour) }
+        state_of.with_event_behaviour(self.behaviour).with_posting_behaviour(loan.behaviour)
     }
 
     /// Fills in the fields that an operation omits. A retry takes them from the original operation. Otherwise
@@ -438,7 +438,7 @@ impl Loans {
         as_of: Day,
         behaviour: Behaviour,
     ) -> Result<LoanEvaluation, LoanStatus> {
-        let state_of = LoanLifecycle { posting_behaviour: behaviour, ..loan.replay_events(events, as_of)? };
+        let state_of = loan.replay_events(events, as_of)?.with_posting_behaviour(behaviour);
         let is_derecognised = state_of.charged_off.is_some() || state_of.sold.is_some();
         let compact_terms =
             if loan.line.is_none() { CompactLoanTerms::from_contract(&loan.contract, product) } else { None };
@@ -505,7 +505,7 @@ impl Loans {
             Ok::<Money, LoanStatus>(state.rows.iter().map(|row| row.subsidised).sum())
         };
         let subsidy_after = |events: &[Event]| {
-            let unbounded = subsidy_within(Money::from_minor(super::money::MONEY_MAX), events);
+            let unbounded = subsidy_within(Money::from_minor(fen_loans::money::MONEY_MAX), events);
             if !self.behaviour.checks_events_within_subsidy_cap() {
                 return unbounded;
             }

@@ -1,16 +1,16 @@
 //! Loan operations that clients submit, one per event, and their log encoding.
 
-pub use super::record::{LoanId, OriginationData};
+pub use fen_loans::record::{LoanId, OriginationData};
 
-use super::allocation::InAdvance;
-use super::event::{ChargeKind, EventId, EventKind, WaivedDebtKind};
-use super::money::Money;
-use super::product::{ProductId, SpecifiedTerms};
-use super::status::LoanStatus;
 use crate::behaviour::Behaviour;
 use crate::codec::FieldReader;
 use crate::layout;
 use crate::quantity::{AccountId, Amount, BusinessDate};
+use fen_loans::allocation::InAdvance;
+use fen_loans::event::{ChargeKind, EventId, EventKind, WaivedDebtKind};
+use fen_loans::money::Money;
+use fen_loans::product::{ProductId, SpecifiedTerms};
+use fen_loans::status::LoanStatus;
 use fen_terms::{Day, Percent, Period};
 
 /// A sentinel repayment amount that means everything due on the repayment date. It is far above any real loan

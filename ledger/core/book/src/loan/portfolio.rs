@@ -4,18 +4,18 @@
 //! loan state if a loan has no compact state. Nothing is stored except the borrower count. Sold and
 //! written-off loans are counted separately, because they are no longer the bank's assets.
 
-use super::classes::Class;
-use super::compact::CompactLoanSummary;
-use super::control::{Position, Role};
-use super::lifecycle::LoanLifecycle;
 use super::loans::Loans;
-use super::money::Money;
 use super::order::{LoanId, OriginationData};
-use super::position::{Classification, classify, compute_loan_position};
-use super::product::ProductId;
 use super::register::{LoanSlot, to_usize};
 use crate::accounts::Accounts;
 use crate::quantity::{BusinessDate, LedgerCode};
+use fen_loans::classes::Class;
+use fen_loans::compact::CompactLoanSummary;
+use fen_loans::control::{Position, Role};
+use fen_loans::lifecycle::LoanLifecycle;
+use fen_loans::money::Money;
+use fen_loans::position::{Classification, classify, compute_loan_position};
+use fen_loans::product::ProductId;
 use fen_terms::Day;
 use std::cmp::Reverse;
 use std::collections::BTreeMap;

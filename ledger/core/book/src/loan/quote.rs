@@ -1,15 +1,15 @@
 //! Queries that are not part of a loan's view: the payoff amount on a future date, and its pricing details.
 
-use super::event::{Event, EventKind};
 use super::loans::Loans;
-use super::money::{Money, Parts};
 use super::order::LoanId;
-use super::pricing::PercentagePoints;
-use super::record::Loan;
-use super::status::LoanStatus;
 use crate::accounts::Accounts;
 use crate::bank_ids::bank_generated_transfer_id;
 use crate::quantity::Timestamp;
+use fen_loans::event::{Event, EventKind};
+use fen_loans::money::{Money, Parts};
+use fen_loans::pricing::PercentagePoints;
+use fen_loans::record::Loan;
+use fen_loans::status::LoanStatus;
 use fen_terms::{Day, Percent};
 
 /// The amount that settles a loan on a date, if nothing is paid or charged before then.

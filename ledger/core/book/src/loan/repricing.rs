@@ -11,14 +11,14 @@
 //! **Limits.** The rate stays within the limits of the loan's own product version. Loans that were sold,
 //! charged off or written off are not repriced.
 
-use super::event::{Event, EventKind};
 use super::loans::Loans;
-use super::pricing::{PercentagePoints, Repricing};
-use super::product::{Product, percent_exceeds};
-use super::record::Loan;
 use super::register::{LoanSlot, to_usize};
 use crate::accounts::Accounts;
 use crate::bank_ids::is_bank_generated_id;
+use fen_loans::event::{Event, EventKind};
+use fen_loans::pricing::{PercentagePoints, Repricing};
+use fen_loans::product::{Product, percent_exceeds};
+use fen_loans::record::Loan;
 use fen_terms::{Day, Percent, Rate, RateBasis, Terms};
 
 /// Returns the rate that an event sets.

@@ -1,18 +1,18 @@
 //! The result of a loan lookup, as of the business date.
 
-use super::classes::Class;
-use super::cost::contractual_cash_flows;
-use super::event::{Event, EventId, EventKind};
-use super::lifecycle::{LoanEventEffect, LoanLifecycle};
 use super::loans::Loans;
-use super::money::{Money, Parts};
 use super::order::{LoanId, OriginationData};
-use super::position::{Classification, classify, watch_period_end};
-use super::product::{Product, ProductId};
-use super::record::Loan;
-use super::row::ScheduleRow;
 use crate::accounts::Accounts;
 use crate::quantity::{AccountId, Amount};
+use fen_loans::classes::Class;
+use fen_loans::cost::contractual_cash_flows;
+use fen_loans::event::{Event, EventId, EventKind};
+use fen_loans::lifecycle::{LoanEventEffect, LoanLifecycle};
+use fen_loans::money::{Money, Parts};
+use fen_loans::position::{Classification, classify, watch_period_end};
+use fen_loans::product::{Product, ProductId};
+use fen_loans::record::Loan;
+use fen_loans::row::ScheduleRow;
 use fen_terms::{AnnualCost, Day, Rate};
 
 /// The state of a loan: the first variant that applies.

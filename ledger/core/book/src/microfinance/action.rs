@@ -4,8 +4,8 @@
 use super::remote::SecurityMessage;
 use super::terms::TakingsTerms;
 use crate::loan::order::LoanId;
-use crate::loan::product::ProductId;
 use crate::quantity::{AccountId, Amount};
+use fen_loans::product::ProductId;
 use fen_terms::{Percent, named};
 
 /// The maximum number of members of a group, including its leader.

@@ -8,7 +8,7 @@
 //! **Invariant.** The fee earned is zero before the first repayment and the entire fee after the last.
 
 use super::terms::{TakingsTerms, divide_rounded};
-use crate::loan::money::Money;
+use fen_loans::money::Money;
 use fen_terms::Day;
 
 /// The number of fractional bits. A sum of 30,000 discount factors times one factor fits in 128 bits.

@@ -5,7 +5,7 @@
 //! rest is paid.
 
 use super::takings::{PeriodRepayments, TakingsLoan};
-use crate::loan::money::Money;
+use fen_loans::money::Money;
 use fen_terms::{AnnualCost, Day};
 
 /// The number of projected days that are combined like a period.

@@ -6,11 +6,11 @@ use super::security::{Collateral, CollateralKey, JointLiabilityGroup, LoanSecuri
 use super::takings::TakingsLoan;
 use super::takings_account::TakingsAccount;
 use crate::accounts::slot_to_index;
-use crate::loan::control::{Position, Role};
-use crate::loan::money::Money;
 use crate::loan::order::LoanId;
-use crate::loan::product::ProductId;
 use crate::quantity::{AccountId, AccountSlot, Timestamp};
+use fen_loans::control::{Position, Role};
+use fen_loans::money::Money;
+use fen_loans::product::ProductId;
 use fen_terms::Day;
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -26,11 +26,11 @@
 
 mod codec;
 
-use crate::loan::money::Money;
 use crate::loan::order::LoanId;
-use crate::loan::product::ProductId;
 use crate::quantity::{AccountId, LedgerCode};
 use crate::status::microfinance::MicrofinanceStatus;
+use fen_loans::money::Money;
+use fen_loans::product::ProductId;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The way in which a party secures a loan.

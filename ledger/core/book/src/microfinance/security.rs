@@ -2,10 +2,10 @@
 
 use super::action::CollateralKind;
 use super::remote::{SecurityLink, SecurityProviderRole};
-use crate::loan::money::Money;
 use crate::loan::order::LoanId;
-use crate::loan::product::ProductId;
 use crate::quantity::AccountId;
+use fen_loans::money::Money;
+use fen_loans::product::ProductId;
 use fen_terms::Day;
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -6,11 +6,11 @@
 
 use super::amortisation::ExpectedAmortisation;
 use super::terms::{TakingsTerms, divide_rounded};
-use crate::loan::classes::Classes;
-use crate::loan::control::{Position, Role};
-use crate::loan::money::Money;
 use crate::loan::order::LoanId;
-use crate::loan::product::ProductId;
+use fen_loans::classes::Classes;
+use fen_loans::control::{Position, Role};
+use fen_loans::money::Money;
+use fen_loans::product::ProductId;
 use fen_terms::{Day, Percent};
 
 /// The repayments of one period.

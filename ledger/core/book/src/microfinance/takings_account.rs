@@ -7,10 +7,10 @@
 use super::takings::TakingsLoan;
 use super::terms::{LEDGER_POSTING_CODES, share_of_sale};
 use crate::home::customer_id_of;
-use crate::loan::money::Money;
 use crate::payment::reversal::is_reversal;
 use crate::quantity::{Timestamp, TransferId};
 use crate::transfer::{Transfer, TransferFlags};
+use fen_loans::money::Money;
 use fen_terms::Day;
 use std::collections::BTreeMap;
 

@@ -1,9 +1,9 @@
 //! The terms of a loan that is repaid from takings.
 
-use crate::loan::money::{MONEY_MAX, Money};
 use crate::quantity::Amount;
 use crate::status::microfinance::MicrofinanceStatus as Status;
 use core::ops::RangeInclusive;
+use fen_loans::money::{MONEY_MAX, Money};
 use fen_terms::{Day, Percent};
 
 /// The codes of the ledger's own postings, which are never sales.

@@ -2,11 +2,11 @@
 
 use super::action::CollateralKind;
 use super::terms::TakingsTerms;
-use crate::loan::classes::Class;
-use crate::loan::money::Money;
 use crate::loan::order::LoanId;
-use crate::loan::product::ProductId;
 use crate::quantity::{AccountId, LedgerCode};
+use fen_loans::classes::Class;
+use fen_loans::money::Money;
+use fen_loans::product::ProductId;
 use fen_terms::{AnnualCost, Day};
 
 /// The balances and the classification of a takings loan.

@@ -209,7 +209,7 @@ pub fn to_submitted_transfer(record: &Transfer) -> Transfer {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::loan::control::{Role, control_account};
+    use fen_loans::control::{Role, control_account};
 
     #[test]
     fn clearing_account_ids_are_distinct() {

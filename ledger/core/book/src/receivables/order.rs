@@ -1,8 +1,8 @@
 //! Commands for receivables, and their log encoding.
 
 use crate::layout;
-use crate::loan::product::ProductId;
 use crate::quantity::{AccountId, Amount};
+use fen_loans::product::ProductId;
 use fen_terms::Day;
 
 /// An operation on one receivable.

@@ -3,7 +3,6 @@
 use crate::Book;
 use crate::account::Account;
 use crate::home::{Home, Slot, home};
-use crate::loan::classes::Classes;
 use crate::purpose::RULE_REMAINDER_TRANSFER_CODE;
 use crate::purpose::register::SpendingRuleRemainderPayment;
 use crate::quantity::{AccountId, Amount, BusinessDate, Code, TransferId};
@@ -12,6 +11,7 @@ use crate::receivables::tables::{Assignment, FLAG_VALUE_DATED, Hand};
 use crate::receivables::view::{ReceivableHolding, ReceivableView, assignment_view};
 use crate::receivables::{CLAIM_DUE_PAYMENT_CODE, RECOURSE_CODE};
 use crate::transfer::{Transfer, TransferFlags, VALUE_DATE_USER_DATA_MARKER};
+use fen_loans::classes::Classes;
 
 impl Book {
     /// Returns the register of claims, their parts and their assignments.

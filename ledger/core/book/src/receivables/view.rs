@@ -3,8 +3,8 @@
 use super::order::LatePaymentTerms;
 use super::register::day_from_number;
 use super::tables::{Assignment, FLAG_PAYMENT_IN_FLIGHT, FLAG_PAYMENT_REJECTED, FLAG_WITH_RECOURSE, Hand};
-use crate::loan::classes::Class;
 use crate::quantity::{AccountId, Amount, LedgerCode};
+use fen_loans::classes::Class;
 use fen_terms::Day;
 
 pub use super::tables::Hand as How;

@@ -1,15 +1,15 @@
 //! The borrower's side of a link: sends requests, and repays the loan from the payments that are reported.
 
 use crate::Book;
-use crate::loan::control::Role;
-use crate::loan::money::Money;
 use crate::loan::order::LoanId;
-use crate::loan::product::ProductId;
 use crate::microfinance::remote::{
     SecurityLink, SecurityLinkReport, SecurityLinkRequest, SecurityProviderRole,
 };
 use crate::prefetch::Prefetch;
 use crate::quantity::{AccountId, Timestamp};
+use fen_loans::control::Role;
+use fen_loans::money::Money;
+use fen_loans::product::ProductId;
 
 impl Book {
     /// Returns the amount that a party has guaranteed or pledged, and the part of it that counts now.

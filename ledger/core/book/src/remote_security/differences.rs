@@ -4,12 +4,12 @@
 //! request in between, and is not compared.
 
 use crate::agreement::command::AgreementOperation;
-use crate::loan::money::Money;
 use crate::loan::order::LoanId;
 use crate::microfinance::remote::{
     SecurityLink, SecurityLinkReport, SecurityMessagePayload as Payload, SecurityProviderRole,
 };
 use crate::quantity::{AccountId, Amount};
+use fen_loans::money::Money;
 use std::collections::BTreeMap;
 
 /// A difference between a loan and its guarantor, collateral owner, group member or payer on another shard.

@@ -3,13 +3,13 @@
 use super::message_delivery_operation;
 use crate::Book;
 use crate::agreement::command::AgreementOperation;
-use crate::loan::money::Money;
 use crate::loan::order::LoanId;
 use crate::microfinance::remote::{
     SecurityLink, SecurityLinkRequest, SecurityMessagePayload as Payload, SecurityProviderRole,
 };
 use crate::microfinance::{MicrofinanceAction as Action, MicrofinanceStatus as Status};
 use crate::quantity::{AccountId, Amount};
+use fen_loans::money::Money;
 
 /// The inquiries for an operation, each with the party that it concerns.
 type SecurityInquiries = Option<Vec<(AccountId, Payload)>>;

@@ -1,8 +1,6 @@
 //! The party's side of a link: holds, pays and refunds as the borrower's shard requests.
 
 use crate::Book;
-use crate::loan::control::{Position, Role};
-use crate::loan::money::{MONEY_MAX, Money};
 use crate::microfinance::apply::posting::PostingDetails;
 use crate::microfinance::remote::{
     SecurityLink, SecurityLinkReport, SecurityLinkRequest, SecurityProviderCommitment, SecurityProviderRole,
@@ -10,6 +8,8 @@ use crate::microfinance::remote::{
 use crate::microfinance::security::Guarantee;
 use crate::microfinance::{CROSS_SHARD_GUARANTEE_PAYMENT_CODE, CROSS_SHARD_REFUND_CODE};
 use crate::quantity::{AccountSlot, Timestamp};
+use fen_loans::control::{Position, Role};
+use fen_loans::money::{MONEY_MAX, Money};
 
 impl Book {
     /// Returns the last request that was applied for a link. If there is none yet, returns the state that a shard

@@ -16,12 +16,12 @@ mod packing;
 use crate::Book;
 use crate::account::AccountFlags;
 use crate::home::{Home, ShardSplitSide, Slots, home};
-use crate::loan::money::Money;
-use crate::loan::product::ProductId;
 use crate::loan::register::to_usize;
-use crate::loan::unbilled::{ProductUnbilledInterest, UnbilledAccrual};
 use crate::quantity::{AccountId, AccountSlot};
 use fen_deposits::{AccrualCalculator, Accrued};
+use fen_loans::money::Money;
+use fen_loans::product::ProductId;
+use fen_loans::unbilled::{ProductUnbilledInterest, UnbilledAccrual};
 use std::collections::BTreeMap;
 
 impl Book {

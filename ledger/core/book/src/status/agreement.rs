@@ -1,11 +1,11 @@
 //! The reasons for rejecting a deposit product or an agreement, in the order in which they are checked. The
 //! numeric codes never change.
 
-use crate::loan::status::LoanStatus;
 use crate::microfinance::MicrofinanceStatus;
 use crate::status::CreateTransferStatus;
 use crate::status::receivable::ReceivableStatus;
 use fen_deposits::DepositStatus;
+use fen_loans::status::LoanStatus;
 use fen_terms::named;
 
 named! {

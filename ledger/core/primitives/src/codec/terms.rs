@@ -3,6 +3,7 @@
 use super::{Field, FieldReader, FieldWriter};
 use crate::layout;
 use fen_terms::Clock;
+use fen_terms::TickRate;
 use fen_terms::{
     Accrual, Amortisation, Day, DayCount, FlatBase, Grace, InterestMethod, LaterDraws, Money, Percent,
     Period, PeriodUnit, Rate, RateBasis, Rounding, RoundingMode,
@@ -13,6 +14,7 @@ layout!(numbered Clock, PeriodUnit, RateBasis, RoundingMode);
 layout!(Rate { basis, percent });
 layout!(Period { unit, every });
 layout!(Rounding { mode, to, instalment_to });
+layout!(TickRate { numerator, denominator, clock } if |rate| rate.denominator != 0);
 layout!(Grace { principal, interest, interest_free });
 
 impl Field for Money {

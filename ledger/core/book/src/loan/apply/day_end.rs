@@ -14,22 +14,22 @@ use super::precalculation::{LOANS_PER_BATCH, PrecalculatedLoan, PrecalculationIn
 use crate::Book;
 use crate::bank_ids::{Originator, bank_generated_transfer_id};
 use crate::day_end_task::DayEndTask;
-use crate::loan::codes::DAY_END_CODE;
-use crate::loan::compact::CompactLoanChange;
-use crate::loan::control::Position;
 use crate::loan::day_end::{
     CHUNK_LOANS, DAYS_PER_DAY_END_MAX, DayEndReply, PRODUCT_ACCRUALS_PER_WORK_UNIT, TIMESTAMPS_PER_CHUNK,
 };
 use crate::loan::loans::ProductVersions;
-use crate::loan::money::Money;
 use crate::loan::order::{LoanAction, LoanOperation};
-use crate::loan::product::ProductId;
 use crate::loan::register::LoanSlot;
-use crate::loan::status::LoanStatus;
 use crate::loan::timestamps::TIMESTAMPS_PER_EVENT;
 use crate::outcome::TimestampedStatus;
 use crate::prefetch::Prefetch;
 use crate::quantity::{AccountId, BusinessDate, Timestamp};
+use fen_loans::codes::DAY_END_CODE;
+use fen_loans::compact::CompactLoanChange;
+use fen_loans::control::Position;
+use fen_loans::money::Money;
+use fen_loans::product::ProductId;
+use fen_loans::status::LoanStatus;
 use fen_terms::Day;
 use std::collections::BTreeMap;
 

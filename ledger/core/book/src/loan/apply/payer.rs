@@ -10,14 +10,14 @@ use crate::account::AccountFlags;
 use crate::bank_ids::Originator;
 use crate::customer::spending_change::SpendingChange;
 use crate::home::customer_id_of;
-use crate::loan::codes::CONTROL_CODE;
-use crate::loan::control::{Role, control_account};
 use crate::loan::order::{LoanAction, LoanOperation};
 use crate::loan::plan::LoanPlan;
 use crate::payment::plan::{PaymentToCheck, PlanningView};
 use crate::prefetch::Prefetch;
 use crate::quantity::{AccountId, AccountSlot, Amount, Code, Timestamp, TransferId};
 use crate::status::CreateTransferStatus;
+use fen_loans::codes::CONTROL_CODE;
+use fen_loans::control::{Role, control_account};
 
 /// The voluntary part of a repayment. See the module documentation.
 #[derive(Clone, Copy)]

@@ -11,18 +11,18 @@ use crate::Book;
 use crate::account::{Account, AccountFlags};
 use crate::bank_ids::bank_generated_transfer_id;
 use crate::behaviour::Behaviour;
-use crate::loan::control::{
-    Position, TransferLeg, match_legs_in_role_order, write_legs_before_v5, write_legs_for_change,
-};
-use crate::loan::money::Money;
-use crate::loan::product::ProductId;
-use crate::loan::status::LoanStatus;
 use crate::payment::batch::{InternalTransferBatch, plan_as_one_chain};
 use crate::payment::plan::{BalanceEffect, PlanningView, SpendingKind, TransferPlan};
 use crate::prefetch::Prefetch;
 use crate::quantity::{AccountSlot, Amount, Code, LedgerCode, Timestamp, TransferId};
 use crate::status::CreateTransferStatus;
 use crate::transfer::{Transfer, TransferFlags};
+use fen_loans::control::{
+    Position, TransferLeg, match_legs_in_role_order, write_legs_before_v5, write_legs_for_change,
+};
+use fen_loans::money::Money;
+use fen_loans::product::ProductId;
+use fen_loans::status::LoanStatus;
 
 /// Totals below this value cannot overflow from any posting.
 const OVERFLOW_SAFE_TOTAL_MAX: Amount = Amount::new(1 << 120);

@@ -9,13 +9,13 @@
 
 use crate::behaviour::Behaviour;
 use crate::cpu_cache::prefetch;
-use crate::loan::compact::{
+use crate::loan::loans::Loans;
+use crate::loan::register::LoanSlot;
+use fen_loans::compact::{
     CompactLoan, CompactLoanChange, CompactLoanState, CompactLoanTerms, CompactRepayment,
     PrecalculatedRepayment,
 };
-use crate::loan::loans::Loans;
-use crate::loan::money::Money;
-use crate::loan::register::LoanSlot;
+use fen_loans::money::Money;
 use fen_terms::Day;
 use std::collections::BTreeMap;
 use std::sync::mpsc::{Receiver, sync_channel};
@@ -39,15 +39,20 @@ pub(super) struct PrecalculatedLoan {
     next_day_change: CompactLoanChange,
 }
 
+fn prefetch_change(change: &CompactLoanChange) {
+    prefetch(&change.control_account_change);
+    prefetch(&change.new_state);
+}
+
 impl PrecalculatedLoan {
     /// Starts moving the values that posting reads from the other CPU's cache to this one's.
     pub(super) fn prefetch(&self) {
         prefetch(&self.assumed_state_and_date);
-        self.next_day_change.prefetch();
+        prefetch_change(&self.next_day_change);
         if let Some(collection) = &self.auto_debit_repayment {
             prefetch(&collection.state_before);
             prefetch(&collection.repayment);
-            collection.resulting_change.prefetch();
+            prefetch_change(&collection.resulting_change);
         }
     }
 

@@ -4,9 +4,9 @@ use crate::Book;
 use crate::bank_ids::Originator;
 use crate::loan::order::{LoanAction, LoanId, LoanOperation, Reschedule};
 use crate::loan::plan::{LoanPlan, LoanPlanner, LoanRegisterUpdate};
-use crate::loan::status::LoanStatus;
 use crate::loan::view::LoanView;
 use crate::quantity::BusinessDate;
+use fen_loans::status::LoanStatus;
 use fen_terms::Day;
 
 /// The first id that is tried for the planned event.

@@ -4,10 +4,10 @@ use crate::Book;
 use crate::bank_ids::{Originator, bank_generated_transfer_id};
 use crate::loan::order::{LoanAction, LoanOperation, Reschedule};
 use crate::loan::register::LoanSlot;
-use crate::loan::status::LoanStatus;
 use crate::loan::timestamps::TIMESTAMPS_PER_EVENT;
 use crate::prefetch::Prefetch;
 use crate::quantity::{BusinessDate, Timestamp};
+use fen_loans::status::LoanStatus;
 use fen_terms::Day;
 
 impl Book {

@@ -2,13 +2,13 @@
 
 use crate::Book;
 use crate::account::Account;
-use crate::loan::control::{Role, TransferLeg};
 use crate::loan::plan::LoanPlan;
-use crate::loan::sale::{SALE_RESULT_CODE, sale_result_account};
-use crate::loan::status::LoanStatus;
 use crate::loan::timestamps::TIMESTAMPS_PER_EVENT;
 use crate::prefetch::Prefetch;
 use crate::quantity::{Code, Timestamp};
+use fen_loans::control::{Role, TransferLeg};
+use fen_loans::sale::{SALE_RESULT_CODE, sale_result_account};
+use fen_loans::status::LoanStatus;
 
 impl Book {
     /// Returns the transfer between the control account for loan buyers and the account for gains and losses,

@@ -3,17 +3,17 @@
 
 use super::limits::{DrawLimitInputs, check_amount_in_product_range};
 use super::{CompactLoanDestination, LoanPlan, LoanPlanner, LoanRegisterUpdate, Status};
-use crate::loan::compact::{CompactLoan, CompactLoanState};
-use crate::loan::control::Position;
-use crate::loan::event::{Event, EventKind};
-use crate::loan::event_behaviours::EventBehaviourVersions;
 use crate::loan::loans::Loans;
-use crate::loan::money::Money;
 use crate::loan::order::{LoanId, LoanOperation, Opening};
-use crate::loan::product::{LineKind, Product, SpecifiedTerms};
-use crate::loan::record::Loan;
-use crate::loan::unbilled::UnbilledAccrual;
 use crate::quantity::AccountSlot;
+use fen_loans::compact::{CompactLoan, CompactLoanState};
+use fen_loans::control::Position;
+use fen_loans::event::{Event, EventKind};
+use fen_loans::event_behaviours::EventBehaviourVersions;
+use fen_loans::money::Money;
+use fen_loans::product::{LineKind, Product, SpecifiedTerms};
+use fen_loans::record::Loan;
+use fen_loans::unbilled::UnbilledAccrual;
 use fen_terms::Day;
 
 impl LoanPlanner<'_> {

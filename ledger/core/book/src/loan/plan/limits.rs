@@ -6,15 +6,15 @@ use super::state::events_through;
 use crate::bank_ids::Originator;
 use crate::customer::CustomerState;
 use crate::home::customer_id_of;
-use crate::loan::event::EventKind;
-use crate::loan::money::Money;
 use crate::loan::order::{LoanAction, LoanOperation};
-use crate::loan::product::{Product, ProductId};
-use crate::loan::record::Loan;
 use crate::loan::register::BorrowerKey;
-use crate::loan::row::RowKind;
-use crate::loan::status::LoanStatus as Status;
 use crate::quantity::AccountId;
+use fen_loans::event::EventKind;
+use fen_loans::money::Money;
+use fen_loans::product::{Product, ProductId};
+use fen_loans::record::Loan;
+use fen_loans::row::RowKind;
+use fen_loans::status::LoanStatus as Status;
 use fen_terms::{Day, Period, PeriodUnit, Rate, Timing};
 
 /// The properties of a draw that limits apply to.

@@ -8,10 +8,10 @@
 //! accepted any balanced plan, and their logs still contain such events.
 
 use super::{LoanPlan, LoanPlanner, LoanRegisterUpdate, Status};
-use crate::loan::event::{Event, EventKind};
-use crate::loan::money::Money;
 use crate::loan::order::{LoanAction, LoanOperation};
-use crate::loan::record::Loan;
+use fen_loans::event::{Event, EventKind};
+use fen_loans::money::Money;
+use fen_loans::record::Loan;
 
 impl LoanPlan {
     /// Returns whether the postings to the product's control accounts offset those to other accounts.

@@ -2,12 +2,12 @@
 
 use super::{LoanPlanner, Status};
 use crate::behaviour::Behaviour;
-use crate::loan::event::Event;
-use crate::loan::lifecycle::LoanLifecycle;
-use crate::loan::money::Money;
 use crate::loan::order::{LoanAction, LoanOperation, Reschedule};
-use crate::loan::record::Loan;
-use crate::loan::row::ScheduleRow;
+use fen_loans::event::Event;
+use fen_loans::lifecycle::LoanLifecycle;
+use fen_loans::money::Money;
+use fen_loans::record::Loan;
+use fen_loans::row::ScheduleRow;
 use fen_terms::Day;
 
 impl LoanPlanner<'_> {

@@ -5,12 +5,12 @@
 //! **Invariant.** Agreements are append-only and immutable. An agreement's number never changes, in memory or
 //! in checkpoints.
 
-use super::super::compact::CompactLoanTerms;
-use super::super::contract::Contract;
-use super::super::product::{Product, ProductId, SpecifiedTerms};
 use super::blobs::BlobStore;
 use crate::behaviour::Behaviour;
 use crate::codec::{FieldReader, FieldWriter};
+use fen_loans::compact::CompactLoanTerms;
+use fen_loans::contract::Contract;
+use fen_loans::product::{Product, ProductId, SpecifiedTerms};
 use std::collections::BTreeMap;
 
 /// The number of recent agreements that are scanned before the index is consulted.

@@ -4,8 +4,6 @@
 //! bank-generated ids. The in-memory index has the rest. It stores slots modulo 2^32 - 1, which exceeds the
 //! number of entries that it can hold.
 
-use super::super::allocation::InAdvance;
-use super::super::event::EventId;
 use super::super::order::{LoanAction, LoanOperation};
 use super::blobs::BlobStore;
 use super::record::{EventRecord, EventSlot, EventTable};
@@ -14,6 +12,8 @@ use crate::codec::{FieldReader, FieldWriter};
 use crate::packed::{PackedIndex, SpillArea};
 use crate::quantity::{AccountId, Amount};
 use crate::slots::{SlotIndex, hash_of};
+use fen_loans::allocation::InAdvance;
+use fen_loans::event::EventId;
 use std::borrow::Cow;
 use std::sync::Arc;
 
@@ -64,7 +64,7 @@ fn index_value_to_slot(first: EventSlot, value: u32) -> EventSlot {
     first.saturating_add(distance % INDEX_VALUE_COUNT)
 }
 
-/// Converts the amount of a loan event, which is bounded by [`MONEY_MAX`](super::super::money::MONEY_MAX).
+/// Converts the amount of a loan event, which is bounded by [`MONEY_MAX`](fen_loans::money::MONEY_MAX).
 pub(super) fn amount_to_u64(amount: Amount) -> u64 {
     u64::try_from(amount.get()).expect("an amount of a loan event is bounded")
 }

@@ -1,7 +1,7 @@
 //! The register that stores a book's loans. Every loan and every accepted command has a record, and
 //! variable-size data is in a blob store. All of it is paged, so that a checkpoint copies only what changed.
 //!
-//! A loan in the compact state ([`compact`](super::compact)) consists only of its record. An expanded loan,
+//! A loan in the compact state ([`compact`](fen_loans::compact)) consists only of its record. An expanded loan,
 //! whose state is computed by replaying its events, also has those events in memory ([`Loan`]). Either can be
 //! materialized as a [`Loan`], because its events are linked from newest to oldest. The indexes (ids,
 //! calendar, borrowers) are derived from the records and rebuilt on restart.
@@ -33,18 +33,18 @@ pub(crate) use record::{
 };
 pub(crate) use snapshot::{LoanTableRecordCounts, LoanTables};
 
-use super::compact::{CompactLoan, CompactLoanState, CompactLoanSummary};
-use super::event::Event;
-use super::event_behaviours::EventBehaviourVersions;
-use super::money::Money;
 use super::order::{LoanAction, LoanId, LoanOperation, Opening, event_kind};
-use super::record::Loan;
 use crate::accounts::Accounts;
 use crate::behaviour::Behaviour;
 use crate::home::customer_id_of;
 use crate::packed::PackedIndex;
 use crate::quantity::{AccountSlot, Amount, BusinessDate, Timestamp};
 use crate::slots::{SlotIndex, hash_of};
+use fen_loans::compact::{CompactLoan, CompactLoanState, CompactLoanSummary};
+use fen_loans::event::Event;
+use fen_loans::event_behaviours::EventBehaviourVersions;
+use fen_loans::money::Money;
+use fen_loans::record::Loan;
 use fen_terms::Day;
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};

@@ -1,12 +1,12 @@
 //! The fixed-size records of a loan, its origination facts and an accepted command. Checkpoints store them
 //! page by page.
 
-use super::super::compact::CompactLoanState;
-use super::super::money::Money;
 use super::super::order::OriginationData;
 use crate::behaviour::Behaviour;
 use crate::pages::{TieredTable, per_page};
 use crate::quantity::{AccountSlot, Timestamp};
+use fen_loans::compact::CompactLoanState;
+use fen_loans::money::Money;
 use fen_terms::Day;
 use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout};
 

@@ -11,11 +11,11 @@ use super::{EventRecord, LoanRecord, LoanRegister, LoanSlot, to_usize};
 use crate::accounts::Accounts;
 use crate::home::customer_id_of;
 use crate::loan::loans::Loans;
-use crate::loan::record::Loan;
 use crate::pages::{AnyTieredTable, per_page};
 use crate::quantity::{AccountSlot, Timestamp};
 use crate::slots::hash_of;
 use crate::tables::Table;
+use fen_loans::record::Loan;
 use fen_terms::Day;
 
 /// The positions of the loan table's two stored indexes. The index by account uses the account's slot as its key.

@@ -2,9 +2,7 @@
 //! byte string: the products with the totals over their loans, and the dates.
 
 use super::super::bank_days::BankDays;
-use super::super::control::{Position, Role};
 use super::super::loans::{Loans, ProductVersions};
-use super::super::product::Product;
 use super::events::{slot_to_index_value, to_event_slot};
 use super::restored_loans::{DerivedLoanState, RestoredLoansSummary};
 use super::retirement::to_slot;
@@ -16,12 +14,14 @@ use crate::accounts::Accounts;
 use crate::bank_ids::HighestIds;
 use crate::codec::{FieldReader, FieldWriter};
 use crate::error::RestoreError;
-use crate::loan::record::Loan;
 use crate::pages::{AnyTieredTable, LoadedPage};
 use crate::quantity::AccountId;
 use crate::restored_index::{IdIndexKind, RestoreIndexBuilder, StoredIndexSource};
 use crate::retirement::first_hashed_page;
 use crate::tables::{Table, TablePage};
+use fen_loans::control::{Position, Role};
+use fen_loans::product::Product;
+use fen_loans::record::Loan;
 use fen_terms::Day;
 use std::collections::BTreeMap;
 use std::sync::Arc;

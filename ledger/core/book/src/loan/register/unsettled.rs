@@ -6,8 +6,8 @@
 
 use super::{LoanRegister, LoanSlot, to_usize};
 use crate::home::customer_id_of;
-use crate::loan::control::Role;
-use crate::loan::record::Loan;
+use fen_loans::control::Role;
+use fen_loans::record::Loan;
 
 /// The balances other than principal that the bank and a borrower may owe each other.
 const NON_PRINCIPAL_ROLES: [Role; 4] =

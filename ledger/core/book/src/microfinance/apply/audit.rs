@@ -3,13 +3,13 @@
 
 use crate::Book;
 use crate::home::customer_id_of;
-use crate::loan::classes::Class;
-use crate::loan::control::{Position, Role};
-use crate::loan::money::Money;
 use crate::loan::portfolio::{AGEING_BUCKETS, LoanGroupTotals, Portfolio, ProductPortfolio};
-use crate::loan::product::ProductId;
 use crate::loan::register::BorrowerKey;
 use crate::microfinance::view::TakingsLoanSummary;
+use fen_loans::classes::Class;
+use fen_loans::control::{Position, Role};
+use fen_loans::money::Money;
+use fen_loans::product::ProductId;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The control accounts that takings loans and provision relief post to.

@@ -8,16 +8,16 @@ use super::lookups::SecuredLoanSummary;
 use super::{OperationResult, require};
 use crate::Book;
 use crate::bank_ids::{Originator, bank_generated_transfer_id};
-use crate::loan::control::{Role, control_account};
-use crate::loan::money::Money;
 use crate::loan::order::{LoanAction, LoanId, LoanOperation};
-use crate::loan::status::LoanStatus;
 use crate::loan::timestamps::TIMESTAMPS_PER_EVENT;
 use crate::microfinance::MicrofinanceStatus as Status;
 use crate::microfinance::remote::{SecurityLink, SecurityProviderRole};
 use crate::prefetch::Prefetch;
 use crate::quantity::{AccountId, BusinessDate, Timestamp};
 use crate::status::agreement::AgreementStatus;
+use fen_loans::control::{Role, control_account};
+use fen_loans::money::Money;
+use fen_loans::status::LoanStatus;
 
 /// Divides an amount equally. The part that a member cannot pay is divided among those with more funds.
 fn divide_among_members(

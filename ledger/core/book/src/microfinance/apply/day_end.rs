@@ -4,13 +4,13 @@
 use super::posting::PostingDetails;
 use crate::Book;
 use crate::day_end_task::DayEndTask;
-use crate::loan::control::{Position, Role};
-use crate::loan::money::Money;
 use crate::loan::order::LoanId;
 use crate::microfinance::register::TakingsLoanKey;
 use crate::microfinance::security::pro_rata;
 use crate::microfinance::{PROVISION_CODE, TAKINGS_REPAYMENT_CODE};
 use crate::quantity::{AccountSlot, Timestamp};
+use fen_loans::control::{Position, Role};
+use fen_loans::money::Money;
 use fen_terms::Day;
 
 impl Book {

@@ -1,11 +1,7 @@
 //! Reads takings loans and security, for queries and for the operations that depend on them.
 
 use crate::Book;
-use crate::loan::classes::Class;
-use crate::loan::control::Role;
-use crate::loan::money::Money;
 use crate::loan::order::LoanId;
-use crate::loan::product::ProductId;
 use crate::loan::view::LoanState;
 use crate::microfinance::MicrofinanceRegister;
 use crate::microfinance::register::TakingsLoanKey;
@@ -19,6 +15,10 @@ use crate::microfinance::view::{
     TakingsLoanView,
 };
 use crate::quantity::{AccountId, LedgerCode};
+use fen_loans::classes::Class;
+use fen_loans::control::Role;
+use fen_loans::money::Money;
+use fen_loans::product::ProductId;
 
 /// The properties of a loan of either kind that its security depends on.
 #[derive(Clone, Copy)]

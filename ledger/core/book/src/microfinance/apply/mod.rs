@@ -11,13 +11,13 @@ mod security;
 mod takings;
 
 use crate::Book;
-use crate::loan::status::LoanStatus;
 use crate::microfinance::{MicrofinanceAction as Action, MicrofinanceStatus};
 use crate::prefetch::Prefetch;
 use crate::quantity::AccountId;
 use crate::quantity::BusinessDate;
 use crate::quantity::Timestamp;
 use crate::status::agreement::AgreementStatus;
+use fen_loans::status::LoanStatus;
 
 /// The result of a microfinance operation. The error is any status other than `Created`, including `Exists`.
 type OperationResult = Result<(), AgreementStatus>;

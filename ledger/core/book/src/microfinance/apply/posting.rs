@@ -3,16 +3,16 @@
 use crate::Book;
 use crate::account::AccountFlags;
 use crate::bank_ids::bank_generated_transfer_id;
-use crate::loan::control::{Position, Role, write_legs_for_change};
-use crate::loan::money::Money;
 use crate::loan::order::LoanId;
-use crate::loan::product::ProductId;
 use crate::microfinance::register::TakingsLoanKey;
 use crate::microfinance::takings::TakingsLoan;
 use crate::payment::plan::{BalanceEffect, SpendingKind, TransferPlan};
 use crate::purpose::register::AccountRestrictions;
 use crate::quantity::{AccountSlot, Code, Timestamp};
 use crate::transfer::{Transfer, TransferFlags};
+use fen_loans::control::{Position, Role, write_legs_for_change};
+use fen_loans::money::Money;
+use fen_loans::product::ProductId;
 use fen_terms::Day;
 
 /// Totals below this value cannot overflow from any posting.

@@ -15,7 +15,6 @@
 use super::posting::{OVERFLOW_SAFE_TOTAL_MAX, PostingDetails};
 use crate::Book;
 use crate::bank_ids::Originator;
-use crate::loan::money::Money;
 use crate::microfinance::takings::TakingsLoan;
 use crate::microfinance::takings_account::{SaleReversalRefund, TakingsAccount};
 use crate::microfinance::{TAKINGS_REFUND_CODE, TAKINGS_SHARE_CODE};
@@ -31,6 +30,7 @@ use crate::prefetch::Prefetch;
 use crate::quantity::{AccountSlot, Timestamp};
 use crate::transfer::{Transfer, TransferFlags};
 use core::marker::PhantomData;
+use fen_loans::money::Money;
 
 /// [`TIMESTAMPS_PER_TRANSFER_WITH_TAKINGS`] as a number of timestamps.
 const TIMESTAMPS_PER_TRANSFER_WITH_TAKINGS_U64: u64 = 8;

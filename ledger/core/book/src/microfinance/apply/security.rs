@@ -5,10 +5,7 @@ use super::takings::require_positive;
 use super::{OperationResult, check_id, require};
 use crate::Book;
 use crate::home::customer_id_of;
-use crate::loan::money::Money;
 use crate::loan::order::LoanId;
-use crate::loan::product::ProductId;
-use crate::loan::status::LoanStatus;
 use crate::microfinance::remote::{SecurityLink, SecurityProviderRole};
 use crate::microfinance::security::{
     Collateral, CollateralKey, Guarantee, LoanSecurity, RETAINED_VALUATIONS_MAX, SECURITIES_PER_LOAN_MAX,
@@ -17,6 +14,9 @@ use crate::microfinance::{CollateralKind, MicrofinanceStatus as Status, Provisio
 use crate::purpose::register::HOLDS_MAX;
 use crate::quantity::{AccountId, Amount, LedgerCode};
 use crate::status::agreement::AgreementStatus;
+use fen_loans::money::Money;
+use fen_loans::product::ProductId;
+use fen_loans::status::LoanStatus;
 use fen_terms::Day;
 use std::collections::BTreeSet;
 

@@ -6,12 +6,8 @@ use crate::Book;
 use crate::account::AccountFlags;
 use crate::home::customer_id_of;
 use crate::home::{Home, home};
-use crate::loan::control::{Position, Role, control_account};
-use crate::loan::money::Money;
 use crate::loan::order::LoanId;
-use crate::loan::product::{Product, ProductId};
 use crate::loan::register::BorrowerKey;
-use crate::loan::status::LoanStatus;
 use crate::microfinance::register::TakingsLoanKey;
 use crate::microfinance::takings::TakingsLoan;
 use crate::microfinance::{
@@ -22,6 +18,10 @@ use crate::payment::plan::{PaymentToCheck, PlanningView};
 use crate::prefetch::Prefetch;
 use crate::quantity::{AccountId, AccountSlot, Amount, Timestamp};
 use crate::status::agreement::AgreementStatus;
+use fen_loans::control::{Position, Role, control_account};
+use fen_loans::money::Money;
+use fen_loans::product::{Product, ProductId};
+use fen_loans::status::LoanStatus;
 use fen_terms::Day;
 use std::collections::BTreeSet;
 

@@ -7,9 +7,9 @@ use super::{
 };
 use crate::codec::{AtMost, Field, FieldReader, FieldWriter, Format};
 use crate::layout;
-use crate::loan::money::Money;
 use crate::microfinance::action::GROUP_MEMBERS_MAX;
 use crate::status::microfinance::MicrofinanceStatus;
+use fen_loans::money::Money;
 
 /// An amount that is neither negative nor large enough to overflow a sum.
 struct Summable;

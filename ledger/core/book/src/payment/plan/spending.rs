@@ -13,7 +13,6 @@ use crate::bank_ids::{Originator, is_bank_generated_id};
 use crate::customer::CustomerState;
 use crate::customer::spending_change::SpendingChange;
 use crate::home::customer_id_of;
-use crate::loan::codes::{DAY_END_CODE, EVENT_CODE};
 use crate::payment::clearing::{Step, is_clearing, step_id, to_submitted_transfer};
 use crate::payment::pendings::Pending;
 use crate::payment::reversal::{
@@ -25,6 +24,7 @@ use crate::status::CreateTransferStatus as Status;
 use crate::transfer::CLAIM_DUE_PAYMENT_CODE;
 use crate::transfer::RECOURSE_CODE;
 use crate::transfer::{Transfer, TransferFlags};
+use fen_loans::codes::{DAY_END_CODE, EVENT_CODE};
 use fen_terms::Day;
 
 /// The classification of a transfer for spending rules and limits.

@@ -4,7 +4,6 @@ use super::request::TransferRequest;
 use super::{BalanceEffect, SpendingKind, TransferPlan, TransferRejection};
 use crate::account::{Account, AccountFlags};
 use crate::bank_ids::Originator;
-use crate::loan::money::MONEY_MAX;
 use crate::payment::clearing::is_clearing;
 use crate::payment::plan::PlanningView;
 use crate::payment::reversal::reversed_payment_id;
@@ -12,6 +11,7 @@ use crate::purpose::BACKDATED_ENTRY_CODE;
 use crate::quantity::{AccountSlot, Amount, Timestamp};
 use crate::status::CreateTransferStatus as Status;
 use crate::transfer::{Transfer, TransferFlags};
+use fen_loans::money::MONEY_MAX;
 use fen_terms::Day;
 
 /// The two accounts of a transfer.

@@ -9,13 +9,13 @@ use crate::accounts::index_to_slot;
 use crate::customer::Customer;
 use crate::home::customer_id_of;
 use crate::home::{Home, home};
-use crate::loan::money::Money;
 use crate::payment::pendings::Pending;
 use crate::payment::plan::{AccountPlan, BalanceEffect, TransferPlan};
 use crate::prefetch::Prefetch;
 use crate::purpose::register::AccountRestrictions;
 use crate::quantity::{AccountId, AccountSlot, Amount, Timestamp, TransferId};
 use crate::transfer::{Transfer, TransferFlags};
+use fen_loans::money::Money;
 use std::collections::BTreeMap;
 
 /// The changes that the planned events of the open chain would make.

@@ -8,13 +8,13 @@ use crate::account::AccountFlags;
 use crate::accounts::slot_to_index;
 use crate::journal::NO_SLOT;
 use crate::journal::tail::rejected_id_record;
-use crate::loan::control::counterparty_product_and_role;
-use crate::loan::money::Money;
 use crate::payment::pendings::{IndexRemoval, Pending};
 use crate::payment::plan::{AccountPlan, BalanceEffect, SpendingKind, TransferPlan};
 use crate::quantity::{AccountSlot, Amount, Timestamp, TransferId};
 use crate::status::CreateTransferStatus;
 use crate::transfer::{Transfer, TransferFlags};
+use fen_loans::control::counterparty_product_and_role;
+use fen_loans::money::Money;
 
 impl Book {
     /// Opens the planned account.

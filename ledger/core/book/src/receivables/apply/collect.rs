@@ -10,10 +10,7 @@ use crate::bank_ids::{Originator, bank_generated_transfer_id};
 use crate::customer::available_balance;
 use crate::day_end_task::DayEndTask;
 use crate::home::{Home, home};
-use crate::loan::control::ROLES;
 use crate::loan::order::{LoanAction, LoanOperation, Opening};
-use crate::loan::product::SpecifiedTerms;
-use crate::loan::status::LoanStatus;
 use crate::loan::timestamps::TIMESTAMPS_PER_EVENT;
 use crate::prefetch::Prefetch;
 use crate::purpose::register::AccountRestrictions;
@@ -27,6 +24,9 @@ use crate::receivables::tables::{
 use crate::receivables::{CLAIM_DUE_PAYMENT_CODE, RECOURSE_CODE};
 use crate::status::CreateTransferStatus;
 use crate::transfer::Transfer;
+use fen_loans::control::ROLES;
+use fen_loans::product::SpecifiedTerms;
+use fen_loans::status::LoanStatus;
 use fen_terms::{Day, Percent, Rate};
 use sha2::{Digest, Sha256};
 use std::collections::BTreeSet;
@@ -126,7 +126,7 @@ impl Book {
             // The per-product loan accruals are posted afterwards.
             let needed = u64::from(parts).saturating_mul(3).saturating_add(TIMESTAMPS_PER_EVENT);
             let reserve =
-                u64::try_from(crate::loan::product::PRODUCTS_MAX.saturating_add(ROLES)).unwrap_or(u64::MAX);
+                u64::try_from(fen_loans::product::PRODUCTS_MAX.saturating_add(ROLES)).unwrap_or(u64::MAX);
             let remaining = last.get().saturating_sub(timestamp.get()).saturating_sub(reserve);
             if needed > remaining {
                 return budget;

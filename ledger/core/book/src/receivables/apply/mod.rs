@@ -8,7 +8,6 @@ mod recovery;
 mod sales;
 
 use crate::Book;
-use crate::loan::status::LoanStatus;
 use crate::payment::batch::{TransferBatch, run};
 use crate::payment::reversal::reversed_payment_id;
 use crate::prefetch::Prefetch;
@@ -26,6 +25,7 @@ use crate::receivables::{AMOUNT_MAX, CLAIM_PARTS_MAX};
 use crate::status::CreateTransferStatus;
 use crate::status::agreement::AgreementStatus;
 use crate::status::receivable::ReceivableStatus as Status;
+use fen_loans::status::LoanStatus;
 use fen_terms::Day;
 
 /// The terms of a claim that a debtor confirms.

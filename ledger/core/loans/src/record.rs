@@ -1,0 +1,90 @@
+//! A loan as the register holds it.
+
+use crate::contract::Contract;
+use crate::control::Position;
+use crate::event::Event;
+use crate::event_behaviours::EventBehaviourVersions;
+use crate::lifecycle::LoanLifecycle;
+use crate::money::Money;
+use crate::product::ProductId;
+use crate::status::LoanStatus;
+use crate::unbilled::UnbilledAccrual;
+use fen_primitives::behaviour::Behaviour;
+use fen_primitives::layout;
+use fen_primitives::quantity::AccountId;
+use fen_terms::Day;
+
+/// The id of a loan.
+pub type LoanId = u128;
+
+/// Origination data, recorded at approval. It is stored with the loan, but the book reads only the region.
+#[derive(Clone, Copy, Default, PartialEq, Eq, Debug)]
+pub struct OriginationData {
+    /// The id of the credit decision.
+    pub decision: u128,
+    /// The version of the model that made the decision.
+    pub model_version: u32,
+    /// The model's score.
+    pub score: u32,
+    /// The borrower's region, in the bank's own numbering.
+    pub region: u32,
+    /// Whether this is the borrower's first loan with any bank.
+    pub is_first_time_borrower: bool,
+    /// The id of the collateral in the bank's own register.
+    pub collateral: u128,
+}
+
+layout!(OriginationData { decision, model_version, score, region, is_first_time_borrower, collateral });
+
+/// A loan with its events, which is the input to a fold. A loan in compact state is expanded to this form
+/// only on demand.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct Loan {
+    /// The loan's id.
+    pub id: LoanId,
+    /// The loan's product.
+    pub product_id: ProductId,
+    /// The product version at origination. Later versions apply only to later loans.
+    pub product_version: u32,
+    /// The borrower's account.
+    pub account_id: AccountId,
+    /// The agreed terms.
+    pub contract: Contract,
+    /// The origination data stored with the loan.
+    pub facts: OriginationData,
+    /// The credit limit, if this is a credit line.
+    pub line: Option<Money>,
+    /// Whether this was a credit line whose opening was reversed.
+    pub is_cancelled: bool,
+    /// The date on which the credit line was opened or the loan was first drawn.
+    pub opened_on: Day,
+    /// The loan's events in order of arrival, excluding reversed ones.
+    pub events: Vec<Event>,
+    /// The loan's posted position.
+    pub posted_position: Position,
+    /// The loan's unbilled interest, as included in its product's totals.
+    pub unbilled_interest: UnbilledAccrual,
+    /// The due date of the oldest unsettled row of an open expanded loan, for work lists.
+    pub oldest_unpaid_due_date: Option<Day>,
+    /// The part of the borrower's subsidy cap that the loan uses, as included in its product's totals.
+    pub subsidy_cap_used: Money,
+    /// The behaviour version under which the loan's position and its contributions to the product's totals were posted.
+    pub behaviour: Behaviour,
+    /// The behaviour versions under which the loan's events were accepted.
+    pub event_behaviours: EventBehaviourVersions,
+}
+
+impl Loan {
+    /// Appends an event that is accepted under a behaviour version.
+    pub fn push_event(&mut self, event: Event, behaviour: Behaviour) {
+        if behaviour > self.contract.behaviour {
+            self.event_behaviours.record(event.sequence, behaviour);
+        }
+        self.events.push(event);
+    }
+
+    /// Folds some or all of the loan's events, each under its own behaviour version.
+    pub fn replay_events(&self, events: &[Event], as_of: Day) -> Result<LoanLifecycle<'_>, LoanStatus> {
+        LoanLifecycle::replay_with_behaviour_versions(&self.contract, events, &self.event_behaviours, as_of)
+    }
+}
