@@ -239,7 +239,7 @@ pub struct TransferLeg {
 
 /// Roles that are conventionally booked against each other: a provision against its expense, and accrued
 /// interest against income.
-const CONTRA_ROLE_PAIRS: [(Role, Role); 2] =
+pub(crate) const CONTRA_ROLE_PAIRS: [(Role, Role); 2] =
     [(Role::InterestIncome, Role::InterestAccrued), (Role::ProvisionExpense, Role::Provision)];
 
 /// The role pairs from behaviour version 5 on. They also book income against suspense when the income is
@@ -267,18 +267,7 @@ pub fn write_legs_for_change(
     write_legs_with_role_pairs(ROLE_PAIRS_V5, slots, change, external, legs);
 }
 
-/// Writes the transfers that effect a change under behaviour versions 2 to 4.
-#[inline]
-pub fn write_legs_before_v5(
-    slots: &ControlAccountSlots,
-    change: &Position,
-    external: Option<(AccountSlot, Money)>,
-    legs: &mut Vec<TransferLeg>,
-) {
-    write_legs_with_role_pairs(CONTRA_ROLE_PAIRS, slots, change, external, legs);
-}
-
-fn write_legs_with_role_pairs<const COUNT: usize>(
+pub(crate) fn write_legs_with_role_pairs<const COUNT: usize>(
     pairs: [(Role, Role); COUNT],
     slots: &ControlAccountSlots,
     change: &Position,
@@ -302,12 +291,12 @@ fn write_legs_with_role_pairs<const COUNT: usize>(
     legs.extend(pairs.into_iter().flatten());
 }
 
-/// Writes the transfers that effect a change under behaviour version 1: debits are matched with credits in
-/// role order, starting with the external account.
+/// Writes the transfers that effect a change by matching debits with credits in role order, starting with the
+/// external account.
 ///
 /// # Panics
 /// Panics if debits and credits differ, which means that the change was miscalculated.
-pub fn match_legs_in_role_order(
+pub(crate) fn match_legs_in_role_order(
     slots: &ControlAccountSlots,
     change: &Position,
     external: Option<(AccountSlot, Money)>,

@@ -36,6 +36,7 @@ pub mod event;
 pub mod event_behaviours;
 pub mod fees;
 pub mod holidays;
+pub mod legacy;
 pub mod lifecycle;
 pub mod money;
 pub mod performance;

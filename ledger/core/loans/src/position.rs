@@ -7,6 +7,7 @@
 use crate::accrual;
 use crate::classes::{Class, ProbationPolicy};
 use crate::control::{Position, Role};
+use crate::legacy::share_with_funders_before_v5;
 use crate::lifecycle::recognition::{
     RecognisedInterest, fees_deferred, income_earned_until, subsidy_billed_until,
 };
@@ -15,7 +16,6 @@ use crate::money::{Money, Parts};
 use crate::product::Product;
 use crate::row::{RowKind, ScheduleRow};
 use crate::share;
-use crate::share::split_among_funders;
 use fen_terms::Day;
 
 /// The credit classification of a loan.
@@ -90,7 +90,7 @@ pub fn compute_loan_position(state: &LoanLifecycle<'_>, product: &Product, as_of
     } else if state.posting_behaviour.separates_funder_interest() {
         share::share_with_funders(&mut position, state, product, as_of);
     } else {
-        share_pro_rata_legacy(&mut position, state, product);
+        share_with_funders_before_v5(&mut position, state, product);
     }
     if let Some(sold) = &state.sold {
         let accrued =
@@ -160,31 +160,6 @@ fn bill_loss_compensation(position: &mut Position, product: &Product) {
     let billed = compensation.amount_for_loss(position[Role::WrittenOff] + position[Role::Recovery]);
     position[Role::CompensationReceivable] = billed;
     position[Role::WrittenOff] -= billed;
-}
-
-/// Allocates to funders as before behaviour version 5: each funder takes its share of everything written off,
-/// including unpaid interest.
-fn share_pro_rata_legacy(position: &mut Position, state: &LoanLifecycle<'_>, product: &Product) {
-    let paid: Money = state.rows.iter().map(|row| row.paid.interest).sum();
-    let until = state.charged_off.as_ref().map(|snapshot| snapshot.on);
-    let paid = match until {
-        Some(_) => -position[Role::InterestIncome],
-        None => paid + position[Role::SubsidyReceivable],
-    };
-    let stakes = split_among_funders(position[Role::Principal], &product.funders);
-    let losses = split_among_funders(position[Role::WrittenOff].clamp_to_non_negative(), &product.funders);
-    let recovered =
-        split_among_funders((-position[Role::Recovery]).clamp_to_non_negative(), &product.funders);
-    let interest = split_among_funders(paid, &product.funders);
-    for (index, stake) in stakes.into_iter().enumerate() {
-        let Some(role) = Role::funder(index) else { continue };
-        let part = |parts: &[Money]| parts.get(index).copied().unwrap_or_default();
-        position[role] = stake + part(&losses) - part(&interest) - part(&recovered);
-        position[Role::Principal] -= stake;
-        position[Role::WrittenOff] -= part(&losses);
-        position[Role::InterestIncome] += part(&interest);
-        position[Role::Recovery] += part(&recovered);
-    }
 }
 
 /// Transfers a sold loan's assets to the buyer, including interest accrued before the sale. The buyer also

@@ -23,7 +23,7 @@
 //! `if self.behaviour().charges_each_month_once()`. A loan keeps the rules it was originated under: its
 //! `Contract::behaviour` is the version of its first command, so
 //! an upgrade never changes a borrower's schedule. From version 6, a loan rule uses the version under which
-//! each event was accepted. The old rule stays in the code alongside the new one.
+//! each event was accepted. An old rule that is more than a condition is in the `legacy` module of its subject.
 //!
 //! **Adding a rule.** Add `name since V7;` with a doc comment to the table of its area, next to related
 //! rules. The rules of a released version never change.

@@ -35,15 +35,11 @@ impl PlanningView<'_> {
             return rejected_with(Status::IdMustNotBeIntMax);
         }
         if let Some(slot) = self.slot_of(account.id) {
-            let internal_flags = if self.book.behaviour().ignores_agreements_on_account_retry() {
-                AccountFlags::ALL_INTERNAL
-            } else {
-                AccountFlags::HAS_LIMIT
-            };
-            let exists = existing_account_rejection(request, self.account(slot), internal_flags);
-            let is_same =
-                exists.status == Status::Exists && self.book.behaviour().compares_opening_on_account_retry();
-            let difference = request.opening.filter(|_| is_same);
+            if !self.book.behaviour().compares_opening_on_account_retry() {
+                return Err(existing_account_rejection(request, self.account(slot), AccountFlags::HAS_LIMIT));
+            }
+            let exists = existing_account_rejection(request, self.account(slot), AccountFlags::ALL_INTERNAL);
+            let difference = request.opening.filter(|_| exists.status == Status::Exists);
             let difference =
                 difference.and_then(|opening| self.limit_or_opening_balance_mismatch(request, opening, slot));
             return Err(difference.map_or(exists, |status| reject(status, request.timestamp)));

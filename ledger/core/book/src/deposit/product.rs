@@ -50,13 +50,6 @@ pub(crate) fn year_month_number(day: Day) -> i32 {
 }
 
 impl Charges {
-    /// Returns the number of chargeable payments in a period under the rules before behaviour version 5,
-    /// which pool the allowance of all its months.
-    pub(crate) fn chargeable_payments(&self, months: u32, payments: u32) -> u32 {
-        // An account closed before another month begins still gets one month's free payments.
-        payments.saturating_sub(u32::from(self.free_payments).saturating_mul(months.max(1)))
-    }
-
     /// Returns the charges for a period with the given number of chargeable payments.
     pub(crate) fn total_for_period(&self, is_first: bool, months: u32, payments: u32) -> Amount {
         let times = |amount: Amount, count: u32| amount.get().saturating_mul(u128::from(count));

@@ -12,6 +12,7 @@ mod accepted;
 pub(crate) mod batch;
 mod chain_ends;
 pub mod clearing;
+mod legacy;
 mod look_ahead;
 pub mod pendings;
 pub(crate) mod plan;

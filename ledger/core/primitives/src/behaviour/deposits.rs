@@ -13,41 +13,31 @@ rules! {
     /// A savings account that is closed mid-period pays the period's charges, under the product version of
     /// that period.
     posts_charges_at_closure since V4;
-    /// The charge for a reversed payment is refunded.
-    refunds_charges_of_reversed_payments since V5;
-    /// A closed customer is no longer charged.
-    waives_charges_of_closed_customers since V5;
-    /// A month is charged once, even if the account changes product during it; a closed customer is no longer
-    /// charged.
+    /// A month is charged once, even if the account changes product during it.
     charges_each_month_once since V5;
     /// Free payments are counted per month, regardless of the interest posting interval.
+    /// The charge for a reversed payment is refunded.
     counts_free_payments_by_month since V5;
-    /// A deposit's accrual is recalculated when the value date of an amount arrives.
-    accrues_future_dated_balances since V5;
-    /// A balance of any size earns interest; a calculation that fails is retried, not skipped.
+    /// A balance of any size earns interest. A posting that cannot be calculated is retried on the next day, not
+    /// skipped.
     pays_interest_on_any_balance since V5;
-    /// An interest posting that cannot be calculated is retried on the next day.
-    retries_failed_interest_postings since V5;
     /// A deposit's early withdrawal penalty is charged once, regardless of later postings.
     charges_early_withdrawal_penalty_once since V5;
     /// A period earns under the product version that was in force during it, regardless of when it is booked
     /// and also when the account is closed. While introductory rates apply, the general ledger accrues at
     /// those rates.
-    uses_product_version_of_period since V5;
     /// A product version with different interest posting dates applies them from the period in which it is
     /// registered.
-    starts_posting_dates_with_version since V5;
     /// All overdue periods of a savings account are posted on the same day.
-    posts_overdue_periods_together since V5;
+    uses_product_version_of_period since V5;
     /// If the terms pay interest after maturity on both the deposit and its interest, withdrawals from a matured
     /// deposit are not taken from that interest first.
     compounds_interest_after_maturity since V5;
     /// A day with a net outflow draws first on non-compounding interest, by value date, even if value dates
     /// are supplied late. Reversing a payment restores the non-compounding interest that it consumed.
-    tracks_paid_interest_by_day since V5;
     /// Non-compounding interest is capped at the balance. Interest that repaid an overdraft no longer incurs
     /// overdraft interest, and the overdraft interest charged no longer earns interest.
-    caps_uncompounded_interest since V5;
+    tracks_paid_interest_by_day since V5;
     /// Reversed interest reduces interest expense and is not income.
     books_reversed_interest_as_expense since V5;
     /// Credit interest and overdraft interest are separate postings.
@@ -58,17 +48,13 @@ rules! {
     /// A product is rejected if its terms for the end of a deposit are invalid, or if it has early withdrawal
     /// terms but no term.
     validates_deposit_end_terms since V5;
-    /// No deposit can be opened for a closed customer.
-    rejects_deposits_of_closed_customers since V5;
     /// A sweep never debits a dormant account.
     protects_dormant_accounts_from_sweeps since V5;
     /// A cross-shard payment can be given a value date.
     value_dates_cross_shard_payments since V5;
-    /// A transfer can have a future value date, and an explicit interest correction applies under all terms.
+    /// A transfer can have a future value date. The deposit's accrual is recalculated when that date arrives.
     accepts_future_value_dates since V5;
-    /// An automatic posting cannot be given another value date.
-    rejects_redating_bank_postings since V5;
-    /// The caller's interest correction is used even if the ledger could calculate it.
+    /// The caller's interest correction applies under all terms, even if the ledger could calculate it.
     applies_explicit_interest_corrections since V5;
     /// A backdated transfer earns no interest on the part that only reduces an overdraft.
     excludes_overdrafts_from_backdated_interest since V6;

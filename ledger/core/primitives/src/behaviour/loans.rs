@@ -41,16 +41,12 @@ rules! {
     requires_loan_buyer since V5;
     /// A further draw over the full term is included in an instalment that is due the same day.
     bills_draw_on_same_day_instalment since V5;
-    /// An unpaid receivable becomes a loan regardless of lending limits; the discount on receivables that the
-    /// bank bought accrues daily.
+    /// An unpaid receivable becomes a loan regardless of lending limits.
     converts_claims_regardless_of_limits since V5;
-    /// A closed customer can neither owe more on a loan nor be paid from it.
-    rejects_loan_events_of_closed_customers since V5;
     /// A loan's events must also be valid in order of effective date: no charge-off after an earlier-dated
     /// write-off, and no refund dated before the payment that it refunds.
-    checks_events_in_date_order since V5;
     /// An event that later events depend on cannot be removed, and the rejection states this.
-    reports_dependent_events since V5;
+    checks_events_in_date_order since V5;
     /// Early settlement refunds interest that was paid for future days.
     refunds_unearned_interest since V5;
     /// Interest accrues once per day, even if the debt is rescheduled on that day.

@@ -28,18 +28,16 @@ rules! {
     /// exchange or the sale of a receivable is reversed atomically. Automatic postings cannot be reversed or
     /// given another value date; an amount that was never paid cannot be reversed.
     validates_client_transfers since V5;
-    /// A customer who still holds anything cannot be closed; for a closed customer no deposit, receivable or
-    /// repaid loan can start again.
+    /// A customer who still holds anything cannot be closed. A closed customer is no longer charged, can neither
+    /// owe more on a loan nor be paid from it, and no deposit or receivable can start for them.
     checks_customer_closure since V5;
     /// A customer's spending is tracked per currency, and an account's payments count from when the account was
     /// added to the customer's record.
     tracks_customer_record_changes since V5;
     /// An account that is opened in a chain is subject to its customer's record at once.
     applies_customer_record_to_new_accounts since V5;
-    /// Opening an account again returns `exists`, regardless of the agreements on it.
-    ignores_agreements_on_account_retry since V5;
-    /// A repeated request to open an account does not return `exists` if it has an opening balance or limit that
-    /// the account never had.
+    /// A repeated request to open an account returns `exists` regardless of the agreements on the account, unless
+    /// it has an opening balance or limit that the account never had.
     compares_opening_on_account_retry since V5;
     /// A repeated request to register a payment file does not return `exists` if it has a different total.
     compares_sum_on_file_retry since V5;
@@ -51,10 +49,9 @@ rules! {
     /// Under this rule, once any command has named a caller, the journal also records the absence of a caller
     /// periodically, so that a reader finds a caller record nearby.
     repeats_anonymous_caller_records since V5;
+    /// The state of each party's customer is checked before a receivable is confirmed or assigned.
     /// Confirming a claim or accepting recourse for a part is checked and counted as a payment; a customer
     /// who may not pay cannot transfer a part.
-    checks_commitments_as_payments since V5;
-    /// The state of each party's customer is checked before a receivable is confirmed or assigned.
     checks_receivable_parties since V5;
     /// A claim records the total that was already on hold on the debtor's account when the claim was confirmed.
     records_holds_at_confirmation since V5;

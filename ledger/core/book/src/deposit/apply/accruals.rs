@@ -129,7 +129,7 @@ impl Book {
             );
             // These balances exclude amounts whose value date is the day that is starting. If the deposit has
             // changed for that day, mark it so that the next day-end updates its totals.
-            if self.behaviour().accrues_future_dated_balances()
+            if self.behaviour().accepts_future_value_dates()
                 && self.deposits.record(index).balance_since >= next_day.number()
             {
                 accruals.changed_deposits.push(index);

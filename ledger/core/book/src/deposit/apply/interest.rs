@@ -86,13 +86,11 @@ impl Book {
         let customer = self.account_restrictions.customers.owner_of(account_id);
         let is_closed = customer.is_some_and(|customer| customer.record.state == CustomerState::Closed);
         let product = self.deposits.product_version_by_index(record.product_version_index);
-        let refunds_charges = self.behaviour().refunds_charges_of_reversed_payments();
+        let refunds_charges = self.behaviour().counts_free_payments_by_month();
         let reversed_payments = if refunds_charges { record.charge_and_refund_counts().1 } else { 0 };
         let refund = Amount::new(product.charges.payment.get().saturating_mul(u128::from(reversed_payments)));
         let (charges, refund) = (charges.saturating_sub(refund), refund.saturating_sub(charges));
-        if charges.is_zero() && refund.is_zero()
-            || is_closed && self.behaviour().waives_charges_of_closed_customers()
-        {
+        if charges.is_zero() && refund.is_zero() || is_closed && self.behaviour().checks_customer_closure() {
             return;
         }
         let may_overdraw = product.charges.may_overdraw;
@@ -244,7 +242,7 @@ impl Book {
             let next = if is_posted { self.next_posting_day(index, next_day) } else { tomorrow };
             // For savings, all overdue periods are posted on the same day.
             let may_post_same_day =
-                is_posted && !is_term && self.behaviour().posts_overdue_periods_together();
+                is_posted && !is_term && self.behaviour().uses_product_version_of_period();
             let earliest = if may_post_same_day { Some(next_day) } else { tomorrow };
             self.deposits.schedule_processing_day(index, next.map(|next| next.max(earliest.unwrap_or(next))));
         }
@@ -261,7 +259,7 @@ impl Book {
         prefetch: &Prefetch,
     ) -> bool {
         let Some((mut lines, matures_on)) = self.postings_to_maturity(index) else {
-            return !self.behaviour().retries_failed_interest_postings();
+            return !self.behaviour().pays_interest_on_any_balance();
         };
         lines.retain(|line| line.on <= today);
         let due = self.unposted_deposit_amounts(index, &lines);
@@ -302,9 +300,8 @@ impl Book {
         if self.behaviour().tracks_paid_interest_by_day() {
             self.track_paid_interest(index, self.value_dated_balance(index).saturating_add(amount));
             self.refresh_uncompounded_interest(index);
-        } else if non_earning_interest > 0 && self.withdraws_paid_interest_first(index) {
-            self.deposits.record_mut(index).non_earning_interest =
-                non_earning_interest.saturating_sub(non_earning_interest.min(amount));
+        } else {
+            self.withdraw_paid_interest_before_v5(index, amount);
         }
         let record = self.deposits.record(index);
         let terms = &self.deposits.product_version_by_index(record.product_version_index).terms;

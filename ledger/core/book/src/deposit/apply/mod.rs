@@ -4,6 +4,7 @@ mod accruals;
 mod cache_prefetch;
 mod dormant;
 mod interest;
+mod legacy;
 mod paid_interest;
 mod periods;
 mod sweeps;
@@ -82,7 +83,7 @@ impl Book {
             self.deposits.current_product_version(product.id).map(|(_, existing)| existing.terms.posting);
         let (id, posting) = (product.id, product.terms.posting);
         self.deposits.add_product_version(product);
-        if self.behaviour().starts_posting_dates_with_version() {
+        if self.behaviour().uses_product_version_of_period() {
             self.activate_product_version(id, existing.is_some_and(|existing| existing != posting));
         }
         Status::Created
@@ -179,7 +180,7 @@ impl Book {
                 && on.is_ok_and(|on| on.number() == record.opened_on);
             return Err(if is_identical { Status::Exists } else { Status::AccountIsADeposit });
         }
-        if self.behaviour().rejects_deposits_of_closed_customers()
+        if self.behaviour().checks_customer_closure()
             && self.account_restrictions.customers.is_closed(account_id)
         {
             return Err(Status::Payment(CreateTransferStatus::CustomerIsClosed));

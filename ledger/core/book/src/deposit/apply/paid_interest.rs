@@ -59,7 +59,7 @@ impl Book {
     /// Clamps the non-compounding interest: interest that covered an overdraft, by value date, is no longer
     /// in the account, and overdraft interest does not compound.
     pub(super) fn clamp_uncompounded_interest(&mut self, index: u32) {
-        if !self.behaviour().caps_uncompounded_interest() {
+        if !self.behaviour().tracks_paid_interest_by_day() {
             return;
         }
         let record = *self.deposits.record(index);

@@ -2,7 +2,7 @@
 //! closing date when the deposit is closed.
 //!
 //! A period uses the product version that was in force when the interest was earned, regardless of when it is
-//! booked. Before behaviour version 5, the newest version is used.
+//! booked.
 
 use super::interest::DepositAmountsToPost;
 use crate::Book;
@@ -113,31 +113,30 @@ impl Book {
         let free = product.terms.overdraft.map_or(Money::ZERO, |overdraft| overdraft.free);
         let overdrawn = product.charges.overdraft_charges(free, balances, (from, to), charged);
         let periodic_charges = self.periodic_charges(index, product, (from, to)).saturating_add(overdrawn);
+        if !self.behaviour().posts_overdraft_interest_separately() {
+            return Ok((self.net_interest_before_v5(index, period, balances)?, periodic_charges));
+        }
         let running =
             self.savings_calculator(&product.terms, day_from_number(self.deposits.record(index).opened_on));
         let is_complete = period.scheduled_end.is_some();
-        let due = if self.behaviour().posts_overdraft_interest_separately() {
-            let EarnedInPeriod { on_credit, on_overdraft, tax } =
-                running.credit_and_overdraft_interest(from, to, is_complete, balances)?;
-            DepositAmountsToPost {
-                interest: on_credit,
-                overdraft_interest: on_overdraft,
-                tax: tax.saturating_neg(),
-                ..DepositAmountsToPost::default()
-            }
-        } else {
-            let earned = running.earned(from, to, is_complete, balances)?;
-            DepositAmountsToPost {
-                interest: earned.interest,
-                tax: earned.tax.saturating_neg(),
-                ..DepositAmountsToPost::default()
-            }
+        let EarnedInPeriod { on_credit, on_overdraft, tax } =
+            running.credit_and_overdraft_interest(from, to, is_complete, balances)?;
+        let due = DepositAmountsToPost {
+            interest: on_credit,
+            overdraft_interest: on_overdraft,
+            tax: tax.saturating_neg(),
+            ..DepositAmountsToPost::default()
         };
         Ok((due, periodic_charges))
     }
 
     /// Calculates an account's monthly and per-payment charges.
-    fn periodic_charges(&self, index: u32, product: &DepositProduct, (from, to): (Day, Day)) -> Amount {
+    pub(super) fn periodic_charges(
+        &self,
+        index: u32,
+        product: &DepositProduct,
+        (from, to): (Day, Day),
+    ) -> Amount {
         let record = self.deposits.record(index);
         if product.charges == Charges::default() {
             return Amount::ZERO;
@@ -186,7 +185,7 @@ impl Book {
         let (due, periodic_charges) = match self.interest_and_charges(index, &period, &balances, &mut charged)
         {
             Ok(interest_and_charges) => interest_and_charges,
-            Err(_) if behaviour.retries_failed_interest_postings() => return false,
+            Err(_) if behaviour.pays_interest_on_any_balance() => return false,
             Err(_) => self.calculate_charges_without_interest(index, &period, &balances),
         };
         if !self.post_interest_due(index, due, timestamp, prefetch) {
@@ -249,25 +248,6 @@ impl Book {
         }
     }
 
-    /// Calculates only the charges of a savings period. Under the older rules, a balance that is too large
-    /// earns no interest but is still charged.
-    fn calculate_charges_without_interest(
-        &self,
-        index: u32,
-        period: &UnpostedInterestPeriod,
-        balances: &[(Day, i128)],
-    ) -> (DepositAmountsToPost, Amount) {
-        let product = self.deposits.product_version_by_index(period.product_version_index);
-        let free = product.terms.overdraft.map_or(Money::ZERO, |overdraft| overdraft.free);
-        let days = (period.from, period.to);
-        let overdrawn =
-            product.charges.overdraft_charges(free, balances, days, &mut ChargedOverdraftDays::default());
-        (
-            DepositAmountsToPost::default(),
-            self.periodic_charges(index, product, days).saturating_add(overdrawn),
-        )
-    }
-
     /// Settles savings on closure: each completed period separately, and the open period as if it ended
     /// today.
     pub(super) fn settle_savings_at_close(
@@ -322,17 +302,10 @@ impl Book {
         let product_version_index = self.deposits.record(index).product_version_index;
         let remainder =
             UnpostedInterestPeriod { product_version_index, from, to: today, scheduled_end: None };
-        if self.behaviour().uses_product_version_of_period() {
-            return self.interest_period_from(index, from, Some(today)).unwrap_or(remainder);
+        if !self.behaviour().uses_product_version_of_period() {
+            return self.closing_period_before_v5(remainder);
         }
-        let newest = self
-            .deposits
-            .current_product_version(self.deposits.product_version_by_index(product_version_index).id);
-        let newest = newest.filter(|_| self.behaviour().closes_under_newest_product_version());
-        UnpostedInterestPeriod {
-            product_version_index: newest.map_or(product_version_index, |(newest, _)| newest),
-            ..remainder
-        }
+        self.interest_period_from(index, from, Some(today)).unwrap_or(remainder)
     }
 
     /// Returns [`FLAG_MONTHLY_FEE_CHARGED`] if the fee for the month of a deposit's last day has been charged, and zero

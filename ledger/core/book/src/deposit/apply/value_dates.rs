@@ -143,7 +143,7 @@ impl Book {
         let record = *self.deposits.record(deposit_index);
         let (opened_on, from) = (day_from_number(record.opened_on), day_from_number(record.period_start));
         let (today, accepts_future) = (self.loans.today(), self.behaviour().accepts_future_value_dates());
-        if self.behaviour().rejects_redating_bank_postings() && is_bank_generated_id(transfer_id.get()) {
+        if self.behaviour().validates_client_transfers() && is_bank_generated_id(transfer_id.get()) {
             return Status::TransferIsTheBanksOwn;
         }
         if value_on < opened_on || value_on > today && !accepts_future {

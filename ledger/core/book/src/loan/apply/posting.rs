@@ -10,16 +10,14 @@
 use crate::Book;
 use crate::account::{Account, AccountFlags};
 use crate::bank_ids::bank_generated_transfer_id;
-use crate::behaviour::Behaviour;
 use crate::payment::batch::{InternalTransferBatch, plan_as_one_chain};
 use crate::payment::plan::{BalanceEffect, PlanningView, SpendingKind, TransferPlan};
 use crate::prefetch::Prefetch;
 use crate::quantity::{AccountSlot, Amount, Code, LedgerCode, Timestamp, TransferId};
 use crate::status::CreateTransferStatus;
 use crate::transfer::{Transfer, TransferFlags};
-use fen_loans::control::{
-    Position, TransferLeg, match_legs_in_role_order, write_legs_before_v5, write_legs_for_change,
-};
+use fen_loans::control::{Position, TransferLeg, write_legs_for_change};
+use fen_loans::legacy::write_legs_before_v5;
 use fen_loans::money::Money;
 use fen_loans::product::ProductId;
 use fen_loans::status::LoanStatus;
@@ -76,17 +74,13 @@ impl Book {
             self.loans.products.get(&posting.product_id).expect("a planned event's product exists");
         let ledger = versions.current().ledger;
         let mut leg_buffer = core::mem::take(&mut self.leg_buffer);
-        let build_legs = match self.loans.behaviour {
-            Behaviour::V1 => match_legs_in_role_order,
-            before if !before.releases_suspended_income_by_type() => write_legs_before_v5,
-            _newest => write_legs_for_change,
-        };
-        build_legs(
-            &versions.control_account_slots,
-            posting.control_account_change,
-            posting.external_account_change,
-            &mut leg_buffer,
-        );
+        let (slots, behaviour) = (&versions.control_account_slots, self.loans.behaviour);
+        let (change, external) = (posting.control_account_change, posting.external_account_change);
+        if behaviour.releases_suspended_income_by_type() {
+            write_legs_for_change(slots, change, external, &mut leg_buffer);
+        } else {
+            write_legs_before_v5(behaviour, slots, change, external, &mut leg_buffer);
+        }
         leg_buffer.extend(posting.extra_final_leg);
         let count = u64::try_from(leg_buffer.len()).unwrap_or(u64::MAX);
         let (first_timestamp, last) = match timestamp {

@@ -48,7 +48,7 @@ impl LoanPlanner<'_> {
     /// written-off debt are still accepted. A credit line can be opened only for a customer who could receive a
     /// disbursement.
     pub(super) fn check_customer_status(&self, operation: &LoanOperation) -> Result<(), Status> {
-        if !self.loans.behaviour.rejects_loan_events_of_closed_customers() {
+        if !self.loans.behaviour.checks_customer_closure() {
             return Ok(());
         }
         let customers = &self.account_restrictions.customers;

@@ -309,7 +309,7 @@ impl LoanPlanner<'_> {
         }
         let account = specified_or_loan_account(reversed.act.account(), loan.account_id);
         let is_closed = [loan.account_id, account].into_iter().any(|id| self.is_customer_closed(id));
-        if is_closed && self.loans.behaviour.rejects_loan_events_of_closed_customers() {
+        if is_closed && self.loans.behaviour.checks_customer_closure() {
             return Err(Status::CustomerMayNotBorrow);
         }
         let amount = reversed.act.amount().and_then(Money::from_amount).unwrap_or_default();
@@ -325,7 +325,7 @@ impl LoanPlanner<'_> {
             (loan.line, loan.is_cancelled) = (None, true);
         }
         let has_recoveries = loan.events.iter().any(|event| matches!(event.kind, EventKind::Recover { .. }));
-        let reports_dependency = self.loans.behaviour.reports_dependent_events();
+        let reports_dependency = self.loans.behaviour.checks_events_in_date_order();
         let reversal_status = |status| if reports_dependency { Status::LaterEventsRestOnIt } else { status };
         if matches!(reversed.act, LoanAction::WriteOff) && has_recoveries {
             return Err(reversal_status(Status::LoanNotWrittenOff));

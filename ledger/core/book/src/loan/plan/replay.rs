@@ -45,7 +45,7 @@ impl LoanPlanner<'_> {
             && let Err(status) = check_event_sequence(&loan.events)
             && self.had_consistent_event_history(operation, loan)
         {
-            let reports_dependency = is_reversal && self.loans.behaviour.reports_dependent_events();
+            let reports_dependency = is_reversal && self.loans.behaviour.checks_events_in_date_order();
             return Err(if reports_dependency { Status::LaterEventsRestOnIt } else { status });
         }
         if is_balanced {

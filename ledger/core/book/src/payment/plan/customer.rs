@@ -29,10 +29,11 @@ impl PlanningView<'_> {
             return None;
         }
         let sees_chains = self.book.behaviour().counts_chain_members_sequentially();
-        let planned = entry.accounts.iter().filter(|_| !sees_chains).map(|slot| {
-            self.planned_chain_changes
-                .map_or(0, |overlay| overlay.planned_debit_totals(self.book.accounts.get(*slot).id).0)
-        });
+        let planned = entry
+            .accounts
+            .iter()
+            .filter(|_| !sees_chains)
+            .map(|slot| self.chain_debits_before_v5(self.book.accounts.get(*slot).id).0);
         let additional = planned.fold(amount.get(), u128::saturating_add);
         let (spent_today, spent_this_year) = entry.spent_on(today);
         let exceeds = |limit: Option<Amount>, sum: u128| {

@@ -72,10 +72,7 @@ impl PlanningView<'_> {
         if rule.from.is_some_and(|from| today < from) || rule.until.is_some_and(|until| today > until) {
             return Some(Status::OutsideDatesOfRule);
         }
-        let overlay =
-            self.planned_chain_changes.filter(|_| !self.book.behaviour().counts_chain_members_sequentially());
-        let (planned_spending, payments) =
-            overlay.map_or((0, 0), |overlay| overlay.planned_debit_totals(debit.id));
+        let (planned_spending, payments) = self.chain_debits_before_v5(debit.id);
         let exceeds = |limit: Option<Amount>, before: u128| {
             let sum = before.saturating_add(planned_spending).saturating_add(amount.get());
             limit.is_some_and(|limit| sum > limit.get())

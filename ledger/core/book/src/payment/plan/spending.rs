@@ -56,6 +56,10 @@ struct CompletedPayment {
 }
 
 impl CompletedPayment {
+    fn is_irreversible(&self) -> bool {
+        is_reversal(&self.record) || is_loan_code(self.record.code.get())
+    }
+
     /// Classifies this shard's side of a cross-shard transfer that has the id of the payment's reversal.
     ///
     /// # Errors
@@ -126,57 +130,59 @@ impl PlanningView<'_> {
             None => reversed_payment_id(transfer),
         };
         let Some(payment) = payment else { return Ok(SpendingKind::CountedPayment) };
-        let (to_clearing, from_clearing) =
-            (is_clearing(transfer.credit_account_id), is_clearing(transfer.debit_account_id));
-        if !from_clearing && !self.follows_rejected_attempts(transfer) {
+        if !is_clearing(transfer.debit_account_id) && !self.follows_rejected_attempts(transfer) {
             return Ok(SpendingKind::CountedPayment);
         }
-        let compares_both_accounts = self.book.behaviour().verifies_cross_shard_reversals()
-            && transfer.flags.intersects(TransferFlags::CROSS_SHARD);
-        let completed_payment = if self.reverses_posted_leg(transfer) {
+        let is_cross_shard = transfer.flags.intersects(TransferFlags::CROSS_SHARD);
+        if !(is_cross_shard && self.book.behaviour().verifies_cross_shard_reversals()) {
+            return self.classify_by_local_record(transfer, payment);
+        }
+        let paid = if self.reverses_posted_leg(transfer) {
             self.completed_payment(payment)
         } else {
-            // A payment is stored under its own id only on the payer's shard.
-            let leg = step_id(payment, Step::Leg);
-            let [first, second] = if to_clearing { [leg, payment] } else { [payment, leg] };
             // A client cannot name the post of a leg, because its id means nothing to the payer's shard.
-            self.completed_payment(first)
-                .or_else(|| self.completed_payment(second))
-                .filter(|paid| !(compares_both_accounts && is_post_of_leg(&paid.record)))
+            self.reversed_payment(transfer, payment).filter(|paid| !is_post_of_leg(&paid.record))
         };
-        let Some(completed_payment) = completed_payment else {
-            return if compares_both_accounts {
-                // `plan_transfer_in_command` rejects a client's reversal of an unknown payment.
-                Ok(SpendingKind::CountedPayment)
-            } else if to_clearing {
-                // Only the payer's shard knows about a payment that was reserved first and posted later.
+        // `plan_transfer_in_command` rejects a client's reversal of an unknown payment.
+        let Some(paid) = paid else { return Ok(SpendingKind::CountedPayment) };
+        // The source shard may have another record with the payment's id, so the accounts are always compared.
+        let kind = paid.classify_cross_shard_reversal(transfer)?;
+        Ok(if paid.is_irreversible() { SpendingKind::CountedPayment } else { kind })
+    }
+
+    /// Classifies a reversal within one shard, or a step of one that is made through a clearing account.
+    fn classify_by_local_record(
+        &self,
+        reversal: &Transfer,
+        payment: TransferId,
+    ) -> Result<SpendingKind, Status> {
+        let (to_clearing, from_clearing) =
+            (is_clearing(reversal.credit_account_id), is_clearing(reversal.debit_account_id));
+        let mismatch =
+            if from_clearing { Err(Status::PayeeNotAllowed) } else { Ok(SpendingKind::CountedPayment) };
+        let Some(paid) = self.reversed_payment(reversal, payment) else {
+            // Only the payer's shard knows about a payment that was reserved first and posted later.
+            return if to_clearing {
                 Ok(SpendingKind::Reversal(PaymentTimestamps::default()))
-            } else if from_clearing {
-                Err(Status::PayeeNotAllowed)
             } else {
-                Ok(SpendingKind::CountedPayment)
+                mismatch
             };
         };
-        let is_irreversible =
-            is_reversal(&completed_payment.record) || is_loan_code(completed_payment.record.code.get());
-        if compares_both_accounts {
-            // The source shard may have another record with the payment's id, so the accounts are always compared.
-            let kind = completed_payment.classify_cross_shard_reversal(transfer)?;
-            return Ok(if is_irreversible { SpendingKind::CountedPayment } else { kind });
-        }
-        if is_irreversible {
+        if paid.is_irreversible() {
             return Ok(SpendingKind::CountedPayment);
         }
-        let is_same = completed_payment.amount == transfer.amount
-            && (to_clearing || completed_payment.record.debit_account_id == transfer.credit_account_id)
-            && (from_clearing || completed_payment.record.credit_account_id == transfer.debit_account_id);
-        if is_same {
-            Ok(SpendingKind::Reversal(completed_payment.timestamps))
-        } else if from_clearing {
-            Err(Status::PayeeNotAllowed)
-        } else {
-            Ok(SpendingKind::CountedPayment)
-        }
+        let is_same = paid.amount == reversal.amount
+            && (to_clearing || paid.record.debit_account_id == reversal.credit_account_id)
+            && (from_clearing || paid.record.credit_account_id == reversal.debit_account_id);
+        if is_same { Ok(SpendingKind::Reversal(paid.timestamps)) } else { mismatch }
+    }
+
+    /// Returns this shard's record of the payment that a transfer reverses.
+    fn reversed_payment(&self, reversal: &Transfer, payment: TransferId) -> Option<CompletedPayment> {
+        // A payment is stored under its own id only on the payer's shard.
+        let leg = step_id(payment, Step::Leg);
+        let ids = if is_clearing(reversal.credit_account_id) { [leg, payment] } else { [payment, leg] };
+        ids.into_iter().find_map(|id| self.completed_payment(id))
     }
 
     /// Returns whether an outgoing transfer is marked as the reversal of a posted cross-shard reservation.

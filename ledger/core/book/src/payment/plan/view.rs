@@ -24,7 +24,7 @@ pub(crate) struct PlannedChainChanges {
     accounts: BTreeMap<AccountSlot, Account>,
     opened_accounts: BTreeMap<AccountId, AccountSlot>,
     limits: BTreeMap<AccountSlot, Amount>,
-    journal_records: BTreeMap<TransferId, Transfer>,
+    pub(in crate::payment) journal_records: BTreeMap<TransferId, Transfer>,
     pendings: BTreeMap<TransferId, Pending>,
     resolving_transfers: BTreeMap<TransferId, Transfer>,
     /// Account restrictions, including the spending of the planned events.
@@ -59,15 +59,6 @@ impl PlannedChainChanges {
         self.limits.insert(slot, plan.limit);
         self.last_account_timestamp = plan.account.timestamp;
         slot
-    }
-
-    /// Returns the sum and count of the planned debits from an account. Before behaviour version 5, every
-    /// such transfer counts, whatever its purpose.
-    pub(crate) fn planned_debit_totals(&self, account: AccountId) -> (u128, u32) {
-        let spends = |record: &&Transfer| record.debit_account_id == account && record.pending_id.is_zero();
-        self.journal_records.values().filter(spends).fold((0, 0), |(sum, count), record| {
-            (sum.saturating_add(record.amount.get()), count.saturating_add(1))
-        })
     }
 
     /// Counts a planned transfer's spending in the same way as posting will.

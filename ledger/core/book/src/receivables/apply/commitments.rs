@@ -33,7 +33,7 @@ impl Book {
         let account = self.accounts.get(slot);
         let has_agreements = account.flags.contains(AccountFlags::RESTRICTED)
             || self.account_restrictions.customers.restricted_state(account.id).is_some();
-        has_agreements && self.behaviour().checks_commitments_as_payments()
+        has_agreements && self.behaviour().checks_receivable_parties()
     }
 
     /// Returns the reason why the customer may not commit to this amount: they could not pay it now.
