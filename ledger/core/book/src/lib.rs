@@ -46,6 +46,7 @@ mod error;
 pub mod fault_injection;
 mod history;
 pub mod home;
+mod index;
 pub mod journal;
 pub mod loan;
 pub mod microfinance;

@@ -179,7 +179,7 @@ impl Book {
     pub fn query_accounts(&self, filter: &QueryFilter) -> Vec<Account> {
         let Some(range) = filter.range() else { return Vec::new() };
         let slots = self.accounts.first_slot_at_or_after(range.min)
-            ..self.accounts.first_slot_at_or_after(Timestamp::new(range.max.get().saturating_add(1)));
+            ..self.accounts.first_slot_at_or_after(range.max.plus(1));
         let limit = usize::try_from(filter.limit).unwrap_or(usize::MAX);
         let account = |slot: usize| self.accounts.table.read(slot);
         let is_match =

@@ -95,7 +95,7 @@ pub fn compute_loan_position(state: &LoanLifecycle<'_>, product: &Product, as_of
     if let Some(sold) = &state.sold {
         let accrued =
             if state.posting_behaviour.keeps_interest_before_sale() { sold.accrued } else { Money::ZERO };
-        transfer_to_buyer(&mut position, state, (sold.earned, accrued), as_of);
+        transfer_to_buyer(&mut position, state, sold.earned, accrued, as_of);
         state.add_sale_gain_to_position(&mut position);
     }
     state.defer_fees(&mut position, product, as_of);
@@ -167,7 +167,8 @@ fn bill_loss_compensation(position: &mut Position, product: &Product) {
 fn transfer_to_buyer(
     position: &mut Position,
     state: &LoanLifecycle<'_>,
-    (billed, accrued): (Parts, Money),
+    billed: Parts,
+    accrued: Money,
     as_of: Day,
 ) {
     for role in [Role::Principal, Role::InterestReceivable, Role::FeeReceivable, Role::PenaltyReceivable] {

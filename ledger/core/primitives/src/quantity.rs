@@ -157,6 +157,18 @@ impl Timestamp {
         self.get() > 0 && self.get() <= TIMESTAMP_MAX.get()
     }
 
+    /// Returns the timestamp that is this many nanoseconds later. Consecutive records are one nanosecond apart.
+    #[inline]
+    pub const fn plus(self, nanoseconds: u64) -> Timestamp {
+        Timestamp::new(self.get().saturating_add(nanoseconds))
+    }
+
+    /// Returns the timestamp that is this many nanoseconds earlier, or zero.
+    #[inline]
+    pub const fn minus(self, nanoseconds: u64) -> Timestamp {
+        Timestamp::new(self.get().saturating_sub(nanoseconds))
+    }
+
     /// Returns this timestamp plus a timeout, or `None` if the result exceeds [`TIMESTAMP_MAX`].
     #[inline]
     pub fn checked_after(self, timeout: TimeoutSeconds) -> Option<Timestamp> {

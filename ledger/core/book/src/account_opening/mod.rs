@@ -73,7 +73,7 @@ impl AccountOpening {
 
 /// Returns the transfer's timestamp, which directly follows the account's.
 pub(crate) fn opening_transfer_timestamp(timestamp: Timestamp) -> Timestamp {
-    Timestamp::new(timestamp.get().saturating_add(1))
+    timestamp.plus(1)
 }
 
 /// A change to an account's limit.

@@ -118,7 +118,7 @@ fn plan_opening_balance(
         chain_start_timestamp,
         initiator: originator,
     };
-    match view.plan_transfer_in_command(request, (&[], 0)) {
+    match view.plan_transfer_in_command(request, &[], 0) {
         Ok(plan) => Ok(AccountOpeningPlan { transfer: Some(plan), account }),
         Err(rejection) => {
             let status = OpeningStatus {

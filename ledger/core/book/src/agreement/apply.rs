@@ -37,12 +37,11 @@ impl Book {
         };
         let timestamps_per_operation = AgreementCommand::timestamps_per_operation(body);
         let count = u64::try_from(operations.len()).unwrap_or(u64::MAX);
-        let mut timestamp =
-            Timestamp::new(last.get().saturating_sub(count.saturating_mul(timestamps_per_operation)));
+        let mut timestamp = last.minus(count.saturating_mul(timestamps_per_operation));
         let mut outcomes = Vec::with_capacity(operations.len());
         for operation in &operations {
             let previous_timestamp = timestamp;
-            timestamp = Timestamp::new(timestamp.get().saturating_add(timestamps_per_operation));
+            timestamp = timestamp.plus(timestamps_per_operation);
             let status = match &operation.act {
                 AgreementAction::OpenDeposit { product_id, renews } => self.open_deposit(
                     operation.account_id,
@@ -125,12 +124,11 @@ impl Book {
         prefetch: &Prefetch,
     ) -> Vec<TimestampedStatus<Status>> {
         let count = u64::try_from(loans.len()).unwrap_or(u64::MAX);
-        let mut timestamp =
-            Timestamp::new(last.get().saturating_sub(count.saturating_mul(TIMESTAMPS_PER_DECIDED_LOAN)));
+        let mut timestamp = last.minus(count.saturating_mul(TIMESTAMPS_PER_DECIDED_LOAN));
         let mut outcomes = Vec::with_capacity(loans.len());
         for mut loan in loans {
-            let decision_timestamp = Timestamp::new(timestamp.get().saturating_add(TIMESTAMPS_PER_OPERATION));
-            timestamp = Timestamp::new(timestamp.get().saturating_add(TIMESTAMPS_PER_DECIDED_LOAN));
+            let decision_timestamp = timestamp.plus(TIMESTAMPS_PER_OPERATION);
+            timestamp = timestamp.plus(TIMESTAMPS_PER_DECIDED_LOAN);
             let decision_status = loan.check_matches_decision().unwrap_or_else(|| {
                 self.record_decision(loan.account_id(), &loan.decision, decision_timestamp)
             });

@@ -52,7 +52,7 @@ impl Book {
     pub(crate) fn run_collections_day_end(&mut self, day: Day, now: Timestamp, budget: &mut usize) -> bool {
         let (collections, book) = self.collections_mut();
         if !book.loans.behaviour.supports_collections()
-            || collections.close_periods_before(book, (day, now), budget)
+            || collections.close_periods_before(book, day, now, budget)
         {
             return true;
         }

@@ -185,7 +185,7 @@ struct ProductTallyWriter<'a> {
 }
 
 impl ProductTallyWriter<'_> {
-    fn add_to_measure(&mut self, team: u16, (measure, detail): (Measure, i32), loans: i64, amount: i128) {
+    fn add_to_measure(&mut self, team: u16, measure: Measure, detail: i32, loans: i64, amount: i128) {
         if loans != 0 || amount != 0 {
             self.tallies
                 .entry((self.product, team, measure, detail))
@@ -204,7 +204,7 @@ impl ProductTallyWriter<'_> {
         ];
         for (measure, detail, applies) in measures {
             if applies {
-                self.add_to_measure(now.team_number, (measure, detail), 1, now.principal.into());
+                self.add_to_measure(now.team_number, measure, detail, 1, now.principal.into());
             }
         }
     }
@@ -216,17 +216,19 @@ impl ProductTallyWriter<'_> {
         loan: &LoanPerformance,
     ) {
         let change = |now: u64, before: u64| i128::from(now).saturating_sub(before.into());
-        self.add_to_measure(now.team_number, (Measure::Disbursed, 0), 0, change(now.drawn, before.drawn));
+        self.add_to_measure(now.team_number, Measure::Disbursed, 0, 0, change(now.drawn, before.drawn));
         self.add_to_measure(
             now.team_number,
-            (Measure::WrittenOff, 0),
+            Measure::WrittenOff,
+            0,
             0,
             now.written_off_principal().saturating_sub(before.written_off_principal()),
         );
         if before.roll_rate_state <= STATE_REPAID || now.roll_rate_state <= STATE_REPAID {
             self.add_to_measure(
                 now.team_number,
-                (Measure::Collected, 0),
+                Measure::Collected,
+                0,
                 0,
                 change(now.collected, before.collected),
             );
@@ -236,7 +238,8 @@ impl ProductTallyWriter<'_> {
         if was_undrawn || !before.has_left_portfolio() || !now.has_left_portfolio() {
             self.add_to_measure(
                 now.team_number,
-                (Measure::Due, 0),
+                Measure::Due,
+                0,
                 0,
                 (loan.due_in_period + loan.due_after_period).get(),
             );
@@ -245,7 +248,7 @@ impl ProductTallyWriter<'_> {
             let detail = i32::from(before.roll_rate_state)
                 .saturating_mul(16)
                 .saturating_add(now.roll_rate_state.into());
-            self.add_to_measure(now.team_number, (Measure::Roll, detail), 1, before.principal.into());
+            self.add_to_measure(now.team_number, Measure::Roll, detail, 1, before.principal.into());
         }
     }
 
@@ -262,8 +265,8 @@ impl ProductTallyWriter<'_> {
             let (team, vintage, drawn, lost) = share(record);
             if drawn > 0 {
                 let signed = |amount: i128| amount.saturating_mul(sign.into());
-                self.add_to_measure(team, (Measure::VintageDisbursed, vintage), sign, signed(drawn.into()));
-                self.add_to_measure(team, (Measure::VintageWrittenOff, vintage), 0, signed(lost));
+                self.add_to_measure(team, Measure::VintageDisbursed, vintage, sign, signed(drawn.into()));
+                self.add_to_measure(team, Measure::VintageWrittenOff, vintage, 0, signed(lost));
             }
         }
     }

@@ -81,7 +81,8 @@ impl CollectionCaseRegister {
     pub(crate) fn close_periods_before(
         &mut self,
         book: AllLoans<'_>,
-        (day, now): (Day, Timestamp),
+        day: Day,
+        now: Timestamp,
         budget: &mut usize,
     ) -> bool {
         let loans = book.loans;

@@ -9,12 +9,12 @@ use super::measures::{
 use super::order::Label;
 use super::order::{CollectionAction, CollectionCaseOperation, is_valid_label};
 use crate::behaviour::Behaviour;
-use crate::codec::Format;
 use crate::codec::{Field, FieldReader, FieldWriter};
 use crate::error::RestoreError;
+use crate::index::to_usize;
 use crate::layout;
 use crate::loan::order::LoanId;
-use crate::loan::register::{LoanSlot, to_usize};
+use crate::loan::register::LoanSlot;
 use crate::microfinance::register::TakingsLoanKey;
 use crate::pages::{AnyTieredTable, LoadedPage, PageCopy, PagedTable, TieredTable, per_page};
 use crate::quantity::{AccountId, Amount, Timestamp};
@@ -235,7 +235,7 @@ impl CollectionCaseRegister {
                 record.team_number = number;
             }
             CollectionAction::Promise { id, amount, due_on } => {
-                return self.record_promise_to_pay(book, loan, (*id, *amount, *due_on));
+                return self.record_promise_to_pay(book, loan, *id, *amount, *due_on);
             }
             CollectionAction::Remind => {
                 if record.reminder_count > 0 && record.reminded_on == today.number() {
@@ -256,7 +256,9 @@ impl CollectionCaseRegister {
         &mut self,
         book: AllLoans<'_>,
         loan: LoanLocation,
-        (id, amount, due_on): (u128, Amount, Day),
+        id: u128,
+        amount: Amount,
+        due_on: Day,
     ) -> Status {
         let ((loan_id, _), today) = (book.id_and_principal(loan), book.loans.today());
         if id == 0 {

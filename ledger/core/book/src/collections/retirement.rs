@@ -7,8 +7,9 @@
 
 use super::lending::LoanLocation;
 use super::register::CollectionCaseRegister;
+use crate::index::to_usize;
 use crate::loan::loans::Loans;
-use crate::loan::register::{LoanSlot, to_usize};
+use crate::loan::register::LoanSlot;
 use crate::pages::AnyTieredTable;
 use crate::quantity::Timestamp;
 use crate::tables::Table;

@@ -291,7 +291,7 @@ impl<'a> CollectionsView<'a> {
     ) -> CollectionCasePage {
         let today = self.loans.loans.today();
         let days = i64::from(overdue.days_past_due_min.max(1))..=i64::from(overdue.days_past_due_max);
-        self.select_case_page(filter, (after, limit), |loan| {
+        self.select_case_page(filter, after, limit, |loan| {
             let OpenLoanListEntry { id, principal, oldest_unpaid_due_date: since, .. } = loan;
             let is_listed = days.contains(&i64::from(since.days_until(today)))
                 && principal.get() >= i128::from(overdue.principal_min);
@@ -312,7 +312,7 @@ impl<'a> CollectionsView<'a> {
     ) -> CollectionCasePage {
         let today = self.loans.loans.today();
         let last = today.plus_days(days.into()).unwrap_or(Day::MAX);
-        self.select_case_page(filter, (after, limit), |loan| {
+        self.select_case_page(filter, after, limit, |loan| {
             let mut due_on = loan.oldest_unpaid_due_date;
             // A takings loan's sales may already have covered its next minimum.
             if due_on < today || matches!(loan.location, LoanLocation::TakingsLoan(_)) {
@@ -326,7 +326,8 @@ impl<'a> CollectionsView<'a> {
     fn select_case_page(
         self,
         filter: &LoanFilter,
-        (after, limit): (Option<ListCursor>, usize),
+        after: Option<ListCursor>,
+        limit: usize,
         position: impl Fn(OpenLoanListEntry) -> Option<ListCursor>,
     ) -> CollectionCasePage {
         let selection = self.prepare_scan_filter(filter);

@@ -81,7 +81,7 @@ impl Book {
             return Status::Exists;
         }
         let day = self.business_day_number(timestamp);
-        self.credit_decisions.record_consent_withdrawal(account, consent, (timestamp, day));
+        self.credit_decisions.record_consent_withdrawal(account, consent, timestamp, day);
         Status::Created
     }
 

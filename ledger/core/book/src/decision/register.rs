@@ -12,6 +12,7 @@ use crate::behaviour::Behaviour;
 use crate::codec::{FieldReader, FieldWriter};
 use crate::error::RestoreError;
 use crate::home::{ShardSplitSide, Slots};
+use crate::index::{to_u32, to_usize};
 use crate::pages::{TieredTable, per_page};
 use crate::quantity::{AccountId, LedgerCode, Timestamp};
 use crate::retirement::first_hashed_page;
@@ -110,14 +111,6 @@ pub struct Decisions {
     withdrawals_by_consent_id: BTreeMap<u128, u32>,
     /// The amount and number of approvals that other shards hold of each sandbox, during one command.
     remote_sandbox_usage: BTreeMap<u128, [i128; 2]>,
-}
-
-fn to_usize(number: u32) -> usize {
-    usize::try_from(number).unwrap_or(usize::MAX)
-}
-
-fn to_u32(position: usize) -> u32 {
-    u32::try_from(position).expect("a shard holds fewer than 2^32 decisions")
 }
 
 impl DecisionRecord {
@@ -343,7 +336,8 @@ impl Decisions {
         &mut self,
         account: AccountId,
         consent: u128,
-        (timestamp, day): (Timestamp, i32),
+        timestamp: Timestamp,
+        day: i32,
     ) {
         let (account, timestamp) = (account.get(), timestamp.get());
         let record = DecisionRecord {

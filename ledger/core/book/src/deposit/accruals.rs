@@ -15,6 +15,7 @@
 
 mod daily;
 
+use crate::index::to_usize;
 use fen_deposits::{Accrued, BalancesByTier};
 use fen_terms::Day;
 use std::collections::BTreeMap;
@@ -50,10 +51,6 @@ pub(crate) struct DepositAccruals {
     pub(crate) changed_deposits: Vec<u32>,
     /// Deposits queued to be added to the totals.
     pub(crate) deposits_to_add: Vec<u32>,
-}
-
-fn to_usize(position: u32) -> usize {
-    usize::try_from(position).unwrap_or(usize::MAX)
 }
 
 impl DepositAccruals {

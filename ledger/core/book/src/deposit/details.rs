@@ -96,7 +96,7 @@ impl DepositDetails {
 
     /// Records the payment count of a past month that exceeded the free allowance. Discards months before
     /// `since`.
-    pub(crate) fn record_payment_count(&mut self, index: u32, (month, count): (i32, u16), since: i32) {
+    pub(crate) fn record_payment_count(&mut self, index: u32, month: i32, count: u16, since: i32) {
         self.prune_payment_counts(index, since);
         if month >= since {
             self.payment_counts.insert((index, month), count);

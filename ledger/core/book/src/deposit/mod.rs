@@ -19,7 +19,6 @@ mod accruals;
 mod apply;
 mod details;
 mod dormant;
-mod index;
 pub(crate) mod overdrafts;
 pub(crate) mod paid_interest;
 mod payments;

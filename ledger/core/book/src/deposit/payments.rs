@@ -70,7 +70,8 @@ impl Deposits {
             let months_ago = i32::from(truncated_month_number(current_month).wrapping_sub(last));
             self.sparse_details.record_payment_count(
                 index,
-                (current_month.saturating_sub(months_ago), before),
+                current_month.saturating_sub(months_ago),
+                before,
                 since,
             );
         }

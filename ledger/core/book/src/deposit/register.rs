@@ -9,12 +9,12 @@ mod checkpoint;
 
 use super::accruals::DepositAccruals;
 use super::details::DepositDetails;
-use super::index::{to_u32, to_usize};
 use super::product::DepositProduct;
 use super::sweep::Sweeps;
 use super::up_to_date_cache::UpToDateDepositCache;
 use super::value_days::NonEarningInterestStore;
 use crate::account::Account;
+use crate::index::{to_u32, to_usize};
 use crate::pages::{PagedTable, per_page};
 use crate::quantity::{AccountSlot, Amount, TransferId};
 use fen_deposits::Term;

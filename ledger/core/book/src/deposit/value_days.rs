@@ -7,10 +7,10 @@
 //! **Invariant.** A free record is all zeros. The free list and the owner of each record are derived from the
 //! table.
 
-use super::index::{to_u32, to_usize};
 use super::paid_interest::{
     DailyNetMovement, NonEarningInterestState, merge_two_oldest_days, non_earning_interest_drawn,
 };
+use crate::index::{to_u32, to_usize};
 use crate::pages::{PagedTable, per_page};
 use fen_terms::Day;
 use std::collections::{BTreeMap, BTreeSet};

@@ -6,8 +6,9 @@
 //! independently, so loans can be audited in batches while commands continue in between.
 
 use super::loans::Loans;
-use super::register::{LoanSlot, to_usize};
+use super::register::LoanSlot;
 use crate::accounts::Accounts;
+use crate::index::to_usize;
 use fen_loans::control::{Position, Role, control_account};
 use fen_loans::money::Money;
 use fen_loans::product::ProductId;

@@ -6,9 +6,9 @@
 
 use super::loans::Loans;
 use super::order::LoanId;
-use super::register::to_usize;
 use crate::accounts::Accounts;
 use crate::behaviour::Behaviour;
+use crate::index::to_usize;
 use crate::quantity::LedgerCode;
 use core::fmt;
 use fen_loans::control::{Position, Role};

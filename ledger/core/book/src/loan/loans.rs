@@ -3,10 +3,11 @@
 use super::bank_days::{BankDays, calendar_day};
 use super::order::{LoanAction, LoanId, LoanOperation, Opening};
 use super::register::BorrowerKey;
-use super::register::{CreditLineState, LoanRecord, LoanRegister, LoanSlot, to_usize};
+use super::register::{CreditLineState, LoanRecord, LoanRegister, LoanSlot};
 use crate::accounts::Accounts;
 use crate::behaviour::Behaviour;
 use crate::home::customer_id_of;
+use crate::index::to_usize;
 use crate::quantity::AccountId;
 use crate::quantity::LedgerCode;
 use crate::quantity::{AccountSlot, BusinessDate, Timestamp};

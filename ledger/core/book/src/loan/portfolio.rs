@@ -6,8 +6,9 @@
 
 use super::loans::Loans;
 use super::order::{LoanId, OriginationData};
-use super::register::{LoanSlot, to_usize};
+use super::register::LoanSlot;
 use crate::accounts::Accounts;
+use crate::index::to_usize;
 use crate::quantity::{BusinessDate, LedgerCode};
 use fen_loans::classes::Class;
 use fen_loans::compact::CompactLoanSummary;

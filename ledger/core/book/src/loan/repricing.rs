@@ -12,9 +12,10 @@
 //! charged off or written off are not repriced.
 
 use super::loans::Loans;
-use super::register::{LoanSlot, to_usize};
+use super::register::LoanSlot;
 use crate::accounts::Accounts;
 use crate::bank_ids::is_bank_generated_id;
+use crate::index::to_usize;
 use fen_loans::event::{Event, EventKind};
 use fen_loans::pricing::{PercentagePoints, Repricing};
 use fen_loans::product::{Product, percent_exceeds};

@@ -40,7 +40,7 @@ impl CashFlows {
     }
 
     /// Adds daily payments of `pace` after day `first` until `owed` is repaid, and any rest on day `last`.
-    fn add_projected_payments(&mut self, mut owed: Money, pace: Money, (first, last): (i32, i32)) {
+    fn add_projected_payments(&mut self, mut owed: Money, pace: Money, first: i32, last: i32) {
         let mut month = PeriodRepayments::default();
         for day in first.saturating_add(1)..=last {
             let amount = pace.min(owed);
@@ -71,7 +71,7 @@ impl TakingsLoan {
     pub(crate) fn expected_annual_cost(&self) -> Option<AnnualCost> {
         let mut flows = CashFlows::from_disbursement(self);
         let pace = Money::from_minor(self.amortisation.daily_payment);
-        flows.add_projected_payments(self.terms.total_repayable(), pace, (0, self.term_days()));
+        flows.add_projected_payments(self.terms.total_repayable(), pace, 0, self.term_days());
         flows.annual_cost(self.disbursed_on)
     }
 
@@ -87,7 +87,7 @@ impl TakingsLoan {
         for paid in &self.repayments_by_period {
             flows.add_repayments(*paid);
         }
-        flows.add_projected_payments(self.amount_owed(), pace, (elapsed, self.term_days()));
+        flows.add_projected_payments(self.amount_owed(), pace, elapsed, self.term_days());
         flows.annual_cost(self.disbursed_on)
     }
 }

@@ -1,5 +1,6 @@
 //! The index entries of cold records: a sorted array without the free buckets of a hash table.
 
+use crate::index::to_usize;
 use crate::slots::SlotIndex;
 
 /// The average number of entries that a lookup scans.
@@ -12,10 +13,6 @@ pub(crate) struct PackedIndex {
     entries: Box<[(u32, u32)]>,
     /// The position of each bucket's first entry. Buckets divide the range of hashes evenly.
     bucket_starts: Box<[u32]>,
-}
-
-fn to_usize(number: u32) -> usize {
-    usize::try_from(number).unwrap_or(usize::MAX)
 }
 
 fn bucket_of(hash: u32, buckets: usize) -> usize {

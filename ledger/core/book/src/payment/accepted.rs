@@ -31,7 +31,7 @@ impl Book {
         crate::fault_injection::fail_if_any_injected(ids);
         self.expire_pending_transfers(now);
         self.record_caller();
-        let first = Timestamp::new(now.get().saturating_add(1));
+        let first = now.plus(1);
         let positions = self.pendings.payment_positions(ids).expect("only a reserved payment is accepted");
         let removal = self.pendings.choose_removal(positions.len());
         for (index, (position, timestamp)) in positions.iter().zip(first.get()..).enumerate() {

@@ -57,7 +57,7 @@ impl Book {
         prefetch: &Prefetch,
     ) -> ChainOutcome {
         let view = PlanningView { book: self, prefetch, planned_chain_changes: None };
-        let timestamp = Timestamp::new(previous_timestamp.get().saturating_add(1));
+        let timestamp = previous_timestamp.plus(1);
         if let Some(outcome) = precheck_chain_resolution(view, event, timestamp) {
             return ChainOutcome { outcome, members: 0 };
         }
@@ -66,7 +66,7 @@ impl Book {
         let timestamps = count.saturating_mul(self.timestamps_per_transfer());
         let outcomes = self.apply_client_transfers::<TransferBatch>(
             &transfers,
-            Timestamp::new(previous_timestamp.get().saturating_add(timestamps)),
+            previous_timestamp.plus(timestamps),
             prefetch,
         );
         let failed = CreateTransferStatus::LinkedEventFailed;

@@ -313,7 +313,7 @@ impl Book {
                 has_queued = true;
                 continue;
             }
-            *timestamp = Timestamp::new(timestamp.get().saturating_add(1));
+            *timestamp = timestamp.plus(1);
             let transfer = Transfer {
                 id: bank_generated_transfer_id(*timestamp),
                 debit_account_id: account.id,

@@ -14,6 +14,7 @@ use super::tables::{
 use crate::behaviour::Behaviour;
 use crate::codec::{FieldReader, FieldWriter};
 use crate::error::RestoreError;
+use crate::index::{to_u32, to_usize};
 use crate::pages::{AnyTieredTable, PageCopy};
 use crate::quantity::AccountId;
 use crate::retirement::first_hashed_page;
@@ -70,14 +71,6 @@ pub(crate) struct ClaimPartFilter {
     /// Selects only the parts with this guarantor, or all parts if `None`.
     pub(crate) guarantor: Option<u32>,
     pub(crate) reserving_assignment_link: u32,
-}
-
-pub(super) fn to_usize(number: u32) -> usize {
-    usize::try_from(number).unwrap_or(usize::MAX)
-}
-
-pub(super) fn to_u32(position: usize) -> u32 {
-    u32::try_from(position).expect("a shard holds fewer than 2^32 claims, parts and assignments")
 }
 
 /// Converts the slots that a stored index returned.
@@ -340,7 +333,9 @@ impl Receivables {
     pub(crate) fn add_claim_share(
         &mut self,
         index: u32,
-        (holder, guarantor_link, reserving_assignment_link): (AccountId, u32, u32),
+        holder: AccountId,
+        guarantor_link: u32,
+        reserving_assignment_link: u32,
         amount: u128,
     ) {
         let is_same = |part: &ClaimPart| {
@@ -615,7 +610,7 @@ mod tests {
                 next_processing_day: NO_PROCESSING_DAY,
                 ..Claim::default()
             });
-            receivables.add_claim_share(index, (holders[0], 0, 0), 1_000);
+            receivables.add_claim_share(index, holders[0], 0, 0, 1_000);
         }
         let mut state = 7_u32;
         let mut random = |end: u32| {
@@ -632,7 +627,7 @@ mod tests {
                 ClaimPartFilter { holder: from, guarantor: None, reserving_assignment_link: 0 },
                 amount,
             ) {
-                receivables.add_claim_share(index, (to, guarantor, 0), portion);
+                receivables.add_claim_share(index, to, guarantor, 0, portion);
             }
             for holder in holders {
                 let holder_parts = receivables.parts_of(index).filter(|part| part.holder == holder);

@@ -6,10 +6,11 @@
 
 #![allow(clippy::arithmetic_side_effects, reason = "slots and page numbers are bounded by a table's length")]
 
-use super::register::{Receivables, to_u32, to_usize};
+use super::register::Receivables;
 use super::tables::{
     Assignment, Claim, FLAG_PAYMENT_IN_FLIGHT, INDEX_BY_ACCOUNT, INDEX_BY_ID, NO_PROCESSING_DAY,
 };
+use crate::index::{to_u32, to_usize};
 use crate::pages::{AnyTieredTable, per_page};
 use crate::quantity::AccountId;
 use crate::tables::Table;

@@ -77,7 +77,8 @@ impl Book {
     /// Queues the refund of an amount that a loan event has credited to the clearing account.
     pub(crate) fn queue_remote_refund(
         &mut self,
-        (product_id, loan_id): (ProductId, LoanId),
+        product_id: ProductId,
+        loan_id: LoanId,
         payee: AccountId,
         amount: Money,
     ) {
@@ -181,7 +182,7 @@ impl Book {
             let amount = loan.map_or(Money::ZERO, |loan| received.min(loan.overdue));
             if let Some(loan) = loan.filter(|_| amount.is_positive()) {
                 // If the loan rejects the payment, it is refunded in the same way.
-                let _rejection = self.repay_from_security_provider(&loan, (link, amount), context);
+                let _rejection = self.repay_from_security_provider(&loan, link, amount, context);
             }
             // Mark the request as acknowledged only after the repayment, so that the repayment causes one new
             // request instead of several.

@@ -25,13 +25,15 @@ impl Book {
         let inquiries = match action {
             Action::AddGuarantee { loan_id, guarantor, amount } => self.guarantee_or_pledge_inquiries(
                 (account, *loan_id),
-                (*guarantor, SecurityProviderRole::Guarantor),
+                *guarantor,
+                SecurityProviderRole::Guarantor,
                 *amount,
             ),
             Action::PledgeCollateral { loan_id, owner, collateral_id, amount } => self
                 .guarantee_or_pledge_inquiries(
                     (account, *loan_id),
-                    (*owner, SecurityProviderRole::CollateralOwner(*collateral_id)),
+                    *owner,
+                    SecurityProviderRole::CollateralOwner(*collateral_id),
                     *amount,
                 ),
             Action::CallGuarantee { loan_id, guarantor, .. } => {
@@ -62,7 +64,8 @@ impl Book {
     fn guarantee_or_pledge_inquiries(
         &self,
         ids: (AccountId, LoanId),
-        (party, role): (AccountId, SecurityProviderRole),
+        party: AccountId,
+        role: SecurityProviderRole,
         amount: Amount,
     ) -> SecurityInquiries {
         let loan = self.find_securable_loan(ids).ok().filter(|loan| loan.debt.is_positive())?;

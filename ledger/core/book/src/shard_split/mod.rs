@@ -16,7 +16,7 @@ mod packing;
 use crate::Book;
 use crate::account::AccountFlags;
 use crate::home::{Home, ShardSplitSide, Slots, home};
-use crate::loan::register::to_usize;
+use crate::index::to_usize;
 use crate::quantity::{AccountId, AccountSlot};
 use fen_deposits::{AccrualCalculator, Accrued};
 use fen_loans::money::Money;

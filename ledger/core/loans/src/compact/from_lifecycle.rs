@@ -93,14 +93,15 @@ impl CompactLoanState {
         {
             return None;
         }
-        compact_from_rows(contract, compact_terms, (principal, draw.on), rows, as_of)
+        compact_from_rows(contract, compact_terms, principal, draw.on, rows, as_of)
     }
 }
 
 fn compact_from_rows(
     contract: &Contract,
     compact_terms: &CompactLoanTerms,
-    (disbursed_principal, disbursed_on): (Money, Day),
+    disbursed_principal: Money,
+    disbursed_on: Day,
     rows: &[ScheduleRow],
     as_of: Day,
 ) -> Option<CompactLoanState> {

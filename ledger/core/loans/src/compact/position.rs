@@ -33,7 +33,6 @@ impl CompactLoanPosition {
 
     /// Returns the position with all roles.
     #[inline]
-    #[inline]
     pub fn to_position(self) -> Position {
         let mut position = Position::default();
         position[Role::Principal] = self.principal;

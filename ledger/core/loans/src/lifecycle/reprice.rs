@@ -157,7 +157,7 @@ impl LoanLifecycle<'_> {
             let is_prepaid = row.principal_scheduled_paid() > settled && row.credited.is_zero();
             let covered =
                 is_prepaid.then(|| interest_covered_by_payments(row, interest, self.event_behaviour));
-            let principal = recalculate_row(row, (own_interest, interest), covered, remaining, bills_all);
+            let principal = recalculate_row(row, own_interest, interest, covered, remaining, bills_all);
             carried =
                 if is_withheld { carried } else { (interest - row.due.interest).clamp_to_non_negative() };
             if honours_grace && is_withheld {
@@ -400,7 +400,8 @@ fn interest_covered_by_payments(row: &ScheduleRow, interest: Money, behaviour: B
 /// that amount if the paid principal leaves too little of the total for the full interest.
 fn recalculate_row(
     row: &mut ScheduleRow,
-    (own_interest, interest): (Money, Money),
+    own_interest: Money,
+    interest: Money,
     covered: Option<Money>,
     remaining: Money,
     bills_all: bool,

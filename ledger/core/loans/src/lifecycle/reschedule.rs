@@ -110,7 +110,7 @@ impl LoanLifecycle<'_> {
             if self.terms.amortisation == Amortisation::Bullet && moved.len() > 1 {
                 return Err(LoanStatus::NoInstalmentDueThatDay);
             }
-            return self.defer_overdue_instalments((first, from), moved, on);
+            return self.defer_overdue_instalments(first, from, moved, on);
         }
         self.freeze_interest_of_repaid_loan(on);
         if self.is_settled_early && self.event_behaviour.keeps_settlement_final() {

@@ -45,7 +45,7 @@ impl LoanLifecycle<'_> {
         on: Day,
     ) -> Result<(), LoanStatus> {
         let period = period.or_else(|| self.repayment_frequency()).ok_or(LoanStatus::PeriodMustBeKnown)?;
-        let due_dates = self.new_due_dates(first_due_on, (periods, period), on)?;
+        let due_dates = self.new_due_dates(first_due_on, periods, period, on)?;
         self.reschedule_debt(
             NewSchedule { new_rate, ..NewSchedule::from_due_dates(due_dates, Some(period)) },
             on,
@@ -65,7 +65,8 @@ impl LoanLifecycle<'_> {
     /// Moves an overdue instalment, given by its index and due date, and all later ones to new due dates.
     pub(crate) fn defer_overdue_instalments(
         &mut self,
-        (first, from): (usize, Day),
+        first: usize,
+        from: Day,
         due_dates: Vec<Day>,
         on: Day,
     ) -> Result<(), LoanStatus> {
@@ -200,7 +201,8 @@ impl LoanLifecycle<'_> {
     fn new_due_dates(
         &self,
         first_due_on: Day,
-        (periods, period): (u16, Period),
+        periods: u16,
+        period: Period,
         on: Day,
     ) -> Result<Vec<Day>, LoanStatus> {
         let timing = Timing::Regular { periods, period, first_due_on: Some(first_due_on) };

@@ -191,7 +191,7 @@ impl Book {
             if delta == 0 {
                 continue;
             }
-            *timestamp = Timestamp::new(timestamp.get().saturating_add(1));
+            *timestamp = timestamp.plus(1);
             let (debit, credit) = if delta > 0 {
                 (income_statement_role, balance_sheet_role)
             } else {

@@ -105,7 +105,7 @@ impl Book {
         let (debit_account_id, credit_account_id) =
             if refund.is_zero() { (account_id, interest_role) } else { (interest_role, account_id) };
         let is_balancing = refund.is_zero() && !may_overdraw;
-        *timestamp = Timestamp::new(timestamp.get().saturating_add(1));
+        *timestamp = timestamp.plus(1);
         let transfer = Transfer {
             id: bank_generated_transfer_id(*timestamp),
             debit_account_id,
@@ -396,7 +396,7 @@ impl Book {
                 let (debit, credit) =
                     if amount > 0 { (control_account, account.id) } else { (account.id, control_account) };
                 Transfer {
-                    id: bank_generated_transfer_id(Timestamp::new(timestamp.get().saturating_add(number))),
+                    id: bank_generated_transfer_id(timestamp.plus(number)),
                     debit_account_id: debit,
                     credit_account_id: credit,
                     amount: Amount::new(amount.unsigned_abs()),
@@ -410,9 +410,7 @@ impl Book {
             .collect();
         let Some(last) = transfers.last_mut() else { return true };
         last.flags = TransferFlags::NONE;
-        *timestamp = Timestamp::new(
-            timestamp.get().saturating_add(u64::try_from(transfers.len()).unwrap_or(u64::MAX)),
-        );
+        *timestamp = timestamp.plus(u64::try_from(transfers.len()).unwrap_or(u64::MAX));
         let outcomes = self.post_bank_transfers(&transfers, *timestamp, prefetch);
         let is_posted = outcomes.iter().all(|outcome| outcome.status == CreateTransferStatus::Created);
         if is_posted {

@@ -160,7 +160,7 @@ impl Book {
         if amount <= 0 {
             return shortfall > 0;
         }
-        *timestamp = Timestamp::new(timestamp.get().saturating_add(1));
+        *timestamp = timestamp.plus(1);
         let transfer = Transfer {
             id: bank_generated_transfer_id(*timestamp),
             debit_account_id: debit,

@@ -273,10 +273,10 @@ impl Book {
         let overdrafts = &self.deposits.sparse_details.past_overdrafts;
         let lines = match (&tracked, specified) {
             (Some(paid), None) => self
-                .correction_from_daily_history(terms, from, (movement_change, paid))
+                .correction_from_daily_history(terms, from, movement_change, paid)
                 .map_err(Status::Terms)?,
             (Some(paid), Some(_)) => {
-                self.correction_from_daily_history(terms, from, (movement_change, paid)).unwrap_or_default()
+                self.correction_from_daily_history(terms, from, movement_change, paid).unwrap_or_default()
             }
             (None, None)
                 if has_linear_interest(terms)
@@ -359,7 +359,8 @@ impl Book {
         &self,
         terms: &DepositTerms,
         from: Day,
-        (movement_change, paid): (&ValueDateMove, &NonEarningInterestState),
+        movement_change: &ValueDateMove,
+        paid: &NonEarningInterestState,
     ) -> Result<Vec<InterestPosting>, DepositStatus> {
         let balance = self.value_dated_balance(movement_change.deposit_index);
         let opened_on = day_from_number(self.deposits.record(movement_change.deposit_index).opened_on);

@@ -67,7 +67,7 @@ impl Book {
             return reply(self, LoanStatus::DayMustFollowBusinessDate, true, 0);
         }
         let budget = u64::try_from(TIMESTAMPS_PER_CHUNK).unwrap_or(u64::MAX);
-        let mut timestamp = Timestamp::new(last.get().saturating_sub(budget));
+        let mut timestamp = last.minus(budget);
         let mut loans = 0_u32;
         let requested = usize::try_from(loans_max).unwrap_or(usize::MAX);
         let mut budget = if requested == 0 { CHUNK_LOANS } else { requested.min(CHUNK_LOANS) };
@@ -91,12 +91,8 @@ impl Book {
                 &mut timestamp,
                 prefetch,
             ));
-            budget = budget.saturating_sub(self.collect_receivables(
-                day,
-                budget,
-                (&mut timestamp, last),
-                prefetch,
-            ));
+            budget =
+                budget.saturating_sub(self.collect_receivables(day, budget, &mut timestamp, last, prefetch));
             budget = budget.saturating_sub(self.run_microfinance_day_end(day, budget, &mut timestamp));
             // The unpaid part of a receivable may have become a new loan.
             let next_wakes = [
@@ -115,7 +111,8 @@ impl Book {
                 budget = budget.saturating_sub(accrued / PRODUCT_ACCRUALS_PER_WORK_UNIT);
                 budget = budget.saturating_sub(self.accrue_purchased_receivable_discounts(
                     day,
-                    (&mut timestamp, last),
+                    &mut timestamp,
+                    last,
                     prefetch,
                 ));
                 self.loans.business_date = Some(day.max(self.loans.today()));
@@ -243,12 +240,7 @@ impl Book {
                 for (index, slot) in batch_slots.iter().enumerate() {
                     self.prefetch_for_day_end(batch_slots, &batch, index);
                     let precalculated = batch.get(index).and_then(Option::as_ref);
-                    self.run_day_end_for_loan(
-                        (*slot, precalculated),
-                        day,
-                        (timestamp, prefetch),
-                        &mut changes,
-                    );
+                    self.run_day_end_for_loan(*slot, precalculated, day, (timestamp, prefetch), &mut changes);
                 }
             }
         });
@@ -263,7 +255,8 @@ impl Book {
     /// change in position from the last step to its product's entry in `changes`.
     fn run_day_end_for_loan(
         &mut self,
-        (slot, precalculated): (LoanSlot, Option<&PrecalculatedLoan>),
+        slot: LoanSlot,
+        precalculated: Option<&PrecalculatedLoan>,
         day: Day,
         (timestamp, prefetch): (&mut Timestamp, &Prefetch),
         changes: &mut BTreeMap<ProductId, Position>,
@@ -275,17 +268,18 @@ impl Book {
         if self.reprice_or_requeue(slot, day, timestamp, prefetch) {
             return;
         }
-        self.collect_due_from_borrower((slot, precalculated), day, timestamp, prefetch);
+        self.collect_due_from_borrower(slot, precalculated, day, timestamp, prefetch);
         self.write_off_by_rule(slot, day, timestamp, prefetch);
         let total = changes.entry(self.loans.register.agreement(slot).product_id).or_default();
-        self.advance_loan_to_day((slot, precalculated), day, total);
+        self.advance_loan_to_day(slot, precalculated, day, total);
         self.schedule_provision_relief(self.loans.register.record(slot).id, day);
     }
 
     /// Rolls one loan forward to a day and adds the change in its position to `total`.
     fn advance_loan_to_day(
         &mut self,
-        (slot, precalculated): (LoanSlot, Option<&PrecalculatedLoan>),
+        slot: LoanSlot,
+        precalculated: Option<&PrecalculatedLoan>,
         day: Day,
         total: &mut Position,
     ) {
@@ -324,7 +318,8 @@ impl Book {
     /// collects what is available, provided that the product allows partial collection.
     fn collect_due_from_borrower(
         &mut self,
-        (slot, precalculated): (LoanSlot, Option<&PrecalculatedLoan>),
+        slot: LoanSlot,
+        precalculated: Option<&PrecalculatedLoan>,
         day: Day,
         timestamp: &mut Timestamp,
         prefetch: &Prefetch,
@@ -355,8 +350,8 @@ impl Book {
             return;
         }
         // The event's id is derived from the first of its reserved timestamps. Its transfers use the last ones.
-        let id = bank_generated_transfer_id(Timestamp::new(timestamp.get().saturating_add(1))).get();
-        *timestamp = Timestamp::new(timestamp.get().saturating_add(TIMESTAMPS_PER_EVENT));
+        let id = bank_generated_transfer_id(timestamp.plus(1)).get();
+        *timestamp = timestamp.plus(TIMESTAMPS_PER_EVENT);
         let mut operation = LoanOperation {
             id,
             loan_id: self.loans.register.record(slot).id,
@@ -374,7 +369,8 @@ impl Book {
         self.apply_precalculated_operation(
             &mut operation,
             Originator::Bank,
-            (*timestamp, prefetch),
+            *timestamp,
+            prefetch,
             collection,
         );
     }
@@ -404,8 +400,8 @@ impl Book {
         if days < i32::from(days_max) {
             return;
         }
-        let id = bank_generated_transfer_id(Timestamp::new(timestamp.get().saturating_add(1))).get();
-        *timestamp = Timestamp::new(timestamp.get().saturating_add(TIMESTAMPS_PER_EVENT));
+        let id = bank_generated_transfer_id(timestamp.plus(1)).get();
+        *timestamp = timestamp.plus(TIMESTAMPS_PER_EVENT);
         let yesterday = day.plus_days(-1).filter(|_| self.behaviour().writes_off_on_the_closed_day());
         let today = yesterday.unwrap_or(day).max(self.loans.today());
         self.loans.business_date = Some(today);

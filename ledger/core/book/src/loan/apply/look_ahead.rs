@@ -77,7 +77,7 @@ impl Book {
     /// and its first transfer, and the ids of its last two transfers. Assumes that the current collection ends
     /// at timestamp `last` and that no other event intervenes.
     pub(super) fn prefetch_next_auto_debit_ids(&self, last: Timestamp) {
-        let id = |offset| bank_generated_transfer_id(Timestamp::new(last.get().saturating_add(offset)));
+        let id = |offset| bank_generated_transfer_id(last.plus(offset));
         self.loans.register.events.prefetch_index_entry(id(1).get());
         for offset in [1, TIMESTAMPS_PER_EVENT - 1, TIMESTAMPS_PER_EVENT] {
             self.journal_tail.prefetch_index_entries(id(offset));
@@ -89,7 +89,7 @@ impl Book {
     pub(super) fn prefetch_next_repayment_ids(&self, operation: &LoanOperation, last: Timestamp) {
         if matches!(operation.act, LoanAction::Repay { .. }) {
             for offset in [TIMESTAMPS_PER_EVENT - 1, TIMESTAMPS_PER_EVENT] {
-                let timestamp = Timestamp::new(last.get().saturating_add(offset));
+                let timestamp = last.plus(offset);
                 self.journal_tail.prefetch_index_entries(bank_generated_transfer_id(timestamp));
             }
         }

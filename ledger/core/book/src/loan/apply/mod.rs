@@ -111,7 +111,7 @@ impl Book {
             }
             self.prefetch_loan_operations(&group);
             for mut operation in group.drain(..) {
-                timestamp = Timestamp::new(timestamp.get().saturating_add(TIMESTAMPS_PER_EVENT));
+                timestamp = timestamp.plus(TIMESTAMPS_PER_EVENT);
                 self.prefetch_next_repayment_ids(&operation, timestamp);
                 outcomes.push(self.apply_loan_operation(
                     &mut operation,
@@ -130,7 +130,7 @@ impl Book {
         timestamp: Timestamp,
         prefetch: &Prefetch,
     ) -> TimestampedStatus<LoanStatus> {
-        self.apply_precalculated_operation(operation, initiator, (timestamp, prefetch), None)
+        self.apply_precalculated_operation(operation, initiator, timestamp, prefetch, None)
     }
 
     /// Applies an operation. If it matches the `precalculated_repayment` repayment, that result is reused, but every
@@ -139,7 +139,8 @@ impl Book {
         &mut self,
         operation: &mut LoanOperation,
         initiator: Originator,
-        (timestamp, prefetch): (Timestamp, &Prefetch),
+        timestamp: Timestamp,
+        prefetch: &Prefetch,
         precalculated_repayment: Option<(LoanSlot, &PrecalculatedRepayment)>,
     ) -> TimestampedStatus<LoanStatus> {
         if self.microfinance.takings_loans_by_id.contains_key(&operation.loan_id) {
@@ -160,14 +161,14 @@ impl Book {
         };
         let records = self.journal_tail.next_number();
         match planner.plan(operation) {
-            Ok(plan) => match self.check_payer_and_post(operation, &plan, initiator, (timestamp, prefetch)) {
+            Ok(plan) => match self.check_payer_and_post(operation, &plan, initiator, timestamp, prefetch) {
                 Ok(()) => {
                     let product_id = plan.product_id;
                     let has_posted = self.journal_tail.next_number() > records;
                     let refund = plan.remote_payee.zip(plan.external_account_change);
                     self.record_event_in_loan_register(operation, plan, timestamp);
                     if let Some((payee, (_, change))) = refund {
-                        self.queue_remote_refund((product_id, operation.loan_id), payee, -change);
+                        self.queue_remote_refund(product_id, operation.loan_id, payee, -change);
                     }
                     self.update_security_after_event(operation, refund.is_some());
                     if !has_posted || !operation.act.operation().spec().is_recorded_as_transfers {
@@ -221,7 +222,8 @@ impl Book {
         operation: &LoanOperation,
         plan: &LoanPlan,
         initiator: Originator,
-        (timestamp, prefetch): (Timestamp, &Prefetch),
+        timestamp: Timestamp,
+        prefetch: &Prefetch,
     ) -> Result<(), LoanStatus> {
         let voluntary = self.voluntary_payment(operation, plan, initiator);
         if let Some(voluntary) = &voluntary
@@ -231,7 +233,7 @@ impl Book {
         }
         let counted_spending =
             voluntary.map_or(0, |voluntary| u64::try_from(voluntary.amount.get()).unwrap_or(u64::MAX));
-        self.post_loan_plan(operation, plan, counted_spending, (timestamp, prefetch))?;
+        self.post_loan_plan(operation, plan, counted_spending, timestamp, prefetch)?;
         if let Some(voluntary) = &voluntary {
             self.add_repayment_to_spending(voluntary, timestamp);
         }
@@ -247,7 +249,8 @@ impl Book {
         operation: &LoanOperation,
         plan: &LoanPlan,
         counted_spending: u64,
-        (timestamp, prefetch): (Timestamp, &Prefetch),
+        timestamp: Timestamp,
+        prefetch: &Prefetch,
     ) -> Result<(), LoanStatus> {
         let marks = SharedTransferFields {
             first_id: Some(operation.id),
@@ -271,7 +274,7 @@ impl Book {
             shared_fields: &marks,
         };
         self.post_loan_change(&posting, TimestampPlacement::EndingAt(timestamp), prefetch)?;
-        self.record_relief_reduction((plan.product_id, operation.loan_id), relief);
+        self.record_relief_reduction(plan.product_id, operation.loan_id, relief);
         Ok(())
     }
 
@@ -294,7 +297,7 @@ impl Book {
         plan: LoanPlan,
         timestamp: Timestamp,
     ) {
-        let before = Timestamp::new(timestamp.get().saturating_sub(TIMESTAMPS_PER_EVENT));
+        let before = timestamp.minus(TIMESTAMPS_PER_EVENT);
         self.begin_business_date(
             plan.today,
             self.loans.business_days.last_timestamp_before_day(plan.today, before),
@@ -317,7 +320,7 @@ impl Book {
                         loans.open_with_agreement(operation, agreement, account)
                     }
                 };
-                loans.register.append_event(slot, operation, (timestamp, loans.behaviour), accounts);
+                loans.register.append_event(slot, operation, timestamp, loans.behaviour, accounts);
                 loans.store_compact_state(
                     slot,
                     (&compact, next_processing_day),
@@ -332,7 +335,7 @@ impl Book {
                 if let Some(event) = reverses.and_then(|event| loans.register.events.find_slot(event)) {
                     loans.register.events.mark_reversed(event);
                 }
-                loans.register.append_event(slot, operation, (timestamp, loans.behaviour), accounts);
+                loans.register.append_event(slot, operation, timestamp, loans.behaviour, accounts);
                 loans.store_evaluation(slot, *loan, &projection, plan.today, accounts);
             }
         }

@@ -85,9 +85,7 @@ impl Book {
         let count = u64::try_from(leg_buffer.len()).unwrap_or(u64::MAX);
         let (first_timestamp, last) = match timestamp {
             TimestampPlacement::EndingAt(last) => (last.get().saturating_add(1).saturating_sub(count), last),
-            TimestampPlacement::StartingAfter(before) => {
-                (before.get().saturating_add(1), Timestamp::new(before.get().saturating_add(count)))
-            }
+            TimestampPlacement::StartingAfter(before) => (before.get().saturating_add(1), before.plus(count)),
         };
         let chain = PostingTransferChain {
             legs: &leg_buffer,

@@ -45,8 +45,8 @@ impl Book {
     ) -> Option<Day> {
         let due = self.loans.next_repricing_date_of(slot, &self.accounts).filter(|due| *due < day)?;
         let yesterday = day.plus_days(-1)?;
-        let id = bank_generated_transfer_id(Timestamp::new(timestamp.get().saturating_add(1))).get();
-        *timestamp = Timestamp::new(timestamp.get().saturating_add(TIMESTAMPS_PER_EVENT));
+        let id = bank_generated_transfer_id(timestamp.plus(1)).get();
+        *timestamp = timestamp.plus(TIMESTAMPS_PER_EVENT);
         self.loans.business_date = Some(yesterday.max(self.loans.today()));
         let loan_id = self.loans.register.record(slot).id;
         // A repricing starts after any closed period.

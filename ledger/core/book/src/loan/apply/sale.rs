@@ -32,7 +32,7 @@ impl Book {
             (versions.current().ledger, versions.control_account_slots[usize::from(Role::Sold.number())]);
         let (id, code) = (sale_result_account(ledger), Code::new(SALE_RESULT_CODE));
         if self.accounts.slot_of(id).is_none() {
-            let first = Timestamp::new(last.get().saturating_add(1).saturating_sub(TIMESTAMPS_PER_EVENT));
+            let first = last.plus(1).minus(TIMESTAMPS_PER_EVENT);
             self.create_accounts(&[Account { id, ledger, code, ..Account::default() }], first, prefetch);
         }
         let result = self.accounts.slot_of(id).filter(|slot| {

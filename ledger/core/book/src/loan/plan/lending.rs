@@ -66,7 +66,7 @@ impl LoanPlanner<'_> {
         } else {
             let account = self.check_account(opening.account_id, product)?;
             if let Some(plan) =
-                self.plan_new_compact_loan((opening, account), product, amount, (draw_date, today))?
+                self.plan_new_compact_loan(opening, account, product, amount, (draw_date, today))?
             {
                 return Ok(plan);
             }
@@ -136,7 +136,8 @@ impl LoanPlanner<'_> {
     /// Plans a new loan in compact state, on terms that are already stored as an agreement.
     pub(super) fn plan_new_compact_loan(
         &self,
-        (opening, account): (&Opening, AccountSlot),
+        opening: &Opening,
+        account: AccountSlot,
         product: &Product,
         amount: Money,
         (draw_date, today): (Day, Day),

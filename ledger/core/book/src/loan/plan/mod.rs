@@ -396,7 +396,7 @@ impl LoanPlanner<'_> {
             });
         }
         let mut loan = self.loans.loan_at(slot, self.accounts).into_owned();
-        self.check_state_allows_event(&loan, operation, (on, amount))?;
+        self.check_state_allows_event(&loan, operation, on, amount)?;
         let kind = event_kind(&operation.act, amount).ok_or(Status::RescheduleMustNameOne)?;
         let within_limits = self.check_new_terms(&loan, &kind, on);
         loan.push_event(self.build_event(operation, on, kind), self.loans.behaviour);

@@ -16,7 +16,8 @@ impl LoanPlanner<'_> {
         &self,
         loan: &Loan,
         operation: &LoanOperation,
-        (on, amount): (Day, Money),
+        on: Day,
+        amount: Money,
     ) -> Result<(), Status> {
         if loan.events.is_empty() {
             return Err(Status::EventMustNotPrecedeDisbursement);
@@ -62,7 +63,7 @@ impl LoanPlanner<'_> {
         }
         self.check_waived_charge_is_unpaid(loan, &state, action)?;
         check_amount_against_history(&state, action, amount, self.loans.behaviour)?;
-        self.check_backdated_refund_or_chargeback(loan, action, (on, amount))?;
+        self.check_backdated_refund_or_chargeback(loan, action, on, amount)?;
         check_reschedule_field_combination(action)
     }
 
@@ -72,7 +73,8 @@ impl LoanPlanner<'_> {
         &self,
         loan: &Loan,
         action: &LoanAction,
-        (on, amount): (Day, Money),
+        on: Day,
+        amount: Money,
     ) -> Result<(), Status> {
         let returns_funds = matches!(action, LoanAction::Chargeback { .. } | LoanAction::Refund { .. });
         let is_backdated = || loan.events.iter().any(|event| event.takes_effect_on() > on);

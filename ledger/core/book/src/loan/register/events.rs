@@ -38,10 +38,6 @@ impl Default for LoanEventStore {
     }
 }
 
-fn to_usize(slot: EventSlot) -> usize {
-    usize::try_from(slot).unwrap_or(usize::MAX)
-}
-
 /// Converts an index of the event table to a slot.
 pub(super) fn to_event_slot(index: usize) -> EventSlot {
     u64::try_from(index).unwrap_or(u64::MAX)
@@ -119,7 +115,7 @@ impl LoanEventStore {
         let (hash, first) = (hash_of(id), to_event_slot(self.table.indexed_slot_count));
         // The packed index still has entries for ids that have since moved to the stored indexes.
         let is_match = |value| {
-            let slot = to_usize(index_value_to_slot(first, value));
+            let slot = event_index(index_value_to_slot(first, value));
             slot < self.table.len() && self.table.read(slot).id == id
         };
         let found = self.index.find(hash, is_match).or_else(|| self.packed_index.find(hash, is_match));
@@ -146,7 +142,8 @@ impl LoanEventStore {
         let flags: Vec<bool> = recent.map(|slot| is_cold(self.table.read(slot).loan_slot)).collect();
         self.table.pack_cold_records(&|_, event| is_cold(event.loan_slot), spill);
         let first = to_event_slot(self.table.indexed_slot_count);
-        let is_cold_value = |value| flags[to_usize(index_value_to_slot(first, value).saturating_sub(first))];
+        let is_cold_value =
+            |value| flags[event_index(index_value_to_slot(first, value).saturating_sub(first))];
         self.packed_index.take_cold_entries_from(&mut self.index, &is_cold_value);
     }
 
@@ -164,7 +161,7 @@ impl LoanEventStore {
     /// Returns the record of a command.
     #[inline]
     pub(crate) fn record(&self, slot: EventSlot) -> Cow<'_, EventRecord> {
-        self.table.get(to_usize(slot))
+        self.table.get(event_index(slot))
     }
 
     /// Reads a command whose fields are in the blob store.
@@ -191,8 +188,12 @@ impl LoanEventStore {
 
     /// Marks a command as reversed.
     pub(crate) fn mark_reversed(&mut self, slot: EventSlot) {
-        self.table.get_mut(to_usize(slot)).is_reversed = 1;
+        self.table.get_mut(event_index(slot)).is_reversed = 1;
     }
+}
+
+fn event_index(slot: EventSlot) -> usize {
+    usize::try_from(slot).unwrap_or(usize::MAX)
 }
 
 #[cfg(test)]

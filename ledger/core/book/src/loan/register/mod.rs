@@ -37,6 +37,7 @@ use super::order::{LoanAction, LoanId, LoanOperation, Opening, event_kind};
 use crate::accounts::Accounts;
 use crate::behaviour::Behaviour;
 use crate::home::customer_id_of;
+use crate::index::to_usize;
 use crate::packed::PackedIndex;
 use crate::quantity::{AccountSlot, Amount, BusinessDate, Timestamp};
 use crate::slots::{SlotIndex, hash_of};
@@ -97,11 +98,6 @@ pub(crate) enum CreditLineState {
     Open(Money),
     /// A credit line whose opening was reversed.
     Cancelled,
-}
-
-/// Converts a slot to an index.
-pub(crate) fn to_usize(slot: LoanSlot) -> usize {
-    usize::try_from(slot).unwrap_or(usize::MAX)
 }
 
 /// Returns the borrower of a loan.
@@ -342,7 +338,8 @@ impl LoanRegister {
         &mut self,
         slot: LoanSlot,
         order: &LoanOperation,
-        (timestamp, behaviour): (Timestamp, Behaviour),
+        timestamp: Timestamp,
+        behaviour: Behaviour,
         accounts: &Accounts,
     ) {
         let record = *self.record(slot);

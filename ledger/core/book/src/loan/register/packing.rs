@@ -1,7 +1,8 @@
 //! Compression (packing) of the loans that have moved to another shard, with their origination data, events and index
 //! entries.
 
-use super::{LoanRegister, LoanSlot, to_usize};
+use super::{LoanRegister, LoanSlot};
+use crate::index::to_usize;
 use crate::packed::SpillArea;
 use std::sync::Arc;
 

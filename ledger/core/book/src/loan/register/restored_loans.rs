@@ -3,8 +3,9 @@
 
 use super::borrowers::{BorrowerKey, OpenLoansByBorrower};
 use super::record::{EventSlot, LoanRecord};
-use super::{InternedLoanAgreements, LoanSlot, to_usize};
+use super::{InternedLoanAgreements, LoanSlot};
 use crate::home::customer_id_of;
+use crate::index::to_usize;
 use crate::quantity::AccountId;
 use crate::restored_index::RestoreIndexBuilder;
 use crate::slots::{DuplicateHashPolicy, hash_of};

@@ -7,9 +7,10 @@
 #![allow(clippy::arithmetic_side_effects, reason = "slots and page numbers are bounded by a table's length")]
 
 use super::record::STORAGE_FORM_BLOB;
-use super::{EventRecord, LoanRecord, LoanRegister, LoanSlot, to_usize};
+use super::{EventRecord, LoanRecord, LoanRegister, LoanSlot};
 use crate::accounts::Accounts;
 use crate::home::customer_id_of;
+use crate::index::to_usize;
 use crate::loan::loans::Loans;
 use crate::pages::{AnyTieredTable, per_page};
 use crate::quantity::{AccountSlot, Timestamp};

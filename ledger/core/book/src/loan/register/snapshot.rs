@@ -8,12 +8,13 @@ use super::restored_loans::{DerivedLoanState, RestoredLoansSummary};
 use super::retirement::to_slot;
 use super::{
     BlobStore, EventTable, InternedLoanAgreements, LoanDayEndSchedule, LoanEventStore, LoanRegister,
-    LoanSlot, LoanTable, OriginationTable, borrower_of, to_usize,
+    LoanSlot, LoanTable, OriginationTable, borrower_of,
 };
 use crate::accounts::Accounts;
 use crate::bank_ids::HighestIds;
 use crate::codec::{FieldReader, FieldWriter};
 use crate::error::RestoreError;
+use crate::index::to_usize;
 use crate::pages::{AnyTieredTable, LoadedPage};
 use crate::quantity::AccountId;
 use crate::restored_index::{IdIndexKind, RestoreIndexBuilder, StoredIndexSource};

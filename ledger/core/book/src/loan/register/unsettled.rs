@@ -4,8 +4,9 @@
 //! **Invariant.** The list contains exactly those of these loans that have no compact state. It is derived
 //! from the loans and is not stored in checkpoints.
 
-use super::{LoanRegister, LoanSlot, to_usize};
+use super::{LoanRegister, LoanSlot};
 use crate::home::customer_id_of;
+use crate::index::to_usize;
 use fen_loans::control::Role;
 use fen_loans::record::Loan;
 

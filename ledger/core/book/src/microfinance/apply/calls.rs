@@ -74,7 +74,8 @@ impl Book {
     pub(super) fn call_group_guarantee(
         &mut self,
         ids: (AccountId, LoanId),
-        (mut after, prefetch): (Timestamp, &Prefetch),
+        mut after: Timestamp,
+        prefetch: &Prefetch,
     ) -> OperationResult {
         let loan = self.find_securable_loan(ids)?;
         let leader = self
@@ -100,7 +101,7 @@ impl Book {
         for part in divide_among_members(self.arrears_not_yet_called(&loan)?, funds) {
             // The call has succeeded once any member has paid.
             result = result.or(self.call_on_security_provider(&loan, part, (after, prefetch)));
-            after = Timestamp::new(after.get().saturating_add(TIMESTAMPS_PER_EVENT));
+            after = after.plus(TIMESTAMPS_PER_EVENT);
         }
         result
     }
@@ -112,7 +113,7 @@ impl Book {
         context: (Timestamp, &Prefetch),
     ) -> OperationResult {
         if self.is_local_account(link.provider_account) {
-            return self.repay_from_security_provider(loan, (link, amount), context);
+            return self.repay_from_security_provider(loan, link, amount, context);
         }
         self.request_remote_party_payment(link, amount);
         Ok(())
@@ -123,7 +124,8 @@ impl Book {
     pub(crate) fn repay_from_security_provider(
         &mut self,
         loan: &SecuredLoanSummary,
-        (link, amount): (SecurityLink, Money),
+        link: SecurityLink,
+        amount: Money,
         (after, prefetch): (Timestamp, &Prefetch),
     ) -> OperationResult {
         let is_local = self.is_local_account(link.provider_account);
@@ -132,9 +134,9 @@ impl Book {
         let payer = self.accounts.slot_of(account_id).ok_or(AgreementStatus::AccountNotFound)?;
         let liability = self.guarantor_liability(&link).unwrap_or_default();
         let held_before = self.locally_held_liability(link.provider_account, loan.id, liability);
-        let id = bank_generated_transfer_id(Timestamp::new(after.get().saturating_add(1))).get();
+        let id = bank_generated_transfer_id(after.plus(1)).get();
         if let Some(key) = self.microfinance.takings_loans_by_id.get(&loan.id).copied() {
-            self.post_takings_repayment(key, (payer, amount), after);
+            self.post_takings_repayment(key, payer, amount, after);
         } else {
             let act = if loan.is_written_off {
                 LoanAction::Recover { account_id, amount: amount.to_amount() }
@@ -143,7 +145,7 @@ impl Book {
             };
             let effective_on = BusinessDate::new(self.loans.today().number());
             let mut operation = LoanOperation { id, loan_id: loan.id, effective_on, act };
-            let last = Timestamp::new(after.get().saturating_add(TIMESTAMPS_PER_EVENT));
+            let last = after.plus(TIMESTAMPS_PER_EVENT);
             let status = self.apply_loan_operation(&mut operation, Originator::Bank, last, prefetch).status;
             require(status == LoanStatus::Created, AgreementStatus::Loan(status))?;
             self.microfinance.security_call_repayments.insert(id, (link, amount));

@@ -95,10 +95,10 @@ impl Book {
     ) -> OperationResult {
         match action {
             Action::Disburse { loan_id, product_id, terms } => {
-                self.disburse_takings_loan(account, (*loan_id, *product_id), terms, after)
+                self.disburse_takings_loan(account, *loan_id, *product_id, terms, after)
             }
             Action::Repay { loan_id, amount, .. } => {
-                self.repay_takings_loan((account, *loan_id), *amount, (after, prefetch))
+                self.repay_takings_loan((account, *loan_id), *amount, after, prefetch)
             }
             Action::WriteOff { loan_id } => self.write_off_takings_loan((account, *loan_id), after),
             Action::AddGuarantee { loan_id, guarantor, amount } => {
@@ -122,7 +122,7 @@ impl Book {
             Action::SetGroup { members } => self.set_group(account, members),
             Action::SecureByGroup { loan_id } => self.secure_by_group((account, *loan_id)),
             Action::CallGroup { loan_id, .. } => {
-                self.call_group_guarantee((account, *loan_id), (after, prefetch))
+                self.call_group_guarantee((account, *loan_id), after, prefetch)
             }
             Action::SetCoverPolicy { product_id, policy } => self.set_cover_policy(*product_id, *policy),
             Action::Message(message) => {

@@ -72,10 +72,10 @@ impl Book {
             details.external_account_change,
             &mut buffer,
         );
-        let chain_start_timestamp = Timestamp::new(details.preceding_timestamp.get().saturating_add(1));
+        let chain_start_timestamp = details.preceding_timestamp.plus(1);
         let mut timestamp = details.preceding_timestamp;
         for (index, leg) in buffer.iter().enumerate() {
-            timestamp = Timestamp::new(timestamp.get().saturating_add(1));
+            timestamp = timestamp.plus(1);
             let is_last = index.saturating_add(1) == buffer.len();
             let record = Transfer {
                 id: bank_generated_transfer_id(timestamp),
@@ -119,11 +119,7 @@ impl Book {
         self.microfinance.reduce_provision_release_by_relief(id, change, &provision)
     }
 
-    pub(crate) fn record_relief_reduction(
-        &mut self,
-        (product_id, id): (ProductId, LoanId),
-        reduction: Money,
-    ) {
+    pub(crate) fn record_relief_reduction(&mut self, product_id: ProductId, id: LoanId, reduction: Money) {
         if reduction.is_zero() {
             return;
         }

@@ -197,7 +197,7 @@ impl Book {
         if !self.microfinance.has_takings_loans() || is_imported {
             return run::<B>(self, events, last, prefetch);
         }
-        let shifted = Timestamp::new(last.get().saturating_add(REFUND_TIMESTAMP_COUNT));
+        let shifted = last.plus(REFUND_TIMESTAMP_COUNT);
         run::<BatchWithSalesRepayments<B>>(self, events, shifted, prefetch)
     }
 
@@ -253,8 +253,7 @@ impl Book {
     fn post_sale_reversal_refund(&mut self, reversal: &TransferPlan, refund: SaleReversalRefund) {
         let (slot, evaluation_date) = (reversal.debit, self.loans.today());
         let amount = refund.amount.min(self.microfinance.loan((slot, refund.loan_index)).repaid);
-        let preceding_timestamp =
-            Timestamp::new(reversal.record.timestamp.get().saturating_sub(REFUND_TIMESTAMP_COUNT + 1));
+        let preceding_timestamp = reversal.record.timestamp.minus(REFUND_TIMESTAMP_COUNT + 1);
         let details = PostingDetails {
             external_account_change: Some((slot, -amount)),
             transfer_code: TAKINGS_REFUND_CODE,

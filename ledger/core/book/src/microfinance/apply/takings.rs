@@ -51,7 +51,8 @@ impl Book {
     pub(super) fn disburse_takings_loan(
         &mut self,
         account_id: AccountId,
-        (loan_id, product_id): (LoanId, ProductId),
+        loan_id: LoanId,
+        product_id: ProductId,
         terms: &TakingsTerms,
         preceding_timestamp: Timestamp,
     ) -> OperationResult {
@@ -164,7 +165,8 @@ impl Book {
         &mut self,
         ids: (AccountId, LoanId),
         amount: Amount,
-        (after, prefetch): (Timestamp, &Prefetch),
+        after: Timestamp,
+        prefetch: &Prefetch,
     ) -> OperationResult {
         let key = self.find_takings_loan_key(ids)?;
         let (loan, amount, today) =
@@ -186,13 +188,9 @@ impl Book {
             {
                 return Err(AgreementStatus::Payment(status));
             }
-            self.count_operation_as_spending(
-                (key.0, payee),
-                voluntary,
-                Timestamp::new(after.get().saturating_add(1)),
-            );
+            self.count_operation_as_spending((key.0, payee), voluntary, after.plus(1));
         }
-        self.post_takings_repayment(key, (key.0, amount), after);
+        self.post_takings_repayment(key, key.0, amount, after);
         Ok(())
     }
 
@@ -200,7 +198,8 @@ impl Book {
     pub(super) fn post_takings_repayment(
         &mut self,
         key: TakingsLoanKey,
-        (payer, amount): (AccountSlot, Money),
+        payer: AccountSlot,
+        amount: Money,
         preceding_timestamp: Timestamp,
     ) {
         let evaluation_date = self.loans.today();

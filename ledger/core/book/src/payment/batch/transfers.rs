@@ -45,7 +45,8 @@ fn plan_batch_transfer(
             chain_start_timestamp: position.chain_start_timestamp,
             initiator: originator,
         },
-        (events, position.index),
+        events,
+        position.index,
     )
 }
 

@@ -36,7 +36,8 @@ impl PlanningView<'_> {
     pub(crate) fn plan_transfer_in_command(
         &self,
         request: TransferRequest<'_>,
-        (events, index): (&[Transfer], usize),
+        events: &[Transfer],
+        index: usize,
     ) -> Result<TransferPlan, TransferRejection> {
         let plan = self.plan_transfer(request)?;
         self.check_client_transfer(request, &plan, (events, index))?;

@@ -59,7 +59,8 @@ impl PlanningView<'_> {
     #[cold]
     pub(crate) fn payee_rejection(
         &self,
-        (debit, credit): (&Account, &Account),
+        debit: &Account,
+        credit: &Account,
         amount: Amount,
     ) -> Option<CreateTransferStatus> {
         let entry = self.customer_of(credit.id)?;

@@ -30,7 +30,8 @@ impl PlanningView<'_> {
         payer: (AccountSlot, &Account),
         payee: &Account,
         transfer: &Transfer,
-        (amount, timestamp): (Amount, Timestamp),
+        amount: Amount,
+        timestamp: Timestamp,
     ) -> Option<Status> {
         // A clearing account represents a payee on another shard.
         let payee = if is_clearing(payee.id) {

@@ -257,7 +257,7 @@ impl PlanningView<'_> {
             return Ok(spending);
         }
         if credit.flags.contains(AccountFlags::RESTRICTED)
-            && let Some(status) = self.payee_rejection((debit, credit), amount)
+            && let Some(status) = self.payee_rejection(debit, credit, amount)
         {
             return request.reject_with(status);
         }
@@ -266,7 +266,8 @@ impl PlanningView<'_> {
                 (sides.debit_slot, debit),
                 credit,
                 request.transfer,
-                (amount, timestamp),
+                amount,
+                timestamp,
             )
         {
             return request.reject_with(status);

@@ -109,7 +109,8 @@ impl Book {
         &mut self,
         starting_day: Day,
         budget: usize,
-        (timestamp, last): (&mut Timestamp, Timestamp),
+        timestamp: &mut Timestamp,
+        last: Timestamp,
         prefetch: &Prefetch,
     ) -> usize {
         let Some(yesterday) = starting_day.plus_days(-1) else { return 0 };
@@ -265,8 +266,8 @@ impl Book {
         if amount == 0 {
             return false;
         }
-        let id = bank_generated_transfer_id(Timestamp::new(timestamp.get().saturating_add(1))).get();
-        *timestamp = Timestamp::new(timestamp.get().saturating_add(TIMESTAMPS_PER_EVENT));
+        let id = bank_generated_transfer_id(timestamp.plus(1)).get();
+        *timestamp = timestamp.plus(TIMESTAMPS_PER_EVENT);
         let Some(loan_id) = self.conversion_loan_id(&claim, id, *timestamp) else { return false };
         let mut operation = LoanOperation {
             id,
@@ -379,7 +380,7 @@ impl Book {
         if due.amount == 0 {
             return false;
         }
-        *timestamp = Timestamp::new(timestamp.get().saturating_add(1));
+        *timestamp = timestamp.plus(1);
         let claim = *self.receivables.claim_at(due.claim_index);
         let is_local = |account| self.accounts.slot_of(account).is_some();
         let is_same_shard = is_local(due.holder) && is_local(due.payer);

@@ -113,7 +113,8 @@ impl Book {
         claim_index: u32,
         request: &ReceivableAssignment,
         price: Amount,
-        (timestamp, prefetch): (Timestamp, &Prefetch),
+        timestamp: Timestamp,
+        prefetch: &Prefetch,
     ) -> AgreementStatus {
         let rejected = self.assignment_rejection(request, (timestamp, prefetch));
         let is_reversal = || {

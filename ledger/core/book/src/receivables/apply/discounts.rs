@@ -31,7 +31,8 @@ impl Book {
     pub(crate) fn accrue_purchased_receivable_discounts(
         &mut self,
         starting_day: Day,
-        (timestamp, last): (&mut Timestamp, Timestamp),
+        timestamp: &mut Timestamp,
+        last: Timestamp,
         prefetch: &Prefetch,
     ) -> usize {
         let day = starting_day.number();
@@ -87,7 +88,7 @@ impl Book {
             timestamp,
             prefetch,
         );
-        *timestamp = Timestamp::new(timestamp.get().saturating_add(1));
+        *timestamp = timestamp.plus(1);
         let (debit, credit) = if amount > 0 { (holder, income) } else { (income, holder) };
         let transfer = Transfer {
             id: bank_generated_transfer_id(*timestamp),
@@ -104,7 +105,7 @@ impl Book {
 
     fn open_account_if_missing(&mut self, account: Account, timestamp: &mut Timestamp, prefetch: &Prefetch) {
         if self.accounts.slot_of(account.id).is_none() {
-            *timestamp = Timestamp::new(timestamp.get().saturating_add(1));
+            *timestamp = timestamp.plus(1);
             self.create_accounts(&[account], *timestamp, prefetch);
         }
     }

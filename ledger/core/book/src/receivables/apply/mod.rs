@@ -61,10 +61,10 @@ impl Book {
                     is_on_other_shard: *is_on_other_shard,
                     late_payment_terms: *late,
                 };
-                return self.confirm_receivable(debtor, id, &request, (timestamp, prefetch));
+                return self.confirm_receivable(debtor, id, &request, timestamp, prefetch);
             }
             ReceivableAction::Pass(passing) => {
-                match self.plan_assignment((debtor, id), passing, None, timestamp) {
+                match self.plan_assignment(debtor, id, passing, None, timestamp) {
                     Ok(claim_index) => {
                         if let Some(rejection) = self.assignment_rejection(passing, (timestamp, prefetch)) {
                             return AgreementStatus::Payment(rejection);
@@ -83,13 +83,14 @@ impl Book {
                 }
             }
             ReceivableAction::Sell { passing, price } => {
-                match self.plan_assignment((debtor, id), passing, Some(*price), timestamp) {
+                match self.plan_assignment(debtor, id, passing, Some(*price), timestamp) {
                     Ok(claim_index) => {
                         return self.sell_claim_part_if_allowed(
                             claim_index,
                             passing,
                             *price,
-                            (timestamp, prefetch),
+                            timestamp,
+                            prefetch,
                         );
                     }
                     Err(status) => status,
@@ -156,7 +157,8 @@ impl Book {
         debtor: AccountId,
         id: u128,
         request: &ConfirmedClaimTerms,
-        (timestamp, prefetch): (Timestamp, &Prefetch),
+        timestamp: Timestamp,
+        prefetch: &Prefetch,
     ) -> AgreementStatus {
         let (slot, ledger) = match self.plan_confirmation(debtor, id, request, timestamp) {
             Ok(planned) => planned,
@@ -202,7 +204,7 @@ impl Book {
             kind: u16::from(Hand::Confirmed.number()),
             ..Assignment::default()
         });
-        self.receivables.add_claim_share(claim_index, (request.supplier, 0, 0), amount);
+        self.receivables.add_claim_share(claim_index, request.supplier, 0, 0, amount);
         self.count_commitment_as_spending(promise, request.amount, timestamp);
         AgreementStatus::Receivable(Status::Created)
     }
@@ -263,7 +265,8 @@ impl Book {
     /// Validates the assignment of part of a claim and returns the claim's index. A sale also has a price.
     fn plan_assignment(
         &self,
-        (debtor, id): (AccountId, u128),
+        debtor: AccountId,
+        id: u128,
         request: &ReceivableAssignment,
         price: Option<Amount>,
         timestamp: Timestamp,
@@ -401,7 +404,9 @@ impl Book {
         for (guarantor, amount) in taken {
             self.receivables.add_claim_share(
                 claim_index,
-                (from, guarantor, assignment.saturating_add(1)),
+                from,
+                guarantor,
+                assignment.saturating_add(1),
                 amount,
             );
         }
@@ -418,7 +423,7 @@ impl Book {
         };
         for (guarantor, amount) in self.receivables.remove_from_oldest_parts(claim_index, selector, amount) {
             if !is_paid {
-                self.receivables.add_claim_share(claim_index, (from, guarantor, 0), amount);
+                self.receivables.add_claim_share(claim_index, from, guarantor, 0, amount);
                 continue;
             }
             let guarantor = match existing.kind() {
@@ -433,7 +438,7 @@ impl Book {
                 _ => guarantor,
             };
             let guarantor = self.receivables.skip_holder_as_guarantor(to, guarantor);
-            self.receivables.add_claim_share(claim_index, (to, guarantor, 0), amount);
+            self.receivables.add_claim_share(claim_index, to, guarantor, 0, amount);
         }
     }
 
