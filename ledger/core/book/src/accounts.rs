@@ -1,6 +1,7 @@
 //! The table of all accounts and their limits.
 
 use crate::account::{Account, AccountFlags};
+use crate::cow::CowVec;
 use crate::home::{Home, Slots, home};
 use crate::packed::{PackedIndex, SpillArea};
 use crate::pages::{PagedTable, per_page};
@@ -28,8 +29,8 @@ const LIMIT_SET_AT_OPENING_MARKER: [u32; 3] = [1, 0, 0];
 
 /// The position of each account's limit record, by slot. Every debit of an account with a limit looks it up, so this is
 /// an array: four bytes for each account up to the last one with a limit.
-#[derive(Default)]
-struct LimitRecordPositions(Vec<Option<NonZeroU32>>);
+#[derive(Clone, Default)]
+struct LimitRecordPositions(CowVec<Option<NonZeroU32>>);
 
 impl LimitRecordPositions {
     fn get(&self, slot: AccountSlot) -> Option<usize> {
@@ -51,6 +52,7 @@ impl LimitRecordPositions {
 
 /// **Invariants.** Slots are dense and in timestamp order. An account has a limit record if and only if its
 /// flags include [`AccountFlags::HAS_LIMIT`].
+#[derive(Clone)]
 pub struct Accounts {
     pub(crate) table: PagedTable<Account, { per_page::<Account>() }>,
     pub(crate) limits: PagedTable<OverdraftLimitRecord, { per_page::<OverdraftLimitRecord>() }>,

@@ -36,6 +36,7 @@ mod apply;
 mod book;
 pub mod collections;
 pub mod command;
+mod cow;
 mod cpu_cache;
 pub mod customer;
 mod day_end_task;
@@ -58,6 +59,7 @@ pub mod pages;
 mod payment;
 pub mod payment_files;
 pub mod prefetch;
+pub mod preview;
 pub mod purpose;
 pub mod read;
 pub mod receivables;
@@ -92,6 +94,7 @@ pub use packed::SpillStorage;
 pub use payment::plan::first_difference;
 pub use payment::{ChainEnd, clearing, pendings, reversal};
 pub use prefetch::Prefetch;
+pub use preview::Preview;
 pub use quantity::{
     AccountId, AccountSlot, Amount, BusinessDate, Code, LedgerCode, RecordNumber, TIMESTAMP_MAX,
     TimeoutSeconds, Timestamp, TransferId,
@@ -127,6 +130,7 @@ use std::sync::Arc;
 /// account's pending balances are the sum of its open pending transfers. A closed account stays closed until
 /// the pending transfer that closed it ends. The book deliberately uses no clock, disk, thread or `Result`: a
 /// rejection is a status, and a violated invariant is a panic that stops the node.
+#[derive(Clone)]
 pub struct Book {
     accounts: Accounts,
     pendings: Pendings,

@@ -27,6 +27,7 @@ pub(crate) use storage::CachedPageSource;
 pub use storage::{PageSource, PageSourceError};
 pub(crate) use tiered::{AnyTieredTable, TieredTable};
 
+use crate::cow::CowVec;
 use crate::packed::{PackedPage, PackedRows, SpillArea};
 use sparse::SparsePage;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -74,11 +75,12 @@ pub fn page_bytes<T: Record>(records: &[T]) -> Vec<u8> {
 }
 
 /// An in-memory page. Aligned so that a 128-byte record spans two cache lines rather than three.
-#[derive(FromBytes)]
+#[derive(Clone, FromBytes)]
 #[repr(C, align(64))]
 struct AlignedPage<T, const PER_PAGE: usize>([T; PER_PAGE]);
 
 /// A page that has not been written since it was restored in the column-packed form. It is always clean.
+#[derive(Clone)]
 struct RestoredPage<T, const PER_PAGE: usize> {
     rows: PackedRows,
     /// The page's plain form, once a record has been borrowed.
@@ -103,6 +105,7 @@ impl<T: Record, const PER_PAGE: usize> RestoredPage<T, PER_PAGE> {
 }
 
 /// The representation of a page in memory.
+#[derive(Clone)]
 enum PageRepresentation<T, const PER_PAGE: usize> {
     Plain(Box<AlignedPage<T, PER_PAGE>>),
     RestoredPacked(Box<RestoredPage<T, PER_PAGE>>),
@@ -127,9 +130,9 @@ struct CopyOnWriteRecord<T> {
 
 /// A growable table of records. `PER_PAGE` is the number of records that fit in a page.
 pub struct PagedTable<T, const PER_PAGE: usize> {
-    pages: Vec<PageRepresentation<T, PER_PAGE>>,
-    /// Whether a packed page holds a temporary copy of its cold records.
-    has_unpacked_pages: AtomicBool,
+    pages: CowVec<PageRepresentation<T, PER_PAGE>>,
+    /// Whether a packed page holds a temporary copy of its cold records. Clones share it, like the pages.
+    has_unpacked_pages: Arc<AtomicBool>,
     checkpoint_states: Vec<PageCheckpointState>,
     len: usize,
     frozen_page_copies: Vec<PageCopy>,
@@ -164,21 +167,37 @@ impl<T: Record, const PER_PAGE: usize> Default for PagedTable<T, PER_PAGE> {
     }
 }
 
+/// The clone shares the pages until it writes them. It takes no part in a running checkpoint.
+impl<T: Record, const PER_PAGE: usize> Clone for PagedTable<T, PER_PAGE> {
+    fn clone(&self) -> Self {
+        let unfrozen = |state: &PageCheckpointState| match state {
+            PageCheckpointState::Clean => PageCheckpointState::Clean,
+            PageCheckpointState::Dirty | PageCheckpointState::AwaitingCopy => PageCheckpointState::Dirty,
+        };
+        Self {
+            pages: self.pages.clone(),
+            has_unpacked_pages: Arc::clone(&self.has_unpacked_pages),
+            checkpoint_states: self.checkpoint_states.iter().map(unfrozen).collect(),
+            len: self.len,
+            last_saved_record_links: vec![0; self.pages.len()],
+            evicted_page_source: self.evicted_page_source.clone(),
+            ..Self::new()
+        }
+    }
+}
+
 impl<T: Record, const PER_PAGE: usize> PagedTable<T, PER_PAGE> {
     /// Creates an empty table.
     pub fn new() -> Self {
         const { assert!(PER_PAGE == per_page::<T>(), "a page holds as many records as fit") };
-        let (pages, checkpoint_states, frozen_page_copies) = (Vec::new(), Vec::new(), Vec::new());
-        let (copy_on_write_records, last_saved_record_links, has_unpacked_pages) =
-            (Vec::new(), Vec::new(), AtomicBool::new(false));
         Self {
-            pages,
-            has_unpacked_pages,
-            checkpoint_states,
+            pages: CowVec::default(),
+            has_unpacked_pages: Arc::default(),
+            checkpoint_states: Vec::new(),
             len: 0,
-            frozen_page_copies,
-            copy_on_write_records,
-            last_saved_record_links,
+            frozen_page_copies: Vec::new(),
+            copy_on_write_records: Vec::new(),
+            last_saved_record_links: Vec::new(),
             next_frozen_page: 0,
             evicted_page_source: None,
         }
@@ -296,7 +315,7 @@ impl<T: Record, const PER_PAGE: usize> PagedTable<T, PER_PAGE> {
             | PageRepresentation::Packed(_)
             | PageRepresentation::PartlyEvicted(_)
             | PageRepresentation::Evicted) => {
-                Self::get_mut_from_compacted_page(page, index_in_page, &mut self.has_unpacked_pages)
+                Self::get_mut_from_compacted_page(page, index_in_page, &self.has_unpacked_pages)
             }
         }
     }
@@ -307,13 +326,13 @@ impl<T: Record, const PER_PAGE: usize> PagedTable<T, PER_PAGE> {
     fn get_mut_from_compacted_page<'a>(
         page: &'a mut PageRepresentation<T, PER_PAGE>,
         index_in_page: usize,
-        has_unpacked_pages: &mut AtomicBool,
+        has_unpacked_pages: &AtomicBool,
     ) -> &'a mut T {
         match page {
             PageRepresentation::Plain(page) => &mut page.0[index_in_page],
             PageRepresentation::RestoredPacked(_) => unreachable!("a page is unpacked when it becomes dirty"),
             PageRepresentation::Packed(page) => {
-                page.get_mut(index_in_page, || *has_unpacked_pages.get_mut() = true)
+                page.get_mut(index_in_page, || has_unpacked_pages.store(true, Ordering::Relaxed))
             }
             PageRepresentation::PartlyEvicted(page) => {
                 page.get_mut(index_in_page).expect(RESIDENCY_INVARIANT)
@@ -391,10 +410,10 @@ impl<T: Record, const PER_PAGE: usize> PagedTable<T, PER_PAGE> {
 
     /// Frees the temporary copies that references to packed records have created.
     pub(crate) fn free_unpacked_records(&mut self) {
-        if !core::mem::take(self.has_unpacked_pages.get_mut()) {
+        if self.pages.is_shared() || !self.has_unpacked_pages.swap(false, Ordering::Relaxed) {
             return;
         }
-        for page in &mut self.pages {
+        for page in self.pages.make_mut() {
             if let PageRepresentation::Packed(page) = page {
                 page.free_unpacked_records();
             }

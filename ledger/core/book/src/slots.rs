@@ -8,6 +8,7 @@
 //! **Invariants.** The table is at most three quarters full. The hash function never changes, because all
 //! replicas must agree. Removal shifts entries back to close the gap, so there are no tombstones.
 
+use crate::cow::CowVec;
 mod bulk;
 mod reuse;
 
@@ -35,8 +36,9 @@ fn folded_multiply(a: u64, b: u64) -> u64 {
 }
 
 /// A hash table from ids to slots.
+#[derive(Clone)]
 pub struct SlotIndex {
-    entries: Vec<u64>,
+    entries: CowVec<u64>,
     bucket_count_log2: u32,
     len: usize,
 }
@@ -53,7 +55,7 @@ impl SlotIndex {
     /// Creates a table that holds `count` entries without growing.
     pub fn with_capacity(count: usize) -> Self {
         let bucket_count_log2 = Self::bucket_count_log2_for(count);
-        Self { entries: vec![0; 1usize << bucket_count_log2], bucket_count_log2, len: 0 }
+        Self { entries: vec![0; 1usize << bucket_count_log2].into(), bucket_count_log2, len: 0 }
     }
 
     /// Returns the base-2 logarithm of the number of buckets for `count` entries.
@@ -64,7 +66,7 @@ impl SlotIndex {
 
     /// Removes all entries and keeps the allocation.
     pub fn clear(&mut self) {
-        self.entries.fill(0);
+        self.entries.make_mut().fill(0);
         self.len = 0;
     }
 
@@ -152,8 +154,8 @@ impl SlotIndex {
         assert!(self.bucket_count_log2 < 32, "an index holds at most three billion ids; add a shard");
         let old = core::mem::take(&mut self.entries);
         self.bucket_count_log2 = self.bucket_count_log2.saturating_add(1);
-        self.entries = vec![0; 1usize << self.bucket_count_log2];
-        for entry in old {
+        self.entries = vec![0; 1usize << self.bucket_count_log2].into();
+        for &entry in old.iter() {
             if entry != 0 {
                 self.insert_entry(entry);
             }
@@ -175,7 +177,7 @@ impl SlotIndex {
 
     /// Returns the number of bytes allocated.
     pub(crate) fn allocated_bytes(&self) -> usize {
-        size_of_val(&*self.entries)
+        self.entries.len().saturating_mul(size_of::<u64>())
     }
 
     /// Removes a slot if it is present.

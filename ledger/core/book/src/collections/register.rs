@@ -10,6 +10,7 @@ use super::order::Label;
 use super::order::{CollectionAction, CollectionCaseOperation, is_valid_label};
 use crate::behaviour::Behaviour;
 use crate::codec::{Field, FieldReader, FieldWriter};
+use crate::cow::{CowMap, CowSet};
 use crate::error::RestoreError;
 use crate::index::to_usize;
 use crate::layout;
@@ -23,7 +24,7 @@ use crate::status::agreement::AgreementStatus as Status;
 use crate::tables::{Table, TablePage};
 use fen_loans::money::Money;
 use fen_terms::{Day, named};
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout};
 
 /// The number of promises that a loan keeps. The change feed has the older ones.
@@ -105,12 +106,12 @@ pub(super) struct MonthEndPass {
 }
 
 /// The collection cases and recorded month-ends of a book.
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub struct CollectionCaseRegister {
     /// The case records, by loan slot. The table may be shorter than the loan register.
     pub(super) records: CollectionCaseTable,
     /// The case records of takings loans, by location.
-    pub(super) takings_loan_cases: BTreeMap<TakingsLoanKey, TakingsLoanCaseRecord>,
+    pub(super) takings_loan_cases: CowMap<TakingsLoanKey, TakingsLoanCaseRecord>,
     /// The totals of the recorded months, oldest first.
     pub(super) month_end_totals: MonthEndTotalTable,
     /// The number of totals that were inherited in a shard split. The parent reports them.
@@ -119,9 +120,9 @@ pub struct CollectionCaseRegister {
     teams: Vec<(String, String)>,
     team_numbers: BTreeMap<(String, String), u16>,
     /// Each loan's promises, oldest first. Only the last can be open.
-    pub(super) promises: BTreeMap<LoanId, Vec<PromiseToPay>>,
+    pub(super) promises: CowMap<LoanId, Vec<PromiseToPay>>,
     /// The open promises by due date. Derived from `promises`.
-    pub(super) open_promises: BTreeSet<(Day, LoanId)>,
+    pub(super) open_promises: CowSet<(Day, LoanId)>,
     /// The day after the next month-end to record.
     pub(super) next_month_start: Option<Day>,
     /// When the last recorded month ended.
@@ -305,7 +306,7 @@ impl CollectionCaseRegister {
     pub(crate) fn drop_promises_of_moved_loans(&mut self, book: AllLoans<'_>, is_parent: bool) {
         let is_kept =
             |id: &LoanId| book.loans.holds(*id) || book.microfinance.takings_loans_by_id.contains_key(id);
-        self.promises.retain(|loan_id, _| is_kept(loan_id));
+        self.promises.make_mut().retain(|loan_id, _| is_kept(loan_id));
         self.open_promises.retain(|(_, loan_id)| is_kept(loan_id));
         if !is_parent {
             self.inherited_total_count = self.month_end_totals.len();
@@ -379,7 +380,7 @@ impl CollectionCaseRegister {
         let (record_count, total_count, inherited_total_count) = (count()?, count()?, count()?);
         let teams: Vec<(String, String)> =
             reader.list(usize::MAX, |reader| Some((Label::read(reader)?, Label::read(reader)?)))?;
-        let promises = reader.map(|reader| {
+        let promises: CowMap<LoanId, Vec<PromiseToPay>> = reader.map(|reader| {
             Some((reader.u128()?, reader.list(PROMISES_PER_LOAN_MAX, FieldReader::get::<PromiseToPay>)?))
         })?;
         let open_promises = promises.iter().filter_map(|(loan_id, promises)| {

@@ -14,6 +14,7 @@ pub(crate) mod spending_change;
 
 use crate::account::Account;
 use crate::codec::{FieldReader, FieldWriter};
+use crate::cow::{CowMap, CowSet};
 use crate::customer::spending_change::SpendingChange;
 use crate::home::customer_id_of;
 use crate::home::{Home, home};
@@ -168,9 +169,9 @@ impl DayAndYearSpending {
 /// The customers that have a record, by customer number.
 #[derive(Clone, Default, PartialEq, Eq, Debug)]
 pub struct Customers {
-    pub(crate) by_number: BTreeMap<u128, Customer>,
+    pub(crate) by_number: CowMap<u128, Customer>,
     /// The customers with restrictions. Derived from their records.
-    restricted: BTreeSet<u128>,
+    restricted: CowSet<u128>,
 }
 
 pub(crate) fn saturating_signed_amount(amount: Amount) -> i128 {
@@ -273,14 +274,14 @@ impl Customers {
     }
 
     pub(crate) fn read_extensions(&mut self, reader: &mut FieldReader<'_>) -> Option<()> {
-        for entry in self.by_number.values_mut() {
+        for entry in self.by_number.make_mut().values_mut() {
             (entry.other_currency_spending, entry.spending_counted_after) = reader.get()?;
         }
         Some(())
     }
 
     pub(crate) fn read(reader: &mut FieldReader<'_>) -> Option<Self> {
-        let by_number: BTreeMap<u128, Customer> = reader.get()?;
+        let by_number: CowMap<u128, Customer> = reader.get()?;
         let is_restricted = |entry: &Customer| entry.record.state != CustomerState::Active;
         let restricted =
             by_number.iter().filter(|(_, entry)| is_restricted(entry)).map(|(number, _)| *number);

@@ -10,6 +10,7 @@ use super::score::{Score, ScoreScale};
 use super::{Hash, MODELS_OR_POLICIES_MAX};
 use crate::behaviour::Behaviour;
 use crate::codec::{FieldReader, FieldWriter};
+use crate::cow::CowMap;
 use crate::error::RestoreError;
 use crate::home::{ShardSplitSide, Slots};
 use crate::index::{to_u32, to_usize};
@@ -100,15 +101,15 @@ pub struct DecisionView {
 pub(crate) type DecisionTable = TieredTable<DecisionRecord, { per_page::<DecisionRecord>() }>;
 
 /// The register of credit decisions. See the module documentation.
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub struct Decisions {
     pub(crate) records: DecisionTable,
     models: Vec<RegisteredModel>,
     policies: Vec<Hash>,
     model_indices: BTreeMap<(Hash, LedgerCode), u32>,
     policy_indices: BTreeMap<Hash, u32>,
-    by_decision_id: BTreeMap<u128, u32>,
-    withdrawals_by_consent_id: BTreeMap<u128, u32>,
+    by_decision_id: CowMap<u128, u32>,
+    withdrawals_by_consent_id: CowMap<u128, u32>,
     /// The amount and number of approvals that other shards hold of each sandbox, during one command.
     remote_sandbox_usage: BTreeMap<u128, [i128; 2]>,
 }

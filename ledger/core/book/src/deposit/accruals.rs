@@ -15,6 +15,7 @@
 
 mod daily;
 
+use crate::cow::CowVec;
 use crate::index::to_usize;
 use fen_deposits::{Accrued, BalancesByTier};
 use fen_terms::Day;
@@ -28,17 +29,17 @@ pub(crate) type AccrualKey = (u32, i32);
 const STANDARD_RATES_KEY: i32 = i32::MIN;
 
 /// Deposits whose balances are aggregated.
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub(crate) struct AccrualGroup {
     /// The total balance of the group's deposits, by rate tier.
     pub(crate) balances_by_tier: BalancesByTier,
     pub(crate) accrued_interest: Accrued,
     /// Every deposit that has been in the group, if the group ends with the introductory period.
-    pub(crate) deposit_indices: Vec<u32>,
+    pub(crate) deposit_indices: CowVec<u32>,
 }
 
 /// Aggregated interest accruals. See the module documentation.
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub(crate) struct DepositAccruals {
     pub(crate) groups: BTreeMap<AccrualKey, AccrualGroup>,
     /// The amounts posted to the general ledger for each group: payable, and receivable as a negative amount.
@@ -46,11 +47,11 @@ pub(crate) struct DepositAccruals {
     /// The first day that the accrual totals do not include; they include all days before it.
     pub(crate) accrued_until: Option<Day>,
     /// Whether each deposit is included in the totals, by deposit index.
-    is_deposit_included: Vec<bool>,
+    is_deposit_included: CowVec<bool>,
     /// Deposits whose balance has changed since the totals were last advanced.
-    pub(crate) changed_deposits: Vec<u32>,
+    pub(crate) changed_deposits: CowVec<u32>,
     /// Deposits queued to be added to the totals.
-    pub(crate) deposits_to_add: Vec<u32>,
+    pub(crate) deposits_to_add: CowVec<u32>,
 }
 
 impl DepositAccruals {

@@ -8,10 +8,11 @@
 use super::overdrafts::PastOverdrafts;
 use super::product::{ChargedOverdraftDays, DepositProduct};
 use crate::codec::{FieldReader, FieldWriter};
+use crate::cow::{CowMap, CowSet};
 use crate::quantity::{Timestamp, TransferId};
 use fen_deposits::ReversedPayment;
 use fen_terms::Day;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 /// Sparse per-deposit and per-product data. See the module documentation.
 #[derive(Clone, Default, PartialEq, Eq, Debug)]
@@ -19,21 +20,21 @@ pub(crate) struct DepositDetails {
     /// The business date on which each product version took effect, if known, by version index.
     version_effective_dates: BTreeMap<u32, Day>,
     /// The early withdrawal penalty charged, in minor units, by deposit index.
-    pub(crate) early_withdrawal_penalties: BTreeMap<u32, i128>,
+    pub(crate) early_withdrawal_penalties: CowMap<u32, i128>,
     /// Penalties before this day were charged under older rules and are not included in any total in this
     /// book.
     pub(crate) penalties_counted_from: Option<Day>,
     /// The value date and amount of each future-valued transfer, by deposit and transfer.
-    future_valued_transfers: BTreeMap<(u32, u128), (Day, i128)>,
+    future_valued_transfers: CowMap<(u32, u128), (Day, i128)>,
     /// The future-valued transfers, ordered by value date.
-    future_valued_by_date: BTreeSet<(Day, u32, u128)>,
+    future_valued_by_date: CowSet<(Day, u32, u128)>,
     /// The overdrawn days charged for the month in which the last period ended, by deposit index.
-    charged_overdrawn_days: BTreeMap<u32, ChargedOverdraftDays>,
+    charged_overdrawn_days: CowMap<u32, ChargedOverdraftDays>,
     /// The number of outgoing payments, by deposit and month, for months that exceeded the free allowance.
-    payment_counts: BTreeMap<(u32, i32), u16>,
+    payment_counts: CowMap<(u32, i32), u16>,
     /// Reversed payments, by deposit and payment, for deposits whose withdrawals use non-earning interest
     /// first.
-    reversals: BTreeMap<(u32, u128), ReversedPayment>,
+    reversals: CowMap<(u32, u128), ReversedPayment>,
     /// The timestamp of the original payment to a deposit, by the id of its reversal in flight to another
     /// shard.
     reversals_in_flight: BTreeMap<TransferId, Timestamp>,
@@ -131,7 +132,9 @@ impl DepositDetails {
         for (payment, _) in self.reversals_of(index) {
             self.reversals.remove(&(index, payment));
         }
-        self.reversals.extend(reversals.iter().map(|(payment, reversal)| ((index, *payment), *reversal)));
+        for (payment, reversal) in reversals {
+            self.reversals.insert((index, *payment), *reversal);
+        }
     }
 
     /// Records that a payment received by a deposit at `paid_at` is being returned to another shard.
@@ -206,7 +209,7 @@ impl DepositDetails {
         }
         details.charged_overdrawn_days = reader.get()?;
         details.payment_counts =
-            reader.map(|reader| Some((reader.get()?, u16::try_from(reader.u32()?).ok()?)))?;
+            reader.map(|reader| Some((reader.get::<(u32, i32)>()?, u16::try_from(reader.u32()?).ok()?)))?;
         Some(details)
     }
 

@@ -7,9 +7,9 @@
 //! behaviour version 6.
 
 use crate::codec::{FieldReader, FieldWriter};
+use crate::cow::CowMap;
 use crate::layout;
 use fen_terms::Day;
-use std::collections::BTreeMap;
 
 /// The maximum number of ranges for each deposit.
 const OVERDRAWN_RANGES_MAX: usize = 100;
@@ -25,7 +25,7 @@ pub(crate) struct OverdrawnRange {
 
 /// The overdrawn ranges by deposit index, oldest first.
 #[derive(Clone, Default, PartialEq, Eq, Debug)]
-pub(crate) struct PastOverdrafts(BTreeMap<u32, Vec<OverdrawnRange>>);
+pub(crate) struct PastOverdrafts(CowMap<u32, Vec<OverdrawnRange>>);
 
 impl PastOverdrafts {
     pub(crate) fn is_empty(&self) -> bool {
@@ -101,7 +101,9 @@ impl PastOverdrafts {
 
     pub(crate) fn read(reader: &mut FieldReader<'_>) -> Option<Self> {
         reader
-            .map(|reader| Some((reader.u32()?, reader.list(OVERDRAWN_RANGES_MAX, FieldReader::get)?)))
+            .map(|reader| {
+                Some((reader.u32()?, reader.list(OVERDRAWN_RANGES_MAX, FieldReader::get::<OverdrawnRange>)?))
+            })
             .map(Self)
     }
 }

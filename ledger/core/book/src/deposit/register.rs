@@ -14,12 +14,12 @@ use super::sweep::Sweeps;
 use super::up_to_date_cache::UpToDateDepositCache;
 use super::value_days::NonEarningInterestStore;
 use crate::account::Account;
+use crate::cow::{CowMap, CowSet, CowVec};
 use crate::index::{to_u32, to_usize};
 use crate::pages::{PagedTable, per_page};
 use crate::quantity::{AccountSlot, Amount, TransferId};
 use fen_deposits::Term;
 use fen_terms::Day;
-use std::collections::{BTreeMap, BTreeSet};
 use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout};
 
 /// The deposit is open.
@@ -101,7 +101,7 @@ pub(crate) type DepositTable = PagedTable<DepositRecord, { per_page::<DepositRec
 pub(crate) type ClosingBalanceTable = PagedTable<ClosingBalanceEntry, { per_page::<ClosingBalanceEntry>() }>;
 
 /// The register of deposits. See the module documentation.
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub struct Deposits {
     /// Every version of every product, in the order in which they took effect.
     product_versions: Vec<DepositProduct>,
@@ -110,11 +110,11 @@ pub struct Deposits {
     /// The index, plus one, of the head of the free list of closing balance entries, which is linked through `next_step_link`.
     free_list_head: u32,
     /// The index, plus one, of each account's deposit record.
-    record_link_by_account: Vec<u32>,
+    record_link_by_account: CowVec<u32>,
     /// The schedule of postings, as pairs of `next_processing_day` and deposit index.
-    day_end_schedule: BTreeSet<(i32, u32)>,
+    day_end_schedule: CowSet<(i32, u32)>,
     /// The schedule of dormancy checks for deposits that are not dormant.
-    dormancy_checks: BTreeSet<(i32, u32)>,
+    dormancy_checks: CowSet<(i32, u32)>,
     /// The end-of-day sweeps between accounts.
     pub(crate) sweeps: Sweeps,
     /// Sparse data that only a few deposits have.
@@ -125,7 +125,7 @@ pub struct Deposits {
     pub(crate) accruals: DepositAccruals,
     up_to_date_cache: UpToDateDepositCache,
     /// The explicitly specified value dates of deposit transfers.
-    specified_value_date: BTreeMap<(u32, u128), i32>,
+    specified_value_date: CowMap<(u32, u128), i32>,
 }
 
 /// Converts a day number stored in a record to a day.
@@ -264,7 +264,7 @@ impl Deposits {
 
     /// Returns the first day at the start of which a sweep, a posting or a dormancy check is due.
     pub(crate) fn earliest_processing_day(&self) -> Option<Day> {
-        let first = |of: &BTreeSet<(i32, u32)>| of.first().map(|(on, _)| day_from_number(*on));
+        let first = |of: &CowSet<(i32, u32)>| of.first().map(|(on, _)| day_from_number(*on));
         [first(&self.day_end_schedule), first(&self.dormancy_checks), self.sweeps.next_check_on()]
             .into_iter()
             .flatten()

@@ -15,10 +15,10 @@
 mod register;
 
 use crate::codec::{FieldReader, FieldWriter};
+use crate::cow::{CowMap, CowSet};
 use crate::layout;
 use crate::quantity::{AccountId, Amount};
 use fen_terms::Day;
-use std::collections::{BTreeMap, BTreeSet};
 
 /// The code of a sweep transfer between two deposits.
 pub const SWEEP_CODE: u16 = 9_406;
@@ -54,12 +54,12 @@ pub(crate) struct SweepEntry {
 }
 
 /// All sweeps, keyed by the index of their source deposit.
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub(crate) struct Sweeps {
-    by_deposit: BTreeMap<u32, SweepEntry>,
-    pending_checks: BTreeSet<(Day, u32)>,
+    by_deposit: CowMap<u32, SweepEntry>,
+    pending_checks: CowSet<(Day, u32)>,
     /// Number of sweeps that target each deposit.
-    pub(crate) sweep_count_by_target: BTreeMap<u32, u32>,
+    pub(crate) sweep_count_by_target: CowMap<u32, u32>,
     /// The day at whose start sweeps last ran. Changes made at that point are checked one day later.
     pub(crate) last_run_on: Option<Day>,
 }

@@ -8,17 +8,18 @@
 //! cache, and a restored book starts with an empty one.
 
 use crate::accounts::slot_to_index;
+use crate::cow::CowVec;
 use crate::quantity::AccountSlot;
 use fen_terms::Day;
 
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub(crate) struct UpToDateDepositCache {
     /// The current generation. It advances on each new day and on anything else that invalidates the entire
     /// cache.
     generation: u16,
     day: Option<Day>,
     /// The generation in which each account was cached.
-    generation_by_account: Vec<u16>,
+    generation_by_account: CowVec<u16>,
 }
 
 impl UpToDateDepositCache {
@@ -55,7 +56,7 @@ impl UpToDateDepositCache {
 
     pub(crate) fn invalidate_all(&mut self) {
         self.generation = self.generation.checked_add(1).unwrap_or_else(|| {
-            self.generation_by_account.clear();
+            self.generation_by_account = CowVec::default();
             1
         });
     }

@@ -10,10 +10,10 @@
 use super::paid_interest::{
     DailyNetMovement, NonEarningInterestState, merge_two_oldest_days, non_earning_interest_drawn,
 };
+use crate::cow::{CowMap, CowSet};
 use crate::index::{to_u32, to_usize};
 use crate::pages::{PagedTable, per_page};
 use fen_terms::Day;
-use std::collections::{BTreeMap, BTreeSet};
 use zerocopy::{FromBytes, FromZeros, Immutable, IntoBytes, KnownLayout};
 
 /// Bytes available for one deposit's days.
@@ -52,12 +52,12 @@ pub(crate) type PackedNonEarningInterestTable =
     PagedTable<PackedNonEarningInterest, { per_page::<PackedNonEarningInterest>() }>;
 
 /// The value days of all deposits. See the module documentation.
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub(crate) struct NonEarningInterestStore {
     pub(crate) table: PackedNonEarningInterestTable,
     /// Record numbers by deposit index.
-    by_deposit: BTreeMap<u32, u32>,
-    free_records: BTreeSet<u32>,
+    by_deposit: CowMap<u32, u32>,
+    free_records: CowSet<u32>,
 }
 
 /// Appends a varint: seven bits per byte, least significant first.

@@ -14,6 +14,7 @@ use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 
 /// The in-memory indexes over one chunk of the tail.
+#[derive(Clone)]
 struct ChunkIndex {
     ids: SlotIndex,
     highest_ids: HighestIds,
@@ -71,6 +72,7 @@ fn prefault_buffer<T: Clone + Default>(buffer: &mut Vec<T>) {
 }
 
 /// The tail of the journal. See the module documentation.
+#[derive(Clone)]
 pub struct Tail {
     open_chunk: Chunk,
     open_chunk_index: ChunkIndex,

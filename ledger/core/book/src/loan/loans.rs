@@ -6,6 +6,7 @@ use super::register::BorrowerKey;
 use super::register::{CreditLineState, LoanRecord, LoanRegister, LoanSlot};
 use crate::accounts::Accounts;
 use crate::behaviour::Behaviour;
+use crate::cow::CowMap;
 use crate::home::customer_id_of;
 use crate::index::to_usize;
 use crate::quantity::AccountId;
@@ -48,7 +49,7 @@ pub(crate) struct ProductVersions {
     /// [`crate::Book::set_remote_product_usage`].
     pub(crate) other_shards_limit_usage: [i128; 2],
     /// The subsidy cap in use, by borrower. Borrowers who use none are omitted.
-    pub(crate) subsidy_used_by_borrower: BTreeMap<u128, Money>,
+    pub(crate) subsidy_used_by_borrower: CowMap<u128, Money>,
     /// The interest that the loans have accrued but not billed.
     pub(crate) unbilled_interest: ProductUnbilledInterest,
     /// Whether any version has a floating rate or a repricing. Derived from the versions.
@@ -71,7 +72,7 @@ impl ProductVersions {
 }
 
 /// The loans of a book. See the module documentation.
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub struct Loans {
     pub(crate) products: BTreeMap<ProductId, ProductVersions>,
     /// The products whose current version limits the total exposure or the number of borrowers. Derived from `products`.
@@ -383,7 +384,7 @@ impl Loans {
             exposure: Money::ZERO,
             borrower_count: 0,
             other_shards_limit_usage: [0; 2],
-            subsidy_used_by_borrower: BTreeMap::new(),
+            subsidy_used_by_borrower: CowMap::default(),
             unbilled_interest: ProductUnbilledInterest::default(),
             has_rate_changes: false,
         });

@@ -6,6 +6,7 @@ use super::security::{Collateral, CollateralKey, JointLiabilityGroup, LoanSecuri
 use super::takings::TakingsLoan;
 use super::takings_account::TakingsAccount;
 use crate::accounts::slot_to_index;
+use crate::cow::{CowMap, CowSet, CowVec};
 use crate::loan::order::LoanId;
 use crate::quantity::{AccountId, AccountSlot, Timestamp};
 use fen_loans::control::{Position, Role};
@@ -18,8 +19,8 @@ use std::collections::{BTreeMap, BTreeSet};
 pub(crate) type TakingsLoanKey = (AccountSlot, usize);
 
 /// The accounts with takings loans, indexed by slot, because a sale reads its account several times.
-#[derive(Default, PartialEq, Eq, Debug)]
-pub(crate) struct TakingsAccounts(Vec<Option<Box<TakingsAccount>>>);
+#[derive(Clone, Default, PartialEq, Eq, Debug)]
+pub(crate) struct TakingsAccounts(CowVec<Option<Box<TakingsAccount>>>);
 
 impl TakingsAccounts {
     #[inline]
@@ -34,7 +35,7 @@ impl TakingsAccounts {
 
     /// Iterates over the accounts with their slot numbers, in order.
     pub(crate) fn iter_with_slots(&self) -> impl Iterator<Item = (u32, &TakingsAccount)> {
-        (0..=u32::MAX).zip(&self.0).filter_map(|(slot, account)| Some((slot, account.as_deref()?)))
+        (0..=u32::MAX).zip(self.0.iter()).filter_map(|(slot, account)| Some((slot, account.as_deref()?)))
     }
 
     pub(crate) fn values(&self) -> impl Iterator<Item = &TakingsAccount> {
@@ -43,33 +44,33 @@ impl TakingsAccounts {
 }
 
 /// The takings loans and the security of a book.
-#[derive(Default, PartialEq, Eq, Debug)]
+#[derive(Clone, Default, PartialEq, Eq, Debug)]
 pub struct MicrofinanceRegister {
     pub(crate) takings_accounts: TakingsAccounts,
-    pub(crate) security_by_loan: BTreeMap<LoanId, LoanSecurity>,
-    pub(crate) collateral: BTreeMap<CollateralKey, Collateral>,
+    pub(crate) security_by_loan: CowMap<LoanId, LoanSecurity>,
+    pub(crate) collateral: CowMap<CollateralKey, Collateral>,
     /// The joint-liability groups, by their leader's account.
-    pub(crate) joint_liability_groups: BTreeMap<AccountId, JointLiabilityGroup>,
+    pub(crate) joint_liability_groups: CowMap<AccountId, JointLiabilityGroup>,
     pub(crate) provision_cover_policies: BTreeMap<ProductId, ProvisionCoverPolicy>,
     /// The payments that were requested on each loan, by id, and whether they were applied.
-    pub(crate) requested_payments: BTreeMap<(LoanId, u128), (MicrofinanceAction, bool)>,
+    pub(crate) requested_payments: CowMap<(LoanId, u128), (MicrofinanceAction, bool)>,
     /// The loans for which day-end must recalculate the provision relief, or retry a rejected refund, at the
     /// start of a day.
     pub(crate) relief_recalculations: BTreeSet<(Day, LoanId)>,
     /// The paying party and the amount of each ordinary loan event that a guarantee or group call caused, by event
     /// id. Used if the event is reversed.
-    pub(crate) security_call_repayments: BTreeMap<u128, (SecurityLink, Money)>,
+    pub(crate) security_call_repayments: CowMap<u128, (SecurityLink, Money)>,
     pub(crate) cross_shard_security: CrossShardLoanSecurity,
 
     /// One bit for each account slot with a takings loan, so that other transfers need no search.
     takings_account_bitmap: Vec<u64>,
-    pub(crate) takings_loans_by_id: BTreeMap<LoanId, TakingsLoanKey>,
+    pub(crate) takings_loans_by_id: CowMap<LoanId, TakingsLoanKey>,
     /// The takings loans by the day at whose start day-end processes them.
-    pub(crate) day_end_schedule: BTreeSet<(Day, TakingsLoanKey)>,
+    pub(crate) day_end_schedule: CowSet<(Day, TakingsLoanKey)>,
     /// Each member of a group, with its leader. Concurrent changes on two shards can put a member in two groups.
-    pub(crate) group_leaders_by_member: BTreeSet<(AccountId, AccountId)>,
+    pub(crate) group_leaders_by_member: CowSet<(AccountId, AccountId)>,
     /// The loans that each account guarantees.
-    pub(crate) loans_by_guarantor: BTreeSet<(AccountId, LoanId)>,
+    pub(crate) loans_by_guarantor: CowSet<(AccountId, LoanId)>,
 }
 
 impl MicrofinanceRegister {
@@ -120,7 +121,7 @@ impl MicrofinanceRegister {
         }
         self.takings_account_bitmap[index / 64] |= 1 << (index % 64);
         if self.takings_accounts.0.len() <= index {
-            self.takings_accounts.0.resize_with(index.saturating_add(1), || None);
+            self.takings_accounts.0.resize(index.saturating_add(1), None);
         }
         let loans = &mut self.takings_accounts.0[index].get_or_insert_default().loans;
         let key = (slot, loans.len());

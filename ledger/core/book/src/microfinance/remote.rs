@@ -26,12 +26,13 @@
 
 mod codec;
 
+use crate::cow::CowMap;
 use crate::loan::order::LoanId;
 use crate::quantity::{AccountId, LedgerCode};
 use crate::status::microfinance::MicrofinanceStatus;
 use fen_loans::money::Money;
 use fen_loans::product::ProductId;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 /// The way in which a party secures a loan.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
@@ -169,18 +170,18 @@ impl SecurityMessage {
 }
 
 /// The state of a book that concerns parties and borrowers on other shards.
-#[derive(Default, PartialEq, Eq, Debug)]
+#[derive(Clone, Default, PartialEq, Eq, Debug)]
 pub(crate) struct CrossShardLoanSecurity {
     /// The accounts of other shards that have passed a security inquiry. Checkpoints store this set.
     pub(crate) verified_remote_accounts: BTreeSet<AccountId>,
-    pub(crate) borrower_side_links: BTreeMap<SecurityLink, RemoteSecurityBorrowerState>,
+    pub(crate) borrower_side_links: CowMap<SecurityLink, RemoteSecurityBorrowerState>,
     /// The links whose latest request has no report yet.
     pub(crate) unacknowledged_links: BTreeSet<SecurityLink>,
-    pub(crate) provider_commitments: BTreeMap<SecurityCommitmentKey, SecurityProviderCommitment>,
+    pub(crate) provider_commitments: CowMap<SecurityCommitmentKey, SecurityProviderCommitment>,
     /// The pledges and guarantees whose cover may have changed since their last request.
     pub(crate) revalued_commitments: BTreeSet<SecurityCommitmentKey>,
     /// The version of each group that has had members on several shards, by leader.
-    pub(crate) group_versions: BTreeMap<AccountId, u64>,
+    pub(crate) group_versions: CowMap<AccountId, u64>,
     /// The group leaders, each with a member whose shard lacks the group's latest version.
     pub(crate) outdated_members: BTreeSet<(AccountId, AccountId)>,
 }

@@ -40,6 +40,7 @@ impl VaryingColumn {
 }
 
 /// Packed rows. See the module documentation.
+#[derive(Clone)]
 pub(crate) struct PackedRows {
     /// A row with the minimum of every column.
     column_minimums: Box<[u8]>,

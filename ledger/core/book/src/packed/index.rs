@@ -2,17 +2,18 @@
 
 use crate::index::to_usize;
 use crate::slots::SlotIndex;
+use std::sync::Arc;
 
 /// The average number of entries that a lookup scans.
 const ENTRIES_PER_BUCKET: usize = 16;
 
 /// A read-only map from hashes to slots. See the module documentation.
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub(crate) struct PackedIndex {
     /// Hashes with their slots, sorted.
-    entries: Box<[(u32, u32)]>,
+    entries: Arc<[(u32, u32)]>,
     /// The position of each bucket's first entry. Buckets divide the range of hashes evenly.
-    bucket_starts: Box<[u32]>,
+    bucket_starts: Arc<[u32]>,
 }
 
 fn bucket_of(hash: u32, buckets: usize) -> usize {
@@ -34,7 +35,7 @@ impl PackedIndex {
         for (position, (hash, _)) in (0..).zip(&entries) {
             starts.resize(bucket_of(*hash, buckets).saturating_add(1), position);
         }
-        *self = Self { entries: entries.into_boxed_slice(), bucket_starts: starts.into_boxed_slice() };
+        *self = Self { entries: entries.into(), bucket_starts: starts.into() };
     }
 
     /// Returns the lowest slot whose hash is `hash` and that satisfies the predicate.

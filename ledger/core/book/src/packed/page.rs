@@ -28,6 +28,7 @@ enum HotOrColdPosition {
 }
 
 /// A page whose cold records are packed. See the module documentation.
+#[derive(Clone)]
 pub(crate) struct PackedPage<T> {
     group_layouts: Box<[RecordGroupLayout]>,
     hot_records: Box<[T]>,

@@ -53,12 +53,14 @@ impl SpillArea {
 }
 
 /// The packed cold records of one page.
+#[derive(Clone)]
 pub(super) enum ColdRows {
     InMemory(PackedRows),
     Spilled(SpilledRows),
 }
 
 /// The location and layout of a block in a [`SpillArea`].
+#[derive(Clone)]
 pub(super) struct SpilledRows {
     area: Arc<SpillArea>,
     offset: u64,

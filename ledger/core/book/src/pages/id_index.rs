@@ -50,7 +50,7 @@ struct Leaf {
     len: u16,
 }
 
-#[derive(Default)]
+#[derive(Clone, Default)]
 struct LeafLevel {
     /// The level's leaves, by their first entry.
     leaves: BTreeMap<IdSlotEntry, Leaf>,
@@ -65,7 +65,7 @@ struct BloomFilter {
 }
 
 /// An index from ids to slots that is stored in checkpoint pages. See the module documentation.
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub(crate) struct IdIndex {
     levels: Vec<LeafLevel>,
     highest_id: u128,
@@ -76,8 +76,9 @@ pub(crate) struct IdIndex {
     uncheckpointed_pages: BTreeMap<u32, SharedPage>,
     /// The pages in `uncheckpointed_pages` that the running checkpoint has yet to take.
     pages_to_checkpoint: Vec<u32>,
-    /// A direct-mapped cache of the leaves' Bloom filters.
-    bloom_filter_cache: Mutex<BTreeMap<u32, BloomFilter>>,
+    /// A direct-mapped cache of the leaves' Bloom filters. Clones share it, so only one of them may add entries
+    /// to the index. No command does.
+    bloom_filter_cache: Arc<Mutex<BTreeMap<u32, BloomFilter>>>,
     checkpoint_pages: Option<Arc<CachedPageSource>>,
     page_number_tag: u32,
 }
@@ -243,7 +244,7 @@ impl IdIndex {
             writer.bytes.resize(PAGE_BYTES, 0);
             self.uncheckpointed_pages.insert(page, Arc::new(writer.bytes));
             self.bloom_filter_cache
-                .get_mut()
+                .lock()
                 .unwrap_or_else(PoisonError::into_inner)
                 .remove(&(page % CACHED_BLOOM_FILTERS_MAX));
             let len = u16::try_from(part.len()).expect("a leaf has fewer than 2^16 entries");

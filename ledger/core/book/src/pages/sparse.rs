@@ -40,6 +40,7 @@ impl ResidencyBitmap {
 }
 
 /// A partly evicted page: its resident records, without gaps, and the bitmap that locates them.
+#[derive(Clone)]
 pub(super) struct SparsePage<T> {
     pub(super) residency: ResidencyBitmap,
     records: Vec<T>,

@@ -30,7 +30,8 @@ enum PageResidency {
 }
 
 /// A paged table whose old records can be evicted from memory. See the module documentation.
-pub(crate) struct TieredTable<T, const PER_PAGE: usize> {
+#[derive(Clone)]
+pub(crate) struct TieredTable<T: Record, const PER_PAGE: usize> {
     table: PagedTable<T, PER_PAGE>,
     /// Two stored indexes, whose keys the table's owner chooses.
     pub(crate) stored_id_indexes: [IdIndex; 2],
@@ -416,7 +417,8 @@ impl<T: Record, const PER_PAGE: usize> AnyTieredTable for TieredTable<T, PER_PAG
             PageRepresentation::Evicted => 2,
             PageRepresentation::PartlyEvicted(_) => 3,
         };
-        let runs = self.table.pages.chunk_by(|one, other| kind(one) == kind(other));
+        let pages = self.table.pages.to_slice();
+        let runs = pages.chunk_by(|one, other| kind(one) == kind(other));
         for run in runs.flat_map(|run| run.chunks(LAYOUT_RUN_PAGES_MAX)) {
             writer.u8(kind(&run[0]));
             writer.list(run, |writer, page| {

@@ -9,6 +9,7 @@
 
 use crate::account::Balances;
 use crate::bank_ids::HighestIds;
+use crate::cow::{CowMap, CowVec};
 use crate::home::Slots;
 use crate::journal::NO_SLOT;
 use crate::journal::movement::AccountSide;
@@ -17,7 +18,6 @@ use crate::payment::recorded::RecordedReservationTotals;
 use crate::quantity::{AccountSlot, Timestamp, TransferId};
 use crate::slots::{SlotIndex, hash_of};
 use crate::transfer::{Transfer, TransferFlags};
-use std::collections::BTreeMap;
 use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout};
 
 /// An open pending transfer.
@@ -73,13 +73,14 @@ pub(crate) enum IndexRemoval {
 pub struct PendingCursor([usize; 2]);
 
 /// All open pending transfers.
+#[derive(Clone)]
 pub struct Pendings {
     pub(crate) table: PagedTable<Pending, { per_page::<Pending>() }>,
     index: SlotIndex,
-    free_slots: Vec<usize>,
-    expiries: BTreeMap<(Timestamp, Timestamp), usize>,
-    by_account: BTreeMap<(AccountSlot, Timestamp), usize>,
-    by_chain: BTreeMap<(Timestamp, Timestamp), usize>,
+    free_slots: CowVec<usize>,
+    expiries: CowMap<(Timestamp, Timestamp), usize>,
+    by_account: CowMap<(AccountSlot, Timestamp), usize>,
+    by_chain: CowMap<(Timestamp, Timestamp), usize>,
     /// The amounts reserved by transfers that have a journal record.
     recorded_totals: RecordedReservationTotals,
     /// The number of transfers without a record, and their highest ids since that number was last zero.
@@ -87,7 +88,7 @@ pub struct Pendings {
     unrecorded_highest_ids: HighestIds,
     /// The payer of the transfer without a record at each position, or [`NO_SLOT`]. It is far quicker to scan than
     /// the table, and far cheaper to maintain than an index.
-    unrecorded_payers: Vec<AccountSlot>,
+    unrecorded_payers: CowVec<AccountSlot>,
     /// After a shard split, the slots whose pending transfers expire here. The others stay open until their
     /// own shard reports the outcome.
     owned_hash_slots: Option<Box<Slots>>,
@@ -103,12 +104,12 @@ impl Pendings {
         let mut pendings = Self {
             index: SlotIndex::with_capacity(table.len()),
             table,
-            free_slots: Vec::new(),
-            expiries: BTreeMap::new(),
-            by_account: BTreeMap::new(),
-            by_chain: BTreeMap::new(),
+            free_slots: CowVec::default(),
+            expiries: CowMap::default(),
+            by_account: CowMap::default(),
+            by_chain: CowMap::default(),
             unrecorded_count: 0,
-            unrecorded_payers: Vec::new(),
+            unrecorded_payers: CowVec::default(),
             unrecorded_highest_ids: HighestIds::default(),
             recorded_totals: RecordedReservationTotals::default(),
             owned_hash_slots: None,
@@ -243,7 +244,7 @@ impl Pendings {
     /// Restricts expiry on this shard to the pending transfers of these slots.
     pub(crate) fn set_owned_slots(&mut self, slots: &Slots) {
         self.owned_hash_slots = Some(Box::new(*slots));
-        self.expiries.clear();
+        self.expiries = CowMap::default();
         for position in 0..self.table.len() {
             let pending = *self.table.get(position);
             if let Some(expires_at) = pending.expires_at()
@@ -344,11 +345,11 @@ impl Pendings {
         balances: Balances,
     ) -> impl Iterator<Item = &Pending> {
         let recorded = self.to_journal_balances(slot, balances);
-        let payers = if recorded == balances { &[][..] } else { &self.unrecorded_payers };
+        let payers = self.unrecorded_payers.iter().take(if recorded == balances { 0 } else { usize::MAX });
         // Such payments credit only clearing accounts.
         let is_credited = recorded.credits_pending != balances.credits_pending;
         let is_candidate = move |payer: AccountSlot| payer == slot || (is_credited && payer != NO_SLOT);
-        let candidates = payers.iter().enumerate().filter(move |(_, payer)| is_candidate(**payer));
+        let candidates = payers.enumerate().filter(move |(_, payer)| is_candidate(**payer));
         candidates
             .map(|(position, _)| self.table.get(position))
             .filter(move |pending| [pending.debit, pending.credit].contains(&slot))

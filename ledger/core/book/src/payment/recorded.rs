@@ -9,6 +9,7 @@
 //! **Invariants.** An account has a total if and only if it has a reservation with a record.
 
 use crate::account::Balances;
+use crate::cow::CowVec;
 use crate::journal::movement::AccountSide;
 use crate::quantity::{AccountSlot, Amount};
 use crate::slots::{SlotIndex, hash_of};
@@ -23,11 +24,11 @@ struct AccountReservationTotals {
 }
 
 /// The totals of recorded reservations by account. See the module documentation.
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub(crate) struct RecordedReservationTotals {
     index: SlotIndex,
-    account_totals: Vec<AccountReservationTotals>,
-    free_slots: Vec<u32>,
+    account_totals: CowVec<AccountReservationTotals>,
+    free_slots: CowVec<u32>,
 }
 
 const RESERVED_TOTAL_WITHIN_PENDING_BALANCE: &str =

@@ -24,9 +24,9 @@ pub use standing::{
 pub use status::{BatchState, BatchStatus};
 
 use crate::behaviour::Behaviour;
+use crate::cow::CowMap;
 use crate::outcome::TimestampedStatus;
 use crate::quantity::{Amount, BusinessDate, LedgerCode, NANOSECONDS_PER_SECOND, Timestamp};
-use std::collections::BTreeMap;
 use std::ops::Bound;
 
 /// Maximum number of files in the registry. At about 300 bytes each, that is about 300 MB.
@@ -201,7 +201,7 @@ pub struct BatchReply {
 /// The payment file registry. See the module documentation.
 #[derive(Clone, Default, PartialEq, Eq, Debug)]
 pub struct Batches {
-    by_key: BTreeMap<u128, BatchEntry>,
+    by_key: CowMap<u128, BatchEntry>,
     standing_instructions: StandingInstructions,
 }
 

@@ -11,9 +11,9 @@
 //! result, which is in that day's file.
 
 use super::{BatchOperation, BatchStatus};
+use crate::cow::CowMap;
 use crate::quantity::{AccountId, Amount, BusinessDate, LedgerCode};
 use fen_terms::{Day, Period, PeriodUnit};
-use std::collections::BTreeMap;
 use std::ops::Bound;
 
 /// Maximum number of instructions in the register, including cancelled ones. At about 200 bytes each, that is
@@ -115,7 +115,7 @@ pub struct StandingInstructionListing {
 /// The register of standing instructions. See the module documentation.
 #[derive(Clone, Default, PartialEq, Eq, Debug)]
 pub struct StandingInstructions {
-    pub(super) by_name: BTreeMap<String, Instruction>,
+    pub(super) by_name: CowMap<String, Instruction>,
     pub(super) started_through: BusinessDate,
 }
 
@@ -132,7 +132,7 @@ impl StandingInstructions {
 
     /// Returns the selected instructions whose names sort after `name`, in name order.
     pub fn after(&self, name: &str, filter: InstructionFilter) -> impl Iterator<Item = &Instruction> {
-        let existing = self.by_name.range::<str, _>((Bound::Excluded(name), Bound::Unbounded));
+        let existing = self.by_name.range((Bound::Excluded(name.to_owned()), Bound::Unbounded));
         existing.map(|(_, existing)| existing).filter(move |existing| {
             filter == InstructionFilter::All || existing.is_due_on(self.started_through)
         })

@@ -2,13 +2,14 @@
 
 use super::rule::SpendingRule;
 use crate::codec::{AtMost, Field, FieldReader, FieldWriter, Format};
+use crate::cow::{CowMap, CowSet};
 use crate::customer::Customers;
 use crate::customer::spending_change::SpendingChange;
 use crate::error::RestoreError;
 use crate::layout;
 use crate::quantity::{AccountId, AccountSlot, Amount, Timestamp, TransferId};
 use fen_terms::Day;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 /// Maximum number of holds on one account.
 pub const HOLDS_MAX: usize = 100;
@@ -104,21 +105,21 @@ impl AccountRestrictions {
 }
 
 /// The spending rules and holds of all accounts. See the module documentation.
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub struct AccountRestrictionRegister {
-    by_account: BTreeMap<AccountSlot, AccountRestrictions>,
+    by_account: CowMap<AccountSlot, AccountRestrictions>,
     /// The day after each rule's last day, for rules with a remainder to transfer.
-    remainder_payout_dates: BTreeSet<(Day, AccountSlot)>,
+    remainder_payout_dates: CowSet<(Day, AccountSlot)>,
     /// The customer records, which govern all of a customer's accounts.
     pub(crate) customers: Customers,
     /// Value dates up to this day are not accepted.
     pub(crate) periods_closed_through: Option<Day>,
     /// Open reservations that count as spent at a timestamp other than their own; zero means never.
-    pub(crate) spending_timestamps: BTreeMap<TransferId, Timestamp>,
+    pub(crate) spending_timestamps: CowMap<TransferId, Timestamp>,
     /// The remaining balances of ended spending rules that are to be paid to other shards.
     pub(crate) cross_shard_remainders: BTreeMap<TransferId, SpendingRuleRemainderPayment>,
     /// The account and the reference of each hold that was released in full.
-    pub(crate) released_holds: BTreeSet<(AccountSlot, u128)>,
+    pub(crate) released_holds: CowSet<(AccountSlot, u128)>,
 }
 
 impl AccountRestrictionRegister {
@@ -223,7 +224,7 @@ impl AccountRestrictionRegister {
         if reader.has_only_zeros() || !reader.get::<bool>()? {
             return Some(());
         }
-        for restrictions in self.by_account.values_mut() {
+        for restrictions in self.by_account.make_mut().values_mut() {
             restrictions.spending_counted_after = Timestamp::new(reader.u64()?);
         }
         self.customers.read_extensions(reader)?;

@@ -3,22 +3,22 @@
 //!
 //! As in the tables, a link is an index plus one, and zero means none.
 
-use std::collections::BTreeMap;
+use crate::cow::{CowMap, CowVec};
 
 /// The backward links of all lists of parts. See the module documentation.
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub(super) struct ClaimPartBackLinks {
     /// The predecessor of each part, by part index.
-    previous_by_part: Vec<u32>,
+    previous_by_part: CowVec<u32>,
     /// A map from claim index to the link to the claim's last part, for each claim that has a part.
-    last_part_by_claim: BTreeMap<u32, u32>,
+    last_part_by_claim: CowMap<u32, u32>,
 }
 
-fn link_at(links: &[u32], index: u32) -> u32 {
+fn link_at(links: &CowVec<u32>, index: u32) -> u32 {
     usize::try_from(index).ok().and_then(|index| links.get(index)).copied().unwrap_or(0)
 }
 
-fn set_link(links: &mut Vec<u32>, index: u32, link: u32) {
+fn set_link(links: &mut CowVec<u32>, index: u32, link: u32) {
     let index = usize::try_from(index).unwrap_or(usize::MAX);
     if index >= links.len() {
         links.resize(index.saturating_add(1), 0);

@@ -13,6 +13,7 @@ use super::tables::{
 };
 use crate::behaviour::Behaviour;
 use crate::codec::{FieldReader, FieldWriter};
+use crate::cow::{CowMap, CowSet};
 use crate::error::RestoreError;
 use crate::index::{to_u32, to_usize};
 use crate::pages::{AnyTieredTable, PageCopy};
@@ -25,7 +26,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use zerocopy::IntoBytes;
 
 /// The register of receivables. See the module documentation.
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub struct Receivables {
     pub(super) claims: ClaimTable,
     claim_parts: ClaimPartTable,
@@ -33,16 +34,16 @@ pub struct Receivables {
     guarantors: LiableAssignorTable,
     /// The index, plus one, of the head of the free list of parts, which is linked through `next_part_link`.
     free_part_list_head: u32,
-    pub(super) by_id: BTreeMap<u128, u32>,
-    pub(super) assignments_by_id: BTreeMap<u128, u32>,
+    pub(super) by_id: CowMap<u128, u32>,
+    pub(super) assignments_by_id: CowMap<u128, u32>,
     /// The claims that each account owes or has held a part of.
-    pub(super) by_account: BTreeSet<(AccountId, u32)>,
+    pub(super) by_account: CowSet<(AccountId, u32)>,
     /// The schedule of payments, as pairs of `next_processing_day` and claim index.
-    day_end_schedule: BTreeSet<(i32, u32)>,
+    day_end_schedule: CowSet<(i32, u32)>,
     assignments_in_flight: BTreeSet<u32>,
-    guarantor_indices: BTreeMap<(AccountId, u32), u32>,
+    guarantor_indices: CowMap<(AccountId, u32), u32>,
     /// The indices of each holder's parts of a claim, oldest first.
-    parts_by_holder: BTreeMap<(u32, AccountId), Vec<u32>>,
+    parts_by_holder: CowMap<(u32, AccountId), Vec<u32>>,
     back_links: ClaimPartBackLinks,
     /// The discount income that the bank's accounts earn on the parts that they bought.
     pub(crate) discount_income: BTreeMap<AccountId, EarnedDiscounts>,

@@ -51,7 +51,7 @@ pub(crate) enum RetirementSweepStage {
 }
 
 /// A book's checkpoint, and the progress of retiring records to it.
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub(crate) struct RecordRetirementState {
     pub(crate) checkpoint_pages: Option<Arc<CachedPageSource>>,
     /// `None` unless a sweep is running, which requires the checkpoint of the last freeze.

@@ -112,7 +112,7 @@ impl BulkLoader {
         *len += 1;
         if len.is_multiple_of(PARTITION_BUFFER_ENTRIES) {
             let end = partition * self.buckets_per_partition + *len;
-            self.index.entries[end - PARTITION_BUFFER_ENTRIES..end].copy_from_slice(staged);
+            self.index.entries.make_mut()[end - PARTITION_BUFFER_ENTRIES..end].copy_from_slice(staged);
         }
     }
 
@@ -142,7 +142,7 @@ impl BulkLoader {
             return UnplacedEntries::default();
         }
         let (buckets, shift) = (self.buckets_per_partition, u32::BITS - self.index.bucket_count_log2);
-        let partitions = self.index.entries.chunks_exact_mut(buckets).zip(&self.partition_lengths);
+        let partitions = self.index.entries.make_mut().chunks_exact_mut(buckets).zip(&self.partition_lengths);
         for ((partition, len), staged) in partitions.zip(&self.partition_buffers) {
             let count = len % PARTITION_BUFFER_ENTRIES;
             partition[len - count..*len].copy_from_slice(&staged[..count]);
@@ -150,9 +150,9 @@ impl BulkLoader {
         let arrange =
             |table: &mut [u64], lengths: &[usize]| arrange_partitions(table, lengths, shift, repeated_hashes);
         if self.partition_lengths.iter().sum::<usize>() < THREADED_ENTRIES_MIN {
-            return arrange(&mut self.index.entries, &self.partition_lengths);
+            return arrange(self.index.entries.make_mut(), &self.partition_lengths);
         }
-        let (lower, upper) = self.index.entries.split_at_mut(buckets * PARTITION_COUNT / 2);
+        let (lower, upper) = self.index.entries.make_mut().split_at_mut(buckets * PARTITION_COUNT / 2);
         let (lower_lens, upper_lens) = self.partition_lengths.split_at(PARTITION_COUNT / 2);
         thread::scope(|scope| {
             let upper = scope.spawn(|| arrange(upper, upper_lens));

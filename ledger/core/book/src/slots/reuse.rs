@@ -24,7 +24,7 @@ pub struct StoredIndex<'a> {
 impl SlotIndex {
     /// Returns the index in its stored form.
     pub(crate) fn as_stored(&self) -> StoredIndex<'_> {
-        StoredIndex { buckets: Cow::Borrowed(&self.entries), duplicate_hash_entries: Vec::new() }
+        StoredIndex { buckets: self.entries.to_slice(), duplicate_hash_entries: Vec::new() }
     }
 
     /// Iterates over the hashes and slots, in no particular order.
@@ -38,7 +38,7 @@ impl LoadedIndex {
     pub(crate) fn into_stored(self) -> StoredIndex<'static> {
         let duplicate_hash_entries =
             self.duplicate_hash_entries.into_iter().map(|(hash, slot)| pack_entry(hash, slot)).collect();
-        StoredIndex { buckets: Cow::Owned(self.index.entries), duplicate_hash_entries }
+        StoredIndex { buckets: Cow::Owned(self.index.entries.into_vec()), duplicate_hash_entries }
     }
 }
 
@@ -88,8 +88,10 @@ impl IndexReconciler {
             .iter()
             .map(|entry| (entry_hash(*entry), entry_slot(*entry)))
             .collect();
-        let stored_index =
-            LoadedIndex { index: SlotIndex { entries, bucket_count_log2, len }, duplicate_hash_entries };
+        let stored_index = LoadedIndex {
+            index: SlotIndex { entries: entries.into(), bucket_count_log2, len },
+            duplicate_hash_entries,
+        };
         Some(Self {
             stored_index,
             unverified_checksums,
@@ -214,7 +216,7 @@ mod tests {
         let address = stored.buckets.as_ptr();
         let mut reconciler = IndexReconciler::from_stored(stored).unwrap();
         reconciler.extend(&required);
-        assert_eq!(reconciler.finish(DuplicateHashPolicy::Insert).index.entries.as_ptr(), address);
+        assert_eq!(reconciler.finish(DuplicateHashPolicy::Insert).index.entries.to_slice().as_ptr(), address);
     }
 
     #[test]

@@ -96,8 +96,8 @@ impl FieldWriter {
     }
 
     /// Writes a map whose entries have no encoding of their own, in key order.
-    pub fn map<K, V>(&mut self, map: &BTreeMap<K, V>, mut write: impl FnMut(&mut Self, (&K, &V))) {
-        self.put(&map.len());
+    pub fn map<M: IntoIterator + Copy>(&mut self, map: M, mut write: impl FnMut(&mut Self, M::Item)) {
+        self.put(&map.into_iter().count());
         for entry in map {
             write(self, entry);
         }
@@ -139,17 +139,17 @@ impl<'a> FieldReader<'a> {
     }
 
     /// Reads what [`FieldWriter::map`] wrote.
-    pub fn map<K: Ord, V>(
+    pub fn map<M: From<BTreeMap<K, V>>, K: Ord, V>(
         &mut self,
         mut read: impl FnMut(&mut Self) -> Option<(K, V)>,
-    ) -> Option<BTreeMap<K, V>> {
+    ) -> Option<M> {
         // `collect` would compile a sort for each type of map.
         let mut map = BTreeMap::new();
         for _ in 0..self.u32()? {
             let (key, value) = read(self)?;
             map.insert(key, value);
         }
-        Some(map)
+        Some(map.into())
     }
 }
 

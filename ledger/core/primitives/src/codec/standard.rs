@@ -106,7 +106,7 @@ impl<K: Field + Ord, V: Field> Field for BTreeMap<K, V> {
     }
 
     fn read(reader: &mut FieldReader<'_>) -> Option<Self> {
-        reader.map(FieldReader::get)
+        reader.map(FieldReader::get::<(K, V)>)
     }
 }
 

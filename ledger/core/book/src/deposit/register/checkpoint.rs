@@ -178,7 +178,7 @@ impl Deposits {
         }
         if !deposits.product_versions.is_empty() {
             deposits.specified_value_date =
-                reader.map(|reader| Some((reader.get()?, reader.get::<Day>()?.number())))?;
+                reader.map(|reader| Some((reader.get::<(u32, u128)>()?, reader.get::<Day>()?.number())))?;
             deposits.read_extensions(&mut reader, value_days)?;
         }
         let versions = deposits.product_versions.len();

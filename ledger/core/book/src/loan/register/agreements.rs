@@ -8,15 +8,16 @@
 use super::blobs::BlobStore;
 use crate::behaviour::Behaviour;
 use crate::codec::{FieldReader, FieldWriter};
+use crate::cow::{CowMap, CowVec};
 use fen_loans::compact::CompactLoanTerms;
 use fen_loans::contract::Contract;
 use fen_loans::product::{Product, ProductId, SpecifiedTerms};
-use std::collections::BTreeMap;
 
 /// The number of recent agreements that are scanned before the index is consulted.
 const RECENT_AGREEMENTS_SCANNED_MAX: usize = 16;
 
 /// A product version with the terms that a loan specifies itself, and the resulting contract.
+#[derive(Clone)]
 pub(crate) struct LoanAgreement {
     /// The product id.
     pub(crate) product_id: ProductId,
@@ -31,10 +32,10 @@ pub(crate) struct LoanAgreement {
 }
 
 /// The table of interned agreements. See the module documentation.
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub(crate) struct InternedLoanAgreements {
-    agreements: Vec<LoanAgreement>,
-    number_by_encoding: BTreeMap<Vec<u8>, u32>,
+    agreements: CowVec<LoanAgreement>,
+    number_by_encoding: CowMap<Vec<u8>, u32>,
     /// The most recently used agreements, unordered. Loans tend to arrive in runs of a few kinds.
     recently_used: Vec<u32>,
     pub(crate) blobs: BlobStore,

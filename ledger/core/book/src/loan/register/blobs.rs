@@ -21,7 +21,7 @@ pub(crate) struct BlobBlock([u8; BLOB_BLOCK_BYTES]);
 pub(crate) type BlobBlockTable = TieredTable<BlobBlock, { per_page::<BlobBlock>() }>;
 
 /// An append-only blob store. See the module documentation.
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub(crate) struct BlobStore {
     pub(crate) blocks: BlobBlockTable,
 }

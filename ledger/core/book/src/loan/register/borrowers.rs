@@ -24,6 +24,7 @@ impl BorrowerKey {
 }
 
 /// The per-borrower lists of open loans. See the module documentation.
+#[derive(Clone)]
 pub(crate) struct OpenLoansByBorrower {
     /// The first loan of each borrower's list.
     first_loan_by_borrower: SlotIndex,

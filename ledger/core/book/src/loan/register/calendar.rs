@@ -6,11 +6,11 @@
 //! loans are processed in slot order, so neither a restart nor the chunk size changes the order.
 
 use super::LoanSlot;
+use crate::cow::CowMap;
 use fen_terms::Day;
-use std::collections::BTreeMap;
 
 /// The loans scheduled for one day.
-#[derive(Default)]
+#[derive(Clone, Default)]
 struct LoansScheduledForDay {
     /// The day's scheduled loans that day-end has not taken yet.
     slots: Vec<LoanSlot>,
@@ -19,9 +19,9 @@ struct LoansScheduledForDay {
 }
 
 /// The day-end processing schedule of loans. See the module documentation.
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub(crate) struct LoanDayEndSchedule {
-    days: BTreeMap<Day, LoansScheduledForDay>,
+    days: CowMap<Day, LoansScheduledForDay>,
 }
 
 impl LoanDayEndSchedule {
@@ -36,9 +36,8 @@ impl LoanDayEndSchedule {
     /// record.
     pub(crate) fn first_day(&mut self, next_processing_day: impl Fn(LoanSlot) -> Option<Day>) -> Option<Day> {
         loop {
-            let mut entry = self.days.first_entry()?;
-            let day = *entry.key();
-            let bucket = entry.get_mut();
+            let day = *self.days.keys().next()?;
+            let bucket = self.days.get_mut(&day)?;
             bucket.ensure_sorted();
             while bucket.slots.last().is_some_and(|slot| next_processing_day(*slot) != Some(day)) {
                 bucket.slots.pop();
@@ -46,7 +45,7 @@ impl LoanDayEndSchedule {
             if !bucket.slots.is_empty() {
                 return Some(day);
             }
-            entry.remove();
+            self.days.remove(&day);
         }
     }
 

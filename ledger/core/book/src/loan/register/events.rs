@@ -18,6 +18,7 @@ use std::borrow::Cow;
 use std::sync::Arc;
 
 /// The table of accepted loan commands. See the module documentation.
+#[derive(Clone)]
 pub(crate) struct LoanEventStore {
     pub(crate) table: EventTable,
     pub(crate) blobs: BlobStore,

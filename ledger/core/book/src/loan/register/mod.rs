@@ -36,6 +36,7 @@ pub(crate) use snapshot::{LoanTableRecordCounts, LoanTables};
 use super::order::{LoanAction, LoanId, LoanOperation, Opening, event_kind};
 use crate::accounts::Accounts;
 use crate::behaviour::Behaviour;
+use crate::cow::{CowMap, CowSet};
 use crate::home::customer_id_of;
 use crate::index::to_usize;
 use crate::packed::PackedIndex;
@@ -48,12 +49,12 @@ use fen_loans::money::Money;
 use fen_loans::record::Loan;
 use fen_terms::Day;
 use std::borrow::Cow;
-use std::collections::{BTreeMap, BTreeSet};
 
 /// The index of a loan's record. Slots are dense and in order of creation.
 pub(crate) type LoanSlot = u32;
 
 /// The storage of all loans in a book. See the module documentation.
+#[derive(Clone)]
 pub(crate) struct LoanRegister {
     pub(crate) records: LoanTable,
     pub(crate) origination_records: OriginationTable,
@@ -62,9 +63,9 @@ pub(crate) struct LoanRegister {
     pub(crate) day_end_schedule: LoanDayEndSchedule,
     pub(crate) open_loans_by_borrower: OpenLoansByBorrower,
     /// The loans without a compact state.
-    pub(crate) expanded_loans: BTreeMap<LoanSlot, Loan>,
+    pub(crate) expanded_loans: CowMap<LoanSlot, Loan>,
     /// Unsettled loans by borrower. See [`unsettled`].
-    residual_balance_loans: BTreeSet<(u128, LoanSlot)>,
+    residual_balance_loans: CowSet<(u128, LoanSlot)>,
     /// The slot of the current day-end loan. `find_slot` checks it first, to avoid a cache miss in the id index.
     pub(crate) current_day_end_slot: Option<LoanSlot>,
     index: SlotIndex,
@@ -80,8 +81,8 @@ impl Default for LoanRegister {
             agreements: InternedLoanAgreements::default(),
             day_end_schedule: LoanDayEndSchedule::default(),
             open_loans_by_borrower: OpenLoansByBorrower::default(),
-            expanded_loans: BTreeMap::new(),
-            residual_balance_loans: BTreeSet::new(),
+            expanded_loans: CowMap::default(),
+            residual_balance_loans: CowSet::default(),
             current_day_end_slot: None,
             index: SlotIndex::with_capacity(0),
             packed_index: PackedIndex::default(),

@@ -72,7 +72,7 @@ impl Book {
 
     /// Returns the ids of all takings loans in ascending order, including those that have moved to another shard.
     pub fn takings_loan_ids(&self) -> impl ExactSizeIterator<Item = LoanId> {
-        self.microfinance.takings_loans_by_id.keys().copied()
+        self.microfinance.takings_loans_by_id.keys().copied().collect::<Vec<_>>().into_iter()
     }
 
     /// Returns a takings loan's balances and classification, unless the loan has moved to another shard.

@@ -1,0 +1,100 @@
+//! Previews a command: runs the ordinary [`Book::apply`] on a clone of the book, and reports the effects.
+//!
+//! No operation has preview code of its own, so a preview cannot differ from the execution. The book is only borrowed,
+//! so a preview cannot change it.
+//!
+//! **Cost.** The clone shares the book's tables and indexes (see `cow`), and copies the pages and entries that the
+//! command writes. It also copies the products and the open chunk of the journal, which is at most 14 MiB.
+
+use crate::agreement::command::AgreementCommand;
+use crate::loan::command::LoanCommand;
+use crate::loan::order::{LoanId, LoanOperation};
+use crate::loan::view::LoanView;
+use crate::{Account, AccountId, Book, Command, Prefetch, RecordNumber, Reply, Timestamp, Transfer};
+use std::collections::BTreeSet;
+
+/// What a command would do if it were executed now. `L` is the form of the loans.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct Preview<L = LoanView> {
+    /// The reply that the command would get.
+    pub reply: Reply,
+    /// The transfers that it would record, in order.
+    pub postings: Vec<Transfer>,
+    /// The accounts that it would open, change or post to, as they would be afterwards, in the order of their ids.
+    pub accounts: Vec<Account>,
+    /// The loans of its events, as they would be afterwards, in the order of their ids.
+    pub loans: Vec<L>,
+}
+
+/// Returns a loan of a book in the form that the caller of a preview wants.
+pub type ReadLoan<L> = fn(&Book, LoanId) -> Option<L>;
+
+impl Book {
+    /// Applies a command to this book, which must be a clone that is made for the purpose, and returns the effects. The
+    /// command's timestamps end at `now`, or as soon after it as the book's clock allows.
+    ///
+    /// # Panics
+    /// Panics like [`Book::apply`].
+    pub fn into_preview<L>(
+        mut self,
+        command: &Command<'_>,
+        now: Timestamp,
+        prefetch: &Prefetch,
+        read_loan: ReadLoan<L>,
+    ) -> Preview<L> {
+        let count = u64::try_from(self.timestamp_count(command)).unwrap_or(u64::MAX);
+        let start = now.get().saturating_sub(count).max(self.clock.get());
+        // The reservations that time has ended are no effect of the command.
+        self.apply(&Command::Pulse, Timestamp::new(start), prefetch);
+        let first = self.journal_tail.next_number().get();
+        let reply = self.apply(command, Timestamp::new(start.saturating_add(count)), prefetch);
+        let numbers = (first..self.journal_tail.next_number().get()).map(RecordNumber::new);
+        let records = numbers.filter_map(|number| self.tail_record(number).copied());
+        let postings: Vec<Transfer> = records.filter(Transfer::is_money_transfer).collect();
+
+        let (mut account_ids, loan_events) = named_accounts_and_loan_events(command);
+        account_ids.extend(postings.iter().flat_map(|one| [one.debit_account_id, one.credit_account_id]));
+        // A waiver or a reversal may name only the event that it refers to.
+        let loan_of = |event: &LoanOperation| {
+            Some(event.loan_id).filter(|id| *id != 0).or_else(|| self.loans.loan_of_event(event.id))
+        };
+        let loan_ids: BTreeSet<_> = loan_events.iter().filter_map(loan_of).collect();
+        Preview {
+            reply,
+            postings,
+            accounts: account_ids.into_iter().filter_map(|id| self.account(id)).collect(),
+            loans: loan_ids.into_iter().filter_map(|id| read_loan(&self, id)).collect(),
+        }
+    }
+}
+
+/// Returns the accounts that a command can change without a posting, and its loan events.
+fn named_accounts_and_loan_events(command: &Command<'_>) -> (BTreeSet<AccountId>, Vec<LoanOperation>) {
+    let (mut accounts, mut loan_events) = (BTreeSet::new(), Vec::new());
+    match command {
+        Command::CreateAccounts(events) => accounts.extend(events.iter().map(|account| account.id)),
+        Command::OpenAccounts(events) => accounts.extend(events.iter().map(|opening| opening.account.id)),
+        Command::SetLimits(events) => accounts.extend(events.iter().map(|change| change.account_id)),
+        Command::Loans(body) => {
+            if let Ok(LoanCommand::Orders(events)) = LoanCommand::decode(body) {
+                loan_events = events;
+            }
+        }
+        Command::Agreements(body) => match AgreementCommand::decode(body) {
+            Ok(AgreementCommand::Orders(events)) => {
+                accounts.extend(events.iter().map(|event| event.account_id));
+            }
+            Ok(AgreementCommand::Lend(loans)) => loan_events.extend(loans.into_iter().map(|loan| loan.order)),
+            Ok(AgreementCommand::PutProduct(_)) | Err(_) => {}
+        },
+        Command::CreateTransfers(_)
+        | Command::CreateTransfersWithBalances(_)
+        | Command::EndChains(_)
+        | Command::Batch(_)
+        | Command::Behave(_)
+        | Command::Caller(_)
+        | Command::Unreadable { .. }
+        | Command::Pulse => {}
+    }
+    (accounts, loan_events)
+}
