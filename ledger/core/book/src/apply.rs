@@ -1,10 +1,11 @@
 //! Applies commands from the log to the book. This module dispatches each command to its handler.
 //!
 //! The path of one transfer: [`Book::apply`] expires overdue pending transfers, assigns the event its
-//! timestamp and its position in a chain (`command_batch`), plans it against a view of the book (`plan`), and
-//! posts the plan (`post`).
+//! timestamp and its position in a chain (`payment/batch`), plans it against a view of the book (`payment/plan`),
+//! and posts the plan (`payment/post`).
 //!
-//! Loan commands and day-end are in `loans`. Account agreements are dispatched by `agreements`.
+//! Loan commands and day-end are in `loan/apply`. Operations on an account's agreements are dispatched by
+//! `agreement/apply.rs`.
 
 use crate::Book;
 use crate::account_opening::open::AccountOpeningBatch;

@@ -130,7 +130,7 @@ impl Book {
     }
 
     /// Allows the next command's transfers to be steps of cross-shard payments, as built by
-    /// [`clearing`](crate::payment::clearing). Called by a log owner that has this information.
+    /// [`clearing`](crate::clearing). Called by a log owner that has this information.
     pub fn allow_cross_shard_steps(&mut self) {
         self.is_cross_shard_command = true;
     }

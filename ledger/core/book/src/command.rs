@@ -49,7 +49,7 @@ pub enum Command<'a> {
     /// Activates a behaviour version; see [`Behaviour`]. The reply is [`Reply::Done`].
     Behave(&'a Behaviour),
     /// Names the caller of the following commands, to be recorded in history; see
-    /// [`callers`](crate::history::callers). The reply is [`Reply::Done`].
+    /// [`callers`](crate::callers). The reply is [`Reply::Done`].
     Caller(&'a str),
     /// An entry of a known kind with a malformed body. It has no effect. Current releases never append such a
     /// command to the log, but 0.1.0 did. The reply is [`Reply::Done`].

@@ -5,21 +5,26 @@
 //! pure functions in advance. Debits equal credits in every ledger after every command. Records that have left
 //! memory are read back, unchanged, through a trait that the owner implements: see [`retirement`].
 //!
-//! **Layers**, from top to bottom. A module imports only from lower layers.
+//! **Subjects.** Each subject has its state, its rules and its queries in one module, and implements them as
+//! methods of [`Book`]. A rule first plans, which only reads and may reject, and then posts, which cannot fail.
+//! Rules that only the replay of an old log uses are in the subject's `legacy` module. The upper rows of this table build on the
+//! lower ones.
 //!
 //! | modules | responsibility |
 //! |---|---|
-//! | `apply` | dispatches each log command to its handler; [`read`], [`snapshot`] and `shard_split` are in the same layer |
-//! | `command_batch`, `history` | a command's timestamps and linked chains; non-money records |
-//! | `post`, `plan` | the write phase, which cannot reject; the read phase, which may |
-//! | [`book`], [`prefetch`], [`command`], [`operations`] | the complete state; data that storage prefetched for a command; the commands; the table of write operations |
-//! | [`loan`], [`deposit`], [`purpose`], [`customer`], [`receivables`], [`decision`], [`payment_files`], [`accounts`], [`pendings`], [`tail`] | the rules and state of each domain |
-//! | [`account`], [`transfer`], [`status`], [`quantity`] and others | types and constants |
+//! | `apply`, [`read`], [`snapshot`], `shard_split` | the whole book: command dispatch, queries, checkpoints, splitting |
+//! | [`command`], `history`, [`operations`] | the log's commands; their non-money records; the table of write operations |
+//! | `remote_security`, [`agreement`] | messages about loan security between shards; the command that carries the operations of the next row |
+//! | [`collections`], [`microfinance`], [`decision`], [`deposit`], [`receivables`], [`payment_files`] | debt collection; takings loans and security; credit decisions; interest-bearing accounts; claims; files and standing instructions |
+//! | [`loan`] | the loan register, loan operations and day-end, on the calculations of [`fen_loans`] |
+//! | `account_opening`, `payment` | opening accounts; transfers, reservations and reversals |
+//! | [`purpose`], [`customer`] | spending rules and holds; customer records and limits |
+//! | [`accounts`], [`journal`], [`prefetch`], [`status`], [`pages`] and others | the tables, records and statuses that all subjects share |
 
 #![deny(clippy::arithmetic_side_effects, clippy::as_conversions, clippy::float_arithmetic)]
 #![allow(
     clippy::inline_always,
-    reason = "`command_batch/payment_steps.rs` relies on the rules being compiled for constant flags"
+    reason = "`payment/batch/payment_steps.rs` relies on the rules being compiled for constant flags"
 )]
 
 #[cfg(target_endian = "big")]

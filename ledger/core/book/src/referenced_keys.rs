@@ -2,8 +2,7 @@
 
 use crate::Book;
 use crate::account::{Account, AccountFlags};
-use crate::agreement::command::AgreementAction;
-use crate::agreement::command::AgreementCommand;
+use crate::agreement::command::{AgreementAction, AgreementCommand};
 use crate::command::Command;
 use crate::loan::command::LoanCommand;
 use crate::outcome::EVENTS_MAX;

@@ -49,13 +49,13 @@ impl TransferFlags {
     pub const IMPORTED: Self = Self(1 << 8);
     /// Only in the journal and on unrecorded reservations: the payee is on another shard. `pending_id` holds
     /// the payee's account, and a clearing account takes its place on this shard; see
-    /// [`clearing`](crate::payment::clearing).
+    /// [`clearing`](crate::clearing).
     pub const TO_OTHER_SHARD: Self = Self(1 << 9);
     /// Only in the journal: the payer is on another shard.
     pub const FROM_OTHER_SHARD: Self = Self(1 << 10);
     /// Both cross-shard flags.
     pub const CROSS_SHARD: Self = Self(Self::TO_OTHER_SHARD.0 | Self::FROM_OTHER_SHARD.0);
-    /// Only in the journal: the record is part of a [non-money record](crate::history::non_money), not a transfer.
+    /// Only in the journal: the record is part of a [non-money record](crate::non_money), not a transfer.
     pub const NON_MONEY: Self = Self(1 << 13);
     /// Only in the journal: the record marks a permanently rejected id and is not a transfer.
     pub const BURNED: Self = Self(1 << 14);

@@ -4,19 +4,17 @@
 //! second bit indicates that fields of later releases follow: a bit mask of the fields present, then those
 //! fields in bit order. A product that uses none of them keeps its original encoding.
 
-use crate::allocation::{ALLOCATION_TARGET_COUNT, Allocation, AllocationTarget};
-use crate::allocation::{Direction, InAdvance};
-use crate::classes::Class;
-use crate::classes::{Classes, ProbationPolicy};
+use crate::allocation::{ALLOCATION_TARGET_COUNT, Allocation, AllocationTarget, Direction, InAdvance};
+use crate::classes::{Class, Classes, ProbationPolicy};
 use crate::contract::{DownPaymentFrom, InterestOn, Prepayment, SettlementDay};
 use crate::event::{ChargeKind, WaivedDebtKind};
 use crate::fees::{FeeRule, Fees, LateFee};
-use crate::holidays::Roll;
-use crate::holidays::{HOLIDAYS_MAX, Holidays, WEEKDAYS};
+use crate::holidays::{HOLIDAYS_MAX, Holidays, Roll, WEEKDAYS};
 use crate::money::Money;
 use crate::pricing::{FloatingRate, ProductPricingRules, Repricing};
-use crate::product::{Band, FUNDERS_MAX, Funder, LendingLimits, Product, REGIONS_MAX};
-use crate::product::{LineKind, SpecifiedTerms};
+use crate::product::{
+    Band, FUNDERS_MAX, Funder, LendingLimits, LineKind, Product, REGIONS_MAX, SpecifiedTerms,
+};
 use crate::subsidy::{Compensation, Subsidy};
 use fen_primitives::codec::{AtMost, Field, FieldReader, FieldWriter, Format};
 use fen_primitives::layout;

@@ -253,7 +253,7 @@ const ROLE_PAIRS_V5: [(Role, Role); 4] = [
 
 /// Writes the transfers that effect a change, deterministically, so that every replica posts equal changes
 /// identically. Offsetting changes in a pair of roles get a transfer of their own. Those transfers come last,
-/// after the remaining amounts, which are matched by [`match_legs_in_role_order`].
+/// after the remaining amounts, which are matched in role order.
 ///
 /// # Panics
 /// Panics if debits and credits differ.

@@ -18,7 +18,7 @@
 //! the audit recalculates them. An entry whose sums are zero is removed. Loans that are non-accrual, written
 //! off, sold or settled are in no entry. Amounts are below 2^80, ticks below 2^27 and loans fewer than 2^32,
 //! so no sum overflows 128 bits. **Out of scope.** Penalty interest and late fees, which are charged daily
-//! and are part of the positions. Tested in `tests/compact.rs` (compact states against the fold) and
+//! and are part of the positions. Tested in the book's `tests/compact.rs` (compact states against the fold) and
 //! `tests/loan_model` (against a day-by-day model).
 
 use crate::contract::InterestOn;

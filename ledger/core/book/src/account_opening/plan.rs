@@ -4,8 +4,7 @@ use crate::account::{Account, AccountFlags};
 use crate::account_opening::AccountOpening;
 use crate::bank_ids::Originator;
 use crate::outcome::TimestampedStatus;
-use crate::payment::plan::PlanningView;
-use crate::payment::plan::{AccountPlan, AccountRejection, TransferRequest, reject};
+use crate::payment::plan::{AccountPlan, AccountRejection, PlanningView, TransferRequest, reject};
 use crate::quantity::{AccountSlot, Amount, Timestamp};
 use crate::status::{CreateAccountStatus as Status, CreateTransferStatus};
 

@@ -6,10 +6,9 @@ use super::measures::{
     CollectionCaseRecord, CountAndAmountTally, Measure, MonthlyLoanTotals, ReportingMonth,
     TakingsLoanCaseRecord,
 };
-use super::order::Label;
-use super::order::{CollectionAction, CollectionCaseOperation, is_valid_label};
+use super::order::{CollectionAction, CollectionCaseOperation, Label, is_valid_label};
 use crate::behaviour::Behaviour;
-use crate::codec::{Field, FieldReader, FieldWriter};
+use crate::codec::{Field, FieldReader, FieldWriter, Format};
 use crate::cow::{CowMap, CowSet};
 use crate::error::RestoreError;
 use crate::index::to_usize;

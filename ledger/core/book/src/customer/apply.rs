@@ -3,8 +3,7 @@
 use crate::Book;
 use crate::account::AccountFlags;
 use crate::customer::{Customer, CustomerRecord, CustomerState};
-use crate::home::customer_id_of;
-use crate::home::{Home, home};
+use crate::home::{Home, customer_id_of, home};
 use crate::quantity::{AccountId, AccountSlot};
 use crate::status::agreement::AgreementStatus as Status;
 

@@ -1,4 +1,4 @@
-//! Identifies the task at which a day-end failed. See `apply/quarantine.rs`.
+//! Identifies the task at which a day-end failed. See `quarantine.rs`.
 
 mod quarantine;
 

@@ -1,8 +1,7 @@
 //! This module defines the types that make up a credit decision as it is stored in the log.
 
-use super::Hash;
-use super::SIGNED_FEATURE_SOURCES_MAX;
 use super::score::{Score, ScoreScale};
+use super::{Hash, SIGNED_FEATURE_SOURCES_MAX};
 use crate::codec::AtMost;
 use crate::layout;
 use crate::quantity::{Amount, LedgerCode};

@@ -1,4 +1,4 @@
-//! Records the caller of each command in history. A [non-money record](crate::history::non_money) precedes a command's
+//! Records the caller of each command in history. A [non-money record](crate::non_money) precedes a command's
 //! records whenever the caller changes, and is repeated after [`CALLER_RECORD_INTERVAL`] records so that a
 //! reader finds one near every record.
 //!

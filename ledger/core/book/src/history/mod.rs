@@ -1,4 +1,4 @@
-//! Writes history other than transfers: [non-money records](crate::history::non_money) of applied commands and their
+//! Writes history other than transfers: [non-money records](crate::non_money) of applied commands and their
 //! callers.
 
 pub mod callers;

@@ -1,5 +1,5 @@
 //! Records the caller of each command in the journal, ahead of the command's records. See
-//! [`callers`](crate::history::callers).
+//! [`callers`](crate::callers).
 
 use crate::Book;
 use crate::behaviour::Behaviour;

@@ -4,7 +4,7 @@
 //! burned ids ([`TransferFlags::BURNED`](crate::TransferFlags::BURNED): `id` and a timestamp, all other
 //! fields zero), expiries ([`TransferFlags::EXPIRY`](crate::TransferFlags::EXPIRY): `pending_id` set to the
 //! pending transfer's id, that transfer's accounts, amount, ledger and code, and `id` zero), and [non-money
-//! records](crate::history::non_money) for commands that move no money. Timestamps never decrease, and transfer
+//! records](crate::non_money) for commands that move no money. Timestamps never decrease, and transfer
 //! timestamps strictly increase.
 //!
 //! The journal is split into chunks of exactly [`CHUNK_RECORDS`], so all replicas have identical boundaries.

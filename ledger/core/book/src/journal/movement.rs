@@ -1,5 +1,5 @@
 //! The effect of a journal record on the balances of its two accounts, derived from the record alone. Used to
-//! traverse history. It matches what a plan posts (`plan/mod.rs`).
+//! traverse history. It matches what a plan posts (`payment/plan/mod.rs`).
 
 use crate::account::Balances;
 use crate::quantity::Amount;

@@ -11,8 +11,9 @@
 //! Limits: 12 bytes per day in the checkpoint. Tested here and by the ledger's statement tests.
 
 use crate::quantity::{BusinessDate, NANOSECONDS_PER_SECOND, Timestamp};
-use crate::transfer::is_cross_shard_day_end_payment;
-use crate::transfer::{BACKDATED_ENTRY_CODE, BACKDATED_ENTRY_USER_DATA_MARKER, Transfer};
+use crate::transfer::{
+    BACKDATED_ENTRY_CODE, BACKDATED_ENTRY_USER_DATA_MARKER, Transfer, is_cross_shard_day_end_payment,
+};
 use fen_terms::Day;
 
 const NANOSECONDS_PER_DAY: u64 = NANOSECONDS_PER_SECOND.saturating_mul(86_400);

@@ -4,8 +4,7 @@
 //! is preceded by a presence byte. The encoding is canonical, with no unused bits and no trailing bytes.
 
 use super::day_end::{DayEndReply, TIMESTAMPS_PER_CHUNK};
-use super::order::LoanOperation;
-use super::order::read_event_and_reversed_id;
+use super::order::{LoanOperation, read_event_and_reversed_id};
 pub use super::timestamps::TIMESTAMPS_PER_EVENT;
 use crate::codec::{FieldReader, FieldWriter};
 use crate::error::DecodeError;

@@ -2,16 +2,13 @@
 
 use super::bank_days::{BankDays, calendar_day};
 use super::order::{LoanAction, LoanId, LoanOperation, Opening};
-use super::register::BorrowerKey;
-use super::register::{CreditLineState, LoanRecord, LoanRegister, LoanSlot};
+use super::register::{BorrowerKey, CreditLineState, LoanRecord, LoanRegister, LoanSlot};
 use crate::accounts::Accounts;
 use crate::behaviour::Behaviour;
 use crate::cow::CowMap;
 use crate::home::customer_id_of;
 use crate::index::to_usize;
-use crate::quantity::AccountId;
-use crate::quantity::LedgerCode;
-use crate::quantity::{AccountSlot, BusinessDate, Timestamp};
+use crate::quantity::{AccountId, AccountSlot, BusinessDate, LedgerCode, Timestamp};
 use fen_loans::compact::{CompactLoanState, CompactLoanTerms};
 use fen_loans::control::{
     ControlAccountSlots, Position, ROLES, Role, control_account, counterparty_product_and_role,

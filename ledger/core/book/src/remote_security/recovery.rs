@@ -7,7 +7,7 @@
 //! | a group's leader or member | It adopts the latest version of the group that survives. |
 //!
 //! **Limits.** A party pays only from the funds that were recovered, and a party whose account was lost is skipped.
-//! `read/security_differences.rs` detects both.
+//! `differences.rs` detects both.
 
 use super::{message_delivery_operation, request_operation};
 use crate::Book;

@@ -11,7 +11,7 @@
 //! **Invariants.** Position, exposure and next change equal those of the fold, after every event and on every
 //! day. Penalty interest is stored as an integer number of principal-days and rounded once, from their total.
 //! The principal is at most 2^46 minor units. **Not supported, by design.** Any other loan event: such loans
-//! are folded. Tested against the fold, event by event, in `tests/compact.rs`.
+//! are folded. Tested against the fold, event by event, in the book's `tests/compact.rs`.
 
 mod dues;
 mod eligibility;

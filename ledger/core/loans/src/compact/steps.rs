@@ -1,5 +1,5 @@
 //! The two changes that a compact loan undergoes, a repayment and the passing of days, as pure functions of its
-//! state and terms. Day-end can therefore calculate them ahead (`apply/loans/precalculation.rs`).
+//! state and terms. Day-end can therefore calculate them ahead, on a second thread.
 
 use super::position::CompactLoanPosition;
 use super::{CompactLoan, CompactLoanState};

@@ -3,7 +3,7 @@
 //! hundred thousand row by row.
 //!
 //! **Invariant.** The result equals that of advancing the compact state to the same day
-//! ([`CompactLoan`](super::CompactLoan)). This is tested in `tests/compact.rs`, which sums portfolios from
+//! ([`CompactLoan`](super::CompactLoan)). This is tested in the book's `tests/compact.rs`, which sums portfolios from
 //! the folds of all loans.
 
 use super::{CompactLoanState, CompactLoanTerms};

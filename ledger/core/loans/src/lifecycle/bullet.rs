@@ -9,8 +9,7 @@
 
 use crate::contract::{Contract, InterestOn};
 use crate::lifecycle::LoanLifecycle;
-use fen_terms::Grace;
-use fen_terms::{Amortisation, InterestMethod, Period, Share, Span};
+use fen_terms::{Amortisation, Grace, InterestMethod, Period, Share, Span};
 
 /// How a bullet loan's interest is calculated.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]

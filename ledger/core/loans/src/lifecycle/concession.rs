@@ -11,14 +11,9 @@
 use crate::classes::Classes;
 use crate::contract::SettlementDay;
 use crate::event::WaivedDebtKind;
-use crate::lifecycle::LoanEventEffect;
-use crate::lifecycle::LoanLifecycle;
-use crate::money::Component;
-use crate::money::Money;
-use crate::money::Parts;
-use crate::row::ConstantAmount;
-use crate::row::RowKind;
-use crate::row::ScheduleRow;
+use crate::lifecycle::{LoanEventEffect, LoanLifecycle};
+use crate::money::{Component, Money, Parts};
+use crate::row::{ConstantAmount, RowKind, ScheduleRow};
 use crate::status::LoanStatus;
 use fen_terms::Day;
 

@@ -10,8 +10,7 @@
 //! | non-accrual | is earned no faster than the principal is repaid |
 //! | charge-off, write-off | reduces the loss |
 
-use crate::control::Position;
-use crate::control::Role;
+use crate::control::{Position, Role};
 use crate::lifecycle::LoanLifecycle;
 use crate::money::Money;
 use crate::product::Product;

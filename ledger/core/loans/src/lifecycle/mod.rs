@@ -17,7 +17,7 @@
 //! This file has the state and dispatches the events. The rules are in `draw.rs`, `pay.rs`, `settlement.rs`,
 //! `charges.rs`, `overpayment.rs`, `reschedule.rs`, `restructure.rs` and `losses.rs`.
 //!
-//! Tested against published scenarios of other engines in `tests/published_scenarios`.
+//! Tested against published scenarios of other engines in the book's `tests/published_scenarios`.
 
 mod advance;
 mod amendment;
@@ -222,7 +222,7 @@ pub struct LoanLifecycle<'a> {
     pub(crate) subsidises_by_day: bool,
     /// Whether a charge-off has frozen the schedule, so that late payments do not lower its interest.
     pub(crate) is_schedule_frozen: bool,
-    /// The subsidised fraction of each row's `interest_settled`, by row key. See `subsidy/fraction.rs`.
+    /// The subsidised fraction of each row's `interest_settled`, by row key. See `subsidy_fraction.rs`.
     pub(crate) frozen_interest_subsidy_fractions: BTreeMap<u32, BigRational>,
     /// The loan's highest days past due while a row's interest was unpaid, by row key. See `suspense.rs`.
     pub(crate) interest_days_past_due_max: BTreeMap<u32, u32>,

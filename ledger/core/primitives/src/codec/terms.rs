@@ -2,11 +2,9 @@
 
 use super::{Field, FieldReader, FieldWriter};
 use crate::layout;
-use fen_terms::Clock;
-use fen_terms::TickRate;
 use fen_terms::{
-    Accrual, Amortisation, Day, DayCount, FlatBase, Grace, InterestMethod, LaterDraws, Money, Percent,
-    Period, PeriodUnit, Rate, RateBasis, Rounding, RoundingMode,
+    Accrual, Amortisation, Clock, Day, DayCount, FlatBase, Grace, InterestMethod, LaterDraws, Money, Percent,
+    Period, PeriodUnit, Rate, RateBasis, Rounding, RoundingMode, TickRate,
 };
 
 layout!(numbered Accrual, Amortisation, Day, DayCount, FlatBase, InterestMethod, LaterDraws);

@@ -33,8 +33,7 @@ use crate::payment::reversal::returned_payment;
 use crate::prefetch::Prefetch;
 use crate::quantity::{AccountId, Timestamp, TransferId};
 use crate::status::agreement::AgreementStatus as Status;
-use crate::transfer::is_cross_shard_day_end_payment;
-use crate::transfer::{Transfer, TransferFlags};
+use crate::transfer::{Transfer, TransferFlags, is_cross_shard_day_end_payment};
 use fen_deposits::{
     BalanceRule, Compounding, Deposit, DepositStatus, DepositTerms, InterestPosting, Movement, PostingKind,
     RateChange, postings_withdrawing_interest_first,

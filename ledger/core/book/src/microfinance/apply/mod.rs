@@ -13,9 +13,7 @@ mod takings;
 use crate::Book;
 use crate::microfinance::{MicrofinanceAction as Action, MicrofinanceStatus};
 use crate::prefetch::Prefetch;
-use crate::quantity::AccountId;
-use crate::quantity::BusinessDate;
-use crate::quantity::Timestamp;
+use crate::quantity::{AccountId, BusinessDate, Timestamp};
 use crate::status::agreement::AgreementStatus;
 use fen_loans::status::LoanStatus;
 

@@ -18,8 +18,7 @@ use crate::bank_ids::Originator;
 use crate::microfinance::takings::TakingsLoan;
 use crate::microfinance::takings_account::{SaleReversalRefund, TakingsAccount};
 use crate::microfinance::{TAKINGS_REFUND_CODE, TAKINGS_SHARE_CODE};
-use crate::outcome::TIMESTAMPS_PER_TRANSFER_WITH_TAKINGS;
-use crate::outcome::TimestampedStatus;
+use crate::outcome::{TIMESTAMPS_PER_TRANSFER_WITH_TAKINGS, TimestampedStatus};
 use crate::payment::batch::{BatchProcessor, EventPosition, run};
 use crate::payment::clearing::{Step, is_clearing, step_id};
 use crate::payment::plan::{

@@ -1,8 +1,7 @@
 //! The `create_transfers` command, with and without resulting balances, and the bank's own postings.
 
 use super::envelope::{ImportCheckStatuses, ImportFlagsAndTimestamp};
-use super::run;
-use super::{BatchProcessor, EventPosition};
+use super::{BatchProcessor, EventPosition, run};
 use crate::Book;
 use crate::bank_ids::Originator;
 use crate::outcome::{TimestampedStatus, TransferOutcomeWithBalances};

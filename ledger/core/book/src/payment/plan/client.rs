@@ -24,8 +24,7 @@ use crate::purpose::PaymentStep;
 use crate::quantity::{AccountSlot, TransferId};
 use crate::receivables::tables::Hand;
 use crate::status::CreateTransferStatus as Status;
-use crate::transfer::is_cross_shard_day_end_payment;
-use crate::transfer::{EXCHANGE_CODE, Transfer, TransferFlags};
+use crate::transfer::{EXCHANGE_CODE, Transfer, TransferFlags, is_cross_shard_day_end_payment};
 
 /// The maximum distance between the legs of a reversed exchange. A chain can contain thousands of transfers.
 const EXCHANGE_LEG_DISTANCE_MAX: usize = 64;

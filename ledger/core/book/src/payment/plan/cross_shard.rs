@@ -1,5 +1,5 @@
 //! Planning that is specific to cross-shard payments. The payee's shard decides, and the payer's shard
-//! applies that decision. See [`clearing`](crate::payment::clearing).
+//! applies that decision. See [`clearing`](crate::clearing).
 
 use super::{BalanceEffect, SpendingKind, TransferPlan, TransferRejection, TransferRequest};
 use crate::payment::pendings::Pending;

@@ -21,9 +21,7 @@ use crate::payment::reversal::{
 use crate::purpose::{PaymentStep, RULE_REMAINDER_TRANSFER_CODE};
 use crate::quantity::{Amount, Timestamp, TransferId};
 use crate::status::CreateTransferStatus as Status;
-use crate::transfer::CLAIM_DUE_PAYMENT_CODE;
-use crate::transfer::RECOURSE_CODE;
-use crate::transfer::{Transfer, TransferFlags};
+use crate::transfer::{CLAIM_DUE_PAYMENT_CODE, RECOURSE_CODE, Transfer, TransferFlags};
 use fen_loans::codes::{DAY_END_CODE, EVENT_CODE};
 use fen_terms::Day;
 
