@@ -23,7 +23,7 @@ use std::process::{Child, ChildStdout, Command, Output, Stdio};
 const FEN_BINARY: &str = env!("CARGO_BIN_EXE_fen");
 
 /// The pages whose commands are run.
-const PAGES_WITH_EXECUTED_COMMANDS: [&str; 2] = ["README.md", "docs"];
+const PAGES_WITH_EXECUTED_COMMANDS: [&str; 3] = ["README.md", "docs", "ops/runbooks/Backup.md"];
 
 /// Additional pages whose terminology and references are checked.
 const LINT_ONLY_PAGES: [&str; 5] = [
