@@ -124,12 +124,11 @@ const LINT_STEPS: &[CargoStep] = &[
 ];
 
 /// The programs that have their own API docs: those whose package has no library of the same name.
-const BINARIES_WITH_API_DOCS: [&str; 9] = [
+const BINARIES_WITH_API_DOCS: [&str; 8] = [
     "fen",
     "fen-baselines",
     "fen-chaos",
     "fen-compare",
-    "fen-dist",
     "fen-from-parquet",
     "fen-parquet",
     "fen-relay",
@@ -193,8 +192,9 @@ fn rustdoc_wrapper() -> PathBuf {
 fn install_system_packages() -> Result<(), ExitCode> {
     install_kafka_client()?;
     install_browser()?;
-    // The checks of the systemd units, the Helm chart, the ISO 20022 messages and the drill run these programs.
+    // Packaging and the checks of the systemd units, the Helm chart, the ISO 20022 messages and the drill run these programs.
     for (program, package) in [
+        ("buildah", "buildah"),
         ("systemd-analyze", "systemd"),
         ("openssl", "openssl"),
         ("xmllint", "libxml2-utils"),
@@ -469,14 +469,7 @@ fn package_binary(arguments: &[String]) -> Result<(), ExitCode> {
     let program = specified.map_or("target/dist/fen", String::as_str);
     let smoke_test_requested = arguments.iter().any(|argument| argument == "--try");
     let options = [program, "target/packages"].into_iter().chain(smoke_test_requested.then_some("--try"));
-    if std::env::var_os("FEN_TEST_FEATURES").is_some() {
-        // Reuses the dependencies that the tests built. Selecting an example enables the features of dev-dependencies.
-        let targets = ["--bin", "fen-dist", "--example", clients::RUST_CONFORMANCE_DRIVER];
-        run_cargo(&[&["build"], &prepare_cargo_test_arguments()?[1..], &targets[..]].concat())?;
-    } else {
-        run_cargo(&["build", "--locked", "--package", "fen-dist"])?;
-    }
-    run_program(&debug_binary_path("fen-dist").to_string_lossy(), options, None)
+    run_program("xtask/dist", options, None)
 }
 
 /// Records this release's compatibility guarantees. See compat/README.md.

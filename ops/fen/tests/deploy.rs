@@ -90,9 +90,9 @@ fn service_limits_restarts_and_keeps_data_private() {
 #[test]
 fn containers_match_their_node_configurations() {
     let compose = text(&ops_dir().join("deploy/compose.yml"));
-    let image = text(&ops_dir().join("../xtask/dist/src/image.rs"));
+    let image = text(&ops_dir().join("../xtask/dist"));
     assert!(
-        compose.contains("image: fen:latest") && image.contains("\"fen:latest\""),
+        compose.contains("image: fen:latest") && image.contains(":fen:latest\""),
         "the compose file uses the image that is built"
     );
     // Generate the configurations as README.md describes.
