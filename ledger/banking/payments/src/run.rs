@@ -15,7 +15,7 @@
 //! sent after that one has its result (`run/order.rs`).
 //!
 //! **Rejections are final.** Before a loan item is reported as rejected, or any item as cancelled, its ids are
-//! consumed (`run/finality.rs`).
+//! consumed (`run/finality.rs`). That outcome is stored, so a further run of a finished file sends nothing.
 //!
 //! **The window.** Only a few commands are in flight, sized so that a customer's own transfer waits for a
 //! millisecond or two of the file rather than for all of it: see [`BatchLimits`]. The run yields to other
@@ -143,6 +143,8 @@ struct CommandBuilder {
     reservations_before_void: Vec<Transfer>,
     transfers: Vec<Transfer>,
     loan_operations: Vec<fen_book::loan::order::LoanOperation>,
+    /// The items of a cancelled file whose ids are consumed, so that they can no longer post.
+    cancelled_positions: HashSet<u64>,
     parties: CommandParties,
 }
 
@@ -166,6 +168,7 @@ struct InFlightCommand<'a> {
     /// The results of the reservations that preceded the command's voids.
     reservation_outcomes: ItemOutcomes,
     pending_outcomes: PendingOutcomes<'a>,
+    cancelled_positions: HashSet<u64>,
     parties: CommandParties,
 }
 
@@ -248,7 +251,7 @@ impl<'a, B: PaymentLedger + ?Sized> RunContext<'a, B> {
         let today = business_date.and_then(|date| Day::from_number(date.get()));
         let today = today
             .unwrap_or_else(|| booking_dates::initial_business_date(file, file_run.rules, file_run.today));
-        let new_account_flags = file_run.rules.new_account_flags().map_err(RunError::Rules)?;
+        let new_account_flags = file_run.rules.new_account_flags()?;
         let planner = ItemCommandBuilder {
             rules: file_run.rules,
             ids: FileIds::from_key(file.key),
@@ -263,7 +266,7 @@ impl<'a, B: PaymentLedger + ?Sized> RunContext<'a, B> {
             outcome_file,
             item_action: ItemAction::for_entry(file_run.registry_entry),
             limits: ledger.batch_limits(),
-            holidays: file_run.rules.holiday_calendar().map_err(RunError::Rules)?,
+            holidays: file_run.rules.holiday_calendar()?,
             // A reservation funds no other item, and the items of a finished file already have their results.
             separates_dependent_items: file.acceptance == BatchAcceptanceMode::Items
                 && !file_run.registry_entry.state.has_ended()
@@ -287,7 +290,7 @@ impl<'a, B: PaymentLedger + ?Sized> RunContext<'a, B> {
     }
 
     /// Returns whether the file was cancelled before this run. Outcomes up to the cancellation are rebuilt,
-    /// and the remaining items stay open.
+    /// and the remaining items are not executed.
     pub(crate) fn was_cancelled(&self) -> bool {
         self.file_run.registry_entry.state == BatchState::Cancelled
     }
@@ -348,6 +351,11 @@ impl<'a, B: PaymentLedger + ?Sized> RunContext<'a, B> {
     /// state.
     fn report_progress(&mut self, next: BatchNextStep) -> Result<(), RunError> {
         self.outcome_file.sync()?;
+        // A finished file accepts only the outcomes of items that were in flight when it was cancelled.
+        let decided = |progress: BatchProgress| progress.taken + progress.refused;
+        if self.has_ended() && decided(self.progress) <= decided(self.file_run.registry_entry.progress) {
+            return Ok(());
+        }
         // A position above zero shows the registry that the file may have reservations.
         let position = self.progress.position.max(u64::from(self.has_reported_start));
         let command = BatchOperation::Report {

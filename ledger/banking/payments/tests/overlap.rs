@@ -516,6 +516,20 @@ fn item_that_is_reported_as_cancelled_never_posts() {
 }
 
 #[test]
+fn finished_file_sends_nothing() {
+    let partly_paid = Bank::with_file(TWO_TRANSFERS, "", AS_CHAIN);
+    partly_paid.run();
+    let banks = [(partly_paid, 1), (Bank::with_shortfall(), 0), (Bank::with_atomic_file(TODAY, AS_CHAIN), 0)];
+    for (bank, paid) in banks {
+        assert_eq!(bank.cancel(), BatchState::Cancelled);
+        let first = bank.run();
+        assert_eq!((first.progress.position, first.progress.taken, first.progress.refused), (paid, paid, 0));
+        let again = bank.run_with(&bank.entry(), &|command| panic!("sent {command:?}"));
+        assert_eq!(again.unwrap(), first);
+    }
+}
+
+#[test]
 fn collection_that_is_reported_as_unpaid_never_posts() {
     for is_cancelled in [false, true] {
         let bank = Bank::with_shortfall();

@@ -15,7 +15,7 @@ use crate::plan::ItemCommandBuilder;
 use fen_book::home::{Home, home};
 use fen_book::loan::status::LoanStatus;
 use fen_book::{AccountId, CreateTransferStatus};
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 /// The maximum number of loans in one lookup.
 const LOANS_PER_LOOKUP_MAX: usize = 256;
@@ -50,7 +50,7 @@ impl<B: PaymentLedger + ?Sized> RunContext<'_, B> {
         items: &mut [(InFlightItem, ItemOutcome)],
     ) -> Result<(), RunError> {
         let sent_items: Vec<&InFlightItem> = items.iter().map(|(sent_item, _)| sent_item).collect();
-        for index in self.consume_ids(&sent_items)? {
+        for (index, _) in self.consume_ids(&sent_items)?.into_iter().filter(|(_, is_in_use)| *is_in_use) {
             let (sent_item, outcome) = &mut items[index];
             *outcome = if self.has_collection_attempts(&sent_item.item) {
                 self.collected_outcome(sent_item, *outcome)?
@@ -61,8 +61,9 @@ impl<B: PaymentLedger + ?Sized> RunContext<'_, B> {
         Ok(())
     }
 
-    /// Consumes the items' unused ids. Returns the indexes of the items that have an id in use.
-    pub(super) fn consume_ids(&self, items: &[&InFlightItem]) -> Result<BTreeSet<usize>, RunError> {
+    /// Consumes the items' unused ids. Returns the indexes of the items that can no longer post, each with whether one of
+    /// its ids is in use.
+    pub(super) fn consume_ids(&self, items: &[&InFlightItem]) -> Result<BTreeMap<usize, bool>, RunError> {
         let loan_accounts = self.look_up_loan_accounts(items)?;
         let mut voids = Vec::new();
         let mut item_indexes = Vec::new();
@@ -85,8 +86,11 @@ impl<B: PaymentLedger + ?Sized> RunContext<'_, B> {
         }
         let consumed = [CreateTransferStatus::PendingTransferNotFound, CreateTransferStatus::IdAlreadyFailed]
             .map(ItemStatus::Transfer);
-        let results = item_indexes.into_iter().zip(results);
-        Ok(results.filter(|(_, result)| !consumed.contains(&result.status)).map(|(index, _)| index).collect())
+        let mut is_in_use = BTreeMap::new();
+        for (index, result) in item_indexes.into_iter().zip(results) {
+            *is_in_use.entry(index).or_default() |= !consumed.contains(&result.status);
+        }
+        Ok(is_in_use)
     }
 
     /// Adds to a repayment's outcome what other runs collected before its ids were consumed.

@@ -74,7 +74,9 @@ impl<B: PaymentLedger + ?Sized> RunContext<'_, B> {
                 ChunkItem::InCommand(sent_item) | ChunkItem::ShortfallRetry(sent_item) => Some(sent_item),
                 ChunkItem::DecidedLocally(..) => None,
             });
-            self.consume_ids(&open.collect::<Vec<_>>())?;
+            let open: Vec<&InFlightItem> = open.collect();
+            chunk.cancelled_positions =
+                self.consume_ids(&open)?.into_keys().map(|index| open[index].position).collect();
         }
         let done = self.ledger.execution_timestamps(&item_ids_in_command(&chunk.entries))?;
         chunk.accounts_to_create.clear();

@@ -13,8 +13,13 @@ use fen_book::{Amount, CreateTransferStatus, Timestamp};
 impl<B: PaymentLedger + ?Sized> RunContext<'_, B> {
     /// Waits for the oldest in-flight command and stores the outcomes of its items.
     pub(super) fn await_oldest_command(&mut self) -> Result<(), RunError> {
-        let Some(InFlightCommand { mut entries, reservation_outcomes, pending_outcomes: sent, .. }) =
-            self.in_flight.pop_front()
+        let Some(InFlightCommand {
+            mut entries,
+            reservation_outcomes,
+            pending_outcomes: sent,
+            cancelled_positions,
+            ..
+        }) = self.in_flight.pop_front()
         else {
             return Ok(());
         };
@@ -59,7 +64,10 @@ impl<B: PaymentLedger + ?Sized> RunContext<'_, B> {
         }
         resolved.sort_by_key(|(position, _, _)| *position);
         let mut outcomes = Vec::with_capacity(resolved.len());
-        for (position, ledger, outcome) in resolved {
+        for (position, ledger, mut outcome) in resolved {
+            if !outcome.is_final() && cancelled_positions.contains(&position) {
+                outcome = ItemOutcome::rejected(Reason::Cancelled);
+            }
             self.tally_outcome(ledger, &outcome);
             if outcome.status != ItemStatus::Unprocessed {
                 outcomes.push((position, outcome));
@@ -154,8 +162,13 @@ impl<B: PaymentLedger + ?Sized> RunContext<'_, B> {
     }
 
     pub(super) fn tally_outcome(&mut self, ledger: u32, outcome: &ItemOutcome) {
+        // The progress of a cancelled file counts only the items that were processed.
+        if self.item_action == ItemAction::Execute
+            && outcome.status == ItemStatus::Rejected(Reason::Cancelled)
+        {
+            return;
+        }
         let category = outcome.status.iso_status();
-        // The position of a cancelled file counts only the items that were processed.
         self.progress.position += u64::from(category != IsoStatus::Pending || !self.was_cancelled());
         match category {
             IsoStatus::Pending => {}

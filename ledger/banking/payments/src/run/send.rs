@@ -133,6 +133,7 @@ impl<'a, B: PaymentLedger + ?Sized> RunContext<'a, B> {
             entries: chunk.entries,
             reservation_outcomes,
             pending_outcomes,
+            cancelled_positions: chunk.cancelled_positions,
             parties: chunk.parties,
         });
         self.has_sent_command = true;
