@@ -6,6 +6,7 @@ use std::collections::{BinaryHeap, HashSet};
 use std::fs::File;
 use std::io::{self, Write as _};
 use std::os::unix::fs::FileExt as _;
+use zerocopy::IntoBytes as _;
 
 /// The number of hashes in a run (one megabyte). A payment file with fewer items writes no run to disk.
 const HASHES_PER_SORTED_RUN: usize = 1 << 17;
@@ -19,7 +20,7 @@ pub(crate) struct DuplicateDetector {
     buffered_hashes: Vec<u64>,
     spill_file: Option<File>,
     /// The number of runs in the file. Each has [`HASHES_PER_SORTED_RUN`] hashes.
-    spilled_run_count: u64,
+    spilled_run_count: usize,
 }
 
 impl DuplicateDetector {
@@ -29,12 +30,11 @@ impl DuplicateDetector {
             return Ok(());
         }
         self.buffered_hashes.sort_unstable();
-        if self.spill_file.is_none() {
-            self.spill_file = Some(tempfile::tempfile()?);
-        }
-        let Some(file) = &mut self.spill_file else { return Ok(()) };
-        let bytes: Vec<u8> = self.buffered_hashes.iter().flat_map(|hash| hash.to_le_bytes()).collect();
-        file.write_all(&bytes)?;
+        let file = match &mut self.spill_file {
+            Some(file) => file,
+            None => self.spill_file.insert(tempfile::tempfile()?),
+        };
+        file.write_all(self.buffered_hashes.as_bytes())?;
         self.spilled_run_count += 1;
         self.buffered_hashes.clear();
         Ok(())
@@ -43,72 +43,35 @@ impl DuplicateDetector {
     /// Returns the hashes that were pushed more than once.
     pub(crate) fn into_duplicate_hashes(mut self) -> io::Result<HashSet<u64>> {
         self.buffered_hashes.sort_unstable();
-        let in_file = self
-            .spill_file
-            .iter()
-            .flat_map(|file| (0..self.spilled_run_count).map(move |run| SortedRun::from_file(file, run)));
-        let mut runs: Vec<SortedRun<'_>> = in_file.collect();
-        runs.push(SortedRun {
-            file: None,
-            buffer: self.buffered_hashes,
-            buffer_index: 0,
-            offset: 0,
-            end_offset: 0,
-        });
+        let mut runs: Vec<SortedRun<'_>> = vec![Box::new(self.buffered_hashes.into_iter().map(Ok))];
+        if let Some(file) = &self.spill_file {
+            runs.extend((0..self.spilled_run_count).map(|run| read_run(file, run)));
+        }
         let mut heap = BinaryHeap::new();
         for (number, run) in runs.iter_mut().enumerate() {
-            heap.extend(run.next()?.map(|hash| Reverse((hash, number))));
+            heap.extend(run.next().transpose()?.map(|hash| Reverse((hash, number))));
         }
         let (mut duplicates, mut last) = (HashSet::new(), None);
         while let Some(Reverse((hash, number))) = heap.pop() {
             if last.replace(hash) == Some(hash) {
                 duplicates.insert(hash);
             }
-            let run = runs.get_mut(number).map_or(Ok(None), SortedRun::next)?;
-            heap.extend(run.map(|hash| Reverse((hash, number))));
+            heap.extend(runs[number].next().transpose()?.map(|hash| Reverse((hash, number))));
         }
         Ok(duplicates)
     }
 }
 
-/// A sequential reader of one sorted run.
-struct SortedRun<'a> {
-    file: Option<&'a File>,
-    buffer: Vec<u64>,
-    buffer_index: usize,
-    /// The byte range of the file that has not been read yet.
-    offset: u64,
-    end_offset: u64,
-}
+type SortedRun<'a> = Box<dyn Iterator<Item = io::Result<u64>> + 'a>;
 
-impl<'a> SortedRun<'a> {
-    fn from_file(file: &'a File, run: u64) -> Self {
-        let bytes = HASHES_PER_SORTED_RUN as u64 * 8;
-        Self {
-            file: Some(file),
-            buffer: Vec::new(),
-            buffer_index: 0,
-            offset: run * bytes,
-            end_offset: (run + 1) * bytes,
+fn read_run(file: &File, run: usize) -> SortedRun<'_> {
+    let mut block = [0_u64; HASHES_PER_READ];
+    Box::new((run * HASHES_PER_SORTED_RUN..(run + 1) * HASHES_PER_SORTED_RUN).map(move |index| {
+        if index % HASHES_PER_READ == 0 {
+            file.read_exact_at(block.as_mut_bytes(), (index * size_of::<u64>()) as u64)?;
         }
-    }
-
-    fn next(&mut self) -> io::Result<Option<u64>> {
-        if self.buffer_index == self.buffer.len()
-            && let Some(file) = self.file.filter(|_| self.offset < self.end_offset)
-        {
-            let mut bytes = [0; HASHES_PER_READ * 8];
-            file.read_exact_at(&mut bytes, self.offset)?;
-            self.offset += bytes.len() as u64;
-            self.buffer.clear();
-            let words = bytes.chunks_exact(8).map(|word| word.try_into().unwrap_or_default());
-            self.buffer.extend(words.map(u64::from_le_bytes));
-            self.buffer_index = 0;
-        }
-        let hash = self.buffer.get(self.buffer_index).copied();
-        self.buffer_index += 1;
-        Ok(hash)
-    }
+        Ok(block[index % HASHES_PER_READ])
+    }))
 }
 
 #[cfg(test)]

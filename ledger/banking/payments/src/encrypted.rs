@@ -12,12 +12,10 @@ use crate::paced_write::SequentialFileWriter;
 use fen_encryption::chunked::OwnedDecryptingReader;
 use fen_encryption::{EncryptedWriter, FileContentReader, Keys};
 use serde::Deserialize;
-use std::cell::RefCell;
 use std::collections::HashMap;
 use std::fs::{self, File};
 use std::io::{self, BufWriter, Read as _, Write};
 use std::path::{Path, PathBuf};
-use std::rc::Rc;
 use std::sync::{Arc, Mutex, PoisonError};
 
 /// The file that names the key source.
@@ -102,39 +100,37 @@ pub(crate) fn read(path: &Path) -> io::Result<OwnedDecryptingReader> {
     open(path).map(OwnedDecryptingReader::from)
 }
 
-/// A writer for a new part of a payment file. Clones write to the same part.
-#[derive(Clone)]
-pub(crate) struct StorePartWriter {
-    stream: SequentialFileWriter,
-    encryptor: Option<Rc<RefCell<Option<EncryptedWriter<SequentialFileWriter>>>>>,
+/// A writer for a new part of a payment file.
+pub(crate) enum StorePartWriter {
+    Plaintext(SequentialFileWriter),
+    Encrypted(EncryptedWriter<SequentialFileWriter>),
 }
 
 impl StorePartWriter {
     /// Creates the part, encrypted if the directory has encryption enabled.
     pub(crate) fn create(path: &Path) -> io::Result<Self> {
         let keys = load_keys(root_directory(path), false)?;
-        let stream = SequentialFileWriter::new(File::create(path)?);
-        let encryptor = keys.map(|keys| EncryptedWriter::new(stream.clone(), keys)).transpose()?;
-        Ok(Self { stream, encryptor: encryptor.map(|writer| Rc::new(RefCell::new(Some(writer)))) })
+        let file = SequentialFileWriter::new(File::create(path)?);
+        Ok(match keys {
+            None => Self::Plaintext(file),
+            Some(keys) => Self::Encrypted(EncryptedWriter::new(file, keys)?),
+        })
     }
 
     /// Finishes the part and makes it durable.
-    pub(crate) fn finish(&self) -> io::Result<()> {
-        if let Some(writer) = self.encryptor.as_ref().and_then(|encryptor| encryptor.borrow_mut().take()) {
-            writer.finish()?;
+    pub(crate) fn finish(self) -> io::Result<()> {
+        match self {
+            Self::Plaintext(file) => file.finish(),
+            Self::Encrypted(writer) => writer.finish()?.finish(),
         }
-        self.stream.finish()
     }
 }
 
 impl Write for StorePartWriter {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
-        match &self.encryptor {
-            None => self.stream.write(bytes),
-            Some(encryptor) => match encryptor.borrow_mut().as_mut() {
-                Some(writer) => writer.write(bytes),
-                None => Err(io::Error::other("cannot write to a file that is already finished")),
-            },
+        match self {
+            Self::Plaintext(file) => file.write(bytes),
+            Self::Encrypted(writer) => writer.write(bytes),
         }
     }
 

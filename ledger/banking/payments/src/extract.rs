@@ -38,7 +38,7 @@ impl<S: ItemSource, W: Write> ParseCacheWriter<S, W> {
 
     /// Ensures that the payers' remittance texts are written.
     pub(crate) fn finish(self) -> std::io::Result<()> {
-        self.remittance_writer.finish()
+        self.remittance_writer.finish().map(drop)
     }
 
     fn flush_frame(&mut self) {

@@ -61,29 +61,14 @@ pub struct StoredFile {
 }
 
 /// An error from inspecting or storing a payment file.
-#[derive(Debug)]
+#[derive(Debug, thiserror::Error)]
 pub enum FileStoreError {
     /// The file was rejected.
-    Rejected(FileError),
+    #[error(transparent)]
+    Rejected(#[from] FileError),
     /// An I/O error.
+    #[error("{}: {}", .0.display(), .1)]
     Io(PathBuf, io::Error),
-}
-
-impl std::fmt::Display for FileStoreError {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        match self {
-            Self::Rejected(error) => error.fmt(f),
-            Self::Io(path, error) => write!(f, "{}: {error}", path.display()),
-        }
-    }
-}
-
-impl std::error::Error for FileStoreError {}
-
-impl From<FileError> for FileStoreError {
-    fn from(error: FileError) -> Self {
-        Self::Rejected(error)
-    }
 }
 
 impl From<FileStoreError> for RunError {

@@ -14,9 +14,23 @@ use std::fs::{File, OpenOptions};
 use std::io;
 use std::os::unix::fs::FileExt;
 use std::path::Path;
+use zerocopy::little_endian::{U16, U32, U64, U128};
+use zerocopy::{FromBytes, Immutable, IntoBytes};
+
+/// An outcome as it is stored.
+#[derive(FromBytes, IntoBytes, Immutable)]
+#[repr(C)]
+struct Record {
+    status_tag: u8,
+    format_version: u8,
+    status_number: U16,
+    checksum: U32,
+    timestamp: U64,
+    transferred_amount: U128,
+}
 
 /// Size of a record in bytes.
-pub const RECORD_BYTES: usize = 32;
+pub const RECORD_BYTES: usize = size_of::<Record>();
 
 /// The format version in each record. Release 0.1.0 wrote the same value.
 const RECORD_FORMAT_VERSION: u8 = 0;
@@ -99,21 +113,10 @@ impl OutcomeFile {
     /// # Errors
     /// Returns an error if the file cannot be written.
     pub fn write_outcomes(&mut self, outcomes: &[(u64, ItemOutcome)]) -> io::Result<()> {
-        let mut rest = outcomes;
-        let mut bytes = Vec::with_capacity(outcomes.len() * RECORD_BYTES);
-        while let Some((first, _)) = rest.first() {
-            let run = rest
-                .iter()
-                .zip(*first..)
-                .take_while(|((position, _), expected)| position == expected)
-                .count();
-            let (contiguous, remainder) = rest.split_at(run);
-            bytes.clear();
-            for (position, outcome) in contiguous {
-                bytes.extend_from_slice(&encode(outcome, *position));
-            }
-            self.writer.queue_write(first * 32, &bytes)?;
-            rest = remainder;
+        for contiguous in outcomes.chunk_by(|(position, _), (next, _)| position + 1 == *next) {
+            let records: Vec<Record> =
+                contiguous.iter().map(|(position, outcome)| encode(outcome, *position)).collect();
+            self.writer.queue_write(contiguous[0].0 * RECORD_BYTES as u64, records.as_bytes())?;
         }
         Ok(())
     }
@@ -137,7 +140,7 @@ impl OutcomeFile {
     }
 }
 
-fn encode(outcome: &ItemOutcome, position: u64) -> [u8; RECORD_BYTES] {
+fn encode(outcome: &ItemOutcome, position: u64) -> Record {
     let (kind, number) = match outcome.status {
         ItemStatus::Unprocessed => (STATUS_TAG_NOT_EXECUTED, 0),
         ItemStatus::Transfer(status) => (STATUS_TAG_TRANSFER, status.number()),
@@ -148,25 +151,25 @@ fn encode(outcome: &ItemOutcome, position: u64) -> [u8; RECORD_BYTES] {
         ItemStatus::FundsReserved => (STATUS_TAG_FUNDS_RESERVED, 0),
         ItemStatus::NothingDue => (STATUS_TAG_NOTHING_DUE, 0),
     };
-    let mut record = [0_u8; RECORD_BYTES];
-    record[0] = kind;
-    record[1] = RECORD_FORMAT_VERSION;
-    record[2..4].copy_from_slice(&number.to_le_bytes());
-    record[8..16].copy_from_slice(&outcome.timestamp.get().to_le_bytes());
-    record[16..32].copy_from_slice(&outcome.transferred_amount.to_le_bytes());
-    let sum = checksum(&record, position);
-    record[4..8].copy_from_slice(&sum.to_le_bytes());
+    let mut record = Record {
+        status_tag: kind,
+        format_version: RECORD_FORMAT_VERSION,
+        status_number: number.into(),
+        checksum: U32::ZERO,
+        timestamp: outcome.timestamp.get().into(),
+        transferred_amount: outcome.transferred_amount.into(),
+    };
+    record.checksum = checksum(record.as_bytes(), position).into();
     record
 }
 
-fn decode(record: &[u8], position: u64) -> Option<ItemOutcome> {
-    let record: &[u8; RECORD_BYTES] = record.try_into().ok()?;
-    let word = |from: usize| -> [u8; 8] { record[from..from + 8].try_into().unwrap_or_default() };
-    if record[1] != RECORD_FORMAT_VERSION || checksum(record, position).to_le_bytes() != record[4..8] {
+fn decode(bytes: &[u8], position: u64) -> Option<ItemOutcome> {
+    let record = Record::read_from_bytes(bytes).ok()?;
+    if record.format_version != RECORD_FORMAT_VERSION || record.checksum != checksum(bytes, position) {
         return None;
     }
-    let number = u16::from_le_bytes([record[2], record[3]]);
-    let status = match record[0] {
+    let number = record.status_number.get();
+    let status = match record.status_tag {
         STATUS_TAG_TRANSFER => ItemStatus::Transfer(CreateTransferStatus::from_number(number)?),
         STATUS_TAG_LOAN => ItemStatus::Loan(number),
         STATUS_TAG_REJECTED => ItemStatus::Rejected(Reason::from_number(number)?),
@@ -176,13 +179,15 @@ fn decode(record: &[u8], position: u64) -> Option<ItemOutcome> {
         STATUS_TAG_NOTHING_DUE => ItemStatus::NothingDue,
         _ => ItemStatus::Unprocessed,
     };
-    let transferred_amount =
-        u128::from(u64::from_le_bytes(word(16))) | u128::from(u64::from_le_bytes(word(24))) << 64;
-    Some(ItemOutcome { status, timestamp: Timestamp::new(u64::from_le_bytes(word(8))), transferred_amount })
+    Some(ItemOutcome {
+        status,
+        timestamp: Timestamp::new(record.timestamp.get()),
+        transferred_amount: record.transferred_amount.get(),
+    })
 }
 
 /// Computes the checksum over the position and the record, excluding the checksum field.
-fn checksum(record: &[u8; RECORD_BYTES], position: u64) -> u32 {
+fn checksum(record: &[u8], position: u64) -> u32 {
     let sum = crc32c::crc32c(&position.to_le_bytes());
     crc32c::crc32c_append(crc32c::crc32c_append(sum, &record[..4]), &record[8..])
 }

@@ -32,7 +32,6 @@ mod normalize_id;
 pub mod open;
 pub mod outcome;
 mod paced_write;
-mod parser_bounds;
 mod payment_index;
 mod plan;
 pub mod preview;

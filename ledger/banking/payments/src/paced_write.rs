@@ -2,11 +2,9 @@
 //! would block the disk for all payments.
 
 use fen_store::background::WRITE_CHUNK_BYTES;
-use std::cell::RefCell;
 use std::fs::File;
 use std::io::{self, Write};
 use std::os::unix::fs::FileExt as _;
-use std::rc::Rc;
 use std::sync::mpsc::{Receiver, SyncSender, sync_channel};
 use std::thread::JoinHandle;
 
@@ -78,26 +76,27 @@ fn write_queued_chunks(file: &File, chunks: &Receiver<WriteChunk>) -> io::Result
     file.sync_data()
 }
 
-/// A new file that is written sequentially. Clones share the same file.
-#[derive(Clone)]
-pub(crate) struct SequentialFileWriter(Rc<RefCell<(BackgroundSyncWriter, u64)>>);
+/// A new file that is written sequentially.
+pub(crate) struct SequentialFileWriter {
+    writer: BackgroundSyncWriter,
+    end: u64,
+}
 
 impl SequentialFileWriter {
     pub(crate) fn new(file: File) -> Self {
-        Self(Rc::new(RefCell::new((BackgroundSyncWriter::new(file), 0))))
+        Self { writer: BackgroundSyncWriter::new(file), end: 0 }
     }
 
     /// Makes the whole file durable.
-    pub(crate) fn finish(&self) -> io::Result<()> {
-        self.0.borrow_mut().0.finish()
+    pub(crate) fn finish(mut self) -> io::Result<()> {
+        self.writer.finish()
     }
 }
 
 impl Write for SequentialFileWriter {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
-        let (writer, end) = &mut *self.0.borrow_mut();
-        writer.queue_write(*end, bytes)?;
-        *end += u64::try_from(bytes.len()).unwrap_or(0);
+        self.writer.queue_write(self.end, bytes)?;
+        self.end += bytes.len() as u64;
         Ok(bytes.len())
     }
 

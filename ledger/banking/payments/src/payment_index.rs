@@ -216,10 +216,11 @@ impl<R: Read> IndexRunReader<R> {
 pub(crate) fn build(dir: &Path, source: impl ItemSource) -> Result<(), FileError> {
     let write_error = |error: io::Error| FileError::with_reason(Reason::Narrative, "", error.to_string());
     let temp_path = dir.join(format!("{INDEX_FILE_NAME}.draft"));
-    let part = StorePartWriter::create(&temp_path).map_err(write_error)?;
-    let mut indexing = IndexWritingSource::new(source, part.clone()).map_err(write_error)?;
+    let mut part = StorePartWriter::create(&temp_path).map_err(write_error)?;
+    let mut indexing = IndexWritingSource::new(source, &mut part).map_err(write_error)?;
     while indexing.next_element()?.is_some() {}
-    indexing.finish().and_then(|_source| part.finish()).map_err(write_error)?;
+    indexing.finish().map_err(write_error)?;
+    part.finish().map_err(write_error)?;
     std::fs::rename(&temp_path, dir.join(INDEX_FILE_NAME)).map_err(write_error)
 }
 

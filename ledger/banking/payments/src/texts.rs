@@ -156,8 +156,9 @@ impl<W: Write> RecordWriter<W> {
         Ok(())
     }
 
-    pub(crate) fn finish(mut self) -> io::Result<()> {
-        self.out.flush()
+    /// Writes the buffered records, and returns the output.
+    pub(crate) fn finish(self) -> io::Result<W> {
+        self.out.into_inner().map_err(io::IntoInnerError::into_error)
     }
 }
 
@@ -264,8 +265,7 @@ pub(crate) fn build_text_index(
 ) -> io::Result<()> {
     let [texts, index] = FILE_NAMES.map(|name| directory.join(name));
     let texts = encrypted::open(&texts)?;
-    let index = StorePartWriter::create(&index)?;
-    let mut out = BufWriter::with_capacity(256 << 10, index.clone());
+    let mut out = BufWriter::with_capacity(256 << 10, StorePartWriter::create(&index)?);
     let mut run: Vec<(u64, u64)> = Vec::new();
     let (mut offset, mut bytes) = (first_record_offset(&mut texts.reader_at(0))?, Vec::new());
     let mut texts = BufReader::with_capacity(256 << 10, texts.reader_at(offset));
@@ -299,8 +299,7 @@ pub(crate) fn build_text_index(
         }
         offset += 8 + u64::try_from(bytes.len()).unwrap_or_default();
     }
-    out.flush()?;
-    index.finish()
+    out.into_inner().map_err(io::IntoInnerError::into_error)?.finish()
 }
 
 /// Returns the offset of the first record.

@@ -1,14 +1,13 @@
 //! Writes the directory of a payment file while the file is being validated.
 
-use super::inspection::{LedgerQueries, format_totals, inspect_and_copy};
+use super::inspection::{DraftParts, LedgerQueries, format_totals, inspect_and_copy};
 use super::{DUPLICATES_FILE, FileStoreError, REPEATED_IDS_FILE, StoredFile, TOTALS_FILE, io_error_at};
 use crate::check::CheckedFile;
-use crate::encrypted::StorePartWriter;
 use crate::ids::FileIds;
 use crate::rules::PaymentFileRules;
 use crate::shared_ids::{RepeatedIdHashes, RepeatedIdMarkingSource};
 use crate::submission::{FileInspection, Submission};
-use crate::{payment_index, texts};
+use crate::texts;
 use fen_book::payment_files::BatchFile;
 use std::collections::HashSet;
 use std::fs::File;
@@ -24,20 +23,9 @@ pub(super) fn write_staging_directory(
     books: &LedgerQueries<'_>,
     on_progress: &mut dyn FnMut(u64),
 ) -> Result<FileInspection, FileStoreError> {
-    let copy_path = draft.join("file");
-    let copy = StorePartWriter::create(&copy_path).map_err(io_error_at(&copy_path))?;
-    let extract_path = draft.join("extract");
-    let extract = StorePartWriter::create(&extract_path).map_err(io_error_at(&extract_path))?;
-    let texts_path = draft.join(texts::FILE_NAMES[0]);
-    let texts = StorePartWriter::create(&texts_path).map_err(io_error_at(&texts_path))?;
-    let index_path = draft.join(payment_index::INDEX_FILE_NAME);
-    let index = StorePartWriter::create(&index_path).map_err(io_error_at(&index_path))?;
-    let outputs = Some([copy.clone(), extract.clone(), texts.clone(), index.clone()]);
-    let inspected = inspect_and_copy(path, rules, submission, outputs, books, on_progress)?;
-    copy.finish().map_err(io_error_at(&copy_path))?;
-    extract.finish().map_err(io_error_at(&extract_path))?;
-    texts.finish().map_err(io_error_at(&texts_path))?;
-    index.finish().map_err(io_error_at(&index_path))?;
+    let mut parts = DraftParts::create(draft).map_err(io_error_at(draft))?;
+    let inspected = inspect_and_copy(path, rules, submission, Some(&mut parts), books, on_progress)?;
+    parts.finish().map_err(io_error_at(draft))?;
     let names = FileIds::from_key(inspected.registry_record.key);
     let CheckedFile { repeated_id_hashes: shared, duplicate_hashes: twice, .. } =
         &inspected.validation_summary;
@@ -51,7 +39,7 @@ pub(super) fn write_staging_directory(
         )?;
     }
     texts::build_text_index(draft, names, inspected.registry_record.acceptance)
-        .map_err(io_error_at(&texts_path))?;
+        .map_err(io_error_at(draft))?;
     let (shared, duplicates) = (encode_hashes(shared), encode_hashes(twice));
     let [_, disbursements, repayments] = inspected.validation_summary.action_counts;
     let loans = (disbursements + repayments > 0).then_some((texts::HAS_LOANS_MARKER_FILE, &b""[..]));

@@ -7,27 +7,25 @@ use crate::extract::ParseCacheWriter;
 use crate::ids::FileIds;
 use crate::legacy_accounts::{AccountResolvingSource, ExistingAccountsLookup};
 use crate::open::open;
-use crate::payment_index::IndexWritingSource;
+use crate::payment_index::{INDEX_FILE_NAME, IndexWritingSource};
 use crate::reason::{FileError, Reason};
 use crate::rules::PaymentFileRules;
 use crate::submission::{FileInspection, Submission};
 use crate::throttle::ThrottledSource;
-use crate::uploads;
+use crate::{texts, uploads};
 use data_encoding::HEXLOWER;
 use fen_book::payment_files::{BatchAcceptanceMode, BatchFile, TEXT_BYTES_MAX};
 use fen_book::{Amount, BusinessDate, LedgerCode};
 use sha2::{Digest as _, Sha256};
-use std::cell::RefCell;
 use std::collections::HashSet;
 use std::io::{self, BufReader, Read, Write as _};
 use std::path::Path;
-use std::rc::Rc;
 
 /// A reader that hashes its input, optionally copies it, and reports progress.
 struct HashingReader<'a> {
     reader: Box<dyn Read>,
-    copy_writer: Option<StorePartWriter>,
-    hasher: Rc<RefCell<Sha256>>,
+    copy_writer: Option<&'a mut StorePartWriter>,
+    hasher: &'a mut Sha256,
     on_progress: &'a mut dyn FnMut(u64),
 }
 
@@ -35,7 +33,7 @@ impl Read for HashingReader<'_> {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
         let size = self.reader.read(buffer)?;
         let chunk = buffer.get(..size).unwrap_or_default();
-        self.hasher.borrow_mut().update(chunk);
+        self.hasher.update(chunk);
         if let Some(copy) = &mut self.copy_writer {
             copy.write_all(chunk)?;
         }
@@ -67,27 +65,54 @@ pub(super) struct LedgerQueries<'b> {
     pub(super) existing_accounts: &'b ExistingAccountsLookup<'b>,
 }
 
-/// Inspects a file. `outputs` receives a copy of the file, its parse cache, the payer texts and a payment index.
+/// The parts of a file's directory that are written while the file is read.
+pub(super) struct DraftParts {
+    copy: StorePartWriter,
+    parse_cache: StorePartWriter,
+    texts: StorePartWriter,
+    payment_index: StorePartWriter,
+}
+
+impl DraftParts {
+    pub(super) fn create(directory: &Path) -> io::Result<Self> {
+        let create = |name| StorePartWriter::create(&directory.join(name));
+        Ok(Self {
+            copy: create("file")?,
+            parse_cache: create("extract")?,
+            texts: create(texts::FILE_NAMES[0])?,
+            payment_index: create(INDEX_FILE_NAME)?,
+        })
+    }
+
+    pub(super) fn finish(self) -> io::Result<()> {
+        [self.copy, self.parse_cache, self.texts, self.payment_index]
+            .into_iter()
+            .try_for_each(StorePartWriter::finish)
+    }
+}
+
+/// Inspects a file, and writes `outputs` if there are any.
 pub(super) fn inspect_and_copy(
     path: &Path,
     rules: &PaymentFileRules,
     submission: &Submission<'_>,
-    outputs: Option<[StorePartWriter; 4]>,
+    outputs: Option<&mut DraftParts>,
     books: &LedgerQueries<'_>,
     on_progress: &mut dyn FnMut(u64),
 ) -> Result<FileInspection, FileStoreError> {
     let from = uploads::open(path).map_err(io_error_at(path))?;
-    let (copy_writer, outputs) = match outputs {
-        Some([copy_writer, extract, texts, index]) => (Some(copy_writer), Some((extract, texts, index))),
-        None => (None, None),
-    };
-    let hash = Rc::new(RefCell::new(Sha256::new()));
-    let reader = HashingReader { reader: from, copy_writer, hasher: Rc::clone(&hash), on_progress };
+    let (copy_writer, outputs) = outputs
+        .map(|DraftParts { copy, parse_cache, texts, payment_index }| {
+            (copy, (parse_cache, texts, payment_index))
+        })
+        .unzip();
+    let mut hash = Sha256::new();
+    let reader = HashingReader { reader: from, copy_writer, hasher: &mut hash, on_progress };
     let source = AccountResolvingSource::new(
         open(BufReader::with_capacity(1 << 20, reader), rules)?,
         books.existing_accounts,
     );
-    let mut source = ThrottledSource::new(source, books.read_command_count);
+    let source = ThrottledSource::new(source, books.read_command_count);
     let validation_summary = match outputs {
         Some((extract, texts, index)) => {
             let extracting = ParseCacheWriter::new(source, extract, texts);
@@ -96,9 +121,9 @@ pub(super) fn inspect_and_copy(
             indexing.finish().and_then(ParseCacheWriter::finish).map_err(io_error_at(path))?;
             validation_summary
         }
-        None => validate_file(&mut source, &mut |_| {})?,
+        None => validate_file(&mut { source }, &mut |_| {})?,
     };
-    let content: [u8; 32] = hash.borrow_mut().finalize_reset().into();
+    let content: [u8; 32] = hash.finalize().into();
     let registry_record = build_registry_record(&validation_summary, content, rules, submission)?;
     Ok(FileInspection { validation_summary, registry_record, initial_business_date: None })
 }

@@ -220,15 +220,14 @@ impl StoredFile {
         change: &mut dyn FnMut(&mut PaymentItem),
     ) -> Result<(), FileStoreError> {
         let path = self.directory.join(texts::FILE_NAMES[0]);
-        let part = StorePartWriter::create(&path).map_err(io_error_at(&path))?;
-        let mut recording = RecordWriter::new(part.clone());
+        let mut recording = RecordWriter::new(StorePartWriter::create(&path).map_err(io_error_at(&path))?);
         while let Some(mut record) = source.next_element()? {
             if let FileElement::Item(item) = &mut record {
                 change(item);
             }
             recording.append(&record, source.format()).map_err(io_error_at(&path))?;
         }
-        recording.finish().and_then(|()| part.finish()).map_err(io_error_at(&path))
+        recording.finish().and_then(StorePartWriter::finish).map_err(io_error_at(&path))
     }
 
     /// Replicates the payer texts to all cluster nodes, once. Returns the nodes that did not accept them,

@@ -6,13 +6,12 @@
 //! elements nested deeper than `XML_DEPTH_MAX`; tags, text and comments longer than `TOKEN_BYTES_MAX`;
 //! malformed XML. Memory use does not depend on the file's content.
 
-use crate::parser_bounds::{TokenByteCounter, TokenLimiter};
 use crate::reason::FileError;
 use fen_messages::{LocalizableMessage, message};
 use quick_xml::events::attributes::AttrError;
 use quick_xml::events::{BytesStart, Event};
 use quick_xml::{Reader, XmlVersion};
-use std::io::{BufReader, Chain, Cursor, Read};
+use std::io::{self, BufReader, Chain, Cursor, Read};
 
 /// Maximum nesting depth. The messages have at most 15 levels.
 pub(crate) const XML_DEPTH_MAX: usize = 32;
@@ -37,7 +36,6 @@ pub enum XmlToken {
 /// A streaming XML reader. See the module documentation.
 pub struct XmlReader<R> {
     reader: Reader<BufReader<TokenLimiter<R>>>,
-    token_bytes: TokenByteCounter,
     buffer: Vec<u8>,
     name: String,
     attributes: Vec<(String, String)>,
@@ -70,7 +68,7 @@ impl<R: Read> XmlReader<XmlFragment<R>> {
 impl<R: Read> XmlReader<R> {
     /// Creates a reader for a document.
     pub fn new(file: R) -> Self {
-        let (limiter, token_bytes) = TokenLimiter::new(file, TOKEN_BYTES_MAX);
+        let limiter = TokenLimiter { file, token_bytes: 0 };
         let mut reader = Reader::from_reader(BufReader::with_capacity(64 << 10, limiter));
         let config = reader.config_mut();
         config.expand_empty_elements = true;
@@ -78,7 +76,6 @@ impl<R: Read> XmlReader<R> {
         config.check_end_names = true;
         Self {
             reader,
-            token_bytes,
             buffer: Vec::new(),
             name: String::new(),
             attributes: Vec::new(),
@@ -134,28 +131,15 @@ impl<R: Read> XmlReader<R> {
             self.buffer.clear();
             let mut buffer = std::mem::take(&mut self.buffer);
             let step = match self.reader.read_event_into(&mut buffer) {
-                Ok(event) => {
-                    let position = self.base_offset.wrapping_add(self.reader.buffer_position());
-                    let mut state = XmlEventState {
-                        name: &mut self.name,
-                        attributes: &mut self.attributes,
-                        text: &mut self.text,
-                        depth: &mut self.depth,
-                        has_root: &mut self.has_root,
-                        has_ended: &mut self.has_ended,
-                        is_first_event: !std::mem::replace(&mut self.is_started, true),
-                    };
-                    state
-                        .handle_event(event)
-                        .map_err(|error| FileError::malformed(format!("byte {position}"), error.to_string()))
-                }
+                Ok(event) => self.handle_event(event).map_err(|error| self.format_error(error.to_string())),
                 Err(error @ quick_xml::Error::Encoding(_)) => Err(self
                     .format_error(message!("error-malformed-xml", error))
                     .with_help("save the file as UTF-8, or name its encoding in the XML declaration")),
                 Err(error) => Err(self.format_error(message!("error-malformed-xml", error))),
             };
             self.buffer = buffer;
-            self.token_bytes.reset();
+            self.is_started = true;
+            self.reader.get_mut().get_mut().token_bytes = 0;
             if let Some(token) = step? {
                 return Ok(token);
             }
@@ -198,18 +182,7 @@ enum XmlError {
     UnknownEntity(String),
 }
 
-/// The parser state that an event updates.
-struct XmlEventState<'a> {
-    name: &'a mut String,
-    attributes: &'a mut Vec<(String, String)>,
-    text: &'a mut String,
-    depth: &'a mut usize,
-    has_root: &'a mut bool,
-    has_ended: &'a mut bool,
-    is_first_event: bool,
-}
-
-impl XmlEventState<'_> {
+impl<R> XmlReader<R> {
     fn handle_event(&mut self, event: Event<'_>) -> Result<Option<XmlToken>, XmlError> {
         match event {
             Event::Start(start) => {
@@ -217,7 +190,7 @@ impl XmlEventState<'_> {
                 return Ok(Some(XmlToken::StartTag));
             }
             Event::End(_) => {
-                *self.depth -= 1;
+                self.depth -= 1;
                 return Ok(Some(XmlToken::EndTag));
             }
             Event::Text(text) => self.push(&text.xml10_content())?,
@@ -233,7 +206,7 @@ impl XmlEventState<'_> {
                 self.push(character.encode_utf8(&mut [0; 4]))?;
             }
             Event::Decl(_) => {
-                if !self.is_first_event {
+                if self.is_started {
                     return Err(XmlError::MisplacedDeclaration);
                 }
             }
@@ -244,8 +217,8 @@ impl XmlEventState<'_> {
             Event::PI(_) => return Err(XmlError::ProcessingInstruction),
             Event::Empty(_) => return Err(XmlError::UnexpandedElement),
             Event::Eof => {
-                *self.has_ended = true;
-                if *self.depth > 0 {
+                self.has_ended = true;
+                if self.depth > 0 {
                     return Err(XmlError::Truncated);
                 }
                 return Ok(Some(XmlToken::EndOfDocument));
@@ -255,11 +228,11 @@ impl XmlEventState<'_> {
     }
 
     fn open(&mut self, start: &BytesStart<'_>) -> Result<(), XmlError> {
-        if *self.depth == 0 && std::mem::replace(self.has_root, true) {
+        if self.depth == 0 && std::mem::replace(&mut self.has_root, true) {
             return Err(XmlError::SecondRoot);
         }
-        *self.depth += 1;
-        if *self.depth > XML_DEPTH_MAX {
+        self.depth += 1;
+        if self.depth > XML_DEPTH_MAX {
             return Err(XmlError::TooDeep);
         }
         self.name.clear();
@@ -282,7 +255,7 @@ impl XmlEventState<'_> {
         if let Some(character) = text.chars().find(|character| !is_xml_char(*character)) {
             return Err(XmlError::InvalidCharacter(character));
         }
-        if *self.depth == 0 && !text.trim_matches(['\u{feff}', ' ', '\n', '\r', '\t']).is_empty() {
+        if self.depth == 0 && !text.trim_matches(['\u{feff}', ' ', '\n', '\r', '\t']).is_empty() {
             return Err(XmlError::TextOutsideRoot);
         }
         if self.text.len() + text.len() > TOKEN_BYTES_MAX {
@@ -307,4 +280,24 @@ fn predefined_entity(name: &str) -> Result<char, XmlError> {
 /// Returns whether XML 1.0 allows the character.
 pub(crate) fn is_xml_char(character: char) -> bool {
     matches!(character, '\t' | '\n' | '\r' | ' '..='\u{d7ff}' | '\u{e000}'..='\u{fffd}' | '\u{10000}'..='\u{10ffff}')
+}
+
+/// A reader that fails when the parser has consumed too much input without yielding a token. This bounds the length of
+/// any tag, text or comment.
+struct TokenLimiter<R> {
+    file: R,
+    /// The bytes read since the last token.
+    token_bytes: usize,
+}
+
+impl<R: Read> Read for TokenLimiter<R> {
+    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+        if self.token_bytes > TOKEN_BYTES_MAX {
+            let message = format!("a tag, text or row is longer than {TOKEN_BYTES_MAX} bytes");
+            return Err(io::Error::new(io::ErrorKind::InvalidData, message));
+        }
+        let size = self.file.read(buffer)?;
+        self.token_bytes += size;
+        Ok(size)
+    }
 }

@@ -3,14 +3,16 @@
 use super::{ReportElement, ReportError, for_each_with_outcome};
 use crate::file_store::StoredFile;
 use crate::ids::FileIds;
-use crate::item::{AMOUNT_DUE_SENTINEL, PaymentItem};
-use crate::outcome::{IsoStatus, ItemOutcome};
+use crate::item::AMOUNT_DUE_SENTINEL;
+use crate::outcome::IsoStatus;
 use crate::plan::LOAN_ID_LABEL;
 use crate::reason::Reason;
 use crate::values::{currency_code, format_id, format_money};
 use fen_tabular::escape_formula_cell;
+use serde::Serialize;
 use serde_json::json;
-use std::io::Write;
+use std::borrow::Cow;
+use std::io::{self, Write};
 
 /// The output format.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -21,7 +23,25 @@ pub enum OutcomeReportFormat {
     Ndjson,
 }
 
-const CSV_HEADER: &str = "position,block,id,act,debit_account,credit_account,loan_id,amount,currency,moved,status,reason,answer,timestamp\n";
+/// One item's outcome. The fields are the columns of the CSV report, in order.
+#[derive(Serialize)]
+struct OutcomeRow<'a> {
+    position: u64,
+    block: Cow<'a, str>,
+    id: Cow<'a, str>,
+    act: &'static str,
+    debit_account: String,
+    credit_account: String,
+    loan_id: String,
+    amount: String,
+    currency: &'static str,
+    moved: String,
+    status: &'static str,
+    reason: Option<&'static str>,
+    /// The item's validation error, or else the ledger's status.
+    answer: Cow<'a, str>,
+    timestamp: u64,
+}
 
 /// Writes every item's outcome.
 ///
@@ -33,104 +53,74 @@ pub fn write_item_outcomes(
     is_cancelled: bool,
     format: OutcomeReportFormat,
 ) -> Result<(), ReportError> {
-    if format == OutcomeReportFormat::Csv {
-        out.write_all(CSV_HEADER.as_bytes())?;
+    match format {
+        OutcomeReportFormat::Csv => {
+            let mut table = csv::Writer::from_writer(out);
+            for_each_row(stored_file, is_cancelled, escape_formula_cell, |row| {
+                // An I/O error keeps its kind, by which callers recognise a closed pipe.
+                table.serialize(row).map_err(|error| {
+                    let kind = if let csv::ErrorKind::Io(error) = error.kind() {
+                        error.kind()
+                    } else {
+                        io::ErrorKind::Other
+                    };
+                    io::Error::new(kind, error)
+                })
+            })?;
+            Ok(table.flush()?)
+        }
+        OutcomeReportFormat::Ndjson => {
+            for_each_row(
+                stored_file,
+                is_cancelled,
+                |text| text.into(),
+                |row| writeln!(out, "{}", json!(row)),
+            )?;
+            Ok(out.flush()?)
+        }
     }
+}
+
+/// Calls `write` for every item. `escape` is applied to the texts that come from the file.
+fn for_each_row(
+    stored_file: &StoredFile,
+    is_cancelled: bool,
+    escape: fn(&str) -> Cow<'_, str>,
+    mut write: impl FnMut(&OutcomeRow<'_>) -> io::Result<()>,
+) -> Result<(), ReportError> {
     let mut block = String::new();
     for_each_with_outcome(stored_file, is_cancelled, |element| {
-        match element {
-            ReportElement::Block(next) => block = next.id,
-            ReportElement::Item(position, mut item, outcome) => {
-                if item.opens_loan_without_id() && outcome.status.iso_status() == IsoStatus::Settled {
-                    item.loan_id =
-                        FileIds::derive_id(stored_file.ids.item_id(&item, position), LOAN_ID_LABEL);
-                }
-                match format {
-                    OutcomeReportFormat::Csv => write_csv_row(out, position + 1, &block, &item, &outcome)?,
-                    OutcomeReportFormat::Ndjson => {
-                        write_ndjson_line(out, position + 1, &block, &item, &outcome)?;
-                    }
-                }
+        let (position, mut item, outcome) = match element {
+            ReportElement::Item(position, item, outcome) => (position, item, outcome),
+            ReportElement::Block(next) => {
+                block = next.id;
+                return Ok(());
             }
+        };
+        let status = outcome.status.iso_status();
+        if item.opens_loan_without_id() && status == IsoStatus::Settled {
+            item.loan_id = FileIds::derive_id(stored_file.ids.item_id(&item, position), LOAN_ID_LABEL);
         }
-        Ok(())
-    })?;
-    out.flush()?;
-    Ok(())
-}
-
-/// Returns the text for the `result_text` column: the item's validation error, or else the ledger's status.
-fn result_text<'a>(item: &'a PaymentItem, outcome: &ItemOutcome) -> &'a str {
-    match &item.error {
-        Some(error) if outcome.is_final() => error.message.as_str(),
-        Some(_) | None => outcome.status.name(),
-    }
-}
-
-fn write_csv_row(
-    out: &mut impl Write,
-    position: u64,
-    block: &str,
-    item: &PaymentItem,
-    outcome: &ItemOutcome,
-) -> std::io::Result<()> {
-    write!(out, "{position},")?;
-    write_csv_cell(out, block)?;
-    out.write_all(b",")?;
-    write_csv_cell(out, &item.end_to_end_id)?;
-    write!(
-        out,
-        ",{},{},{},{},{},{},{},{},{},",
-        item.operation.name(),
-        format_id(item.debit_account_id),
-        format_id(item.credit_account_id),
-        format_id(item.loan_id),
-        format_item_amount(item),
-        currency_code(item.ledger),
-        format_money(outcome.transferred_amount, item.ledger),
-        outcome.status.iso_status().code(),
-        outcome.status.reason().map_or("", |reason| reason.code()),
-    )?;
-    write_csv_cell(out, result_text(item, outcome))?;
-    writeln!(out, ",{}", outcome.timestamp)
-}
-
-fn format_item_amount(item: &PaymentItem) -> String {
-    if item.amount == AMOUNT_DUE_SENTINEL { "due".to_owned() } else { format_money(item.amount, item.ledger) }
-}
-
-/// Writes a cell, quoted if necessary. Text that a spreadsheet would interpret as a formula is escaped.
-fn write_csv_cell(out: &mut impl Write, text: &str) -> std::io::Result<()> {
-    let cell = escape_formula_cell(text);
-    if cell.contains([',', '"', '\n', '\r']) {
-        write!(out, "\"{}\"", cell.replace('"', "\"\""))
-    } else {
-        out.write_all(cell.as_bytes())
-    }
-}
-
-fn write_ndjson_line(
-    out: &mut impl Write,
-    position: u64,
-    block: &str,
-    item: &PaymentItem,
-    outcome: &ItemOutcome,
-) -> std::io::Result<()> {
-    let line = json!({
-        "position": position,
-        "block": block,
-        "id": item.end_to_end_id,
-        "act": item.operation.name(),
-        "debit_account": format_id(item.debit_account_id),
-        "credit_account": format_id(item.credit_account_id),
-        "loan_id": format_id(item.loan_id),
-        "amount": format_item_amount(item),
-        "currency": currency_code(item.ledger),
-        "moved": format_money(outcome.transferred_amount, item.ledger),
-        "status": outcome.status.iso_status().code(),
-        "reason": outcome.status.reason().map(Reason::code),
-        "answer": result_text(item, outcome),
-        "timestamp": outcome.timestamp.get(),
-    });
-    writeln!(out, "{line}")
+        let error = item.error.as_ref().filter(|_| outcome.is_final());
+        Ok(write(&OutcomeRow {
+            position: position + 1,
+            block: escape(&block),
+            id: escape(&item.end_to_end_id),
+            act: item.operation.name(),
+            debit_account: format_id(item.debit_account_id),
+            credit_account: format_id(item.credit_account_id),
+            loan_id: format_id(item.loan_id),
+            amount: if item.amount == AMOUNT_DUE_SENTINEL {
+                "due".to_owned()
+            } else {
+                format_money(item.amount, item.ledger)
+            },
+            currency: currency_code(item.ledger),
+            moved: format_money(outcome.transferred_amount, item.ledger),
+            status: status.code(),
+            reason: outcome.status.reason().map(Reason::code),
+            answer: escape(error.map_or(outcome.status.name(), |error| error.message.as_str())),
+            timestamp: outcome.timestamp.get(),
+        })?)
+    })
 }

@@ -13,29 +13,19 @@ use std::io;
 use uuid::Uuid;
 
 /// An error while generating a report.
-#[derive(Debug)]
+#[derive(Debug, thiserror::Error)]
 pub enum ReportError {
     /// The file or its outcomes cannot be read.
-    Storage(FileStoreError),
+    #[error(transparent)]
+    Storage(#[from] FileStoreError),
     /// The report cannot be written.
-    Write(io::Error),
-}
-
-impl From<FileStoreError> for ReportError {
-    fn from(error: FileStoreError) -> Self {
-        Self::Storage(error)
-    }
+    #[error(transparent)]
+    Write(#[from] io::Error),
 }
 
 impl From<crate::reason::FileError> for ReportError {
     fn from(error: crate::reason::FileError) -> Self {
         Self::Storage(error.into())
-    }
-}
-
-impl From<io::Error> for ReportError {
-    fn from(error: io::Error) -> Self {
-        Self::Write(error)
     }
 }
 

@@ -20,7 +20,6 @@ use crate::texts::{RemittanceInfo, RemittanceStore};
 use crate::values::currency_code;
 use fen_ledger::{Account, Balances, BusinessDate, Period, Statement, StatementLine};
 use fen_terms::Day;
-use std::collections::HashMap;
 use std::io::{self, Write};
 
 /// The message type.
@@ -92,24 +91,6 @@ impl<E> From<io::Error> for StatementError<E> {
 struct DebitOrCreditTotals {
     count: u64,
     sum: u128,
-}
-
-/// Writes the message for a closed period, without payers' details. See [`write_with_context`].
-///
-/// # Errors
-/// See [`StatementError`].
-pub fn write<E>(
-    out: impl Write,
-    request: &StatementRequest<'_>,
-    pages: &mut StatementPageFetcher<'_, E>,
-) -> Result<(), StatementError<E>> {
-    let today = request.period.1.plus_days(1).unwrap_or(request.period.1);
-    write_with_context(
-        out,
-        request,
-        &mut StatementContext { today, payment_details: RemittanceStore::new(HashMap::new()) },
-        pages,
-    )
 }
 
 /// Writes the message page by page, so that memory use does not grow with the number of entries.

@@ -54,7 +54,6 @@ pub(crate) struct InstructionTextWriter {
     root_dir: PathBuf,
     /// A temporary directory, removed unless it is renamed into place.
     temp_dir: TempDir,
-    part_writer: StorePartWriter,
     writer: RecordWriter<StorePartWriter>,
     item_count: u64,
 }
@@ -64,9 +63,8 @@ impl InstructionTextWriter {
     pub(crate) fn begin(root: &Path) -> io::Result<Self> {
         fs::create_dir_all(root)?;
         let temp_dir = tempfile::Builder::new().prefix("given-").tempdir_in(root)?;
-        let part_writer = StorePartWriter::create(&temp_dir.path().join(FILE_NAMES[0]))?;
-        let writer = RecordWriter::new(part_writer.clone());
-        Ok(Self { root_dir: root.to_owned(), temp_dir, part_writer, writer, item_count: 0 })
+        let writer = RecordWriter::new(StorePartWriter::create(&temp_dir.path().join(FILE_NAMES[0]))?);
+        Ok(Self { root_dir: root.to_owned(), temp_dir, writer, item_count: 0 })
     }
 
     /// Appends a block, or an item whose text is to be stored.
@@ -78,8 +76,7 @@ impl InstructionTextWriter {
     /// Syncs the directory and moves it into place. Returns its path and key, or `None` if no item was
     /// written.
     pub(crate) fn finish(self) -> io::Result<Option<(PathBuf, u128)>> {
-        self.writer.finish()?;
-        self.part_writer.finish()?;
+        self.writer.finish()?.finish()?;
         if self.item_count == 0 {
             return Ok(None);
         }

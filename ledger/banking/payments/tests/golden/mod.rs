@@ -273,6 +273,11 @@ fn statements_and_notifications_match_golden_files() {
     };
     let second = Statement { lines: vec![line(8, (77, 13), (100_000, 102_575, 102_500))], ..first.clone() };
     let period = (Day::parse("2026-03-02").unwrap(), Day::parse("2026-03-02").unwrap());
+    let no_files = tempfile::tempdir().unwrap();
+    let mut context = statement::StatementContext {
+        today: Day::parse("2026-03-03").unwrap(),
+        payment_details: FileStore::new(no_files.path()).payer_texts(),
+    };
     for (kind, name) in [
         (StatementMessageType::Statement, "statement.camt.053.xml"),
         (StatementMessageType::Notification, "notification.camt.054.xml"),
@@ -284,9 +289,10 @@ fn statements_and_notifications_match_golden_files() {
                 Some(_) => (second.clone(), None),
             }))
         };
-        statement::write(
+        statement::write_with_context(
             &mut out,
             &StatementRequest { kind, period, created_at: REPORT_CREATION_TIME },
+            &mut context,
             &mut pages,
         )
         .unwrap();
@@ -295,7 +301,8 @@ fn statements_and_notifications_match_golden_files() {
     let mut missing_account = |_: Option<&str>| Ok::<_, Infallible>(None);
     let request =
         StatementRequest { kind: StatementMessageType::Statement, period, created_at: REPORT_CREATION_TIME };
-    let error = statement::write(&mut Vec::new(), &request, &mut missing_account).unwrap_err();
+    let error = statement::write_with_context(&mut Vec::new(), &request, &mut context, &mut missing_account)
+        .unwrap_err();
     assert!(matches!(error, StatementError::NotFound));
 }
 
