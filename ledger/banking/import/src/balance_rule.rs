@@ -52,11 +52,7 @@ impl BalanceRule {
         let mut checker = self.build_checker(mapping);
         let mut evidence = MappingMismatchDetector::default();
         let mut days = RowsByDay::new(&checked.spool, checked.convention)?;
-        loop {
-            let day = days.next_day()?;
-            if day.is_empty() {
-                break;
-            }
+        while let Some(day) = days.next_day()? {
             checker
                 .check_day_balances(day)
                 .iter()

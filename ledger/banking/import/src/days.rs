@@ -21,8 +21,11 @@ impl<'s> RowsByDay<'s> {
         Ok(Self { rows, next, convention, overlapping_row_count: 0 })
     }
 
-    /// Returns the rows of the next non-empty day in the bank's posting order, or an empty list at the end.
-    pub(crate) fn next_day(&mut self) -> Result<Vec<ResolvedRow>, ImportError> {
+    /// Returns the rows of the next non-empty day in the bank's posting order, or `None` at the end.
+    pub(crate) fn next_day(&mut self) -> Result<Option<Vec<ResolvedRow>>, ImportError> {
+        if self.next.is_none() {
+            return Ok(None);
+        }
         let mut day: Vec<ImportRow> = Vec::new();
         while let Some(entry) =
             self.next.take_if(|entry| day.first().is_none_or(|first| first.day == entry.day))
@@ -36,7 +39,7 @@ impl<'s> RowsByDay<'s> {
         if self.convention.is_newest_first {
             day.reverse();
         }
-        Ok(day.into_iter().flat_map(|entry| entry.into_resolved_rows(&self.convention)).collect())
+        Ok(Some(day.into_iter().flat_map(|entry| entry.into_resolved_rows(&self.convention)).collect()))
     }
 
     /// Returns the number of rows dropped so far because another export in the import also contains them.

@@ -44,11 +44,9 @@ fn first_rows(mapping: &Mapping, checked: &FirstPassResult) -> Result<Vec<[Strin
     let form = plain_amount_format(mapping);
     let mut days = RowsByDay::new(&checked.spool, checked.convention)?;
     let mut rows = Vec::new();
-    while rows.len() < PREVIEW_ROWS {
-        let day = days.next_day()?;
-        if day.is_empty() {
-            break;
-        }
+    while rows.len() < PREVIEW_ROWS
+        && let Some(day) = days.next_day()?
+    {
         rows.extend(day.iter().take(PREVIEW_ROWS - rows.len()).map(|row| {
             [
                 format_day_number(row.day),

@@ -26,7 +26,7 @@ use std::borrow::Cow;
 const TEXT_SEPARATOR: char = '\u{1e}';
 
 /// The key that identifies a row.
-#[derive(Clone, PartialEq, Eq, Debug)]
+#[derive(Clone, PartialEq, Eq, Debug, bincode::Encode, bincode::Decode)]
 pub(crate) struct RowKey {
     /// The cells of the key columns, joined by [`KEY_SEPARATOR`].
     pub(crate) text: Box<str>,

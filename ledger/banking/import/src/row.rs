@@ -3,9 +3,10 @@
 use crate::key::KEY_SEPARATOR;
 use crate::key::RowKey;
 use crate::mapping::MinusMeaning;
+use bincode::{Decode, Encode};
 
 /// An indication of an amount's direction other than its own sign.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Encode, Decode)]
 pub(crate) enum DirectionIndicator {
     /// There is none: the sign alone gives the direction.
     Signed,
@@ -16,7 +17,7 @@ pub(crate) enum DirectionIndicator {
 }
 
 /// A row as it appears in the file.
-#[derive(Clone, PartialEq, Eq, Debug)]
+#[derive(Clone, PartialEq, Eq, Debug, Encode, Decode)]
 pub(crate) struct ImportRow {
     /// The one-based row number across all files, excluding headers.
     pub(crate) number: u64,

@@ -140,11 +140,7 @@ impl RunningImport<'_> {
         progress(ProgressEvent::Posting { rows: checked.row_count });
         let mut days = RowsByDay::new(&checked.spool, checked.convention)?;
         let mut last = None;
-        loop {
-            let day = days.next_day()?;
-            if day.is_empty() {
-                break;
-            }
+        while let Some(day) = days.next_day()? {
             let day = self.balance_checker.check_day_balances(day);
             let names = self.id_assigner.assign_ids_for_day(&day);
             for (checked_row, name) in day.iter().zip(names) {

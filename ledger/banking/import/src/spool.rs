@@ -3,24 +3,20 @@
 //! Rows are collected into runs. Each run is sorted and, if there are several, written to a file next to the
 //! ledger; the runs are then merged. The rows can be iterated repeatedly and cannot change in between.
 //!
-//! **Limits.** Memory holds [`ROWS_PER_SORTED_RUN`] rows plus the rows of one day. A run file takes about 150 bytes
-//! per row.
+//! **Limits.** Memory holds [`ROWS_PER_SORTED_RUN`] rows plus the rows of one day. A run file takes less than 150
+//! bytes per row.
 
 use crate::error::ImportError;
-use crate::key::RowKey;
-use crate::row::{DirectionIndicator, ImportRow};
+use crate::row::ImportRow;
 use std::cmp::Reverse;
 use std::collections::BinaryHeap;
 use std::fs::File;
-use std::io::{self, BufReader, BufWriter, Read, Write};
+use std::io::{self, BufRead as _, BufReader, BufWriter, Write as _};
 use std::path::{Path, PathBuf};
 use tempfile::TempDir;
 
 /// The number of rows per run, about 40 MB.
 const ROWS_PER_SORTED_RUN: usize = 1 << 17;
-
-/// The size of an entry's fixed fields in a run file, before its key.
-const FIXED_FIELDS_BYTES: usize = 16 * 7 + 12;
 
 /// An external sorter of import rows. See the module documentation.
 pub(crate) struct RowSpool {
@@ -79,7 +75,8 @@ impl RowSpool {
         let mut file = BufWriter::with_capacity(1 << 18, File::create(&path)?);
         self.buffered_rows.sort_by_key(sort_key);
         for entry in self.buffered_rows.drain(..) {
-            write(&mut file, &entry)?;
+            bincode::encode_into_std_write(entry, &mut file, bincode::config::standard())
+                .map_err(io::Error::other)?;
         }
         file.flush()?;
         self.run_files.push(path);
@@ -90,16 +87,14 @@ impl RowSpool {
     pub(crate) fn sorted_rows(&self) -> Result<SpooledRows<'_>, ImportError> {
         let mut rows = SpooledRows {
             in_memory_rows: self.buffered_rows.iter(),
-            run_readers: Vec::new(),
+            runs: Vec::new(),
             merge_heap: BinaryHeap::new(),
             spool: self,
         };
         for path in &self.run_files {
             let file = File::open(path).map_err(|error| self.temporary_file_error(&error))?;
-            rows.run_readers.push(BufReader::with_capacity(1 << 16, file));
-        }
-        for run in 0..rows.run_readers.len() {
-            rows.refill_from_run(run)?;
+            rows.runs.push(SortedRun { reader: BufReader::with_capacity(1 << 16, file), next_row: None });
+            rows.advance_run(rows.runs.len() - 1)?;
         }
         Ok(rows)
     }
@@ -113,159 +108,51 @@ fn sort_key(entry: &ImportRow) -> (u32, u64) {
 /// A merging iterator over the rows of a [`RowSpool`].
 pub(crate) struct SpooledRows<'s> {
     in_memory_rows: std::slice::Iter<'s, ImportRow>,
-    run_readers: Vec<BufReader<File>>,
-    merge_heap: BinaryHeap<Reverse<SortedRunHead>>,
+    runs: Vec<SortedRun>,
+    /// The sort key of the next row of each run that has one, with the index of the run.
+    merge_heap: BinaryHeap<Reverse<((u32, u64), usize)>>,
     spool: &'s RowSpool,
 }
 
-/// The first unconsumed row of a run.
-struct SortedRunHead {
-    entry: ImportRow,
-    run_index: usize,
+struct SortedRun {
+    reader: BufReader<File>,
+    next_row: Option<ImportRow>,
 }
 
-impl PartialEq for SortedRunHead {
-    fn eq(&self, other: &Self) -> bool {
-        sort_key(&self.entry) == sort_key(&other.entry)
-    }
-}
-
-impl Eq for SortedRunHead {}
-
-impl PartialOrd for SortedRunHead {
-    fn partial_cmp(&self, other: &Self) -> Option<std::cmp::Ordering> {
-        Some(self.cmp(other))
-    }
-}
-
-impl Ord for SortedRunHead {
-    fn cmp(&self, other: &Self) -> std::cmp::Ordering {
-        sort_key(&self.entry).cmp(&sort_key(&other.entry))
+impl SortedRun {
+    fn read_row(&mut self) -> io::Result<Option<ImportRow>> {
+        if self.reader.fill_buf()?.is_empty() {
+            return Ok(None);
+        }
+        bincode::decode_from_std_read(&mut self.reader, bincode::config::standard())
+            .map(Some)
+            .map_err(io::Error::other)
     }
 }
 
 impl SpooledRows<'_> {
     /// Returns the next row.
     pub(crate) fn next(&mut self) -> Result<Option<ImportRow>, ImportError> {
-        if self.run_readers.is_empty() {
-            return Ok(self.in_memory_rows.next().cloned());
+        match self.merge_heap.pop() {
+            Some(Reverse((_, index))) => self.advance_run(index),
+            None => Ok(self.in_memory_rows.next().cloned()),
         }
-        let Some(Reverse(next)) = self.merge_heap.pop() else { return Ok(None) };
-        self.refill_from_run(next.run_index)?;
-        Ok(Some(next.entry))
     }
 
-    fn refill_from_run(&mut self, run_index: usize) -> Result<(), ImportError> {
-        let entry = read(&mut self.run_readers[run_index])
-            .map_err(|error| self.spool.temporary_file_error(&error))?;
-        self.merge_heap.extend(entry.map(|entry| Reverse(SortedRunHead { entry, run_index })));
-        Ok(())
+    /// Returns the next row of a run, and reads the one after it.
+    fn advance_run(&mut self, index: usize) -> Result<Option<ImportRow>, ImportError> {
+        let run = &mut self.runs[index];
+        let row = run.read_row().map_err(|error| self.spool.temporary_file_error(&error))?;
+        self.merge_heap.extend(row.as_ref().map(|row| Reverse((sort_key(row), index))));
+        Ok(std::mem::replace(&mut run.next_row, row))
     }
-}
-
-fn write(file: &mut impl Write, entry: &ImportRow) -> io::Result<()> {
-    let side = match entry.side {
-        DirectionIndicator::Signed => 0_u8,
-        DirectionIndicator::Credit => 1,
-        DirectionIndicator::Debit => 2,
-    };
-    let size = |text: &str| u32::try_from(text.len()).map_err(io::Error::other);
-    let RowKey { text, raw: written, alternatives: others } = &entry.key;
-    let written = written.as_deref().unwrap_or_default();
-    let mut head = Vec::with_capacity(FIXED_FIELDS_BYTES);
-    head.extend(entry.number.to_le_bytes());
-    head.extend(entry.line.to_le_bytes());
-    head.extend(entry.export_index.to_le_bytes());
-    head.extend(entry.day.to_le_bytes());
-    head.extend(entry.account_index.to_le_bytes());
-    head.extend(entry.contra_rule_index.to_le_bytes());
-    head.extend(entry.code.to_le_bytes());
-    head.extend([side, u8::from(entry.balance.is_some())]);
-    head.extend(entry.amount.to_le_bytes());
-    head.extend(entry.fee.to_le_bytes());
-    head.extend(entry.balance.unwrap_or_default().to_le_bytes());
-    head.extend(entry.user_data.0.to_le_bytes());
-    head.extend(entry.user_data.1.to_le_bytes());
-    head.extend(entry.user_data.2.to_le_bytes());
-    head.extend(size(text)?.to_le_bytes());
-    head.extend(size(written)?.to_le_bytes());
-    head.extend(size(others)?.to_le_bytes());
-    debug_assert_eq!(head.len(), FIXED_FIELDS_BYTES);
-    file.write_all(&head)?;
-    file.write_all(text.as_bytes())?;
-    file.write_all(written.as_bytes())?;
-    file.write_all(others.as_bytes())
-}
-
-fn read(file: &mut impl Read) -> io::Result<Option<ImportRow>> {
-    let mut head = [0; FIXED_FIELDS_BYTES];
-    if file.read(&mut head[..1])? == 0 {
-        return Ok(None);
-    }
-    file.read_exact(&mut head[1..])?;
-    let mut rest = &head[..];
-    let entry = ImportRow {
-        number: u64::from_le_bytes(take_bytes(&mut rest)?),
-        line: u64::from_le_bytes(take_bytes(&mut rest)?),
-        export_index: u32::from_le_bytes(take_bytes(&mut rest)?),
-        day: u32::from_le_bytes(take_bytes(&mut rest)?),
-        account_index: u32::from_le_bytes(take_bytes(&mut rest)?),
-        contra_rule_index: u32::from_le_bytes(take_bytes(&mut rest)?),
-        code: u16::from_le_bytes(take_bytes(&mut rest)?),
-        side: DirectionIndicator::Signed,
-        balance: None,
-        amount: 0,
-        fee: 0,
-        user_data: (0, 0, 0),
-        key: "".into(),
-    };
-    let [side, has_balance] = take_bytes(&mut rest)?;
-    let (amount, fee) =
-        (i128::from_le_bytes(take_bytes(&mut rest)?), i128::from_le_bytes(take_bytes(&mut rest)?));
-    let balance = i128::from_le_bytes(take_bytes(&mut rest)?);
-    let user_data = (
-        u128::from_le_bytes(take_bytes(&mut rest)?),
-        u64::from_le_bytes(take_bytes(&mut rest)?),
-        u32::from_le_bytes(take_bytes(&mut rest)?),
-    );
-    let (text, written) =
-        (u32::from_le_bytes(take_bytes(&mut rest)?), u32::from_le_bytes(take_bytes(&mut rest)?));
-    let others = u32::from_le_bytes(take_bytes(&mut rest)?);
-    let text = read_text(file, text)?;
-    let written = if written > 0 { Some(read_text(file, written)?) } else { None };
-    let others = read_text(file, others)?;
-    let side = match side {
-        1 => DirectionIndicator::Credit,
-        2 => DirectionIndicator::Debit,
-        _ => DirectionIndicator::Signed,
-    };
-    let balance = (has_balance == 1).then_some(balance);
-    Ok(Some(ImportRow {
-        side,
-        balance,
-        amount,
-        fee,
-        user_data,
-        key: RowKey { text, raw: written, alternatives: others },
-        ..entry
-    }))
-}
-
-fn read_text(file: &mut impl Read, length: u32) -> io::Result<Box<str>> {
-    let mut text = String::new();
-    file.take(u64::from(length)).read_to_string(&mut text)?;
-    Ok(text.into())
-}
-
-fn take_bytes<const N: usize>(bytes: &mut &[u8]) -> io::Result<[u8; N]> {
-    let (taken, rest) = bytes.split_first_chunk().ok_or(io::ErrorKind::UnexpectedEof)?;
-    *bytes = rest;
-    Ok(*taken)
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::key::RowKey;
+    use crate::row::DirectionIndicator;
 
     fn sample_row(number: u64, day: u32) -> ImportRow {
         ImportRow {

@@ -31,11 +31,7 @@ pub fn read_statements(
     let mut statements: Vec<BankStatement> = checked.accounts.iter().map(empty_statement).collect();
     let (mut days, mut balance_checker) =
         (RowsByDay::new(&checked.spool, checked.convention)?, rule.build_checker(&mapping));
-    loop {
-        let day = days.next_day()?;
-        if day.is_empty() {
-            break;
-        }
+    while let Some(day) = days.next_day()? {
         for checked_row in balance_checker.check_day_balances(day) {
             let row = &checked_row.row;
             let Some(statement) = statements.get_mut(row.account_index as usize) else { continue };

@@ -2,6 +2,7 @@
 //! state of each loan.
 
 use crate::error::ImportError;
+use data_encoding::HEXLOWER_PERMISSIVE;
 use fen_book::agreement::command::AgreementCommand;
 use fen_book::loan::command::LoanCommand;
 use fen_book::loan::control::product_bits_from_product_id;
@@ -132,13 +133,10 @@ impl LoanExportReader {
 }
 
 fn parse_record(value: &Value) -> Option<NonMoneyRecord> {
-    let encoded = value["encoded"].as_str()?;
-    let digits = encoded.as_bytes().chunks(2);
-    let byte = |digits: &[u8]| u8::from_str_radix(std::str::from_utf8(digits).ok()?, 16).ok();
     Some(NonMoneyRecord {
         code: Code::new(value["code"].as_u64()?.try_into().ok()?),
         stamp: Timestamp::new(value["timestamp"].as_u64()?),
-        body: digits.map(byte).collect::<Option<_>>()?,
+        body: HEXLOWER_PERMISSIVE.decode(value["encoded"].as_str()?.as_bytes()).ok()?,
         ledger: LedgerCode::default(),
         about: 0,
         product_id: 0,
