@@ -29,11 +29,12 @@ pub use resharding::OperatorAction;
 
 use crate::ProgressObserver;
 use crate::check::ExpectedLedger;
+use crate::deployment::loopback_layout;
 use crate::drive::{LoadConfig, drive_load, open_accounts};
 use crate::error::{LoadError, LoadResult};
 use crate::run_dir::RunDir;
 use crate::target::ClusterTarget;
-use crate::workload::{AccountDistribution, IdScheme, RecordFields, TransferMix, Workload};
+use crate::workload::Workload;
 use faults::{ChaosRng, FaultInjector};
 use fen_cluster::local::{LocalCluster, LocalClusterLayout, NodeIpAssignment};
 use sandbox::Sandbox;
@@ -215,28 +216,15 @@ fn run_rounds(
     // The first node has the small disk.
     let small_disk_path = run_dir.join("node-1");
     let sandbox = config.is_sandboxed.then(|| Sandbox::new(node_count, &small_disk_path)).transpose()?;
-    let first_client_port = LocalClusterLayout::reserve_base_port(node_count)
-        .map_err(|error| LoadError::ChildProcess(format!("no free port: {error}")))?;
     let ip_assignment = sandbox.as_ref().map_or(NodeIpAssignment::Loopback, |_| {
         NodeIpAssignment::SequentialFrom(sandbox::FIRST_NODE_ADDRESS)
     });
     let layout =
-        LocalClusterLayout { node_count, first_client_port, is_plaintext: sandbox.is_none(), ip_assignment };
+        LocalClusterLayout { is_plaintext: sandbox.is_none(), ip_assignment, ..loopback_layout(node_count)? };
     let launchers = sandbox.as_ref().map(Sandbox::command_prefixes).unwrap_or_default();
     let processes =
         LocalCluster::start_with_launchers(launchers, program, &layout.ensure_config_files(run_dir)?)?;
-    let workload = Workload {
-        seed: config.seed,
-        accounts: 1_000,
-        batch_size: 20,
-        id_scheme: IdScheme::Time,
-        account_distribution: AccountDistribution::Uniform,
-        transfer_mix: TransferMix::Plain,
-        account_offset: 0,
-        cross_shard_mix: None,
-        record_fields: RecordFields::Zero,
-        rejected_percent: 0,
-    };
+    let workload = Workload::plain(config.seed, 1_000, 20);
     if config.is_resharding {
         return resharding::run_rounds(config, processes, sandbox.as_ref(), workload, report);
     }
@@ -279,16 +267,9 @@ impl ChaosRunner {
         let cluster = ClusterTarget::connect_local(&self.processes)?;
         let (workload, stop) = (self.expected.workload(), AtomicBool::new(false));
         let load = LoadConfig {
-            command_stream: &workload,
             clients: 8,
-            in_flight: 1,
-            first_command_number: self.next_batch_number,
-            end_command_number: u64::MAX / 2,
-            stride: 1,
-            commands_per_second: None,
-            duration_max: None,
             stop_flag: Some(&stop),
-            sends_read_requests: false,
+            ..LoadConfig::new(&workload, self.next_batch_number..u64::MAX / 2)
         };
         let monitor = OutageMonitor::new();
         let load_result = std::thread::scope(|scope| {

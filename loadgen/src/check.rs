@@ -6,11 +6,12 @@
 //! ledger. Then the ledger's own audit sums its entire journal, and the transfer count must match the
 //! responses. Together this shows that no acknowledged transfer is lost or duplicated.
 
+use crate::drive::DriveResult;
 use crate::error::LoadResult;
 use crate::rejections::RejectionsByBatch;
 use crate::target::Target;
 use crate::workload::{GeneratedTransfer, TransferKind, Workload};
-use fen_ledger::{Account, AccountId, Amount};
+use fen_ledger::{Account, AccountId, Amount, EVENTS_MAX};
 
 /// Maximum number of mismatches reported individually.
 const REPORTED_MISMATCHES_MAX: usize = 20;
@@ -27,14 +28,44 @@ pub(crate) fn truncate_errors(mut errors: Vec<String>) -> Vec<String> {
 
 /// The expected balances of one account.
 #[derive(Clone, Copy, PartialEq, Eq, Default, Debug)]
-struct ExpectedBalances {
-    debits_pending: u64,
-    debits_posted: u64,
-    credits_pending: u64,
-    credits_posted: u64,
+pub(crate) struct ExpectedBalances {
+    pub(crate) debits_pending: u64,
+    pub(crate) debits_posted: u64,
+    pub(crate) credits_pending: u64,
+    pub(crate) credits_posted: u64,
+}
+
+/// Returns a message for each account that is missing or whose balances differ from the expected ones.
+pub(crate) fn find_balance_mismatches(
+    target: &dyn Target,
+    mut expected: impl Iterator<Item = (AccountId, ExpectedBalances)>,
+) -> LoadResult<Vec<String>> {
+    let mut errors = Vec::new();
+    loop {
+        let (ids, sums): (Vec<_>, Vec<_>) = expected.by_ref().take(EVENTS_MAX).unzip();
+        if ids.is_empty() {
+            return Ok(truncate_errors(errors));
+        }
+        let mut found = target.accounts(&ids)?.into_iter();
+        for (id, sums) in ids.iter().zip(sums) {
+            match found.next().flatten() {
+                Some(account) if sums.matches(&account) => {}
+                Some(account) => errors.push(format!(
+                    "account {id} has balances {:?}, but the acknowledged operations sum to {sums:?}",
+                    account.balances()
+                )),
+                None => errors.push(format!("account {id} does not exist")),
+            }
+        }
+    }
 }
 
 impl ExpectedBalances {
+    /// Returns the balances of an account that has only received `credits_posted`.
+    pub(crate) fn credited(credits_posted: u64) -> Self {
+        Self { credits_posted, ..Self::default() }
+    }
+
     fn matches(&self, account: &Account) -> bool {
         let amount = |sum: u64| Amount::new(u128::from(sum));
         account.debits_pending == amount(self.debits_pending)
@@ -82,6 +113,11 @@ impl ExpectedLedger {
     /// Returns the number of transfers that the ledger must hold.
     pub fn expected_transfer_count(&self) -> u64 {
         self.created_transfer_count
+    }
+
+    /// Adds the accepted transfers of a load.
+    pub fn add_load(&mut self, load: &DriveResult) {
+        load.sent_batch_numbers().for_each(|batch| self.add_batch(batch, &load.rejections));
     }
 
     /// Regenerates a batch from its number, and adds its accepted transfers to the expected balances.
@@ -139,33 +175,17 @@ impl ExpectedLedger {
     /// # Errors
     /// Returns an error if the ledger or the cluster fails.
     pub fn check_accounts(&self, target: &dyn Target) -> LoadResult<Vec<String>> {
-        let mut errors = Vec::new();
-        for numbers in self.workload.account_number_ranges() {
-            let ids: Vec<AccountId> =
-                numbers.clone().map(|number| self.workload.account_id(number)).collect();
-            for (number, found) in numbers.zip(target.accounts(&ids)?) {
-                errors.extend(self.check_account(number, found));
-            }
-        }
-        Ok(truncate_errors(errors))
-    }
-
-    fn check_account(&self, number: u64, found: Option<Account>) -> Option<String> {
-        let sums = &self.balances[account_index(number)];
-        match found {
-            Some(account) if sums.matches(&account) => None,
-            Some(account) => Some(format!(
-                "account {number} has balances {:?}, but the acknowledged transfers sum to {sums:?}",
-                account.balances()
-            )),
-            None => Some(format!("account {number} does not exist")),
-        }
+        find_balance_mismatches(
+            target,
+            (0..).map(|number| self.workload.account_id(number)).zip(self.balances.iter().copied()),
+        )
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::rejections::split_reply;
     use crate::stream::CommandStream as _;
     use crate::workload::{AccountDistribution, IdScheme, RecordFields, TransferMix};
     use fen_ledger::{Ledger, Timestamp};
@@ -195,8 +215,8 @@ mod tests {
         let (mut rejections, mut expected) = (RejectionsByBatch::default(), ExpectedLedger::new(workload));
         for batch in 0..5 {
             let reply = ledger.submit(workload.body(batch)).unwrap().wait().unwrap();
-            let mut rejected = Vec::new();
-            assert_eq!(workload.collect_rejected_events(&reply, &mut rejected).unwrap(), 1_000);
+            let (accepted, rejected) = split_reply(&reply).unwrap();
+            assert_eq!(accepted + rejected.len() as u64, 1_000);
             rejections.record_batch(batch, rejected);
             expected.add_batch(batch, &rejections);
         }
@@ -215,6 +235,20 @@ mod tests {
             !expected.find_mismatches(&ledger).unwrap().is_empty(),
             "an unacknowledged batch in the ledger is detected"
         );
+    }
+
+    #[test]
+    fn wrong_pending_and_missing_balances_are_detected() {
+        let workload = Workload::plain(1, 1, 1);
+        let ledger = test_ledger_for(&workload);
+        let mismatches = |number, sums| {
+            find_balance_mismatches(&ledger, [(workload.account_id(number), sums)].into_iter()).unwrap().len()
+        };
+        let zero = ExpectedBalances::default();
+        assert_eq!(mismatches(0, zero), 0);
+        assert_eq!(mismatches(0, ExpectedBalances { debits_posted: 5, ..zero }), 1);
+        assert_eq!(mismatches(0, ExpectedBalances { credits_pending: 1, ..zero }), 1);
+        assert_eq!(mismatches(1, zero), 1, "the account does not exist");
     }
 
     #[test]
@@ -237,9 +271,8 @@ mod tests {
         ledger.create_accounts(&accounts).unwrap();
         let mut expected = ExpectedLedger::new(ours);
         for workload in [&ours, &others] {
-            let (reply, mut rejected) =
-                (ledger.submit(workload.body(0)).unwrap().wait().unwrap(), Vec::new());
-            workload.collect_rejected_events(&reply, &mut rejected).unwrap();
+            let (_, rejected) =
+                split_reply(&ledger.submit(workload.body(0)).unwrap().wait().unwrap()).unwrap();
             assert!(rejected.is_empty(), "{rejected:?}");
         }
         expected.add_batch(0, &RejectionsByBatch::default());

@@ -35,6 +35,12 @@ impl ComparedMetric {
     pub fn ratio(&self) -> Option<f64> {
         (self.first_run_value > 0.0).then(|| self.second_run_value / self.first_run_value)
     }
+
+    /// Formats the name, both values and the ratio.
+    pub(crate) fn cells(&self) -> [String; 4] {
+        let ratio = self.ratio().map_or(String::new(), |ratio| format!("{ratio:.2}"));
+        [self.name.clone(), format_value(self.first_run_value), format_value(self.second_run_value), ratio]
+    }
 }
 
 /// Extracts a metric from a report, if present.
@@ -156,20 +162,14 @@ pub fn format_comparison(first_report: &RunReport, second_report: &RunReport) ->
     }
     let _infallible = writeln!(out, "\n  {:<24}{:>14}{:>14}{:>9}", "", "first", "second", "ratio");
     for row in compared_metrics(first_report, second_report) {
-        let ratio = row.ratio().map_or(String::new(), |ratio| format!("{ratio:.2}"));
-        let ComparedMetric { name, first_run_value, second_run_value } = row;
-        let _infallible = writeln!(
-            out,
-            "  {name:<24}{:>14}{:>14}{ratio:>9}",
-            format_value(first_run_value),
-            format_value(second_run_value)
-        );
+        let [name, first, second, ratio] = row.cells();
+        let _infallible = writeln!(out, "  {name:<24}{first:>14}{second:>14}{ratio:>9}");
     }
     out
 }
 
 /// Formats a value with only as many decimals as are meaningful.
-pub(crate) fn format_value(value: f64) -> String {
+fn format_value(value: f64) -> String {
     if value >= 1_000.0 {
         return format!("{value:.0}");
     }

@@ -8,7 +8,7 @@
 //! **Invariants.** A case is a pure function of its number, so the expected loans can be calculated from the
 //! responses alone.
 
-use crate::check::truncate_errors;
+use crate::check::{ExpectedBalances, find_balance_mismatches, truncate_errors};
 use crate::error::LoadResult;
 use crate::target::Target;
 use crate::workload::{CNY_LEDGER, WorkloadRng, account_id};
@@ -16,7 +16,7 @@ use fen_book::loan::product::{Product, ProductId, SpecifiedTerms};
 use fen_connection::report_query;
 use fen_credit::sample::{self, SampleRng};
 use fen_credit::{Decider, FileError, Model, Policy};
-use fen_ledger::{AccountId, EVENTS_MAX};
+use fen_ledger::AccountId;
 use fen_terms::{Amortisation, Money, Period, PeriodUnit, Rounding, RoundingMode};
 use fen_workflows::credit::case::CreditApplication;
 use std::fmt::Write as _;
@@ -161,21 +161,16 @@ impl ApplicationGenerator {
                 }
             }
         }
-        let mut sums = vec![0_u128; usize::try_from(self.accounts).unwrap_or_default()];
+        let mut sums = vec![0; usize::try_from(self.accounts).unwrap_or_default()];
         for case in &cases {
             let index = usize::try_from(case % self.accounts).unwrap_or_default();
-            sums[index] += u128::from(self.requested_amount(*case));
+            sums[index] += self.requested_amount(*case);
         }
-        for (first, sums) in (0..self.accounts).step_by(EVENTS_MAX).zip(sums.chunks(EVENTS_MAX)) {
-            let ids: Vec<AccountId> =
-                (first..).take(sums.len()).map(|number| account_id(self.account_offset + number)).collect();
-            for ((id, sum), found) in ids.iter().zip(sums).zip(target.accounts(&ids)?) {
-                let actual = found.map(|account| (account.credits_posted.get(), account.debits_posted.get()));
-                if actual != Some((*sum, 0)) {
-                    mismatches.push(format!("account {id} has {actual:?}, but its loans total {sum}"));
-                }
-            }
-        }
+        let ids = (self.account_offset..).map(account_id);
+        mismatches.extend(find_balance_mismatches(
+            target,
+            ids.zip(sums.into_iter().map(ExpectedBalances::credited)),
+        )?);
         Ok(truncate_errors(mismatches))
     }
 }

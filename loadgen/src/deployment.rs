@@ -5,7 +5,7 @@
 //! usage are unknown for a cluster that the run did not start, so its report covers only the client side.
 
 use crate::error::{LoadError, LoadResult};
-use crate::measure::{ProcessUsage, process_cpu};
+use crate::measure::{ProcessUsage, process_cpu, wait_for_background_work};
 use crate::plan::{BenchmarkPlan, LedgerHosting};
 use crate::report::RunReport;
 use crate::run_dir::RunDir;
@@ -16,6 +16,7 @@ use fen_cluster::local::{LocalCluster, LocalClusterLayout, NodeIpAssignment};
 use fen_ledger::Ledger;
 use std::path::{Path, PathBuf};
 use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
 
 /// A factory for clients of an existing cluster.
 pub type ClusterClientFactory<'a> = &'a (dyn Fn() -> LoadResult<Client> + Sync);
@@ -66,7 +67,19 @@ pub enum Deployment {
     },
 }
 
-fn lock_cluster(processes: &Mutex<LocalCluster>) -> MutexGuard<'_, LocalCluster> {
+/// Reserves ports for a local cluster without TLS.
+pub(crate) fn loopback_layout(node_count: u16) -> LoadResult<LocalClusterLayout> {
+    let first_client_port = LocalClusterLayout::reserve_base_port(node_count)
+        .map_err(|error| LoadError::ChildProcess(format!("no free port: {error}")))?;
+    Ok(LocalClusterLayout {
+        node_count,
+        first_client_port,
+        is_plaintext: true,
+        ip_assignment: NodeIpAssignment::Loopback,
+    })
+}
+
+pub(crate) fn lock_cluster(processes: &Mutex<LocalCluster>) -> MutexGuard<'_, LocalCluster> {
     processes.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
@@ -92,15 +105,8 @@ impl Deployment {
         if plan.is_embedded() {
             return Ok(Self::InProcess(Ledger::open(data_dir.path())?, data_dir));
         }
-        let first_client_port = LocalClusterLayout::reserve_base_port(plan.replicas)
-            .map_err(|error| LoadError::ChildProcess(format!("no free port: {error}")))?;
         let has_tls = plan.hosting == LedgerHosting::TlsServers;
-        let layout = LocalClusterLayout {
-            node_count: plan.replicas,
-            first_client_port,
-            is_plaintext: !has_tls,
-            ip_assignment: NodeIpAssignment::Loopback,
-        };
+        let layout = LocalClusterLayout { is_plaintext: !has_tls, ..loopback_layout(plan.replicas)? };
         let processes = LocalCluster::start(host.fen_binary, &layout.ensure_config_files(data_dir.path())?)?;
         let cluster =
             ClusterTarget::connect_with_dedicated_connections(plan.dedicated_connection_count(), &|| {
@@ -184,6 +190,11 @@ impl Deployment {
                 ProcessUsage::read_for_processes(&lock_cluster(processes).process_ids())
             }
         }
+    }
+
+    /// Waits for the ledger's background work. Returns the time until it ended, and the resource usage then.
+    pub(crate) fn wait_for_background_work(&self, plan: &BenchmarkPlan) -> (Duration, ProcessUsage) {
+        wait_for_background_work(u32::from(plan.replicas), || self.resource_usage())
     }
 
     /// Returns whether the client's CPU and memory usage are separate from the ledger's.

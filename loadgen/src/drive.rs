@@ -13,16 +13,18 @@
 
 use crate::error::{LoadError, LoadResult};
 use crate::measure::thread_cpu;
-use crate::rejections::RejectionsByBatch;
+use crate::rejections::{RejectionsByBatch, split_reply};
 use crate::stream::CommandStream;
 use crate::target::{PendingTargetReply, Target};
 use crate::timing::ResponseTimings;
 use crate::workload::Workload;
 use crate::{NoProgress, ProgressObserver};
-use fen_ledger::{Account, AccountFilter, Body, CreateAccountStatus, Reply};
+use fen_ledger::{Account, AccountFilter, Body, Reply};
 use serde::{Deserialize, Serialize};
 use std::collections::VecDeque;
+use std::ops::Range;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::thread::ScopedJoinHandle;
 use std::time::{Duration, Instant};
 
 /// Maximum number of client threads. Additional clients share threads, so that the machine under test wakes
@@ -54,6 +56,24 @@ pub struct LoadConfig<'a> {
     pub sends_read_requests: bool,
 }
 
+impl<'a> LoadConfig<'a> {
+    /// Returns a load in which one client sends these commands, each after the response to the previous one.
+    pub fn new(command_stream: &'a dyn CommandStream, numbers: Range<u64>) -> Self {
+        Self {
+            command_stream,
+            clients: 1,
+            in_flight: 1,
+            first_command_number: numbers.start,
+            end_command_number: numbers.end,
+            stride: 1,
+            commands_per_second: None,
+            duration_max: None,
+            stop_flag: None,
+            sends_read_requests: false,
+        }
+    }
+}
+
 /// A range of batches sent by one driver.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct SentBatches {
@@ -66,7 +86,7 @@ pub struct SentBatches {
 }
 
 /// The batches that [`drive_load`] sent, with their rejections, latencies and the clients' CPU time.
-#[derive(Clone, Default, Debug)]
+#[derive(Clone, Default, Debug, Serialize, Deserialize)]
 pub struct DriveResult {
     /// The rejected events of each batch. All other events succeeded.
     pub rejections: RejectionsByBatch,
@@ -127,36 +147,31 @@ pub(crate) fn open_account_batches(
     batches: impl Iterator<Item = Vec<Account>>,
     progress: &dyn ProgressObserver,
 ) -> LoadResult<()> {
-    let mut in_flight: VecDeque<PendingTargetReply> = VecDeque::new();
-    for accounts in batches {
-        in_flight.push_back(target.submit(Body::Accounts(accounts))?);
-        if in_flight.len() > 4 {
-            await_account_creation(in_flight.pop_front(), progress)?;
-        }
-    }
-    while let Some(pending) = in_flight.pop_front() {
-        await_account_creation(Some(pending), progress)?;
-    }
-    Ok(())
+    send_setup_commands(target, batches.map(Body::Accounts), progress)
 }
 
-fn await_account_creation(
-    pending: Option<PendingTargetReply>,
+/// Sends independent commands, a few at a time. Every event must be accepted.
+pub(crate) fn send_setup_commands(
+    target: &dyn Target,
+    commands: impl Iterator<Item = Body>,
     progress: &dyn ProgressObserver,
 ) -> LoadResult<()> {
-    let Some(pending) = pending else { return Ok(()) };
-    let Reply::Accounts(outcomes) = pending.wait()? else {
-        return Err(LoadError::AccountCreation("unexpected response type for an account batch".to_owned()));
+    let check = |pending: PendingTargetReply| {
+        let (accepted, rejected) = split_reply(&pending.wait()?)?;
+        if let Some((_, status)) = rejected.first() {
+            return Err(LoadError::AccountCreation(format!("an event was rejected with status {status}")));
+        }
+        progress.done(accepted);
+        Ok(())
     };
-    let rejected = outcomes.iter().find(|outcome| outcome.status != CreateAccountStatus::Created);
-    if let Some(outcome) = rejected {
-        return Err(LoadError::AccountCreation(format!(
-            "an account was rejected with status {}",
-            outcome.status.name()
-        )));
+    let mut in_flight = VecDeque::new();
+    for command in commands {
+        in_flight.push_back(target.submit(command)?);
+        if in_flight.len() > 4 {
+            in_flight.drain(..1).try_for_each(check)?;
+        }
     }
-    progress.done(u64::try_from(outcomes.len()).unwrap_or(u64::MAX));
-    Ok(())
+    in_flight.into_iter().try_for_each(check)
 }
 
 /// Sends a load and waits for all responses.
@@ -179,21 +194,11 @@ pub fn drive_load(
         next_command_number: AtomicU64::new(config.first_command_number),
         start: Instant::now(),
     };
-    let mut total = DriveResult::default();
-    std::thread::scope(|scope| {
-        let count = config.clients.min(CLIENT_THREADS_MAX);
-        let threads: Vec<_> = (0..count)
-            .map(|thread| (0..config.clients).filter(|client| client % count == thread).collect::<Vec<_>>())
-            .map(|clients| scope.spawn(move || drive.run_clients(&clients)))
-            .collect();
-        for thread in threads {
-            total.merge(
-                thread
-                    .join()
-                    .map_err(|_| LoadError::ChildProcess("a client thread panicked".to_owned()))??,
-            );
-        }
-        Ok::<(), LoadError>(())
+    let thread_count = config.clients.min(CLIENT_THREADS_MAX);
+    let mut total = drive_on_threads(thread_count, |thread| {
+        let clients: Vec<u32> =
+            (0..config.clients).filter(|client| client % thread_count == thread).collect();
+        drive.run_clients(&clients)
     })?;
     total.elapsed = drive.start.elapsed();
     let end = drive
@@ -205,12 +210,41 @@ pub fn drive_load(
     Ok(total)
 }
 
-/// Like [`drive_load`], but without progress reporting.
-///
-/// # Errors
-/// See [`drive_load`].
-pub fn drive_without_progress(target: &dyn Target, load: &LoadConfig<'_>) -> LoadResult<DriveResult> {
-    drive_load(target, load, &NoProgress)
+/// Runs `drive` on each of `count` numbered threads, and merges the results.
+pub(crate) fn drive_on_threads(
+    count: u32,
+    drive: impl Fn(u32) -> LoadResult<DriveResult> + Sync,
+) -> LoadResult<DriveResult> {
+    std::thread::scope(|scope| {
+        let drive = &drive;
+        let threads: Vec<_> = (0..count).map(|number| scope.spawn(move || drive(number))).collect();
+        let mut total = DriveResult::default();
+        for thread in threads {
+            total.merge(join(thread)?);
+        }
+        Ok(total)
+    })
+}
+
+/// Waits for a thread. Its panic continues in the caller.
+pub(crate) fn join<T>(thread: ScopedJoinHandle<'_, T>) -> T {
+    thread.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic))
+}
+
+/// Runs `work` while `load` is sent in the background.
+pub(crate) fn with_background_load<T>(
+    target: &dyn Target,
+    load: LoadConfig<'_>,
+    work: impl FnOnce() -> LoadResult<T>,
+) -> LoadResult<(T, DriveResult)> {
+    let stop = AtomicBool::new(false);
+    std::thread::scope(|scope| {
+        let background =
+            scope.spawn(|| drive_load(target, &LoadConfig { stop_flag: Some(&stop), ..load }, &NoProgress));
+        let output = work();
+        stop.store(true, Ordering::Relaxed);
+        Ok((output?, join(background)?))
+    })
 }
 
 struct LoadDriver<'a> {
@@ -309,9 +343,7 @@ impl LoadDriver<'_> {
         reply: &Reply,
     ) -> LoadResult<()> {
         let (at, latency) = (self.start.elapsed(), started.elapsed());
-        let mut rejected = Vec::new();
-        let events = self.config.command_stream.collect_rejected_events(reply, &mut rejected)?;
-        let created = events - u64::try_from(rejected.len()).unwrap_or(events);
+        let (created, rejected) = split_reply(reply)?;
         result.rejections.record_batch(batch, rejected);
         result.timing.record_response(at, latency, created);
         result.created_transfer_count += created;

@@ -32,8 +32,8 @@ pub enum LoadError {
     /// A child process or thread of the run failed, or the ledger returned an unexpected response.
     #[error("benchmark process failed: {0}")]
     ChildProcess(String),
-    /// The accounts of the workload could not be opened.
-    #[error("the accounts could not be opened: {0}")]
+    /// The accounts of the workload could not be opened or prepared.
+    #[error("the accounts could not be set up: {0}")]
     AccountCreation(String),
     /// A file could not be read or written.
     #[error("{path}: {error}")]

@@ -13,7 +13,7 @@ body { font: 15px/1.5 system-ui, sans-serif; max-width: 960px; margin: 2rem auto
 h1 { font-size: 1.5rem; margin-bottom: 0; } h2 { font-size: 1.05rem; margin: 2rem 0 .3rem; }
 .rate { font-size: 2.2rem; margin: .6rem 0 0; } .bad { color: #b3261e; font-weight: 600; }
 table { border-collapse: collapse; } td { padding: .15rem 1rem .15rem 0; vertical-align: top; }
-th { text-align: left; padding-right: 1rem; } .figure { text-align: right; font-variant-numeric: tabular-nums; }
+th { text-align: left; padding-right: 1rem; } thead + tbody td + td, th + th { text-align: right; font-variant-numeric: tabular-nums; }
 td:first-child { opacity: .7; white-space: nowrap; }
 svg { width: 100%; height: auto; } svg text { font-size: 12px; fill: currentColor; }
 .start { text-anchor: start; } .mid { text-anchor: middle; } .end { text-anchor: end; }
@@ -52,11 +52,36 @@ pub fn render_report_page(report: &RunReport) -> String {
         page += "<h2>Disk after the run</h2>\n";
         page += &render_bar_chart("Disk after the run", "MiB", &parts);
     }
-    page += "<h2>Figures</h2>\n<table>\n";
-    for (name, value) in report_summary_rows(report) {
-        let _infallible = writeln!(page, "<tr><td>{name}</td><td>{}</td></tr>", escape_html(&value));
+    let figures = report_summary_rows(report).into_iter().map(|(name, value)| [name.to_owned(), value]);
+    page + "<h2>Figures</h2>\n" + &render_table::<&str, _>(&[], figures) + "</body></html>\n"
+}
+
+/// Renders a table. If it has a header, every column but the first holds figures.
+pub(crate) fn render_table<H: AsRef<str>, R: AsRef<[String]>>(
+    header: &[H],
+    rows: impl IntoIterator<Item = R>,
+) -> String {
+    let mut table = "<table>".to_owned();
+    if !header.is_empty() {
+        let _infallible = write!(table, "<thead><tr>{}</tr></thead>", render_each("th", header));
     }
-    page + "</table>\n</body></html>\n"
+    for row in rows {
+        let _infallible = write!(table, "\n<tr>{}</tr>", render_each("td", row.as_ref()));
+    }
+    table + "</table>\n"
+}
+
+pub(crate) fn render_list(items: &[String]) -> String {
+    format!("<ul>{}</ul>\n", render_each("li", items))
+}
+
+/// Renders each text as an element.
+fn render_each(tag: &str, texts: &[impl AsRef<str>]) -> String {
+    texts
+        .iter()
+        .map(|text| format!("<{tag}>{}</{tag}>", escape_html(text.as_ref())))
+        .collect::<Vec<_>>()
+        .concat()
 }
 
 /// Renders a page that compares two reports side by side.
@@ -65,28 +90,14 @@ pub fn comparison_page(first: &RunReport, second: &RunReport) -> String {
         render_page_head(&format!("{} vs. {}", escape_html(&first.scenario), escape_html(&second.scenario)));
     let differences = compare::differing_parameters(first, second);
     if !differences.is_empty() {
-        page += "<h2>What differed</h2>\n<table><tr><th></th><th>first</th><th>second</th></tr>\n";
-        for (name, first, second) in differences {
-            let (first, second) = (escape_html(&first), escape_html(&second));
-            let _infallible = writeln!(page, "<tr><td>{name}</td><td>{first}</td><td>{second}</td></tr>");
-        }
-        page += "</table>\n";
+        page += "<h2>What differed</h2>\n";
+        let rows = differences.into_iter().map(|(name, first, second)| [name.to_owned(), first, second]);
+        page += &render_table(&["", "first", "second"], rows);
     }
-    page += "<h2>Figures</h2>\n<table><tr><th></th><th>first</th><th>second</th><th>ratio</th></tr>\n";
-    for row in compare::compared_metrics(first, second) {
-        let ratio = row.ratio().map_or(String::new(), |ratio| format!("{ratio:.2}"));
-        let (name, first, second) = (
-            &row.name,
-            compare::format_value(row.first_run_value),
-            compare::format_value(row.second_run_value),
-        );
-        let _infallible = writeln!(
-            page,
-            "<tr><td>{name}</td><td class=\"figure\">{first}</td><td class=\"figure\">{second}</td>\
-             <td class=\"figure\">{ratio}</td></tr>"
-        );
-    }
-    page += "</table>\n";
+    page += "<h2>Figures</h2>\n";
+    let metrics = compare::compared_metrics(first, second);
+    page +=
+        &render_table(&["", "first", "second", "ratio"], metrics.iter().map(compare::ComparedMetric::cells));
     for (label, report) in [("first", first), ("second", second)] {
         let series: Vec<f64> = report.per_second_series.iter().map(|done| to_f64(*done)).collect();
         let title = format!("Throughput per second, {label}");
@@ -111,11 +122,8 @@ pub(crate) fn render_page_head(name: &str) -> String {
 
 fn render_summary(report: &RunReport) -> String {
     if !report.verified {
-        let errors: Vec<String> = report.verification_errors.iter().map(|error| escape_html(error)).collect();
-        let items = errors.join("</li><li>");
-        return format!(
-            "<p class=\"bad\">Verification failed, so no throughput is reported.</p><ul><li>{items}</li></ul>\n"
-        );
+        let errors = render_list(&report.verification_errors);
+        return format!("<p class=\"bad\">Verification failed, so no throughput is reported.</p>{errors}");
     }
     let rate = match (report.transfers_per_second, report.startup_ms) {
         (_, Some(ready)) => format!("ready after {ready:.0} ms"),
@@ -158,26 +166,21 @@ fn render_phases(report: &RunReport) -> String {
         .iter()
         .map(|phase| (phase.name.as_str(), phase.per_second.map_or(0.0, to_f64)))
         .collect();
-    let mut table = "<h2>Throughput by phase</h2>\n".to_owned();
-    table += &render_bar_chart("Throughput by phase", "/s", &rates);
-    table += "<table><tr><th></th><th>operations</th><th>seconds</th><th>per second</th><th>p50 ms</th><th>p99 ms</th></tr>\n";
-    for phase in &report.phases {
-        let latency = |percentile: fn(&Latency) -> f64| {
-            phase.latency_ms.as_ref().map_or(String::new(), |latency| format!("{:.2}", percentile(latency)))
+    let rows = report.phases.iter().map(|phase| {
+        let latency = |percentile: fn(Latency) -> f64| {
+            phase.latency_ms.map_or(String::new(), |latency| format!("{:.2}", percentile(latency)))
         };
-        let _infallible = writeln!(
-            table,
-            "<tr><td>{}</td><td class=\"figure\">{}</td><td class=\"figure\">{:.2}</td>\
-             <td class=\"figure\">{}</td><td class=\"figure\">{}</td><td class=\"figure\">{}</td></tr>",
-            escape_html(&phase.name),
+        [
+            phase.name.clone(),
             format_thousands(phase.completed_operations),
-            phase.seconds,
+            format!("{:.2}", phase.seconds),
             phase.per_second.map_or(String::new(), format_thousands),
             latency(|latency| latency.p50),
             latency(|latency| latency.p99),
-        );
-    }
-    table + "</table>\n"
+        ]
+    });
+    let table = render_table(&["", "operations", "seconds", "per second", "p50 ms", "p99 ms"], rows);
+    format!("<h2>Throughput by phase</h2>\n{}{table}", render_bar_chart("Throughput by phase", "/s", &rates))
 }
 
 fn render_latency_chart(title: &str, latency: &Latency) -> String {

@@ -19,6 +19,7 @@ pub mod capacity;
 pub mod chaos;
 pub mod charts;
 pub mod check;
+mod child;
 pub mod clients;
 pub mod compare;
 pub mod cost;

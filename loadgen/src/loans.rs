@@ -14,7 +14,7 @@ mod stream;
 pub use check::ExpectedLoanTotals;
 pub use stream::{BorrowerAction, BorrowerCommands, BorrowerRange};
 
-use crate::workload::{CNY_LEDGER, WorkloadRng};
+use crate::workload::{CNY_LEDGER, WorkloadRng, batches_of};
 use fen_book::loan::order::LoanId;
 use fen_book::loan::product::{Product, ProductId, SpecifiedTerms};
 use fen_ledger::{Account, AccountFlags, AccountId, Code};
@@ -150,11 +150,9 @@ impl Borrowers {
 
     /// Returns the deposit accounts in chunks that each fit into one command.
     pub fn account_batches(&self) -> impl Iterator<Item = Vec<Account>> + use<> {
-        let (base, count, step) = (self.number_offset, self.count, fen_ledger::EVENTS_MAX);
-        (0..count).step_by(step).map(move |from| {
-            let numbers = from..(from + step as u64).min(count);
-            numbers.map(|number| new_borrower_account(base + number)).collect()
-        })
+        let base = self.number_offset;
+        batches_of(self.count, fen_ledger::EVENTS_MAX)
+            .map(move |numbers| numbers.map(|number| new_borrower_account(base + number)).collect())
     }
 }
 

@@ -74,13 +74,6 @@ fn bytes_sent_by_interface(table: &str, interface: &str) -> Option<u64> {
     line.split_whitespace().nth(8)?.parse().ok()
 }
 
-/// Returns the bytes that this process has caused to be written to storage, or `None` if the kernel does not
-/// report it.
-pub fn written_bytes() -> Option<u64> {
-    let io = std::fs::read_to_string("/proc/self/io").ok()?;
-    io.lines().find_map(|line| line.strip_prefix("write_bytes:")).and_then(|field| field.trim().parse().ok())
-}
-
 /// The combined resource usage of a set of processes.
 #[derive(Clone, Copy, PartialEq, Eq, Default, Debug)]
 pub struct ProcessUsage {

@@ -1,12 +1,11 @@
 //! Accounts with overdraft limits, for measuring what the check of a limit costs.
 
 use crate::ProgressObserver;
-use crate::error::{LoadError, LoadResult};
+use crate::drive::send_setup_commands;
+use crate::error::LoadResult;
 use crate::target::Target;
-use crate::workload::Workload;
-use fen_ledger::{
-    Account, AccountFlags, AccountOpening, Amount, Body, CreateAccountStatus as Status, EVENTS_MAX, Reply,
-};
+use crate::workload::{Workload, batches_of};
+use fen_ledger::{Account, AccountFlags, AccountOpening, Amount, Body, EVENTS_MAX};
 
 /// An overdraft limit larger than any run can transfer, so that the limit changes no result.
 const OVERDRAFT_LIMIT: Amount = Amount::new(1 << 70);
@@ -21,29 +20,12 @@ pub(crate) fn open_accounts_with_limits(
     progress: &dyn ProgressObserver,
 ) -> LoadResult<()> {
     progress.step("accounts", workload.accounts);
-    for numbers in workload.account_number_ranges() {
-        let openings: Vec<AccountOpening> =
-            numbers.map(|number| opening_with_overdraft(workload.account(number))).collect();
-        // An opening is twice as large as an account.
-        for openings in openings.chunks(EVENTS_MAX / 2) {
-            let Reply::Openings(results) = target.submit(Body::Openings(openings.to_vec()))?.wait()? else {
-                return Err(LoadError::AccountCreation(
-                    "unexpected response type for an account batch".to_owned(),
-                ));
-            };
-            let mut statuses = results.iter().map(|result| result.status.account);
-            // An account exists already if the client retried the command.
-            let is_open = |status: &Status| matches!(status, Status::Created | Status::Exists);
-            if let Some(status) = statuses.find(|status| !is_open(status)) {
-                return Err(LoadError::AccountCreation(format!(
-                    "an account was rejected with status {}",
-                    status.name()
-                )));
-            }
-            progress.done(results.len() as u64);
-        }
-    }
-    Ok(())
+    // An opening is twice as large as an account.
+    let batches = batches_of(workload.account_count(), EVENTS_MAX / 2);
+    let commands = batches.map(|numbers| {
+        Body::Openings(numbers.map(|number| opening_with_overdraft(workload.account(number))).collect())
+    });
+    send_setup_commands(target, commands, progress)
 }
 
 fn opening_with_overdraft(account: Account) -> AccountOpening {

@@ -10,17 +10,18 @@
 mod affinity;
 
 use crate::ProgressObserver;
+use crate::deployment::loopback_layout;
 use crate::error::{LoadError, LoadResult};
 use crate::measure::{ProcessUsage, to_f64};
 use crate::run_dir::RunDir;
 use crate::target::{ClusterTarget, Target as _};
-use crate::workload::{CNY_LEDGER, account_id, uuid_v7_from_sequence};
+use crate::workload::{CNY_LEDGER, account_id, build_account, uuid_v7_from_sequence};
 use affinity::CpuAffinityGuard;
 use fen_api::error::error_code_for_grpc_code;
 use fen_api::wire::ledger_client::LedgerClient;
 use fen_api::{ErrorCode, records, wire};
-use fen_cluster::local::{LocalCluster, LocalClusterLayout, NodeIpAssignment};
-use fen_ledger::{Account, AccountId, Amount, Code, CreateTransferStatus, EVENTS_MAX, Transfer, TransferId};
+use fen_cluster::local::LocalCluster;
+use fen_ledger::{AccountId, Amount, Code, CreateTransferStatus, EVENTS_MAX, Transfer, TransferId};
 use serde::Serialize;
 use std::fmt;
 use std::path::Path;
@@ -282,22 +283,15 @@ pub fn run_overload_benchmark(
         return Err(LoadError::InvalidParameter(format!("--batch must be 1 to {EVENTS_MAX}")));
     }
     let data_dir = RunDir::open(plan.data_dir)?;
-    let first_client_port = LocalClusterLayout::reserve_base_port(3)
-        .map_err(|error| LoadError::ChildProcess(format!("no free port: {error}")))?;
-    let layout = LocalClusterLayout {
-        node_count: 3,
-        first_client_port,
-        is_plaintext: true,
-        ip_assignment: NodeIpAssignment::Loopback,
-    };
+    let layout = loopback_layout(3)?;
     let processes =
         LocalCluster::start_with_log_files(program, &layout.ensure_config_files(data_dir.path())?)?;
     let admin = ClusterTarget::connect_local(&processes)?;
     admin.block_on(processes.bootstrap(1))?;
     let ids: Vec<AccountId> = (0..ACCOUNT_COUNT).map(account_id).collect();
-    let account =
-        |id: &AccountId| Account { id: *id, ledger: CNY_LEDGER, code: Code::new(1), ..Account::default() };
-    admin.block_on(admin.next_client().create_accounts(&ids.iter().map(account).collect::<Vec<_>>()))?;
+    admin.block_on(
+        admin.next_client().create_accounts(&(0..ACCOUNT_COUNT).map(build_account).collect::<Vec<_>>()),
+    )?;
     let leader = admin.wait_for_leader(1)?;
     let node =
         (0..processes.node_count()).map(|index| processes.node_details(index)).find(|node| node.0 == leader);

@@ -1,12 +1,15 @@
 //! The plan of a run: the named scenarios and their default parameters.
 
+use crate::drive::LoadConfig;
 use crate::error::{LoadError, LoadResult};
 use crate::machine::Machine;
 use crate::report::RunReport;
+use crate::stream::CommandStream;
 use crate::workload::{AccountDistribution, CrossShardMix, IdScheme, RecordFields, TransferMix, Workload};
 use fen_book::agreement::command::AGREEMENT_OPERATIONS_MAX;
 use fen_book::loan::command::LOAN_OPERATIONS_MAX;
 use fen_ledger::EVENTS_MAX;
+use std::ops::Range;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
@@ -276,6 +279,17 @@ impl BenchmarkPlan {
             cross_shard_mix: cross_shard,
             rejected_percent,
             record_fields: self.record_fields,
+        }
+    }
+
+    /// Returns the load in which the plan's clients send these commands.
+    pub(crate) fn load<'a>(&self, commands: &'a dyn CommandStream, numbers: Range<u64>) -> LoadConfig<'a> {
+        LoadConfig {
+            clients: self.clients,
+            in_flight: self.in_flight,
+            commands_per_second: self.commands_per_second,
+            sends_read_requests: self.scenario == Scenario::Mixed,
+            ..LoadConfig::new(commands, numbers)
         }
     }
 

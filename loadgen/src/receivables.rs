@@ -8,17 +8,15 @@
 
 use crate::error::{LoadError, LoadResult};
 use crate::rejections::RejectionsByBatch;
-use crate::stream::{CommandStream, RejectedEvent, collect_rejections};
+use crate::stream::CommandStream;
 use crate::target::Target;
-use crate::workload::{WorkloadRng, account_id};
+use crate::workload::{WorkloadRng, account_id, batches_of};
 use fen_book::agreement::command::{AgreementAction, AgreementCommand, AgreementOperation};
-use fen_book::agreement::status::AgreementStatus;
 use fen_book::receivables::order::{
     LatePaymentTerms, ReceivableAction, ReceivableAssignment, ReceivableOperation,
 };
-use fen_book::receivables::status::ReceivableStatus;
 use fen_connection::report_query;
-use fen_ledger::{AccountId, Amount, Body, BusinessDate, Reply};
+use fen_ledger::{AccountId, Amount, Body, BusinessDate};
 use fen_terms::Day;
 use std::collections::BTreeMap;
 
@@ -98,9 +96,7 @@ impl AssignmentStream {
             };
             self.build_operation(receivable, act)
         };
-        let step = u64::from(self.batch_size);
-        (0..self.receivable_count().div_ceil(step)).map(move |chunk_index| {
-            let receivables = (chunk_index * step)..((chunk_index + 1) * step).min(self.receivable_count());
+        batches_of(self.receivable_count(), self.batch_size as usize).map(move |receivables| {
             Body::Agreements(AgreementCommand::Orders(receivables.map(confirm).collect()).encode())
         })
     }
@@ -155,18 +151,6 @@ impl CommandStream for AssignmentStream {
         Body::Agreements(
             AgreementCommand::Orders(self.assignment_numbers(batch).map(order).collect()).encode(),
         )
-    }
-
-    fn collect_rejected_events(&self, reply: &Reply, rejected: &mut Vec<RejectedEvent>) -> LoadResult<u64> {
-        let Reply::Agreements(outcomes) = reply else {
-            return Err(LoadError::ChildProcess(
-                "unexpected response type for receivable operations".to_owned(),
-            ));
-        };
-        Ok(collect_rejections(outcomes.iter(), rejected, |outcome| {
-            (outcome.status != AgreementStatus::Receivable(ReceivableStatus::Created))
-                .then(|| outcome.status.name())
-        }))
     }
 }
 

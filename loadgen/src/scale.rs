@@ -8,7 +8,7 @@
 //! - **Capped** gives every node the same small CPU quota and searches for the highest rate within a p99 limit.
 //!   That rate is proportional to the number of nodes if Fen scales.
 //!
-//! The goals compare the smallest cluster with the largest. These two therefore run side by side, and take turns.
+//! The efficiency compares the smallest cluster with the largest. These two therefore run side by side, and take turns.
 //!
 //! **Invariants.** Every operation must succeed, every account must match the operations sent, every replica
 //! must pass the audit, and no group may hold an election. Otherwise the report contains no figures.
@@ -20,7 +20,6 @@ mod capped;
 mod cost_factors;
 mod counters;
 mod generator;
-mod goals;
 mod loans;
 mod nodes;
 mod pace;
@@ -29,18 +28,17 @@ mod quota;
 mod render;
 mod report;
 mod sealing;
-mod turns;
 
 pub use plan::{CpuQuotaMechanism, ScaleMeasurementMethod, ScalePlan, ScaleWorkload};
-pub use report::{CappedTrial, CpuCappedRate, FixedRateWindow, NodeCost, ScaleGoal, ScaleReport, ScaleRun};
+pub use report::{CappedTrial, CpuCappedRate, FixedRateWindow, NodeCost, ScaleReport, ScaleRun};
 
 use crate::ProgressObserver;
+use crate::drive::join;
 use crate::error::LoadResult;
 use crate::machine::Machine;
 use generator::ClusterLoadGenerator;
-use nodes::ScaleCluster;
+use nodes::{MeasurementTurns, ScaleCluster};
 use std::path::Path;
-use turns::MeasurementTurns;
 
 /// Runs the plan on each cluster size, with nodes started from `program`. Stops once a size has failed verification.
 ///
@@ -70,7 +68,7 @@ pub fn run_scale_benchmark(
     }
     report.runs.sort_by_key(|run| run.nodes);
     report.verified = report.verification_errors.is_empty();
-    goals::finalize_scale_report(plan, &mut report);
+    report.summarize();
     Ok(report)
 }
 
@@ -91,8 +89,7 @@ fn measure_side_by_side(
     std::thread::scope(|scope| {
         let measure = |cluster| scope.spawn(move || measure_cluster_size(plan, cluster, turns, progress));
         let threads: Vec<_> = clusters.iter().map(measure).collect();
-        let results = threads.into_iter().map(std::thread::ScopedJoinHandle::join);
-        results.map(|result| result.unwrap_or_else(|panic| std::panic::resume_unwind(panic))).collect()
+        threads.into_iter().map(join).collect()
     })
 }
 
@@ -104,7 +101,7 @@ fn measure_cluster_size(
     progress: &dyn ProgressObserver,
 ) -> LoadResult<(ScaleRun, Vec<String>)> {
     let mut run = ScaleRun { nodes: cluster.size(), shards: cluster.size(), ..ScaleRun::default() };
-    let setup_turn = turns.wait_for_turn();
+    let setup_turn = turns.blocking_lock();
     let terms = cluster.raft_terms()?;
     progress.step("accounts", 1);
     let mut load = ClusterLoadGenerator::open_accounts(plan, cluster)?;
@@ -143,7 +140,7 @@ fn measure_cluster_size(
         progress.step("capped", 1);
         run.rate_under_cpu_quota = Some(capped::measure_cpu_capped_rate(plan, &mut load, turns, &send)?);
     }
-    let _verification_turn = turns.wait_for_turn();
+    let _verification_turn = turns.blocking_lock();
     let terms_after = cluster.raft_terms()?;
     let elections = terms.iter().filter(|(group, term)| terms_after.get(group) != Some(term));
     let mut faults: Vec<String> =

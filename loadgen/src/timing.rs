@@ -14,28 +14,43 @@ const LATENCY_US_MAX: u64 = 3_600_000_000;
 #[derive(Clone, Copy, PartialEq, Eq, Default, Debug, Serialize, Deserialize)]
 pub struct TimeSeriesPoint {
     /// The number of completed transfers.
-    #[serde(rename = "done")]
     pub completed_transfers: u64,
     /// The maximum latency in the interval, in microseconds.
-    #[serde(rename = "latency_max")]
     pub latency_us_max: u64,
 }
 
 /// The latencies and throughput of many responses.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
+#[serde(from = "TimingSnapshot", into = "TimingSnapshot")]
 pub struct ResponseTimings {
     histogram: Histogram<u64>,
     time_series: Vec<TimeSeriesPoint>,
 }
 
 /// The serialised form of the timing data, exchanged between processes.
-#[derive(Clone, Debug, Serialize, Deserialize)]
-pub struct TimingSnapshot {
+#[derive(Serialize, Deserialize)]
+struct TimingSnapshot {
     /// Pairs of a latency in microseconds and the number of responses with it.
-    #[serde(rename = "values")]
     counts_by_latency_us: Vec<(u64, u64)>,
-    #[serde(rename = "slices")]
     time_series: Vec<TimeSeriesPoint>,
+}
+
+impl From<ResponseTimings> for TimingSnapshot {
+    fn from(ResponseTimings { histogram, time_series }: ResponseTimings) -> Self {
+        let counts =
+            histogram.iter_recorded().map(|value| (value.value_iterated_to(), value.count_at_value()));
+        Self { counts_by_latency_us: counts.collect(), time_series }
+    }
+}
+
+impl From<TimingSnapshot> for ResponseTimings {
+    fn from(TimingSnapshot { counts_by_latency_us, time_series }: TimingSnapshot) -> Self {
+        let mut timing = Self { time_series, ..Self::default() };
+        for (value, count) in counts_by_latency_us {
+            timing.histogram.saturating_record_n(value, count);
+        }
+        timing
+    }
 }
 
 impl Default for ResponseTimings {
@@ -71,23 +86,6 @@ impl ResponseTimings {
             mine.completed_transfers += theirs.completed_transfers;
             mine.latency_us_max = mine.latency_us_max.max(theirs.latency_us_max);
         }
-    }
-
-    /// Returns the serialisable form, to send to another process.
-    pub fn snapshot(&self) -> TimingSnapshot {
-        let counts_by_latency_us = self.histogram.iter_recorded();
-        let counts_by_latency_us =
-            counts_by_latency_us.map(|value| (value.value_iterated_to(), value.count_at_value())).collect();
-        TimingSnapshot { counts_by_latency_us, time_series: self.time_series.clone() }
-    }
-
-    /// Rebuilds the timing data from the form that another process sent.
-    pub fn from_snapshot(snapshot: &TimingSnapshot) -> Self {
-        let mut timing = Self { time_series: snapshot.time_series.clone(), ..Self::default() };
-        for (value, count) in &snapshot.counts_by_latency_us {
-            timing.histogram.saturating_record_n(*value, *count);
-        }
-        timing
     }
 
     /// Merges later measurements, shifting their time series by `after`: the time between the two starts.
@@ -161,7 +159,7 @@ mod tests {
         other.record_response(Duration::from_millis(1_950), Duration::from_millis(8), 5);
         other.record_response(Duration::from_millis(60), Duration::from_millis(1), 1);
         one.merge(&other);
-        let one = ResponseTimings::from_snapshot(&one.snapshot());
+        let one = serde_json::from_str::<ResponseTimings>(&serde_json::to_string(&one).unwrap()).unwrap();
         assert_eq!((one.per_second(), one.response_count()), (vec![11, 5], 3));
         assert_eq!(
             one.time_series_points()[0],

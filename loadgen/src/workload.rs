@@ -239,6 +239,11 @@ pub fn account_id(number: u64) -> AccountId {
     AccountId::new((u128::from(number + 1).wrapping_mul(0x9e37_79b9_7f4a_7c15_f39c_c060_5ced_c835)) | 1)
 }
 
+/// Divides the numbers below `count` into ranges of at most `size`.
+pub(crate) fn batches_of(count: u64, size: usize) -> impl Iterator<Item = Range<u64>> {
+    (0..count).step_by(size).map(move |first| first..(first + size as u64).min(count))
+}
+
 /// Returns the account record for `number`.
 pub fn build_account(number: u64) -> Account {
     Account {
@@ -300,33 +305,41 @@ pub struct Workload {
     /// The number of accounts, at least two.
     pub accounts: u64,
     /// The number of transfers per batch.
-    #[serde(rename = "batch")]
     pub batch_size: u32,
     /// Whether transfer ids are time-ordered or random.
-    #[serde(rename = "ids")]
     pub id_scheme: IdScheme,
     /// The distribution from which each transfer's accounts are chosen.
-    #[serde(rename = "hot")]
     pub account_distribution: AccountDistribution,
     /// The mix of transfer kinds.
-    #[serde(rename = "kinds")]
     pub transfer_mix: TransferMix,
     /// The offset of account numbers, so that two runs on one cluster use separate accounts.
-    #[serde(rename = "base")]
     pub account_offset: u64,
     /// The share of cross-shard transfers. If unset, accounts are chosen without regard to their shards.
-    #[serde(rename = "crossing")]
     pub cross_shard_mix: Option<CrossShardMix>,
     /// The percentage of plain transfers that are rejected for insufficient funds.
-    #[serde(rename = "refused_percent")]
     pub rejected_percent: u8,
     /// Whether the records' user data and transfer codes are random or constant. All other fields are the
     /// same for both choices.
-    #[serde(rename = "fields")]
     pub record_fields: RecordFields,
 }
 
 impl Workload {
+    /// Returns a workload of plain transfers with ascending ids and no user data, between uniformly chosen accounts.
+    pub fn plain(seed: u64, accounts: u64, batch_size: u32) -> Self {
+        Self {
+            seed,
+            accounts,
+            batch_size,
+            id_scheme: IdScheme::Time,
+            account_distribution: AccountDistribution::Uniform,
+            transfer_mix: TransferMix::Plain,
+            account_offset: 0,
+            cross_shard_mix: None,
+            rejected_percent: 0,
+            record_fields: RecordFields::Zero,
+        }
+    }
+
     /// Returns account `number` of this workload. In a two-phase workload, the debits of one account in eight
     /// must not exceed its credits, so that some transfers are rejected.
     pub fn account(&self, number: u64) -> Account {
@@ -363,8 +376,7 @@ impl Workload {
 
     /// Returns all account numbers, in ranges that each fit into one command.
     pub fn account_number_ranges(&self) -> impl Iterator<Item = Range<u64>> + use<> {
-        let (accounts, step) = (self.account_count(), EVENTS_MAX);
-        (0..accounts).step_by(step).map(move |from| from..(from + step as u64).min(accounts))
+        batches_of(self.account_count(), EVENTS_MAX)
     }
 
     /// Returns the generated transfers of a batch, with their ids.

@@ -1,21 +1,14 @@
 //! Verifies a loan workload by totalling the acknowledged operations for each borrower and for the product.
 
 use super::{BorrowerCommands, BorrowerRange, Borrowers, PRODUCT_ID, stream::BorrowerAction};
-use crate::check::truncate_errors;
+use crate::check::{ExpectedBalances, find_balance_mismatches, truncate_errors};
 use crate::error::LoadResult;
 use crate::rejections::RejectionsByBatch;
 use crate::target::Target;
 use crate::workload::account_id;
 use fen_book::loan::control::{Role, control_account};
-use fen_ledger::{Account, AccountId, BusinessDate};
+use fen_ledger::{Account, BusinessDate};
 use std::collections::BTreeMap;
-
-/// The expected balances of one account, in fen.
-#[derive(Clone, Copy, PartialEq, Eq, Default, Debug)]
-struct ExpectedBalances {
-    debits: u64,
-    credits: u64,
-}
 
 /// The account balances and loan totals that the ledger must hold, calculated from the acknowledged operations.
 #[derive(Clone, Debug)]
@@ -26,8 +19,6 @@ pub struct ExpectedLoanTotals {
     counterparties: BTreeMap<u64, ExpectedBalances>,
     /// The principal outstanding on all loans, in fen.
     outstanding_principal: u128,
-    /// The interest paid on all loans, in fen.
-    interest_paid: u128,
 }
 
 fn borrower_index(number: u64) -> usize {
@@ -42,7 +33,6 @@ impl ExpectedLoanTotals {
             borrower_balances: vec![ExpectedBalances::default(); borrower_index(borrowers.count)],
             counterparties: BTreeMap::new(),
             outstanding_principal: 0,
-            interest_paid: 0,
         }
     }
 
@@ -76,22 +66,22 @@ impl ExpectedLoanTotals {
         let amount = commands.transfer_amount(number);
         match commands.action {
             BorrowerAction::Disburse { .. } => {
-                self.borrower_balances[borrower_index(number)].credits += amount;
+                self.borrower_balances[borrower_index(number)].credits_posted += amount;
                 self.outstanding_principal += u128::from(amount);
             }
             BorrowerAction::SpendLoan | BorrowerAction::Shop => {
-                self.borrower_balances[borrower_index(number)].debits += amount;
+                self.borrower_balances[borrower_index(number)].debits_posted += amount;
                 self.counterparties
                     .entry(commands.counterparty_range.0 + commands.counterparty_index(number))
                     .or_default()
-                    .credits += amount;
+                    .credits_posted += amount;
             }
             BorrowerAction::ReceiveSalary => {
-                self.borrower_balances[borrower_index(number)].credits += amount;
+                self.borrower_balances[borrower_index(number)].credits_posted += amount;
                 self.counterparties
                     .entry(commands.counterparty_range.0 + commands.counterparty_index(number))
                     .or_default()
-                    .debits += amount;
+                    .debits_posted += amount;
             }
             BorrowerAction::Repay => self.record_first_repayment(number),
         }
@@ -102,8 +92,9 @@ impl ExpectedLoanTotals {
     pub fn add_collected_instalments(&mut self, day: u64) {
         let numbers = (day..self.borrowers.count).step_by(borrower_index(super::DISBURSEMENT_SPREAD_DAYS));
         for number in numbers {
-            let ExpectedBalances { debits, credits } = self.borrower_balances[borrower_index(number)];
-            if credits > debits {
+            let ExpectedBalances { debits_posted, credits_posted, .. } =
+                self.borrower_balances[borrower_index(number)];
+            if credits_posted > debits_posted {
                 self.record_first_repayment(number);
             }
         }
@@ -111,9 +102,8 @@ impl ExpectedLoanTotals {
 
     fn record_first_repayment(&mut self, number: u64) {
         let first = self.borrowers.first_loan_terms(number).first_instalment();
-        self.borrower_balances[borrower_index(number)].debits += first.total();
+        self.borrower_balances[borrower_index(number)].debits_posted += first.total();
         self.outstanding_principal -= u128::from(first.principal);
-        self.interest_paid += u128::from(first.interest);
     }
 
     /// Returns the differences between these totals and the ledger, and any errors from the ledger's audit.
@@ -122,23 +112,10 @@ impl ExpectedLoanTotals {
     /// # Errors
     /// Returns an error if the ledger fails.
     pub fn find_mismatches(&self, target: &dyn Target) -> LoadResult<Vec<String>> {
-        let mut mismatches = Vec::new();
-        for (chunk_index, sums) in (0u64..).zip(self.borrower_balances.chunks(fen_ledger::EVENTS_MAX)) {
-            let first = chunk_index * fen_ledger::EVENTS_MAX as u64;
-            let numbers = first..first + sums.len() as u64;
-            let ids: Vec<AccountId> =
-                numbers.clone().map(|number| self.borrowers.account_id(number)).collect();
-            for ((number, sums), found) in numbers.zip(sums).zip(target.accounts(&ids)?) {
-                mismatches.extend(describe_mismatch(&format!("borrower {number}"), *sums, found));
-            }
-        }
-        let counterparties: Vec<AccountId> =
-            self.counterparties.keys().map(|number| account_id(*number)).collect();
-        let found = counterparties.chunks(fen_ledger::EVENTS_MAX).map(|ids| target.accounts(ids));
-        let found = found.collect::<LoadResult<Vec<_>>>()?;
-        for ((number, sums), found) in self.counterparties.iter().zip(found.into_iter().flatten()) {
-            mismatches.extend(describe_mismatch(&format!("employer or shop {number}"), *sums, found));
-        }
+        let borrowers =
+            (0..).map(|number| self.borrowers.account_id(number)).zip(self.borrower_balances.iter().copied());
+        let counterparties = self.counterparties.iter().map(|(number, sums)| (account_id(*number), *sums));
+        let mut mismatches = find_balance_mismatches(target, borrowers.chain(counterparties))?;
         let role = |role| control_account(PRODUCT_ID, role);
         let control = target.accounts(&[role(Role::Principal)])?;
         let actual = control[0].map_or(0, |account| net_debit_balance(&account));
@@ -151,24 +128,10 @@ impl ExpectedLoanTotals {
         target.audit(&mut mismatches)?;
         Ok(truncate_errors(mismatches))
     }
-
-    /// Returns the expected interest paid on all loans, in fen.
-    pub fn total_interest_paid(&self) -> u128 {
-        self.interest_paid
-    }
 }
 
 /// Returns debits minus credits.
 fn net_debit_balance(account: &Account) -> i128 {
     let signed = |amount: fen_ledger::Amount| i128::try_from(amount.get()).unwrap_or(i128::MAX);
     signed(account.debits_posted) - signed(account.credits_posted)
-}
-
-fn describe_mismatch(owner: &str, sums: ExpectedBalances, found: Option<Account>) -> Option<String> {
-    let Some(account) = found else { return Some(format!("{owner} has no account")) };
-    let (debits, credits) = (account.debits_posted.get(), account.credits_posted.get());
-    let is_match = debits == u128::from(sums.debits) && credits == u128::from(sums.credits);
-    (!is_match).then(|| {
-        format!("{owner} has debits {debits} and credits {credits}, but the responses total {sums:?}")
-    })
 }

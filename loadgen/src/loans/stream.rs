@@ -1,16 +1,11 @@
 //! Command streams for borrowers: loan commands, and transfers for earning income and spending the loan.
 
 use super::{Borrowers, DEPOSIT_ACCOUNT_CODE, DISBURSEMENT_SPREAD_DAYS, PRODUCT_ID, daily_interest_rate};
-use crate::error::{LoadError, LoadResult};
-use crate::stream::{CommandStream, RejectedEvent, collect_rejections};
+use crate::stream::CommandStream;
 use crate::workload::{CNY_LEDGER, WorkloadRng, account_id};
 use fen_book::loan::order::{LoanAction, LoanOperation, Opening};
 use fen_book::loan::product::SpecifiedTerms;
-use fen_book::loan::status::LoanStatus;
-use fen_ledger::{
-    AccountId, Amount, Body, BusinessDate, CreateTransferStatus, LoanCommand, LoanReply, Reply, Transfer,
-    TransferId,
-};
+use fen_ledger::{AccountId, Amount, Body, BusinessDate, LoanCommand, Transfer, TransferId};
 
 /// The amount of a salary, in fen.
 const SALARY_AMOUNT: u64 = 500_000;
@@ -221,22 +216,5 @@ impl CommandStream for BorrowerCommands {
         }
         let operations = numbers.map(|number| self.build_loan_operation(number)).collect();
         Body::Loans(LoanCommand::Orders(operations).encode())
-    }
-
-    fn collect_rejected_events(&self, reply: &Reply, rejected: &mut Vec<RejectedEvent>) -> LoadResult<u64> {
-        if let Reply::Transfers(outcomes) = reply
-            && !self.action.is_loan_command()
-        {
-            let created = CreateTransferStatus::Created;
-            return Ok(collect_rejections(outcomes.iter(), rejected, |outcome| {
-                (outcome.status != created).then(|| outcome.status.name())
-            }));
-        }
-        let Reply::Loans(LoanReply::Orders(outcomes)) = reply else {
-            return Err(LoadError::ChildProcess("unexpected response type for loan commands".to_owned()));
-        };
-        Ok(collect_rejections(outcomes.iter(), rejected, |outcome| {
-            (outcome.status != LoanStatus::Created).then(|| outcome.status.name())
-        }))
     }
 }

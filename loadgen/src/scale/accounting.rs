@@ -9,11 +9,11 @@
 
 use super::counters::{self, DRAIN_TIME, MeteredWindow};
 use super::generator::ClusterLoadGenerator;
+use super::nodes::MeasurementTurns;
 use super::pace::{ScheduledSendResult, SendSchedule};
 use super::plan::{ScalePlan, ScaleWorkload};
 use super::report::{FixedRateWindow, NodeCost};
 use super::sealing::SealingUsage;
-use super::turns::MeasurementTurns;
 use crate::error::LoadResult;
 use crate::measure::{ratio_or_zero, to_f64};
 use crate::timing::ResponseTimings;
@@ -98,7 +98,7 @@ fn measure_alternating_load_windows<const LOADS: usize>(
     let (rounds, mut sealing) = (windows_per_rate(plan), SealingUsage::default());
     let duration = plan.duration / rounds;
     for round in 0..rounds {
-        let _turn = turns.wait_for_turn();
+        let _turn = turns.blocking_lock();
         // A scrape probes every shard, so it stays outside the interval in which CPU time is measured. Its
         // messages are the same in all windows and cancel out.
         let mut before = counters::scrape_node_counters(cluster)?;

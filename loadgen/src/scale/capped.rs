@@ -14,12 +14,11 @@
 use super::accounting::SendWorkloadFn;
 use super::counters;
 use super::generator::ClusterLoadGenerator;
-use super::nodes::ScaleCluster;
+use super::nodes::{MeasurementTurns, ScaleCluster};
 use super::pace::{ScheduledSendResult, SendSchedule};
 use super::plan::{ScalePlan, ScaleWorkload};
 use super::quota::CpuQuota;
 use super::report::{CappedTrial, CpuCappedRate};
-use super::turns::MeasurementTurns;
 use crate::error::LoadResult;
 use crate::measure::{ratio_or_zero, to_f64};
 use fen_book::CHUNK_RECORDS;
@@ -65,7 +64,7 @@ pub(super) fn measure_cpu_capped_rate(
         if starts_with_full_segments {
             std::thread::sleep(segment_age_min(plan, rate).saturating_sub(idle_since.elapsed()));
         }
-        let _turn = turns.wait_for_turn();
+        let _turn = turns.blocking_lock();
         if starts_with_full_segments {
             load.fill_open_segments()?;
         }

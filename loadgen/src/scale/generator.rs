@@ -7,7 +7,7 @@
 use super::nodes::ScaleCluster;
 use super::pace::{self, ScheduledSendResult, SendSchedule, ShardCommand};
 use super::plan::{ScalePlan, ScaleWorkload};
-use crate::check::truncate_errors;
+use crate::check::{ExpectedBalances, find_balance_mismatches};
 use crate::error::LoadResult;
 use crate::target::Target as _;
 use crate::workload::{
@@ -212,34 +212,18 @@ impl<'a> ClusterLoadGenerator<'a> {
         let failures = self.failures.iter();
         let mut faults: Vec<String> =
             failures.map(|(status, count)| format!("{count} operations failed with {status}")).collect();
-        for (client, accounts) in self.cluster.leader_clients.iter().zip(&self.accounts) {
-            for chunk in accounts.chunks(EVENTS_MAX) {
-                let ids: Vec<AccountId> = chunk.iter().map(|account| account.id).collect();
-                let mut found = self.cluster.admin_client.block_on(client.lookup_accounts(&ids))?.into_iter();
-                faults.extend(
-                    chunk.iter().filter_map(|expected| expected.describe_mismatch(found.next().flatten())),
-                );
-            }
-        }
-        let mut faults = truncate_errors(faults);
+        let expected = self.accounts.iter().flatten().map(|account| {
+            (
+                account.id,
+                ExpectedBalances {
+                    debits_posted: account.debits,
+                    ..ExpectedBalances::credited(account.credits)
+                },
+            )
+        });
+        faults.extend(find_balance_mismatches(&self.cluster.admin_client, expected)?);
         self.cluster.admin_client.audit(&mut faults)?;
         Ok(faults)
-    }
-}
-
-impl ExpectedAccountTotals {
-    fn describe_mismatch(&self, found: Option<Account>) -> Option<String> {
-        let Self { id, debits, credits } = *self;
-        let Some(found) = found else { return Some(format!("account {} does not exist", id.get())) };
-        let actual = [found.debits_posted, found.credits_posted, found.debits_pending, found.credits_pending];
-        let actual = actual.map(Amount::get);
-        (actual != [debits, credits, 0, 0].map(u128::from)).then(|| {
-            format!(
-                "account {} has posted and pending totals {actual:?}, but its operations sum to debits of \
-                 {debits} and credits of {credits}",
-                id.get()
-            )
-        })
     }
 }
 
@@ -256,18 +240,6 @@ mod tests {
                 let Home::Slot(slot) = home(account.id) else { panic!("not a customer account") };
                 assert!((4_096 * shard / 24..4_096 * (shard + 1) / 24).contains(&u32::from(slot.number())));
             }
-        }
-    }
-
-    #[test]
-    fn wrong_pending_and_missing_balances_are_detected() {
-        let expected = ExpectedAccountTotals { id: AccountId::new(1), debits: 5, credits: 0 };
-        let correct = Account { debits_posted: Amount::new(5), ..Account::default() };
-        assert_eq!(expected.describe_mismatch(Some(correct)), None);
-        for wrong in
-            [None, Some(Account::default()), Some(Account { credits_pending: Amount::new(1), ..correct })]
-        {
-            assert!(expected.describe_mismatch(wrong).is_some());
         }
     }
 }

@@ -15,11 +15,11 @@
 
 use super::generator::ClusterLoadGenerator;
 use super::pace::{ScheduledSendResult, SendSchedule, ShardCommand};
+use crate::drive::join;
 use crate::error::{LoadError, LoadResult};
 use crate::loans::{BorrowerLoanTerms, Borrowers, PRODUCT_ID, daily_interest_rate, day_from_march_offset};
 use crate::payment_file::FileSubmission;
-use crate::scenario::lending::{business_date, close_days};
-use crate::target::Target as _;
+use crate::scenario::lending::{business_date, close_days, create_product};
 use fen_api::ClusterConnection;
 use fen_book::loan::order::{LoanAction, LoanId, LoanOperation, Opening};
 use fen_book::loan::product::SpecifiedTerms;
@@ -31,7 +31,6 @@ use fen_payments::values::{format_decimal, format_id};
 use fen_terms::{Day, Period, PeriodUnit};
 use std::fmt::Write as _;
 use std::path::PathBuf;
-use std::thread::ScopedJoinHandle;
 
 /// Each borrower's opening balance, from which the interest is paid, in fen.
 const OPENING_BALANCE: u64 = 1_000_000_000;
@@ -106,7 +105,7 @@ fn generate_and_record_loan(load: &mut ClusterLoadGenerator<'_>, shard: usize) -
 pub(super) fn prepare_loan_workload(load: &mut ClusterLoadGenerator<'_>) -> LoadResult<()> {
     let mut product = Borrowers { seed: 1, number_offset: 0, count: 0, auto_debit: true }.loan_product();
     product.terms.period = Some(Period { unit: PeriodUnit::Day, every: 1 });
-    load.cluster.admin_client.execute_loan_command(&LoanCommand::PutProduct(Box::new(product)))?;
+    create_product(&load.cluster.admin_client, product)?;
     let count = load.accounts[0].len();
     for first in (1..count).step_by(EVENTS_MAX) {
         load.send_scheduled_commands(SendSchedule::one_command_per_shard(), &mut |load, shard, _| {
@@ -148,7 +147,7 @@ pub(super) fn run_loan_workload_window(
             batches[shard].push(loans);
             ShardCommand::Loans(LoanCommand::Orders(orders))
         });
-        (disbursed, join_client_thread(validation))
+        (disbursed, join(validation))
     });
     let (disbursed, file_items) = (disbursed?, items * files.len() as u64);
     let accepted = execute_payment_files(&files, validated?)?;
@@ -258,10 +257,6 @@ fn execute_payment_files(files: &[ShardPaymentFile], validated: Vec<BatchFile>) 
                 })
             })
             .collect();
-        threads.into_iter().map(join_client_thread).sum()
+        threads.into_iter().map(join).sum()
     })
-}
-
-fn join_client_thread<T>(thread: ScopedJoinHandle<'_, LoadResult<T>>) -> LoadResult<T> {
-    thread.join().map_err(|_| LoadError::ChildProcess("a client thread panicked".to_owned()))?
 }

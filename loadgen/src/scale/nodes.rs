@@ -1,14 +1,13 @@
 //! A cluster of node processes in which node `k` leads shard `k`, with a client for each leader.
 
 use super::plan::ScalePlan;
+use crate::deployment::loopback_layout;
 use crate::error::{LoadError, LoadResult};
 use crate::run_dir::RunDir;
 use crate::target::ClusterTarget;
 use crate::teardown;
 use fen_api::{Client, ClientOptions};
-use fen_cluster::local::{
-    LocalCluster, LocalClusterLayout, NodeIpAssignment, SHARED_CPU_TIMING, write_raft_timing_config,
-};
+use fen_cluster::local::{LocalCluster, SHARED_CPU_TIMING, write_raft_timing_config};
 use std::collections::BTreeMap;
 use std::path::Path;
 use std::time::Duration;
@@ -19,6 +18,10 @@ const START_TIMEOUT: Duration = Duration::from_mins(3);
 /// The client timeouts. An overloaded node must not receive retries, which would be uncounted work.
 const CLIENT_TIMEOUTS: ClientOptions =
     ClientOptions::new(Duration::from_mins(3), Duration::from_mins(1), None);
+
+/// The right to load the machine. Clusters that run side by side take turns, so that a change in its speed affects all of
+/// them. Tokio grants the lock in the order of the requests; with a plain mutex, one cluster could take every turn.
+pub(super) type MeasurementTurns = tokio::sync::Mutex<()>;
 
 /// A local cluster for the scale-out benchmark, in which each node leads one shard. Dropping it removes its
 /// temporary data, and kills the nodes and removes the cgroups of all such clusters, so drop them together.
@@ -39,15 +42,7 @@ impl ScaleCluster {
         let data_dir = RunDir::open(
             plan.data_dir.as_ref().map(|data| data.join(format!("nodes-{node_count}"))).as_deref(),
         )?;
-        let first_client_port = LocalClusterLayout::reserve_base_port(node_count)
-            .map_err(|error| LoadError::ChildProcess(format!("no free port: {error}")))?;
-        let layout = LocalClusterLayout {
-            node_count,
-            first_client_port,
-            is_plaintext: true,
-            ip_assignment: NodeIpAssignment::Loopback,
-        };
-        let files = layout.ensure_config_files(data_dir.path())?;
+        let files = loopback_layout(node_count)?.ensure_config_files(data_dir.path())?;
         write_raft_timing_config(&files, &SHARED_CPU_TIMING)?;
         let processes = LocalCluster::start_with_log_files(program, &files)?;
         let admin_client =

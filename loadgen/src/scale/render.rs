@@ -2,7 +2,7 @@
 
 use super::report::{NodeCost, ScaleReport, ScaleRun};
 use crate::charts::render_scaling_chart;
-use crate::html::{escape_html, render_page_head};
+use crate::html::{escape_html, render_list, render_page_head, render_table};
 use crate::report::{format_machine_description, format_thousands};
 use std::fmt::{self, Write as _};
 
@@ -101,27 +101,12 @@ impl ScaleReport {
     }
 
     fn report_tables(&self) -> impl Iterator<Item = ReportTable> {
-        let goals = self.goals.iter().map(|goal| {
-            let outcome = if goal.met { "met" } else { "MISSED" };
-            let target = format!("{} {:.2}", goal.comparison_operator, goal.target);
-            vec![
-                goal.name.clone(),
-                format_optional_number(goal.measured_ratio, 2),
-                target,
-                outcome.to_owned(),
-            ]
-        });
         let tables = [
             self.node_cost_table(&self.workload, |run| run.cost_per_operation.as_ref()),
             self.node_cost_table("local transfers on the same cluster", |run| {
                 run.cost_per_local_transfer.as_ref()
             }),
             self.cpu_capped_rate_table(),
-            non_empty_table(
-                "Goals (set for 24 nodes against 3)".to_owned(),
-                &["", "times", "goal", ""],
-                goals.collect(),
-            ),
         ];
         tables.into_iter().flatten()
     }
@@ -185,19 +170,10 @@ impl ScaleReport {
             let title = escape_html(&title);
             let chart =
                 curve.map_or(String::new(), |(unit, points)| render_scaling_chart(&title, unit, &points));
-            let _infallible = writeln!(page, "<h2>{title}</h2>\n{chart}<table>");
-            for (index, row) in rows.iter().enumerate() {
-                let tag = if index == 0 { "th" } else { "td" };
-                let cells: Vec<String> =
-                    row.iter().map(|cell| format!("<{tag}>{}</{tag}>", escape_html(cell))).collect();
-                let _infallible = writeln!(page, "<tr>{}</tr>", cells.concat());
-            }
-            page += "</table>\n";
+            let _infallible = write!(page, "<h2>{title}</h2>\n{chart}{}", render_table(&rows[0], &rows[1..]));
         }
         for (title, items) in self.summary_sections() {
-            let items: Vec<String> = items.iter().map(|item| escape_html(item)).collect();
-            let _infallible =
-                writeln!(page, "<h2>{title}</h2>\n<ul><li>{}</li></ul>", items.join("</li><li>"));
+            let _infallible = write!(page, "<h2>{title}</h2>\n{}", render_list(&items));
         }
         page + "</body></html>\n"
     }

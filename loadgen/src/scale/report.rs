@@ -22,8 +22,6 @@ pub struct ScaleReport {
     /// If that was not measured, the smallest cluster's CPU time per operation divided by the largest's.
     #[serde(rename = "efficiency")]
     pub scaling_efficiency: Option<f64>,
-    /// The scaling goals for which these runs have measurements, and whether each was met.
-    pub goals: Vec<ScaleGoal>,
     /// The ways in which nodes on one machine differ from a real cluster.
     #[serde(rename = "shared")]
     pub single_machine_caveats: Vec<String>,
@@ -164,23 +162,6 @@ pub struct CappedTrial {
     pub cpus_used: f64,
 }
 
-/// A target for the ratio of two scale-out measurements, and whether it was met.
-#[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
-pub struct ScaleGoal {
-    /// The goal's name, which says which two measurements are compared.
-    pub name: String,
-    /// The ratio of the two measurements, or `None` if a measurement was zero, negative or overloaded.
-    #[serde(rename = "times")]
-    pub measured_ratio: Option<f64>,
-    /// How the measured ratio must compare with `target`: `at most`, `at least`, `above` or `below`.
-    #[serde(rename = "bound")]
-    pub comparison_operator: String,
-    /// The threshold for the measured ratio.
-    pub target: f64,
-    /// Whether the goal is met.
-    pub met: bool,
-}
-
 impl ScaleReport {
     /// Returns a report with the parameters, but no results.
     pub(super) fn from_plan(plan: &ScalePlan) -> Self {
@@ -221,21 +202,48 @@ impl ScaleReport {
             ..Self::default()
         }
     }
+
+    /// Adds the summary figures and the values that linear scaling would give. If the report is not verified, removes all
+    /// measurements instead.
+    pub(super) fn summarize(&mut self) {
+        let Some(first) = self.runs.first().cloned() else { return };
+        for run in &mut self.runs {
+            if self.verified {
+                summarize_run(run, &first);
+            } else {
+                *run = ScaleRun { nodes: run.nodes, shards: run.shards, ..ScaleRun::default() };
+            }
+        }
+        let [first, .., last] = &self.runs[..] else { return };
+        let cpu_us = |run: &ScaleRun| run.cost_per_operation.as_ref().map(NodeCost::cpu_us_unless_overloaded);
+        let figures =
+            last.throughput_under_cpu_quota().zip(last.ideal_per_second).or(cpu_us(first).zip(cpu_us(last)));
+        // Noise, an overload or a failed rate search can leave a figure that is not positive.
+        self.scaling_efficiency = figures
+            .filter(|(dividend, divisor)| *dividend > 0.0 && *divisor > 0.0)
+            .map(|(dividend, divisor)| dividend / divisor);
+    }
+}
+
+fn summarize_run(run: &mut ScaleRun, first: &ScaleRun) {
+    if let Some(cost) = &run.cost_per_operation {
+        let [_, higher] = cost.low_and_high_rate_windows;
+        (run.per_second, run.p99_ms) = (Some(higher.per_second), Some(higher.p99_ms));
+        run.busiest_node_cpu_us = Some(cost.cpu_us);
+        run.ideal_cpu_us = first.cost_per_operation.as_ref().map(|cost| cost.cpu_us);
+    }
+    if let Some(capped) = &run.rate_under_cpu_quota {
+        (run.per_second, run.p99_ms) =
+            (run.throughput_under_cpu_quota(), capped.best_trial.map(|best| best.p99_ms));
+        let linear = f64::from(run.nodes) / f64::from(first.nodes);
+        run.ideal_per_second = first.throughput_under_cpu_quota().map(|rate| rate * linear);
+    }
 }
 
 impl NodeCost {
     /// Returns the CPU time per operation, or zero if an overload has distorted it.
     pub(super) fn cpu_us_unless_overloaded(&self) -> f64 {
-        if self.was_overloaded() { 0.0 } else { self.cpu_us }
-    }
-
-    /// Like [`Self::cpu_us_unless_overloaded`], for the mean of all nodes.
-    pub(super) fn mean_cpu_us_unless_overloaded(&self) -> f64 {
-        if self.was_overloaded() { 0.0 } else { self.mean_cpu_us }
-    }
-
-    fn was_overloaded(&self) -> bool {
-        self.low_and_high_rate_windows.iter().any(|rate| rate.overloaded)
+        if self.low_and_high_rate_windows.iter().any(|rate| rate.overloaded) { 0.0 } else { self.cpu_us }
     }
 }
 
@@ -244,5 +252,53 @@ impl ScaleRun {
     /// not measured.
     pub(super) fn throughput_under_cpu_quota(&self) -> Option<f64> {
         self.rate_under_cpu_quota.as_ref().map(|capped| capped.best_trial.map_or(0.0, |best| best.per_second))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Builds the report for runs on 3 and 24 nodes, which cost 8 and 10 us per operation.
+    fn sample_report(capped_rates: [Option<f64>; 2]) -> ScaleReport {
+        let run = |nodes, cpu_us, capped: Option<f64>| ScaleRun {
+            nodes,
+            shards: nodes,
+            cost_per_operation: Some(NodeCost { cpu_us, ..NodeCost::default() }),
+            rate_under_cpu_quota: capped.map(|per_second| CpuCappedRate {
+                best_trial: Some(CappedTrial { per_second, ..CappedTrial::default() }),
+                ..CpuCappedRate::default()
+            }),
+            ..ScaleRun::default()
+        };
+        let runs = vec![run(3, 8.0, capped_rates[0]), run(24, 10.0, capped_rates[1])];
+        ScaleReport { verified: true, runs, ..ScaleReport::default() }
+    }
+
+    #[test]
+    fn efficiency_is_the_share_of_linear_throughput() {
+        let mut report = sample_report([Some(1_000.0), Some(6_000.0)]);
+        report.summarize();
+        assert_eq!((report.scaling_efficiency, report.runs[1].ideal_per_second), (Some(0.75), Some(8_000.0)));
+        assert_eq!(report.render_html_page().matches("<svg").count(), 2);
+    }
+
+    #[test]
+    fn overloaded_accounting_has_no_efficiency() {
+        let mut report = sample_report([None, None]);
+        report.summarize();
+        assert_eq!(report.scaling_efficiency, Some(0.8));
+        report.runs[1].cost_per_operation.as_mut().unwrap().low_and_high_rate_windows[1].overloaded = true;
+        report.summarize();
+        assert_eq!(report.scaling_efficiency, None);
+    }
+
+    #[test]
+    fn an_unverified_report_has_no_figures() {
+        let mut report = ScaleReport { verified: false, ..sample_report([Some(1_000.0), Some(8_000.0)]) };
+        report.summarize();
+        assert_eq!(report.runs[1], ScaleRun { nodes: 24, shards: 24, ..ScaleRun::default() });
+        assert!(report.scaling_efficiency.is_none());
+        assert!(report.to_string().contains("NOT VERIFIED") && !report.render_html_page().contains("<svg"));
     }
 }

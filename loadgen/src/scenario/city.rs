@@ -15,12 +15,13 @@
 //! verification sums all responses again.
 
 use super::kill::{self, ResponseGapTracker};
-use super::lending::{
-    CpuMeter, DayEndStats, ExpectedLendingState, LendingRun, add_time_series_to_report, summarize_day_ends,
-};
-use crate::deployment::Deployment;
-use crate::error::{LoadError, LoadResult};
-use crate::loans::{BorrowerAction, BorrowerCommands, BorrowerRange, DISBURSEMENT_SPREAD_DAYS};
+use super::lending::{DayEndStats, LendingRun, summarize_day_ends};
+use super::record_throughput;
+use crate::NoProgress;
+use crate::deployment::{Deployment, lock_cluster};
+use crate::drive::DriveResult;
+use crate::error::LoadResult;
+use crate::loans::{BorrowerAction, BorrowerRange, DISBURSEMENT_SPREAD_DAYS};
 use crate::plan::SHENZHEN_MIGRANT_POPULATION;
 use crate::report::{Phase, RunReport, rate_per_second};
 use crate::timing::ResponseTimings;
@@ -48,22 +49,23 @@ const SHOPPING_DAY: u64 = 18;
 const DAILY_SHOPPER_ONE_IN: u64 = 4;
 
 /// Accumulated statistics for one recurring kind of operation.
-#[derive(Clone, Default)]
+#[derive(Default)]
 struct PhaseStats {
-    name: &'static str,
     completed_operations: u64,
     elapsed: Duration,
     timing: ResponseTimings,
 }
 
 impl PhaseStats {
-    fn new(name: &'static str) -> Self {
-        Self { name, ..Self::default() }
+    fn add(&mut self, result: &DriveResult) {
+        self.timing.append(&result.timing, self.elapsed);
+        self.completed_operations += result.created_transfer_count;
+        self.elapsed += result.elapsed;
     }
 
-    fn to_phase(&self) -> Phase {
+    fn to_phase(&self, name: &str) -> Phase {
         Phase {
-            name: self.name.to_owned(),
+            name: name.to_owned(),
             completed_operations: self.completed_operations,
             seconds: self.elapsed.as_secs_f64(),
             per_second: rate_per_second(self.completed_operations, self.elapsed),
@@ -73,8 +75,8 @@ impl PhaseStats {
 }
 
 /// Runs April of the `shenzhen` scenario day by day, and collects the statistics of each kind of operation.
-struct CityMonthSimulation<'a> {
-    lending: &'a LendingRun<'a>,
+#[derive(Default)]
+struct CityMonthSimulation {
     salaries: PhaseStats,
     loans: PhaseStats,
     purchases: PhaseStats,
@@ -84,84 +86,46 @@ struct CityMonthSimulation<'a> {
 }
 
 /// Runs the `shenzhen` scenario: disburses the first loans in March, then measures April.
-pub(super) fn simulate_city_month(
-    lending: &LendingRun<'_>,
-    expected_state: &mut ExpectedLendingState,
-    report: &mut RunReport,
-) -> LoadResult<()> {
-    lending.simulate_march_disbursements(expected_state, report)?;
-    let mut month = CityMonthSimulation {
-        lending,
-        salaries: PhaseStats::new("salaries"),
-        loans: PhaseStats::new("further loans"),
-        purchases: PhaseStats::new("purchases"),
-        peak_shopping_evening: PhaseStats::new("shopping evening"),
-        day_end_stats: Vec::new(),
-        failover_outage_ms: None,
-    };
-    lending.progress.step("days in April", DAYS_IN_APRIL);
-    let (meter, started) = (CpuMeter::start(lending.deployment), Instant::now());
+pub(super) fn simulate_city_month(lending: &mut LendingRun<'_>, report: &mut RunReport) -> LoadResult<()> {
+    let run = lending.run;
+    lending.simulate_march_disbursements(report)?;
+    run.progress.step("days in April", DAYS_IN_APRIL);
+    let (mut month, started) = (CityMonthSimulation::default(), Instant::now());
     let background_rate =
-        (lending.plan.loans / BORROWERS_PER_BACKGROUND_TPS).clamp(1, BACKGROUND_TRANSFERS_PER_SECOND);
-    let ((), background) =
-        lending.with_background_transfers(background_rate, expected_state, |expected_state| {
-            (1..=DAYS_IN_APRIL).try_for_each(|april_day| {
-                month.run_day(april_day, expected_state)?;
-                lending.progress.done(1);
-                Ok(())
-            })
-        })?;
-    let elapsed = started.elapsed();
-    (report.cpu_seconds, report.cpu_client_seconds) =
-        meter.total_and_client_seconds(lending.deployment, &background);
-    expected_state.record_collected_instalments(DAYS_IN_APRIL);
-    let usage = lending.deployment.resource_usage();
-    (report.rss_bytes, report.rss_peak_bytes) = (usage.resident_bytes, usage.resident_peak_bytes);
-    month.add_results_to_report(report, elapsed);
-    report.failover_outage_ms = month.failover_outage_ms;
-    report.latency_ms = Some(background.timing.latency_percentiles());
-    report.rejections_by_status = background.rejections.counts_by_status();
-    add_time_series_to_report(report, &background.timing);
+        (run.plan.loans / BORROWERS_PER_BACKGROUND_TPS).clamp(1, BACKGROUND_TRANSFERS_PER_SECOND);
+    lending.measure_with_background_transfers(background_rate, report, |lending| {
+        (1..=DAYS_IN_APRIL).try_for_each(|april_day| month.run_day(lending, april_day))
+    })?;
+    month.add_results_to_report(report, started.elapsed());
+    lending.record_collected_instalments(DAYS_IN_APRIL);
+    run.record_memory(report);
     Ok(())
 }
 
-impl CityMonthSimulation<'_> {
-    fn run_day(&mut self, april_day: u64, expected_state: &mut ExpectedLendingState) -> LoadResult<()> {
-        let lending = self.lending;
+impl CityMonthSimulation {
+    fn run_day(&mut self, lending: &mut LendingRun<'_>, april_day: u64) -> LoadResult<()> {
         let today = DISBURSEMENT_SPREAD_DAYS + april_day;
-        let all_borrowers = BorrowerRange::all(&lending.borrowers);
         if april_day == SALARY_DAY {
-            self.pay_salaries(
-                &lending.build_commands(BorrowerAction::ReceiveSalary, today, all_borrowers),
-                expected_state,
-            )?;
+            self.pay_salaries(lending, today)?;
         }
-        self.disburse_daily_loans(april_day, expected_state)?;
+        self.disburse_daily_loans(lending, april_day)?;
         let (stats, shoppers) = if april_day == SHOPPING_DAY {
-            (&mut self.peak_shopping_evening, all_borrowers)
+            (&mut self.peak_shopping_evening, BorrowerRange::all(&lending.borrowers))
         } else {
             let first = april_day % DAILY_SHOPPER_ONE_IN;
-            let count = (lending.plan.loans + DAILY_SHOPPER_ONE_IN - 1 - first) / DAILY_SHOPPER_ONE_IN;
+            let count = (lending.borrowers.count + DAILY_SHOPPER_ONE_IN - 1 - first) / DAILY_SHOPPER_ONE_IN;
             (&mut self.purchases, BorrowerRange { first, step: DAILY_SHOPPER_ONE_IN, count })
         };
-        send_and_record_phase(
-            lending,
-            &lending.build_commands(BorrowerAction::Shop, today, shoppers),
-            expected_state,
-            stats,
-        )?;
+        stats
+            .add(&lending.send(&lending.build_commands(BorrowerAction::Shop, today, shoppers), &NoProgress)?);
         self.day_end_stats.push(lending.close_days_through(today)?);
+        lending.run.progress.done(1);
         Ok(())
     }
 
     /// Disburses additional loans to the next borrowers, in round-robin order.
-    fn disburse_daily_loans(
-        &mut self,
-        april_day: u64,
-        expected_state: &mut ExpectedLendingState,
-    ) -> LoadResult<()> {
-        let lending = self.lending;
-        let borrower_count = lending.plan.loans;
+    fn disburse_daily_loans(&mut self, lending: &mut LendingRun<'_>, april_day: u64) -> LoadResult<()> {
+        let borrower_count = lending.borrowers.count;
         let loans_per_day = borrower_count * LOANS_PER_DAY / SHENZHEN_MIGRANT_POPULATION;
         let (mut from, until) = ((april_day - 1) * loans_per_day, april_day * loans_per_day);
         while from < until {
@@ -173,76 +137,53 @@ impl CityMonthSimulation<'_> {
                 DISBURSEMENT_SPREAD_DAYS + april_day,
                 BorrowerRange { first, step: 1, count },
             );
-            send_and_record_phase(lending, &orders, expected_state, &mut self.loans)?;
+            self.loans.add(&lending.send(&orders, &NoProgress)?);
             from += count;
         }
         Ok(())
     }
 
     /// Pays salaries. On a multi-node cluster, kills the leader halfway through.
-    fn pay_salaries(
-        &mut self,
-        orders: &BorrowerCommands,
-        expected_state: &mut ExpectedLendingState,
-    ) -> LoadResult<()> {
-        let lending = self.lending;
-        let Deployment::LocalNodes { processes, cluster, .. } = lending.deployment else {
-            return send_and_record_phase(lending, orders, expected_state, &mut self.salaries);
+    fn pay_salaries(&mut self, lending: &mut LendingRun<'_>, today: u64) -> LoadResult<()> {
+        let orders = lending.build_commands(
+            BorrowerAction::ReceiveSalary,
+            today,
+            BorrowerRange::all(&lending.borrowers),
+        );
+        let Deployment::LocalNodes { processes, cluster, .. } = lending.run.site else {
+            self.salaries.add(&lending.send(&orders, &NoProgress)?);
+            return Ok(());
         };
-        let (gap_tracker, halfway) = ResponseGapTracker::new(orders.range.count / 2, &crate::NoProgress);
-        let gap_tracker = &gap_tracker;
-        let result = std::thread::scope(|scope| {
-            let killer = scope.spawn(move || {
-                // A receive error means that the load ended before the halfway point.
-                halfway.recv().map_err(|_| {
-                    LoadError::ChildProcess("salary payments ended before the leader was killed".to_owned())
-                })?;
-                let mut processes = processes.lock().unwrap_or_else(std::sync::PoisonError::into_inner);
-                let index = kill::kill_leader(&mut processes, cluster, gap_tracker)?;
-                Ok::<(), LoadError>(processes.start_node(index)?)
-            });
-            let result = lending.send_and_record_commands(orders, expected_state, gap_tracker);
-            gap_tracker.signal_halfway();
-            killer.join().map_err(|_| {
-                LoadError::ChildProcess("the thread that kills the leader panicked".to_owned())
-            })??;
-            result
-        })?;
-        self.failover_outage_ms = Some(gap_tracker.longest_gap_ms());
-        add_to_phase_stats(&mut self.salaries, &result);
+        let tracker = ResponseGapTracker::new(orders.range.count / 2, &NoProgress);
+        let result = tracker.interrupt_halfway(
+            || lending.send(&orders, &tracker),
+            || {
+                let mut processes = lock_cluster(processes);
+                let index = kill::kill_leader(&mut processes, cluster, &tracker)?;
+                Ok(processes.start_node(index)?)
+            },
+        )?;
+        self.failover_outage_ms = Some(tracker.longest_gap_ms());
+        self.salaries.add(&result);
         Ok(())
     }
 
     fn add_results_to_report(&self, report: &mut RunReport, elapsed: Duration) {
         summarize_day_ends(report, &self.day_end_stats);
-        let all_stats = [&self.salaries, &self.loans, &self.purchases, &self.peak_shopping_evening];
-        report.phases = all_stats.iter().map(|stats| stats.to_phase()).collect();
-        let day_end_time: Duration = self.day_end_stats.iter().map(|day| day.elapsed).sum();
-        report.phases.push(Phase {
-            name: "day-ends".to_owned(),
+        let day_ends = PhaseStats {
             completed_operations: report.measured_transfers,
-            seconds: day_end_time.as_secs_f64(),
-            per_second: rate_per_second(report.measured_transfers, day_end_time),
-            latency_ms: None,
-        });
-        report.measured_transfers = report.phases.iter().map(|phase| phase.completed_operations).sum();
-        report.elapsed_seconds = elapsed.as_secs_f64();
-        report.transfers_per_second = rate_per_second(report.measured_transfers, elapsed);
+            elapsed: self.day_end_stats.iter().map(|day| day.elapsed).sum(),
+            ..PhaseStats::default()
+        };
+        report.phases = vec![
+            self.salaries.to_phase("salaries"),
+            self.loans.to_phase("further loans"),
+            self.purchases.to_phase("purchases"),
+            self.peak_shopping_evening.to_phase("shopping evening"),
+            day_ends.to_phase("day-ends"),
+        ];
+        let operations = report.phases.iter().map(|phase| phase.completed_operations).sum();
+        record_throughput(report, operations, elapsed);
+        report.failover_outage_ms = self.failover_outage_ms;
     }
-}
-
-fn send_and_record_phase(
-    lending: &LendingRun<'_>,
-    orders: &BorrowerCommands,
-    expected_state: &mut ExpectedLendingState,
-    stats: &mut PhaseStats,
-) -> LoadResult<()> {
-    add_to_phase_stats(stats, &lending.send_and_record_commands(orders, expected_state, &crate::NoProgress)?);
-    Ok(())
-}
-
-fn add_to_phase_stats(stats: &mut PhaseStats, result: &crate::drive::DriveResult) {
-    stats.timing.append(&result.timing, stats.elapsed);
-    stats.completed_operations += result.created_transfer_count;
-    stats.elapsed += result.elapsed;
 }

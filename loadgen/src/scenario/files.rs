@@ -10,19 +10,23 @@
 //! Files are generated and synced before timing starts, and latencies are measured only after the ledger has
 //! flushed earlier work, so that the benchmark's own writes are not attributed to a file.
 
-use super::{BenchmarkPlan, set_verification_result, stop_and_measure_disk};
-use crate::deployment::{Deployment, RunEnvironment};
-use crate::drive::{DriveResult, LoadConfig, drive_load, open_account_batches, open_accounts};
+use super::lending::{
+    BACKGROUND_TRANSFERS_PER_SECOND, DISBURSE_FIRST_LOAN, DISBURSEMENT_DAY, FIRST_INSTALMENT_DUE_DAY,
+    background_load, background_workload, business_date, close_days, create_product,
+};
+use super::{CpuMeter, ScenarioRun, record_throughput};
+use crate::NoProgress;
+use crate::deployment::Deployment;
+use crate::drive::{
+    DriveResult, LoadConfig, drive_load, open_account_batches, open_accounts, with_background_load,
+};
 use crate::error::{LoadError, LoadResult};
 use crate::loans::{BorrowerAction, Borrowers, ExpectedLoanTotals, PRODUCT_ID, day_from_march_offset};
-use crate::measure::{process_cpu, read_resident_memory, reset_peak_resident_memory};
-use crate::payment_file::{FileSubmission, ProcessedPaymentFile, payment_file_run_error};
+use crate::measure::{read_resident_memory, reset_peak_resident_memory};
+use crate::payment_file::{FileSubmission, ProcessedPaymentFile};
 pub use crate::plan::GeneratedPaymentFileKind;
 use crate::report::{PaymentFileSummary, RunReport, rate_per_second};
-use crate::workload::{AccountDistribution, IdScheme, RecordFields, TransferMix, Workload};
-use crate::{NoProgress, ProgressObserver};
 use fen_api::ClusterConnection;
-use fen_ledger::{BusinessDate, LoanCommand};
 use fen_payments::ledger::{ConnectedLedger, PaymentLedger};
 use fen_payments::run_at_low_priority;
 use fen_payments::values::{format_decimal, format_id};
@@ -30,20 +34,10 @@ use std::fs::File;
 use std::io::{self, BufWriter, Write};
 use std::ops::Range;
 use std::path::{Path, PathBuf};
-use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
-
-/// The date on which the payment files' loans are disbursed, in days since 1 March.
-const FILE_DISBURSEMENT_DAY: u64 = 14;
-
-/// The due date of the loans' first instalments, in days since 1 March.
-const FIRST_DUE_DAY: u64 = FILE_DISBURSEMENT_DAY + 31;
 
 /// Size of the file that runs alongside online traffic, as a percentage of the timed file.
 const CONCURRENT_FILE_SIZE_PERCENT: u64 = 25;
-
-/// Default rate of single transfers per second.
-const ONLINE_TRANSFERS_PER_SECOND: u64 = 1_000;
 
 /// Default duration of the baseline latency measurement, in which single transfers run without a payment file.
 const BASELINE_DURATION: Duration = Duration::from_secs(5);
@@ -54,79 +48,37 @@ const IDLE_WRITTEN_BYTES_MAX: u64 = 1 << 20;
 const IDLE_INTERVAL: Duration = Duration::from_secs(1);
 const IDLE_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// Number of accounts used by single transfers.
-const ONLINE_ACCOUNT_COUNT: u64 = 1_000;
-
 impl GeneratedPaymentFileKind {
     const fn borrower_action(self) -> BorrowerAction {
         match self {
-            Self::DisbursementCsv | Self::DisbursementPain001 => {
-                BorrowerAction::Disburse { earlier_loan_count: 0 }
-            }
+            Self::DisbursementCsv | Self::DisbursementPain001 => DISBURSE_FIRST_LOAN,
             Self::CollectionCsv | Self::CollectionPain008 => BorrowerAction::Repay,
         }
     }
 
     fn payment_file_rules_text(self) -> String {
-        let action = match self.borrower_action() {
-            BorrowerAction::Disburse { .. } => "disburse",
-            BorrowerAction::Repay
-            | BorrowerAction::SpendLoan
-            | BorrowerAction::ReceiveSalary
-            | BorrowerAction::Shop => "repay",
-        };
+        let action = if self.borrower_action() == BorrowerAction::Repay { "repay" } else { "disburse" };
         format!("[every]\nact = \"{action}\"\ncurrency = \"CNY\"\nproduct_id = \"{PRODUCT_ID}\"\n")
     }
 }
 
 /// Runs the payment file scenario: generates the files, processes them on a deployment and verifies the result.
 struct PaymentFileBenchmark<'a> {
-    plan: &'a BenchmarkPlan,
+    run: ScenarioRun<'a>,
     borrowers: Borrowers,
-    /// The workload of single transfers.
-    transfer_workload: Workload,
     ledger: &'a (dyn PaymentLedger + Sync),
-    deployment: &'a Deployment,
     /// The directory for files and outcomes.
     directory: PathBuf,
-    progress: &'a dyn ProgressObserver,
 }
 
-/// Runs the payment file scenario from an empty ledger through to verification.
-///
-/// # Errors
-/// Returns an error if the data directory, the ledger or a process fails. Mismatches between the ledger and
-/// the acknowledged results are listed in the report instead.
-pub(super) fn run_payment_file_scenario(
-    plan: &BenchmarkPlan,
-    host: RunEnvironment<'_>,
-    progress: &dyn ProgressObserver,
-) -> LoadResult<RunReport> {
-    plan.validate()?;
-    if host.external_cluster.is_some() {
-        let message = "loan scenarios close business days, so they need their own ledger: omit --endpoint";
-        return Err(LoadError::InvalidParameter(message.to_owned()));
-    }
-    let site = Deployment::open(plan, host)?;
-    let mut report = site.initial_report(plan)?;
-    let extra = (plan.loans * CONCURRENT_FILE_SIZE_PERCENT).div_ceil(100);
-    let count = plan.loans + extra;
+/// Runs the payment file scenario, and returns the number of loans.
+pub(super) fn measure(run: ScenarioRun<'_>, report: &mut RunReport) -> LoadResult<u64> {
+    let ScenarioRun { plan, site, .. } = run;
+    let count = plan.loans + (plan.loans * CONCURRENT_FILE_SIZE_PERCENT).div_ceil(100);
     let borrowers =
         Borrowers { seed: plan.seed, number_offset: plan.account_number_offset(), count, auto_debit: false };
-    let transfer_workload = Workload {
-        seed: plan.seed,
-        accounts: ONLINE_ACCOUNT_COUNT,
-        batch_size: 1,
-        id_scheme: IdScheme::Time,
-        account_distribution: AccountDistribution::Uniform,
-        transfer_mix: TransferMix::Plain,
-        account_offset: plan.account_number_offset(),
-        cross_shard_mix: None,
-        rejected_percent: 0,
-        record_fields: RecordFields::Zero,
-    };
     let network;
-    let books: &dyn fen_connection::Connection = match &site {
+    let connection: &dyn fen_connection::Connection = match site {
         Deployment::InProcess(ledger, _) => ledger,
         Deployment::LocalNodes { cluster, .. } | Deployment::External { cluster, .. } => {
             let client = cluster.next_client().clone();
@@ -135,21 +87,10 @@ pub(super) fn run_payment_file_scenario(
             &network
         }
     };
-    let books = ConnectedLedger(books);
     let directory = site.data_dir().unwrap_or(Path::new(".")).join("files");
-    PaymentFileBenchmark {
-        plan,
-        borrowers,
-        transfer_workload,
-        ledger: &books,
-        deployment: &site,
-        directory,
-        progress,
-    }
-    .run(&mut report)?;
-    set_verification_result(&mut report);
-    stop_and_measure_disk(&mut report, site, count);
-    Ok(report)
+    PaymentFileBenchmark { run, borrowers, ledger: &ConnectedLedger(connection), directory }
+        .measure(report)?;
+    Ok(count)
 }
 
 /// A generated payment file.
@@ -162,67 +103,38 @@ struct GeneratedFile {
 }
 
 impl PaymentFileBenchmark<'_> {
-    fn run(&self, report: &mut RunReport) -> LoadResult<()> {
-        let Self { plan, borrowers, progress, .. } = self;
-        self.create_product_and_accounts()?;
-        let all = 0..borrowers.count;
-        let action = plan.payment_file_kind.borrower_action();
-        if action == BorrowerAction::Repay {
-            progress.step("disburse", borrowers.count);
-            let disbursements = self.generate_file(
-                GeneratedPaymentFileKind::DisbursementCsv,
-                "pay-out",
-                all,
-                FILE_DISBURSEMENT_DAY,
-            )?;
-            report.warm_up_transfers = self.process_at_low_priority(&disbursements)?.progress.taken;
-            self.close_days_through(FIRST_DUE_DAY - 1)?;
-        }
-        let on = if action == BorrowerAction::Repay { FIRST_DUE_DAY } else { FILE_DISBURSEMENT_DAY };
+    fn measure(&self, report: &mut RunReport) -> LoadResult<()> {
+        let ScenarioRun { plan, site, progress } = self.run;
+        let on = self.set_up(report)?;
         let timed = self.generate_file(plan.payment_file_kind, "timed", 0..plan.loans, on)?;
-        let extra = self.generate_file(plan.payment_file_kind, "beside", plan.loans..borrowers.count, on)?;
+        let extra =
+            self.generate_file(plan.payment_file_kind, "beside", plan.loans..self.borrowers.count, on)?;
+        let workload = background_workload(plan);
+        let rate = plan.commands_per_second.unwrap_or(BACKGROUND_TRANSFERS_PER_SECOND);
 
         self.wait_until_idle();
         progress.step("online only", BASELINE_DURATION.as_secs());
-        let baseline_load = LoadConfig {
-            duration_max: Some(plan.duration_max.unwrap_or(BASELINE_DURATION)),
-            ..self.online_load_config(None, 0)
-        };
-        let baseline = drive_load(self.deployment.target(), &baseline_load, &NoProgress)?;
+        let duration_max = Some(plan.duration_max.unwrap_or(BASELINE_DURATION));
+        let baseline_load = LoadConfig { duration_max, ..background_load(&workload, 0, rate) };
+        let baseline = drive_load(site.target(), &baseline_load, &NoProgress)?;
 
         progress.step("file", plan.loans);
         reset_peak_resident_memory();
-        let (client_memory_before, nodes_before, cpu_before) =
-            (read_resident_memory().current, self.deployment.resource_usage(), process_cpu());
-        let timed_result = self.process_at_low_priority(&timed)?;
-        let (client_memory, usage) = (read_resident_memory(), self.deployment.resource_usage());
-        report.cpu_seconds = usage.cpu.saturating_sub(nodes_before.cpu).as_secs_f64();
-        (report.rss_bytes, report.rss_peak_bytes) = (usage.resident_bytes, usage.resident_peak_bytes);
-        if self.deployment.is_client_a_separate_process() {
-            report.cpu_client_seconds = process_cpu().saturating_sub(cpu_before).as_secs_f64();
-            report.cpu_seconds += report.cpu_client_seconds;
+        let (client_memory_before, meter) = (read_resident_memory().current, CpuMeter::start(site));
+        let timed_result = self.process_file(&timed)?;
+        let client_memory = read_resident_memory();
+        meter.stop(report, Duration::ZERO);
+        self.run.record_memory(report);
+        if site.is_client_a_separate_process() {
             report.rss_bytes += client_memory.current;
             report.rss_peak_bytes += client_memory.peak;
         }
-        (report.measured_transfers, report.elapsed_seconds) =
-            (timed_result.progress.taken, timed_result.total_time.as_secs_f64());
-        report.transfers_per_second = rate_per_second(timed_result.progress.taken, timed_result.total_time);
+        record_throughput(report, timed_result.progress.taken, timed_result.total_time);
 
         self.wait_until_idle();
-        progress.step("file and online", borrowers.count - plan.loans);
-        let stop = AtomicBool::new(false);
-        let (concurrent, second) = std::thread::scope(|scope| {
-            let (online, load) = (
-                self.deployment.target(),
-                self.online_load_config(Some(&stop), next_unsent_batch(&baseline)),
-            );
-            let concurrent = scope.spawn(move || drive_load(online, &load, &NoProgress));
-            let second = self.process_at_low_priority(&extra);
-            stop.store(true, Ordering::Relaxed);
-            let concurrent =
-                concurrent.join().map_err(|_| LoadError::ChildProcess("a client thread panicked".to_owned()));
-            Ok::<_, LoadError>((concurrent??, second?))
-        })?;
+        progress.step("file and online", self.borrowers.count - plan.loans);
+        let load = background_load(&workload, baseline.sent_batch_numbers().count() as u64, rate);
+        let (second, concurrent) = with_background_load(site.target(), load, || self.process_file(&extra))?;
         report.latency_ms = Some(concurrent.timing.latency_percentiles());
         report.rejections_by_status = concurrent.rejections.counts_by_status();
         report.payment_file = Some(PaymentFileSummary {
@@ -241,14 +153,14 @@ impl PaymentFileBenchmark<'_> {
     /// Checks that every item was accepted and that every balance matches the files.
     fn verify_results(&self, report: &mut RunReport, online: [&DriveResult; 2]) -> LoadResult<()> {
         let mut expected = ExpectedLoanTotals::new(self.borrowers);
-        expected.add_for_all_borrowers(BorrowerAction::Disburse { earlier_loan_count: 0 });
-        if self.plan.payment_file_kind.borrower_action() == BorrowerAction::Repay {
+        expected.add_for_all_borrowers(DISBURSE_FIRST_LOAN);
+        if self.run.plan.payment_file_kind.borrower_action() == BorrowerAction::Repay {
             expected.add_for_all_borrowers(BorrowerAction::Repay);
         }
-        report.verification_errors = expected.find_mismatches(self.deployment.target())?;
+        report.verification_errors = expected.find_mismatches(self.run.site.target())?;
         let rejected = report.payment_file.as_ref().map_or(0, |file| file.rejected_items);
-        if rejected > 0 || report.measured_transfers != self.plan.loans {
-            let (done, items) = (report.measured_transfers, self.plan.loans);
+        if rejected > 0 || report.measured_transfers != self.run.plan.loans {
+            let (done, items) = (report.measured_transfers, self.run.plan.loans);
             report
                 .verification_errors
                 .push(format!("{rejected} items were rejected; {done} of {items} timed items were accepted"));
@@ -261,50 +173,24 @@ impl PaymentFileBenchmark<'_> {
         Ok(())
     }
 
-    /// Creates the product and all accounts, and sets the business date.
-    fn create_product_and_accounts(&self) -> LoadResult<()> {
-        self.deployment
-            .target()
-            .execute_loan_command(&LoanCommand::PutProduct(Box::new(self.borrowers.loan_product())))?;
-        open_accounts(self.deployment.target(), &self.transfer_workload, &NoProgress)?;
-        self.progress.step("accounts", self.borrowers.count);
-        open_account_batches(self.deployment.target(), self.borrowers.account_batches(), self.progress)?;
-        self.close_days_through(FILE_DISBURSEMENT_DAY - 1)
-    }
-
-    /// Closes business days up to and including `through`, given in days since 1 March.
-    fn close_days_through(&self, through: u64) -> LoadResult<()> {
-        fen_ledger::allow_future_days();
-        let through = BusinessDate::new(day_from_march_offset(through).number());
-        while self
-            .ledger
-            .business_date()
-            .map_err(|error| payment_file_run_error(&error))?
-            .is_none_or(|date| date <= through)
-        {
-            self.deployment.target().execute_loan_command(&LoanCommand::DayEnd { through, loans_max: 0 })?;
+    /// Creates the product, the accounts and any loans that the files collect. Advances to the files' business date,
+    /// and returns it in days since 1 March.
+    fn set_up(&self, report: &mut RunReport) -> LoadResult<u64> {
+        let ScenarioRun { plan, site, progress } = self.run;
+        create_product(site.target(), self.borrowers.loan_product())?;
+        open_accounts(site.target(), &background_workload(plan), &NoProgress)?;
+        progress.step("accounts", self.borrowers.count);
+        open_account_batches(site.target(), self.borrowers.account_batches(), progress)?;
+        close_days(site.target(), business_date(DISBURSEMENT_DAY - 1))?;
+        if plan.payment_file_kind.borrower_action() != BorrowerAction::Repay {
+            return Ok(DISBURSEMENT_DAY);
         }
-        Ok(())
-    }
-
-    /// Configures the fixed-rate single transfers whose latency is measured with and without a payment file.
-    fn online_load_config<'a>(
-        &'a self,
-        stop_flag: Option<&'a AtomicBool>,
-        first_command_number: u64,
-    ) -> LoadConfig<'a> {
-        LoadConfig {
-            command_stream: &self.transfer_workload,
-            clients: 1,
-            in_flight: 1,
-            first_command_number,
-            end_command_number: u64::MAX,
-            stride: 1,
-            commands_per_second: Some(self.plan.commands_per_second.unwrap_or(ONLINE_TRANSFERS_PER_SECOND)),
-            duration_max: None,
-            stop_flag,
-            sends_read_requests: false,
-        }
+        progress.step("disburse", self.borrowers.count);
+        let kind = GeneratedPaymentFileKind::DisbursementCsv;
+        let disbursements = self.generate_file(kind, "pay-out", 0..self.borrowers.count, DISBURSEMENT_DAY)?;
+        report.warm_up_transfers = self.process_file(&disbursements)?.progress.taken;
+        close_days(site.target(), business_date(FIRST_INSTALMENT_DUE_DAY - 1))?;
+        Ok(FIRST_INSTALMENT_DUE_DAY)
     }
 
     /// Generates a file with the items of a range of borrowers.
@@ -324,23 +210,19 @@ impl PaymentFileBenchmark<'_> {
 
     /// Waits for the ledger to flush earlier writes.
     fn wait_until_idle(&self) {
-        self.progress.step("quiet", IDLE_TIMEOUT.as_secs());
-        let (started, mut written) = (Instant::now(), self.deployment.resource_usage().bytes_written);
+        self.run.progress.step("quiet", IDLE_TIMEOUT.as_secs());
+        let (started, mut written) = (Instant::now(), self.run.site.resource_usage().bytes_written);
         while started.elapsed() < IDLE_TIMEOUT {
             std::thread::sleep(IDLE_INTERVAL);
-            let before = std::mem::replace(&mut written, self.deployment.resource_usage().bytes_written);
+            let before = std::mem::replace(&mut written, self.run.site.resource_usage().bytes_written);
             if written.saturating_sub(before) < IDLE_WRITTEN_BYTES_MAX {
                 return;
             }
-            self.progress.done(IDLE_INTERVAL.as_secs());
+            self.run.progress.done(IDLE_INTERVAL.as_secs());
         }
     }
 
     /// Validates and executes a payment file at low scheduling priority.
-    fn process_at_low_priority(&self, generated: &GeneratedFile) -> LoadResult<ProcessedPaymentFile> {
-        run_at_low_priority(|| self.process_file(generated))
-    }
-
     fn process_file(&self, generated: &GeneratedFile) -> LoadResult<ProcessedPaymentFile> {
         let GeneratedFile { kind, name, path, day_offset, .. } = generated;
         let (rules_toml, store_dir) = (&kind.payment_file_rules_text(), &self.directory.join("file-store"));
@@ -351,13 +233,8 @@ impl PaymentFileBenchmark<'_> {
             today: day_from_march_offset(*day_offset),
             store_dir,
         };
-        file.process_file(self.ledger, &|count| self.progress.done(count))
+        run_at_low_priority(|| file.process_file(self.ledger, &|count| self.run.progress.done(count)))
     }
-}
-
-/// Returns the first batch number that a finished load did not send.
-fn next_unsent_batch(result: &DriveResult) -> u64 {
-    result.sent_batches.iter().map(|sent| sent.end).max().unwrap_or(0)
 }
 
 fn file_error(path: &Path, error: io::Error) -> LoadError {
@@ -491,7 +368,8 @@ fn write_iso20022_pain_message<I: Iterator<Item = PaymentFileItem>>(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::scenario::Scenario;
+    use crate::deployment::RunEnvironment;
+    use crate::scenario::{BenchmarkPlan, Scenario, run_scenario};
 
     #[test]
     fn small_payment_files_of_every_kind_pass_verification() {
@@ -512,7 +390,7 @@ mod tests {
                 ..BenchmarkPlan::for_scenario(Scenario::PaymentFile)
             };
             let host = RunEnvironment { fen_binary: Path::new("fen"), external_cluster: None };
-            let report = run_payment_file_scenario(&plan, host, &NoProgress).unwrap();
+            let report = run_scenario(&plan, host, &NoProgress).unwrap();
             assert_eq!(report.verification_errors, Vec::<String>::new(), "{payment_file_kind:?}");
             assert!(report.verified && report.measured_transfers == 400, "{payment_file_kind:?}");
             assert!(report.to_string().contains("online"), "{report}");

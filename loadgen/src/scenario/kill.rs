@@ -7,14 +7,13 @@
 
 use super::{BenchmarkPlan, Scenario};
 use crate::ProgressObserver;
-use crate::drive::{DriveResult, LoadConfig, drive_load};
+use crate::drive::{DriveResult, LoadConfig, drive_load, join};
 use crate::error::{LoadError, LoadResult};
 use crate::report::RunReport;
 use crate::target::ClusterTarget;
 use fen_cluster::local::LocalCluster;
-use std::sync::Mutex;
+use std::sync::OnceLock;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::mpsc::{Receiver, Sender, channel};
 use std::time::{Duration, Instant};
 
 /// The first shard's group; group 0 is the cluster directory.
@@ -31,23 +30,40 @@ pub(super) struct ResponseGapTracker<'a> {
     longest_gap_us: AtomicU64,
     completed_count: AtomicU64,
     halfway_count: u64,
-    halfway_signal: Mutex<Option<Sender<()>>>,
+    /// Set when half of the load is complete, or the load has ended.
+    halfway: OnceLock<()>,
 }
 
 impl<'a> ResponseGapTracker<'a> {
-    /// Creates a tracker whose receiver is signalled once `halfway_count` items are done.
-    pub(super) fn new(halfway_count: u64, progress: &'a dyn ProgressObserver) -> (Self, Receiver<()>) {
-        let (reached, receiver) = channel();
-        let tracker = Self {
+    /// Creates a tracker for a load that is halfway once `halfway_count` items are done.
+    pub(super) fn new(halfway_count: u64, progress: &'a dyn ProgressObserver) -> Self {
+        Self {
             progress,
             start: Instant::now(),
             last_response_us: AtomicU64::new(0),
             longest_gap_us: AtomicU64::new(0),
             completed_count: AtomicU64::new(0),
             halfway_count,
-            halfway_signal: Mutex::new(Some(reached)),
-        };
-        (tracker, receiver)
+            halfway: OnceLock::new(),
+        }
+    }
+
+    /// Runs `load`, which reports its progress to this tracker, and runs `interruption` beside it from the halfway point.
+    pub(super) fn interrupt_halfway(
+        &self,
+        load: impl FnOnce() -> LoadResult<DriveResult> + Send,
+        interruption: impl FnOnce() -> LoadResult<()>,
+    ) -> LoadResult<DriveResult> {
+        std::thread::scope(|scope| {
+            let driver = scope.spawn(|| {
+                let result = load();
+                self.halfway.get_or_init(|| ());
+                result
+            });
+            self.halfway.wait();
+            interruption()?;
+            join(driver)
+        })
     }
 
     fn elapsed_us(&self) -> u64 {
@@ -55,23 +71,13 @@ impl<'a> ResponseGapTracker<'a> {
     }
 
     /// Resets the longest gap between responses to zero.
-    pub(super) fn reset_longest_response_gap(&self) {
+    fn reset_longest_response_gap(&self) {
         self.longest_gap_us.store(0, Ordering::Relaxed);
     }
 
     /// Returns the longest gap between responses since the last reset, in milliseconds.
     pub(super) fn longest_gap_ms(&self) -> f64 {
         Duration::from_micros(self.longest_gap_us.load(Ordering::Relaxed)).as_secs_f64() * 1_000.0
-    }
-
-    /// Wakes the thread that waits for the halfway point.
-    pub(super) fn signal_halfway(&self) {
-        if let Some(sender) =
-            self.halfway_signal.lock().unwrap_or_else(std::sync::PoisonError::into_inner).take()
-        {
-            // The receiver is gone if the run has failed.
-            let _ignored = sender.send(());
-        }
     }
 }
 
@@ -83,7 +89,7 @@ impl ProgressObserver for ResponseGapTracker<'_> {
     fn done(&self, count: u64) {
         self.progress.done(count);
         if self.completed_count.fetch_add(count, Ordering::Relaxed) + count >= self.halfway_count {
-            self.signal_halfway();
+            self.halfway.get_or_init(|| ());
         }
     }
 
@@ -103,22 +109,11 @@ pub(super) fn kill_nodes_during_load(
     report: &mut RunReport,
     progress: &dyn ProgressObserver,
 ) -> LoadResult<DriveResult> {
-    let (tracker, halfway) = ResponseGapTracker::new(plan.transfers / 2, progress);
-    let result = std::thread::scope(|scope| {
-        let driver = scope.spawn(|| {
-            let result = drive_load(cluster, load, &tracker);
-            tracker.signal_halfway();
-            result
-        });
-        let waited = halfway.recv();
-        let killed = waited
-            .map_err(|_| LoadError::ChildProcess("the load ended before the kill".to_owned()))
-            .and_then(|()| kill_leader_or_all_nodes(plan, processes, cluster, &tracker));
-        let result =
-            driver.join().map_err(|_| LoadError::ChildProcess("a client thread panicked".to_owned()));
-        killed?;
-        result?
-    })?;
+    let tracker = ResponseGapTracker::new(plan.transfers / 2, progress);
+    let result = tracker.interrupt_halfway(
+        || drive_load(cluster, load, &tracker),
+        || kill_leader_or_all_nodes(plan, processes, cluster, &tracker),
+    )?;
     // Verification queries every replica.
     (0..processes.node_count()).try_for_each(|index| processes.start_node(index))?;
     if plan.scenario == Scenario::Restart {

@@ -6,36 +6,41 @@
 //! transfers running; with `--all-due`, every loan falls due on one day, and it closes that day and the day
 //! before. `shenzhen` combines all of this into a full month ([`super::city`]).
 
-pub(crate) mod runner;
 pub(super) mod shard_comparison;
 
-use super::{BenchmarkPlan, Scenario, events_per_batch_max};
-use crate::check;
-use crate::deployment::Deployment;
-use crate::drive::{DriveResult, LoadConfig, drive_load, open_account_batches, open_accounts};
+use super::{
+    BenchmarkPlan, CpuMeter, Scenario, ScenarioRun, bytes_per_record, events_per_batch_max,
+    record_measured_load, record_responses, record_throughput,
+};
+use crate::NoProgress;
+use crate::ProgressObserver;
+use crate::check::ExpectedLedger;
+use crate::drive::{
+    DriveResult, LoadConfig, drive_load, open_account_batches, open_accounts, with_background_load,
+};
 use crate::error::{LoadError, LoadResult};
 use crate::loans::{
     BorrowerAction, BorrowerCommands, BorrowerRange, Borrowers, DISBURSEMENT_SPREAD_DAYS, ExpectedLoanTotals,
     day_from_march_offset,
 };
-use crate::measure::{process_cpu, ratio_or_zero, to_f64, wait_for_background_work};
-use crate::report::{DayEndSummary, RunReport, rate_per_second, round_to_tenth};
+use crate::report::{DayEndSummary, RunReport};
 use crate::target::Target;
-use crate::timing::ResponseTimings;
-use crate::workload::{AccountDistribution, IdScheme, RecordFields, TransferMix, Workload};
-use crate::{NoProgress, ProgressObserver};
+use crate::workload::Workload;
 use fen_book::loan::day_end::DayEndReply;
+use fen_book::loan::product::Product;
 use fen_book::loan::product_status::ProductStatus;
 use fen_book::loan::status::LoanStatus;
 use fen_ledger::{BusinessDate, LoanCommand, LoanReply};
-use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
 /// The date on which all loans are disbursed, in days since 1 March, unless they are spread over the month.
 /// They fall due on 15 April.
-const DISBURSEMENT_DAY: u64 = 14;
+pub(super) const DISBURSEMENT_DAY: u64 = 14;
 /// The date on which the first instalments of those loans are due, in days since 1 March.
-const FIRST_INSTALMENT_DUE_DAY: u64 = DISBURSEMENT_DAY + 31;
+pub(super) const FIRST_INSTALMENT_DUE_DAY: u64 = DISBURSEMENT_DAY + 31;
+
+/// The action that gives a borrower their first loan.
+pub(super) const DISBURSE_FIRST_LOAN: BorrowerAction = BorrowerAction::Disburse { earlier_loan_count: 0 };
 
 /// Number of April days whose day-end is timed.
 const TIMED_DAY_END_COUNT: u64 = 15;
@@ -47,82 +52,72 @@ pub(super) const BACKGROUND_TRANSFERS_PER_SECOND: u64 = 1_000;
 /// are numbered after them.
 const BACKGROUND_ACCOUNT_COUNT: u64 = 1_000;
 
-/// Runs the steps of a loan scenario, such as disbursement and day-end, against a deployment.
+/// A ledger on which a loan scenario runs, and the state that it must end in according to its responses.
 pub(super) struct LendingRun<'a> {
-    pub(super) plan: &'a BenchmarkPlan,
-    pub(super) deployment: &'a Deployment,
+    pub(super) run: ScenarioRun<'a>,
     pub(super) borrowers: Borrowers,
-    pub(super) progress: &'a dyn ProgressObserver,
-}
-
-/// The loan totals and account balances that a loan scenario must end with, accumulated from the responses.
-pub(super) struct ExpectedLendingState {
     loan_totals: ExpectedLoanTotals,
-    /// The expected state of the background customer transfers.
-    background_balances: check::ExpectedLedger,
-    /// The number of the next background transfer.
-    next_background_transfer_number: u64,
+    background_balances: ExpectedLedger,
 }
 
 /// Returns the workload of background transfers.
 pub(super) fn background_workload(plan: &BenchmarkPlan) -> Workload {
     Workload {
-        seed: plan.seed,
-        accounts: BACKGROUND_ACCOUNT_COUNT,
-        batch_size: 1,
-        id_scheme: IdScheme::Time,
-        account_distribution: AccountDistribution::Uniform,
-        transfer_mix: TransferMix::Plain,
         account_offset: plan.account_number_offset(),
-        cross_shard_mix: None,
-        rejected_percent: 0,
-        record_fields: RecordFields::Zero,
+        ..Workload::plain(plan.seed, BACKGROUND_ACCOUNT_COUNT, 1)
     }
 }
 
+/// Returns an endless load of `rate` transfers per second, starting with transfer number `first`.
+pub(super) fn background_load(workload: &Workload, first: u64, rate: u64) -> LoadConfig<'_> {
+    LoadConfig { commands_per_second: Some(rate), ..LoadConfig::new(workload, first..u64::MAX) }
+}
+
+/// Runs a loan scenario, and returns the number of loans.
+pub(super) fn measure<'a>(
+    run: ScenarioRun<'a>,
+    report: &mut RunReport,
+    scenario: fn(&mut LendingRun<'a>, &mut RunReport) -> LoadResult<()>,
+) -> LoadResult<u64> {
+    let mut lending = LendingRun::set_up(run)?;
+    scenario(&mut lending, report)?;
+    run.progress.step("check", 1);
+    report.verification_errors = lending.find_mismatches()?;
+    Ok(run.plan.loans)
+}
+
 impl<'a> LendingRun<'a> {
-    fn new(plan: &'a BenchmarkPlan, deployment: &'a Deployment, progress: &'a dyn ProgressObserver) -> Self {
+    /// Creates the product, the borrowers' accounts and all other accounts.
+    fn set_up(run: ScenarioRun<'a>) -> LoadResult<Self> {
+        let ScenarioRun { plan, site, progress } = run;
         let borrowers = Borrowers {
             seed: plan.seed,
             number_offset: plan.account_number_offset(),
             count: plan.loans,
             auto_debit: matches!(plan.scenario, Scenario::DayEnd | Scenario::CityMonth),
         };
-        Self { plan, deployment, borrowers, progress }
-    }
-
-    /// Returns the expected state before the first command.
-    fn initial_expected_state(&self) -> ExpectedLendingState {
-        ExpectedLendingState {
-            loan_totals: ExpectedLoanTotals::new(self.borrowers),
-            background_balances: check::ExpectedLedger::new(background_workload(self.plan)),
-            next_background_transfer_number: 0,
-        }
+        create_product(site.target(), borrowers.loan_product())?;
+        let background = background_workload(plan);
+        open_accounts(
+            site.target(),
+            &Workload { accounts: 2 * BACKGROUND_ACCOUNT_COUNT, ..background },
+            &NoProgress,
+        )?;
+        progress.step("accounts", plan.loans);
+        open_account_batches(site.target(), borrowers.account_batches(), progress)?;
+        Ok(Self {
+            run,
+            borrowers,
+            loan_totals: ExpectedLoanTotals::new(borrowers),
+            background_balances: ExpectedLedger::new(background),
+        })
     }
 
     /// Compares the ledger with the expected state, and describes each difference.
-    fn find_mismatches(&self, expected_state: &ExpectedLendingState) -> LoadResult<Vec<String>> {
-        let mut mismatches = expected_state.background_balances.check_accounts(self.deployment.target())?;
-        mismatches.extend(expected_state.loan_totals.find_mismatches(self.deployment.target())?);
+    fn find_mismatches(&self) -> LoadResult<Vec<String>> {
+        let mut mismatches = self.background_balances.check_accounts(self.run.site.target())?;
+        mismatches.extend(self.loan_totals.find_mismatches(self.run.site.target())?);
         Ok(mismatches)
-    }
-
-    /// Creates the product, the borrowers' accounts and all other accounts.
-    fn create_product_and_accounts(&self) -> LoadResult<()> {
-        let put = LoanCommand::PutProduct(Box::new(self.borrowers.loan_product()));
-        let LoanReply::Product(outcome) = self.deployment.target().execute_loan_command(&put)? else {
-            return Err(LoadError::ChildProcess("unexpected response to a product command".to_owned()));
-        };
-        if outcome.status != ProductStatus::Created {
-            return Err(LoadError::ChildProcess(format!(
-                "creating the product returned status {}",
-                outcome.status.name()
-            )));
-        }
-        let others = Workload { accounts: 2 * BACKGROUND_ACCOUNT_COUNT, ..background_workload(self.plan) };
-        open_accounts(self.deployment.target(), &others, &NoProgress)?;
-        self.progress.step("accounts", self.plan.loans);
-        open_account_batches(self.deployment.target(), self.borrowers.account_batches(), self.progress)
     }
 
     /// Returns the commands for an action by some borrowers on a business date, given in days since 1 March.
@@ -132,8 +127,10 @@ impl<'a> LendingRun<'a> {
         on: u64,
         selection: BorrowerRange,
     ) -> BorrowerCommands {
-        let batch_size = if action.is_loan_command() { self.plan.batch_size } else { events_per_batch_max() };
-        let others = (self.plan.account_number_offset() + BACKGROUND_ACCOUNT_COUNT, BACKGROUND_ACCOUNT_COUNT);
+        let batch_size =
+            if action.is_loan_command() { self.run.plan.batch_size } else { events_per_batch_max() };
+        let others =
+            (self.run.plan.account_number_offset() + BACKGROUND_ACCOUNT_COUNT, BACKGROUND_ACCOUNT_COUNT);
         BorrowerCommands {
             borrowers: self.borrowers,
             action,
@@ -145,211 +142,139 @@ impl<'a> LendingRun<'a> {
     }
 
     /// Sends a command stream and adds its accepted operations to the expected state.
-    pub(super) fn send_and_record_commands(
-        &self,
+    pub(super) fn send(
+        &mut self,
         commands: &BorrowerCommands,
-        expected_state: &mut ExpectedLendingState,
         progress: &dyn ProgressObserver,
     ) -> LoadResult<DriveResult> {
-        let load = LoadConfig {
-            command_stream: commands,
-            clients: self.plan.clients,
-            in_flight: self.plan.in_flight,
-            first_command_number: 0,
-            end_command_number: commands.batch_count(),
-            stride: 1,
-            commands_per_second: self.plan.commands_per_second,
-            duration_max: None,
-            stop_flag: None,
-            sends_read_requests: false,
-        };
-        let result = drive_load(self.deployment.target(), &load, progress)?;
-        expected_state.loan_totals.add_commands(commands, &result.rejections);
+        let load = self.run.plan.load(commands, 0..commands.batch_count());
+        let result = drive_load(self.run.site.target(), &load, progress)?;
+        self.loan_totals.add_commands(commands, &result.rejections);
         Ok(result)
     }
 
     /// Closes business days up to and including `through`, given in days since 1 March.
     pub(super) fn close_days_through(&self, through: u64) -> LoadResult<DayEndStats> {
-        close_days(self.deployment.target(), business_date(through))
+        close_days(self.run.site.target(), business_date(through))
     }
 
-    /// Runs `work` while customers pay each other `rate` times per second.
-    pub(super) fn with_background_transfers<T>(
-        &self,
+    /// Runs `work` while customers pay each other `rate` times per second, and reports the CPU time and the responses
+    /// to those payments. A scenario calls this at most once.
+    pub(super) fn measure_with_background_transfers<T>(
+        &mut self,
         rate: u64,
-        expected_state: &mut ExpectedLendingState,
-        work: impl FnOnce(&mut ExpectedLendingState) -> LoadResult<T>,
-    ) -> LoadResult<(T, DriveResult)> {
-        let (stream, first) =
-            (expected_state.background_balances.workload(), expected_state.next_background_transfer_number);
+        report: &mut RunReport,
+        work: impl FnOnce(&mut Self) -> LoadResult<T>,
+    ) -> LoadResult<T> {
+        let (site, workload) = (self.run.site, self.background_balances.workload());
+        let meter = CpuMeter::start(site);
         let (output, background) =
-            with_background_load(self.deployment.target(), (&stream, first), rate, || work(expected_state))?;
-        for batch in background.sent_batch_numbers() {
-            expected_state.background_balances.add_batch(batch, &background.rejections);
-            expected_state.next_background_transfer_number =
-                expected_state.next_background_transfer_number.max(batch + 1);
-        }
-        Ok((output, background))
+            with_background_load(site.target(), background_load(&workload, 0, rate), || work(self))?;
+        meter.stop(report, background.client_cpu);
+        record_responses(report, &background);
+        self.background_balances.add_load(&background);
+        Ok(output)
     }
 
-    /// Disburses every borrower's first loan over the course of March, has the insolvent borrowers spend it,
-    /// and closes March.
-    pub(super) fn simulate_march_disbursements(
-        &self,
-        expected_state: &mut ExpectedLendingState,
+    /// Adds the instalments that day-end collected on the first `days` days of April to the expected totals.
+    /// Day-end makes the day's final collection attempt, so instalments due on the last closed day are
+    /// included.
+    pub(super) fn record_collected_instalments(&mut self, days: u64) {
+        (0..days).for_each(|march_day| self.loan_totals.add_collected_instalments(march_day));
+    }
+
+    /// Disburses the first loans of some borrowers on a day of March, as a step before the measurement.
+    fn disburse(
+        &mut self,
+        march_day: u64,
+        borrowers: BorrowerRange,
         report: &mut RunReport,
     ) -> LoadResult<()> {
-        let before = self.deployment.resource_usage().resident_bytes;
-        self.progress.step("disburse", self.plan.loans);
-        for march_day in 0..DISBURSEMENT_SPREAD_DAYS {
-            self.advance_to_business_date(march_day)?;
-            let selection = BorrowerRange::disbursed_on_day(&self.borrowers, march_day);
-            let disbursements = self.send_and_record_commands(
-                &self.build_commands(
-                    BorrowerAction::Disburse { earlier_loan_count: 0 },
-                    march_day,
-                    selection,
-                ),
-                expected_state,
-                self.progress,
-            )?;
-            report.warm_up_transfers += disbursements.created_transfer_count;
-            self.send_and_record_commands(
-                &self.build_commands(BorrowerAction::SpendLoan, march_day, selection),
-                expected_state,
-                &NoProgress,
-            )?;
-        }
-        self.close_days_through(DISBURSEMENT_SPREAD_DAYS)?;
-        self.measure_memory(report, before);
+        self.advance_to_business_date(march_day)?;
+        let commands = self.build_commands(DISBURSE_FIRST_LOAN, march_day, borrowers);
+        report.warm_up_transfers += self.send(&commands, self.run.progress)?.created_transfer_count;
         Ok(())
     }
 
-    fn measure_disbursements(
-        &self,
-        expected_state: &mut ExpectedLendingState,
+    /// Disburses first loans on each of some days of March, has the insolvent borrowers spend them, and closes the
+    /// days up to and including `last_day`.
+    fn disburse_and_spend(
+        &mut self,
+        days: impl IntoIterator<Item = (u64, BorrowerRange)>,
+        last_day: u64,
         report: &mut RunReport,
     ) -> LoadResult<()> {
-        self.advance_to_business_date(DISBURSEMENT_DAY)?;
-        let before = self.deployment.resource_usage().resident_bytes;
-        self.progress.step("disburse", self.plan.loans);
-        let commands = self.build_commands(
-            BorrowerAction::Disburse { earlier_loan_count: 0 },
-            DISBURSEMENT_DAY,
-            BorrowerRange::all(&self.borrowers),
-        );
-        self.measure_commands(&commands, expected_state, report, before)
-    }
-
-    /// Sends a command stream and reports its cost. The CPU time is counted between two points at which the
-    /// ledger is idle, so that it includes all replication and journal sealing for these commands, and none
-    /// for earlier ones.
-    fn measure_commands(
-        &self,
-        commands: &BorrowerCommands,
-        expected_state: &mut ExpectedLendingState,
-        report: &mut RunReport,
-        resident_before: u64,
-    ) -> LoadResult<()> {
-        let wait =
-            || wait_for_background_work(u32::from(self.plan.replicas), || self.deployment.resource_usage());
-        wait();
-        let meter = CpuMeter::start(self.deployment);
-        let result = self.send_and_record_commands(commands, expected_state, self.progress)?;
-        let at_last_response = self.deployment.resource_usage();
-        add_results_to_report(report, &result, &meter, self.deployment);
-        self.measure_memory(report, resident_before);
-        self.progress.step("background", 1);
-        let (background, settled) = wait();
-        report.background_seconds = background.as_secs_f64();
-        report.cpu_background_seconds = settled.cpu.saturating_sub(at_last_response.cpu).as_secs_f64();
-        report.cpu_seconds += report.cpu_background_seconds;
+        self.run.progress.step("disburse", self.borrowers.count);
+        for (march_day, borrowers) in days {
+            self.disburse(march_day, borrowers, report)?;
+            self.send(&self.build_commands(BorrowerAction::SpendLoan, march_day, borrowers), &NoProgress)?;
+        }
+        self.close_days_through(last_day)?;
+        self.measure_memory(report);
         Ok(())
     }
 
-    fn measure_repayments(
-        &self,
-        expected_state: &mut ExpectedLendingState,
-        report: &mut RunReport,
-    ) -> LoadResult<()> {
+    /// Disburses every borrower's first loan over the course of March, and closes March.
+    pub(super) fn simulate_march_disbursements(&mut self, report: &mut RunReport) -> LoadResult<()> {
+        let borrowers = self.borrowers;
+        let days =
+            (0..DISBURSEMENT_SPREAD_DAYS).map(|day| (day, BorrowerRange::disbursed_on_day(&borrowers, day)));
+        self.disburse_and_spend(days, DISBURSEMENT_SPREAD_DAYS, report)
+    }
+
+    pub(super) fn measure_disbursements(&mut self, report: &mut RunReport) -> LoadResult<()> {
+        self.run.progress.step("disburse", self.borrowers.count);
         self.advance_to_business_date(DISBURSEMENT_DAY)?;
-        let before = self.deployment.resource_usage().resident_bytes;
-        self.progress.step("disburse", self.plan.loans);
-        let all = BorrowerRange::all(&self.borrowers);
-        let disbursements =
-            self.build_commands(BorrowerAction::Disburse { earlier_loan_count: 0 }, DISBURSEMENT_DAY, all);
-        report.warm_up_transfers = self
-            .send_and_record_commands(&disbursements, expected_state, self.progress)?
-            .created_transfer_count;
-        self.progress.step("day-ends", 1);
+        self.measure_action(DISBURSE_FIRST_LOAN, DISBURSEMENT_DAY, report)
+    }
+
+    pub(super) fn measure_repayments(&mut self, report: &mut RunReport) -> LoadResult<()> {
+        let progress = self.run.progress;
+        progress.step("disburse", self.borrowers.count);
+        self.disburse(DISBURSEMENT_DAY, BorrowerRange::all(&self.borrowers), report)?;
+        progress.step("day-ends", 1);
         self.advance_to_business_date(FIRST_INSTALMENT_DUE_DAY)?;
-        self.progress.step("repay", self.plan.loans);
-        self.measure_commands(
-            &self.build_commands(BorrowerAction::Repay, FIRST_INSTALMENT_DUE_DAY, all),
-            expected_state,
-            report,
-            before,
-        )
+        progress.step("repay", self.borrowers.count);
+        self.measure_action(BorrowerAction::Repay, FIRST_INSTALMENT_DUE_DAY, report)
     }
 
-    /// Disburses all loans on one day, has the insolvent borrowers spend them, and advances to the day before
-    /// their due date.
-    fn disburse_for_one_due_date(
-        &self,
-        expected_state: &mut ExpectedLendingState,
-        report: &mut RunReport,
-    ) -> LoadResult<()> {
-        self.advance_to_business_date(DISBURSEMENT_DAY)?;
-        let before = self.deployment.resource_usage().resident_bytes;
-        self.progress.step("disburse", self.plan.loans);
-        let commands =
-            |action| self.build_commands(action, DISBURSEMENT_DAY, BorrowerRange::all(&self.borrowers));
-        report.warm_up_transfers = self
-            .send_and_record_commands(
-                &commands(BorrowerAction::Disburse { earlier_loan_count: 0 }),
-                expected_state,
-                self.progress,
-            )?
-            .created_transfer_count;
-        self.send_and_record_commands(&commands(BorrowerAction::SpendLoan), expected_state, &NoProgress)?;
-        self.close_days_through(DISBURSEMENT_DAY + DISBURSEMENT_SPREAD_DAYS - 1)?;
-        self.measure_memory(report, before);
+    /// Has every borrower perform `action` and reports the cost. The CPU time is counted between two points at which
+    /// the ledger is idle, so that it includes all replication and journal sealing for these commands, and none
+    /// for earlier ones.
+    fn measure_action(&mut self, action: BorrowerAction, on: u64, report: &mut RunReport) -> LoadResult<()> {
+        let ScenarioRun { plan, site, progress } = self.run;
+        site.wait_for_background_work(plan);
+        let meter = CpuMeter::start(site);
+        let result =
+            self.send(&self.build_commands(action, on, BorrowerRange::all(&self.borrowers)), progress)?;
+        meter.stop(report, result.client_cpu);
+        self.measure_memory(report);
+        self.run.record_background_work(report);
+        record_measured_load(report, &result);
         Ok(())
     }
 
-    /// Runs the `day-end` scenario: disburses the loans, then times April's day-ends with background transfers running.
-    fn run_day_end_scenario(
-        &self,
-        expected_state: &mut ExpectedLendingState,
-        report: &mut RunReport,
-    ) -> LoadResult<()> {
+    /// Disburses the loans, then times April's day-ends with background transfers running.
+    pub(super) fn measure_day_ends(&mut self, report: &mut RunReport) -> LoadResult<()> {
         // Closing the April `days` collects the loans that were disbursed on the first `collected_days` days of March.
-        let (days, collected_days) = if self.plan.all_loans_due_same_day {
-            self.disburse_for_one_due_date(expected_state, report)?;
+        let (days, collected_days) = if self.run.plan.all_loans_due_same_day {
+            let all_at_once = [(DISBURSEMENT_DAY, BorrowerRange::all(&self.borrowers))];
+            self.disburse_and_spend(all_at_once, DISBURSEMENT_DAY + DISBURSEMENT_SPREAD_DAYS - 1, report)?;
             // One day-end makes the instalments due, and the next collects them.
             (DISBURSEMENT_DAY..=DISBURSEMENT_DAY + 1, DISBURSEMENT_SPREAD_DAYS)
         } else {
-            self.simulate_march_disbursements(expected_state, report)?;
+            self.simulate_march_disbursements(report)?;
             (1..=TIMED_DAY_END_COUNT, TIMED_DAY_END_COUNT)
         };
-        self.progress.step("day-ends", days.end() + 1 - days.start());
-        let meter = CpuMeter::start(self.deployment);
-        let (closed, background) =
-            self.with_background_transfers(BACKGROUND_TRANSFERS_PER_SECOND, expected_state, |_| {
-                let close = |april_day| {
-                    let closed = self.close_days_through(DISBURSEMENT_SPREAD_DAYS + april_day);
-                    self.progress.done(1);
-                    closed
-                };
-                days.map(close).collect::<LoadResult<Vec<DayEndStats>>>()
+        self.run.progress.step("day-ends", days.end() + 1 - days.start());
+        let closed: Vec<DayEndStats> =
+            self.measure_with_background_transfers(BACKGROUND_TRANSFERS_PER_SECOND, report, |lending| {
+                let closed =
+                    days.map(|april_day| lending.close_days_through(DISBURSEMENT_SPREAD_DAYS + april_day));
+                closed.inspect(|_| lending.run.progress.done(1)).collect()
             })?;
-        (report.cpu_seconds, report.cpu_client_seconds) =
-            meter.total_and_client_seconds(self.deployment, &background);
-        expected_state.record_collected_instalments(collected_days);
+        self.record_collected_instalments(collected_days);
         summarize_day_ends(report, &closed);
-        report.latency_ms = Some(background.timing.latency_percentiles());
-        report.rejections_by_status = background.rejections.counts_by_status();
-        add_time_series_to_report(report, &background.timing);
         Ok(())
     }
 
@@ -362,52 +287,27 @@ impl<'a> LendingRun<'a> {
         Ok(())
     }
 
-    fn measure_memory(&self, report: &mut RunReport, before: u64) {
-        let usage = self.deployment.resource_usage();
-        (report.rss_bytes, report.rss_peak_bytes) = (usage.resident_bytes, usage.resident_peak_bytes);
-        let growth_bytes = usage.resident_bytes.saturating_sub(report.rss_empty_bytes.min(before));
-        report.rss_bytes_per_account =
-            round_to_tenth(ratio_or_zero(to_f64(growth_bytes), to_f64(self.plan.loans)));
+    fn measure_memory(&self, report: &mut RunReport) {
+        self.run.record_memory(report);
+        let growth_bytes = report.rss_bytes.saturating_sub(report.rss_empty_bytes);
+        report.rss_bytes_per_account = bytes_per_record(growth_bytes, self.borrowers.count);
     }
 }
 
-impl ExpectedLendingState {
-    /// Adds the instalments that day-end collected on the first `days` days of April to the expected totals.
-    /// Day-end makes the day's final collection attempt, so instalments due on the last closed day are
-    /// included.
-    pub(super) fn record_collected_instalments(&mut self, days: u64) {
-        (0..days).for_each(|march_day| self.loan_totals.add_collected_instalments(march_day));
-    }
-}
-
-/// Runs `work` while customers pay each other `rate` times per second, starting with payment number `first`.
-pub(super) fn with_background_load<T>(
-    target: &dyn Target,
-    (command_stream, first_command_number): (&Workload, u64),
-    rate: u64,
-    work: impl FnOnce() -> LoadResult<T>,
-) -> LoadResult<(T, DriveResult)> {
-    let stop = AtomicBool::new(false);
-    let load = LoadConfig {
-        command_stream,
-        clients: 1,
-        in_flight: 1,
-        first_command_number,
-        end_command_number: u64::MAX,
-        stride: 1,
-        commands_per_second: Some(rate),
-        duration_max: None,
-        stop_flag: Some(&stop),
-        sends_read_requests: false,
+/// Creates a loan product, unless it exists.
+pub(crate) fn create_product(target: &dyn Target, product: Product) -> LoadResult<()> {
+    let LoanReply::Product(outcome) =
+        target.execute_loan_command(&LoanCommand::PutProduct(Box::new(product)))?
+    else {
+        return Err(LoadError::ChildProcess("unexpected response to a product command".to_owned()));
     };
-    std::thread::scope(|scope| {
-        let background = scope.spawn(|| drive_load(target, &load, &NoProgress));
-        let output = work();
-        stop.store(true, Ordering::Relaxed);
-        let background =
-            background.join().map_err(|_| LoadError::ChildProcess("a client thread panicked".to_owned()));
-        Ok((output?, background??))
-    })
+    if !matches!(outcome.status, ProductStatus::Created | ProductStatus::Exists) {
+        return Err(LoadError::ChildProcess(format!(
+            "creating the product returned status {}",
+            outcome.status.name()
+        )));
+    }
+    Ok(())
 }
 
 /// Closes business days up to and including `through`.
@@ -443,29 +343,6 @@ pub(crate) fn business_date(march_day: u64) -> BusinessDate {
     BusinessDate::new(day_from_march_offset(march_day).number())
 }
 
-/// Measures the CPU time that the ledger and the clients use from a starting point.
-pub(super) struct CpuMeter {
-    ledger_cpu_at_start: Duration,
-    client_cpu_at_start: Duration,
-}
-
-impl CpuMeter {
-    /// Records the CPU time that the ledger and the clients have used so far, as the starting point.
-    pub(super) fn start(site: &Deployment) -> Self {
-        Self { ledger_cpu_at_start: site.resource_usage().cpu, client_cpu_at_start: process_cpu() }
-    }
-
-    /// Returns the total CPU seconds and the clients' share of them.
-    pub(super) fn total_and_client_seconds(&self, site: &Deployment, result: &DriveResult) -> (f64, f64) {
-        let ledger = site.resource_usage().cpu.saturating_sub(self.ledger_cpu_at_start).as_secs_f64();
-        if !site.is_client_a_separate_process() {
-            return (ledger, result.client_cpu.as_secs_f64());
-        }
-        let client = process_cpu().saturating_sub(self.client_cpu_at_start).as_secs_f64();
-        (ledger + client, client)
-    }
-}
-
 /// Statistics of one day-end.
 #[derive(Clone, Copy, Default, Debug)]
 pub(crate) struct DayEndStats {
@@ -474,34 +351,17 @@ pub(crate) struct DayEndStats {
     pub(super) command_count: u64,
 }
 
-fn add_results_to_report(report: &mut RunReport, result: &DriveResult, meter: &CpuMeter, site: &Deployment) {
-    (report.cpu_seconds, report.cpu_client_seconds) = meter.total_and_client_seconds(site, result);
-    report.measured_transfers = result.created_transfer_count;
-    report.elapsed_seconds = result.elapsed.as_secs_f64();
-    report.transfers_per_second = rate_per_second(result.created_transfer_count, result.elapsed);
-    report.latency_ms = Some(result.timing.latency_percentiles());
-    report.rejections_by_status = result.rejections.counts_by_status();
-    add_time_series_to_report(report, &result.timing);
-}
-
-pub(super) fn add_time_series_to_report(report: &mut RunReport, timing: &ResponseTimings) {
-    report.per_second_series = timing.per_second();
-    report.time_series = timing.time_series_points().to_vec();
-}
-
 /// Adds the day-end statistics to the report.
 pub(super) fn summarize_day_ends(report: &mut RunReport, closed: &[DayEndStats]) {
-    let elapsed: Duration = closed.iter().map(|day| day.elapsed).sum();
-    report.measured_transfers = closed.iter().map(|day| day.loans_changed).sum();
-    report.elapsed_seconds = elapsed.as_secs_f64();
-    report.transfers_per_second = rate_per_second(report.measured_transfers, elapsed);
+    let loans_changed = closed.iter().map(|day| day.loans_changed).sum();
+    record_throughput(report, loans_changed, closed.iter().map(|day| day.elapsed).sum());
     let mut durations: Vec<Duration> = closed.iter().map(|day| day.elapsed).collect();
     durations.sort_unstable();
     let milliseconds =
         |elapsed: Option<&Duration>| elapsed.map_or(0.0, |elapsed| elapsed.as_secs_f64() * 1_000.0);
     report.day_end = Some(DayEndSummary {
         days: u64::try_from(closed.len()).unwrap_or(0),
-        loans_changed: report.measured_transfers,
+        loans_changed,
         command_count: closed.iter().map(|day| day.command_count).sum(),
         median_ms: milliseconds(durations.get(durations.len() / 2)),
         max_ms: milliseconds(durations.last()),
@@ -512,8 +372,7 @@ pub(super) fn summarize_day_ends(report: &mut RunReport, closed: &[DayEndStats])
 mod tests {
     use super::*;
     use crate::deployment::RunEnvironment;
-    use crate::scenario::Scenario;
-    use crate::scenario::lending::runner::run_loan_scenario;
+    use crate::scenario::run_scenario;
     use std::path::Path;
 
     #[test]
@@ -526,7 +385,7 @@ mod tests {
             data_dir: data,
             ..BenchmarkPlan::for_scenario(Scenario::DayEnd)
         };
-        let report = run_loan_scenario(
+        let report = run_scenario(
             &plan,
             RunEnvironment { fen_binary: Path::new("fen"), external_cluster: None },
             &NoProgress,
@@ -548,7 +407,7 @@ mod tests {
                 ..BenchmarkPlan::for_scenario(scenario)
             };
             let host = RunEnvironment { fen_binary: Path::new("fen"), external_cluster: None };
-            let report = run_loan_scenario(&plan, host, &NoProgress).unwrap();
+            let report = run_scenario(&plan, host, &NoProgress).unwrap();
             assert_eq!(report.verification_errors, Vec::<String>::new(), "{scenario:?}");
             assert!(report.verified && report.measured_transfers > 0, "{scenario:?}");
             assert!(

@@ -8,6 +8,7 @@
 
 use super::{BenchmarkPlan, measure_disk_usage};
 use crate::check::ExpectedLedger;
+use crate::child::ChildProcess;
 use crate::drive::{LoadConfig, drive_load, open_accounts};
 use crate::error::{LoadError, LoadResult};
 use crate::measure::read_resident_memory;
@@ -17,9 +18,9 @@ use crate::run_dir::RunDir;
 use crate::{NoProgress, ProgressObserver};
 use fen_ledger::Ledger;
 use std::collections::BTreeSet;
-use std::io::{BufRead as _, BufReader, Write as _};
+use std::io::Write as _;
 use std::path::Path;
-use std::process::{Child, ChildStdout, Command, Stdio};
+use std::process::Command;
 use std::time::{Duration, Instant};
 
 const SETUP_DESCRIPTION: &str = "client and ledger in one process, which is killed with SIGKILL; a new process reopens the data directory";
@@ -33,13 +34,13 @@ pub enum RestartRole {
     Reopen,
 }
 
-/// Builds the command that starts `program` as a child process of the restart scenario, with the plan's parameters.
-fn build_child_process_command(
+/// Starts `program` as a child process of the restart scenario, with the plan's parameters.
+fn start_child_process(
     program: &Path,
     plan: &BenchmarkPlan,
     part: RestartRole,
     data_dir: &Path,
-) -> Command {
+) -> LoadResult<ChildProcess> {
     let part = match part {
         RestartRole::SendLoad => "load",
         RestartRole::Reopen => "reopen",
@@ -66,7 +67,7 @@ fn build_child_process_command(
         "--fields",
         plan.record_fields.name(),
     ]);
-    command
+    ChildProcess::start(&mut command, "")
 }
 
 /// The entry point of the restart scenario's child processes: sends load until it is killed, or reopens the ledger.
@@ -97,18 +98,9 @@ impl ProgressObserver for StdoutAckWriter {
 fn send_batches_until_killed(plan: &BenchmarkPlan, data_dir: &Path) -> LoadResult<()> {
     let ledger = Ledger::open(data_dir)?;
     open_accounts(&ledger, &plan.workload(), &NoProgress)?;
-    let load = LoadConfig {
-        command_stream: &plan.workload(),
-        clients: plan.clients,
-        in_flight: plan.in_flight,
-        first_command_number: 0,
-        end_command_number: plan.batch_count() * 2 + 64,
-        stride: 1,
-        commands_per_second: None,
-        duration_max: None,
-        stop_flag: None,
-        sends_read_requests: false,
-    };
+    let workload = plan.workload();
+    let load =
+        LoadConfig { commands_per_second: None, ..plan.load(&workload, 0..plan.batch_count() * 2 + 64) };
     drive_load(&ledger, &load, &StdoutAckWriter).map(|_| ())
 }
 
@@ -120,44 +112,6 @@ fn reopen_and_report(plan: &BenchmarkPlan, data_dir: &Path) -> LoadResult<()> {
     let line = format!("ready {account} {} {}", recovery.replayed_entries, read_resident_memory().current);
     writeln!(std::io::stdout(), "{line}")
         .map_err(|error| LoadError::ChildProcess(format!("cannot write to the supervisor process: {error}")))
-}
-
-/// A child process that is killed on drop.
-struct RestartChildProcess {
-    child: Child,
-    stdout_lines: std::io::Lines<BufReader<ChildStdout>>,
-}
-
-impl RestartChildProcess {
-    fn start(mut command: Command) -> LoadResult<Self> {
-        let error = |error: std::io::Error| {
-            LoadError::ChildProcess(format!("cannot start the child process: {error}"))
-        };
-        let mut child = command.stdin(Stdio::null()).stdout(Stdio::piped()).spawn().map_err(error)?;
-        let Some(output) = child.stdout.take() else {
-            return Err(LoadError::ChildProcess("the child process has no standard output".to_owned()));
-        };
-        Ok(Self { child, stdout_lines: BufReader::new(output).lines() })
-    }
-
-    fn read_line(&mut self) -> LoadResult<Option<String>> {
-        self.stdout_lines
-            .next()
-            .transpose()
-            .map_err(|error| LoadError::ChildProcess(format!("cannot read from the child process: {error}")))
-    }
-
-    fn kill(&mut self) {
-        // The process may have exited already; wait for it either way.
-        let _killed = self.child.kill();
-        let _status = self.child.wait();
-    }
-}
-
-impl Drop for RestartChildProcess {
-    fn drop(&mut self) {
-        self.kill();
-    }
 }
 
 /// The batches that the load process reported as acknowledged before it was killed.
@@ -172,7 +126,7 @@ struct AcknowledgedBatches {
 /// Runs the load until enough batches are acknowledged, kills it, and reads its remaining output.
 fn run_load_then_kill(
     plan: &BenchmarkPlan,
-    mut process: RestartChildProcess,
+    mut process: ChildProcess,
     progress: &dyn ProgressObserver,
 ) -> LoadResult<AcknowledgedBatches> {
     let mut batches = BTreeSet::new();
@@ -206,16 +160,10 @@ pub(super) fn run_restart_scenario(
     program: &Path,
     progress: &dyn ProgressObserver,
 ) -> LoadResult<RunReport> {
-    plan.validate()?;
     let data_dir = RunDir::open(plan.data_dir.as_deref())?;
     let mut report = plan.initial_report(data_dir.path());
     SETUP_DESCRIPTION.clone_into(&mut report.setup_description);
-    let load = RestartChildProcess::start(build_child_process_command(
-        program,
-        plan,
-        RestartRole::SendLoad,
-        data_dir.path(),
-    ))?;
+    let load = start_child_process(program, plan, RestartRole::SendLoad, data_dir.path())?;
     let acknowledged = run_load_then_kill(plan, load, progress)?;
     report.measured_transfers =
         u64::try_from(acknowledged.batches.len()).unwrap_or(0) * u64::from(plan.batch_size);
@@ -223,15 +171,10 @@ pub(super) fn run_restart_scenario(
 
     progress.step("restart", 1);
     let started = Instant::now();
-    let mut reopened = RestartChildProcess::start(build_child_process_command(
-        program,
-        plan,
-        RestartRole::Reopen,
-        data_dir.path(),
-    ))?;
+    let mut reopened = start_child_process(program, plan, RestartRole::Reopen, data_dir.path())?;
     let line = reopened.read_line()?.unwrap_or_default();
     report.startup_ms = Some(started.elapsed().as_secs_f64() * 1_000.0);
-    let _status = reopened.child.wait();
+    reopened.wait();
     let fields: Vec<&str> = line.split(' ').collect();
     let ["ready", "found", replayed, resident] = fields[..] else {
         return Err(LoadError::ChildProcess(format!("the ledger did not reopen: {line}")));

@@ -8,30 +8,22 @@
 //! ledger, so that verification does not rely on the code under test.
 
 use super::lending::{
-    BACKGROUND_TRANSFERS_PER_SECOND, CpuMeter, DayEndStats, add_time_series_to_report, background_workload,
-    close_days, with_background_load,
+    BACKGROUND_TRANSFERS_PER_SECOND, DayEndStats, background_load, background_workload, close_days,
 };
-use super::{BenchmarkPlan, set_verification_result, stop_and_measure_disk};
-use crate::check::{self, truncate_errors};
-use crate::deployment::{Deployment, RunEnvironment};
-use crate::drive::{LoadConfig, drive_load, open_account_batches, open_accounts};
-use crate::error::{LoadError, LoadResult};
-use crate::measure::{ratio_or_zero, to_f64};
-use crate::report::{Phase, RunReport, rate_per_second, round_to_tenth};
-use crate::stream::{CommandStream, RejectedEvent, collect_rejections};
+use super::{CpuMeter, ScenarioRun, bytes_per_record, record_responses, record_throughput};
+use crate::NoProgress;
+use crate::check::{ExpectedBalances, ExpectedLedger, find_balance_mismatches};
+use crate::drive::{open_account_batches, open_accounts, send_setup_commands, with_background_load};
+use crate::error::LoadResult;
+use crate::report::{Phase, RunReport, rate_per_second};
 use crate::target::Target;
-use crate::workload::{CNY_LEDGER, WorkloadRng, account_id, build_account};
-use crate::{NoProgress, ProgressObserver};
+use crate::workload::{CNY_LEDGER, WorkloadRng, account_id, batches_of, build_account};
 use fen_book::agreement::command::{
     AGREEMENT_OPERATIONS_MAX, AgreementAction, AgreementCommand, AgreementOperation,
 };
-use fen_book::agreement::status::AgreementStatus;
 use fen_book::deposit::product::{Charges, DepositProduct};
 use fen_deposits::{AnnualRate, DepositTerms, InterestPostingSchedule, PostingEvery, RateChange};
-use fen_ledger::{
-    Account, AccountId, Amount, Body, BusinessDate, Code, CreateTransferStatus, EVENTS_MAX, Reply, Transfer,
-    TransferId,
-};
+use fen_ledger::{Account, AccountId, Amount, Body, BusinessDate, Code, EVENTS_MAX, Transfer, TransferId};
 use fen_terms::Day;
 use std::time::{Duration, Instant};
 
@@ -80,76 +72,41 @@ impl Savers {
             / 10_000
     }
 
+    /// Returns a saver's account, and its balances after the quarter: the deposits plus interest.
+    fn expected_account(&self, number: u64) -> (AccountId, ExpectedBalances) {
+        let deposits: u64 = self.deposit_amounts(number).iter().sum();
+        (self.account_id(number), ExpectedBalances::credited(deposits + self.quarter_interest(number)))
+    }
+
     fn account_batches(self) -> impl Iterator<Item = Vec<Account>> {
-        (0..self.count).step_by(EVENTS_MAX).map(move |from| {
-            let numbers = from..(from + EVENTS_MAX as u64).min(self.count);
-            numbers
-                .map(|number| build_account(self.number_offset + FIRST_SAVER_ACCOUNT_NUMBER + number))
-                .collect()
+        let account = move |number| build_account(self.number_offset + FIRST_SAVER_ACCOUNT_NUMBER + number);
+        batches_of(self.count, EVENTS_MAX).map(move |numbers| numbers.map(account).collect())
+    }
+
+    /// Returns the commands that open every saver's deposit agreement.
+    fn agreement_commands(self) -> impl Iterator<Item = Body> {
+        let open = move |number| AgreementOperation {
+            account_id: self.account_id(number),
+            effective_on: parse_business_date("2026-01-01"),
+            act: AgreementAction::OpenDeposit { product_id: PRODUCT_ID, renews: false },
+        };
+        batches_of(self.count, AGREEMENT_OPERATIONS_MAX).map(move |numbers| {
+            Body::Agreements(AgreementCommand::Orders(numbers.map(open).collect()).encode())
         })
     }
-}
 
-/// The commands for one setup step of all savers: opening their deposit agreements, or making one deposit each.
-#[derive(Clone, Copy)]
-struct SaverCommands {
-    savers: Savers,
-    /// 0 for the first deposit, 1 for the second, or `None` for opening the deposit agreement.
-    deposit_index: Option<usize>,
-}
-
-impl SaverCommands {
-    fn batch_size(&self) -> u64 {
-        if self.deposit_index.is_some() { EVENTS_MAX as u64 } else { AGREEMENT_OPERATIONS_MAX as u64 }
-    }
-
-    fn build_deposit_transfer(&self, number: u64, round: usize) -> Transfer {
-        let id = (1 + round as u128) << 96 | u128::from(self.savers.number_offset + number + 1);
-        Transfer {
-            id: TransferId::new(id),
-            debit_account_id: self.savers.funding_account().id,
-            credit_account_id: self.savers.account_id(number),
-            amount: Amount::new(u128::from(self.savers.deposit_amounts(number)[round])),
+    /// Returns the commands for every saver's first deposit (round 0) or second deposit (round 1).
+    fn deposit_commands(self, round: usize) -> impl Iterator<Item = Body> {
+        let deposit = move |number| Transfer {
+            id: TransferId::new((1 + round as u128) << 96 | u128::from(self.number_offset + number + 1)),
+            debit_account_id: self.funding_account().id,
+            credit_account_id: self.account_id(number),
+            amount: Amount::new(u128::from(self.deposit_amounts(number)[round])),
             ledger: CNY_LEDGER,
             code: Code::new(2),
             ..Transfer::default()
-        }
-    }
-
-    fn build_open_deposit_command(&self, number: u64) -> AgreementOperation {
-        let action = AgreementAction::OpenDeposit { product_id: PRODUCT_ID, renews: false };
-        AgreementOperation {
-            account_id: self.savers.account_id(number),
-            effective_on: parse_business_date("2026-01-01"),
-            act: action,
-        }
-    }
-}
-
-impl CommandStream for SaverCommands {
-    fn body(&self, batch: u64) -> Body {
-        let numbers = batch * self.batch_size()..((batch + 1) * self.batch_size()).min(self.savers.count);
-        if let Some(round) = self.deposit_index {
-            return Body::Transfers(
-                numbers.map(|number| self.build_deposit_transfer(number, round)).collect(),
-            );
-        }
-        let orders = numbers.map(|number| self.build_open_deposit_command(number)).collect();
-        Body::Agreements(AgreementCommand::Orders(orders).encode())
-    }
-
-    fn collect_rejected_events(&self, reply: &Reply, rejected: &mut Vec<RejectedEvent>) -> LoadResult<u64> {
-        if let Reply::Transfers(outcomes) = reply {
-            return Ok(collect_rejections(outcomes.iter(), rejected, |outcome| {
-                (outcome.status != CreateTransferStatus::Created).then(|| outcome.status.name())
-            }));
-        }
-        let Reply::Agreements(outcomes) = reply else {
-            return Err(LoadError::ChildProcess("unexpected response to a savings command".to_owned()));
         };
-        Ok(collect_rejections(outcomes.iter(), rejected, |outcome| {
-            (outcome.status != AgreementStatus::Created).then(|| outcome.status.name())
-        }))
+        batches_of(self.count, EVENTS_MAX).map(move |numbers| Body::Transfers(numbers.map(deposit).collect()))
     }
 }
 
@@ -183,74 +140,42 @@ fn build_deposit_product(changes: &[(&str, &str)]) -> DepositProduct {
 fn put_product(target: &dyn Target, changes: &[(&str, &str)]) -> LoadResult<Duration> {
     let body = AgreementCommand::PutProduct(Box::new(build_deposit_product(changes))).encode();
     let started = Instant::now();
-    let Reply::Agreements(outcomes) = target.submit(Body::Agreements(body))?.wait()? else {
-        return Err(LoadError::ChildProcess("unexpected response to a product command".to_owned()));
-    };
-    let status = outcomes[0].status;
-    if status != AgreementStatus::Created {
-        return Err(LoadError::ChildProcess(format!(
-            "creating the product returned status {}",
-            status.name()
-        )));
-    }
+    send_setup_commands(target, std::iter::once(Body::Agreements(body)), &NoProgress)?;
     Ok(started.elapsed())
 }
 
-/// Runs the interest scenario from an empty ledger through to verification.
-///
-/// # Errors
-/// Returns an error if the data directory, the ledger or the cluster fails. Mismatches between the ledger and
-/// the acknowledged results are listed in the report instead.
-pub(super) fn run_interest_scenario(
-    plan: &BenchmarkPlan,
-    host: RunEnvironment<'_>,
-    progress: &dyn ProgressObserver,
-) -> LoadResult<RunReport> {
-    plan.validate()?;
-    if host.external_cluster.is_some() {
-        let message =
-            "the interest scenario closes business days, so it needs its own ledger: omit --endpoint";
-        return Err(LoadError::InvalidParameter(message.to_owned()));
-    }
-    let site = Deployment::open(plan, host)?;
-    let mut report = site.initial_report(plan)?;
-    report.rss_empty_bytes = site.resource_usage().resident_bytes;
+/// Runs the interest scenario, and returns the number of savers.
+pub(super) fn measure(run: ScenarioRun<'_>, report: &mut RunReport) -> LoadResult<u64> {
+    let ScenarioRun { plan, site, progress } = run;
     let savers =
         Savers { seed: plan.seed, number_offset: plan.account_number_offset(), count: plan.accounts };
-    run_until_quarter_end(plan, &site, savers, progress)?;
+    run_until_quarter_end(run, savers)?;
     let growth_bytes = site.resource_usage().resident_bytes.saturating_sub(report.rss_empty_bytes);
-    report.rss_bytes_per_account = round_to_tenth(ratio_or_zero(to_f64(growth_bytes), to_f64(savers.count)));
+    report.rss_bytes_per_account = bytes_per_record(growth_bytes, savers.count);
 
-    let (target, stream) = (site.target(), background_workload(plan));
+    let (target, workload) = (site.target(), background_workload(plan));
     progress.step("interest", 1);
     let rate_rise_time = put_product(target, &[("2026-04-01", "7.3")])?;
-    let meter = CpuMeter::start(&site);
+    let meter = CpuMeter::start(site);
+    let load = background_load(&workload, 0, BACKGROUND_TRANSFERS_PER_SECOND);
     let (closed, background) =
-        with_background_load(target, (&stream, 0), BACKGROUND_TRANSFERS_PER_SECOND, || {
-            close_days(target, parse_business_date("2026-03-31"))
-        })?;
-    (report.cpu_seconds, report.cpu_client_seconds) = meter.total_and_client_seconds(&site, &background);
+        with_background_load(target, load, || close_days(target, parse_business_date("2026-03-31")))?;
+    meter.stop(report, background.client_cpu);
     let rate_cut_time = put_product(target, &[("2026-04-01", "7.3"), ("2026-04-02", "1")])?;
     let ordinary_day = close_days(target, parse_business_date("2026-04-01"))?;
-    report.measured_transfers = savers.count;
-    report.elapsed_seconds = closed.elapsed.as_secs_f64();
-    report.transfers_per_second = rate_per_second(savers.count, closed.elapsed);
-    report.latency_ms = Some(background.timing.latency_percentiles());
-    report.rejections_by_status = background.rejections.counts_by_status();
-    add_time_series_to_report(&mut report, &background.timing);
-    let usage = site.resource_usage();
-    (report.rss_bytes, report.rss_peak_bytes) = (usage.resident_bytes, usage.resident_peak_bytes);
+    record_throughput(report, savers.count, closed.elapsed);
+    record_responses(report, &background);
+    run.record_memory(report);
     report.phases = build_report_phases(savers.count, &closed, &ordinary_day, rate_rise_time + rate_cut_time);
 
-    progress.step("check", savers.count);
-    let mut expected_state = check::ExpectedLedger::new(stream);
-    background.sent_batch_numbers().for_each(|batch| expected_state.add_batch(batch, &background.rejections));
-    report.verification_errors = expected_state.check_accounts(target)?;
-    report.verification_errors.extend(find_balance_mismatches(target, savers, progress)?);
+    progress.step("check", 1);
+    let mut expected = ExpectedLedger::new(workload);
+    expected.add_load(&background);
+    report.verification_errors = expected.check_accounts(target)?;
+    let savings = (0..savers.count).map(|number| savers.expected_account(number));
+    report.verification_errors.extend(find_balance_mismatches(target, savings)?);
     target.audit(&mut report.verification_errors)?;
-    set_verification_result(&mut report);
-    stop_and_measure_disk(&mut report, site, savers.count);
-    Ok(report)
+    Ok(savers.count)
 }
 
 fn build_report_phases(
@@ -277,78 +202,28 @@ fn build_report_phases(
 }
 
 /// Opens the accounts and deposit agreements, makes all deposits, and advances to 31 March.
-fn run_until_quarter_end(
-    plan: &BenchmarkPlan,
-    site: &Deployment,
-    savers: Savers,
-    progress: &dyn ProgressObserver,
-) -> LoadResult<()> {
-    let target = site.target();
-    open_accounts(target, &background_workload(plan), &NoProgress)?;
+fn run_until_quarter_end(run: ScenarioRun<'_>, savers: Savers) -> LoadResult<()> {
+    let (target, progress) = (run.site.target(), run.progress);
+    open_accounts(target, &background_workload(run.plan), &NoProgress)?;
     progress.step("accounts", savers.count);
-    open_account_batches(
-        target,
-        std::iter::once(vec![savers.funding_account()]).chain(savers.account_batches()),
-        progress,
-    )?;
+    let accounts = std::iter::once(vec![savers.funding_account()]).chain(savers.account_batches());
+    open_account_batches(target, accounts, progress)?;
     put_product(target, &[])?;
-    let run_step = |deposit_index| -> LoadResult<()> {
-        let step = SaverCommands { savers, deposit_index };
-        let load = LoadConfig {
-            command_stream: &step,
-            clients: plan.clients,
-            in_flight: plan.in_flight,
-            first_command_number: 0,
-            end_command_number: savers.count.div_ceil(step.batch_size()),
-            stride: 1,
-            commands_per_second: None,
-            duration_max: None,
-            stop_flag: None,
-            sends_read_requests: false,
-        };
-        progress.step(if deposit_index.is_some() { "savings" } else { "deposits" }, savers.count);
-        let rejected = drive_load(target, &load, progress)?.rejections.counts_by_status();
-        if rejected.is_empty() {
-            Ok(())
-        } else {
-            Err(LoadError::ChildProcess(format!("setup commands were rejected: {rejected:?}")))
-        }
-    };
-    run_step(None)?;
-    run_step(Some(0))?;
-    close_days(target, parse_business_date("2026-02-14"))?;
-    run_step(Some(1))?;
-    close_days(target, parse_business_date("2026-03-30"))?;
-    Ok(())
-}
-
-/// Returns an error message for each saver whose balance is not their deposits plus interest.
-fn find_balance_mismatches(
-    target: &dyn Target,
-    savers: Savers,
-    progress: &dyn ProgressObserver,
-) -> LoadResult<Vec<String>> {
-    let mut errors = Vec::new();
-    for from in (0..savers.count).step_by(EVENTS_MAX) {
-        let numbers = from..(from + EVENTS_MAX as u64).min(savers.count);
-        let ids: Vec<AccountId> = numbers.clone().map(|number| savers.account_id(number)).collect();
-        for (number, found) in numbers.zip(target.accounts(&ids)?) {
-            let expected =
-                savers.deposit_amounts(number).iter().sum::<u64>() + savers.quarter_interest(number);
-            let actual = found.map(|found| (found.credits_posted.get(), found.debits_posted.get()));
-            if actual != Some((u128::from(expected), 0)) {
-                errors.push(format!("saver {number} has {actual:?}, expected {expected}"));
-            }
-        }
-        progress.done(ids.len() as u64);
+    progress.step("deposits", savers.count);
+    send_setup_commands(target, savers.agreement_commands(), progress)?;
+    for (round, last_day) in ["2026-02-14", "2026-03-30"].into_iter().enumerate() {
+        progress.step("savings", savers.count);
+        send_setup_commands(target, savers.deposit_commands(round), progress)?;
+        close_days(target, parse_business_date(last_day))?;
     }
-    Ok(truncate_errors(errors))
+    Ok(())
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::scenario::Scenario;
+    use crate::deployment::RunEnvironment;
+    use crate::scenario::{BenchmarkPlan, Scenario, run_scenario};
     use std::path::Path;
 
     #[test]
@@ -362,7 +237,7 @@ mod tests {
             ..BenchmarkPlan::for_scenario(Scenario::InterestPosting)
         };
         let host = RunEnvironment { fen_binary: Path::new("fen"), external_cluster: None };
-        let report = run_interest_scenario(&plan, host, &NoProgress).unwrap();
+        let report = run_scenario(&plan, host, &NoProgress).unwrap();
         assert_eq!(report.verification_errors, Vec::<String>::new());
         assert!(
             report.verified && report.measured_transfers == 20_000 && report.rejections_by_status.is_empty()

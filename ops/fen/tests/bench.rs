@@ -155,7 +155,7 @@ fn scale_runs_are_verified_and_reported() {
     assert_eq!(code(&output), 0, "{}{}", stdout_text(&output), stderr_text(&output));
     let report = last_line(&output);
     assert_eq!(report["verified"], true);
-    assert!(report.get("efficiency").is_some() && report["goals"][0]["met"].is_boolean());
+    assert!(report.get("efficiency").is_some());
     let runs = report["runs"].as_array().expect("runs");
     assert_eq!(runs.len(), 2);
     for (run, nodes) in runs.iter().zip([3, 4]) {

@@ -8,13 +8,15 @@
 //! includes replication, sealing, indexing, and its heartbeats during the other cluster's windows. Both ledgers are
 //! verified, and a report with a mismatch has no figures.
 
-use super::{DISBURSEMENT_DAY, ExpectedLendingState, FIRST_INSTALMENT_DUE_DAY, LendingRun};
+use super::{DISBURSE_FIRST_LOAN, DISBURSEMENT_DAY, FIRST_INSTALMENT_DUE_DAY, LendingRun};
 use crate::ProgressObserver;
 use crate::deployment::{Deployment, RunEnvironment};
+use crate::drive::join;
 use crate::error::{LoadError, LoadResult};
 use crate::loans::{BorrowerAction, BorrowerRange};
-use crate::measure::{ratio_or_zero, to_f64, wait_for_background_work};
+use crate::measure::{ratio_or_zero, to_f64};
 use crate::plan::BenchmarkPlan;
+use crate::scenario::ScenarioRun;
 use serde::Serialize;
 use std::fmt;
 use std::path::Path;
@@ -89,10 +91,9 @@ impl fmt::Display for ShardComparison {
     }
 }
 
-/// One of the two clusters, with the state that its ledger must end in.
+/// One of the two clusters.
 struct ComparedCluster<'a> {
-    run: LendingRun<'a>,
-    expected_state: ExpectedLendingState,
+    lending: LendingRun<'a>,
     accepted_count: u64,
 }
 
@@ -113,27 +114,24 @@ pub fn compare_shards(
     let plans = [BenchmarkPlan { shards: 1, ..plan.clone() }, plan.clone()];
     let host = RunEnvironment { fen_binary, external_cluster: None };
     let deployments = [Deployment::open(&plans[0], host)?, Deployment::open(&plans[1], host)?];
-    let mut clusters = [0, 1].map(|index| {
-        let run = LendingRun::new(&plans[index], &deployments[index], progress);
-        ComparedCluster { expected_state: run.initial_expected_state(), run, accepted_count: 0 }
-    });
-    for cluster in &clusters {
-        cluster.run.create_product_and_accounts()?;
-    }
+    let set_up = |index: usize| {
+        let run = ScenarioRun { plan: &plans[index], site: &deployments[index], progress };
+        LendingRun::set_up(run).map(|lending| ComparedCluster { lending, accepted_count: 0 })
+    };
+    let mut clusters = [set_up(0)?, set_up(1)?];
     progress.step("disburse", 2 * plan.loans);
-    let disburse = BorrowerAction::Disburse { earlier_loan_count: 0 };
-    let disbursement = measure_in_alternating_windows(&mut clusters, disburse, DISBURSEMENT_DAY)?;
+    let disbursement = measure_in_alternating_windows(&mut clusters, DISBURSE_FIRST_LOAN, DISBURSEMENT_DAY)?;
     progress.step("repay", 2 * plan.loans);
     let repayment =
         measure_in_alternating_windows(&mut clusters, BorrowerAction::Repay, FIRST_INSTALMENT_DUE_DAY)?;
     progress.step("check", 1);
     let mut verification_errors = Vec::new();
-    for ComparedCluster { run, expected_state, accepted_count } in &clusters {
-        let mut errors = run.find_mismatches(expected_state)?;
+    for ComparedCluster { lending, accepted_count } in &clusters {
+        let mut errors = lending.find_mismatches()?;
         if *accepted_count != 2 * plan.loans {
             errors.push(format!("{accepted_count} of {} operations were accepted", 2 * plan.loans));
         }
-        let shards = run.plan.shards;
+        let shards = lending.run.plan.shards;
         verification_errors.extend(errors.iter().map(|error| format!("{shards}-shard cluster: {error}")));
     }
     let verified = verification_errors.is_empty();
@@ -158,16 +156,15 @@ fn measure_in_alternating_windows(
     day: u64,
 ) -> LoadResult<ShardingCost> {
     for cluster in &*clusters {
-        cluster.run.advance_to_business_date(day)?;
+        cluster.lending.advance_to_business_date(day)?;
     }
-    let plan = clusters[0].run.plan;
+    let plan = clusters[0].lending.run.plan;
     cpu_time_once_idle(clusters);
-    let before = clusters.each_ref().map(|cluster| cluster.run.deployment.resource_usage().cpu);
+    let before = clusters.each_ref().map(|cluster| cluster.lending.run.site.resource_usage().cpu);
     for (index, window) in window_schedule(plan.loans, plan.batch_size) {
-        let ComparedCluster { run, expected_state, accepted_count } = &mut clusters[index];
-        let commands = run.build_commands(action, day, window);
-        *accepted_count +=
-            run.send_and_record_commands(&commands, expected_state, run.progress)?.created_transfer_count;
+        let ComparedCluster { lending, accepted_count } = &mut clusters[index];
+        let commands = lending.build_commands(action, day, window);
+        *accepted_count += lending.send(&commands, lending.run.progress)?.created_transfer_count;
     }
     let after = cpu_time_once_idle(clusters);
     let [one_shard_cpu_us, sharded_cpu_us] = [0, 1]
@@ -195,10 +192,10 @@ fn window_schedule(loans: u64, batch_size: u32) -> impl Iterator<Item = (usize, 
 fn cpu_time_once_idle(clusters: &[ComparedCluster<'_>; 2]) -> [Duration; 2] {
     std::thread::scope(|scope| {
         let waits = clusters.each_ref().map(|cluster| {
-            let (nodes, deployment) = (u32::from(cluster.run.plan.replicas), cluster.run.deployment);
-            scope.spawn(move || wait_for_background_work(nodes, || deployment.resource_usage()).1.cpu)
+            let ScenarioRun { plan, site, .. } = cluster.lending.run;
+            scope.spawn(move || site.wait_for_background_work(plan).1.cpu)
         });
-        waits.map(|wait| wait.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic)))
+        waits.map(join)
     })
 }
 
