@@ -212,11 +212,6 @@ impl<'t> TableRow<'t> {
         self.record.get(column).unwrap_or_default().trim()
     }
 
-    /// Returns the untrimmed cell, or `None` if the row ends before it.
-    pub fn raw_cell(self, column: usize) -> Option<&'t str> {
-        self.record.get(column)
-    }
-
     /// Returns all cells, trimmed.
     pub fn cells(self) -> impl Iterator<Item = &'t str> {
         self.record.iter().map(str::trim)

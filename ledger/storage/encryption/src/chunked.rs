@@ -10,6 +10,7 @@
 
 use crate::keys::{ENCRYPTION_OVERHEAD_BYTES, Keys};
 use ring::rand::{SecureRandom as _, SystemRandom};
+use std::borrow::Borrow;
 use std::fs::File;
 use std::io::{self, Read, Write};
 use std::os::unix::fs::FileExt as _;
@@ -193,57 +194,29 @@ impl FileContentReader {
     }
 
     /// Returns a reader that starts at an offset.
-    pub fn reader_at(&self, offset: u64) -> DecryptingReader<'_> {
+    pub fn reader_at(&self, offset: u64) -> DecryptingReader<&Self> {
         DecryptingReader { content_reader: self, offset }
     }
 }
 
 fn read_chunk(file: &File, sealed: &EncryptedChunks, number: u64) -> io::Result<Vec<u8>> {
     let offset = HEADER_BYTES + number * ENCRYPTED_CHUNK_BYTES;
-    let mut bytes = Vec::new();
-    let mut part = FileRangeReader { file, offset, remaining: ENCRYPTED_CHUNK_BYTES };
-    part.read_to_end(&mut bytes)?;
+    let length = file.metadata()?.len().saturating_sub(offset).min(ENCRYPTED_CHUNK_BYTES);
+    let mut bytes = vec![0; usize::try_from(length).map_err(io::Error::other)?];
+    file.read_exact_at(&mut bytes, offset)?;
     let name = chunk_associated_data(&sealed.file_id, number, number + 1 == sealed.chunk_count);
     sealed.keys.open(&name, bytes).map_err(io::Error::other)
 }
 
-struct FileRangeReader<'a> {
-    file: &'a File,
-    offset: u64,
-    remaining: u64,
-}
-
-impl Read for FileRangeReader<'_> {
-    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
-        let limit = buffer.len().min(usize::try_from(self.remaining).unwrap_or(usize::MAX));
-        let size = self.file.read_at(&mut buffer[..limit], self.offset)?;
-        let read = u64::try_from(size).unwrap_or_default();
-        (self.offset, self.remaining) = (self.offset + read, self.remaining - read);
-        Ok(size)
-    }
-}
-
-/// A sequential reader that borrows the file. See [`FileContentReader::reader_at`].
+/// A sequential reader of a borrowed or owned [`FileContentReader`].
 #[derive(Debug)]
-pub struct DecryptingReader<'a> {
-    content_reader: &'a FileContentReader,
+pub struct DecryptingReader<R> {
+    content_reader: R,
     offset: u64,
-}
-
-impl Read for DecryptingReader<'_> {
-    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
-        let size = self.content_reader.read_at(buffer, self.offset)?;
-        self.offset += u64::try_from(size).unwrap_or_default();
-        Ok(size)
-    }
 }
 
 /// A sequential reader that owns the file.
-#[derive(Debug)]
-pub struct OwnedDecryptingReader {
-    content_reader: FileContentReader,
-    offset: u64,
-}
+pub type OwnedDecryptingReader = DecryptingReader<FileContentReader>;
 
 impl From<FileContentReader> for OwnedDecryptingReader {
     fn from(content_reader: FileContentReader) -> Self {
@@ -251,9 +224,9 @@ impl From<FileContentReader> for OwnedDecryptingReader {
     }
 }
 
-impl Read for OwnedDecryptingReader {
+impl<R: Borrow<FileContentReader>> Read for DecryptingReader<R> {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
-        let size = self.content_reader.read_at(buffer, self.offset)?;
+        let size = self.content_reader.borrow().read_at(buffer, self.offset)?;
         self.offset += u64::try_from(size).unwrap_or_default();
         Ok(size)
     }

@@ -10,7 +10,7 @@
 //! read. A directory may still hold unencrypted files from before it had a key; a bucket may not.
 
 use crate::bucket::Bucket;
-use crate::memory_file::{BufferedFile, TemporaryFiles, read_all};
+use crate::memory_file::{BufferedFile, TemporaryFiles};
 use crate::url::open_bucket;
 use crate::{invalid_input, is_url, missing_key_error};
 use fen_encryption::Keys;
@@ -112,7 +112,7 @@ impl Disk for ArchiveDisk {
                 if !starts_with_encryption_header(&*file)? {
                     return Ok(file);
                 }
-                read_all(&*file)?
+                file.read_all()?
             }
             ArchiveBackend::Bucket(bucket) => bucket.get(path)?,
         };

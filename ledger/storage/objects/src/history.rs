@@ -13,7 +13,7 @@
 //! An unreachable bucket looks like an unmounted disk: its segments are missing, and everything else works.
 
 use crate::bucket::Bucket;
-use crate::memory_file::{TemporaryFiles, read_all};
+use crate::memory_file::TemporaryFiles;
 use crate::outage::CircuitBreaker;
 use crate::url::open_bucket_with_read_timeout;
 use crate::{invalid_input, load_backup_key, missing_key_error};
@@ -106,7 +106,7 @@ impl HistoryBucket {
 
     /// Uploads a file, unless another replica has. Encryption is randomised, so the plain bytes are compared.
     fn upload(self: &Arc<Self>, name: &Path, bytes: &[u8]) -> io::Result<()> {
-        let download = || read_all(&self.open_object(name)?);
+        let download = || self.open_object(name)?.read_all();
         if download().is_ok_and(|stored| stored == bytes) {
             return Ok(());
         }
@@ -224,7 +224,7 @@ impl HistoryDisk {
         if is_missing(&file) {
             return Ok(None);
         }
-        let url = String::from_utf8(read_all(&*file?)?).map_err(io::Error::other)?;
+        let url = String::from_utf8(file?.read_all()?).map_err(io::Error::other)?;
         let remote = Arc::new((self.bucket_connector)(Path::new(&url))?);
         remotes.insert(directory.to_owned(), remote.clone());
         Ok(Some(remote))

@@ -76,9 +76,3 @@ impl TemporaryFiles {
         self.0.lock().unwrap_or_else(PoisonError::into_inner).remove(path)
     }
 }
-
-pub(crate) fn read_all(file: &dyn File) -> io::Result<Vec<u8>> {
-    let mut bytes = vec![0; usize::try_from(file.size()?).map_err(io::Error::other)?];
-    file.read_at(&mut bytes, 0)?;
-    Ok(bytes)
-}

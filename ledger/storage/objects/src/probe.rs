@@ -4,7 +4,6 @@
 //! [`reject_mounted_bucket`] rejects by name the file systems that emulate a directory on a bucket.
 
 use crate::archive_disk::create_exclusive;
-use crate::memory_file::read_all;
 use fen_store::disk::Disk;
 use std::io;
 use std::path::{Path, PathBuf};
@@ -86,7 +85,7 @@ pub(crate) fn mounted_bucket_product(mounts: &str, directory: &Path) -> Option<&
 pub fn probe_storage_guarantees(disk: &dyn Disk, directory: &Path, writer: u64) -> Result<(), ProbeError> {
     let name = format!("probe-{writer}");
     let (path, draft) = (directory.join(&name), directory.join(format!("draft-{}", u64::MAX - writer)));
-    let holds = |content: &[u8]| Ok(read_all(&*disk.open(&path)?)? == content);
+    let holds = |content: &[u8]| Ok(disk.open(&path)?.read_all()? == content);
     let is_listed = || disk.list(directory).map(|names| names.contains(&name));
     let is_rejected = |created: io::Result<()>| match created {
         Err(error) if error.kind() == io::ErrorKind::AlreadyExists => holds(b"first"),

@@ -5,7 +5,6 @@
 use crate::archive_disk::{ArchiveBackend, ArchiveDisk};
 use crate::bucket::Bucket;
 use crate::history::{HistoryBucket, HistoryDisk};
-use crate::memory_file::read_all;
 use crate::outage::CircuitBreaker;
 use crate::probe::mounted_bucket_product;
 use crate::url::parse_url;
@@ -171,7 +170,7 @@ fn replicas_store_old_history_once_and_see_only_their_own_segments() {
     move_segment(&second);
     second.remove(&path).unwrap();
     assert!(second.list(archive).unwrap().is_empty());
-    assert_eq!(read_all(&*first.open(&path).unwrap()).unwrap(), b"records");
+    assert_eq!(first.open(&path).unwrap().read_all().unwrap(), b"records");
     assert_eq!(bucket.list(Path::new("")).unwrap(), ["segment"]);
 }
 
@@ -188,7 +187,7 @@ fn old_history_is_read_from_the_bucket_at_any_offset() {
     assert_eq!(local.list(archive).unwrap(), ["earlier", "segment.remote"]);
     assert_eq!(disk.list(archive).unwrap(), ["earlier", "segment"]);
     let file = disk.open(&path).unwrap();
-    assert_eq!(read_all(&*file).unwrap(), content);
+    assert_eq!(file.read_all().unwrap(), content);
     for range in [0..1, 65_535..65_537, 65_536..131_072, 149_999..150_000] {
         let mut buffer = vec![0; range.len()];
         file.read_at(&mut buffer, range.start as u64).unwrap();
@@ -197,5 +196,5 @@ fn old_history_is_read_from_the_bucket_at_any_offset() {
     assert_eq!(file.read_at(&mut [0; 2], 149_999).unwrap_err().kind(), io::ErrorKind::UnexpectedEof);
     let stored = bucket.get(Path::new("segment")).unwrap();
     bucket.put(Path::new("segment"), &stored[..65_600]).unwrap();
-    assert!(read_all(&*disk.open(&path).unwrap()).is_err(), "a truncated object fails authentication");
+    assert!(disk.open(&path).unwrap().read_all().is_err(), "a truncated object fails authentication");
 }

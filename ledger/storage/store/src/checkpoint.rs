@@ -212,11 +212,6 @@ impl PageStore {
         self.current_generation.header()
     }
 
-    /// Returns the header of the previous checkpoint, if it is retained.
-    pub fn previous_header(&self) -> Option<&[u8]> {
-        self.previous_generation.as_ref().map(|previous| previous.header())
-    }
-
     /// Visits every page of the current checkpoint, like [`Generation::load`].
     ///
     /// # Errors

@@ -36,6 +36,14 @@ pub trait Disk: Send + Sync {
     fn rename(&self, from: &Path, to: &Path) -> io::Result<()>;
     /// Removes a file.
     fn remove(&self, path: &Path) -> io::Result<()>;
+    /// Removes a file, and succeeds if it does not exist.
+    fn remove_if_present(&self, path: &Path) -> io::Result<()> {
+        match self.remove(path) {
+            Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
+            removed => removed,
+        }
+    }
+
     /// Makes creations, renames and removals in a directory durable.
     fn sync_dir(&self, directory: &Path) -> io::Result<()>;
 }
@@ -44,6 +52,13 @@ pub trait Disk: Send + Sync {
 pub trait File: Send + Sync {
     /// Reads exactly `buffer.len()` bytes. Returns `UnexpectedEof` if the file is too short.
     fn read_at(&self, buffer: &mut [u8], offset: u64) -> io::Result<()>;
+    /// Reads the entire file.
+    fn read_all(&self) -> io::Result<Vec<u8>> {
+        let mut bytes = vec![0; usize::try_from(self.size()?).map_err(io::Error::other)?];
+        self.read_at(&mut bytes, 0)?;
+        Ok(bytes)
+    }
+
     /// Like [`File::read_at`], for a single pass over a large amount of uncached data. A disk that supports
     /// direct I/O bypasses the page cache if buffer, length and offset are block-aligned.
     fn read_once_at(&self, buffer: &mut [u8], offset: u64) -> io::Result<()> {

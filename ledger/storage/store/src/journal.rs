@@ -40,8 +40,8 @@ use crate::index::{
     IdRangeFilterCache, JournalIndexRun, SegmentEntries, build_shared_filter, merge, next_merge_group,
 };
 use crate::segment::{
-    RECORDS_PER_BLOCK, Segment, SegmentChecksum, SegmentHash, ZoneMap, encode_and_visit, first_record,
-    u32_to_usize, usize_to_u32,
+    RECORDS_PER_BLOCK, Segment, SegmentChecksum, SegmentHash, SegmentReader, ZoneMap, encode_and_visit,
+    first_record, u32_to_usize, usize_to_u32,
 };
 use fen_book::{
     AccountFilter, AccountId, AccountSlot, CHUNK_RECORDS, Chunk, QueryFilter, RecordNumber, Timestamp,
@@ -113,7 +113,7 @@ fn lock_ignoring_poison<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
 
 /// Returns a record's segment and its position within that segment.
 fn locate_record(number: RecordNumber) -> (u64, u32) {
-    let records = u64::from(usize_to_u32(CHUNK_RECORDS));
+    let records = CHUNK_RECORDS as u64;
     (number.get() / records, u32::try_from(number.get() % records).unwrap_or(0))
 }
 
@@ -261,6 +261,20 @@ impl Journal {
     fn segment_in_snapshot(&self, view: &SealedSnapshot, number: u32) -> Result<Arc<Segment>, JournalError> {
         let segment_meta = self.segment_meta(view, number)?;
         self.open_segments.get_or_open(number, || self.files.open_segment(number, &segment_meta.hash))
+    }
+
+    /// Returns the reader in `cached` if it reads this segment. Otherwise, replaces it with one that does.
+    fn cached_reader<'r>(
+        &self,
+        cached: &'r mut Option<SegmentReader>,
+        view: &SealedSnapshot,
+        number: u32,
+    ) -> Result<&'r mut SegmentReader, JournalError> {
+        cached.take_if(|reader| reader.segment().number() != number);
+        match cached {
+            Some(reader) => Ok(reader),
+            None => Ok(cached.insert(SegmentReader::new(self.segment_in_snapshot(view, number)?))),
+        }
     }
 
     /// Returns a sealed segment, opening it if necessary.

@@ -317,10 +317,7 @@ pub fn write_file_atomically(
     let name_hash = crc32c::crc32c(path.file_name().unwrap_or_default().as_encoded_bytes());
     let writer = writer.wrapping_add(u64::from(name_hash) << 32);
     let temp_path = directory.join(format!("draft-{writer}"));
-    match disk.remove(&temp_path) {
-        Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(to_error(error)),
-        Ok(()) | Err(_) => {}
-    }
+    disk.remove_if_present(&temp_path).map_err(&to_error)?;
     let write = || {
         let file = disk.create(&temp_path)?;
         file.write_at(bytes, 0)?;
@@ -372,13 +369,10 @@ fn write_in_place(disk: &dyn Disk, path: &Path, bytes: &[u8]) -> io::Result<()> 
 pub fn read(disk: &dyn Disk, path: &Path) -> Result<Vec<u8>, ArchiveError> {
     let read = || {
         let file = disk.open(path)?;
-        let size = file.size()?;
-        if size > FILE_BYTES_MAX {
+        if file.size()? > FILE_BYTES_MAX {
             return Err(io::Error::other("it is too large to be a log archive file"));
         }
-        let mut bytes = vec![0; usize::try_from(size).map_err(io::Error::other)?];
-        file.read_at(&mut bytes, 0)?;
-        Ok(bytes)
+        file.read_all()
     };
     read().map_err(io_error_at(path))
 }

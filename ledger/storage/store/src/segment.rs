@@ -87,13 +87,7 @@ pub fn file_name(number: u32, hash: &SegmentHash) -> String {
 /// Parses the number and hash from a file name. Returns `None` if it is not a segment's name.
 pub fn parse_file_name(name: &str) -> Option<(u32, SegmentHash)> {
     let (number, hex) = name.strip_suffix(".seg")?.split_once('-')?;
-    let mut hash = [0; 32];
-    if !hex.is_ascii() || hex.len() != 2 * hash.len() {
-        return None;
-    }
-    for (index, byte) in hash.iter_mut().enumerate() {
-        *byte = u8::from_str_radix(hex.get(2 * index..2 * index + 2)?, 16).ok()?;
-    }
+    let hash = data_encoding::HEXLOWER.decode(hex.as_bytes()).ok()?.try_into().ok()?;
     let parsed = (number.parse().ok()?, SegmentHash::new(hash));
     (file_name(parsed.0, &parsed.1) == name).then_some(parsed)
 }
@@ -199,26 +193,17 @@ impl Segment {
         page: &AccountPage,
         row: usize,
     ) -> Result<SegmentAccount, JournalError> {
-        let part = FileSection::OpeningBalancePage(number);
-        let range = self
-            .section_directory
-            .opening_balance_page(number)
-            .ok_or_else(|| self.missing_part_error(part))?;
-        let opening_balance_page = OpeningBalancePage::read(
-            &self.section_read_context(),
-            number,
-            self.section_directory.page_rows(number),
-            &range,
-        )?;
-        let (opening_balances, distance, blocks) = opening_balance_page.decode_row(row);
+        let (balance_page, start) = self.opening_balance_page(number)?;
+        let (opening_balances, distance, blocks) = balance_page.decode_row(row);
         let previous_segment = if distance == 0 {
             None
         } else {
             let older = u32::try_from(distance).ok().and_then(|distance| self.number.checked_sub(distance));
+            let part = FileSection::OpeningBalancePage(number);
             let error = || {
                 self.section_read_context().corruption_error(
                     part,
-                    range.start,
+                    start,
                     "it points before the first segment",
                 )
             };
@@ -242,29 +227,12 @@ impl Segment {
     ) -> Result<(), JournalError> {
         for number in 0..usize_to_u32(self.section_directory.account_page_ends.len()) {
             let page = self.account_page(number)?;
-            let range = self
-                .section_directory
-                .opening_balance_page(number)
-                .ok_or_else(|| self.missing_part_error(FileSection::OpeningBalancePage(number)))?;
-            let rows = self.section_directory.page_rows(number);
-            let opening_balance_page =
-                OpeningBalancePage::read(&self.section_read_context(), number, rows, &range)?;
-            for row in 0..rows {
-                each(page.slot(row), opening_balance_page.opening_balances(row));
+            let (balance_page, _) = self.opening_balance_page(number)?;
+            for row in 0..self.section_directory.page_rows(number) {
+                each(page.slot(row), balance_page.opening_balances(row));
             }
         }
         Ok(())
-    }
-
-    /// Finds an account's slot by scanning the dictionary, without needing a book.
-    pub fn find_account_slot(&self, id: AccountId) -> Result<Option<AccountSlot>, JournalError> {
-        for number in 0..usize_to_u32(self.section_directory.account_page_ends.len()) {
-            let page = self.account_page(number)?;
-            if let Some(row) = page.row_with_id(id) {
-                return Ok(Some(page.slot(row)));
-            }
-        }
-        Ok(None)
     }
 
     /// Returns the positions of an account's entries in ascending order.
@@ -340,6 +308,14 @@ impl Segment {
             .ok_or_else(|| self.missing_part_error(FileSection::Block(number)))
     }
 
+    /// Returns a page of opening balances and its offset in the file.
+    fn opening_balance_page(&self, number: u32) -> Result<(OpeningBalancePage, u64), JournalError> {
+        let range = self.section_directory.opening_balance_page(number);
+        let range = range.ok_or_else(|| self.missing_part_error(FileSection::OpeningBalancePage(number)))?;
+        let rows = self.section_directory.page_rows(number);
+        Ok((OpeningBalancePage::read(&self.section_read_context(), number, rows, &range)?, range.start))
+    }
+
     fn account_page(&self, number: u32) -> Result<AccountPage, JournalError> {
         let part = FileSection::AccountPage(number);
         let range =
@@ -388,7 +364,7 @@ pub(crate) fn block_and_row(position: u32) -> (u32, usize) {
 
 /// Returns the number of a segment's first record.
 pub(crate) fn first_record(segment: u32) -> RecordNumber {
-    RecordNumber::new(u64::from(segment) * u64::from(usize_to_u32(CHUNK_RECORDS)))
+    RecordNumber::new(u64::from(segment) * CHUNK_RECORDS as u64)
 }
 
 #[cfg(test)]

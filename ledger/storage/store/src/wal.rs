@@ -159,6 +159,15 @@ pub enum WalControl<'a> {
     },
 }
 
+impl<'a> WalControl<'a> {
+    fn body(&self) -> &'a [u8] {
+        match *self {
+            Self::PersistBlob { body, .. } => body,
+            Self::Truncate { .. } | Self::Purge { .. } | Self::RemoveGroup { .. } => &[],
+        }
+    }
+}
+
 /// A frame as reported by recovery. Bodies are aligned to 64 bytes in memory.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum RecoveredFrame<'a> {

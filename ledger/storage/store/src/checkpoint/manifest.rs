@@ -187,21 +187,14 @@ impl Manifest {
         let name = manifest_file_name(generation);
         let file =
             disk.open(&directory.join(&name)).map_err(CheckpointError::map_disk_error(&name, "opening"))?;
-        let size = file.size().map_err(CheckpointError::map_disk_error(&name, "reading"))?;
-        let mut bytes = vec![0; usize::try_from(size).unwrap_or(usize::MAX)];
-        file.read_at(&mut bytes, 0).map_err(CheckpointError::map_disk_error(&name, "reading"))?;
-        Self::decode(&bytes, generation)
+        Self::decode(&file.read_all().map_err(CheckpointError::map_disk_error(&name, "reading"))?, generation)
     }
 
     /// Writes the manifest atomically and durably.
     pub(super) fn write(&self, disk: &dyn Disk, directory: &Path) -> Result<(), CheckpointError> {
         let (temp_path, name) = (directory.join(TEMP_MANIFEST_NAME), manifest_file_name(self.generation));
-        match disk.remove(&temp_path) {
-            Err(error) if error.kind() != std::io::ErrorKind::NotFound => {
-                return Err(CheckpointError::map_disk_error(TEMP_MANIFEST_NAME, "removing")(error));
-            }
-            Ok(()) | Err(_) => {}
-        }
+        disk.remove_if_present(&temp_path)
+            .map_err(CheckpointError::map_disk_error(TEMP_MANIFEST_NAME, "removing"))?;
         let file = disk
             .create(&temp_path)
             .map_err(CheckpointError::map_disk_error(TEMP_MANIFEST_NAME, "creating"))?;

@@ -5,7 +5,7 @@
 //! probes of a batch are independent, so the CPU overlaps them.
 
 use super::key::{FINGERPRINT_BITS, IndexKey};
-use crate::segment::{high_half, usize_to_u32};
+use crate::segment::high_half;
 use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout};
 
 /// The number of bits per key.
@@ -78,7 +78,7 @@ impl RunBloomFilter {
     #[inline]
     fn cache_line_index(&self, fingerprint: u64) -> usize {
         let choice = fingerprint << (64 - FINGERPRINT_BITS);
-        let count = u64::from(usize_to_u32(self.cache_lines.len()));
+        let count = self.cache_lines.len() as u64;
         usize::try_from(high_half(u128::from(choice) * u128::from(count))).unwrap_or(0)
     }
 

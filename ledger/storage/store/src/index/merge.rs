@@ -74,8 +74,7 @@ struct RunReader<'a> {
 
 impl<'a> RunReader<'a> {
     fn open(run: &'a JournalIndexRun, first: u32) -> Result<Self, JournalError> {
-        let records =
-            |segments: u32| u64::from(segments) * u64::from(crate::segment::usize_to_u32(CHUNK_RECORDS));
+        let records = |segments: u32| u64::from(segments) * CHUNK_RECORDS as u64;
         let first_record_offset = records(run.segment_range().start() - first);
         let end_record_offset = first_record_offset + records(run.segment_count());
         let mut reader = Self {

@@ -120,7 +120,7 @@ pub(crate) struct IdRangeFilter(RunBloomFilter);
 
 impl IdRangeFilter {
     pub(crate) fn from_ids(ids: &[TransferId]) -> Self {
-        let mut filter = RunBloomFilter::sized_for_keys(u64::from(usize_to_u32(ids.len())));
+        let mut filter = RunBloomFilter::sized_for_keys(ids.len() as u64);
         for id in ids {
             filter.insert(IndexKey::new(KeyKind::Id, *id).fingerprint());
         }

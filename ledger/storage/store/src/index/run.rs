@@ -24,6 +24,7 @@ use fen_book::{CHUNK_RECORDS, RecordNumber};
 use std::ops::{Range, RangeInclusive};
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
+use zerocopy::{FromBytes, Immutable, IntoBytes};
 
 /// The format version that this release writes in the header, and the newest that it reads.
 const FORMAT_VERSION: u32 = 3;
@@ -121,7 +122,7 @@ impl<E, W: FnMut(&[u8]) -> Result<(), E>> RunWriter<W> {
     }
 
     fn end_offset(&self) -> u64 {
-        self.bytes_written + u64::from(usize_to_u32(self.buffer.len()))
+        self.bytes_written + self.buffer.len() as u64
     }
 
     fn flush(&mut self) -> Result<(), E> {
@@ -177,18 +178,19 @@ impl<E, W: FnMut(&[u8]) -> Result<(), E>> RunWriter<W> {
         self.metadata.id_bounds_by_role.encode_id_ranges_by_bit_length(&mut self.buffer);
         self.metadata.ascending_id_ranges.encode(&mut self.buffer);
         seal(FileSection::Directory, first, 0, &mut self.buffer);
-        let length = u64::from(usize_to_u32(self.buffer.len()));
-        let begin = self.buffer.len();
-        self.buffer.extend_from_slice(&start.to_le_bytes());
-        self.buffer.extend_from_slice(&length.to_le_bytes());
-        self.buffer.extend_from_slice(&first.to_le_bytes());
         let reader_format =
             if self.metadata.ascending_id_ranges.is_empty() { READER_FORMAT_MIN } else { FORMAT_VERSION };
-        self.buffer.extend_from_slice(&reader_format.to_le_bytes());
-        let checksum = crc32c::crc32c(&self.buffer[begin..]);
-        self.buffer.extend_from_slice(&checksum.to_le_bytes());
-        self.buffer.extend_from_slice(&[0; 4]);
-        self.buffer.extend_from_slice(&MAGIC);
+        let mut trailer = RunTrailer {
+            directory_start: start,
+            directory_length: self.buffer.len() as u64,
+            first_segment: first,
+            reader_format,
+            checksum: 0,
+            zero_padding: 0,
+            magic: MAGIC,
+        };
+        trailer.checksum = trailer.expected_checksum();
+        self.buffer.extend_from_slice(trailer.as_bytes());
         self.flush()
     }
 }
@@ -479,8 +481,7 @@ fn parse_directory(
     if entry_count > 2 * records {
         return Err(begin);
     }
-    let blocks = usize::try_from(entry_count.div_ceil(u64::from(usize_to_u32(ENTRIES_PER_BLOCK))))
-        .map_err(|_| begin)?;
+    let blocks = usize::try_from(entry_count.div_ceil(ENTRIES_PER_BLOCK as u64)).map_err(|_| begin)?;
     let (mut block_ends, mut first_fingerprints) = (Vec::new(), Vec::new());
     for group in (0..blocks).step_by(ENTRIES_PER_BLOCK) {
         let rows = (blocks - group).min(ENTRIES_PER_BLOCK);
@@ -498,50 +499,44 @@ fn parse_directory(
     ))
 }
 
+/// The little-endian trailer at the end of a run.
+#[derive(FromBytes, IntoBytes, Immutable)]
+#[repr(C)]
+struct RunTrailer {
+    directory_start: u64,
+    directory_length: u64,
+    first_segment: u32,
+    reader_format: u32,
+    /// The crc32c of the preceding fields.
+    checksum: u32,
+    zero_padding: u32,
+    magic: [u8; 8],
+}
+
+const _: () = assert!(size_of::<RunTrailer>() == TRAILER_BYTES);
+
+impl RunTrailer {
+    fn expected_checksum(&self) -> u32 {
+        crc32c::crc32c(&self.as_bytes()[..std::mem::offset_of!(Self, checksum)])
+    }
+}
+
 /// Reads the trailer and returns the directory's byte range and the first segment.
 fn read_trailer(source_file: &SectionReadContext<'_>, size: u64) -> Result<(Range<u64>, u32), JournalError> {
-    let Some(offset) = size.checked_sub(u64::from(usize_to_u32(TRAILER_BYTES))) else {
-        return Err(source_file.corruption_error(
-            FileSection::HeaderOrTrailer,
-            0,
-            "the file is too short for an index run",
-        ));
-    };
-    let mut bytes = [0; TRAILER_BYTES];
-    source_file
-        .file
-        .read_at(&mut bytes, offset)
-        .map_err(|source| JournalError::from_io(source_file.path, "reading the trailer", source))?;
-    let number = |offset: usize| bytes[offset..].first_chunk().map_or(0, |bytes| u64::from_le_bytes(*bytes));
-    let word = |offset: usize| bytes[offset..].first_chunk().map_or(0, |bytes| u32::from_le_bytes(*bytes));
-    if bytes[32..] != MAGIC {
-        return Err(source_file.corruption_error(
-            FileSection::HeaderOrTrailer,
-            offset,
-            "it does not end with the magic number of an index run",
-        ));
+    let (trailer, offset) = source_file.read_trailer::<RunTrailer>(size)?;
+    let corrupt = |reason| Err(source_file.corruption_error(FileSection::HeaderOrTrailer, offset, reason));
+    if trailer.magic != MAGIC {
+        return corrupt("it does not end with the magic number of an index run");
     }
-    if word(24) != crc32c::crc32c(&bytes[..24]) {
-        return Err(source_file.corruption_error(
-            FileSection::HeaderOrTrailer,
-            offset,
-            "its checksum differs",
-        ));
+    if trailer.checksum != trailer.expected_checksum() {
+        return corrupt("its checksum differs");
     }
-    if word(20) > FORMAT_VERSION {
-        return Err(JournalError::UnsupportedFormat {
-            file: source_file.path.to_path_buf(),
-            found: word(20),
-            supported: FORMAT_VERSION,
-        });
+    if trailer.reader_format > FORMAT_VERSION {
+        let (file, found) = (source_file.path.to_path_buf(), trailer.reader_format);
+        return Err(JournalError::UnsupportedFormat { file, found, supported: FORMAT_VERSION });
     }
-    let (start, length) = (number(0), number(8));
-    if start.checked_add(length) != Some(offset) {
-        return Err(source_file.corruption_error(
-            FileSection::HeaderOrTrailer,
-            offset,
-            "its directory offset is invalid",
-        ));
+    if trailer.directory_start.checked_add(trailer.directory_length) != Some(offset) {
+        return corrupt("its directory offset is invalid");
     }
-    Ok((start..offset, word(16)))
+    Ok((trailer.directory_start..offset, trailer.first_segment))
 }

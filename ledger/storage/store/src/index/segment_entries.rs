@@ -108,7 +108,7 @@ impl SegmentEntries {
         sort_hashes(&mut self.entries);
         let metadata = RunMetadata {
             segments: self.segment..=self.segment,
-            entry_count: u64::from(usize_to_u32(self.entries.len())),
+            entry_count: self.entries.len() as u64,
             id_bounds_by_role: self.id_bounds_by_role,
             ascending_id_ranges: self.ascending_id_ranges,
         };

@@ -20,7 +20,7 @@ mod context;
 mod visit;
 
 use super::{FoundRecord, Journal, JournalError};
-use crate::segment::{RECORDS_PER_BLOCK, usize_to_u32};
+use crate::segment::RECORDS_PER_BLOCK;
 use context::{BalanceTracking, EntryScanContext, SEGMENT_PROBES_MAX, SegmentWithAccount};
 use fen_book::{AccountFilter, AccountSlot, Balances, RecordNumber};
 use std::collections::VecDeque;
@@ -235,7 +235,7 @@ impl Journal {
         };
         let (mut reader, account) = found?;
         let offset = number.get().saturating_sub(reader.segment().first_record_number().get());
-        let records = u64::from(usize_to_u32(RECORDS_PER_BLOCK));
+        let records = RECORDS_PER_BLOCK as u64;
         let (full_blocks, rest) = (offset / records, usize::try_from(offset % records).unwrap_or(0));
         let full_blocks = u16::try_from(full_blocks).unwrap_or(u16::MAX);
         let (mut balances, corrupt_block) = balances_before(&mut reader, &account, full_blocks);

@@ -5,7 +5,7 @@ use super::{JournalError, SegmentMeta, lock_ignoring_poison};
 use crate::background::WRITE_CHUNK_BYTES;
 use crate::disk::Disk;
 use crate::index::{JournalIndexRun, SegmentEntries, parse_run_name, run_name};
-use crate::segment::{Segment, SegmentHash, file_name, parse_file_name, u32_to_usize, usize_to_u32};
+use crate::segment::{Segment, SegmentHash, file_name, parse_file_name, u32_to_usize};
 use std::collections::BTreeMap;
 use std::io;
 use std::ops::RangeInclusive;
@@ -131,15 +131,11 @@ impl JournalFiles {
     /// Reads a whole file from this directory. Returns `None` if it does not exist.
     pub(super) fn read(&self, name: &str) -> Result<Option<Vec<u8>>, JournalError> {
         let path = self.directory.join(name);
-        let error = |source| JournalError::from_io(&path, "reading", source);
-        let file = match self.disk.open(&path) {
-            Ok(file) => file,
-            Err(absent) if absent.kind() == io::ErrorKind::NotFound => return Ok(None),
-            Err(source) => return Err(error(source)),
-        };
-        let mut bytes = vec![0; usize::try_from(file.size().map_err(error)?).unwrap_or(0)];
-        file.read_at(&mut bytes, 0).map_err(error)?;
-        Ok(Some(bytes))
+        match self.disk.open(&path).and_then(|file| file.read_all()) {
+            Ok(bytes) => Ok(Some(bytes)),
+            Err(absent) if absent.kind() == io::ErrorKind::NotFound => Ok(None),
+            Err(source) => Err(JournalError::from_io(&path, "reading", source)),
+        }
     }
 
     /// Writes a file from the bytes that `fill` supplies in order. On return, it is durable under its final
@@ -153,18 +149,13 @@ impl JournalFiles {
         let temp_path = self.directory.join(format!("{name}{TEMP_SUFFIX}"));
         let error =
             |operation| move |source| JournalError::from_io(&self.directory.join(name), operation, source);
-        match self.disk.remove(&temp_path) {
-            Err(cause) if cause.kind() != io::ErrorKind::NotFound => {
-                return Err(error("removing its old temporary file")(cause));
-            }
-            Ok(()) | Err(_) => {}
-        }
+        self.disk.remove_if_present(&temp_path).map_err(error("removing its old temporary file"))?;
         let file = self.disk.create(&temp_path).map_err(error("creating its temporary file"))?;
         let (mut end, mut unsynced) = (0, 0);
         let filled = fill(&mut |bytes| {
             for chunk in bytes.chunks(WRITE_CHUNK_BYTES) {
                 file.write_at(chunk, end).map_err(error("writing"))?;
-                end += u64::from(usize_to_u32(chunk.len()));
+                end += chunk.len() as u64;
                 unsynced += chunk.len();
                 if unsynced >= WRITE_CHUNK_BYTES {
                     file.sync().map_err(error("syncing"))?;

@@ -29,11 +29,6 @@ impl Journal {
         self.find_by_key(self.sealed_snapshot(), KeyKind::Id, ids, below)
     }
 
-    /// Returns the post, void or expiry that resolved a pending transfer.
-    pub fn find_resolution(&self, pending_id: TransferId) -> Result<Option<FoundRecord>, JournalError> {
-        Ok(self.find_resolutions(&[pending_id])?.pop().map(|(_, found)| found))
-    }
-
     /// Finds the records that resolved these pending transfers. The result has the same form as that of
     /// [`Journal::find_transfers`].
     pub fn find_resolutions(
@@ -89,13 +84,7 @@ impl Journal {
         for (number, index) in hits {
             let (segment, position) = locate_record(number);
             let segment = u32::try_from(segment).unwrap_or(u32::MAX);
-            if reader.as_ref().is_none_or(|reader| reader.segment().number() != segment) {
-                reader = None;
-            }
-            let reader = match &mut reader {
-                Some(reader) => reader,
-                None => reader.insert(SegmentReader::new(self.segment_in_snapshot(&view, segment)?)),
-            };
+            let reader = self.cached_reader(&mut reader, &view, segment)?;
             let record = match kind {
                 KeyKind::Id => reader.record_with_id(position, ids[index])?,
                 KeyKind::PendingId => reader.record_with_pending_id(position, ids[index])?,

@@ -30,9 +30,8 @@ pub struct QueryTransfers<'a> {
 impl<'a> QueryTransfers<'a> {
     pub(super) fn new(journal: &'a Journal, filter: &QueryFilter, record_range: Range<RecordNumber>) -> Self {
         let snapshot = journal.sealed_snapshot();
-        let all =
-            u64::from(usize_to_u32(snapshot.segments.len())) * u64::from(usize_to_u32(BLOCKS_PER_SEGMENT));
-        let records = u64::from(usize_to_u32(RECORDS_PER_BLOCK));
+        let all = snapshot.segments.len() as u64 * BLOCKS_PER_SEGMENT as u64;
+        let records = RECORDS_PER_BLOCK as u64;
         let end = all.min(record_range.end.get().div_ceil(records));
         let remaining_blocks = (record_range.start.get() / records).min(end)..end;
         let filter = *filter;
@@ -50,7 +49,7 @@ impl<'a> QueryTransfers<'a> {
 
     /// Returns the next block that may match, as its segment and its number within that segment.
     fn next_block(&mut self) -> Option<(u32, u32)> {
-        let segment_blocks = u64::from(usize_to_u32(BLOCKS_PER_SEGMENT));
+        let segment_blocks = BLOCKS_PER_SEGMENT as u64;
         loop {
             let block = if self.filter.reversed {
                 self.remaining_blocks.next_back()?
@@ -69,8 +68,8 @@ impl<'a> QueryTransfers<'a> {
 
     /// Skips the rest of a segment.
     fn skip_segment(&mut self, segment: u32) {
-        let first = u64::from(segment) * u64::from(usize_to_u32(BLOCKS_PER_SEGMENT));
-        let end = first + u64::from(usize_to_u32(BLOCKS_PER_SEGMENT));
+        let first = u64::from(segment) * BLOCKS_PER_SEGMENT as u64;
+        let end = first + BLOCKS_PER_SEGMENT as u64;
         self.remaining_blocks = if self.filter.reversed {
             self.remaining_blocks.start..self.remaining_blocks.end.min(first).max(self.remaining_blocks.start)
         } else {
@@ -79,18 +78,12 @@ impl<'a> QueryTransfers<'a> {
     }
 
     fn scan_block(&mut self, segment: u32, number: u32) -> Result<(), JournalError> {
-        if self.reader.as_ref().is_none_or(|reader| reader.segment().number() != segment) {
-            self.reader = None;
-        }
-        let reader = match &mut self.reader {
-            Some(reader) => reader,
-            None => match self.journal.segment_in_snapshot(&self.snapshot, segment) {
-                Ok(opened) => self.reader.insert(SegmentReader::new(opened)),
-                Err(error) => {
-                    self.skip_segment(segment);
-                    return Err(error);
-                }
-            },
+        let reader = match self.journal.cached_reader(&mut self.reader, &self.snapshot, segment) {
+            Ok(reader) => reader,
+            Err(error) => {
+                self.skip_segment(segment);
+                return Err(error);
+            }
         };
         let timestamps = reader.segment().block_timestamps(number);
         let (min, max) = (self.filter.timestamp_min, self.filter.timestamp_max);
@@ -106,10 +99,9 @@ impl<'a> QueryTransfers<'a> {
         if self.filter.reversed {
             rows.reverse();
         }
-        let first =
-            first_record(segment).get() + u64::from(number) * u64::from(usize_to_u32(RECORDS_PER_BLOCK));
+        let first = first_record(segment).get() + u64::from(number) * RECORDS_PER_BLOCK as u64;
         for row in rows {
-            let record_number = RecordNumber::new(first + u64::from(usize_to_u32(row)));
+            let record_number = RecordNumber::new(first + row as u64);
             if self.record_range.contains(&record_number) {
                 let record = reader.read_record(number, row)?;
                 self.buffered_records.push_back(FoundRecord { number: record_number, record });
@@ -200,20 +192,13 @@ impl<'a> SealedRecords<'a> {
         let (segment, position) = locate_record(RecordNumber::new(number));
         let segment = u32::try_from(segment).unwrap_or(u32::MAX);
         let enclosing_range = |records: usize| {
-            let length = u64::from(usize_to_u32(records));
+            let length = records as u64;
             let first = number / length * length;
             first..first + length
         };
-        if self.reader.as_ref().is_none_or(|reader| reader.segment().number() != segment) {
-            self.reader = None;
-        }
-        let reader = match &mut self.reader {
-            Some(reader) => reader,
-            None => match self.journal.segment_in_snapshot(&self.snapshot, segment) {
-                Ok(opened) => self.reader.insert(SegmentReader::new(opened)),
-                Err(error) => return Err((error, enclosing_range(BLOCKS_PER_SEGMENT * RECORDS_PER_BLOCK))),
-            },
-        };
+        let reader = self.journal.cached_reader(&mut self.reader, &self.snapshot, segment);
+        let reader =
+            reader.map_err(|error| (error, enclosing_range(BLOCKS_PER_SEGMENT * RECORDS_PER_BLOCK)))?;
         let (block, row) = crate::segment::block_and_row(position);
         match reader.read_record(block, row) {
             Ok(record) => Ok(FoundRecord { number: RecordNumber::new(number), record }),

@@ -138,7 +138,7 @@ fn read_code_turnovers(
     each: &mut impl FnMut(&CodeTurnover),
     errors: &mut Vec<JournalError>,
 ) {
-    let records = u64::from(usize_to_u32(RECORDS_PER_BLOCK));
+    let records = RECORDS_PER_BLOCK as u64;
     for number in 0..usize_to_u32(BLOCKS_PER_SEGMENT) {
         let first = segment.first_record_number().get() + u64::from(number) * records;
         if first >= numbers.end || first + records <= numbers.start {

@@ -156,7 +156,7 @@ fn lookups_find_exactly_the_stored_ids_and_resolutions() {
         assert!(found.iter().map(|(_, found)| found).eq(resolutions.iter().map(|(_, found)| found)));
         let (_, first) = &expected[0];
         assert_eq!(fixture.journal.find_transfer(first.record.id).unwrap().as_ref(), Some(first));
-        assert_eq!(fixture.journal.find_resolution(TransferId::new(77)).unwrap(), None);
+        assert_eq!(fixture.journal.find_resolutions(&[TransferId::new(77)]).unwrap(), Vec::new());
         assert_eq!(fixture.journal.find_transfers(&[]).unwrap(), Vec::new());
     }
 }

@@ -170,7 +170,7 @@ impl OpeningBalanceRows {
                 self.values[FIRST_BALANCE_COLUMN + 2 * index][row] = low_half(balance.get());
                 self.values[FIRST_BALANCE_COLUMN + 2 * index + 1][row] = high_half(balance.get());
             }
-            self.values[BLOCK_COUNT_COLUMN][row] = u64::from(usize_to_u32(account.block_numbers.len()));
+            self.values[BLOCK_COUNT_COLUMN][row] = account.block_numbers.len() as u64;
         }
         let columns: [&[u64]; OPENING_BALANCE_COLUMN_COUNT] =
             std::array::from_fn(|column| &self.values[column][..accounts.len()]);
@@ -244,11 +244,6 @@ impl AccountPage {
             }
         }
         (low < self.account_count && self.slot_value(low) == target).then_some(low)
-    }
-
-    /// Finds the row of the account with this id by a linear scan.
-    pub(crate) fn row_with_id(&self, id: AccountId) -> Option<usize> {
-        (0..self.account_count).find(|row| self.id(*row) == id)
     }
 }
 

@@ -187,10 +187,7 @@ impl RecordBlock {
             if block.row_group_bytes > 0 {
                 let begin = u32_to_usize(extent.head_bytes) + groups.start * block.row_group_bytes;
                 let end = u32_to_usize(extent.head_bytes) + groups.end * block.row_group_bytes;
-                source.read_at(
-                    &mut block.bytes[begin..end],
-                    extent.byte_range.start + u64::from(usize_to_u32(begin)),
-                )?;
+                source.read_at(&mut block.bytes[begin..end], extent.byte_range.start + begin as u64)?;
             }
             block.verify_row_groups(source, extent, groups)?;
         }
@@ -246,7 +243,7 @@ impl RecordBlock {
         for group in groups.filter(|_| self.row_group_bytes > 0) {
             let begin = u32_to_usize(extent.head_bytes) + group * self.row_group_bytes;
             let part = FileSection::RowGroup(first_row_group(extent.block_number) + usize_to_u32(group));
-            let start = extent.byte_range.start + u64::from(usize_to_u32(begin));
+            let start = extent.byte_range.start + begin as u64;
             source.verify_checksum(part, start, &self.bytes[begin..begin + self.row_group_bytes])?;
             self.loaded_row_groups |= 1 << group;
         }

@@ -14,10 +14,11 @@ use super::{
 };
 use fen_book::{AccountSlot, CHUNK_RECORDS, Timestamp};
 use std::ops::Range;
+use zerocopy::{FromBytes, Immutable, IntoBytes};
 
-/// The size of the trailer: the directory's start and length, the segment number, the format, a crc32c of
-/// these four, a zero word, and the magic.
+/// The size of the trailer.
 pub(crate) const TRAILER_BYTES: usize = 32;
+const _: () = assert!(size_of::<SegmentTrailer>() == TRAILER_BYTES);
 
 /// A segment's directory. See the module documentation.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -54,14 +55,15 @@ impl SegmentDirectory {
         }
         self.zone_map.encode(out);
         seal(FileSection::Directory, segment, start, out);
-        write_trailer(usize_to_u32(start), usize_to_u32(out.len() - start), segment, out);
+        let trailer = SegmentTrailer::new(usize_to_u32(start), usize_to_u32(out.len() - start), segment);
+        out.extend_from_slice(trailer.as_bytes());
     }
 
     /// Reads the directory of a file of `size` bytes and returns it with the segment's number.
     pub(crate) fn read(source_file: &SectionReadContext<'_>, size: u64) -> Result<(Self, u32), JournalError> {
         let trailer = SegmentTrailer::read(source_file, size)?;
         let source_file = SectionReadContext { segment_number: trailer.segment, ..*source_file };
-        let range = u64::from(trailer.directory_start)..u64::from(trailer.directory_end);
+        let range = trailer.directory_range();
         let body = source_file.read(FileSection::Directory, &range)?;
         let mut cursor = ByteCursor::new(body.bytes(), body.unpadded_length());
         let directory = Self::parse(&mut cursor, body.bytes()).map_err(|malformed| {
@@ -161,71 +163,64 @@ fn saturate_u32(value: u64) -> u32 {
     u32::try_from(value).unwrap_or(u32::MAX)
 }
 
-/// The trailer at the end of a segment.
+/// The little-endian trailer at the end of a segment.
+#[derive(FromBytes, IntoBytes, Immutable)]
+#[repr(C)]
 struct SegmentTrailer {
     directory_start: u32,
-    directory_end: u32,
+    directory_length: u32,
     segment: u32,
-}
-
-fn write_trailer(start: u32, length: u32, segment: u32, out: &mut Vec<u8>) {
-    let first = out.len();
-    for value in [start, length, segment, FORMAT_VERSION] {
-        out.extend_from_slice(&value.to_le_bytes());
-    }
-    let checksum = crc32c::crc32c(&out[first..]);
-    out.extend_from_slice(&checksum.to_le_bytes());
-    out.extend_from_slice(&[0; 4]);
-    out.extend_from_slice(&MAGIC);
-    assert_eq!(out.len() - first, TRAILER_BYTES, "a trailer has a fixed length");
+    format: u32,
+    /// The crc32c of the preceding fields.
+    checksum: u32,
+    zero_padding: u32,
+    magic: [u8; 8],
 }
 
 impl SegmentTrailer {
-    fn read(source_file: &SectionReadContext<'_>, size: u64) -> Result<Self, JournalError> {
-        let length = u64::from(usize_to_u32(TRAILER_BYTES));
-        let Some(offset) = size.checked_sub(length) else {
-            return Err(source_file.corruption_error(
-                FileSection::HeaderOrTrailer,
-                0,
-                "the file is too short for a segment",
-            ));
+    fn new(directory_start: u32, directory_length: u32, segment: u32) -> Self {
+        let trailer = Self {
+            directory_start,
+            directory_length,
+            segment,
+            format: FORMAT_VERSION,
+            checksum: 0,
+            zero_padding: 0,
+            magic: MAGIC,
         };
-        let mut bytes = [0; TRAILER_BYTES];
-        source_file
-            .file
-            .read_at(&mut bytes, offset)
-            .map_err(|source| JournalError::from_io(source_file.path, "reading the trailer", source))?;
-        let mut words = [0u32; 6];
-        for (value, bytes) in words.iter_mut().zip(bytes.chunks_exact(4)) {
-            *value = bytes.first_chunk::<4>().map_or(0, |bytes| u32::from_le_bytes(*bytes));
+        Self { checksum: trailer.expected_checksum(), ..trailer }
+    }
+
+    fn expected_checksum(&self) -> u32 {
+        crc32c::crc32c(&self.as_bytes()[..std::mem::offset_of!(Self, checksum)])
+    }
+
+    fn directory_range(&self) -> Range<u64> {
+        let start = u64::from(self.directory_start);
+        start..start + u64::from(self.directory_length)
+    }
+
+    fn read(source_file: &SectionReadContext<'_>, size: u64) -> Result<Self, JournalError> {
+        let (trailer, offset) = source_file.read_trailer::<Self>(size)?;
+        let corrupt =
+            |reason| Err(source_file.corruption_error(FileSection::HeaderOrTrailer, offset, reason));
+        if trailer.magic != MAGIC {
+            return corrupt("the segment magic is missing from the trailer");
         }
-        let [directory_start, length, segment, format, checksum, _] = words;
-        if bytes[24..] != MAGIC {
-            return Err(source_file.corruption_error(
-                FileSection::HeaderOrTrailer,
-                offset,
-                "the segment magic is missing from the trailer",
-            ));
+        if trailer.checksum != trailer.expected_checksum() {
+            return corrupt("checksum mismatch");
         }
-        if checksum != crc32c::crc32c(&bytes[..16]) {
-            return Err(source_file.corruption_error(
-                FileSection::HeaderOrTrailer,
-                offset,
-                "checksum mismatch",
-            ));
-        }
-        if format != FORMAT_VERSION {
+        if trailer.format != FORMAT_VERSION {
             let file = source_file.path.to_path_buf();
-            return Err(JournalError::UnsupportedFormat { file, found: format, supported: FORMAT_VERSION });
+            return Err(JournalError::UnsupportedFormat {
+                file,
+                found: trailer.format,
+                supported: FORMAT_VERSION,
+            });
         }
-        let end = directory_start.checked_add(length).filter(|end| u64::from(*end) == offset);
-        let end = end.ok_or_else(|| {
-            source_file.corruption_error(
-                FileSection::HeaderOrTrailer,
-                offset,
-                "the trailer's directory offset is invalid",
-            )
-        })?;
-        Ok(Self { directory_start, directory_end: end, segment })
+        if trailer.directory_range().end != offset {
+            return corrupt("the trailer's directory offset is invalid");
+        }
+        Ok(trailer)
     }
 }

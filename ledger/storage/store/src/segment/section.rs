@@ -9,6 +9,7 @@ use super::{FileSection, JournalError};
 use crate::disk::File;
 use std::ops::Range;
 use std::path::Path;
+use zerocopy::{FromBytes, IntoBytes};
 
 /// The size of the checksum that ends every section.
 pub(crate) const CRC_BYTES: usize = 4;
@@ -77,6 +78,16 @@ impl SectionReadContext<'_> {
         bytes[body..].fill(0);
         bytes.truncate(body + PADDING_BYTES);
         Ok(SectionBody { bytes })
+    }
+
+    /// Reads the trailer of a file of `size` bytes, without verifying it, and returns it with its offset.
+    pub(crate) fn read_trailer<T: FromBytes + IntoBytes>(&self, size: u64) -> Result<(T, u64), JournalError> {
+        let too_short = || self.corruption_error(FileSection::HeaderOrTrailer, 0, "the file is too short");
+        let offset = size.checked_sub(size_of::<T>() as u64).ok_or_else(too_short)?;
+        let mut trailer = T::new_zeroed();
+        let read = self.file.read_at(trailer.as_mut_bytes(), offset);
+        read.map_err(|source| JournalError::from_io(self.path, "reading the trailer", source))?;
+        Ok((trailer, offset))
     }
 
     /// Reads bytes without verifying them.

@@ -64,11 +64,9 @@ fn accounts_round_trip() {
         assert_eq!(account.previous_segment, opening_balance.previous.checked_sub(1));
         if opening_balance.slot.get() % 50 == 0 {
             assert_eq!(segment.entry_positions(&account).unwrap(), positions[&opening_balance.slot.get()]);
-            assert_eq!(segment.find_account_slot(*id).unwrap(), Some(opening_balance.slot));
         }
     }
     assert_eq!(segment.find_account(AccountSlot::new(3_000)).unwrap(), None);
-    assert_eq!(segment.find_account_slot(AccountId::new(5)).unwrap(), None);
 }
 
 #[test]

@@ -4,7 +4,7 @@ use super::{
     BODY_BYTES_MAX, FramePosition, GroupId, LogIndex, RecoveredFrame, SegmentNumber, WalControl, WalEntry,
 };
 use fen_book::Timestamp;
-use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout};
+use zerocopy::{FromBytes, FromZeros as _, Immutable, IntoBytes, KnownLayout};
 
 /// The size of a frame's header, which is also the alignment of frames.
 pub(super) const HEADER_BYTES: usize = 64;
@@ -88,27 +88,9 @@ pub(super) struct EpochAndBatch {
 }
 
 impl WalFrameHeader {
-    fn blank(class: FrameType) -> Self {
-        Self {
-            checksum: 0,
-            body_checksum: 0,
-            segment: 0,
-            batch: 0,
-            index: 0,
-            term: 0,
-            timestamp: 0,
-            group: 0,
-            body_length: 0,
-            epoch: 0,
-            kind: 0,
-            frame_type: class.number(),
-            is_last_in_batch: 0,
-        }
-    }
-
-    /// Creates a marker without a body: [`FrameType::EpochStart`] or [`FrameType::BatchCompleteMarker`].
-    pub(super) fn for_marker(class: FrameType) -> Self {
-        Self::blank(class)
+    /// Creates a header whose other fields are zero, as in [`FrameType::EpochStart`] and [`FrameType::BatchCompleteMarker`].
+    pub(super) fn blank(frame_type: FrameType) -> Self {
+        Self { frame_type: frame_type.number(), ..Self::new_zeroed() }
     }
 
     pub(super) fn for_entry(entry: &WalEntry<'_>) -> Self {

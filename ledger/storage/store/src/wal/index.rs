@@ -136,11 +136,6 @@ impl GroupIndex {
         self.groups.get(&group)?.last_purged
     }
 
-    /// Returns all known groups.
-    pub fn group_ids(&self) -> impl Iterator<Item = GroupId> {
-        self.groups.keys().copied()
-    }
-
     /// Removes a group's entries from `from` onwards.
     pub fn truncate(&mut self, group: GroupId, from: LogIndex) {
         if let Some(entries) = self.groups.get_mut(&group) {

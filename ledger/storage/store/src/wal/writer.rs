@@ -236,7 +236,7 @@ impl Wal {
     /// next write position, so a new segment is started.
     fn begin_epoch(&mut self, is_mid_batch: bool) -> Result<(), WalError> {
         if !is_mid_batch && self.remaining_bytes() >= BLOCK_BYTES as u64 {
-            self.stage_frame(WalFrameHeader::for_marker(FrameType::EpochStart), &[]);
+            self.stage_frame(WalFrameHeader::blank(FrameType::EpochStart), &[]);
             let written = self.write_staged();
             return self.poison_on_error(written);
         }
@@ -257,12 +257,8 @@ impl Wal {
     /// # Errors
     /// Returns the same errors as [`Self::append`].
     pub fn append_control(&mut self, control: &WalControl<'_>) -> Result<FramePosition, WalError> {
-        let body = match *control {
-            WalControl::PersistBlob { body, .. } => body,
-            WalControl::Truncate { .. } | WalControl::Purge { .. } | WalControl::RemoveGroup { .. } => &[],
-        };
         let position =
-            self.append_frame(WalFrameHeader::for_control(control), body, CONTROL_BLOB_BYTES_MAX)?;
+            self.append_frame(WalFrameHeader::for_control(control), control.body(), CONTROL_BLOB_BYTES_MAX)?;
         self.persistent_controls.apply_control(control);
         Ok(position)
     }
@@ -323,7 +319,7 @@ impl Wal {
         if self.is_last_batch_confirmed || self.remaining_bytes() < BLOCK_BYTES as u64 {
             return Ok(());
         }
-        self.stage_frame(WalFrameHeader::for_marker(FrameType::BatchCompleteMarker), &[]);
+        self.stage_frame(WalFrameHeader::blank(FrameType::BatchCompleteMarker), &[]);
         let written = self.write_staged();
         self.poison_on_error(written)?;
         self.is_last_batch_confirmed = true;
@@ -500,12 +496,7 @@ impl Wal {
     fn rewrite_control_records(&mut self) -> Result<(), WalError> {
         let persistent_controls = core::mem::take(&mut self.persistent_controls);
         for control in persistent_controls.controls() {
-            let body = match control {
-                WalControl::PersistBlob { body, .. } => body,
-                WalControl::Truncate { .. } | WalControl::Purge { .. } | WalControl::RemoveGroup { .. } => {
-                    &[]
-                }
-            };
+            let body = control.body();
             let frame = frame_bytes(body.len());
             if self.staged_batch.used_bytes + frame > self.staged_batch.buffer.len() {
                 self.write_staged()?;
@@ -575,11 +566,10 @@ fn recover(
         RecoveredLog { segments: WalSegmentFiles::default(), resume_position: None, recovery };
     let mut previous: Option<SegmentFile> = None;
     for &segment in live {
-        let name = segment_file_name(segment);
-        let file = disk.open(&directory.join(&name)).map_err(WalError::io_error_mapper(&name, "opening"))?;
-        recovered.segments.insert(segment, Arc::clone(&file));
-        let info = SegmentInfo::read(file.as_ref(), segment, options.log_id)?;
-        if let Some(segment_file) = previous.replace(SegmentFile { name, file, info }) {
+        let opened = SegmentFile::open(disk.as_ref(), directory, segment, options.log_id)?;
+        recovered.segments.insert(segment, Arc::clone(&opened.file));
+        let info = opened.info;
+        if let Some(segment_file) = previous.replace(opened) {
             segment_file.read_up_to_next_segment(&info, options.log_id, &mut recovered.recovery, visit)?;
         }
     }
@@ -603,12 +593,7 @@ fn read_all_segments(
     live: &[SegmentNumber],
     visit: &mut FrameVisitor<'_>,
 ) -> Result<(), WalError> {
-    let open = |segment: SegmentNumber| {
-        let name = segment_file_name(segment);
-        let file = disk.open(&directory.join(&name)).map_err(WalError::io_error_mapper(&name, "opening"))?;
-        let info = SegmentInfo::read(file.as_ref(), segment, options.log_id)?;
-        Ok::<_, WalError>(SegmentFile { name, file, info })
-    };
+    let open = |segment| SegmentFile::open(disk.as_ref(), directory, segment, options.log_id);
     for (index, &segment) in live.iter().enumerate() {
         let SegmentFile { name, file, info } = open(segment)?;
         let mut scanner = SegmentScanner::open(file.as_ref(), &name, info, options.log_id)?;
@@ -630,6 +615,18 @@ struct SegmentFile {
 }
 
 impl SegmentFile {
+    fn open(
+        disk: &dyn Disk,
+        directory: &Path,
+        segment: SegmentNumber,
+        log_id: u64,
+    ) -> Result<Self, WalError> {
+        let name = segment_file_name(segment);
+        let file = disk.open(&directory.join(&name)).map_err(WalError::io_error_mapper(&name, "opening"))?;
+        let info = SegmentInfo::read(file.as_ref(), segment, log_id)?;
+        Ok(Self { name, file, info })
+    }
+
     /// Reads the segment up to the end offset that `next` records.
     fn read_up_to_next_segment(
         &self,

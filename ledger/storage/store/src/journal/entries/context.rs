@@ -127,7 +127,7 @@ impl<'a> EntryScanContext<'a> {
 
     /// Returns whether a block must be read: it may match the query, or the running balances depend on it.
     pub(super) fn is_block_needed(&self, segment: &Segment, block: u8) -> bool {
-        let records = u64::from(usize_to_u32(RECORDS_PER_BLOCK));
+        let records = RECORDS_PER_BLOCK as u64;
         let first = segment.first_record_number().get() + u64::from(block) * records;
         let needs_earlier_blocks =
             self.balance_tracking == BalanceTracking::Enabled && !self.query.filter.reversed;

@@ -3,7 +3,7 @@
 use super::super::balance::{account_side_in_row, apply_row, revert_row};
 use super::super::{FoundRecord, JournalError};
 use super::context::{BalanceTracking, EntryScanContext};
-use crate::segment::{RECORDS_PER_BLOCK, RecordBlock, SegmentAccount, SegmentReader, field, usize_to_u32};
+use crate::segment::{RECORDS_PER_BLOCK, RecordBlock, SegmentAccount, SegmentReader, field};
 use fen_book::movement::AccountSide;
 use fen_book::{AccountFilter, Balances, RecordNumber, Transfer};
 use std::collections::VecDeque;
@@ -73,8 +73,8 @@ impl SegmentEntryCursor {
     /// Buffers the entries of the next block. Returns `false` after the last block.
     pub(super) fn read_next_block(&mut self, context: &EntryScanContext<'_>) -> bool {
         let Some(number) = self.remaining_blocks.pop() else { return false };
-        let first = self.reader.segment().first_record_number().get()
-            + u64::from(number) * u64::from(usize_to_u32(RECORDS_PER_BLOCK));
+        let first =
+            self.reader.segment().first_record_number().get() + u64::from(number) * RECORDS_PER_BLOCK as u64;
         let mut rows = match self.reader.load_account_rows(u32::from(number), self.account.dictionary_index) {
             Ok(rows) => rows,
             Err(error) => {
@@ -89,7 +89,7 @@ impl SegmentEntryCursor {
         for row in rows {
             let Ok(block) = self.reader.cached_block(u32::from(number)) else { continue };
             let Some(side) = account_side_in_row(block, row, self.account.dictionary_index) else { continue };
-            let record_number = RecordNumber::new(first + u64::from(usize_to_u32(row)));
+            let record_number = RecordNumber::new(first + row as u64);
             let is_selected = context.query.record_range.contains(&record_number)
                 && matches_filter(&context.query.filter, block, row, side);
             let mut balances = self.running_balances;
