@@ -4,8 +4,7 @@
 //! one code and currency, together with their limits. The rows of a code therefore add up to its line in the
 //! trial balance and in the general ledger.
 
-use crate::lending::{RowVisitor, TableCell};
-use crate::text::{write, write_row};
+use crate::lending::{ColumnKind, RowVisitor, TableCell, write_table};
 use crate::{ExportError, ExportSelection, ExportSummary};
 use fen_connection::{Connection, report_query};
 use fen_json::agreement_reply::{CustomerResponse, DepositResponse};
@@ -17,45 +16,45 @@ use std::collections::BTreeMap;
 use std::path::Path;
 
 /// The columns of a deposit row. Amounts owed by the holder have their own columns, so no amount is negative.
-pub const DEPOSIT_COLUMNS: [&str; 18] = [
-    "account_id",
-    "ledger",
-    "code",
-    "as_of",
-    "product_id",
-    "product_version",
-    "opened_on",
-    "matures_on",
-    "next_posting_on",
-    "renews",
-    "balance",
-    "overdrawn",
-    "interest_paid",
-    "interest_charged",
-    "tax",
-    "accrued",
-    "accrued_charge",
-    "dormant_since",
+pub const DEPOSIT_COLUMNS: [(&str, ColumnKind); 18] = [
+    ("account_id", ColumnKind::Text),
+    ("ledger", ColumnKind::Integer),
+    ("code", ColumnKind::Integer),
+    ("as_of", ColumnKind::Date),
+    ("product_id", ColumnKind::Text),
+    ("product_version", ColumnKind::Integer),
+    ("opened_on", ColumnKind::Date),
+    ("matures_on", ColumnKind::Text),
+    ("next_posting_on", ColumnKind::Text),
+    ("renews", ColumnKind::Integer),
+    ("balance", ColumnKind::Amount),
+    ("overdrawn", ColumnKind::Amount),
+    ("interest_paid", ColumnKind::Amount),
+    ("interest_charged", ColumnKind::Amount),
+    ("tax", ColumnKind::Amount),
+    ("accrued", ColumnKind::Amount),
+    ("accrued_charge", ColumnKind::Amount),
+    ("dormant_since", ColumnKind::Text),
 ];
 
 /// The columns of a customer row.
-pub const CUSTOMER_COLUMNS: [&str; 16] = [
-    "customer",
-    "ledger",
-    "code",
-    "as_of",
-    "accounts",
-    "balance",
-    "overdrawn",
-    "reserved",
-    "state",
-    "level",
-    "day_max",
-    "year_max",
-    "balance_max",
-    "owed_max",
-    "shares_facts",
-    "reference",
+pub const CUSTOMER_COLUMNS: [(&str, ColumnKind); 16] = [
+    ("customer", ColumnKind::Text),
+    ("ledger", ColumnKind::Integer),
+    ("code", ColumnKind::Integer),
+    ("as_of", ColumnKind::Date),
+    ("accounts", ColumnKind::Integer),
+    ("balance", ColumnKind::Amount),
+    ("overdrawn", ColumnKind::Amount),
+    ("reserved", ColumnKind::Amount),
+    ("state", ColumnKind::Text),
+    ("level", ColumnKind::Integer),
+    ("day_max", ColumnKind::Text),
+    ("year_max", ColumnKind::Text),
+    ("balance_max", ColumnKind::Text),
+    ("owed_max", ColumnKind::Text),
+    ("shares_facts", ColumnKind::Integer),
+    ("reference", ColumnKind::Text),
 ];
 
 fn malformed_account(detail: &dyn std::fmt::Display) -> ExportError {
@@ -240,9 +239,7 @@ pub fn write_deposits(
     selection: &ExportSelection,
     path: Option<&Path>,
 ) -> Result<ExportSummary, ExportError> {
-    write(path, "", &DEPOSIT_COLUMNS, &mut |writer, destination| {
-        selection.for_each_deposit(&mut |cells| write_row(writer, &format_cells(&cells), destination))
-    })
+    write_table(path, &DEPOSIT_COLUMNS, &|visit| selection.for_each_deposit(visit))
 }
 
 /// Writes customers to a file or to standard output.
@@ -253,11 +250,5 @@ pub fn write_customers(
     selection: &ExportSelection,
     path: Option<&Path>,
 ) -> Result<ExportSummary, ExportError> {
-    write(path, "", &CUSTOMER_COLUMNS, &mut |writer, destination| {
-        selection.for_each_customer(&mut |cells| write_row(writer, &format_cells(&cells), destination))
-    })
-}
-
-fn format_cells(cells: &[TableCell]) -> Vec<String> {
-    cells.iter().map(ToString::to_string).collect()
+    write_table(path, &CUSTOMER_COLUMNS, &|visit| selection.for_each_customer(visit))
 }

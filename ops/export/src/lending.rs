@@ -11,7 +11,7 @@
 //! Loans are found through their disbursements, which works the same for an embedded ledger and a cluster.
 //! Their ids are held in memory.
 
-use crate::text::{write, write_row};
+use crate::text::write;
 use crate::{ExportError, ExportSelection, ExportSummary};
 use fen_book::loan::bank_days::explicit_value_date;
 use fen_book::loan::codes::EVENT_CODE;
@@ -67,63 +67,63 @@ impl std::fmt::Display for TableCell {
 }
 
 /// The columns of a loan row.
-pub const LOAN_COLUMNS: [&str; 34] = [
-    "id",
-    "account_id",
-    "product_id",
-    "product_version",
-    "ledger",
-    "as_of",
-    "first_drawn_on",
-    "matures_on",
-    "state",
-    "drawn",
-    "principal",
-    "interest",
-    "fees",
-    "penalties",
-    "overdue_principal",
-    "overdue_interest",
-    "overdue_fees",
-    "overdue_penalties",
-    "paid_principal",
-    "paid_interest",
-    "overpaid",
-    "days_past_due",
-    "class",
-    "stage",
-    "non_accrual",
-    "rate",
-    "rate_per",
-    "annual_cost",
-    "region",
-    "first_time_borrower",
-    "score",
-    "decision",
-    "collateral",
-    "owner",
+pub const LOAN_COLUMNS: [(&str, ColumnKind); 34] = [
+    ("id", ColumnKind::Text),
+    ("account_id", ColumnKind::Text),
+    ("product_id", ColumnKind::Text),
+    ("product_version", ColumnKind::Integer),
+    ("ledger", ColumnKind::Integer),
+    ("as_of", ColumnKind::Date),
+    ("first_drawn_on", ColumnKind::Date),
+    ("matures_on", ColumnKind::Date),
+    ("state", ColumnKind::Text),
+    ("drawn", ColumnKind::Amount),
+    ("principal", ColumnKind::Amount),
+    ("interest", ColumnKind::Amount),
+    ("fees", ColumnKind::Amount),
+    ("penalties", ColumnKind::Amount),
+    ("overdue_principal", ColumnKind::Amount),
+    ("overdue_interest", ColumnKind::Amount),
+    ("overdue_fees", ColumnKind::Amount),
+    ("overdue_penalties", ColumnKind::Amount),
+    ("paid_principal", ColumnKind::Amount),
+    ("paid_interest", ColumnKind::Amount),
+    ("overpaid", ColumnKind::Amount),
+    ("days_past_due", ColumnKind::Integer),
+    ("class", ColumnKind::Text),
+    ("stage", ColumnKind::Integer),
+    ("non_accrual", ColumnKind::Integer),
+    ("rate", ColumnKind::Text),
+    ("rate_per", ColumnKind::Text),
+    ("annual_cost", ColumnKind::Text),
+    ("region", ColumnKind::Integer),
+    ("first_time_borrower", ColumnKind::Integer),
+    ("score", ColumnKind::Integer),
+    ("decision", ColumnKind::Text),
+    ("collateral", ColumnKind::Text),
+    ("owner", ColumnKind::Text),
 ];
 
 /// The columns of an instalment row.
-pub const INSTALMENT_COLUMNS: [&str; 18] = [
-    "loan_id",
-    "ledger",
-    "as_of",
-    "n",
-    "kind",
-    "due_on",
-    "due_principal",
-    "due_interest",
-    "due_fees",
-    "due_penalties",
-    "paid_principal",
-    "paid_interest",
-    "paid_fees",
-    "paid_penalties",
-    "outstanding_principal",
-    "outstanding_interest",
-    "outstanding_fees",
-    "outstanding_penalties",
+pub const INSTALMENT_COLUMNS: [(&str, ColumnKind); 18] = [
+    ("loan_id", ColumnKind::Text),
+    ("ledger", ColumnKind::Integer),
+    ("as_of", ColumnKind::Date),
+    ("n", ColumnKind::Integer),
+    ("kind", ColumnKind::Text),
+    ("due_on", ColumnKind::Date),
+    ("due_principal", ColumnKind::Amount),
+    ("due_interest", ColumnKind::Amount),
+    ("due_fees", ColumnKind::Amount),
+    ("due_penalties", ColumnKind::Amount),
+    ("paid_principal", ColumnKind::Amount),
+    ("paid_interest", ColumnKind::Amount),
+    ("paid_fees", ColumnKind::Amount),
+    ("paid_penalties", ColumnKind::Amount),
+    ("outstanding_principal", ColumnKind::Amount),
+    ("outstanding_interest", ColumnKind::Amount),
+    ("outstanding_fees", ColumnKind::Amount),
+    ("outstanding_penalties", ColumnKind::Amount),
 ];
 
 /// The data taken from a loan's first draw.
@@ -341,9 +341,7 @@ pub fn write_loan_table(
     selection: &ExportSelection,
     path: Option<&Path>,
 ) -> Result<ExportSummary, ExportError> {
-    write(path, "", &LOAN_COLUMNS, &mut |writer, destination| {
-        selection.for_each_loan(&mut |cells| write_row(writer, &format_cells(&cells), destination))
-    })
+    write_table(path, &LOAN_COLUMNS, &|visit| selection.for_each_loan(visit))
 }
 
 /// Writes instalments as a table to a file or to standard output.
@@ -354,21 +352,16 @@ pub fn write_instalments(
     selection: &ExportSelection,
     path: Option<&Path>,
 ) -> Result<ExportSummary, ExportError> {
-    write(path, "", &INSTALMENT_COLUMNS, &mut |writer, destination| {
-        selection.for_each_instalment(&mut |cells| write_row(writer, &format_cells(&cells), destination))
-    })
+    write_table(path, &INSTALMENT_COLUMNS, &|visit| selection.for_each_instalment(visit))
 }
 
-fn format_cells(cells: &[TableCell]) -> Vec<String> {
-    cells.iter().map(ToString::to_string).collect()
-}
-
-/// Returns the data type of each cell in a row.
-pub fn cell_kinds(cells: &[TableCell]) -> impl Iterator<Item = ColumnKind> + '_ {
-    cells.iter().map(|cell| match cell {
-        TableCell::Text(_) => ColumnKind::Text,
-        TableCell::Amount(_) => ColumnKind::Amount,
-        TableCell::Integer(_) => ColumnKind::Integer,
-        TableCell::Date(_) => ColumnKind::Date,
+pub(crate) fn write_table(
+    path: Option<&Path>,
+    columns: &[(&str, ColumnKind)],
+    rows: &dyn Fn(RowVisitor<'_>) -> Result<ExportSummary, ExportError>,
+) -> Result<ExportSummary, ExportError> {
+    let header: Vec<&str> = columns.iter().map(|(name, _)| *name).collect();
+    write(path, "", &header, &mut |write_row| {
+        rows(&mut |cells| write_row(&cells.iter().map(ToString::to_string).collect::<Vec<_>>()))
     })
 }

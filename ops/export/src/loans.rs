@@ -9,7 +9,7 @@
 //!
 //! **Limits.** Only embedded ledgers are supported; use a backup for a cluster. Loan ids are held in memory.
 
-use crate::{ExportError, ExportSelection, ExportSummary, file_error, temp_path};
+use crate::{ExportError, ExportSelection, ExportSummary, file_error};
 use fen_book::loan::order::{LoanAction, LoanOperation};
 use fen_book::non_money::{NonMoneyCommand, NonMoneyRecord};
 use fen_json::loan_reply::LoanResponse;
@@ -18,8 +18,7 @@ use fen_ledger::feed::CHANGES_MAX;
 use fen_ledger::past::HistorySource as _;
 use fen_ledger::{Change, FeedRequest, Ledger, LoanCommand, LoanId, Transfer, TransferId, loan_posting};
 use std::collections::HashSet;
-use std::fs::{self, File};
-use std::io::{BufWriter, Write};
+use std::io::Write;
 use std::path::Path;
 
 /// The header line by which an import recognises the file.
@@ -43,16 +42,7 @@ pub fn write_loans(selection: &ExportSelection, path: Option<&Path>) -> Result<E
              up, or `fen loan` and `fen portfolio` to view them";
         return Err(ExportError::Usage(message.to_owned()));
     };
-    let Some(path) = path else {
-        return write(&ledger, &mut crate::lock_stdout(), Path::new("standard output"));
-    };
-    let temp = temp_path(path);
-    let mut file = BufWriter::new(File::create(&temp).map_err(|error| file_error(&temp, &error))?);
-    let written = write(&ledger, &mut file, &temp).inspect_err(|_| crate::remove_partial_file(&temp))?;
-    let file = file.into_inner().map_err(|error| file_error(&temp, &error.into_error()))?;
-    file.sync_all().map_err(|error| file_error(&temp, &error))?;
-    fs::rename(&temp, path).map_err(|error| file_error(path, &error))?;
-    Ok(written)
+    crate::text::write_output(path, |out, destination| write(&ledger, out, destination))
 }
 
 fn write(ledger: &Ledger, out: &mut dyn Write, destination: &Path) -> Result<ExportSummary, ExportError> {

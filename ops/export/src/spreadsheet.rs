@@ -55,10 +55,8 @@ pub fn write_transfers(
     selection: &ExportSelection,
     path: Option<&Path>,
 ) -> Result<ExportSummary, ExportError> {
-    write(path, BYTE_ORDER_MARK, &TRANSFER_COLUMNS, &mut |writer, destination| {
-        selection.for_each_record(&mut |_shard, line| {
-            crate::text::write_row(writer, &format_transfer_row(line), destination)
-        })
+    write(path, BYTE_ORDER_MARK, &TRANSFER_COLUMNS, &mut |write_row| {
+        selection.for_each_record(&mut |_shard, line| write_row(&format_transfer_row(line)))
     })
 }
 
@@ -70,10 +68,8 @@ pub fn write_accounts(
     selection: &ExportSelection,
     path: Option<&Path>,
 ) -> Result<ExportSummary, ExportError> {
-    write(path, BYTE_ORDER_MARK, &ACCOUNT_COLUMNS, &mut |writer, destination| {
-        selection.for_each_account(&mut |_shard, opened| {
-            crate::text::write_row(writer, &format_account_row(opened), destination)
-        })
+    write(path, BYTE_ORDER_MARK, &ACCOUNT_COLUMNS, &mut |write_row| {
+        selection.for_each_account(&mut |_shard, account| write_row(&format_account_row(account)))
     })
 }
 

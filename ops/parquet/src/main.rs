@@ -11,10 +11,13 @@ mod rows;
 mod table;
 
 use clap::Parser;
-use fen_export::{ExportError, ExportKind, ExportSelection, ExportSummary};
-use fen_ledger::Account;
-use lending::{CustomerRow, DepositRow, InstalmentRow, LoanRow};
-use rows::JournalRecordRow;
+use fen_export::holders::{CUSTOMER_COLUMNS, DEPOSIT_COLUMNS};
+use fen_export::lending::{INSTALMENT_COLUMNS, LOAN_COLUMNS};
+use fen_export::{
+    ACCOUNT_COLUMNS, ExportError, ExportKind, ExportSelection, ExportSummary, TRANSFER_COLUMNS,
+};
+use lending::write_table;
+use rows::{ACCOUNT_SCHEMA, JournalRecordRow, TRANSFER_SCHEMA};
 use std::path::PathBuf;
 use std::process::ExitCode;
 use table::ParquetTable;
@@ -64,40 +67,30 @@ fn main() -> ExitCode {
 }
 
 fn write(arguments: &Arguments) -> Result<ExportSummary, ExportError> {
-    match arguments.what {
+    let Arguments { selection, what, out } = arguments;
+    match what {
         ExportKind::Transfers => {
-            let mut table = ParquetTable::create(&arguments.out)?;
-            let mut push_row = |shard, line: &_| table.push(JournalRecordRow { shard, line: *line });
-            let written = arguments.selection.for_each_record(&mut push_row)?;
+            let mut table = ParquetTable::create(out, TRANSFER_SCHEMA, TRANSFER_COLUMNS)?;
+            let written = selection
+                .for_each_record(&mut |shard, line| table.push(JournalRecordRow { shard, line: *line }))?;
             table.finish(written)
         }
         ExportKind::Accounts => {
-            let mut table = ParquetTable::<Account>::create(&arguments.out)?;
-            let written =
-                arguments.selection.for_each_account(&mut |_shard, account| table.push(*account))?;
+            let mut table = ParquetTable::create(out, ACCOUNT_SCHEMA, ACCOUNT_COLUMNS)?;
+            let written = selection.for_each_account(&mut |_shard, account| table.push(*account))?;
             table.finish(written)
         }
         ExportKind::Loans => {
-            let mut table = ParquetTable::<LoanRow>::create(&arguments.out)?;
-            let written = arguments.selection.for_each_loan(&mut |cells| table.push(LoanRow(cells)))?;
-            table.finish(written)
+            write_table(out, "loans", &LOAN_COLUMNS, &|visit| selection.for_each_loan(visit))
         }
-        ExportKind::Instalments => {
-            let mut table = ParquetTable::<InstalmentRow>::create(&arguments.out)?;
-            let written =
-                arguments.selection.for_each_instalment(&mut |cells| table.push(InstalmentRow(cells)))?;
-            table.finish(written)
-        }
+        ExportKind::Instalments => write_table(out, "instalments", &INSTALMENT_COLUMNS, &|visit| {
+            selection.for_each_instalment(visit)
+        }),
         ExportKind::Deposits => {
-            let mut table = ParquetTable::<DepositRow>::create(&arguments.out)?;
-            let written = arguments.selection.for_each_deposit(&mut |cells| table.push(DepositRow(cells)))?;
-            table.finish(written)
+            write_table(out, "deposits", &DEPOSIT_COLUMNS, &|visit| selection.for_each_deposit(visit))
         }
         ExportKind::Customers => {
-            let mut table = ParquetTable::<CustomerRow>::create(&arguments.out)?;
-            let written =
-                arguments.selection.for_each_customer(&mut |cells| table.push(CustomerRow(cells)))?;
-            table.finish(written)
+            write_table(out, "customers", &CUSTOMER_COLUMNS, &|visit| selection.for_each_customer(visit))
         }
     }
 }

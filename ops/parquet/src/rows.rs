@@ -1,7 +1,7 @@
 //! Parquet rows for transfers and accounts: the same columns as `fen export`, with database types.
 
 use crate::table::{ParquetRow, RowGroupColumnWriter};
-use fen_export::{ACCOUNT_COLUMNS, ExportError, TRANSFER_COLUMNS, record_kind_name, to_calendar_day};
+use fen_export::{ExportError, record_kind_name, to_calendar_day};
 use fen_ledger::Account;
 use fen_ledger::export::ExportLine;
 
@@ -11,29 +11,28 @@ pub(crate) struct JournalRecordRow {
     pub(crate) line: ExportLine,
 }
 
-impl ParquetRow for JournalRecordRow {
-    const SCHEMA: &'static str = "message transfers {
-        REQUIRED INT64 number (INTEGER(64, false));
-        REQUIRED BYTE_ARRAY id (STRING);
-        REQUIRED BYTE_ARRAY kind (STRING);
-        REQUIRED BYTE_ARRAY debit_account_id (STRING);
-        REQUIRED BYTE_ARRAY credit_account_id (STRING);
-        REQUIRED FIXED_LEN_BYTE_ARRAY (16) amount (DECIMAL(38, 0));
-        REQUIRED INT32 ledger (INTEGER(32, false));
-        REQUIRED INT32 code (INTEGER(16, false));
-        REQUIRED INT32 booked_on (DATE);
-        REQUIRED INT32 value_on (DATE);
-        REQUIRED INT64 timestamp (INTEGER(64, false));
-        REQUIRED BYTE_ARRAY pending_id (STRING);
-        REQUIRED INT32 timeout (INTEGER(32, false));
-        REQUIRED BYTE_ARRAY user_data_128 (STRING);
-        REQUIRED INT64 user_data_64 (INTEGER(64, false));
-        REQUIRED INT32 user_data_32 (INTEGER(32, false));
-        REQUIRED INT32 flags (INTEGER(16, false));
-        REQUIRED INT32 shard (INTEGER(32, false));
-    }";
-    const COLUMNS: &'static [&'static str] = &TRANSFER_COLUMNS;
+pub(crate) const TRANSFER_SCHEMA: &str = "message transfers {
+    REQUIRED INT64 number (INTEGER(64, false));
+    REQUIRED BYTE_ARRAY id (STRING);
+    REQUIRED BYTE_ARRAY kind (STRING);
+    REQUIRED BYTE_ARRAY debit_account_id (STRING);
+    REQUIRED BYTE_ARRAY credit_account_id (STRING);
+    REQUIRED FIXED_LEN_BYTE_ARRAY (16) amount (DECIMAL(38, 0));
+    REQUIRED INT32 ledger (INTEGER(32, false));
+    REQUIRED INT32 code (INTEGER(16, false));
+    REQUIRED INT32 booked_on (DATE);
+    REQUIRED INT32 value_on (DATE);
+    REQUIRED INT64 timestamp (INTEGER(64, false));
+    REQUIRED BYTE_ARRAY pending_id (STRING);
+    REQUIRED INT32 timeout (INTEGER(32, false));
+    REQUIRED BYTE_ARRAY user_data_128 (STRING);
+    REQUIRED INT64 user_data_64 (INTEGER(64, false));
+    REQUIRED INT32 user_data_32 (INTEGER(32, false));
+    REQUIRED INT32 flags (INTEGER(16, false));
+    REQUIRED INT32 shard (INTEGER(32, false));
+}";
 
+impl ParquetRow for JournalRecordRow {
     fn amounts(&self) -> (String, Vec<u128>) {
         (format!("transfer {}", self.line.record.id), vec![self.line.record.amount.get()])
     }
@@ -60,23 +59,22 @@ impl ParquetRow for JournalRecordRow {
     }
 }
 
-impl ParquetRow for Account {
-    const SCHEMA: &'static str = "message accounts {
-        REQUIRED BYTE_ARRAY id (STRING);
-        REQUIRED INT32 ledger (INTEGER(32, false));
-        REQUIRED INT32 code (INTEGER(16, false));
-        REQUIRED FIXED_LEN_BYTE_ARRAY (16) debits_posted (DECIMAL(38, 0));
-        REQUIRED FIXED_LEN_BYTE_ARRAY (16) credits_posted (DECIMAL(38, 0));
-        REQUIRED FIXED_LEN_BYTE_ARRAY (16) debits_pending (DECIMAL(38, 0));
-        REQUIRED FIXED_LEN_BYTE_ARRAY (16) credits_pending (DECIMAL(38, 0));
-        REQUIRED INT64 timestamp (INTEGER(64, false));
-        REQUIRED BYTE_ARRAY user_data_128 (STRING);
-        REQUIRED INT64 user_data_64 (INTEGER(64, false));
-        REQUIRED INT32 user_data_32 (INTEGER(32, false));
-        REQUIRED INT32 flags (INTEGER(16, false));
-    }";
-    const COLUMNS: &'static [&'static str] = &ACCOUNT_COLUMNS;
+pub(crate) const ACCOUNT_SCHEMA: &str = "message accounts {
+    REQUIRED BYTE_ARRAY id (STRING);
+    REQUIRED INT32 ledger (INTEGER(32, false));
+    REQUIRED INT32 code (INTEGER(16, false));
+    REQUIRED FIXED_LEN_BYTE_ARRAY (16) debits_posted (DECIMAL(38, 0));
+    REQUIRED FIXED_LEN_BYTE_ARRAY (16) credits_posted (DECIMAL(38, 0));
+    REQUIRED FIXED_LEN_BYTE_ARRAY (16) debits_pending (DECIMAL(38, 0));
+    REQUIRED FIXED_LEN_BYTE_ARRAY (16) credits_pending (DECIMAL(38, 0));
+    REQUIRED INT64 timestamp (INTEGER(64, false));
+    REQUIRED BYTE_ARRAY user_data_128 (STRING);
+    REQUIRED INT64 user_data_64 (INTEGER(64, false));
+    REQUIRED INT32 user_data_32 (INTEGER(32, false));
+    REQUIRED INT32 flags (INTEGER(16, false));
+}";
 
+impl ParquetRow for Account {
     fn amounts(&self) -> (String, Vec<u128>) {
         let amounts = [self.debits_posted, self.credits_posted, self.debits_pending, self.credits_pending];
         (format!("account {}", self.id), amounts.map(fen_ledger::Amount::get).to_vec())

@@ -22,11 +22,6 @@ const AMOUNT_MAX: u128 = 10u128.pow(38) - 1;
 
 /// The Parquet representation of a row type.
 pub(crate) trait ParquetRow: Sized {
-    /// The schema, in Parquet's message type syntax.
-    const SCHEMA: &'static str;
-    /// The column names, in the order used by all export formats.
-    const COLUMNS: &'static [&'static str];
-
     /// Returns a label for the row, used in error messages, and its amounts.
     fn amounts(&self) -> (String, Vec<u128>);
 
@@ -44,15 +39,20 @@ pub(crate) struct ParquetTable<R> {
 }
 
 impl<R: ParquetRow> ParquetTable<R> {
-    /// Creates the file under a temporary name, which it keeps until it is complete.
-    pub(crate) fn create(path: &Path) -> Result<Self, ExportError> {
+    /// Creates the file under a temporary name, which it keeps until it is complete. `schema` is in Parquet's message
+    /// type syntax, and `columns` are the names that all export formats use.
+    pub(crate) fn create<'a>(
+        path: &Path,
+        schema: &str,
+        columns: impl IntoIterator<Item = &'a str>,
+    ) -> Result<Self, ExportError> {
         let temp_path = temp_path(path);
         let to_error = |error: &dyn std::fmt::Display| file_error(&temp_path, error);
         let file = File::create(&temp_path).map_err(|error| to_error(&error))?;
         let sync_handle = file.try_clone().map_err(|error| to_error(&error))?;
-        let schema = parse_message_type(R::SCHEMA).map_err(|error| to_error(&error))?;
+        let schema = parse_message_type(schema).map_err(|error| to_error(&error))?;
         assert!(
-            schema.get_fields().iter().map(|field| field.name()).eq(R::COLUMNS.iter().copied()),
+            schema.get_fields().iter().map(|field| field.name()).eq(columns),
             "the schema's columns match those of the other export formats"
         );
         let properties = WriterProperties::builder().set_compression(Compression::SNAPPY).build();

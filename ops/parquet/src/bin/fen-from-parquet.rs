@@ -7,10 +7,9 @@
 
 use clap::Parser;
 use parquet::file::reader::{FileReader as _, SerializedFileReader};
-use parquet::record::{Field, Row};
+use parquet::record::Field;
 use std::fmt::Display;
 use std::fs::{self, File};
-use std::io::{BufWriter, Write};
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
@@ -75,28 +74,25 @@ fn convert_to_csv(from: &Path, to: &Path) -> Result<u64, ExitError> {
     let temp = to.with_extension("part");
     let file = File::open(from).map_err(|error| io_error(from, &error))?;
     let reader = SerializedFileReader::new(file).map_err(|error| io_error(from, &error))?;
-    let out = File::create(&temp).map_err(|error| io_error(&temp, &error))?;
-    let sync_handle = out.try_clone().map_err(|error| io_error(&temp, &error))?;
-    let mut out = BufWriter::new(out);
+    // Every cell is quoted, so that no text is misinterpreted.
+    let out = csv::WriterBuilder::new().quote_style(csv::QuoteStyle::Always).from_path(&temp);
+    let mut out = out.map_err(|error| io_error(&temp, &error))?;
     let schema = reader.metadata().file_metadata().schema();
-    let names: Vec<&str> = schema.get_fields().iter().map(|field| field.name()).collect();
-    let write_error = |error: std::io::Error| io_error(&temp, &error);
-    write_line(&mut out, names.iter().map(|name| (*name).to_owned())).map_err(write_error)?;
+    out.write_record(schema.get_fields().iter().map(|field| field.name()))
+        .map_err(|error| io_error(&temp, &error))?;
     let mut rows = 0;
     for row in reader.get_row_iter(None).map_err(|error| io_error(from, &error))? {
         let row = row.map_err(|error| io_error(from, &error))?;
         rows += 1;
-        let cells = format_row_cells(&row)
-            .map_err(|reason| ExitError(1, format!("{}: row {rows}: {reason}", from.display())))?;
-        write_line(&mut out, cells.into_iter()).map_err(write_error)?;
+        let cells: Result<Vec<_>, _> =
+            row.get_column_iter().map(|(name, field)| format_cell(name, field)).collect();
+        let cells =
+            cells.map_err(|reason| ExitError(1, format!("{}: row {rows}: {reason}", from.display())))?;
+        out.write_record(cells).map_err(|error| io_error(&temp, &error))?;
     }
-    out.flush().and_then(|()| sync_handle.sync_all()).map_err(write_error)?;
+    out.flush().and_then(|()| out.get_ref().sync_all()).map_err(|error| io_error(&temp, &error))?;
     fs::rename(&temp, to).map_err(|error| io_error(to, &error))?;
     Ok(rows)
-}
-
-fn format_row_cells(row: &Row) -> Result<Vec<String>, ColumnError> {
-    row.get_column_iter().map(|(name, field)| format_cell(name, field)).collect()
 }
 
 /// Converts a value to text, if it has an exact representation.
@@ -129,15 +125,6 @@ fn format_cell(column: &str, field: &Field) -> Result<String, ColumnError> {
             return Err(ColumnError::UnsupportedType { column: column.to_owned() });
         }
     })
-}
-
-/// Writes one CSV line. Every cell is quoted, so that no text is misinterpreted.
-fn write_line(out: &mut impl Write, cells: impl Iterator<Item = String>) -> std::io::Result<()> {
-    for (index, cell) in cells.enumerate() {
-        let comma = if index > 0 { "," } else { "" };
-        write!(out, "{comma}\"{}\"", cell.replace('"', "\"\""))?;
-    }
-    out.write_all(b"\n")
 }
 
 #[cfg(test)]
