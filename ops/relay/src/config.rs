@@ -38,8 +38,7 @@ pub(crate) struct RelayConfig {
     #[serde(rename = "state")]
     pub(crate) state_directory: PathBuf,
     /// The address that serves `/metrics` and `/status`.
-    #[serde(default = "watch_address")]
-    #[serde(rename = "watch_address")]
+    #[serde(rename = "watch_address", default = "watch_address")]
     pub(crate) metrics_address: SocketAddr,
     /// The `source` attribute of all events.
     #[serde(rename = "source")]
@@ -50,8 +49,7 @@ pub(crate) struct RelayConfig {
     #[serde(default)]
     pub(crate) webhook: Vec<WebhookConfig>,
     pub(crate) kafka: Option<KafkaConfig>,
-    #[serde(default)]
-    #[serde(rename = "mark")]
+    #[serde(rename = "mark", default)]
     pub(crate) balance_thresholds: Vec<ThresholdConfig>,
 }
 
@@ -74,20 +72,15 @@ pub(crate) struct WebhookConfig {
     #[serde(default)]
     pub(crate) events: EventFilter,
     /// The position to start from on the first run.
-    #[serde(default = "default_from")]
-    #[serde(rename = "from")]
+    #[serde(rename = "from", default = "default_from")]
     pub(crate) start_position: String,
-    #[serde(default = "parallel")]
-    #[serde(rename = "parallel")]
+    #[serde(rename = "parallel", default = "parallel")]
     pub(crate) concurrency_max: usize,
-    #[serde(default = "tries")]
-    #[serde(rename = "tries")]
+    #[serde(rename = "tries", default = "tries")]
     pub(crate) attempts_max: u32,
-    #[serde(default = "pause_seconds_max")]
-    #[serde(rename = "pause_seconds_max")]
+    #[serde(rename = "pause_seconds_max", default = "pause_seconds_max")]
     pub(crate) retry_delay_seconds_max: u64,
-    #[serde(default = "answer_seconds_max")]
-    #[serde(rename = "answer_seconds_max")]
+    #[serde(rename = "answer_seconds_max", default = "answer_seconds_max")]
     pub(crate) response_timeout_seconds: u64,
 }
 
@@ -128,8 +121,7 @@ pub(crate) struct KafkaConfig {
     #[serde(rename = "from")]
     pub(crate) start_position: Option<String>,
     /// Settings passed to librdkafka, under its own names.
-    #[serde(default)]
-    #[serde(rename = "client")]
+    #[serde(rename = "client", default)]
     pub(crate) client_settings: BTreeMap<String, String>,
 }
 

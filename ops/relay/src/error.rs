@@ -2,11 +2,11 @@
 //! error.
 
 use fen_api::ClientError;
-use std::fmt;
 use std::process::ExitCode;
 
 /// The reason the relay stopped.
-#[derive(Clone, PartialEq, Eq, Debug)]
+#[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
+#[error("{message}")]
 pub(crate) struct RelayError {
     exit_code: u8,
     message: String,
@@ -31,12 +31,6 @@ impl RelayError {
     /// Returns the process exit code.
     pub(crate) fn exit_code(&self) -> ExitCode {
         ExitCode::from(self.exit_code)
-    }
-}
-
-impl fmt::Display for RelayError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&self.message)
     }
 }
 

@@ -5,7 +5,7 @@
 //! `fen relay status`, and then retried. A slow target applies backpressure only to its own reader. An unavailable
 //! shard is reported in the same places, while the changes of the other shards continue.
 
-use crate::config::EventFilter;
+use crate::config::{EventFilter, RelayConfig};
 use crate::error::RelayError;
 use crate::event::{RelayEvent, RelayEventBuilder, record_number_before};
 use crate::status::TargetStatus;
@@ -37,8 +37,8 @@ pub(crate) struct EventPage {
 pub(crate) struct EventReader {
     pub(crate) client: Client,
     pub(crate) request: wire::FeedRequest,
-    pub(crate) event_builder: RelayEventBuilder,
-    pub(crate) threshold_tracker: ThresholdTracker,
+    event_builder: RelayEventBuilder,
+    threshold_tracker: ThresholdTracker,
     pub(crate) status: Arc<TargetStatus>,
 }
 
@@ -72,6 +72,24 @@ pub(crate) async fn check_access(
 }
 
 impl EventReader {
+    /// Creates a reader at the beginning of the feed. Its target sets the position before it starts the reader.
+    pub(crate) fn new(
+        config: &RelayConfig,
+        client: &Client,
+        event_source: &str,
+        event_filter: &EventFilter,
+        status: Arc<TargetStatus>,
+    ) -> Self {
+        Self {
+            client: client.clone(),
+            request: build_feed_request(event_filter, "", true),
+            event_builder: RelayEventBuilder::new(event_source, event_filter.clone())
+                .with_source_per_shard(config.source_per_shard),
+            threshold_tracker: ThresholdTracker::new(client.clone(), &config.balance_thresholds),
+            status,
+        }
+    }
+
     /// Spawns the reader task, which ends when the receiver is dropped.
     pub(crate) fn start(self) -> mpsc::Receiver<EventPage> {
         let (pages, receiver) = mpsc::channel(4);

@@ -34,7 +34,6 @@ use arguments::{RelayArguments, RelaySubcommand};
 use clap::Parser;
 use config::{EventFilter, RelayConfig, WebhookConfig};
 use error::RelayError;
-use event::RelayEventBuilder;
 use feed::EventReader;
 use fen_api::Client;
 use state::{StateDir, read_position};
@@ -43,7 +42,6 @@ use std::io::Write as _;
 use std::process::ExitCode;
 use std::sync::Arc;
 use std::time::Duration;
-use thresholds::ThresholdTracker;
 use tokio::signal::unix::{SignalKind, signal};
 use tokio::sync::watch;
 use tokio::task::JoinSet;
@@ -189,16 +187,8 @@ impl DeliveryContext {
         Ok(())
     }
 
-    /// Creates a reader at the beginning of the feed. Its target sets the position before it starts the reader.
     fn create_event_reader(&self, event_filter: &EventFilter, status: Arc<TargetStatus>) -> EventReader {
-        EventReader {
-            client: self.client.clone(),
-            request: feed::build_feed_request(event_filter, "", true),
-            event_builder: RelayEventBuilder::new(&self.event_source, event_filter.clone())
-                .with_source_per_shard(self.config.source_per_shard),
-            threshold_tracker: ThresholdTracker::new(self.client.clone(), &self.config.balance_thresholds),
-            status,
-        }
+        EventReader::new(&self.config, &self.client, &self.event_source, event_filter, status)
     }
 
     fn create_webhook(&self, config: &WebhookConfig) -> Result<WebhookTarget, RelayError> {

@@ -4,11 +4,10 @@ use crate::arguments::ReplayArguments;
 use crate::cluster::connect;
 use crate::config::{RelayConfig, WebhookConfig};
 use crate::error::RelayError;
-use crate::event::{RelayEvent, RelayEventBuilder};
+use crate::event::RelayEvent;
 use crate::feed::{self, EventReader};
 use crate::state::StateDir;
 use crate::status::StatusRegistry;
-use crate::thresholds::ThresholdTracker;
 use crate::webhook::{DeadLetters, WebhookEndpoint};
 use std::io;
 
@@ -59,16 +58,9 @@ async fn replay_from_position(
     position: &str,
 ) -> Result<u64, RelayError> {
     let (client, source) = connect(config).await?;
-    let request = feed::build_feed_request(&webhook.events, position, false);
-    let mut pages = client.feed(request.clone());
-    let mut reader = EventReader {
-        event_builder: RelayEventBuilder::new(&source, webhook.events.clone())
-            .with_source_per_shard(config.source_per_shard),
-        threshold_tracker: ThresholdTracker::new(client.clone(), &config.balance_thresholds),
-        status: StatusRegistry::default().register_target(&webhook.name),
-        client,
-        request,
-    };
+    let mut pages = client.feed(feed::build_feed_request(&webhook.events, position, false));
+    let status = StatusRegistry::default().register_target(&webhook.name);
+    let mut reader = EventReader::new(config, &client, &source, &webhook.events, status);
     let mut sent = 0;
     while let Some(page) = pages.next_page().await? {
         for event in reader.convert_feed_page(page).await.events {

@@ -53,8 +53,6 @@ pub(crate) struct TargetReport {
     #[serde(rename = "set_aside")]
     pub(crate) dead_lettered_events: u64,
     pub(crate) position: String,
-    /// Missing in the response of a relay of release 0.3.0.
-    #[serde(default)]
     pub(crate) unavailable_shards: BTreeSet<u32>,
     #[serde(rename = "trouble")]
     pub(crate) error: Option<String>,
