@@ -207,10 +207,12 @@ pub(crate) async fn send_request(
 ) -> Result<AccessReply, Failure> {
     let json = serde_json::to_string(request).map_err(Failure::usage)?;
     let reply = client.send_access_command(&json).await.map_err(client_failure)?;
-    serde_json::from_str(&reply).map_err(|error| {
-        Failure::unreachable(format!("cannot parse the response: {error}"))
-            .with_help("the cluster may be running a newer release")
-    })
+    serde_json::from_str(&reply).map_err(|_| unexpected_reply())
+}
+
+/// Connects to the cluster and sends one access control request.
+pub(crate) fn request(reach: &ClusterArgs, request: &AccessControlRequest) -> Result<AccessReply, Failure> {
+    block_on(async { send_request(&reach.create_client()?, request).await })
 }
 
 /// Returns the error for a reply of an unexpected type.
@@ -226,7 +228,7 @@ pub(crate) fn execute_and_print(
     done: &str,
     json: bool,
 ) -> Result<Exit, Failure> {
-    let reply = block_on(async { send_request(&connection.create_client()?, request).await })?;
+    let reply = self::request(connection, request)?;
     let AccessReply::Done { text } = reply else { return Err(unexpected_reply()) };
     print_stdout(&if json {
         format!("{}\n", serde_json::json!({"done": text}))
@@ -242,9 +244,7 @@ fn end_of_day_ms(day: Day) -> u64 {
 }
 
 fn list_grants(arguments: &ListGrantsArguments, json: bool) -> Result<Exit, Failure> {
-    let reply = block_on(async {
-        send_request(&arguments.reach.create_client()?, &AccessControlRequest::ListGrants).await
-    })?;
+    let reply = request(&arguments.reach, &AccessControlRequest::ListGrants)?;
     let AccessReply::GrantList { mode, caller: you, mut grants } = reply else {
         return Err(unexpected_reply());
     };

@@ -10,7 +10,7 @@ use crate::print::{self, Column};
 use crate::statement;
 use clap::{Args, Subcommand};
 use fen_book::{AccountFlags, AccountWithReservations, Transfer};
-use fen_connection::{Connection, ConnectionError};
+use fen_connection::Connection;
 use fen_json::reply::JsonResponse as _;
 use fen_ledger::actor::LOCAL_CALLER_NAME;
 use fen_ledger::{AccountFilter, AccountId};
@@ -99,17 +99,9 @@ struct AccountAndEntryRequesters {
 
 impl AccountAndEntryRequesters {
     fn fetch(connection: &dyn Connection, account: AccountId, entries: &[Transfer]) -> Result<Self, Failure> {
-        let requested_by = connection.requested_by(entries.iter().map(|entry| entry.id).collect());
-        // A cluster of an earlier release does not support all of these queries.
-        let or_empty = |found: Result<Vec<Option<String>>, ConnectionError>| match found {
-            Err(ConnectionError::Rejected(_)) => Ok(Vec::new()),
-            found => found,
-        };
-        let mut entry_callers = or_empty(requested_by)?;
-        entry_callers.resize(entries.len(), None);
         Ok(Self {
-            account_opened_by: or_empty(connection.opened_by(vec![account]))?.pop().flatten(),
-            entries_requested_by: entry_callers,
+            entries_requested_by: connection.requested_by(entries.iter().map(|entry| entry.id).collect())?,
+            account_opened_by: connection.opened_by(vec![account])?.pop().flatten(),
         })
     }
 

@@ -240,7 +240,7 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     if let Some(specified) = arguments.details.specified_details() {
         file::report_lagging_nodes(&customer_file.upsert_customers(vec![(customer, specified)])?);
     }
-    // Nodes of an earlier release have no customer file.
+    // The accounts are shown even if the customer's record cannot be read.
     let details = customer_file.lookup_details(customer).unwrap_or_default();
     if accounts.is_empty() && details.is_none() {
         return Err(Failure::not_found(translate!("cli-customer-customer-does-not-exist", customer))

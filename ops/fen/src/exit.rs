@@ -55,8 +55,7 @@ const COMMANDS_WITH_ONLY_LEDGER_ARGS: [&str; 10] = [
 enum WriteOutcome {
     /// The write may have taken effect. The arguments, if any, make a retry idempotent.
     Unknown { retry_arguments: Option<Box<str>> },
-    /// The request was rejected as a whole, and no possible execution was reported. Nodes of release 0.3.0 and
-    /// earlier never report one.
+    /// The request was rejected as a whole, and no possible execution was reported.
     LastAttemptRejected { retry_arguments: Box<str> },
     /// The write took effect, and a later step failed.
     Succeeded,

@@ -12,6 +12,7 @@ use clap::Args;
 use fen_book::loan::classes::Class;
 use fen_book::loan::money::Money;
 use fen_book::loan::portfolio::{AGEING_BUCKETS, LoanGroupTotals, Portfolio, ProductPortfolio};
+use fen_connection::report_query;
 use fen_json::report;
 use fen_json::report::format_business_date;
 use fen_workflows::formatting;
@@ -48,7 +49,7 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
             )));
         }
     } else {
-        models = models::fetch_model_reports(books.as_ref())?;
+        models = books.run_report(report_query::Models(()))?.into_iter().flatten().collect();
     }
     if json {
         print_stdout(&(report::format_portfolio_with_models(&portfolio, &models) + "\n"))?;

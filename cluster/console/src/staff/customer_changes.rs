@@ -38,7 +38,7 @@ fn posted_id(posted: &PostedForm, request: &CustomerRequest) -> Option<RequestId
     RequestId::parse(posted.field_text(REQUEST_ID_FIELD)).map(|page_id| submission_id(page_id, request))
 }
 
-/// Returns whether an id is too old. This only explains a conflict, because ids do not expire before behaviour version 6.
+/// Returns whether an id is too old. This only explains a conflict.
 fn has_expired(posted: &PostedForm, id: Option<RequestId>) -> bool {
     // A new id has the node's time.
     let new_id = posted.session.backend_host.issue_request_id();

@@ -15,11 +15,7 @@ const PRODUCT_CHOICES_MAX: usize = 50;
 fn load_deposit_products(
     connection: &dyn Connection,
 ) -> Result<Vec<DepositProductResponse>, ConnectionError> {
-    match connection.run_report(report_query::DepositProducts(())) {
-        // Nodes of earlier releases do not support this query.
-        Err(ConnectionError::Rejected(_)) => Ok(Vec::new()),
-        found => Ok(found?.into_iter().flatten().collect()),
-    }
+    Ok(connection.run_report(report_query::DepositProducts(()))?.into_iter().flatten().collect())
 }
 
 /// Returns all deposit products. Empty while the lookup is still running.

@@ -14,7 +14,7 @@ use fen_customers::{CustomerDetails, CustomerReply, CustomerRequest, DetailField
 use fen_workflows::customer::{self, UnsettledObligation};
 use maud::{Markup, html};
 
-/// The hidden field with the digest of the details that prefilled the form. A form of release 0.3.0 lacks it.
+/// The hidden field with the digest of the details that prefilled the form.
 const DETAILS_DIGEST_FIELD: &str = "details_digest";
 
 /// Returns the label of a field.

@@ -145,8 +145,7 @@ async fn render_credit_officer_home(session: &Session) -> Result<Markup, Error> 
     })
 }
 
-/// Returns the applications that a model referred for manual review. Nodes of an earlier release do not
-/// report them.
+/// Returns the applications that a model referred for manual review.
 async fn referred_applications(session: &Session) -> Vec<DecisionResponse> {
     let found =
         session.query_ledger(|connection| connection.run_report(report_query::ReferredDecisions(()))).await;
@@ -170,11 +169,8 @@ fn applications_table(session: &Session, applications: &[DecisionResponse]) -> M
 
 /// Returns the loans on the watch list, with the currency of each loan's account.
 fn fetch_watch_list_loans(connection: &dyn Connection) -> Result<Vec<(u32, LoanSummary)>, ConnectionError> {
-    let mut loans: Vec<LoanSummary> = match connection.run_report(report_query::LoansToWatch(())) {
-        // Nodes of an earlier release do not support this query.
-        Err(ConnectionError::Rejected(_)) => return Ok(Vec::new()),
-        found => found?.into_iter().flatten().collect(),
-    };
+    let mut loans: Vec<LoanSummary> =
+        connection.run_report(report_query::LoansToWatch(()))?.into_iter().flatten().collect();
     loans.sort_by_key(|loan| Reverse(loan.days_past_due));
     loans.truncate(LISTED_LOANS_MAX);
     let account = |loan: &LoanSummary| AccountId::new(parse_id(&loan.account_id).unwrap_or_default());

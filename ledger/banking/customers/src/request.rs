@@ -188,7 +188,7 @@ pub trait CustomerFile: Send + Sync {
     fn execute(&self, request: CustomerRequest) -> Result<CustomerReply, ConnectionError>;
 
     /// Executes a [`CustomerRequest::Change`], unless `guard` finds an erasure. The default implementation has no
-    /// information about erasures, and always executes it. So does a cluster before behaviour version 6.
+    /// information about erasures, and always executes it.
     ///
     /// # Errors
     /// Returns a rejection with the cause `conflict` after an erasure. See also [`CustomerFile::execute`].

@@ -101,7 +101,6 @@ impl DocumentSource<'_> {
             Day::parse(&loan.as_of).map_or_else(|| loan.as_of.clone(), |day| format_day(self.language, day));
         let settles_today = fill!(texts.settles_today, date = today);
         if loan.state == "written_off" {
-            // A node of release 0.3.0 does not report the amount.
             let amount =
                 entry.format_with_currency(loan.recoverable.ok_or_else(|| entry.written_off_error())?);
             document.add_summary_field(&settles_today, amount.clone());

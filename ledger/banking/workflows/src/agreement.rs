@@ -14,7 +14,7 @@ pub struct SpendingRestrictions {
     pub holds: Vec<HoldResponse>,
 }
 
-/// Returns the account's current or most recent deposit. Returns `None` from a ledger of an earlier release.
+/// Returns the account's current or most recent deposit.
 ///
 /// # Errors
 /// Returns the same errors as [`Connection::read`].
@@ -22,13 +22,10 @@ pub fn latest_deposit(
     connection: &dyn Connection,
     account: AccountId,
 ) -> Result<Option<DepositResponse>, ConnectionError> {
-    match connection.run_report(report_query::Deposits(vec![account])) {
-        Err(ConnectionError::Rejected(_)) => Ok(None),
-        result => Ok(result?.pop().flatten()),
-    }
+    Ok(connection.run_report(report_query::Deposits(vec![account]))?.pop().flatten())
 }
 
-/// Returns the account's spending rule and holds. A ledger of an earlier release has neither.
+/// Returns the account's spending rule and holds.
 ///
 /// # Errors
 /// Returns the same errors as [`Connection::read`].
@@ -36,10 +33,7 @@ pub fn spending_restrictions(
     connection: &dyn Connection,
     account: AccountId,
 ) -> Result<SpendingRestrictions, ConnectionError> {
-    let agreement = match connection.run_report(report_query::Rules(vec![account])) {
-        Err(ConnectionError::Rejected(_)) => None,
-        result => result?.pop().flatten(),
-    };
+    let agreement = connection.run_report(report_query::Rules(vec![account]))?.pop().flatten();
     Ok(agreement.map_or_else(SpendingRestrictions::default, |agreement| SpendingRestrictions {
         rule: agreement.rule,
         holds: agreement.holds,

@@ -5,7 +5,7 @@ use crate::loan::LoanResponse;
 use fen_book::Transfer;
 use fen_connection::{Connection, ConnectionError, report_query};
 use fen_ledger::search::Bounds;
-use fen_ledger::{Account, AccountId, AccountSearch, Code, Direction, LoanId, Period, TransferSearch};
+use fen_ledger::{Account, AccountId, AccountSearch, Code, Direction, Period, TransferSearch};
 
 /// The transfer code of loan disbursements.
 const DISBURSEMENT_CODE: u16 = fen_book::loan::codes::EVENT_CODE + 2;
@@ -44,13 +44,9 @@ pub fn account_loans(
     connection: &dyn Connection,
     account: &Account,
 ) -> Result<Vec<LoanResponse>, ConnectionError> {
-    let ids = match connection.run_report(report_query::AccountLoans(account.id)) {
-        // Ledgers of earlier releases do not support this query.
-        Err(ConnectionError::Rejected(_)) => loans_disbursed_to(connection, account)?,
-        result => result?.iter().flatten().filter_map(|loan| loan.id.parse().ok()).collect(),
-    };
-    let result = usize::try_from(RESULTS_MAX).unwrap_or(usize::MAX);
-    let loans = connection.run_report(report_query::Loans(ids.into_iter().take(result).collect()))?;
+    let summaries = connection.run_report(report_query::AccountLoans(account.id))?;
+    let ids = summaries.iter().flatten().filter_map(|loan| loan.id.parse().ok());
+    let loans = connection.run_report(report_query::Loans(ids.take(RESULTS_MAX as usize).collect()))?;
     Ok(loans.into_iter().flatten().collect())
 }
 
@@ -123,26 +119,4 @@ pub fn recent_disbursements(
     found.reverse();
     found.truncate(usize::try_from(limit).unwrap_or(usize::MAX));
     Ok(found)
-}
-
-/// Returns the loans disbursed to an account, in the order of their first draws.
-fn loans_disbursed_to(
-    connection: &dyn Connection,
-    account: &Account,
-) -> Result<Vec<LoanId>, ConnectionError> {
-    let search = TransferSearch {
-        credit_account_id: Some(account.id),
-        code: Bounds::only(Code::new(DISBURSEMENT_CODE)),
-        limit: RESULTS_MAX,
-        direction: Direction::OldestFirst,
-        ..TransferSearch::default()
-    };
-    let (found, _) = connection.find_transfers(search, Period::All, None)?;
-    let mut ids = Vec::new();
-    for transfer in found.transfers {
-        if !ids.contains(&transfer.user_data_128) {
-            ids.push(transfer.user_data_128);
-        }
-    }
-    Ok(ids)
 }

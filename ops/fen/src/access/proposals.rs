@@ -1,7 +1,7 @@
 //! `fen proposals` and `fen approve`: requests awaiting maker-checker approval.
 
-use super::{execute_and_print, send_request, unexpected_reply};
-use crate::connect::{ClusterArgs, block_on};
+use super::{execute_and_print, unexpected_reply};
+use crate::connect::ClusterArgs;
 use crate::exit::{Exit, Failure, print_stdout};
 use crate::i18n;
 use crate::print::{Column, render_table};
@@ -48,9 +48,7 @@ fn now_ms() -> u64 {
 }
 
 fn fetch_proposals(connection: &ClusterArgs) -> Result<Vec<ProposalView>, Failure> {
-    let reply = block_on(async {
-        send_request(&connection.create_client()?, &AccessControlRequest::ListProposals).await
-    })?;
+    let reply = super::request(connection, &AccessControlRequest::ListProposals)?;
     let AccessReply::Proposals(proposals) = reply else { return Err(unexpected_reply()) };
     Ok(proposals)
 }
@@ -150,7 +148,7 @@ pub(crate) fn run_approve(arguments: &ApproveProposalArguments, json: bool) -> R
     // The hash ensures that the approved proposal is the one shown here, even if something changes in
     // between.
     let request = AccessControlRequest::ApproveProposal { id: *id, hash: proposal.approval_hash() };
-    let reply = block_on(async { send_request(&connection.create_client()?, &request).await })?;
+    let reply = super::request(connection, &request)?;
     let AccessReply::Done { text } = reply else { return Err(unexpected_reply()) };
     print_stdout(&if json {
         format!("{}\n", serde_json::json!({"id": id, "operation": proposal.operation, "done": text}))

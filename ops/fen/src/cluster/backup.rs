@@ -203,8 +203,7 @@ pub(super) fn back_up(options: &ClusterBackupArguments, json: bool) -> Result<()
     })?;
     bar.finish_and_clear();
     // Defects of earlier backups are reported below and do not affect this backup.
-    let is_verified =
-        result.is_cross_shard_checked && result.shard_inconsistencies.is_empty() && result.lacks.is_empty();
+    let is_verified = result.shard_inconsistencies.is_empty() && result.lacks.is_empty();
     let notified = block_on(notify_nodes_of_backup(&options.reach, is_verified));
     if let Err(error) = notified {
         eprintln!("fen: the backup is complete, but no node could be notified: {error}");
@@ -214,24 +213,18 @@ pub(super) fn back_up(options: &ClusterBackupArguments, json: bool) -> Result<()
 }
 
 fn format_outcome(outcome: &BackupOutcome, json: bool) -> String {
-    let BackupOutcome { manifest_name, progress, is_cross_shard_checked, shard_inconsistencies, .. } =
-        outcome;
+    let BackupOutcome { manifest_name, progress, shard_inconsistencies, .. } = outcome;
     if json {
         let output = json!({
             "backup": manifest_name, "bytes": progress.bytes_total, "bytes_fetched": progress.bytes_fetched,
-            "checked": *is_cross_shard_checked && shard_inconsistencies.is_empty(), "faults": shard_inconsistencies,
+            "checked": shard_inconsistencies.is_empty(), "faults": shard_inconsistencies,
             "damaged": outcome.corrupt_files, "incomplete": outcome.incomplete_backups, "lacks": outcome.lacks,
         });
         return format!("{output}\n");
     }
     let [total, fetched] =
         [progress.bytes_total, progress.bytes_fetched].map(|bytes| bytes.div_ceil(1 << 20));
-    let checked = if *is_cross_shard_checked {
-        ""
-    } else {
-        "; NOT CHECKED: a node of an earlier release leads a shard"
-    };
-    format!("{manifest_name}: {total} MiB, of which {fetched} MiB were new{checked}\n")
+    format!("{manifest_name}: {total} MiB, of which {fetched} MiB were new\n")
 }
 
 /// Fails unless the new backup and the earlier ones restore the whole bank.

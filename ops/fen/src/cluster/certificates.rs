@@ -1,7 +1,7 @@
 //! `fen cluster issue` and `revoke`: manage node and client certificates using the cluster's CA directory.
 
-use crate::access::{send_request, unexpected_reply};
-use crate::connect::{ClusterArgs, block_on};
+use crate::access::{request, unexpected_reply};
+use crate::connect::ClusterArgs;
 use crate::errors::ca_failure;
 use crate::exit::{Failure, print_stdout};
 use clap::Args;
@@ -144,17 +144,11 @@ pub(super) fn run_revoke(options: &RevokeCertificateArguments, json: bool) -> Re
 }
 
 /// Fetches the revocation lists that the cluster uses, since the CA directory may be missing some entries.
-/// Earlier releases do not report them.
 fn fetch_cluster_crls(options: &RevokeCertificateArguments) -> Result<String, Failure> {
     let connection = ClusterArgs::new(options.endpoint.clone(), options.certificates.clone());
-    match block_on(async {
-        send_request(&connection.create_client()?, &AccessControlRequest::GetRevocationLists).await
-    }) {
-        Ok(AccessReply::RevocationLists { lists: crls }) => Ok(crls),
-        Ok(_) => Err(unexpected_reply()),
-        Err(error) if error.code() == Some(fen_api::ErrorCode::Unsupported) => Ok(String::new()),
-        Err(error) => Err(error),
-    }
+    let reply = request(&connection, &AccessControlRequest::GetRevocationLists)?;
+    let AccessReply::RevocationLists { lists } = reply else { return Err(unexpected_reply()) };
+    Ok(lists)
 }
 
 /// Distributes revocation lists to all nodes through the cluster directory, and returns a message listing the
@@ -166,8 +160,7 @@ fn publish_crls(options: &RevokeCertificateArguments, crls: &[PathBuf]) -> Resul
     };
     let crls = crls.iter().map(read).collect::<Result<Vec<_>, _>>()?.join("\n");
     let connection = ClusterArgs::new(options.endpoint.clone(), options.certificates.clone());
-    let request = AccessControlRequest::RevokeCertificates { lists: crls };
-    let reply = block_on(async { send_request(&connection.create_client()?, &request).await })?;
+    let reply = request(&connection, &AccessControlRequest::RevokeCertificates { lists: crls })?;
     let AccessReply::Done { text } = reply else { return Err(unexpected_reply()) };
     Ok(text)
 }

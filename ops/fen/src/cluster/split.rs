@@ -58,20 +58,16 @@ pub(super) fn add_shard(options: &AddShardArguments, json: bool) -> Result<(), F
         if options.watch.detach {
             return print_change_in_progress(json);
         }
-        // The first branch prints the progress, and ends the wait if the cluster reports no placement.
+        // The first branch prints the progress.
         tokio::select! {
             result = Box::pin(wait_for_pending_changes(&client, json)) => result?,
             () = Box::pin(wait_for_split_end(&client, requested)) => {}
         }
-        // The split may have been cancelled, or restarted on other nodes. Earlier versions report no placement.
-        let nodes = match client.rebalance_plan().await {
-            Ok(plan) => {
-                let added = plan.shards.into_iter().find(|shard| shard.shard >= requested);
-                let aborted = || Failure::rejected("the split was cancelled or aborted: no shard was added");
-                added.ok_or_else(aborted)?.replicas
-            }
-            Err(_unsupported) => options.nodes.clone(),
-        };
+        // The split may have been cancelled, or restarted on other nodes.
+        let added = client.rebalance_plan().await?.shards.into_iter().find(|shard| shard.shard >= requested);
+        let nodes = added
+            .ok_or_else(|| Failure::rejected("the split was cancelled or aborted: no shard was added"))?
+            .replicas;
         print_change_completed(json, &format!("the new shard is serving its customers on nodes {nodes:?}"))
     })
 }
@@ -101,8 +97,7 @@ fn fewer_replicas_warning(
     })
 }
 
-/// Waits until the split that started with shard number `first` has ended, regardless of other changes. Never
-/// returns if the cluster reports no placement, because its nodes may not report splits either.
+/// Waits until the split that started with shard number `first` has ended, regardless of other changes.
 async fn wait_for_split_end(client: &Client, first: u32) {
     loop {
         tokio::time::sleep(SPLIT_POLL_INTERVAL).await;

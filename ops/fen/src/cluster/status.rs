@@ -50,21 +50,13 @@ async fn recheck_health(connection: &ClusterArgs, nodes: &[wire::Node], healths:
     let _results = join_all(rechecks).await;
 }
 
-/// Treats a failed health request as a problem, unless the node runs an earlier release that does not support
-/// the request.
-fn interpret_health_reply(
-    node: u64,
-    result: Result<wire::HealthReply, ClientError>,
-) -> Option<wire::HealthReply> {
-    match result {
-        Ok(health) => Some(health),
-        Err(ClientError::Refused(_)) => None,
-        Err(error) => Some(wire::HealthReply {
-            node,
-            refusals: vec![format!("its health check failed: {error}")],
-            ..wire::HealthReply::default()
-        }),
-    }
+/// Treats a failed health request as a problem of the node.
+fn interpret_health_reply(node: u64, result: Result<wire::HealthReply, ClientError>) -> wire::HealthReply {
+    result.unwrap_or_else(|error| wire::HealthReply {
+        node,
+        refusals: vec![format!("its health check failed: {error}")],
+        ..wire::HealthReply::default()
+    })
 }
 
 /// Queries one node, and then all other nodes that it lists.
@@ -89,7 +81,7 @@ pub(super) async fn fetch_status_and_findings(
         let informed =
             others.await.into_iter().flatten().find(|((response, _), _)| !response.nodes.is_empty());
         let Some((response, other)) = informed else {
-            let healths = interpret_health_reply(reply.node, client.health().await).into_iter().collect();
+            let healths = vec![interpret_health_reply(reply.node, client.health().await)];
             return Ok((
                 ClusterStatus { reply, healths, ..ClusterStatus::default() },
                 NodeFindings::default(),
@@ -107,7 +99,7 @@ pub(super) async fn fetch_status_and_findings(
                 findings = found;
                 health
             });
-            Ok((status?, interpret_health_reply(node.id, health)))
+            Ok((status?, Some(interpret_health_reply(node.id, health))))
         };
         let response: Result<NodeStatusResponse, String> =
             response.await.map_err(|error: ClientError| error.to_string());
@@ -201,8 +193,7 @@ pub(super) fn format_cluster_status(overview: &ClusterStatus) -> String {
             "  an administrator may do everything without approval; fen access close hands over to the \
              security officers"
         )),
-        // Either closed, as it should be, or a release that does not report the mode.
-        _other => {}
+        _closed => {}
     }
     for standby in &overview.reply.standbys {
         let seconds = count(standby.behind_ms.div_ceil(1_000));

@@ -1,19 +1,8 @@
 //! Model performance: approval rates by month, loans and bad loans by score, first-time borrowers, and drift.
 
-use crate::exit::Failure;
 use crate::print::{self, Column, count};
-use fen_connection::{Connection, ConnectionError, report_query};
 use fen_json::report::models::{BandReport, LoansReport, ModelReport, MonthReport};
 use fen_workflows::formatting;
-
-/// Returns the reports of all models that have made a decision.
-pub(super) fn fetch_model_reports(books: &dyn Connection) -> Result<Vec<ModelReport>, Failure> {
-    match books.run_report(report_query::Models(())) {
-        // A cluster of an earlier release does not support decisions.
-        Err(ConnectionError::Rejected(_)) => Ok(Vec::new()),
-        found => Ok(found?.into_iter().flatten().collect()),
-    }
-}
 
 /// Formats a model's report as text.
 pub(super) fn format_model_report(model: &ModelReport) -> String {

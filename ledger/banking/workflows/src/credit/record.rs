@@ -199,7 +199,7 @@ impl DecisionRecorder<'_> {
         decider: &Decider,
         product: Option<ProductId>,
     ) -> Result<RecordedDecision, CommandError> {
-        let entry = self.build_ledger_decision((case, id), decision, decider);
+        let entry = Self::build_ledger_decision((case, id), decision, decider);
         let loan = product.and_then(|product| build_disbursement_command((case, id), decision, product));
         let Some(order) = loan else {
             let account_id = AccountId::new(case.account.unwrap_or(entry.id));
@@ -234,7 +234,6 @@ impl DecisionRecorder<'_> {
 
     /// Converts a decision to its form in the ledger's log.
     fn build_ledger_decision(
-        &self,
         (case, id): (&CreditApplication, &str),
         decision: &Decision,
         decider: &Decider,
@@ -262,16 +261,10 @@ impl DecisionRecorder<'_> {
                     record: shared.record_hash.get(),
                 })
                 .collect(),
-            sandbox: policy.trial_limits.map(|sandbox| {
-                // Before behaviour version 6, each shard counts only its own approvals, so it gets an equal share.
-                let is_shared = self.connection.limits_sandboxes_across_shards();
-                let shards = if is_shared { None } else { self.connection.shard_count() };
-                let shards = u32::try_from(shards.unwrap_or(1).max(1)).unwrap_or(u32::MAX);
-                ModelTrialLimits {
-                    approvals: sandbox.approval_count_max / shards,
-                    amount: Amount::new(sandbox.total_amount_max.get() / u128::from(shards)),
-                    last_day: sandbox.last_day,
-                }
+            sandbox: policy.trial_limits.map(|sandbox| ModelTrialLimits {
+                approvals: sandbox.approval_count_max,
+                amount: Amount::new(sandbox.total_amount_max.get()),
+                last_day: sandbox.last_day,
             }),
         }
     }

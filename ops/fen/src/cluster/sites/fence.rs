@@ -10,7 +10,7 @@ use clap::Args;
 use fen_api::{Client, wire};
 use fen_cluster::backup::RestorePoint;
 use serde_json::json;
-use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
+use std::time::{Duration, Instant};
 
 /// How long a standby may take to reach a point in time.
 const STANDBY_CATCH_UP_TIMEOUT: Duration = Duration::from_mins(1);
@@ -160,10 +160,9 @@ pub(super) async fn check_switchover(
         )
     };
     let before = client.status().await.map_err(client_failure)?;
-    // Nodes of release 0.3.0 do not report their log time.
-    let now = SystemTime::now().duration_since(UNIX_EPOCH).map_or(0, |since| since.as_nanos());
-    let now = if before.log_time > 0 { before.log_time } else { u64::try_from(now).unwrap_or(u64::MAX) };
-    await_standby_catch_up(client, successor, now).await?.map_err(|error| rejected(&error.to_string()))?;
+    await_standby_catch_up(client, successor, before.log_time)
+        .await?
+        .map_err(|error| rejected(&error.to_string()))?;
     let after = client.status().await.map_err(client_failure)?;
     if after.split.is_some() || after.shards_last != before.shards_last {
         return Err(rejected("a shard is being added: repeat the command when the split is complete"));
