@@ -4,7 +4,7 @@
 //! Colours come from the style sheet, by series index: `s0`, `s1`, and so on.
 
 use crate::i18n::MessageCatalog;
-use crate::layout::{TableColumn, render_scrolling_table};
+use crate::layout::{Cell, render_scrolling_table};
 use fen_terms::Day;
 use maud::{Markup, html};
 use std::fmt::Write as _;
@@ -329,14 +329,14 @@ fn tooltip_text(chart: &Chart<'_>, index: usize) -> String {
 }
 
 fn render_data_table(chart: &Chart<'_>) -> Markup {
-    let headers = chart.series.iter().map(|series| TableColumn::Number(&series.name));
-    let columns: Vec<TableColumn<'_>> =
-        [TableColumn::Text(MessageCatalog::current().page_layout.at)].into_iter().chain(headers).collect();
-    let row = |index: usize| {
-        let values = chart.series.iter().map(|series| html! { @if let Some(value) = series.values.get(index) { ((chart.format_value)(*value)) } });
-        [html! { (chart.x_axis_labels[index]) }].into_iter().chain(values).collect()
-    };
-    render_scrolling_table(&columns, &(0..chart.x_axis_labels.len()).map(row).collect::<Vec<_>>())
+    render_scrolling_table(chart.x_axis_labels.iter().enumerate().map(|(index, label)| {
+        let value = |series: &Series| series.values.get(index).map(|value| (chart.format_value)(*value));
+        let mut row = vec![Cell::text(MessageCatalog::current().page_layout.at, label)];
+        row.extend(
+            chart.series.iter().map(|series| Cell::number(&series.name, value(series).unwrap_or_default())),
+        );
+        row
+    }))
 }
 
 #[cfg(test)]

@@ -9,7 +9,7 @@ use crate::menu::render_menu;
 use crate::session::Session;
 use fen_access::role::Permission;
 use fen_messages::Language;
-use maud::{DOCTYPE, Markup, html};
+use maud::{DOCTYPE, Markup, Render, html};
 use uuid::Uuid;
 
 /// Renders the head of every page. Asset URLs include the release version to invalidate browser caches.
@@ -138,58 +138,63 @@ pub(crate) fn render_select(label: &str, name: &str, choices: &[(String, String)
     }
 }
 
-/// A table column.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(crate) enum TableColumn<'a> {
-    /// Left-aligned text.
-    Text(&'a str),
-    /// Right-aligned numbers.
-    Number(&'a str),
-    /// Numbers that are hidden on narrow screens.
-    WideScreenNumber(&'a str),
+/// A cell of a table, with the name of its column. All rows of a table have the same columns.
+pub(crate) struct Cell {
+    column: String,
+    css_class: Option<&'static str>,
+    content: Markup,
+    needs_column: bool,
 }
 
-impl<'a> TableColumn<'a> {
-    fn name(&self) -> &'a str {
-        match self {
-            Self::Text(name) | Self::Number(name) | Self::WideScreenNumber(name) => name,
-        }
+impl Cell {
+    /// Creates a cell with left-aligned text.
+    pub(crate) fn text(column: &str, content: impl Render) -> Self {
+        Self { column: column.to_owned(), css_class: None, content: content.render(), needs_column: true }
     }
 
-    fn css_class(&self) -> Option<&'static str> {
-        match self {
-            Self::Text(_) => None,
-            Self::Number(_) => Some("figure"),
-            Self::WideScreenNumber(_) => Some("figure more"),
-        }
+    /// Creates a cell with a right-aligned number.
+    pub(crate) fn number(column: &str, content: impl Render) -> Self {
+        Self { css_class: Some("figure"), ..Self::text(column, content) }
+    }
+
+    /// Creates a cell with a number that is hidden on narrow screens.
+    pub(crate) fn wide_number(column: &str, content: impl Render) -> Self {
+        Self { css_class: Some("figure more"), ..Self::text(column, content) }
+    }
+
+    /// Makes the column optional: it is omitted unless the cell of some row is significant.
+    pub(crate) fn optional(self, is_significant: bool) -> Self {
+        Self { needs_column: is_significant, ..self }
     }
 }
 
 /// Renders a table with column headers. On narrow screens it scrolls horizontally.
-pub(crate) fn render_scrolling_table(columns: &[TableColumn<'_>], rows: &[Vec<Markup>]) -> Markup {
-    render_table(columns, rows, "")
+pub(crate) fn render_scrolling_table(rows: impl IntoIterator<Item = impl Into<Vec<Cell>>>) -> Markup {
+    render_table(&rows.into_iter().map(Into::into).collect::<Vec<_>>(), None)
 }
 
 /// Renders a table of rows that are read individually, such as entries and events. On narrow screens each row
 /// becomes its own block.
-pub(crate) fn render_responsive_table(columns: &[TableColumn<'_>], rows: &[Vec<Markup>]) -> Markup {
-    render_table(columns, rows, "rows")
+pub(crate) fn render_responsive_table(rows: impl IntoIterator<Item = impl Into<Vec<Cell>>>) -> Markup {
+    render_table(&rows.into_iter().map(Into::into).collect::<Vec<_>>(), Some("rows"))
 }
 
-fn render_table(columns: &[TableColumn<'_>], rows: &[Vec<Markup>], class: &str) -> Markup {
-    if rows.is_empty() {
+fn render_table(rows: &[Vec<Cell>], class: Option<&str>) -> Markup {
+    let Some(first) = rows.first() else {
         return html! { p.quiet { (MessageCatalog::current().page_layout.empty_list) } };
-    }
+    };
+    let shown: Vec<usize> =
+        (0..first.len()).filter(|index| rows.iter().any(|row| row[*index].needs_column)).collect();
     html! {
-        div.wide tabindex="0" { table class=[Some(class).filter(|class| !class.is_empty())] {
-            thead { tr { @for column in columns { th scope="col" class=[column.css_class()] { (column.name()) } } } }
-            tbody {
-                @for row in rows {
-                    tr { @for (cell, column) in row.iter().zip(columns) {
-                        td class=[column.css_class()] data-name=(column.name()) { (cell) }
-                    } }
-                }
-            }
+        div.wide tabindex="0" { table class=[class] {
+            thead { tr { @for cell in shown.iter().map(|index| &first[*index]) {
+                th scope="col" class=[cell.css_class] { (cell.column) }
+            } } }
+            tbody { @for row in rows {
+                tr { @for cell in shown.iter().map(|index| &row[*index]) {
+                    td class=[cell.css_class] data-name=(cell.column) { (cell.content) }
+                } }
+            } }
         } }
     }
 }

@@ -41,7 +41,6 @@ mod operators;
 mod posted;
 mod query;
 mod recent_customers;
-mod route;
 mod session;
 mod staff;
 mod submitted_forms;

@@ -12,9 +12,9 @@ mod overview;
 
 pub(crate) use overview::render_overview;
 
-use crate::route::{get, post};
 use crate::session::ConsoleState;
 use axum::Router;
+use axum::routing::{get, post};
 
 /// Returns the routes of the operator pages.
 pub(crate) fn routes() -> Router<ConsoleState> {

@@ -9,7 +9,6 @@ use axum::body::Bytes;
 use axum::extract::{Form, FromRequest, Multipart, Request};
 use axum::http::header;
 use axum::response::{IntoResponse, Redirect, Response};
-use futures_util::future::BoxFuture;
 use uuid::Uuid;
 
 /// The maximum length of a flash message. Browsers limit a cookie to 4 KiB.
@@ -17,6 +16,7 @@ const FLASH_BYTES_MAX: usize = 1_500;
 
 /// A form's fields and the session that submitted it. Extraction verifies the token, so a handler that takes
 /// this type needs no other CSRF check. Every POST handler takes it.
+#[derive(Clone)]
 pub(crate) struct PostedForm {
     pub(crate) session: Session,
     fields: Vec<(String, String)>,
@@ -128,13 +128,8 @@ impl PostedForm {
         fields.map(|Form(fields)| fields).map_err(|error| Error::bad_request(error.to_string()))
     }
 
-    /// Parses the form and verifies its token. The future is boxed so that its code is not duplicated in
-    /// every form handler.
-    pub(crate) fn parse_and_verify(request: Request) -> BoxFuture<'static, Result<Self, Error>> {
-        Box::pin(Self::read(request))
-    }
-
-    async fn read(request: Request) -> Result<Self, Error> {
+    /// Parses the form and verifies its token.
+    pub(crate) async fn parse_and_verify(request: Request) -> Result<Self, Error> {
         let session = request.extensions().get::<Session>().cloned().ok_or_else(Error::invalid_form_token)?;
         let content_type =
             request.headers().get(header::CONTENT_TYPE).and_then(|content_type| content_type.to_str().ok());

@@ -7,11 +7,11 @@ mod issue;
 pub(crate) mod proposals;
 
 use crate::confirm;
-use crate::connect::{ClusterArgs, block_on, client_failure};
-use crate::exit::{Exit, Failure, print_stdout};
+use crate::connect::{ClusterArgs, block_on};
+use crate::exit::{Exit, Failure, print_json, print_result, print_text};
 use crate::ids::{parse_day, parse_id_or_iban};
 use crate::order::parse_amount;
-use crate::print::{Column, currency, render_table, unsigned_money};
+use crate::print::{Table, currency, unsigned_money};
 use clap::{Args, Subcommand};
 use fen_access::access::{AccessCommand, Grant as Given, Scope};
 use fen_access::audit::format_timestamp;
@@ -206,7 +206,7 @@ pub(crate) async fn send_request(
     request: &AccessControlRequest,
 ) -> Result<AccessReply, Failure> {
     let json = serde_json::to_string(request).map_err(Failure::usage)?;
-    let reply = client.send_access_command(&json).await.map_err(client_failure)?;
+    let reply = client.send_access_command(&json).await?;
     serde_json::from_str(&reply).map_err(|_| unexpected_reply())
 }
 
@@ -230,12 +230,7 @@ pub(crate) fn execute_and_print(
 ) -> Result<Exit, Failure> {
     let reply = self::request(connection, request)?;
     let AccessReply::Done { text } = reply else { return Err(unexpected_reply()) };
-    print_stdout(&if json {
-        format!("{}\n", serde_json::json!({"done": text}))
-    } else {
-        format!("{done}\n")
-    })?;
-    Ok(Exit::Success)
+    print_result(json, &serde_json::json!({"done": text}), &format!("{done}\n"))
 }
 
 /// Returns the end of a day, in milliseconds since 1970.
@@ -251,8 +246,7 @@ fn list_grants(arguments: &ListGrantsArguments, json: bool) -> Result<Exit, Fail
     let at = arguments.as_of.map_or(u64::MAX, end_of_day_ms);
     grants.retain(|grant| grant.was_active_at(at));
     if json {
-        print_stdout(&format!("{}\n", serde_json::json!({"mode": mode, "you": you, "grants": grants})))?;
-        return Ok(Exit::Success);
+        return print_json(&serde_json::json!({"mode": mode, "you": you, "grants": grants}));
     }
     let you = you.map_or("anonymous".to_owned(), |you| you.to_string());
     let mode_description = match mode.as_str() {
@@ -260,45 +254,34 @@ fn list_grants(arguments: &ListGrantsArguments, json: bool) -> Result<Exit, Fail
         "administered" => "administered: an administrator may do everything, until `fen access close`",
         _closed => "closed: anything not granted is rejected",
     };
-    let columns = [
-        "who",
-        "role",
-        "ledgers",
-        "products",
-        "amount limit",
-        "daily limit",
-        "since",
-        "granted by",
-        "approved by",
-    ];
-    let columns = columns.map(Column::Text);
-    print_stdout(&format!(
-        "{mode_description}\nyou are {you}\n{}",
-        render_table(&columns, grants.iter().map(grant_row))
-    ))?;
-    Ok(Exit::Success)
+    print_text(&format!("{mode_description}\nyou are {you}\n{}", format_grants(&grants)))
 }
 
-fn grant_row(grant: &Given) -> Vec<String> {
-    let all = |list: String| if list.is_empty() { "all".to_owned() } else { list };
-    let ledgers: Vec<String> = grant.scope.ledgers.iter().map(|ledger| currency(*ledger)).collect();
-    let products: Vec<&str> = grant.scope.products.iter().map(String::as_str).collect();
-    let ledger = grant.scope.ledgers.first().copied().unwrap_or(0);
+fn format_grants(grants: &[Given]) -> String {
+    let or_all = |list: Vec<String>| if list.is_empty() { "all".to_owned() } else { list.join(" ") };
+    let limit = |scope: &Scope, amount: Option<u128>| {
+        let ledger = scope.ledgers.first().copied().unwrap_or(0);
+        amount.map_or(String::new(), |amount| unsigned_money(ledger, amount))
+    };
     let name =
         |principal: &Option<Principal>| principal.as_ref().map(Principal::to_string).unwrap_or_default();
-    vec![
-        grant.principal.to_string(),
-        grant
-            .scope
-            .cash_codes
-            .iter()
-            .fold(role_name(grant.role), |text, code| format!("{text}, cash {code}")),
-        all(ledgers.join(" ")),
-        all(products.join(" ")),
-        grant.scope.amount_limit.map_or(String::new(), |amount| unsigned_money(ledger, amount)),
-        grant.scope.daily_limit.map_or(String::new(), |amount| unsigned_money(ledger, amount)),
-        format_timestamp(grant.granted_at).split('T').next().unwrap_or_default().to_owned(),
-        name(&grant.granted_by),
-        name(&grant.approved_by),
-    ]
+    Table::of(grants)
+        .text("who", |grant| &grant.principal)
+        .text("role", |grant| {
+            grant
+                .scope
+                .cash_codes
+                .iter()
+                .fold(role_name(grant.role), |text, code| format!("{text}, cash {code}"))
+        })
+        .text("ledgers", |grant| or_all(grant.scope.ledgers.iter().copied().map(currency).collect()))
+        .text("products", |grant| or_all(grant.scope.products.iter().cloned().collect()))
+        .text("amount limit", |grant| limit(&grant.scope, grant.scope.amount_limit))
+        .text("daily limit", |grant| limit(&grant.scope, grant.scope.daily_limit))
+        .text("since", |grant| {
+            format_timestamp(grant.granted_at).split('T').next().unwrap_or_default().to_owned()
+        })
+        .text("granted by", |grant| name(&grant.granted_by))
+        .text("approved by", |grant| name(&grant.approved_by))
+        .render()
 }

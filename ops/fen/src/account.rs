@@ -6,7 +6,7 @@ mod open;
 use crate::books::LedgerArguments;
 use crate::exit::{Exit, Failure, print_stdout};
 use crate::ids::parse_id_or_iban;
-use crate::print::{self, Column};
+use crate::print::{self, Table};
 use crate::statement;
 use clap::{Args, Subcommand};
 use fen_book::{AccountFlags, AccountWithReservations, Transfer};
@@ -149,40 +149,22 @@ fn render(
         (text!("cli-account-overdraft-limit"), money(position.limit.get())),
         (text!("cli-account-open-reservations"), position.pendings.len().to_string()),
     ];
-    let columns = [Column::Text(""), Column::Number("")];
-    out +=
-        &print::render_table(&columns, facts.into_iter().map(|(name, value)| vec![name.to_owned(), value]));
+    out += &print::labelled_numbers(facts);
     if entries.is_empty() {
         return out + &translate_paragraph!("cli-account-no-entries");
     }
-    let mut columns = vec![
-        Column::Text(text!("cli-common-what")),
-        Column::Text(text!("cli-common-transfer")),
-        Column::Number(text!("cli-common-debit")),
-        Column::Number(text!("cli-common-credit")),
-        Column::Text(text!("cli-account-other-account")),
-    ];
-    if show_callers {
-        columns.push(Column::Text(text!("cli-common-requested-by")));
-    }
-    let rows = entries.iter().zip(&callers.entries_requested_by).map(|(entry, requested_by)| {
-        let is_debit = entry.debit_account_id == account.id;
-        let other = if is_debit { entry.credit_account_id } else { entry.debit_account_id };
-        let amount = money(entry.amount.get());
-        let (debit, credit) = if is_debit { (amount, String::new()) } else { (String::new(), amount) };
-        let description = statement::describe_transfer(entry);
-        let mut row = vec![
-            description,
-            statement::format_transfer_id(entry.id),
-            debit,
-            credit,
-            statement::counterparty_name(other),
-        ];
-        if show_callers {
-            row.push(statement::format_requester(requested_by.as_deref()));
-        }
-        row
-    });
-    out + &translate_paragraph!("cli-account-latest-entries-newest-first")
-        + &print::render_table(&columns, rows)
+    let is_debit = |entry: &Transfer| entry.debit_account_id == account.id;
+    let amount_if =
+        |is_shown, entry: &Transfer| if is_shown { money(entry.amount.get()) } else { String::new() };
+    let table = Table::of(entries.iter().zip(&callers.entries_requested_by))
+        .text(text!("cli-common-what"), |(entry, _)| statement::describe_transfer(entry))
+        .text(text!("cli-common-transfer"), |(entry, _)| statement::format_transfer_id(entry.id))
+        .number(text!("cli-common-debit"), |(entry, _)| amount_if(is_debit(entry), entry))
+        .number(text!("cli-common-credit"), |(entry, _)| amount_if(!is_debit(entry), entry))
+        .text(text!("cli-account-other-account"), |(entry, _)| {
+            statement::counterparty_name(entry, account.id)
+        })
+        .text(text!("cli-common-requested-by"), |(_, caller)| statement::format_requester(caller.as_deref()))
+        .only_if(show_callers);
+    out + &translate_paragraph!("cli-account-latest-entries-newest-first") + &table.render()
 }

@@ -4,7 +4,7 @@ use crate::argument_error::ArgumentError;
 use crate::books::{LedgerArguments, LedgerLocation};
 use crate::connect::{self, ClusterArgs};
 use crate::errors::{ledger_stopped_failure, open_existing};
-use crate::exit::{Exit, Failure, print_stdout};
+use crate::exit::{Exit, Failure, print_result, print_stdout};
 use crate::print::{count, plural};
 use clap::Args;
 use fen_ledger::BusinessDate;
@@ -67,7 +67,7 @@ fn archive_cluster_segments(
             Some(to) => client.archive_to(before, &to.display().to_string()).await,
             None => client.archive(before).await,
         };
-        archived.map_err(connect::client_failure)
+        archived.map_err(Failure::from)
     })?;
     let mut out = String::new();
     for replica in &replicas {
@@ -117,8 +117,7 @@ fn archive_local_segments(arguments: &Arguments, data: &Path, json: bool) -> Res
     let moved = moved.map_err(Failure::rejected)?;
     let segments = plural(u64::from(moved), "segment", "segments");
     let message = format!("{} {segments} moved\n", count(moved));
-    print_stdout(&if json { format!("{}\n", serde_json::json!({ "moved": moved })) } else { message })?;
-    Ok(Exit::Success)
+    print_result(json, &serde_json::json!({ "moved": moved }), &message)
 }
 
 /// Makes `archive` a symbolic link to `to`, unless it already is.

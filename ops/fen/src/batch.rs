@@ -200,47 +200,30 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
         Command::Submit(arguments) => submit::run(arguments, json),
         Command::Status(arguments) => {
             let bank = arguments.location.open_existing()?;
-            let entries = bank
-                .payment_files()
-                .files_by_message_id(arguments.message_id.as_deref())
-                .map_err(payment_files_failure)?;
+            let entries = bank.payment_files().files_by_message_id(arguments.message_id.as_deref())?;
             if let (Some(id), true) = (&arguments.message_id, entries.is_empty()) {
                 return Err(unknown_payment_file_failure(id));
             }
             let now = arguments.location.allows_concurrent_runs().then(|| SystemClock.now());
-            print_stdout(&if json {
-                output::format_json_lines(&entries)
-            } else {
-                output::format_files_table(&entries, now)
-            })?;
-            Ok(Exit::Success)
+            output::print_files(&entries, now, json)
         }
         Command::Result(arguments) => run_result_command(arguments),
         Command::Release(arguments) => {
             let bank = arguments.location.open_existing()?;
             let entry = find_batch_entry(&bank, &arguments.message_id, arguments.initiator.as_deref())?;
             let command = BatchOperation::Release { key: entry.file.key, by: arguments.by.clone() };
-            resume_file(
-                &bank,
-                &bank.payment_files().send_command(&command).map_err(payment_files_failure)?,
-                json,
-            )
+            resume_file(&bank, &bank.payment_files().send_command(&command)?, json)
         }
         Command::Cancel(arguments) => {
             let bank = arguments.location.open_existing()?;
             let entry = find_batch_entry(&bank, &arguments.message_id, arguments.initiator.as_deref())?;
             let command = BatchOperation::Cancel { key: entry.file.key, by: arguments.by.clone() };
-            let entry = bank.payment_files().send_command(&command).map_err(payment_files_failure)?;
+            let entry = bank.payment_files().send_command(&command)?;
             // If the file is stored locally, release its reservations and collect the results so far.
             if bank.payment_files().is_stored_locally(&entry) {
                 return resume_file(&bank, &entry, json).map(|_rejected_items| Exit::Success);
             }
-            print_stdout(&if json {
-                output::format_json_lines(std::slice::from_ref(&entry))
-            } else {
-                output::format_files_table(&[entry], None)
-            })?;
-            Ok(Exit::Success)
+            output::print_files(&[entry], None, json)
         }
         Command::Run(arguments) => run_due_files_command(arguments, json),
         Command::Statement(arguments) => statement::run(arguments),
@@ -359,8 +342,10 @@ fn file_failure(name: &Path, error: PaymentFilesError) -> Failure {
 }
 
 /// Converts an error that concerns no particular file to a command failure.
-fn payment_files_failure(error: PaymentFilesError) -> Failure {
-    file_failure(Path::new(text!("cli-batch-payment-files")), error)
+impl From<PaymentFilesError> for Failure {
+    fn from(error: PaymentFilesError) -> Self {
+        file_failure(Path::new(text!("cli-batch-payment-files")), error)
+    }
 }
 
 /// Converts an error about a registered file, which may be stored on another machine, to a command failure.
@@ -378,7 +363,7 @@ fn find_batch_entry(
     id: &str,
     initiator: Option<&str>,
 ) -> Result<BatchEntry, Failure> {
-    let mut entries = bank.payment_files().files_by_message_id(Some(id)).map_err(payment_files_failure)?;
+    let mut entries = bank.payment_files().files_by_message_id(Some(id))?;
     let key = initiator.map(|initiator| FileIds::new(initiator, id).key());
     if let Some(index) = entries.iter().position(|entry| Some(entry.file.key) == key) {
         return Ok(entries.swap_remove(index));
@@ -426,12 +411,7 @@ fn execute_file(
             eprintln!("{}", translate!("cli-batch-submitted-but-not-executed-yet", error));
             eprintln!("  {}", text!("cli-batch-user-with-releaser-role-can-execute-it"));
             let current = files.reload_entry(entry).map_err(|error| registered_file_failure(entry, error))?;
-            print_stdout(&if json {
-                output::format_json_lines(std::slice::from_ref(&current))
-            } else {
-                output::format_files_table(&[current], None)
-            })?;
-            return Ok(Exit::Success);
+            return output::print_files(&[current], None, json);
         }
         outcome => outcome.map_err(|error| registered_file_failure(entry, error))?,
     };
@@ -526,5 +506,5 @@ pub(crate) fn execute_due_payment_files(
         });
         exit = if file_exit == Exit::Success { exit } else { file_exit };
     });
-    Ok((exit, next_on.map_err(payment_files_failure)?))
+    Ok((exit, next_on?))
 }

@@ -62,7 +62,7 @@ fn connect_with_options(
             .connect(options.clone())
             .map(|client| configure(client.with_stale_callback(warn_stale_standby_data)))
     };
-    ClusterConnection::connect(1, connect).map_err(crate::connect::client_failure)
+    ClusterConnection::connect(1, connect).map_err(Failure::from)
 }
 
 /// Warns once that a standby's data is stale, so that it is not mistaken for current.

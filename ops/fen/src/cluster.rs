@@ -24,11 +24,12 @@ mod status_tables;
 
 pub(crate) use backup::{BackupKeyArguments, backup_key_notice};
 
-use crate::connect::{ClusterArgs, block_on, client_failure};
+use crate::connect::{ClusterArgs, block_on};
 use crate::exit::{Exit, Failure, print_stdout};
 use clap::{Args, Subcommand};
-use fen_api::{Client, wire};
+use fen_api::wire;
 use fen_cluster::Config;
+use membership_change::ClusterChangeArguments;
 use std::path::{Path, PathBuf};
 
 /// Create and operate a cluster.
@@ -234,16 +235,6 @@ struct UpgradeClusterArguments {
     watch: ClusterChangeArguments,
 }
 
-/// The cluster, and whether to wait for the change.
-#[derive(Args, Debug)]
-struct ClusterChangeArguments {
-    #[command(flatten)]
-    reach: ClusterArgs,
-    /// Return once the change is stored, without waiting until it is complete.
-    #[arg(long)]
-    detach: bool,
-}
-
 /// Make another node the leader of a group.
 #[derive(Args, Debug)]
 #[command(after_help = "Example:
@@ -262,104 +253,75 @@ struct TransferLeaderArguments {
 /// Runs the command.
 pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     match &arguments.command {
-        Command::Prepare(options) => prepare::prepare_cluster(options, json)?,
-        Command::Init(options) => init::run(options, json)?,
-        Command::Status(status) => return status::run(&status.reach, json),
-        Command::Locate(options) => locate::run(options, json)?,
-        Command::DebugBundle(options) => return debug_bundle::run(options, json),
-        Command::Seed(options) => return seed::run(options, json),
-        Command::Ready(options) => return ready::run(options, json),
-        Command::AddNode(add) => {
-            let node = read_node_entry(&add.config)?;
-            let text = format!("node {} has joined", node.id);
-            let change = async |client: &Client| client.add_node(node).await;
-            membership_change::apply_membership_change(
-                &add.watch.reach,
-                add.watch.detach,
-                json,
-                &text,
-                change,
-            )?;
+        Command::Prepare(options) => prepare::prepare_cluster(options, json),
+        Command::Init(options) => init::run(options, json),
+        Command::Status(status) => status::run(&status.reach, json),
+        Command::Locate(options) => locate::run(options, json),
+        Command::DebugBundle(options) => debug_bundle::run(options, json),
+        Command::Seed(options) => seed::run(options, json),
+        Command::Ready(options) => ready::run(options, json),
+        Command::AddNode(AddNodeArguments { config, watch }) => {
+            let node = read_node_entry(config)?;
+            watch.apply(json, &format!("node {} has joined", node.id), async |client| {
+                client.add_node(node).await
+            })
         }
-        Command::ReplaceNode(replace) => {
-            let (lost, node) = (replace.lost, read_node_entry(&replace.config)?);
+        Command::ReplaceNode(ReplaceNodeArguments { lost, config, watch }) => {
+            let node = read_node_entry(config)?;
             let text = format!("node {} has replaced node {lost}", node.id);
-            let change = async |client: &Client| client.replace_node(lost, node).await;
-            membership_change::apply_membership_change(
-                &replace.watch.reach,
-                replace.watch.detach,
-                json,
-                &text,
-                change,
-            )?;
+            watch.apply(json, &text, async |client| client.replace_node(*lost, node).await)
         }
-        Command::Drain(drain) => drain::drain_node(&drain.reach, drain.node, json)?,
-        Command::Restart(options) => restart::restart_nodes(&options.reach, options.node, json)?,
-        Command::RemoveNode(remove) => {
-            let node = remove.node;
+        Command::Drain(drain) => drain::drain_node(&drain.reach, drain.node, json),
+        Command::Restart(options) => restart::restart_nodes(&options.reach, options.node, json),
+        Command::RemoveNode(RemoveNodeArguments { node, watch }) => {
             let text = format!("node {node} has left the cluster: stop it");
-            let change = async |client: &Client| client.remove_node(node).await;
-            membership_change::apply_membership_change(
-                &remove.watch.reach,
-                remove.watch.detach,
-                json,
-                &text,
-                change,
-            )?;
+            watch.apply(json, &text, async |client| client.remove_node(*node).await)
         }
-        Command::MoveNode(move_node) => {
-            let node = read_node_entry(&move_node.config)?;
+        Command::MoveNode(MoveNodeArguments { config, watch }) => {
+            let node = read_node_entry(config)?;
             let text = format!("node {} now has the address {}", node.id, node.peer_address);
             // If the moved node is a leader, the others cannot reach it yet, so contact it first.
-            let reach = move_node.watch.reach.with_preferred_node(&node.client_address);
-            let change = async |client: &Client| client.change_node_addresses(node).await;
-            membership_change::apply_membership_change(&reach, move_node.watch.detach, json, &text, change)?;
+            let reach = watch.reach.with_preferred_node(&node.client_address);
+            let watch = ClusterChangeArguments { reach, detach: watch.detach };
+            watch.apply(json, &text, async |client| client.change_node_addresses(node).await)
         }
-        Command::MoveReplica(arguments) => move_replica(arguments, json)?,
-        Command::Rebalance(options) => rebalance::run(options, json)?,
-        Command::AddShard(options) => split::add_shard(options, json)?,
-        Command::CancelSplit(options) => split::cancel_split(options, json)?,
+        Command::MoveReplica(arguments) => move_replica(arguments, json),
+        Command::Rebalance(options) => rebalance::run(options, json),
+        Command::AddShard(options) => split::add_shard(options, json),
+        Command::CancelSplit(options) => split::cancel_split(options, json),
         Command::TransferLeader(transfer) => {
             let was_leader = block_on(transfer_leader(&transfer.reach, transfer.group, transfer.to))?;
             if was_leader && !json {
                 print_stdout(&format!("node {} is already the leader: nothing to do\n", transfer.to))?;
             }
+            Ok(Exit::Success)
         }
-        Command::Upgrade(upgrade) => {
+        Command::Upgrade(UpgradeClusterArguments { to, watch }) => {
             let text = "the newest version that all nodes support is now active";
-            let change = async |client: &Client| client.upgrade(upgrade.to).await;
-            membership_change::apply_membership_change(
-                &upgrade.watch.reach,
-                upgrade.watch.detach,
-                json,
-                text,
-                change,
-            )?;
+            watch.apply(json, text, async |client| client.upgrade(*to).await)
         }
-        Command::Issue(options) => certificates::run_issue(options, json)?,
-        Command::Revoke(options) => certificates::run_revoke(options, json)?,
-        Command::Backup(options) => backup::back_up(options, json)?,
-        Command::Restore(options) => backup::restore(options, json)?,
-        Command::Archive(options) => archive::show_restorable_time_range(options, json)?,
-        Command::RecoverShard(options) => recover_shard::run(options, json)?,
-        Command::Follow(options) => sites::restore_standby_site(options, json)?,
-        Command::Promote(options) => sites::promote::run(options, json)?,
-        Command::Switchover(options) => sites::switchover::run(options, json)?,
-        Command::Fence(options) => return sites::fence::run(options, json),
+        Command::Issue(options) => certificates::run_issue(options, json),
+        Command::Revoke(options) => certificates::run_revoke(options, json),
+        Command::Backup(options) => backup::back_up(options, json),
+        Command::Restore(options) => backup::restore(options, json),
+        Command::Archive(options) => archive::show_restorable_time_range(options, json),
+        Command::RecoverShard(options) => recover_shard::run(options, json),
+        Command::Follow(options) => sites::restore_standby_site(options, json),
+        Command::Promote(options) => sites::promote::run(options, json),
+        Command::Switchover(options) => sites::switchover::run(options, json),
+        Command::Fence(options) => sites::fence::run(options, json),
     }
-    Ok(Exit::Success)
 }
 
 /// Moves a replica. The request is sent even if the move appears to be complete, because a node's status can be stale.
-fn move_replica(arguments: &MoveReplicaArguments, json: bool) -> Result<(), Failure> {
+fn move_replica(arguments: &MoveReplicaArguments, json: bool) -> Result<Exit, Failure> {
     let MoveReplicaArguments { group, from, to, watch } = arguments;
     let status = block_on(async {
-        let status = watch.reach.create_client()?.status().await.map_err(client_failure)?;
+        let status = watch.reach.create_client()?.status().await?;
         // A node reports only the shards that it hosts.
         if !status.groups.iter().any(|shard| shard.group == *group)
             && let Some(target) = status.nodes.iter().find(|node| node.id == *to)
-            && let Ok(status) =
-                watch.reach.probe_client(&target.client_address).map_err(client_failure)?.status().await
+            && let Ok(status) = watch.reach.probe_client(&target.client_address)?.status().await
         {
             return Ok(status);
         }
@@ -375,27 +337,31 @@ fn move_replica(arguments: &MoveReplicaArguments, json: bool) -> Result<(), Fail
     } else {
         format!("shard {group} has moved from node {from} to node {to}")
     };
-    let change = async |client: &Client| client.move_replica(*group, *from, *to).await;
-    membership_change::apply_membership_change(&watch.reach, watch.detach, json, &text, change)
+    watch.apply(json, &text, async |client| client.move_replica(*group, *from, *to).await)
 }
 
 /// Transfers a group's leadership to a node. Returns whether the node was already the leader.
 async fn transfer_leader(reach: &ClusterArgs, group: u32, to: u64) -> Result<bool, Failure> {
     let client = reach.create_client()?;
-    let status = client.status().await.map_err(client_failure)?;
+    let status = client.status().await?;
     // A leader accepts no commands during a transfer, even if the target never takes over, so check the
     // target first.
     if let Some(node) = status.nodes.iter().find(|node| node.id == to)
-        && let Ok(health) = reach.probe_client(&node.client_address).map_err(client_failure)?.health().await
+        && let Ok(health) = reach.probe_client(&node.client_address)?.health().await
         && let Some(reason) = fen_api::cluster_status::replica_stop_reason(&health, group)
     {
         return Err(Failure::rejected(format!("node {to} cannot become the leader: {reason}")));
     }
-    client.transfer_leader(group, to).await.map_err(client_failure)?;
+    client.transfer_leader(group, to).await?;
     Ok(status.groups.iter().any(|group_status| (group_status.group, group_status.leader) == (group, to)))
 }
 
 /// Reads a node's id and advertised addresses from its configuration.
 fn read_node_entry(file: &Path) -> Result<wire::Node, Failure> {
     fen_cluster::config::read_node_entry(file).map_err(Failure::usage)
+}
+
+/// Reads the configurations of several nodes.
+fn read_configs(files: &[PathBuf]) -> Result<Vec<Config>, Failure> {
+    files.iter().map(|file| Config::read(file).map_err(Failure::usage)).collect()
 }

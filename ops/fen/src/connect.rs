@@ -4,9 +4,7 @@
 use crate::exit::Failure;
 use clap::Args;
 use fen_api::{Client, ClientError, ClientOptions, ClientSecurity, Token};
-use std::future::Future;
 use std::path::{Path, PathBuf};
-use std::pin::Pin;
 use std::sync::OnceLock;
 use std::time::Duration;
 
@@ -92,6 +90,14 @@ impl ClusterArgs {
         self.client_with_timeout(DEFAULT_TIMEOUT)
     }
 
+    /// Connects to the cluster and makes calls on a new runtime.
+    pub(crate) fn call<T>(
+        &self,
+        calls: impl AsyncFnOnce(&Client) -> Result<T, ClientError>,
+    ) -> Result<T, Failure> {
+        block_on(async { Ok(calls(&self.create_client()?).await?) })
+    }
+
     /// Creates a client that authenticates with its certificate only, even if a token was given.
     pub(crate) fn client_without_token(&self) -> Result<Client, Failure> {
         let security = self
@@ -101,7 +107,7 @@ impl ClusterArgs {
             .transpose();
         let security = security.map_err(|error| Failure::unreachable(error.to_string()))?;
         let options = ClientOptions { security, ..ClientOptions::default() }.with_timeout(DEFAULT_TIMEOUT);
-        Client::new(&self.endpoint, options).map_err(client_failure)
+        Client::new(&self.endpoint, options).map_err(Failure::from)
     }
 
     /// Returns options for work that must survive leader changes and node restarts.
@@ -144,7 +150,7 @@ impl ClusterArgs {
 
     /// Creates a client with the given timeout, for slow calls.
     pub(crate) fn client_with_timeout(&self, timeout: Duration) -> Result<Client, Failure> {
-        self.connect(self.options_with_timeout(timeout)?).map_err(client_failure)
+        self.connect(self.options_with_timeout(timeout)?).map_err(Failure::from)
     }
 
     /// Returns client options with the given timeout, for slow calls.
@@ -157,7 +163,7 @@ impl ClusterArgs {
 }
 
 fn load_security(dir: &Path) -> Result<ClientSecurity, Failure> {
-    let has_token = load_bearer_token().map_err(client_failure)?.is_some();
+    let has_token = load_bearer_token()?.is_some();
     ClientSecurity::from_tls_directory(dir, fen_net::SHARED_NODE_DNS_NAME, has_token).map_err(|error| {
         Failure::unreachable(error.to_string())
             .with_help(text!("cli-connect-specify-directory-that-contains-authority-pem"))
@@ -165,8 +171,10 @@ fn load_security(dir: &Path) -> Result<ClientSecurity, Failure> {
 }
 
 /// Converts a client error to a command failure.
-pub(crate) fn client_failure(error: ClientError) -> Failure {
-    fen_connection::ConnectionError::from(error).into()
+impl From<ClientError> for Failure {
+    fn from(error: ClientError) -> Self {
+        fen_connection::ConnectionError::from(error).into()
+    }
 }
 
 /// Returns the failure for a cluster that is unreachable or sent an unexpected response.
@@ -189,9 +197,5 @@ pub(crate) fn create_runtime() -> Result<tokio::runtime::Runtime, Failure> {
 
 /// Runs a future to completion on a new runtime.
 pub(crate) fn block_on<T>(work: impl Future<Output = Result<T, Failure>>) -> Result<T, Failure> {
-    let mut result = None;
-    // Tokio compiles `block_on` again for each type of future, so all callers pass it the same type.
-    let work: Pin<Box<dyn Future<Output = ()>>> = Box::pin(async { result = Some(work.await) });
-    create_runtime()?.block_on(work);
-    result.expect("the future has completed")
+    create_runtime()?.block_on(work)
 }

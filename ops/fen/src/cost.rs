@@ -1,8 +1,7 @@
 //! `fen cost`: the core ledger's hardware cost per account and year. The calculation is in `fen-loadgen`.
 
-use crate::bench::load_error_to_failure;
 use crate::exit::{Exit, Failure, print_stdout};
-use crate::print::{self, Column};
+use crate::print::Table;
 use clap::Args;
 use fen_loadgen::RunReport;
 use fen_loadgen::aging::AgingReport;
@@ -101,16 +100,16 @@ struct CostJson<'a> {
 /// Runs the command.
 pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     let reports: Result<Vec<RunReport>, _> = arguments.run.iter().map(|path| read_report(path)).collect();
-    let reports = reports.map_err(|error| load_error_to_failure(&error))?;
-    let mut prices = read_prices(&arguments.prices).map_err(|error| load_error_to_failure(&error))?;
+    let reports = reports?;
+    let mut prices = read_prices(&arguments.prices)?;
     if let Some(percent) = arguments.cross_shard {
         prices.usage.cross_shard_share = f64::from(percent) / 100.0;
     }
     if let Some(path) = &arguments.scale {
         let adopted = ScaleReport::read(path).and_then(|report| report.set_cpu_factors(&mut prices.usage));
-        adopted.map_err(|error| load_error_to_failure(&error))?;
+        adopted?;
     }
-    let capacity = CapacityModel::fit_to_reports(&reports).map_err(|error| load_error_to_failure(&error))?;
+    let capacity = CapacityModel::fit_to_reports(&reports)?;
     let (cost, scales) = (calculate_cost(&capacity, &prices), costs_by_bank_size(&capacity, &prices));
     let with_loans = lending_cost(arguments, &capacity, &prices)?;
     let assumptions = input_sensitivities(&capacity, &prices);
@@ -155,7 +154,7 @@ fn lending_cost(
     let open_loans_per_account = f64::from(arguments.open_loans) / 100.0;
     let load = AgingReport::read(path)
         .and_then(|report| report.extra_resources_per_account(open_loans_per_account, &prices.usage));
-    let extra_resources_per_account = load.map_err(|error| load_error_to_failure(&error))?;
+    let extra_resources_per_account = load?;
     let cost = calculate_cost_with_extra_resources(capacity, prices, &extra_resources_per_account);
     Ok(Some(LendingCost {
         open_loans_per_account,
@@ -249,14 +248,14 @@ fn format_summary(prices: &Prices, cost: &CostEstimate, commit: &str) -> String 
 /// Formats the capacity model, one line per metric.
 fn format_capacity_model(capacity: &CapacityModel) -> String {
     let (shards_min, shards_max) = capacity.shard_count_range;
-    let mut out = format!(
+    let out = format!(
         "\nResource usage per replica, from {} runs with {shards_min} to {shards_max} shards and {} \
          to {} accounts\n",
         capacity.runs, capacity.account_count_range.0, capacity.account_count_range.1
     );
     let line = |name: &str, line: LinearShardCost, unit: f64| {
         let deviation = format!("{:.0} %", line.fit_error_max * 100.0);
-        vec![
+        [
             name.to_owned(),
             format_compact_number(line.fixed_cost * unit),
             format_compact_number(line.cost_per_shard * unit),
@@ -265,7 +264,7 @@ fn format_capacity_model(capacity: &CapacityModel) -> String {
     };
     let mean = |name: &str, mean: MeanAndRange| {
         let range = format!("{} to {}", format_compact_number(mean.min), format_compact_number(mean.max));
-        vec![name.to_owned(), format_compact_number(mean.mean), "-".to_owned(), range]
+        [name.to_owned(), format_compact_number(mean.mean), "-".to_owned(), range]
     };
     let rows = [
         line("CPU us per transfer", capacity.cpu_per_transfer, 1e6),
@@ -275,37 +274,26 @@ fn format_capacity_model(capacity: &CapacityModel) -> String {
         mean("disk bytes per transfer", capacity.disk_per_transfer),
         mean("network bytes per transfer, all replicas", capacity.network_per_transfer),
     ];
-    let columns = [
-        Column::Text("figure"),
-        Column::Number("base"),
-        Column::Number("per shard"),
-        Column::Number("max deviation"),
-    ];
-    out.push_str(&print::render_table(&columns, rows));
-    out
+    let table = Table::of(&rows)
+        .text("figure", |row| &row[0])
+        .number("base", |row| &row[1])
+        .number("per shard", |row| &row[2])
+        .number("max deviation", |row| &row[3]);
+    out + &table.render()
 }
 
 /// Formats the table of which resource is exhausted first as the bank grows.
 fn format_bottlenecks_by_bank_size(scales: &[CostEstimateAtBankSize]) -> String {
-    let columns = [
-        Column::Number("accounts"),
-        Column::Number("nodes"),
-        Column::Number("a million"),
-        Column::Number("shards"),
-        Column::Text("bottleneck"),
-        Column::Number("yuan"),
-    ];
-    let rows = scales.iter().map(|scale| {
-        vec![
-            format_compact_number(scale.accounts),
-            format_compact_number(scale.nodes),
-            format_compact_number(scale.nodes_per_million),
-            format_compact_number(scale.shards),
-            format!("{}, needs {:.2} nodes", scale.bottleneck_resource, scale.nodes_for_bottleneck),
-            format_yuan(scale.yuan_per_account_year),
-        ]
-    });
-    format!("\nAs the bank grows\n{}", print::render_table(&columns, rows))
+    let table = Table::of(scales)
+        .number("accounts", |scale| format_compact_number(scale.accounts))
+        .number("nodes", |scale| format_compact_number(scale.nodes))
+        .number("a million", |scale| format_compact_number(scale.nodes_per_million))
+        .number("shards", |scale| format_compact_number(scale.shards))
+        .text("bottleneck", |scale| {
+            format!("{}, needs {:.2} nodes", scale.bottleneck_resource, scale.nodes_for_bottleneck)
+        })
+        .number("yuan", |scale| format_yuan(scale.yuan_per_account_year));
+    format!("\nAs the bank grows\n{}", table.render())
 }
 
 /// Formats a number of days and the date on which they end.
@@ -320,43 +308,26 @@ fn format_days_and_end_date(days: f64) -> [String; 2] {
 
 /// Formats the resources that each daily payment volume requires, and how long the nodes' own disks last.
 fn format_capacity_plan(plans: &[ResourcesForPaymentVolume]) -> String {
-    let columns = [
-        Column::Number("payments per day"),
-        Column::Number("processors"),
-        Column::Number("memory GiB"),
-        Column::Number("disk GB per day"),
-        Column::Number("nodes"),
-        Column::Number("days until disks are full"),
-        Column::Text("full on"),
-    ];
-    let rows = plans.iter().map(|plan| {
-        let values = [
-            plan.payments_per_day,
-            plan.peak_cpus,
-            plan.memory_gibibytes,
-            plan.disk_gigabytes_per_day,
-            plan.nodes,
-        ];
-        values
-            .map(format_compact_number)
-            .into_iter()
-            .chain(format_days_and_end_date(plan.days_until_disk_full))
-            .collect()
-    });
-    format!("\nCapacity planning, all replicas\n{}", print::render_table(&columns, rows))
+    let ends: Vec<[String; 2]> =
+        plans.iter().map(|plan| format_days_and_end_date(plan.days_until_disk_full)).collect();
+    let table = Table::of(plans.iter().zip(&ends))
+        .number("payments per day", |(plan, _)| format_compact_number(plan.payments_per_day))
+        .number("processors", |(plan, _)| format_compact_number(plan.peak_cpus))
+        .number("memory GiB", |(plan, _)| format_compact_number(plan.memory_gibibytes))
+        .number("disk GB per day", |(plan, _)| format_compact_number(plan.disk_gigabytes_per_day))
+        .number("nodes", |(plan, _)| format_compact_number(plan.nodes))
+        .number("days until disks are full", |(_, [days, _])| days)
+        .text("full on", |(_, [_, date])| date);
+    format!("\nCapacity planning, all replicas\n{}", table.render())
 }
 
 fn format_assumptions(assumptions: &[InputSensitivity]) -> String {
-    let columns = [Column::Text("assumption"), Column::Number("value"), Column::Number("yuan, if doubled")];
-    let rows = assumptions.iter().map(|assumption| {
-        vec![
-            assumption.name.to_owned(),
-            format_compact_number(assumption.value),
-            format_yuan(assumption.cost_if_doubled),
-        ]
-    });
+    let table = Table::of(assumptions)
+        .text("assumption", |assumption| assumption.name)
+        .number("value", |assumption| format_compact_number(assumption.value))
+        .number("yuan, if doubled", |assumption| format_yuan(assumption.cost_if_doubled));
     let mut out = "\nAssumptions, and the result if each were doubled\n".to_owned();
-    out.push_str(&print::render_table(&columns, rows));
+    out.push_str(&table.render());
     out.push_str("\nNot included\n");
     for layer in EXCLUDED_COSTS {
         let _infallible = writeln!(out, "  {layer}");

@@ -4,31 +4,31 @@
 
 mod file;
 
-pub(crate) use file::CUSTOMER_FILE_DIR;
+pub(crate) use file::{CUSTOMER_FILE_DIR, open_customer_file};
 
 use crate::books::LedgerArguments;
-use crate::exit::{Exit, Failure, print_stdout};
+use crate::exit::{Exit, Failure, print_text};
 use crate::i18n;
 use crate::ids::parse_id_or_iban;
 use crate::loan::{LoanResponse, format_rate_and_annual_cost};
 use crate::microfinance::takings::format_takings_loans;
 use crate::order::{parse_amount, submit_account_action};
-use crate::print::{self, Column};
+use crate::print::{self, Table};
 use clap::{Args, Subcommand};
 use fen_book::agreement::command::AgreementAction;
 use fen_book::customer::{CustomerRecord, CustomerState};
 use fen_book::{AccountId, Amount, LedgerCode};
 use fen_connection::{Connection, report_query};
-use fen_customers::{CustomerDetails, CustomerFile, DetailField};
+use fen_customers::{CustomerDetails, DetailField};
 use fen_json::agreement_reply::{AgreementsResponse, CustomerResponse, DepositResponse, HoldResponse};
 use fen_json::microfinance::TakingsLoanResponse;
 use fen_json::reply::JsonResponse as _;
 use fen_json::responses::MinorUnits;
 use fen_ledger::Account;
 use fen_terms::Currency;
-use fen_workflows::{customer, input, takings};
+use fen_workflows::loan::next_due_date_and_amount;
+use fen_workflows::{customer, takings};
 use serde_json::{Value, json};
-use std::sync::Arc;
 
 /// Show a customer's name, accounts, deposits, loans and limits. Options change name, contacts, status and limits first.
 #[derive(Args, Debug)]
@@ -130,9 +130,9 @@ impl CustomerChangeArguments {
         if self.is_empty() {
             return Ok(None);
         }
-        let before = stored_or_default_record(current)?;
+        let before = customer::stored_or_default_record(current)?;
         let mut record = CustomerRecord {
-            state: self.state.as_deref().map_or(Ok(before.state), parse_customer_state)?,
+            state: self.state.as_deref().and_then(CustomerState::from_name).unwrap_or(before.state),
             level: self.level.unwrap_or(before.level),
             shares_facts: self.shares_facts.unwrap_or(before.shares_facts),
             reference: self.reference.unwrap_or(before.reference),
@@ -144,9 +144,7 @@ impl CustomerChangeArguments {
             record.ledger = LedgerCode::new(currency.number());
         }
         if self.has_limits() && record.ledger.is_zero() {
-            let ledger = accounts.first().map(|account| account.ledger);
-            let ledger = ledger.filter(|ledger| accounts.iter().all(|account| account.ledger == *ledger));
-            record.ledger = ledger.ok_or_else(|| {
+            record.ledger = customer::only_currency(accounts).ok_or_else(|| {
                 Failure::usage(text!("cli-customer-customer-accounts-are-in-several-currencies"))
                     .with_help(text!("cli-customer-specify-currency-of-limits-with-currency"))
             })?;
@@ -162,38 +160,6 @@ impl CustomerChangeArguments {
         }
         Ok((current.is_none() || record != before).then_some(record))
     }
-}
-
-fn parse_customer_state(name: &str) -> Result<CustomerState, Failure> {
-    CustomerState::from_name(name).ok_or_else(|| {
-        let known: Vec<&str> = CustomerState::ALL.iter().map(|state| state.name()).collect();
-        input::field_error("state", format!("must be one of {}", known.join(", "))).into()
-    })
-}
-
-/// Returns the stored record, or an active customer without limits if there is none.
-fn stored_or_default_record(current: Option<&CustomerResponse>) -> Result<CustomerRecord, Failure> {
-    let limit = |field: fn(&CustomerResponse) -> Option<MinorUnits<u128>>| {
-        current.and_then(field).map(|minor| Amount::new(minor.0))
-    };
-    Ok(CustomerRecord {
-        state: current.map_or(Ok(CustomerState::Active), |current| parse_customer_state(&current.state))?,
-        level: current.map_or(0, |current| current.level),
-        ledger: LedgerCode::new(current.map_or(0, |current| current.ledger)),
-        day_max: limit(|current| current.day_max),
-        year_max: limit(|current| current.year_max),
-        balance_max: limit(|current| current.balance_max),
-        owed_max: limit(|current| current.owed_max),
-        shares_facts: current.is_some_and(|current| current.shares_facts),
-        reference: current
-            .map_or(Ok(0), |current| parse_id_or_iban(&current.reference))
-            .map_err(|error| Failure::unreachable(error.to_string()))?,
-    })
-}
-
-/// Returns the customer file of a ledger, which must already be open.
-pub(crate) fn customer_file_of_ledger(books: &LedgerArguments) -> Result<Arc<dyn CustomerFile>, Failure> {
-    file::open_customer_file(books)
 }
 
 /// Returns the agreements on the given accounts.
@@ -263,18 +229,13 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     let deposits =
         connection.run_report(report_query::Deposits(accounts.iter().map(|account| account.id).collect()))?;
     let deposits = deposits.into_iter().flatten().collect();
-    let mut loans = Vec::new();
-    for account in &accounts {
-        let of_account = customer::account_loans(connection.as_ref(), account)?;
-        loans.extend(of_account.into_iter().map(|loan| (account.ledger.get(), loan)));
-    }
+    let loans = customer::loans_with_ledgers(connection.as_ref(), &accounts)?;
     let ids: Vec<AccountId> = accounts.iter().map(|account| account.id).collect();
     let (takings_loans, details) =
         (takings::takings_loans_of_accounts(connection.as_ref(), &ids)?, details.unwrap_or_default());
     let report =
         CustomerReport { customer, details, accounts, account_agreements, deposits, loans, takings_loans };
-    print_stdout(&if json { report.to_json()? } else { report.to_text() })?;
-    Ok(Exit::Success)
+    print_text(&if json { report.to_json()? } else { report.to_text() })
 }
 
 fn parse_json(text: &str) -> Result<Value, Failure> {
@@ -328,14 +289,10 @@ impl CustomerReport {
         let fields = DetailField::ALL.into_iter().skip(1);
         let present =
             fields.map(|field| (field, self.details.get(field))).filter(|(_, text)| !text.is_empty());
-        let rows: Vec<Vec<String>> = present
-            .map(|(field, text)| vec![i18n::display_name(field.name()), text.replace('\n', ", ")])
+        let rows: Vec<_> = present
+            .map(|(field, text)| (i18n::display_name(field.name()), text.replace('\n', ", ")))
             .collect();
-        if rows.is_empty() {
-            String::new()
-        } else {
-            print::render_table(&[Column::Text(""), Column::Text("")], rows) + "\n"
-        }
+        if rows.is_empty() { String::new() } else { print::labelled_texts(rows) + "\n" }
     }
 
     /// Formats the customer's status and limits. Empty if there is no record.
@@ -363,56 +320,39 @@ impl CustomerReport {
                 Some(record.reference.clone()).filter(|reference| reference != "0"),
             ),
         ];
-        let rows = fields.into_iter().filter_map(|(name, value)| Some(vec![name.to_owned(), value?]));
-        print::render_table(&[Column::Text(""), Column::Number("")], rows) + "\n"
+        print::labelled_numbers(fields) + "\n"
     }
 
     fn render_deposits_table(&self) -> String {
         if self.deposits.is_empty() {
             return String::new();
         }
-        let columns = [
-            Column::Text(text!("cli-customer-deposit")),
-            Column::Text(text!("cli-common-product")),
-            Column::Text(text!("cli-common-matures-on")),
-            Column::Number(text!("cli-common-interest-bearing-balance")),
-            Column::Number(text!("cli-common-interest-posted")),
-            Column::Number(text!("cli-common-accrued-interest")),
-        ];
-        let rows = self.deposits.iter().map(|deposit| {
+        let money = |deposit: &DepositResponse, minor: MinorUnits| {
             let account = self.accounts.iter().find(|account| account.id.to_string() == deposit.account_id);
-            let ledger = account.map_or(0, |account| account.ledger.get());
-            vec![
-                account.map_or_else(String::new, |account| print::format_id(account.id.get())),
-                deposit.product_id.clone(),
-                deposit.matures_on.clone().unwrap_or_default(),
-                print::money(ledger, deposit.earning.0),
-                print::money(ledger, deposit.interest.0),
-                print::money(ledger, deposit.accrued.0),
-            ]
-        });
-        String::from("\n") + &print::render_table(&columns, rows)
+            print::money(account.map_or(0, |account| account.ledger.get()), minor.0)
+        };
+        let table = Table::of(&self.deposits)
+            .text(text!("cli-customer-deposit"), |deposit| print::display_id(&deposit.account_id))
+            .text(text!("cli-common-product"), |deposit| &deposit.product_id)
+            .text(text!("cli-common-matures-on"), |deposit| deposit.matures_on.as_deref().unwrap_or_default())
+            .number(text!("cli-common-interest-bearing-balance"), |deposit| money(deposit, deposit.earning))
+            .number(text!("cli-common-interest-posted"), |deposit| money(deposit, deposit.interest))
+            .number(text!("cli-common-accrued-interest"), |deposit| money(deposit, deposit.accrued));
+        String::from("\n") + &table.render()
     }
 
     fn to_text(&self) -> String {
         let Self { customer, accounts, loans, .. } = self;
-        let columns = [
-            Column::Text(text!("cli-common-account")),
-            Column::Text(text!("cli-common-currency")),
-            Column::Number(text!("cli-common-balance")),
-            Column::Number(text!("cli-common-reserved")),
-            Column::Number(text!("cli-customer-held")),
-        ];
-        let rows = accounts.iter().zip(&self.account_agreements).map(|(account, rules)| {
-            let ledger = account.ledger.get();
-            vec![
-                print::format_id(account.id.get()),
-                print::currency(ledger),
-                print::format_balance(account),
-                print::unsigned_money(ledger, account.debits_pending.get()),
-                rules.as_ref().map_or_else(String::new, |agreed| format_holds(agreed, ledger)),
-            ]
-        });
+        let accounts = Table::of(accounts.iter().zip(&self.account_agreements))
+            .text(text!("cli-common-account"), |(account, _)| print::format_id(account.id.get()))
+            .text(text!("cli-common-currency"), |(account, _)| print::currency(account.ledger.get()))
+            .number(text!("cli-common-balance"), |(account, _)| print::format_balance(account))
+            .number(text!("cli-common-reserved"), |(account, _)| {
+                print::unsigned_money(account.ledger.get(), account.debits_pending.get())
+            })
+            .number(text!("cli-customer-held"), |(account, rules)| {
+                rules.as_ref().map_or_else(String::new, |agreed| format_holds(agreed, account.ledger.get()))
+            });
         let name = self.details.get(DetailField::Name);
         let name = if name.is_empty() {
             String::new()
@@ -423,7 +363,7 @@ impl CustomerReport {
             + "\n"
             + &self.format_contacts()
             + &self.format_status_and_limits()
-            + &print::render_table(&columns, rows)
+            + &accounts.render()
             + &self.render_deposits_table();
         if !self.takings_loans.is_empty() {
             out.push('\n');
@@ -434,36 +374,27 @@ impl CustomerReport {
         if loans.is_empty() {
             return out;
         }
-        let columns = [
-            Column::Text(text!("cli-common-loan")),
-            Column::Text(text!("cli-common-product")),
-            Column::Text(text!("cli-common-state")),
-            Column::Text(text!("cli-customer-rate")),
-            Column::Number(text!("cli-common-drawn")),
-            Column::Number(text!("cli-common-principal-owed")),
-            Column::Number(text!("cli-common-past-due")),
-            Column::Text(text!("cli-common-next-due")),
-            Column::Number(text!("cli-common-amount")),
-        ];
-        let mut rows = Vec::new();
-        for (ledger, loan) in loans {
-            let money = |minor: i128| print::money(*ledger, minor);
-            let next =
-                loan.instalments.iter().find(|row| row.due_on >= loan.as_of && row.outstanding.total().0 > 0);
-            rows.push(vec![
-                parse_id_or_iban(&loan.id).map_or_else(|_| loan.id.clone(), print::format_id),
-                loan.product_id.clone(),
-                i18n::display_name(&loan.state),
-                format_rate_and_annual_cost(loan).unwrap_or_default(),
-                money(loan.drawn.0),
-                money(loan.balances.principal.0),
-                money(loan.overdue.total().0),
-                next.map(|row| row.due_on.clone()).unwrap_or_default(),
-                next.map(|row| money(row.outstanding.total().0)).unwrap_or_default(),
-            ]);
-        }
-        out.push('\n');
-        out + &print::render_table(&columns, rows)
+        let loans = Table::of(loans)
+            .text(text!("cli-common-loan"), |(_, loan)| print::display_id(&loan.id))
+            .text(text!("cli-common-product"), |(_, loan)| &loan.product_id)
+            .text(text!("cli-common-state"), |(_, loan)| i18n::display_name(&loan.state))
+            .text(text!("cli-customer-rate"), |(_, loan)| {
+                format_rate_and_annual_cost(loan).unwrap_or_default()
+            })
+            .number(text!("cli-common-drawn"), |(ledger, loan)| print::money(*ledger, loan.drawn.0))
+            .number(text!("cli-common-principal-owed"), |(ledger, loan)| {
+                print::money(*ledger, loan.balances.principal.0)
+            })
+            .number(text!("cli-common-past-due"), |(ledger, loan)| {
+                print::money(*ledger, loan.overdue.total().0)
+            })
+            .text(text!("cli-common-next-due"), |(_, loan)| {
+                next_due_date_and_amount(loan).map_or("", |(day, _)| day)
+            })
+            .number(text!("cli-common-amount"), |(ledger, loan)| {
+                next_due_date_and_amount(loan).map_or_else(String::new, |(_, due)| print::money(*ledger, due))
+            });
+        out + "\n" + &loans.render()
     }
 }
 

@@ -2,7 +2,7 @@
 
 use crate::batch::{self, LedgerWithPaymentFiles, PaymentFilesLocation, execute_due_payment_files};
 use crate::books::LedgerArguments;
-use crate::exit::{Exit, Failure, print_stdout};
+use crate::exit::{Exit, Failure, print_json, print_stdout, print_text};
 use crate::i18n;
 use crate::ids::parse_day;
 use crate::progress;
@@ -91,12 +91,11 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
         }
         DayEndCommand::Status { books } => {
             let status = books.open()?.day_end_status()?;
-            print_stdout(&if json {
+            print_text(&if json {
                 report::format_day_end_status(&status) + "\n"
             } else {
                 format_status(&status)
-            })?;
-            Ok(Exit::Success)
+            })
         }
     }
 }
@@ -135,12 +134,7 @@ fn close_business_days(
     progress.finish_and_clear();
     if json {
         let business_date = format_business_date(last.business_date);
-        print_stdout(&to_json_line(&DayEndResultJson {
-            status: last.outcome.status.name(),
-            business_date,
-            loans,
-            chunks,
-        })?)?;
+        print_json(&DayEndResultJson { status: last.outcome.status.name(), business_date, loans, chunks })?;
     } else if is_day_closed(&last) {
         print_stdout(&translate_line!(
             "cli-day-end-closed-through-changed-business-date-is",
@@ -196,13 +190,6 @@ fn format_status(status: &DayEndStatus) -> String {
             )
         }
     }
-}
-
-fn to_json_line(value: &impl Serialize) -> Result<String, Failure> {
-    let text = serde_json::to_string(value);
-    text.map(|text| text + "\n").map_err(|error| {
-        Failure::rejected(translate!("cli-day-end-cannot-serialize-response-as-json", error))
-    })
 }
 
 #[cfg(test)]

@@ -9,10 +9,10 @@ pub(crate) mod line;
 mod output;
 
 use crate::books::LedgerArguments;
-use crate::exit::{Exit, Failure};
+use crate::exit::{Exit, Failure, to_json_line};
 use crate::ids::parse_id_or_iban;
 use crate::lines::{LINE_SIZE_MAX, ReadLineOutcome, next_line};
-use crate::model::{ErrorJson, file_failure, serialize_json_line};
+use crate::model::{ErrorJson, file_failure};
 use clap::Args;
 use fen_connection::{Connection, ConnectionError};
 use fen_credit::{FeatureReader, ScorerScratch, open_policy};
@@ -81,7 +81,7 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
         };
         match output_text {
             Ok(output_text) => Ok(output_text),
-            Err(errors) if json => Ok((serialize_json_line(&ErrorJson { error: &errors })?, false)),
+            Err(errors) if json => Ok((to_json_line(&ErrorJson { error: &errors })?, false)),
             Err(errors) => Ok((errors.to_message(), false)),
         }
     })
@@ -205,7 +205,7 @@ impl<'b> CreditApplicationDecider<'b> {
             Err(error) => return Err(error.into()),
         };
         let output_text = if self.is_json_output {
-            serialize_json_line(&DecisionJson::new(&decision, case, &recorded))?
+            to_json_line(&DecisionJson::new(&decision, case, &recorded))?
         } else {
             output::format_decision(&decision, case, number, self.decision_service.decider(), &recorded)
         };

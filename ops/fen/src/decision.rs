@@ -5,9 +5,9 @@
 
 use crate::books::LedgerArguments;
 use crate::decide::for_each_line;
-use crate::exit::{Exit, Failure, print_stdout};
+use crate::exit::{Exit, Failure, print_json, print_text, to_json_line};
 use crate::ids::parse_id_or_iban;
-use crate::model::{ErrorJson, file_failure, serialize_json_line};
+use crate::model::{ErrorJson, file_failure};
 use crate::order::{print_outcome, submit_account_action};
 use clap::{Args, Subcommand};
 use fen_book::agreement::command::AgreementAction;
@@ -95,17 +95,15 @@ fn show_decision(arguments: &ShowDecisionArguments, json: bool) -> Result<Exit, 
         return Err(Failure::not_found(format!("no decision is recorded for case {}", arguments.case)));
     };
     if json {
-        print_stdout(&serialize_json_line(&found)?)?;
-        return Ok(Exit::Success);
+        return print_json(&found);
     }
     let StoredDecision { decision, cause, score, model, policy, features, hash, .. } = &found;
-    print_stdout(&format!(
+    print_text(&format!(
         "{}: {decision} ({cause}), score {score}, on {}\n  model     {model}\n  policy    {policy}\n  features  {features}\n  \
          decision  {hash}\n",
         arguments.case,
         decision_date_text(&found)
-    ))?;
-    Ok(Exit::Success)
+    ))
 }
 
 fn withdraw_consent(arguments: &WithdrawConsentArguments, json: bool) -> Result<Exit, Failure> {
@@ -159,7 +157,7 @@ fn check_recorded_decisions(arguments: &CheckDecisionArguments, json: bool) -> R
         }
         match case {
             Ok(case) => reproduce_decision(&recorder, &decider, &case, &mut scratch, json),
-            Err(errors) if json => Ok((serialize_json_line(&ErrorJson { error: &errors })?, false)),
+            Err(errors) if json => Ok((to_json_line(&ErrorJson { error: &errors })?, false)),
             Err(errors) => Ok((errors.to_message(), false)),
         }
     })
@@ -190,7 +188,7 @@ fn reproduce_decision(
     let is_reproduced = first_difference.is_none();
     let output = if json {
         let hash = decision.hash().to_string();
-        serialize_json_line(&DecisionCheckJson {
+        to_json_line(&DecisionCheckJson {
             id,
             is_reproduced,
             first_difference,

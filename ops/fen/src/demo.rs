@@ -14,7 +14,7 @@ mod sample_bank;
 use crate::connect::block_on;
 use crate::dev::{console_link, run_until_stop_signal, supervise_nodes};
 use crate::errors::{ledger_stopped_failure, open};
-use crate::exit::{Exit, Failure, print_stdout};
+use crate::exit::{Exit, Failure, print_result, print_stdout};
 use crate::print;
 use crate::verify::VerifyReport;
 use clap::Args;
@@ -126,16 +126,13 @@ async fn keep_nodes_running(
     json: bool,
 ) -> Result<(), Failure> {
     let url = console_link(&cluster, Some(cluster_dir)).await?;
-    print_stdout(&if json {
-        format!("{}\n", serde_json::json!({"url": url}))
-    } else {
-        format!(
-            "\nThe three nodes run until Ctrl-C. Their console, in a browser on this machine (the link works once; fen console \
+    let text = format!(
+        "\nThe three nodes run until Ctrl-C. Their console, in a browser on this machine (the link works once; fen console \
              makes another):\n  {url}\n  fen console --endpoint {} --certificates {}\n",
-            cluster.endpoints().join(","),
-            cluster_dir.display()
-        )
-    })?;
+        cluster.endpoints().join(","),
+        cluster_dir.display()
+    );
+    print_result(json, &serde_json::json!({"url": url}), &text)?;
     run_until_stop_signal(supervise_nodes(&mut cluster)).await
 }
 

@@ -1,25 +1,23 @@
 //! `fen deposit`: interest-bearing accounts and their products.
 
 use crate::books::LedgerArguments;
-use crate::calendar;
-use crate::exit::{Exit, Failure, print_stdout};
+use crate::exit::{Exit, Failure, print_json, print_stdout};
 use crate::ids::parse_id_or_iban;
 use crate::order::{
-    CommandOutcome, format_money, next_step, parse_amount, print_outcome, require_account, require_response,
-    require_success, submit_account_action, to_json_line,
+    AccountArguments, CommandOutcome, accept, format_money, next_step, parse_amount, print_outcome,
+    require_account, require_success, submit_account_action, view_hint,
 };
-use crate::print::{self, Column};
+use crate::print;
 use clap::{Args, Subcommand};
-use fen_book::agreement::command::{AgreementAction, AgreementOperation};
+use fen_book::agreement::command::AgreementAction;
 use fen_book::deposit::sweep;
 use fen_book::{AccountId, Amount, TransferId};
-use fen_connection::{Connection, report_query};
+use fen_connection::Connection;
 use fen_json::agreement_reply::SweepView;
 use fen_json::agreements::deposit_product_from_file;
 use fen_json::product_values::read_deposit_product;
 use fen_json::responses::MinorUnits;
-use fen_workflows::input;
-use fen_workflows::order::execute_agreement_command;
+use fen_workflows::{agreement, input};
 use serde_json::Value;
 use std::path::PathBuf;
 
@@ -77,13 +75,7 @@ enum DepositCommand {
     /// Post the interest earned so far, and stop paying interest on an account.
     #[command(after_help = "Example:
   fen deposit close 1001 --data ./books")]
-    Close {
-        /// The account.
-        #[arg(value_name = "ACCOUNT", value_parser = parse_id_or_iban)]
-        account: u128,
-        #[command(flatten)]
-        books: LedgerArguments,
-    },
+    Close(AccountArguments),
     /// Change a transfer's value date. Interest is corrected.
     #[command(after_help = "Example:
   fen deposit value 1001 7001 --on 2026-11-03 --data ./books")]
@@ -107,25 +99,13 @@ enum DepositCommand {
     /// Reactivate a dormant account, so that it can pay again.
     #[command(after_help = "Example:
   fen deposit reactivate 1001 --data ./books")]
-    Reactivate {
-        /// The account.
-        #[arg(value_name = "ACCOUNT", value_parser = parse_id_or_iban)]
-        account: u128,
-        #[command(flatten)]
-        books: LedgerArguments,
-    },
+    Reactivate(AccountArguments),
     /// Show how an account's interest was calculated: balances, days and rates.
     Interest(crate::interest_breakdown::InterestArguments),
     /// Show an account's deposit terms and interest.
     #[command(after_help = "Example:
   fen deposit show 1001 --data ./books")]
-    Show {
-        /// The account.
-        #[arg(value_name = "ACCOUNT", value_parser = parse_id_or_iban)]
-        account: u128,
-        #[command(flatten)]
-        books: LedgerArguments,
-    },
+    Show(AccountArguments),
 }
 
 /// Between two interest-bearing accounts, in one currency and without a term.
@@ -196,21 +176,10 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
         DepositCommand::Product { files, books } => register_deposit_products(files, books, json),
         DepositCommand::Open { account, product, renew, on, books } => {
             let connection = books.open()?;
-            let is_first_day = connection.day_end_status()?.business_date.is_none();
             let on = on.as_deref().map(|text| input::parse_date("effective_on", text)).transpose()?;
-            let order = AgreementOperation {
-                account_id: AccountId::new(*account),
-                effective_on: if on.is_none() && is_first_day {
-                    calendar::today()
-                } else {
-                    input::to_effective_date(on)?
-                },
-                act: AgreementAction::OpenDeposit { product_id: *product, renews: *renew },
-            };
-            let sent = execute_agreement_command(connection.as_ref(), order);
-            let outcome = require_success(require_response(sent, None)?)?;
+            let outcome = accept(agreement::open_deposit(&*connection, *account, *product, *renew, on))?;
             let name = print::format_id(*account);
-            let next = next_step(text!("cli-common-to-view-it"), &format!("deposit show {name}"), books);
+            let next = view_hint(&format!("deposit show {name}"), books);
             print_outcome(
                 &outcome,
                 &[("account_id", *account)],
@@ -218,7 +187,7 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
                 json,
             )
         }
-        DepositCommand::Close { account, books } => {
+        DepositCommand::Close(AccountArguments { account, books }) => {
             let connection = books.open()?;
             let outcome =
                 submit_account_action(connection.as_ref(), *account, AgreementAction::CloseDeposit)?;
@@ -233,14 +202,18 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
             )
         }
         DepositCommand::Value { account, transfer, on, books } => {
-            let connection = books.open()?;
-            let outcome = set_value_date(connection.as_ref(), *account, TransferId::new(*transfer), *on)?;
+            let outcome = accept(agreement::set_value_date(
+                &*books.open()?,
+                AccountId::new(*account),
+                TransferId::new(*transfer),
+                *on,
+            ))?;
             let message =
                 translate!("cli-deposit-now-has-value-date", transfer = print::format_id(*transfer), on);
             print_outcome(&outcome, &[("account_id", *account), ("transfer_id", *transfer)], &message, json)
         }
         DepositCommand::Sweep(request) => set_or_end_sweep(request, json),
-        DepositCommand::Reactivate { account, books } => {
+        DepositCommand::Reactivate(AccountArguments { account, books }) => {
             let connection = books.open()?;
             let outcome = submit_account_action(connection.as_ref(), *account, AgreementAction::Reactivate)?;
             let message =
@@ -248,7 +221,9 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
             print_outcome(&outcome, &[("account_id", *account)], &message, json)
         }
         DepositCommand::Interest(request) => request.run(json),
-        DepositCommand::Show { account, books } => show_deposit(*account, books.open()?.as_ref(), json),
+        DepositCommand::Show(AccountArguments { account, books }) => {
+            show_deposit(*account, books.open()?.as_ref(), json)
+        }
     }
 }
 
@@ -292,33 +267,9 @@ fn find_bare_amount<'a>(written: &Value, explicit: &'a Value) -> Option<(&'a str
     })
 }
 
-/// Changes a transfer's value date, with the correction to the interest that is already posted.
-fn set_value_date(
-    connection: &dyn Connection,
-    account: u128,
-    transfer_id: TransferId,
-    value_on: fen_terms::Day,
-) -> Result<CommandOutcome, Failure> {
-    let account_id = AccountId::new(account);
-    let action = |correction| AgreementAction::ValueTransfer { transfer_id, value_on, correction };
-    let deposit = connection.run_report(report_query::Deposits(vec![account_id]))?.pop().flatten();
-    if deposit.is_some_and(|deposit| deposit.product_version > 1) {
-        // Only the ledger knows the rates of earlier product versions.
-        let sent = fen_workflows::order::change_agreement(connection, account, None, action(None));
-        let outcome = require_response(sent, None)?;
-        if outcome.status != "interest_is_posted" {
-            return require_success(outcome);
-        }
-    }
-    // If interest depends on the total balance, the correction needs the account's history.
-    let correction =
-        fen_workflows::interest::value_date_correction(connection, account_id, transfer_id, value_on).ok();
-    submit_account_action(connection, account, action(correction))
-}
-
 fn show_deposit(account: u128, connection: &dyn Connection, json: bool) -> Result<Exit, Failure> {
     let id = AccountId::new(account);
-    let Some(deposit) = connection.run_report(report_query::Deposits(vec![id]))?.pop().flatten() else {
+    let Some(deposit) = agreement::latest_deposit(connection, id)? else {
         return Err(Failure::not_found(translate!(
             "cli-deposit-account-is-not-deposit-account",
             account = print::format_id(account)
@@ -326,8 +277,7 @@ fn show_deposit(account: u128, connection: &dyn Connection, json: bool) -> Resul
         .with_help(text!("cli-common-fen-deposit-open-makes-it-deposit-account")));
     };
     if json {
-        print_stdout(&to_json_line(&deposit)?)?;
-        return Ok(Exit::Success);
+        return print_json(&deposit);
     }
     let ledger = connection.account(id)?.map_or(0, |account| account.ledger.get());
     let money = |minor: MinorUnits| Some(print::money(ledger, minor.0));
@@ -362,8 +312,7 @@ fn show_deposit(account: u128, connection: &dyn Connection, json: bool) -> Resul
         (text!("cli-deposit-above"), sweep_row(|sweep| sweep.ceiling, text!("cli-deposit-swept-to"))),
         (text!("cli-deposit-topped-up-to"), sweep_row(|sweep| sweep.floor, text!("cli-deposit-funded-from"))),
     ];
-    let rows = fields.into_iter().filter_map(|(name, value)| Some(vec![name.to_owned(), value?]));
-    print_stdout(&(head + &print::render_table(&[Column::Text(""), Column::Number("")], rows)))?;
+    print_stdout(&(head + &print::labelled_numbers(fields)))?;
     if deposit.sweep_suspended {
         print_stdout(&translate_line!(
             "cli-deposit-sweep-is-suspended",

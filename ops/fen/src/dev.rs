@@ -135,7 +135,7 @@ fn local_cluster_failure(error: LocalError) -> Failure {
             Failure::usage(error)
         }
         LocalError::Io { .. } | LocalError::Certificates(_) => Failure::unreachable(error.to_string()),
-        LocalError::Client(error) => crate::connect::client_failure(error),
+        LocalError::Client(error) => Failure::from(error),
     }
 }
 

@@ -6,9 +6,8 @@
 use crate::argument_error::ArgumentError;
 use crate::batch::write_atomically;
 use crate::books::LedgerArguments;
-use crate::calendar;
 use crate::customer;
-use crate::exit::{Exit, Failure, print_stdout};
+use crate::exit::{Exit, Failure, file_failure, print_result};
 use crate::i18n;
 use crate::ids::{parse_day, parse_id_or_iban};
 use crate::print;
@@ -21,6 +20,7 @@ use fen_paper::{
     SentStatementDirectory, StatementDateRange, is_single_email_address,
 };
 use fen_terms::Day;
+use fen_workflows::calendar;
 use serde_json::json;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -185,15 +185,17 @@ fn parse_language(text: &str) -> Result<Language, ArgumentError> {
     Language::from_tag(text).ok_or_else(|| ArgumentError::Language { text: text.to_owned() })
 }
 
-fn document_failure(error: DocumentError) -> Failure {
-    let message = i18n::render(&error.message());
-    match error {
-        DocumentError::Ledger(error) => error.into(),
-        DocumentError::Settings(_) => Failure::usage(message),
-        DocumentError::Send(_) => Failure::unreachable(message),
-        DocumentError::NotFound(_) => Failure::not_found(message),
-        DocumentError::NothingToReport(_) | DocumentError::NoFont(_) | DocumentError::Render(_) => {
-            Failure::rejected(message)
+impl From<DocumentError> for Failure {
+    fn from(error: DocumentError) -> Self {
+        let message = i18n::render(&error.message());
+        match error {
+            DocumentError::Ledger(error) => error.into(),
+            DocumentError::Settings(_) => Self::usage(message),
+            DocumentError::Send(_) => Self::unreachable(message),
+            DocumentError::NotFound(_) => Self::not_found(message),
+            DocumentError::NothingToReport(_) | DocumentError::NoFont(_) | DocumentError::Render(_) => {
+                Self::rejected(message)
+            }
         }
     }
 }
@@ -211,9 +213,9 @@ struct DocumentContext {
 impl DocumentContext {
     fn open(options: &DocumentOptions) -> Result<Self, Failure> {
         let bank = options.books.open_with_payment_files(options.files.clone())?;
-        let settings = DocumentSettings::read_from_dir(bank.directory()).map_err(document_failure)?;
+        let settings = DocumentSettings::read_from_dir(bank.directory())?;
         Ok(Self {
-            customers: customer::customer_file_of_ledger(&options.books)?,
+            customers: customer::open_customer_file(&options.books)?,
             language: options.language.unwrap_or_else(|| settings.default_language()),
             fonts: Fonts::new(&settings),
             folder: bank.directory().to_owned(),
@@ -246,27 +248,14 @@ impl DocumentContext {
         Ok(())
     }
 
-    /// Emails a document to its customer and moves the file to the sent directory. Returns whether the
-    /// customer has an address.
-    fn email_document(
-        &self,
-        (document, account): (&CustomerDocument, AccountId),
-        (format, bytes): (DocumentFormat, &[u8]),
-        (path, outbox): (&Path, &SentStatementDirectory),
-    ) -> Result<bool, Failure> {
+    /// Returns the first e-mail address of an account's holder, if there is one.
+    fn email_address(&self, account: AccountId) -> Result<Option<String>, Failure> {
         let details =
             self.customers.lookup_details(fen_workflows::customer::customer_number(account.get()))?;
         let addresses = details.as_ref().map_or("", |details| details.get(DetailField::Email));
-        let Some(address) =
-            addresses.split([',', ';', '\n']).map(str::trim).find(|text| is_single_email_address(text))
-        else {
-            return Ok(false);
-        };
-        let name = format!("{}.{}", document.file_name, format.extension());
-        outbox.record_customers_in_file(&name, &document.named_customers).map_err(outbox_failure(outbox))?;
-        document.send(address, (format, bytes), &self.settings).map_err(document_failure)?;
-        std::fs::rename(path, outbox.0.join(name)).map_err(outbox_failure(outbox))?;
-        Ok(true)
+        let address =
+            addresses.split([',', ';', '\n']).map(str::trim).find(|text| is_single_email_address(text));
+        Ok(address.map(str::to_owned))
     }
 }
 
@@ -277,20 +266,19 @@ pub(crate) fn write_reminders(
     folder: &Path,
 ) -> Result<(), Failure> {
     let context = DocumentContext::open(options)?;
-    std::fs::create_dir_all(folder)
-        .map_err(|error| Failure::unreachable(format!("{}: {error}", folder.display())))?;
+    std::fs::create_dir_all(folder).map_err(file_failure(folder))?;
     // Registering the folder lets an erasure remove the letters that name the customer.
     let outbox = SentStatementDirectory(folder.to_owned());
-    outbox.register(&context.folder).map_err(outbox_failure(&outbox))?;
+    outbox.register(&context.folder).map_err(file_failure(&outbox.0))?;
     for loan in loans {
         let document = match context.document_source().build_reminder(*loan) {
             // The borrower has paid since the list was read.
             Err(DocumentError::NothingToReport(_)) => continue,
-            document => document.map_err(document_failure)?,
+            document => document?,
         };
         let name = format!("{}.{}", document.file_name, DocumentFormat::Pdf.extension());
-        let bytes = context.render(&document, DocumentFormat::Pdf).map_err(document_failure)?;
-        outbox.record_customers_in_file(&name, &document.named_customers).map_err(outbox_failure(&outbox))?;
+        let bytes = context.render(&document, DocumentFormat::Pdf)?;
+        outbox.record_customers_in_file(&name, &document.named_customers).map_err(file_failure(&outbox.0))?;
         DocumentContext::write(&bytes, Some(&folder.join(name)))?;
     }
     Ok(())
@@ -311,8 +299,8 @@ fn write_document(
         })?,
     };
     let context = DocumentContext::open(&to.look)?;
-    let document = build(&context.document_source()).map_err(document_failure)?;
-    let bytes = context.render(&document, format).map_err(document_failure)?;
+    let document = build(&context.document_source())?;
+    let bytes = context.render(&document, format)?;
     if is_stdout {
         DocumentContext::write(&bytes, None)?;
         return Ok(Exit::Success);
@@ -320,17 +308,12 @@ fn write_document(
     let default_path = || PathBuf::from(format!("{}.{}", document.file_name, format.extension()));
     let path = to.out.clone().unwrap_or_else(default_path);
     DocumentContext::write(&bytes, Some(&path))?;
-    print_stdout(&if json {
-        format!("{}\n", json!({"file": path}))
-    } else {
-        format!("{}\n", path.display())
-    })?;
-    Ok(Exit::Success)
+    print_result(json, &json!({"file": path}), &format!("{}\n", path.display()))
 }
 
 /// Checks that the period has ended. Statements are sent only once, so they must be final.
 fn require_period_ended(context: &DocumentContext, last: Option<Day>) -> Result<(), Failure> {
-    let today = context.ledger.day_end_status()?.business_date.unwrap_or_else(calendar::today);
+    let today = calendar::business_date_or_today(&*context.ledger)?;
     match last.filter(|last| last.number() >= today.get()) {
         None => Ok(()),
         Some(last) => Err(Failure::rejected(translate!("cli-document-is-not-closed-yet", last))
@@ -338,15 +321,13 @@ fn require_period_ended(context: &DocumentContext, last: Option<Day>) -> Result<
     }
 }
 
-fn outbox_failure(outbox: &SentStatementDirectory) -> impl Fn(std::io::Error) -> Failure {
-    move |error| Failure::unreachable(format!("{}: {error}", outbox.0.display()))
-}
-
 /// Writes a month's statements, emails them if requested, and prints the counts.
 fn write_statements(
     context: &DocumentContext,
     days: StatementDateRange,
-    (folder, format, is_mailed): (&Path, DocumentFormat, bool),
+    folder: &Path,
+    format: DocumentFormat,
+    is_mailed: bool,
     json: bool,
 ) -> Result<Exit, Failure> {
     if is_mailed {
@@ -354,15 +335,14 @@ fn write_statements(
     }
     let sent_directory = folder.join("sent");
     let directory_to_create = if is_mailed { &sent_directory } else { folder };
-    std::fs::create_dir_all(directory_to_create)
-        .map_err(|error| Failure::unreachable(format!("{}: {error}", directory_to_create.display())))?;
+    std::fs::create_dir_all(directory_to_create).map_err(file_failure(directory_to_create))?;
     let outbox = SentStatementDirectory(sent_directory.clone());
     if is_mailed {
         // The files directory may be read-only. Erasures then reach the outbox with the next run.
         if let Err(error) = outbox.register(&context.folder) {
             eprintln!("fen: {}: {error}", context.folder.display());
         }
-        outbox.truncate_erased_customer_files(context.customers.as_ref()).map_err(outbox_failure(&outbox))?;
+        outbox.truncate_erased_customer_files(context.customers.as_ref()).map_err(file_failure(&outbox.0))?;
     }
     let search = AccountSearch {
         flags: AccountFlags::DEBITS_MUST_NOT_EXCEED_CREDITS,
@@ -375,7 +355,7 @@ fn write_statements(
     // An error that concerns one account must not stop the statements of the others.
     let mut skip = |account: AccountId, error: DocumentError| {
         if matches!(error, DocumentError::Ledger(_) | DocumentError::Settings(_)) {
-            return Err(document_failure(error));
+            return Err(Failure::from(error));
         }
         let (account, reason) = (print::format_id(account.get()), i18n::render(&error.message()));
         eprintln!("fen: {}", translate!("cli-document-no-statement-for-account", account, reason));
@@ -407,7 +387,12 @@ fn write_statements(
             };
             DocumentContext::write(&bytes, Some(&path))?;
             written += 1;
-            if is_mailed && context.email_document((&document, id), (format, &bytes), (&path, &outbox))? {
+            if is_mailed && let Some(address) = context.email_address(id)? {
+                outbox
+                    .record_customers_in_file(&name, &document.named_customers)
+                    .map_err(file_failure(&outbox.0))?;
+                document.send(&address, (format, &bytes), &context.settings)?;
+                std::fs::rename(&path, &sent).map_err(file_failure(&outbox.0))?;
                 mailed += 1;
             }
         }
@@ -434,7 +419,7 @@ fn write_statements(
     if !failed.is_empty() {
         report["failed"] = json!(failed);
     }
-    print_stdout(&if json { format!("{report}\n") } else { format!("{summary}\n") })?;
+    print_result(json, &report, &format!("{summary}\n"))?;
     Ok(if failed.is_empty() { Exit::Success } else { Exit::Rejected })
 }
 
@@ -450,7 +435,9 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
             write_statements(
                 &DocumentContext::open(options)?,
                 (Some(*first), Some(*last)),
-                (folder, format, *mail),
+                folder,
+                format,
+                *mail,
                 json,
             )
         }

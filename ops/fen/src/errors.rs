@@ -89,11 +89,13 @@ fn require_ledger(directory: &Path) -> Result<(), Failure> {
 }
 
 /// Converts a CA error to a command failure.
-pub(crate) fn ca_failure(error: CertificateError) -> Failure {
-    match error {
-        CertificateError::InvalidRequest(reason) => Failure::rejected(reason),
-        CertificateError::File { .. } => Failure::unreachable(error.to_string()),
-        CertificateError::CertificateAuthority(error) => Failure::rejected(error),
+impl From<CertificateError> for Failure {
+    fn from(error: CertificateError) -> Self {
+        match error {
+            CertificateError::InvalidRequest(reason) => Self::rejected(reason),
+            CertificateError::File { .. } => Self::unreachable(error.to_string()),
+            CertificateError::CertificateAuthority(error) => Self::rejected(error),
+        }
     }
 }
 
@@ -138,45 +140,30 @@ impl From<ConnectionError> for Failure {
                 .with_unknown_outcome(rejected.is_outcome_unknown),
             ConnectionError::Unreachable(reason) => crate::connect::unreachable_failure(reason),
             ConnectionError::Unavailable {
-                code: ErrorCode::ShardUnavailable { shard_number },
-                elapsed_seconds,
-                last_error,
+                code,
+                cause,
+                tried_addresses: nodes,
+                elapsed_seconds: seconds,
+                last_error: reason,
                 ..
             } => {
-                let message = translate!(
-                    "cli-connect-request-did-not-complete",
-                    seconds = elapsed_seconds,
-                    reason = last_error
-                );
-                Self::unreachable(message)
-                    .with_help(translate!("cli-connect-restore-nodes-of-shard", shard = shard_number))
-            }
-            ConnectionError::Unavailable {
-                code: ErrorCode::Overloaded, elapsed_seconds, last_error, ..
-            } => {
-                let message = translate!(
-                    "cli-connect-request-did-not-complete",
-                    seconds = elapsed_seconds,
-                    reason = last_error
-                );
-                Self::unreachable(message).with_help(text!("cli-connect-cluster-is-overloaded"))
-            }
-            // Only a node reports a cause, so the address and the certificates are correct.
-            ConnectionError::Unavailable { cause: Some(_), elapsed_seconds, last_error, .. } => {
-                Self::unreachable(translate!(
-                    "cli-connect-request-did-not-complete",
-                    seconds = elapsed_seconds,
-                    reason = last_error
-                ))
-            }
-            ConnectionError::Unavailable { tried_addresses, elapsed_seconds, last_error, .. } => {
-                let message = translate!(
-                    "cli-connect-no-node-responded",
-                    nodes = tried_addresses,
-                    seconds = elapsed_seconds,
-                    reason = last_error
-                );
-                crate::connect::unreachable_failure(message)
+                let incomplete =
+                    Self::unreachable(translate!("cli-connect-request-did-not-complete", seconds, reason));
+                if let ErrorCode::ShardUnavailable { shard_number: shard } = code {
+                    incomplete.with_help(translate!("cli-connect-restore-nodes-of-shard", shard))
+                } else if code == ErrorCode::Overloaded {
+                    incomplete.with_help(text!("cli-connect-cluster-is-overloaded"))
+                } else if cause.is_some() {
+                    // Only a node reports a cause, so the address and the certificates are correct.
+                    incomplete
+                } else {
+                    crate::connect::unreachable_failure(translate!(
+                        "cli-connect-no-node-responded",
+                        nodes,
+                        seconds,
+                        reason
+                    ))
+                }
             }
             ConnectionError::Ledger(error) => ledger_failure(&error),
         };
@@ -215,8 +202,7 @@ impl From<CommandError> for Failure {
 
 #[cfg(test)]
 mod tests {
-    use crate::connect::client_failure;
-    use crate::exit::Exit;
+    use crate::exit::{Exit, Failure};
     use fen_api::ClientError;
     use fen_ledger::LedgerError;
 
@@ -232,7 +218,7 @@ mod tests {
             assert_eq!(super::translate_ledger_error(&error), error.to_string());
         }
         let error = ClientError::Unreachable { endpoints: "a:1".into(), seconds: 3, last: "detail".into() };
-        assert!(client_failure(error.clone()).to_string().starts_with(&error.to_string()));
+        assert!(Failure::from(error.clone()).to_string().starts_with(&error.to_string()));
     }
 
     #[test]
@@ -244,7 +230,7 @@ mod tests {
         let error = fen_connection::ConnectionError::from(coded);
         let reason = "the request did not complete within 3 s: shard 2 is unavailable";
         assert_eq!(error.to_string(), reason);
-        let failure = crate::exit::Failure::from(error);
+        let failure = Failure::from(error);
         assert_eq!(failure.exit(), Exit::Unreachable);
         let json = failure.to_json();
         assert_eq!(json["error"]["reason"], reason);
@@ -261,7 +247,7 @@ mod tests {
         let error = fen_connection::ConnectionError::from(coded);
         let reason = "the request did not complete within 3 s: detail";
         assert_eq!(error.to_string(), reason);
-        let failure = crate::exit::Failure::from(error);
+        let failure = Failure::from(error);
         assert_eq!(failure.exit(), Exit::Unreachable);
         assert_eq!(failure.to_json()["error"]["reason"], reason);
         assert!(!failure.to_string().contains("certificates"), "{failure}");
@@ -275,7 +261,7 @@ mod tests {
         let error = fen_connection::ConnectionError::from(coded);
         let reason = "the request did not complete within 3 s: detail";
         assert_eq!(error.to_string(), reason);
-        let failure = crate::exit::Failure::from(error);
+        let failure = Failure::from(error);
         assert_eq!(failure.exit(), Exit::Unreachable);
         assert_eq!(failure.to_json()["error"]["reason"], reason);
         assert!(failure.to_string().contains("send fewer requests"), "{failure}");
@@ -283,7 +269,7 @@ mod tests {
 
     #[test]
     fn full_disk_is_reported_whatever_the_message() {
-        let full = client_failure(ClientError::NoRoom(String::new()));
+        let full = Failure::from(ClientError::NoRoom(String::new()));
         assert_eq!(full.exit(), Exit::Unreachable);
         assert_eq!(full.to_json()["error"]["code"], "disk_full");
         assert!(full.to_string().contains("free space on the disk"), "{full}");

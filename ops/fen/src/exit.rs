@@ -2,6 +2,7 @@
 
 use fen_connection::{ErrorCause, ErrorCode};
 use fen_json::abbreviate;
+use serde::Serialize;
 use std::fmt;
 use std::process::ExitCode;
 
@@ -272,6 +273,27 @@ pub(crate) fn print_stdout(text: &str) -> Result<(), Failure> {
         .map_err(|error| Failure::unreachable(translate!("cli-common-cannot-write-standard-output", error)))
 }
 
+/// Prints the result of a successful command.
+pub(crate) fn print_text(text: &str) -> Result<Exit, Failure> {
+    print_stdout(text).map(|()| Exit::Success)
+}
+
+/// Prints the result of a successful command as one line of JSON.
+pub(crate) fn print_json(value: &impl Serialize) -> Result<Exit, Failure> {
+    print_text(&to_json_line(value)?)
+}
+
+/// Prints the result of a successful command: `value` with `--json`, and otherwise `text`.
+pub(crate) fn print_result(json: bool, value: &impl Serialize, text: &str) -> Result<Exit, Failure> {
+    if json { print_json(value) } else { print_text(text) }
+}
+
+/// Serializes a value as one line of JSON.
+pub(crate) fn to_json_line(value: &impl Serialize) -> Result<String, Failure> {
+    let text = serde_json::to_string(value);
+    text.map(|text| text + "\n").map_err(|error| Failure::unreachable(error.to_string()))
+}
+
 /// Prints to standard error, ignoring write errors.
 pub(crate) fn print_stderr(message: fmt::Arguments<'_>) {
     use std::io::Write as _;
@@ -279,6 +301,7 @@ pub(crate) fn print_stderr(message: fmt::Arguments<'_>) {
     std::io::stderr().write_fmt(message).unwrap_or_default();
 }
 
-pub(crate) fn file_failure<E: fmt::Display>(path: &std::path::Path) -> impl Fn(E) -> Failure {
+/// Returns the conversion for errors in reading or writing a file.
+pub(crate) fn file_failure<E: fmt::Display>(path: &std::path::Path) -> impl Fn(E) -> Failure + Copy {
     move |error| Failure::unreachable(format!("{}: {error}", path.display()))
 }

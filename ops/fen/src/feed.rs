@@ -4,7 +4,7 @@
 //! processed, and so receives every change at least once. Tested in `ops/fen/tests/feed.rs`.
 
 use crate::books::{LedgerArguments, LedgerLocation};
-use crate::connect::{ClusterArgs, block_on, client_failure};
+use crate::connect::{ClusterArgs, block_on};
 use crate::errors::{ledger_failure, open_existing};
 use crate::exit::{Exit, Failure, print_stderr, print_stdout};
 use crate::ids;
@@ -166,7 +166,7 @@ async fn run_on_cluster(arguments: &Arguments, reach: &ClusterArgs) -> Result<Ex
     let mut exit = Exit::Success;
     while remaining > 0 {
         let unavailable_shards = feed.unavailable_shards().clone();
-        let Some(page) = feed.next_page().await.map_err(client_failure)? else { break };
+        let Some(page) = feed.next_page().await? else { break };
         report_outages(&unavailable_shards, feed.unavailable_shards());
         let mut out = String::new();
         let changes = page.changes.iter().take(usize::try_from(remaining).unwrap_or(usize::MAX));

@@ -138,11 +138,6 @@ impl From<AccountingError> for Failure {
     }
 }
 
-/// Formats an amount of any size with its currency's decimals.
-fn format_total(ledger: u32, total: Total) -> String {
-    total.get().map_or_else(|| total.to_string(), |minor| crate::print::unsigned_money(ledger, minor))
-}
-
 /// Formats an amount for machine-readable output, without thousands separators.
 fn format_money_ungrouped(ledger: u32, total: Total) -> String {
     total.get().map_or_else(|| total.to_string(), |minor| fen_payments::values::format_money(minor, ledger))

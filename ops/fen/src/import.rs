@@ -10,7 +10,7 @@ use crate::argument_error::ArgumentError;
 use crate::books::{cluster_args, connect_for_long_job};
 use crate::encoding::parse_encoding;
 use crate::errors::open;
-use crate::exit::{Exit, Failure};
+use crate::exit::{Exit, Failure, file_failure};
 use crate::progress;
 use clap::Args;
 use fen_book::EVENTS_MAX;
@@ -158,7 +158,7 @@ fn copy_pipes_to_temp_files(files: &[PathBuf]) -> Result<Option<(TempDir, Vec<Pa
         }
         let name = path.file_name().map_or_else(|| "pipe".into(), |name| name.to_string_lossy().into_owned());
         let copy = temp_directory.path().join(format!("{number}-{name}"));
-        let read_error = |error| Failure::unreachable(format!("{}: {error}", path.display()));
+        let read_error = file_failure(path);
         let mut pipe = fs::File::open(path).map_err(read_error)?;
         std::io::copy(&mut pipe, &mut fs::File::create(&copy).map_err(copy_error)?).map_err(read_error)?;
         paths.push(copy);

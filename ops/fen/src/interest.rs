@@ -4,15 +4,15 @@
 //! The calculation is in `fen-deposits`; this module only handles input and output. The result is one line of
 //! JSON, or a table with `--table`.
 
-use crate::exit::{Exit, Failure, print_stdout};
+use crate::exit::{Exit, Failure, print_text};
 use crate::i18n;
-use crate::interest_breakdown;
-use crate::print::{self, Column};
+use crate::interest_breakdown::{self, format_major_units};
+use crate::print::{self, Table};
 use crate::schedule::read_terms;
 use clap::Args;
-use fen_deposits::{Deposit, Interest, InterestBreakdown, interest};
+use fen_deposits::{DepositStatus, Interest, interest};
 use fen_json::{FieldError, deposits, parse};
-use fen_terms::{Currency, Money};
+use fen_terms::Currency;
 use serde_json::Value;
 use std::fmt::Write as _;
 
@@ -59,13 +59,14 @@ pub(crate) fn run(arguments: &Arguments) -> Result<Exit, Failure> {
             .with_help(text!("cli-interest-fen-interest-help-shows-terms"))
     })?;
     let (deposit, currency) = deposits::parse_deposit(&json).map_err(|invalid| invalid_terms(&invalid))?;
-    let earned = interest(&deposit).map_err(|status| {
+    let rejected = |status: DepositStatus| {
         Failure::rejected(format!("{}: {status}", status.field()))
             .with_status(status.name())
             .with_help(i18n::remedy_for_invalid_terms("deposit", status.name(), status.help()))
-    })?;
+    };
+    let earned = interest(&deposit).map_err(rejected)?;
     let details = if arguments.breakdown {
-        calculate_interest_breakdown(&deposit, arguments.daily)?
+        fen_deposits::breakdown(&deposit, arguments.daily).map_err(rejected)?.unwrap_or_default()
     } else {
         Vec::new()
     };
@@ -79,37 +80,17 @@ pub(crate) fn run(arguments: &Arguments) -> Result<Exit, Failure> {
                 table = interest_breakdown::render_breakdown_table(detail, currency)
             )
         });
-        print_stdout(&(render_interest_table(&earned, currency) + &detail_tables.collect::<String>()))?;
-        return Ok(Exit::Success);
+        return print_text(&(render_interest_table(&earned, currency) + &detail_tables.collect::<String>()));
     }
     let detail: Vec<Value> =
         details.iter().map(|detail| interest_breakdown::as_json(detail, currency)).collect();
-    print_stdout(&json_line(&earned, currency, arguments.breakdown.then_some(detail)))?;
-    Ok(Exit::Success)
-}
-
-fn calculate_interest_breakdown(
-    deposit: &Deposit,
-    each_day: bool,
-) -> Result<Vec<InterestBreakdown>, Failure> {
-    let details = fen_deposits::breakdown(deposit, each_day).map_err(|status| {
-        Failure::rejected(format!("{}: {status}", status.field()))
-            .with_status(status.name())
-            .with_help(i18n::remedy_for_invalid_terms("deposit", status.name(), status.help()))
-    })?;
-    Ok(details.unwrap_or_default())
+    print_text(&json_line(&earned, currency, arguments.breakdown.then_some(detail)))
 }
 
 fn invalid_terms(invalid: &FieldError) -> Failure {
     let location = if invalid.field.is_empty() { text!("cli-common-terms") } else { invalid.field.as_str() };
     Failure::rejected(format!("{location}: {}", invalid.reason))
         .with_help(text!("cli-interest-fen-interest-help-names-every-field"))
-}
-
-/// Formats a signed amount of minor units in major units.
-fn format_signed_money(amount: i128, currency: Currency) -> String {
-    let sign = if amount < 0 { "-" } else { "" };
-    format!("{sign}{}", Money::new(amount.unsigned_abs()).display(currency.decimals()))
 }
 
 fn json_line(earned: &Interest, currency: Currency, details: Option<Vec<Value>>) -> String {
@@ -122,7 +103,7 @@ fn json_line(earned: &Interest, currency: Currency, details: Option<Vec<Value>>)
 fn write_result(out: &mut String, earned: &Interest, currency: Currency) -> std::fmt::Result {
     for (index, line) in earned.postings.iter().enumerate() {
         let comma = if index > 0 { "," } else { "" };
-        let amount = format_signed_money(line.amount, currency);
+        let amount = format_major_units(line.amount, currency);
         write!(out, "{comma}{{\"on\":\"{}\",\"what\":\"{}\",\"amount\":\"{amount}\"}}", line.on, line.what)?;
     }
     let annual_yield =
@@ -130,21 +111,16 @@ fn write_result(out: &mut String, earned: &Interest, currency: Currency) -> std:
     write!(
         out,
         "],\"total_interest\":\"{}\",\"balance\":\"{}\",\"annual_yield\":{annual_yield}",
-        format_signed_money(earned.total_interest, currency),
-        format_signed_money(earned.balance, currency)
+        format_major_units(earned.total_interest, currency),
+        format_major_units(earned.balance, currency)
     )
 }
 
 fn render_interest_table(earned: &Interest, currency: Currency) -> String {
-    let columns = [
-        Column::Text(text!("cli-common-on")),
-        Column::Text(text!("cli-common-what")),
-        Column::Number(text!("cli-common-amount")),
-    ];
-    let rows = earned.postings.iter().map(|line| {
-        let kind = i18n::display_name(line.what.name());
-        vec![line.on.to_string(), kind, print::money(currency.number(), line.amount)]
-    });
+    let table = Table::of(&earned.postings)
+        .text(text!("cli-common-on"), |line| line.on)
+        .text(text!("cli-common-what"), |line| i18n::display_name(line.what.name()))
+        .number(text!("cli-common-amount"), |line| print::money(currency.number(), line.amount));
     let yield_rate = earned
         .annual_yield
         .map_or_else(String::new, |yield_rate| translate!("cli-interest-yield-rate-year", yield_rate));
@@ -155,5 +131,5 @@ fn render_interest_table(earned: &Interest, currency: Currency) -> String {
         yield_rate,
         balance = print::money(currency.number(), earned.balance)
     );
-    print::render_table(&columns, rows) + &sums
+    table.render() + &sums
 }

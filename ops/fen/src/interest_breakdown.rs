@@ -1,9 +1,9 @@
 //! Shows how interest was calculated, as text or JSON: `fen deposit interest` and `fen interest --breakdown`.
 
 use crate::books::LedgerArguments;
-use crate::exit::{Exit, Failure, print_stdout};
+use crate::exit::{Exit, Failure, print_json, print_text};
 use crate::ids::{parse_day, parse_id_or_iban};
-use crate::print::{self, Column};
+use crate::print::{self, Table};
 use clap::Args;
 use fen_book::AccountId;
 use fen_deposits::{BREAKDOWN_SCALE, BreakdownLine, InterestBreakdown};
@@ -57,8 +57,7 @@ impl InterestArguments {
                 .collect();
             let output = json!({"account_id": self.account.to_string(), "currency": report.currency.code(),
                 "product_id": report.product_id, "day_count": report.terms.day_count.name(), "postings": postings});
-            print_stdout(&format!("{output}\n"))?;
-            return Ok(Exit::Success);
+            return print_json(&output);
         }
         let mut out = translate_line!(
             "cli-interest-breakdown-account-in-product-day-count",
@@ -80,8 +79,7 @@ impl InterestArguments {
                 out.push_str(part);
             }
         }
-        print_stdout(&out)?;
-        Ok(Exit::Success)
+        print_text(&out)
     }
 
     /// Returns the postings for the requested dates. Without dates, returns the last posting and the interest
@@ -150,25 +148,14 @@ fn rounded_balance(line: &BreakdownLine) -> i128 {
 
 /// Formats a posting's lines as a table.
 pub(crate) fn render_breakdown_table(calculation: &InterestBreakdown, currency: Currency) -> String {
-    let columns = [
-        Column::Text(text!("cli-interest-breakdown-first-day")),
-        Column::Text(text!("cli-interest-breakdown-last-day")),
-        Column::Number(text!("cli-interest-breakdown-days")),
-        Column::Number(text!("cli-common-balance")),
-        Column::Number(text!("cli-interest-breakdown-rate")),
-        Column::Number(text!("cli-common-interest")),
-    ];
-    let rows = calculation.lines.iter().map(|line| {
-        vec![
-            line.from.to_string(),
-            line.to.plus_days(-1).unwrap_or(line.to).to_string(),
-            line.days.to_string(),
-            print::money(currency.number(), rounded_balance(line)),
-            line.annual_rate.to_string(),
-            format_with_extra_decimals(line.interest, currency),
-        ]
-    });
-    print::render_table(&columns, rows)
+    Table::of(&calculation.lines)
+        .text(text!("cli-interest-breakdown-first-day"), |line| line.from)
+        .text(text!("cli-interest-breakdown-last-day"), |line| line.to.plus_days(-1).unwrap_or(line.to))
+        .number(text!("cli-interest-breakdown-days"), |line| line.days)
+        .number(text!("cli-common-balance"), |line| print::money(currency.number(), rounded_balance(line)))
+        .number(text!("cli-interest-breakdown-rate"), |line| line.annual_rate)
+        .number(text!("cli-common-interest"), |line| format_with_extra_decimals(line.interest, currency))
+        .render()
 }
 
 /// Converts a posting to JSON, with amounts in major units.

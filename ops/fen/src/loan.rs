@@ -8,12 +8,11 @@ mod pricing;
 pub(crate) use fen_workflows::loan::LoanResponse;
 
 use crate::books::LedgerArguments;
-use crate::exit::{Exit, Failure, print_stdout};
+use crate::exit::{Exit, Failure, print_json, print_result, print_text};
 use crate::i18n;
 use crate::ids::parse_id_or_iban;
 use crate::microfinance::takings::{format_takings_loan, format_takings_loans};
-use crate::order::to_json_line;
-use crate::print::{self, Column};
+use crate::print::{self, Table};
 use clap::{Args, Subcommand};
 use fen_book::AccountId;
 use fen_connection::{Connection, report_query};
@@ -72,83 +71,65 @@ enum LoanSubcommand {
 
 /// Runs the command.
 pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
-    match &arguments.act {
-        Some(LoanSubcommand::List { account, books: ledger_args }) => {
-            return list_account_loans(*account, ledger_args.open()?.as_ref(), json);
-        }
-        Some(LoanSubcommand::Disburse(disburse)) => return operations::disburse_loan(disburse, json),
-        Some(LoanSubcommand::Repay(repay)) => return operations::repay_loan(repay, json),
-        Some(LoanSubcommand::Refund(refund)) => return operations::refund_loan_overpayment(refund, json),
-        Some(LoanSubcommand::WriteOff(write_off)) => return operations::write_off(write_off, json),
-        Some(LoanSubcommand::Recover(recover)) => return operations::record_loan_recovery(recover, json),
-        Some(LoanSubcommand::Prepay(prepay)) => return change::prepay_loan(prepay, json),
-        Some(LoanSubcommand::Charge(charge)) => return change::charge_loan(charge, json),
-        Some(LoanSubcommand::Waive(waive)) => return change::run_loan_waiver(waive, json),
-        Some(LoanSubcommand::Reschedule(reschedule)) => return change::reschedule_loan(reschedule, json),
-        Some(LoanSubcommand::Sell(sell)) => return change::sell_loan(sell, json),
-        Some(LoanSubcommand::Settle(settle)) => return change::settle_loan(settle, json),
-        Some(LoanSubcommand::Quote(quote)) => return pricing::show_payoff_quote(quote, json),
-        Some(LoanSubcommand::Reprice(reprice)) => return pricing::reprice_product(reprice, json),
-        None => {}
+    let Some(command) = &arguments.act else {
+        return show_loan(arguments.loan.unwrap_or_default(), &*arguments.books.open()?, json);
+    };
+    match command {
+        LoanSubcommand::List { account, books } => list_account_loans(*account, &*books.open()?, json),
+        LoanSubcommand::Disburse(disburse) => operations::disburse_loan(disburse, json),
+        LoanSubcommand::Repay(repay) => operations::repay_loan(repay, json),
+        LoanSubcommand::Refund(refund) => operations::refund_loan_overpayment(refund, json),
+        LoanSubcommand::WriteOff(write_off) => operations::write_off(write_off, json),
+        LoanSubcommand::Recover(recover) => operations::record_loan_recovery(recover, json),
+        LoanSubcommand::Prepay(prepay) => change::prepay_loan(prepay, json),
+        LoanSubcommand::Charge(charge) => change::charge_loan(charge, json),
+        LoanSubcommand::Waive(waive) => change::run_loan_waiver(waive, json),
+        LoanSubcommand::Reschedule(reschedule) => change::reschedule_loan(reschedule, json),
+        LoanSubcommand::Sell(sell) => change::sell_loan(sell, json),
+        LoanSubcommand::Settle(settle) => change::settle_loan(settle, json),
+        LoanSubcommand::Quote(quote) => pricing::show_payoff_quote(quote, json),
+        LoanSubcommand::Reprice(reprice) => pricing::reprice_product(reprice, json),
     }
-    let loan = arguments.loan.unwrap_or_default();
-    let connection = arguments.books.open()?;
-    let Some(loan) = connection.loan(loan)? else {
-        let found = takings::find_takings_loan(connection.as_ref(), loan)?.ok_or_else(|| not_found(loan))?;
-        print_stdout(&if json { to_json_line(&found)? } else { format_takings_loan(&found) })?;
-        return Ok(Exit::Success);
+}
+
+fn show_loan(id: u128, connection: &dyn Connection, json: bool) -> Result<Exit, Failure> {
+    let Some(loan) = connection.loan(id)? else {
+        let found = takings::find_takings_loan(connection, id)?.ok_or_else(|| not_found(id))?;
+        return print_result(json, &found, &format_takings_loan(&found));
     };
     if json {
-        print_stdout(&to_json_line(&loan)?)?;
-    } else {
-        let account =
-            parse_id_or_iban(&loan.account_id).map_err(|error| Failure::unreachable(error.to_string()))?;
-        let account = connection.account(AccountId::new(account))?;
-        print_stdout(&format_loan(&loan, account.map_or(0, |account| account.ledger.get())))?;
+        return print_json(&loan);
     }
-    Ok(Exit::Success)
+    let account =
+        parse_id_or_iban(&loan.account_id).map_err(|error| Failure::unreachable(error.to_string()))?;
+    let account = connection.account(AccountId::new(account))?;
+    print_text(&format_loan(&loan, account.map_or(0, |account| account.ledger.get())))
 }
 
 fn list_account_loans(account: u128, connection: &dyn Connection, json: bool) -> Result<Exit, Failure> {
     let ledger = crate::order::require_account(connection, account)?.ledger.get();
     let loans = connection.run_report(report_query::AccountLoans(AccountId::new(account)))?;
     if json {
-        print_stdout(&to_json_line(&loans)?)?;
-        return Ok(Exit::Success);
+        return print_json(&loans);
     }
     let from_takings =
         format_takings_loans(&takings::takings_loans_of_accounts(connection, &[AccountId::new(account)])?);
     if loans.is_empty() {
         let none = translate_line!("cli-loan-account-has-no-loans", account = print::format_id(account));
-        print_stdout(if from_takings.is_empty() { &none } else { &from_takings })?;
-        return Ok(Exit::Success);
+        return print_text(if from_takings.is_empty() { &none } else { &from_takings });
     }
-    let rows = loans.into_iter().flatten().map(|loan| {
-        let money = |minor: MinorUnits| print::money(ledger, minor.0);
-        vec![
-            parse_id_or_iban(&loan.id).map_or_else(|_| loan.id.clone(), print::format_id),
-            loan.product_id,
-            i18n::display_name(&loan.state),
-            money(loan.drawn),
-            money(loan.balances.principal),
-            money(loan.overdue),
-            loan.next_due_on.unwrap_or_default(),
-            loan.next_due.map(money).unwrap_or_default(),
-        ]
-    });
-    let columns = [
-        Column::Text(text!("cli-common-loan")),
-        Column::Text(text!("cli-common-product")),
-        Column::Text(text!("cli-common-state")),
-        Column::Number(text!("cli-common-drawn")),
-        Column::Number(text!("cli-common-principal-owed")),
-        Column::Number(text!("cli-common-past-due")),
-        Column::Text(text!("cli-common-next-due")),
-        Column::Number(text!("cli-common-amount")),
-    ];
+    let money = |minor: MinorUnits| print::money(ledger, minor.0);
+    let table = Table::of(loans.iter().flatten())
+        .text(text!("cli-common-loan"), |loan| print::display_id(&loan.id))
+        .text(text!("cli-common-product"), |loan| &loan.product_id)
+        .text(text!("cli-common-state"), |loan| i18n::display_name(&loan.state))
+        .number(text!("cli-common-drawn"), |loan| money(loan.drawn))
+        .number(text!("cli-common-principal-owed"), |loan| money(loan.balances.principal))
+        .number(text!("cli-common-past-due"), |loan| money(loan.overdue))
+        .text(text!("cli-common-next-due"), |loan| loan.next_due_on.as_deref().unwrap_or_default())
+        .number(text!("cli-common-amount"), |loan| loan.next_due.map(money).unwrap_or_default());
     let separator = if from_takings.is_empty() { "" } else { "\n" };
-    print_stdout(&(print::render_table(&columns, rows) + separator + &from_takings))?;
-    Ok(Exit::Success)
+    print_text(&(table.render() + separator + &from_takings))
 }
 
 /// Explains why a command for loans with instalments has not found its loan.
@@ -182,10 +163,8 @@ fn format_loan(loan: &LoanResponse, ledger: u32) -> String {
         currency = print::currency(ledger),
         price
     );
-    let columns = [Column::Text(""), Column::Number("")];
-    let sums =
-        labelled_loan_amounts(loan).into_iter().map(|(name, amount)| vec![name.to_owned(), money(amount)]);
-    head + &state + &print::render_table(&columns, sums) + "\n" + &format_instalments(loan, money)
+    let sums = labelled_loan_amounts(loan).into_iter().map(|(name, amount)| (name, money(amount)));
+    head + &state + &print::labelled_numbers(sums) + "\n" + &format_instalments(loan, money)
 }
 
 /// Returns the loan's labelled amounts. Those owed today, less any overpayment and interest paid in
@@ -278,37 +257,24 @@ fn format_status(loan: &LoanResponse) -> String {
 fn format_instalments(loan: &LoanResponse, money: impl Fn(MinorUnits) -> String) -> String {
     // The outstanding amount is the amount due less the columns that follow it. Early and late payments are
     // included in the amount paid. Less common columns are printed only if they contain a nonzero value.
-    let all: [(&'static str, bool, InstalmentAmount); 11] = [
-        (text!("cli-common-principal"), true, |row| row.due.principal),
-        (text!("cli-common-interest"), true, |row| row.due.interest),
-        (text!("cli-common-fees"), true, |row| row.due.fees),
-        (text!("cli-common-penalties"), true, |row| row.due.penalties),
-        (text!("cli-loan-subsidised"), false, |row| row.subsidised),
-        (text!("cli-loan-waived"), false, |row| row.waived.total()),
-        (text!("cli-common-written-off"), false, |row| row.written_off.total()),
-        (text!("cli-loan-paid-on-loan"), true, |row| row.paid.total()),
-        (text!("cli-loan-paid-early"), true, |row| row.paid_early.total()),
-        (text!("cli-loan-paid-late"), true, |row| row.paid_late.total()),
-        (text!("cli-common-outstanding"), true, |row| row.outstanding.total()),
-    ];
-    let is_nonzero = |sum: InstalmentAmount| loan.instalments.iter().any(|row| sum(row).0 != 0);
-    let sums: Vec<(&'static str, InstalmentAmount)> = all
-        .into_iter()
-        .filter(|(_, is_always_shown, sum)| *is_always_shown || is_nonzero(*sum))
-        .map(|(name, _, sum)| (name, sum))
-        .collect();
-    let mut columns = vec![
-        Column::Number(text!("cli-common-n")),
-        Column::Text(text!("cli-common-kind")),
-        Column::Text(text!("cli-common-due")),
-    ];
-    columns.extend(sums.iter().map(|(name, _)| Column::Number(name)));
-    let rows = loan.instalments.iter().map(|row| {
-        let head = [row.n.to_string(), i18n::display_name(&row.kind), row.due_on.clone()];
-        head.into_iter().chain(sums.iter().map(|(_, sum)| money(sum(row)))).collect()
-    });
-    print::render_table(&columns, rows)
+    let has = |sum: fn(&InstalmentView) -> MinorUnits| loan.instalments.iter().any(|row| sum(row).0 != 0);
+    Table::of(&loan.instalments)
+        .number(text!("cli-common-n"), |row| row.n)
+        .text(text!("cli-common-kind"), |row| i18n::display_name(&row.kind))
+        .text(text!("cli-common-due"), |row| &row.due_on)
+        .number(text!("cli-common-principal"), |row| money(row.due.principal))
+        .number(text!("cli-common-interest"), |row| money(row.due.interest))
+        .number(text!("cli-common-fees"), |row| money(row.due.fees))
+        .number(text!("cli-common-penalties"), |row| money(row.due.penalties))
+        .number(text!("cli-loan-subsidised"), |row| money(row.subsidised))
+        .only_if(has(|row| row.subsidised))
+        .number(text!("cli-loan-waived"), |row| money(row.waived.total()))
+        .only_if(has(|row| row.waived.total()))
+        .number(text!("cli-common-written-off"), |row| money(row.written_off.total()))
+        .only_if(has(|row| row.written_off.total()))
+        .number(text!("cli-loan-paid-on-loan"), |row| money(row.paid.total()))
+        .number(text!("cli-loan-paid-early"), |row| money(row.paid_early.total()))
+        .number(text!("cli-loan-paid-late"), |row| money(row.paid_late.total()))
+        .number(text!("cli-common-outstanding"), |row| money(row.outstanding.total()))
+        .render()
 }
-
-/// Extracts one amount from an instalment.
-type InstalmentAmount = fn(&InstalmentView) -> MinorUnits;

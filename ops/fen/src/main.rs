@@ -64,7 +64,6 @@ mod backup;
 mod batch;
 mod bench;
 mod books;
-mod calendar;
 mod cluster;
 mod collections;
 mod confirm;

@@ -2,7 +2,7 @@
 //! definitions.
 
 use crate::Cli;
-use crate::exit::{Exit, Failure, print_stdout};
+use crate::exit::{Exit, Failure, print_text};
 use clap::{Args, CommandFactory as _};
 use clap_complete::Shell;
 use std::path::PathBuf;
@@ -35,8 +35,7 @@ pub(crate) struct ManualArguments {
 pub(crate) fn print_shell_completions(arguments: &CompletionsArguments) -> Result<Exit, Failure> {
     let mut script = Vec::new();
     clap_complete::generate(arguments.shell, &mut Cli::command(), "fen", &mut script);
-    print_stdout(&String::from_utf8_lossy(&script))?;
-    Ok(Exit::Success)
+    print_text(&String::from_utf8_lossy(&script))
 }
 
 /// Runs `fen manual`.

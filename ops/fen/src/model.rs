@@ -7,10 +7,10 @@ mod features;
 mod score;
 
 pub(crate) use features::ErrorJson;
-pub(crate) use score::{ReasonJson, serialize_json_line};
+pub(crate) use score::ReasonJson;
 
 use crate::exit::{Exit, Failure, print_stdout};
-use crate::print::{self, Column, count};
+use crate::print::{Table, count};
 use clap::{Args, Subcommand};
 use fen_credit::{Feature, FeatureKind, FileError, Model, open_model, store_model};
 use serde_json::json;
@@ -123,18 +123,16 @@ fn format_model_summary(model: &Model, saved_path: Option<&Path>) -> String {
         count(u64::try_from(features.len()).unwrap_or(u64::MAX)),
         model.hash()
     );
-    let columns = [Column::Text("feature"), Column::Text("values"), Column::Text("if missing")];
-    let rows = features.iter().take(LISTED_FEATURES_MAX).map(|feature| {
-        let values = match (&feature.kind, feature.training_range) {
+    out += &Table::of(features.iter().take(LISTED_FEATURES_MAX))
+        .text("feature", |feature| &feature.name)
+        .text("values", |feature| match (&feature.kind, feature.training_range) {
             (FeatureKind::OneOf(values), _) => abbreviate_list(values),
             (FeatureKind::CategoryCode, _) => "category code".to_owned(),
             (FeatureKind::Number, Some((low, high))) => format!("{low} to {high} in training"),
             (FeatureKind::Number, None) => "number".to_owned(),
-        };
-        let missing = if feature.may_be_missing { "scored" } else { "rejected" };
-        vec![feature.name.clone(), values, missing.to_owned()]
-    });
-    out += &print::render_table(&columns, rows);
+        })
+        .text("if missing", |feature| if feature.may_be_missing { "scored" } else { "rejected" })
+        .render();
     if features.len() > LISTED_FEATURES_MAX {
         let more = features.len() - LISTED_FEATURES_MAX;
         writeln!(out, "  and {more} more; --json lists them all").expect("writing to a string cannot fail");

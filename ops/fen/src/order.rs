@@ -8,16 +8,41 @@
 use crate::books::LedgerArguments;
 use crate::exit::{Exit, Failure, print_stdout};
 use crate::i18n;
+use crate::ids::parse_id_or_iban;
 use crate::print;
+use clap::Args;
 use fen_book::agreement::command::AgreementAction;
 use fen_book::home::{Home, home};
 use fen_book::{Account, AccountId};
 use fen_connection::Connection;
 use fen_workflows::formatting;
+pub(crate) use fen_workflows::formatting::format_money;
 pub(crate) use fen_workflows::order::{CommandOutcome, new_id};
 use fen_workflows::order::{candidate_numbers_in_slot, short_number_from_id};
-use serde::Serialize;
 use serde_json::json;
+
+// An account and its ledger. A doc comment would replace the summary of each command that uses it.
+#[derive(Args, Debug)]
+pub(crate) struct AccountArguments {
+    /// The account.
+    #[arg(value_name = "ACCOUNT", value_parser = parse_id_or_iban)]
+    pub(crate) account: u128,
+    #[command(flatten)]
+    pub(crate) books: LedgerArguments,
+}
+
+/// Returns the outcome of a successful write that takes no id.
+pub(crate) fn accept(sent: Result<CommandOutcome, impl Into<Failure>>) -> Result<CommandOutcome, Failure> {
+    require_success(require_response(sent, None)?)
+}
+
+/// Returns the outcome of a successful write whose idempotency key is `--id`.
+pub(crate) fn accept_with_id(
+    sent: Result<CommandOutcome, impl Into<Failure>>,
+    id: u128,
+) -> Result<CommandOutcome, Failure> {
+    require_success(require_response_for_id(sent, id)?)
+}
 
 /// Changes an account's agreements on the business date. Returns a failure if the command was rejected.
 pub(crate) fn submit_account_action(
@@ -25,8 +50,7 @@ pub(crate) fn submit_account_action(
     account: u128,
     action: AgreementAction,
 ) -> Result<CommandOutcome, Failure> {
-    let sent = fen_workflows::order::change_agreement(connection, account, None, action);
-    require_success(require_response(sent, None)?)
+    accept(fen_workflows::order::change_agreement(connection, account, None, action))
 }
 
 /// Returns the response to a write. A failure that leaves the outcome unknown says so, and names the arguments
@@ -60,12 +84,6 @@ pub(crate) fn require_success(outcome: CommandOutcome) -> Result<CommandOutcome,
         Some(help) => failure.with_help(help),
         None => failure,
     })
-}
-
-/// Serializes a value as one line of JSON.
-pub(crate) fn to_json_line(value: &impl Serialize) -> Result<String, Failure> {
-    let text = serde_json::to_string(value);
-    text.map(|text| text + "\n").map_err(|error| Failure::unreachable(error.to_string()))
 }
 
 /// Prints an outcome: the message, or the ids and result as JSON.
@@ -128,6 +146,16 @@ pub(crate) fn next_step(purpose: &str, command: &str, books: &LedgerArguments) -
     translate!("cli-common-next-step", purpose, command, books = books.to_shell_arguments())
 }
 
+/// Formats the command that shows what was written.
+pub(crate) fn view_hint(command: &str, books: &LedgerArguments) -> String {
+    next_step(text!("cli-common-to-view-it"), command, books)
+}
+
+/// Formats the command that reverses a payment or a loan event.
+pub(crate) fn reverse_hint(id: u128, books: &LedgerArguments) -> String {
+    next_step(text!("cli-common-to-reverse-it"), &format!("reverse {}", print::format_id(id)), books)
+}
+
 /// Looks up an account that must exist.
 pub(crate) fn require_account(connection: &dyn Connection, id: u128) -> Result<Account, Failure> {
     connection.account(AccountId::new(id))?.ok_or_else(|| {
@@ -153,11 +181,6 @@ pub(crate) fn parse_amount(text: &str, ledger: u32) -> Result<u128, Failure> {
         Failure::usage(translate!("cli-common-invalid-amount-in", text, currency = print::currency(ledger)))
             .with_help(translate!("cli-common-use-format-digits-and-decimal-point-without", example))
     })
-}
-
-/// Formats an amount with its currency, such as `1,234.50 CNY`.
-pub(crate) fn format_money(ledger: u32, minor: u128) -> String {
-    format!("{} {}", print::unsigned_money(ledger, minor), print::currency(ledger))
 }
 
 /// Generates an unused short id for an account. `find_unused` chooses among several candidates.

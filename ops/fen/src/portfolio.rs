@@ -7,7 +7,7 @@ use crate::books::LedgerArguments;
 use crate::exit::{Exit, Failure, print_stdout};
 use crate::i18n;
 use crate::ids::parse_id_or_iban;
-use crate::print::{self, Column, count};
+use crate::print::{self, Table, count};
 use clap::Args;
 use fen_book::loan::classes::Class;
 use fen_book::loan::money::Money;
@@ -84,7 +84,7 @@ fn has_loans_or_approvals(product: &ProductPortfolio) -> bool {
 }
 
 /// Formats a share as a percentage.
-fn format_money_percentage(part: Money, total: Money) -> String {
+fn format_share(part: Money, total: Money) -> String {
     formatting::format_percentage(part.get(), total.get())
 }
 
@@ -109,13 +109,13 @@ fn format_product_portfolio(product: &ProductPortfolio) -> String {
         (text!("cli-portfolio-non-performing"), money(product.non_performing())),
         (
             text!("cli-portfolio-non-performing-ratio"),
-            format_money_percentage(product.non_performing(), product.open.principal),
+            format_share(product.non_performing(), product.open.principal),
         ),
         (text!("cli-portfolio-non-accrual"), money(product.non_accrual.principal)),
         (text!("cli-portfolio-provisions"), money(product.open.provision)),
         (
             text!("cli-portfolio-first-time-borrowers-share"),
-            format_money_percentage(product.first_time_drawn, product.drawn),
+            format_share(product.first_time_drawn, product.drawn),
         ),
         (text!("cli-common-principal-written-off"), money(product.given_up.principal)),
         (text!("cli-portfolio-recovered"), money(product.recovered)),
@@ -123,24 +123,17 @@ fn format_product_portfolio(product: &ProductPortfolio) -> String {
         (text!("cli-portfolio-subsidies-billed"), money(product.subsidy_billed)),
         (text!("cli-portfolio-compensation-billed"), money(product.compensation_billed)),
     ];
-    let columns = [Column::Text(""), Column::Number("")];
-    out += &print::render_table(
-        &columns,
-        summary_rows.into_iter().map(|(name, value)| vec![name.to_owned(), value]),
-    );
+    out += &print::labelled_numbers(summary_rows);
     let slices = |head, names: Vec<String>, slices: &[LoanGroupTotals]| {
-        let columns = [
-            Column::Text(head),
-            Column::Number(text!("cli-portfolio-loans")),
-            Column::Number(text!("cli-common-principal")),
-            Column::Number(text!("cli-portfolio-share")),
-            Column::Number(text!("cli-portfolio-provisions")),
-        ];
-        let rows = names.into_iter().zip(slices).map(|(name, slice)| {
-            let share = format_money_percentage(slice.principal, product.open.principal);
-            vec![name, count(slice.loans), money(slice.principal), share, money(slice.provision)]
-        });
-        String::from("\n") + &print::render_table(&columns, rows)
+        let table = Table::of(names.iter().zip(slices))
+            .text(head, |(name, _)| name)
+            .number(text!("cli-portfolio-loans"), |(_, slice)| count(slice.loans))
+            .number(text!("cli-common-principal"), |(_, slice)| money(slice.principal))
+            .number(text!("cli-portfolio-share"), |(_, slice)| {
+                format_share(slice.principal, product.open.principal)
+            })
+            .number(text!("cli-portfolio-provisions"), |(_, slice)| money(slice.provision));
+        String::from("\n") + &table.render()
     };
     let classes = Class::ALL.iter().map(|class| i18n::display_name(class.name())).collect();
     out += &slices(text!("cli-portfolio-class"), classes, &product.classes);
@@ -159,39 +152,29 @@ fn format_vintage_table(product: &ProductPortfolio, money: impl Fn(Money) -> Str
     if product.vintages.is_empty() {
         return String::new();
     }
-    let columns = [
-        Column::Text(text!("cli-portfolio-vintage")),
-        Column::Number(text!("cli-portfolio-loans")),
-        Column::Number(text!("cli-common-drawn")),
-        Column::Number(text!("cli-common-outstanding")),
-        Column::Number(text!("cli-portfolio-30-days")),
-        Column::Number(text!("cli-portfolio-of-drawn")),
-        Column::Number(text!("cli-portfolio-90-days")),
-        Column::Number(text!("cli-portfolio-of-drawn")),
-        Column::Number(text!("cli-common-written-off")),
-    ];
-    let rows = product.vintages.iter().map(|((year, month), vintage)| {
-        vec![
-            format!("{year}-{month:02}"),
-            count(vintage.loans),
-            money(vintage.drawn),
-            money(vintage.principal),
-            money(vintage.principal_past_due_30),
-            format_money_percentage(vintage.principal_past_due_30, vintage.drawn),
-            money(vintage.principal_past_due_90),
-            format_money_percentage(vintage.principal_past_due_90, vintage.drawn),
-            money(vintage.written_off),
-        ]
-    });
-    String::from("\n") + &print::render_table(&columns, rows)
+    let table = Table::of(&product.vintages)
+        .text(text!("cli-portfolio-vintage"), |((year, month), _)| format!("{year}-{month:02}"))
+        .number(text!("cli-portfolio-loans"), |(_, row)| count(row.loans))
+        .number(text!("cli-common-drawn"), |(_, row)| money(row.drawn))
+        .number(text!("cli-common-outstanding"), |(_, row)| money(row.principal))
+        .number(text!("cli-portfolio-30-days"), |(_, row)| money(row.principal_past_due_30))
+        .number(text!("cli-portfolio-of-drawn"), |(_, row)| {
+            format_share(row.principal_past_due_30, row.drawn)
+        })
+        .number(text!("cli-portfolio-90-days"), |(_, row)| money(row.principal_past_due_90))
+        .number(text!("cli-portfolio-of-drawn"), |(_, row)| {
+            format_share(row.principal_past_due_90, row.drawn)
+        })
+        .number(text!("cli-common-written-off"), |(_, row)| money(row.written_off));
+    String::from("\n") + &table.render()
 }
 
 fn format_funder_table(product: &ProductPortfolio, money: impl Fn(Money) -> String) -> String {
     if product.funders.is_empty() {
         return String::new();
     }
-    let columns =
-        [Column::Number(text!("cli-portfolio-funder")), Column::Number(text!("cli-portfolio-at-stake-owed"))];
-    let rows = product.funders.iter().map(|(id, stake)| vec![id.to_string(), money(*stake)]);
-    String::from("\n") + &print::render_table(&columns, rows)
+    let table = Table::of(&product.funders)
+        .number(text!("cli-portfolio-funder"), |(id, _)| id)
+        .number(text!("cli-portfolio-at-stake-owed"), |(_, stake)| money(*stake));
+    String::from("\n") + &table.render()
 }

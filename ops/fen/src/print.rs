@@ -2,42 +2,78 @@
 //! separators.
 
 use crate::i18n;
-use comfy_table::{Cell, CellAlignment, ContentArrangement, Table, presets};
+use comfy_table::{Cell, CellAlignment, ContentArrangement, presets};
 use fen_book::AccountId;
 pub(crate) use fen_terms::shown::{count, currency, decimal, money, plural, unsigned_money};
-pub(crate) use fen_workflows::formatting::{format_balance, format_id};
+pub(crate) use fen_workflows::formatting::{format_balance, format_id, format_total};
+use fen_workflows::loan::LoanComponent;
+use std::fmt::Display;
 
-/// A column of a table.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(crate) enum Column {
-    /// A left-aligned text column.
-    Text(&'static str),
-    /// A right-aligned numeric column.
-    Number(&'static str),
+/// A table with one row for each item, built column by column. The header is omitted if all column names are empty.
+pub(crate) struct Table<T> {
+    items: Vec<T>,
+    columns: Vec<Column>,
 }
 
-impl Column {
-    fn name(self) -> &'static str {
-        match self {
-            Self::Text(name) | Self::Number(name) => name,
-        }
+struct Column {
+    name: String,
+    alignment: CellAlignment,
+    cells: Vec<String>,
+}
+
+impl<T: Copy> Table<T> {
+    /// Creates a table without columns. The items are usually references.
+    pub(crate) fn of(items: impl IntoIterator<Item = T>) -> Self {
+        Self { items: items.into_iter().collect(), columns: Vec::new() }
+    }
+
+    /// Adds a left-aligned column.
+    pub(crate) fn text<V: Display>(self, name: &str, cell: impl FnMut(T) -> V) -> Self {
+        self.column(name, CellAlignment::Left, cell)
+    }
+
+    /// Adds a right-aligned column.
+    pub(crate) fn number<V: Display>(self, name: &str, cell: impl FnMut(T) -> V) -> Self {
+        self.column(name, CellAlignment::Right, cell)
+    }
+
+    fn column<V: Display>(
+        mut self,
+        name: &str,
+        alignment: CellAlignment,
+        mut cell: impl FnMut(T) -> V,
+    ) -> Self {
+        let cells = self.items.iter().map(|item| cell(*item).to_string()).collect();
+        self.columns.push(Column { name: name.to_owned(), alignment, cells });
+        self
+    }
+
+    /// Keeps the column that was added last only if a condition holds.
+    pub(crate) fn only_if(mut self, is_shown: bool) -> Self {
+        self.columns.pop_if(|_| !is_shown);
+        self
+    }
+
+    /// Renders the table, indented by two spaces.
+    pub(crate) fn render(&self) -> String {
+        render_columns(&self.columns, self.items.len())
+    }
+
+    /// Renders the table, or returns `empty` if it has no rows.
+    pub(crate) fn render_or(&self, empty: &str) -> String {
+        if self.items.is_empty() { empty.to_owned() } else { self.render() }
     }
 }
 
-/// Renders a table indented by two spaces. The header is omitted if all column names are empty.
-pub(crate) fn render_table(columns: &[Column], rows: impl IntoIterator<Item = Vec<String>>) -> String {
-    render_rows(columns, &mut rows.into_iter())
-}
-
-/// Compiled once for all tables.
-fn render_rows(columns: &[Column], rows: &mut dyn Iterator<Item = Vec<String>>) -> String {
-    let mut table = Table::new();
+fn render_columns(columns: &[Column], row_count: usize) -> String {
+    let cell = |column: &Column, text: &str| Cell::new(text).set_alignment(column.alignment);
+    let mut table = comfy_table::Table::new();
     table.load_preset(presets::NOTHING).set_content_arrangement(ContentArrangement::Disabled);
-    if columns.iter().any(|column| !column.name().is_empty()) {
-        table.set_header(columns.iter().map(|column| header_cell(*column)));
+    if columns.iter().any(|column| !column.name.is_empty()) {
+        table.set_header(columns.iter().map(|column| cell(column, &column.name)));
     }
-    for row in rows {
-        table.add_row(row.into_iter().zip(columns).map(|(text, column)| aligned_cell(text, *column)));
+    for row in 0..row_count {
+        table.add_row(columns.iter().map(|column| cell(column, &column.cells[row])));
     }
     let mut out = String::new();
     for line in table.lines() {
@@ -51,14 +87,42 @@ fn render_rows(columns: &[Column], rows: &mut dyn Iterator<Item = Vec<String>>) 
     out
 }
 
-fn header_cell(column: Column) -> Cell {
-    aligned_cell(column.name().to_owned(), column)
+/// Renders labels with right-aligned values. A value of `None` omits its label.
+pub(crate) fn labelled_numbers(
+    rows: impl IntoIterator<Item = (impl Display, impl Into<Option<String>>)>,
+) -> String {
+    labelled_values(rows, CellAlignment::Right)
 }
 
-fn aligned_cell(text: String, column: Column) -> Cell {
-    match column {
-        Column::Text(_) => Cell::new(text),
-        Column::Number(_) => Cell::new(text).set_alignment(CellAlignment::Right),
+/// Like [`labelled_numbers`], with left-aligned values.
+pub(crate) fn labelled_texts(
+    rows: impl IntoIterator<Item = (impl Display, impl Into<Option<String>>)>,
+) -> String {
+    labelled_values(rows, CellAlignment::Left)
+}
+
+fn labelled_values(
+    rows: impl IntoIterator<Item = (impl Display, impl Into<Option<String>>)>,
+    alignment: CellAlignment,
+) -> String {
+    let rows: Vec<_> = rows.into_iter().filter_map(|(label, value)| Some((label, value.into()?))).collect();
+    Table::of(&rows).text("", |(label, _)| label).column("", alignment, |(_, value)| value).render()
+}
+
+/// Formats an id that a response has in decimal.
+pub(crate) fn display_id(id: &str) -> String {
+    id.parse().map_or_else(|_| id.to_owned(), format_id)
+}
+
+/// Returns the name of a part of what is paid on a loan.
+pub(crate) fn loan_component_name(component: LoanComponent) -> &'static str {
+    match component {
+        LoanComponent::Principal => text!("cli-common-principal"),
+        LoanComponent::Interest => text!("cli-common-interest"),
+        LoanComponent::Fees => text!("cli-common-fees"),
+        LoanComponent::Penalties => text!("cli-common-penalties"),
+        LoanComponent::Overpayment => text!("cli-common-overpayment"),
+        LoanComponent::Recovery => text!("cli-statement-recovery"),
     }
 }
 
@@ -93,9 +157,8 @@ mod tests {
     #[test]
     fn numbers_are_right_aligned() {
         let rows = [["cash", "1.00"], ["customers", "-12,345.60"]];
-        let rows = rows.map(|row| row.map(str::to_owned).to_vec());
         assert_eq!(
-            render_table(&[Column::Text("account"), Column::Number("balance")], rows),
+            Table::of(rows).text("account", |row| row[0]).number("balance", |row| row[1]).render(),
             "  account       balance\n  cash             1.00\n  customers  -12,345.60\n"
         );
     }

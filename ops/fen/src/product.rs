@@ -6,7 +6,7 @@
 mod show;
 
 use crate::exec::ExecLedgerArguments;
-use crate::exit::{Exit, Failure, print_stdout};
+use crate::exit::{Exit, Failure, print_json, print_stdout};
 use crate::i18n;
 use clap::{Args, Subcommand};
 use fen_book::loan::product_status::ProductStatus;
@@ -67,7 +67,7 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
                 if !warnings.is_empty() {
                     output["warnings"] = json!(warnings);
                 }
-                print_stdout(&(output.to_string() + "\n"))?;
+                print_json(&output)?;
             }
             Ok(status) => {
                 print_stdout(

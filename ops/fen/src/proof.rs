@@ -21,7 +21,7 @@ mod stored;
 pub(crate) use shards::check_shard_digests;
 pub(crate) use stored::check_stored_digests;
 
-use crate::exit::{Exit, Failure};
+use crate::exit::{Exit, Failure, file_failure};
 use clap::{Args, Subcommand};
 use std::path::{Path, PathBuf};
 
@@ -80,8 +80,7 @@ fn read(path: &Path) -> Result<String, Failure> {
 fn write(out: Option<&PathBuf>, text: &str) -> Result<(), Failure> {
     match out {
         None => crate::exit::print_stdout(text),
-        Some(path) => std::fs::write(path, text)
-            .map_err(|error| Failure::unreachable(format!("{}: {error}", path.display()))),
+        Some(path) => std::fs::write(path, text).map_err(file_failure(path)),
     }
 }
 

@@ -3,14 +3,14 @@
 
 use crate::argument_error::ArgumentError;
 use crate::books::LedgerArguments;
-use crate::exit::{Exit, Failure, print_stdout};
+use crate::exit::{Exit, Failure, print_json, print_text};
 use crate::i18n;
 use crate::ids::{parse_day, parse_id_or_iban};
 use crate::order::{
-    format_money, new_id, new_short_id_in_account_slot, next_step, parse_amount, print_outcome,
-    require_account, require_response_for_id, submit_account_action,
+    AccountArguments, format_money, new_id, new_short_id_in_account_slot, parse_amount, print_outcome,
+    require_account, require_response_for_id, submit_account_action, view_hint,
 };
-use crate::print::{self, Column};
+use crate::print::{self, Table, display_id};
 use clap::{Args, Subcommand};
 use fen_book::agreement::command::AgreementAction;
 use fen_book::receivables::order::{
@@ -22,6 +22,7 @@ use fen_json::receivables::ReceivableResponse;
 use fen_json::responses::MinorUnits;
 use fen_terms::{Day, Percent};
 use fen_workflows::input;
+use fen_workflows::receivable::discounted_price;
 use serde_json::json;
 
 /// Receivables: confirm what a buyer owes a supplier, transfer it, sell it, track it.
@@ -64,13 +65,7 @@ enum ReceivableCommand {
     /// List the receivables that an account owes, holds or has held.
     #[command(after_help = "Example:
   fen receivable list 4001 --data ./books")]
-    List {
-        /// The account.
-        #[arg(value_name = "ACCOUNT", value_parser = parse_id_or_iban)]
-        account: u128,
-        #[command(flatten)]
-        books: LedgerArguments,
-    },
+    List(AccountArguments),
 }
 
 /// Confirm a receivable: what a buyer owes a supplier, and by which day.
@@ -160,7 +155,7 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
         ReceivableCommand::Show { receivable, books } => {
             show_receivable(*receivable, books.open()?.as_ref(), json)
         }
-        ReceivableCommand::List { account, books } => {
+        ReceivableCommand::List(AccountArguments { account, books }) => {
             list_receivables(*account, books.open()?.as_ref(), json)
         }
     }
@@ -197,7 +192,7 @@ fn confirm_receivable(options: &ConfirmReceivableArguments, json: bool) -> Resul
         amount = format_money(ledger, amount),
         supplier = print::format_id(*supplier),
         due,
-        next_step = next_step(text!("cli-common-to-view-it"), &format!("receivable show {name}"), books)
+        next_step = view_hint(&format!("receivable show {name}"), books)
     );
     print_outcome(&outcome, &[("id", id)], &message, json)
 }
@@ -261,9 +256,7 @@ fn sell_receivable(options: &SellReceivableArgs, json: bool) -> Result<Exit, Fai
     let amount = parse_amount(&part.amount, ledger)?;
     let price = match (&options.price, options.rate) {
         (Some(price), _) => crate::order::parse_amount(price, ledger)?,
-        (None, Some(rate)) => {
-            discounted_amount(amount, rate, days_until_due(connection.as_ref(), &document)?)?
-        }
+        (None, Some(rate)) => price_at_discount(connection.as_ref(), &document, amount, rate)?,
         (None, None) => amount,
     };
     let id = part.id.unwrap_or_else(new_id);
@@ -282,42 +275,28 @@ fn sell_receivable(options: &SellReceivableArgs, json: bool) -> Result<Exit, Fai
     print_outcome(&outcome, &[("id", id), ("price", price)], &message, json)
 }
 
-/// Returns the number of days from the business date to a receivable's due date.
-fn days_until_due(connection: &dyn Connection, document: &ReceivableResponse) -> Result<u128, Failure> {
+/// Returns the price of a part of a receivable, discounted from the business date to its due date.
+fn price_at_discount(
+    connection: &dyn Connection,
+    document: &ReceivableResponse,
+    amount: u128,
+    rate: Percent,
+) -> Result<u128, Failure> {
     let today = connection.day_end_status()?.business_date;
     let today = today.and_then(|date| Day::from_number(date.get())).ok_or_else(|| {
         Failure::rejected(text!("cli-receivable-ledger-has-no-business-date-yet"))
             .with_help(text!("cli-receivable-specify-price-or-close-day"))
     })?;
-    let due = Day::parse(&document.due_on).unwrap_or(today);
-    Ok(u128::try_from(today.days_until(due)).unwrap_or(0))
-}
-
-/// Returns an amount less its discount for the given number of days. The discount is rounded half up to the
-/// minor unit.
-fn discounted_amount(amount: u128, rate: Percent, days: u128) -> Result<u128, Failure> {
-    let denominator = u128::from(rate.denominator()) * 100 * 360;
-    let discount = amount
-        .checked_mul(u128::from(rate.numerator()))
-        .and_then(|numerator| numerator.checked_mul(days))
-        .and_then(|numerator| numerator.checked_add(denominator / 2))
-        .map(|numerator| numerator / denominator);
-    discount.and_then(|discount| amount.checked_sub(discount)).filter(|price| *price > 0).ok_or_else(|| {
+    discounted_price(amount, rate, today, Day::parse(&document.due_on).unwrap_or(today)).ok_or_else(|| {
         Failure::rejected(text!("cli-receivable-discount-leaves-nothing-to-pay"))
             .with_help(text!("cli-receivable-specify-lower-rate"))
     })
 }
 
-/// Formats an id from a response for display.
-fn display_id(id: &str) -> String {
-    id.parse().map_or_else(|_| id.to_owned(), print::format_id)
-}
-
 fn show_receivable(receivable: u128, connection: &dyn Connection, json: bool) -> Result<Exit, Failure> {
     let document = require_receivable(connection, receivable)?;
     if json {
-        print_stdout(&format!("{}\n", json!(document)))?;
-        return Ok(Exit::Success);
+        return print_json(&json!(document));
     }
     let ledger = document.ledger;
     let money = |minor: MinorUnits<u128>| print::unsigned_money(ledger, minor.0);
@@ -334,52 +313,30 @@ fn show_receivable(receivable: u128, connection: &dyn Connection, json: bool) ->
         penalty,
         document = describe_status(&document)
     ) + "\n";
-    let holdings = document.holdings.iter().map(|holding| {
-        let recourse: Vec<String> = holding.recourse_to.iter().map(|id| display_id(id)).collect();
-        vec![
-            display_id(&holding.account_id),
-            money(holding.amount),
-            recourse.join(", "),
-            (if holding.under_way { text!("cli-receivable-payment-in-flight") } else { "" }).to_owned(),
-        ]
-    });
-    let held = if document.holdings.is_empty() {
-        String::new()
-    } else {
-        let columns = [
-            Column::Text(text!("cli-receivable-holder")),
-            Column::Number(text!("cli-common-amount")),
-            Column::Text(text!("cli-receivable-recourse-to")),
-            Column::Text(""),
-        ];
-        print::render_table(&columns, holdings) + "\n"
+    let holdings = Table::of(&document.holdings)
+        .text(text!("cli-receivable-holder"), |holding| display_id(&holding.account_id))
+        .number(text!("cli-common-amount"), |holding| money(holding.amount))
+        .text(text!("cli-receivable-recourse-to"), |holding| {
+            holding.recourse_to.iter().map(|id| display_id(id)).collect::<Vec<_>>().join(", ")
+        })
+        .text("", |holding| if holding.under_way { text!("cli-receivable-payment-in-flight") } else { "" });
+    let held = if document.holdings.is_empty() { String::new() } else { holdings.render() + "\n" };
+    let unless_done = |status: &str| match status {
+        "done" => String::new(),
+        _ => text!("cli-common-list-separator").to_owned() + &i18n::display_name(status),
     };
-    let assignments = document.handovers.iter().map(|assignment| {
-        let status = assignment.status.replace('_', " ");
-        let status = if status == "done" {
-            String::new()
-        } else {
-            format!("{}{}", text!("cli-common-list-separator"), i18n::translate_name(&status))
-        };
-        vec![
-            assignment.on.clone(),
-            i18n::translate_name(&assignment.how).to_owned() + &status,
-            display_id(&assignment.from_account_id),
-            display_id(&assignment.to_account_id),
-            money(assignment.amount),
-            if assignment.price.0 == 0 { String::new() } else { money(assignment.price) },
-        ]
-    });
-    let columns = [
-        Column::Text(text!("cli-common-on")),
-        Column::Text(text!("cli-receivable-how")),
-        Column::Text(text!("cli-common-from")),
-        Column::Text(text!("cli-common-to")),
-        Column::Number(text!("cli-common-amount")),
-        Column::Number(text!("cli-receivable-paid")),
-    ];
-    print_stdout(&(headline + &held + &print::render_table(&columns, assignments)))?;
-    Ok(Exit::Success)
+    let assignments = Table::of(&document.handovers)
+        .text(text!("cli-common-on"), |row| &row.on)
+        .text(text!("cli-receivable-how"), |row| {
+            i18n::translate_name(&row.how).to_owned() + &unless_done(&row.status)
+        })
+        .text(text!("cli-common-from"), |row| display_id(&row.from_account_id))
+        .text(text!("cli-common-to"), |row| display_id(&row.to_account_id))
+        .number(text!("cli-common-amount"), |row| money(row.amount))
+        .number(text!("cli-receivable-paid"), |row| {
+            if row.price.0 == 0 { String::new() } else { money(row.price) }
+        });
+    print_text(&(headline + &held + &assignments.render()))
 }
 
 /// Describes a receivable's payment status.
@@ -403,56 +360,28 @@ fn list_receivables(account: u128, connection: &dyn Connection, json: bool) -> R
     crate::order::require_account(connection, account)?;
     let documents = connection.run_report(report_query::AccountReceivables(AccountId::new(account)))?;
     if json {
-        print_stdout(&format!("{}\n", json!(documents)))?;
-        return Ok(Exit::Success);
-    }
-    if documents.is_empty() {
-        print_stdout(&translate_line!(
-            "cli-receivable-account-neither-owes-nor-holds-any-receivable",
-            account = print::format_id(account)
-        ))?;
-        return Ok(Exit::Success);
+        return print_json(&json!(documents));
     }
     let account_id = account.to_string();
-    let rows = documents.iter().flatten().map(|documents| {
-        let held = documents.holdings.iter().filter(|holding| holding.account_id == account_id);
-        let held: u128 = held.map(|holding| holding.amount.0).sum();
-        let owes = if documents.debtor_account_id == account_id { documents.outstanding.0 } else { 0 };
-        let sum = |minor: u128| {
-            if minor == 0 { String::new() } else { print::unsigned_money(documents.ledger, minor) }
-        };
-        vec![
-            display_id(&documents.id),
-            display_id(&documents.debtor_account_id),
-            documents.due_on.clone(),
-            sum(owes),
-            sum(held),
-            describe_status(documents),
-        ]
-    });
-    let columns = [
-        Column::Text(text!("cli-receivable-receivable")),
-        Column::Text(text!("cli-receivable-debtor")),
-        Column::Text(text!("cli-receivable-due-on")),
-        Column::Number(text!("cli-receivable-owes")),
-        Column::Number(text!("cli-receivable-holds")),
-        Column::Text(""),
-    ];
-    print_stdout(&print::render_table(&columns, rows))?;
-    Ok(Exit::Success)
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn discount_accrues_until_the_due_date() {
-        let rate = |text| Percent::parse(text).unwrap();
-        // 400,000.00 at 3.6 % for 90 of 360 days: 3,600.00.
-        assert_eq!(discounted_amount(40_000_000, rate("3.6"), 90).ok(), Some(39_640_000));
-        assert_eq!(discounted_amount(40_000_000, rate("3.6"), 0).ok(), Some(40_000_000));
-        assert_eq!(discounted_amount(1, rate("3.6"), 90).ok(), Some(1));
-        assert!(discounted_amount(100, rate("100"), 360).is_err());
-    }
+    let unless_zero =
+        |ledger, minor| if minor == 0 { String::new() } else { print::unsigned_money(ledger, minor) };
+    let table = Table::of(documents.iter().flatten())
+        .text(text!("cli-receivable-receivable"), |row| display_id(&row.id))
+        .text(text!("cli-receivable-debtor"), |row| display_id(&row.debtor_account_id))
+        .text(text!("cli-receivable-due-on"), |row| &row.due_on)
+        .number(text!("cli-receivable-owes"), |row| {
+            unless_zero(row.ledger, if row.debtor_account_id == account_id { row.outstanding.0 } else { 0 })
+        })
+        .number(text!("cli-receivable-holds"), |row| {
+            let held = row.holdings.iter().filter(|holding| holding.account_id == account_id);
+            unless_zero(row.ledger, held.map(|holding| holding.amount.0).sum())
+        })
+        .text("", describe_status);
+    let account = print::format_id(account);
+    print_text(
+        &table.render_or(&translate_line!(
+            "cli-receivable-account-neither-owes-nor-holds-any-receivable",
+            account
+        )),
+    )
 }

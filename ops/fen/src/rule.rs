@@ -1,11 +1,11 @@
 //! `fen rule` and `fen hold`: spending rules that restrict an account's payments, and holds that block its
 //! funds.
 
-use crate::books::LedgerArguments;
-use crate::exit::{Exit, Failure, print_stdout};
+use crate::exit::{Exit, Failure, print_json, print_text};
 use crate::ids::{parse_day, parse_id_or_iban};
 use crate::order::{
-    format_money, next_step, parse_amount, print_outcome, require_account, submit_account_action,
+    AccountArguments, format_money, next_step, parse_amount, print_outcome, require_account,
+    submit_account_action, view_hint,
 };
 use crate::print;
 use clap::{Args, Subcommand};
@@ -45,16 +45,6 @@ enum RuleCommand {
     #[command(after_help = "Example:
   fen rule show 5001 --data ./books")]
     Show(AccountArguments),
-}
-
-/// An account in the ledger.
-#[derive(Args, Debug)]
-struct AccountArguments {
-    /// The account.
-    #[arg(value_name = "ACCOUNT", value_parser = parse_id_or_iban)]
-    account: u128,
-    #[command(flatten)]
-    books: LedgerArguments,
 }
 
 /// Set an account's spending rule. It replaces the present one, and counts spending from zero.
@@ -186,7 +176,7 @@ fn set_spending_rule(request: &SetSpendingRuleArguments, json: bool) -> Result<E
     }
     let outcome = submit_account_action(connection.as_ref(), *id, AgreementAction::SetRule(Box::new(rule)))?;
     let name = print::format_id(*id);
-    let next = next_step(text!("cli-common-to-view-it"), &format!("rule show {name}"), books);
+    let next = view_hint(&format!("rule show {name}"), books);
     let message = translate!("cli-rule-spending-rule-now-applies-to-account", account = name, next);
     print_outcome(&outcome, &[("account_id", *id)], &message, json)
 }
@@ -247,16 +237,14 @@ fn show_account_rules(id: u128, connection: &dyn Connection, json: bool) -> Resu
     let ledger = require_account(connection, id)?.ledger.get();
     let agreements = connection.run_report(report_query::Rules(vec![AccountId::new(id)]))?.pop().flatten();
     if json {
-        print_stdout(&format!("{}\n", json!(agreements)))?;
-        return Ok(Exit::Success);
+        return print_json(&json!(agreements));
     }
     let name = print::format_id(id);
     let Some(AgreementsResponse { rule, holds, .. }) = agreements else {
-        print_stdout(&translate_line!("cli-rule-account-has-no-spending-rule-and-no", account = name))?;
-        return Ok(Exit::Success);
+        return print_text(&translate_line!("cli-rule-account-has-no-spending-rule-and-no", account = name));
     };
     let money = |minor: u128| print::unsigned_money(ledger, minor);
-    let format_id = |id: &String| id.parse().map_or_else(|_| id.clone(), print::format_id);
+    let format_id = |id: &String| print::display_id(id);
     let join_list = |id_strings: Vec<String>| (!id_strings.is_empty()).then(|| id_strings.join(", "));
     let rows = rule.map(|rule| {
         let codes = rule.payee_codes.iter().map(ToString::to_string).collect();
@@ -274,23 +262,21 @@ fn show_account_rules(id: u128, connection: &dyn Connection, json: bool) -> Resu
             (text!("cli-rule-payments"), Some(rule.payments.to_string())),
         ]
     });
-    let rule = rows.into_iter().flatten().filter_map(|(name, value)| Some(vec![name.to_owned(), value?]));
+    let rule = rows.into_iter().flatten().map(|(name, value)| (name.to_owned(), value));
     let holds = holds.iter().map(|held| {
         let amount = held.held_minor_units().map_or_else(|| translate!("cli-rule-everything"), money);
         let awaiting = join_list(held.waits_for.iter().map(format_id).collect());
         let awaiting =
             awaiting.map(|names| translate!("cli-rule-awaiting-agreement-of", names)).unwrap_or_default();
-        vec![
+        (
             translate!("cli-rule-hold-reference", reference = format_id(&held.reference)),
-            amount + &awaiting,
-        ]
+            Some(amount + &awaiting),
+        )
     });
-    let columns = [print::Column::Text(""), print::Column::Text("")];
     let title = translate_line!(
         "cli-rule-account-account-in-currency",
         account = name,
         currency = print::currency(ledger)
     ) + "\n";
-    print_stdout(&(title + &print::render_table(&columns, rule.chain(holds))))?;
-    Ok(Exit::Success)
+    print_text(&(title + &print::labelled_texts(rule.chain(holds))))
 }

@@ -4,9 +4,9 @@
 //! `fen-terms` does the calculation; this module only handles input and output. The result is one line of
 //! JSON, or a table with `--table`.
 
-use crate::exit::{Exit, Failure, print_stdout};
+use crate::exit::{Exit, Failure, print_text};
 use crate::i18n;
-use crate::print::{self, Column};
+use crate::print::{self, Table};
 use clap::Args;
 use fen_json::terms::parse_loan_terms;
 use fen_json::{FieldError, parse};
@@ -56,12 +56,11 @@ pub(crate) fn run(arguments: &Arguments) -> Result<Exit, Failure> {
             .with_help(i18n::remedy_for_invalid_terms("loan", status.name(), status.help()))
     })?;
     let cost = annual_cost(&terms, &schedule);
-    print_stdout(&if arguments.table {
+    print_text(&if arguments.table {
         render_schedule_table(&schedule, currency, cost)
     } else {
         json_line(&schedule, currency, cost)
-    })?;
-    Ok(Exit::Success)
+    })
 }
 
 /// Reads the terms from standard input, up to the size limit.
@@ -126,20 +125,15 @@ fn write_rows(
 }
 
 fn render_schedule_table(schedule: &Schedule, currency: Currency, cost: Option<AnnualCost>) -> String {
-    let columns = [
-        Column::Number(text!("cli-common-n")),
-        Column::Text(text!("cli-common-due")),
-        Column::Number(text!("cli-common-principal")),
-        Column::Number(text!("cli-common-interest")),
-        Column::Number(text!("cli-common-fees")),
-        Column::Number(text!("cli-schedule-total")),
-        Column::Number(text!("cli-common-outstanding")),
-    ];
     let money = |money: Money| print::unsigned_money(currency.number(), money.get());
-    let rows = schedule.instalments.iter().map(|row| {
-        let amounts = [row.principal, row.interest, row.fees, row.total, row.outstanding];
-        [row.n.to_string(), row.due.to_string()].into_iter().chain(amounts.map(money)).collect()
-    });
+    let table = Table::of(&schedule.instalments)
+        .number(text!("cli-common-n"), |row| row.n)
+        .text(text!("cli-common-due"), |row| row.due)
+        .number(text!("cli-common-principal"), |row| money(row.principal))
+        .number(text!("cli-common-interest"), |row| money(row.interest))
+        .number(text!("cli-common-fees"), |row| money(row.fees))
+        .number(text!("cli-schedule-total"), |row| money(row.total))
+        .number(text!("cli-common-outstanding"), |row| money(row.outstanding));
     let cost = cost.map_or_else(String::new, |cost| translate!("cli-schedule-annualised-cost-cost", cost));
     let totals = translate_paragraph!(
         "cli-schedule-interest-total-payable",
@@ -148,5 +142,5 @@ fn render_schedule_table(schedule: &Schedule, currency: Currency, cost: Option<A
         total = money(schedule.total),
         cost
     );
-    print::render_table(&columns, rows) + &totals
+    table.render() + &totals
 }

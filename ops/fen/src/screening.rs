@@ -3,8 +3,8 @@
 use crate::books::LedgerArguments;
 use crate::customer;
 use crate::encoding::{describe_table_error, parse_encoding, with_encoding_remedy};
-use crate::exit::{Exit, Failure, print_stdout};
-use crate::print::{self, Column};
+use crate::exit::{Exit, Failure, print_result, print_stdout};
+use crate::print::Table;
 use clap::{Args, Subcommand};
 use fen_customers::DetailField;
 use fen_screening::{
@@ -102,28 +102,19 @@ impl SanctionsListArguments {
         screener: &Screener,
         hits: impl Iterator<Item = (String, &'a ListHit)>,
     ) -> String {
-        let columns = [
-            Column::Text(text!("cli-screening-screened")),
-            Column::Text(text!("cli-screening-result")),
-            Column::Number(text!("cli-screening-score")),
-            Column::Text(text!("cli-screening-listed-name")),
-            Column::Text(text!("cli-screening-entry")),
-            Column::Text(text!("cli-screening-list")),
-        ];
-        let row = |(party, hit): (String, &ListHit)| {
-            let file = self.files.iter().zip(screener.lists()).find(|(_, list)| list.hash == hit.list_hash);
-            let file = file.map(|(path, _)| path.display().to_string()).unwrap_or_default();
-            vec![
-                party,
-                outcome_text(hit.outcome).to_owned(),
-                hit.score.to_string(),
-                hit.name.clone(),
-                hit.entry_id.clone(),
-                file,
-            ]
-        };
-        let rows: Vec<Vec<String>> = hits.map(row).collect();
-        if rows.is_empty() { String::new() } else { print::render_table(&columns, rows) }
+        let hits: Vec<_> = hits.collect();
+        Table::of(&hits)
+            .text(text!("cli-screening-screened"), |(party, _)| party)
+            .text(text!("cli-screening-result"), |(_, hit)| outcome_text(hit.outcome))
+            .number(text!("cli-screening-score"), |(_, hit)| hit.score)
+            .text(text!("cli-screening-listed-name"), |(_, hit)| &hit.name)
+            .text(text!("cli-screening-entry"), |(_, hit)| &hit.entry_id)
+            .text(text!("cli-screening-list"), |(_, hit)| {
+                let file =
+                    self.files.iter().zip(screener.lists()).find(|(_, list)| list.hash == hit.list_hash);
+                file.map(|(path, _)| path.display().to_string()).unwrap_or_default()
+            })
+            .render_or("")
     }
 }
 
@@ -147,13 +138,10 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
 fn screen_name(name: &str, lists: &SanctionsListArguments, json: bool) -> Result<Exit, Failure> {
     let screener = lists.load()?;
     let result = screener.screen(name);
-    print_stdout(&if json {
-        json!({"outcome": result.outcome, "hits": result.hits, "lists": lists.to_json(&screener)}).to_string()
-            + "\n"
-    } else {
-        let table = lists.render_hits_table(&screener, result.hits.iter().map(|hit| (name.to_owned(), hit)));
-        translate_line!("cli-screening-outcome", outcome = outcome_text(result.outcome)) + &table
-    })?;
+    let output = json!({"outcome": result.outcome, "hits": result.hits, "lists": lists.to_json(&screener)});
+    let table = lists.render_hits_table(&screener, result.hits.iter().map(|hit| (name.to_owned(), hit)));
+    let text = translate_line!("cli-screening-outcome", outcome = outcome_text(result.outcome)) + &table;
+    print_result(json, &output, &text)?;
     Ok(if result.outcome == ScreeningOutcome::Clear { Exit::Success } else { Exit::Rejected })
 }
 
@@ -165,7 +153,7 @@ fn screen_customers(
     let screener = lists.load()?;
     let _ledger = books.open()?;
     let (mut names, mut customers) = (Vec::new(), 0_u64);
-    customer::customer_file_of_ledger(books)?.for_each_customer(&mut |customer, details| {
+    customer::open_customer_file(books)?.for_each_customer(&mut |customer, details| {
         let texts = [DetailField::Name, DetailField::OtherName].map(|field| details.get(field));
         let count = names.len();
         names.extend(

@@ -3,17 +3,18 @@
 //! Tested by `ops/fen/tests/search.rs`.
 
 use crate::books::LedgerArguments;
-use crate::exit::{Exit, Failure, print_stdout};
+use crate::exit::{Exit, Failure, print_stdout, print_text};
 use crate::ids;
-use crate::print::{self, Column};
+use crate::print::{self, Table};
 use clap::{Args, Subcommand};
 use fen_json::{ranges, report};
 use fen_ledger::search::{Bounds, SEARCH_LIMIT_MAX};
 use fen_ledger::{
-    Account, AccountFlags, AccountId, AccountSearch, Amount, BusinessDate, Code, Direction, LedgerCode,
-    Period, TimeoutSeconds, Transfer, TransferFlags, TransferId, TransferSearch,
+    Account, AccountFlags, AccountId, AccountSearch, Amount, Code, Direction, LedgerCode, Period,
+    TimeoutSeconds, TransferFlags, TransferId, TransferSearch,
 };
 use fen_terms::Day;
+use fen_workflows::calendar::booking_period;
 
 /// Search transfers or accounts by their fields. All conditions must match.
 #[derive(Args, Debug)]
@@ -176,13 +177,7 @@ impl SearchPage {
 
     /// Returns the requested date range.
     fn period(&self) -> Period {
-        let date = |day: Day| BusinessDate::new(day.number());
-        match (self.from, self.to) {
-            (None, None) => Period::All,
-            (from, to) => {
-                Period::Booked { first: date(from.unwrap_or(Day::MIN)), last: date(to.unwrap_or(Day::MAX)) }
-            }
-        }
+        booking_period(self.from, self.to)
     }
 }
 
@@ -229,29 +224,18 @@ fn search_transfers(request: &TransferSearchArguments, json: bool) -> Result<Exi
         print_stdout(&(report::format_transfer_page(&found, next.as_deref()) + "\n"))?;
         return Ok(exit);
     }
-    let columns = [
-        Column::Number(text!("cli-search-stamp")),
-        Column::Text(text!("cli-common-transfer")),
-        Column::Text(text!("cli-common-debit")),
-        Column::Text(text!("cli-common-credit")),
-        Column::Number(text!("cli-common-amount")),
-        Column::Text(text!("cli-common-currency")),
-        Column::Number(text!("cli-common-code")),
-        Column::Text(text!("cli-search-flags")),
-    ];
-    let row = |transfer: &Transfer| {
-        vec![
-            transfer.timestamp.to_string(),
-            transfer.id.to_string(),
-            transfer.debit_account_id.to_string(),
-            transfer.credit_account_id.to_string(),
-            print::unsigned_money(transfer.ledger.get(), transfer.amount.get()),
-            print::currency(transfer.ledger.get()),
-            transfer.code.get().to_string(),
-            flag_names(&TransferFlags::NAMES, |flag| transfer.flags.contains(flag)),
-        ]
-    };
-    print_table(&columns, found.transfers.iter().map(row).collect(), next)?;
+    let table = Table::of(&found.transfers)
+        .number(text!("cli-search-stamp"), |row| row.timestamp)
+        .text(text!("cli-common-transfer"), |row| row.id)
+        .text(text!("cli-common-debit"), |row| row.debit_account_id)
+        .text(text!("cli-common-credit"), |row| row.credit_account_id)
+        .number(text!("cli-common-amount"), |row| print::unsigned_money(row.ledger.get(), row.amount.get()))
+        .text(text!("cli-common-currency"), |row| print::currency(row.ledger.get()))
+        .number(text!("cli-common-code"), |row| row.code.get())
+        .text(text!("cli-search-flags"), |row| {
+            flag_names(&TransferFlags::NAMES, |flag| row.flags.contains(flag))
+        });
+    print_page(&table, next)?;
     Ok(exit)
 }
 
@@ -281,39 +265,25 @@ fn search_accounts(request: &AccountSearchArguments, json: bool) -> Result<Exit,
     let connection = page.books.open()?;
     let (found, next) = connection.find_accounts(search, page.period(), page.after.clone())?;
     if json {
-        print_stdout(&(report::format_account_page(&found, next.as_deref()) + "\n"))?;
-        return Ok(Exit::Success);
+        return print_text(&(report::format_account_page(&found, next.as_deref()) + "\n"));
     }
-    let columns = [
-        Column::Number(text!("cli-search-stamp")),
-        Column::Text(text!("cli-common-account")),
-        Column::Number(text!("cli-common-debits")),
-        Column::Number(text!("cli-common-credits")),
-        Column::Number(text!("cli-common-balance")),
-        Column::Text(text!("cli-common-currency")),
-        Column::Number(text!("cli-common-code")),
-        Column::Text(text!("cli-search-flags")),
-    ];
-    let row = |account: &Account| {
-        let [debits, credits] = [account.debits_posted, account.credits_posted].map(Amount::get);
-        let ledger = account.ledger.get();
-        let net = print::unsigned_money(ledger, debits.abs_diff(credits));
-        vec![
-            account.timestamp.to_string(),
-            account.id.to_string(),
-            print::unsigned_money(ledger, debits),
-            print::unsigned_money(ledger, credits),
-            format!(
-                "{net} {}",
-                if debits > credits { text!("cli-common-dr") } else { text!("cli-common-cr") }
-            ),
-            print::currency(ledger),
-            account.code.get().to_string(),
-            flag_names(&AccountFlags::NAMES, |flag| account.flags.contains(flag)),
-        ]
-    };
-    print_table(&columns, found.iter().map(row).collect(), next)?;
-    Ok(Exit::Success)
+    let money = |account: &Account, minor| print::unsigned_money(account.ledger.get(), minor);
+    let table = Table::of(&found)
+        .number(text!("cli-search-stamp"), |row| row.timestamp)
+        .text(text!("cli-common-account"), |row| row.id)
+        .number(text!("cli-common-debits"), |row| money(row, row.debits_posted.get()))
+        .number(text!("cli-common-credits"), |row| money(row, row.credits_posted.get()))
+        .number(text!("cli-common-balance"), |row| {
+            let (debits, credits) = (row.debits_posted.get(), row.credits_posted.get());
+            let side = if debits > credits { text!("cli-common-dr") } else { text!("cli-common-cr") };
+            format!("{} {side}", money(row, debits.abs_diff(credits)))
+        })
+        .text(text!("cli-common-currency"), |row| print::currency(row.ledger.get()))
+        .number(text!("cli-common-code"), |row| row.code.get())
+        .text(text!("cli-search-flags"), |row| {
+            flag_names(&AccountFlags::NAMES, |flag| row.flags.contains(flag))
+        });
+    print_page(&table, next)
 }
 
 fn flag_names<T: Copy>(names: &[(&'static str, T)], has: impl Fn(T) -> bool) -> String {
@@ -321,14 +291,7 @@ fn flag_names<T: Copy>(names: &[(&'static str, T)], has: impl Fn(T) -> bool) -> 
     names.join(" ")
 }
 
-fn print_table(columns: &[Column], rows: Vec<Vec<String>>, next: Option<String>) -> Result<(), Failure> {
-    let mut out = if rows.is_empty() {
-        translate_line!("cli-search-nothing-found")
-    } else {
-        print::render_table(columns, rows)
-    };
-    if let Some(next) = next {
-        out += &translate_line!("cli-search-next-page-after", next);
-    }
-    print_stdout(&out)
+fn print_page<T: Copy>(table: &Table<T>, next: Option<String>) -> Result<Exit, Failure> {
+    let more = next.map(|next| translate_line!("cli-search-next-page-after", next));
+    print_text(&(table.render_or(&translate_line!("cli-search-nothing-found")) + &more.unwrap_or_default()))
 }

@@ -4,23 +4,26 @@
 //! Tested by `ops/fen/tests/statement.rs`.
 
 use crate::books::LedgerArguments;
-use crate::calendar;
-use crate::exit::{Exit, Failure, print_stdout};
+use crate::exit::{Exit, Failure, print_stdout, print_text};
 use crate::i18n;
 use crate::ids::{parse_day, parse_id_or_iban};
-use crate::print::{self, Column};
+use crate::print::{self, Table};
 use clap::{Args, ValueEnum};
+use fen_book::loan::bank_days::explicit_value_date;
 use fen_connection::Connection;
 use fen_json::report;
 use fen_json::report::format_business_date;
 use fen_ledger::{
-    AccountId, Balances, BusinessDate, Direction, LedgerCode, Period, Statement, StatementLine,
-    StatementQuery, Transfer, TransferFlags, TransferId,
+    Account, AccountId, Balances, Direction, LedgerCode, Period, Statement, StatementLine, StatementQuery,
+    Transfer, TransferFlags, TransferId,
 };
 use fen_payments::texts::RemittanceStore;
 use fen_terms::Day;
+use fen_workflows::calendar;
 use fen_workflows::files::payment_narrative;
+use fen_workflows::formatting::{is_first_posting_of_loan_event, is_user_visible_id};
 use fen_workflows::interbank;
+use fen_workflows::loan::LoanComponent;
 
 /// Print the statement of an account or a loan.
 #[derive(Args, Debug)]
@@ -109,7 +112,9 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     print_stdout(&if json {
         report::statement_with_requesters(&statement, next.as_deref(), &requester_names) + "\n"
     } else {
-        format_statement(&statement, (next.as_deref(), &requester_names), &request, &mut remittances)
+        let more = next.map(|next| translate_paragraph!("cli-statement-more-after-next", next));
+        format_statement(&statement, &requester_names, direction, &mut remittances)
+            + &more.unwrap_or_default()
     })?;
     Ok(if statement.faults.is_empty() { Exit::Success } else { Exit::Rejected })
 }
@@ -135,18 +140,13 @@ pub(crate) fn format_requester(requester: Option<&str>) -> String {
 }
 
 fn requested_period(arguments: &Arguments) -> Result<Period, Failure> {
-    if arguments.from.is_none() && arguments.to.is_none() {
-        return Ok(Period::All);
+    match (calendar::booking_period(arguments.from, arguments.to), arguments.by) {
+        (Period::Booked { first, last }, _) if first > last => {
+            Err(Failure::usage(text!("cli-common-from-is-later-than-to")))
+        }
+        (Period::Booked { first, last }, DateBasis::Value) => Ok(Period::Valued { first, last }),
+        (period, _) => Ok(period),
     }
-    let bound = |day: Option<Day>, none: Day| BusinessDate::new(day.unwrap_or(none).number());
-    let (first, last) = (bound(arguments.from, Day::MIN), bound(arguments.to, Day::MAX));
-    if first > last {
-        return Err(Failure::usage(text!("cli-common-from-is-later-than-to")));
-    }
-    Ok(match arguments.by {
-        DateBasis::Booked => Period::Booked { first, last },
-        DateBasis::Value => Period::Valued { first, last },
-    })
 }
 
 /// Formats credits minus debits, marked Cr or Dr.
@@ -182,8 +182,10 @@ pub(crate) fn describe_transfer(transfer: &Transfer) -> String {
         )
     } else {
         let describe_loan_posting = |event: &str| {
-            let part =
-                [transfer.debit_account_id, transfer.credit_account_id].into_iter().find_map(loan_component);
+            let part = [transfer.debit_account_id, transfer.credit_account_id]
+                .into_iter()
+                .find_map(LoanComponent::of_account)
+                .map(print::loan_component_name);
             let part =
                 part.map(|part| format!("{}{part}", text!("cli-common-list-separator"))).unwrap_or_default();
             // A day-end posting for all loans of a product belongs to no single loan.
@@ -235,23 +237,10 @@ fn describe_payment(transfer: &Transfer) -> String {
     code + &reference
 }
 
-/// Returns the loan component that a control account represents.
-fn loan_component(account: AccountId) -> Option<&'static str> {
-    Some(match fen_ledger::control_role(account)? {
-        "principal" => text!("cli-common-principal"),
-        "interest_receivable" | "interest_income" | "interest_accrued" | "suspense" => {
-            text!("cli-common-interest")
-        }
-        "fee_receivable" | "fee_income" => text!("cli-common-fees"),
-        "penalty_receivable" | "penalty_income" => text!("cli-common-penalties"),
-        "overpaid" => text!("cli-common-overpayment"),
-        "recovery" => text!("cli-statement-recovery"),
-        _ => return None,
-    })
-}
-
-/// Returns the counterparty's name. The counterparty of a loan posting is the bank.
-pub(crate) fn counterparty_name(account: AccountId) -> String {
+/// Returns the name of a transfer's other party. The counterparty of a loan posting is the bank.
+pub(crate) fn counterparty_name(transfer: &Transfer, own: AccountId) -> String {
+    let account =
+        if transfer.debit_account_id == own { transfer.credit_account_id } else { transfer.debit_account_id };
     if fen_ledger::control_role(account).is_some() {
         return translate!("cli-statement-bank-loans");
     }
@@ -263,95 +252,93 @@ pub(crate) fn counterparty_name(account: AccountId) -> String {
     own.or_else(|| print::internal_account_name(account)).unwrap_or_else(|| print::format_id(account.get()))
 }
 
+/// A row of an account's statement. Those of the opening and the closing balance have only a description and a balance.
+#[derive(Default)]
+struct StatementRow {
+    booked_on: String,
+    value_on: String,
+    description: String,
+    transfer: String,
+    counterparty: String,
+    debit: String,
+    credit: String,
+    balance: String,
+    requester: String,
+}
+
 fn format_statement(
     statement: &Statement,
-    (next, requester_names): (Option<&str>, &[Option<String>]),
-    request: &StatementQuery,
+    requester_names: &[Option<String>],
+    direction: Direction,
     remittances: &mut RemittanceStore,
 ) -> String {
     let account = &statement.account;
-    let ledger = account.ledger;
-    let mut columns = vec![
-        Column::Text(text!("cli-statement-booked")),
-        Column::Text(text!("cli-statement-value")),
-        Column::Text(text!("cli-common-what")),
-        Column::Text(text!("cli-common-transfer")),
-        Column::Text(text!("cli-statement-counterparty")),
-        Column::Number(text!("cli-common-debit")),
-        Column::Number(text!("cli-common-credit")),
-        Column::Number(text!("cli-common-balance")),
-    ];
-    if !requester_names.is_empty() {
-        columns.push(Column::Text(text!("cli-common-requested-by")));
-    }
-    let balance_row = |name: &str, balances: Option<Balances>| {
-        let mut row = vec![String::new(); columns.len()];
-        name.clone_into(&mut row[2]);
-        row[7] = balances.map_or_else(
+    let balance_row = |name: &str, balances: Option<Balances>| StatementRow {
+        description: name.to_owned(),
+        balance: balances.map_or_else(
             || translate!("cli-statement-cannot-be-read"),
-            |balances| format_net_balance(ledger, &balances),
-        );
-        row
+            |balances| format_net_balance(account.ledger, &balances),
+        ),
+        ..StatementRow::default()
     };
-    let (opening, closing) = (
-        balance_row(text!("cli-statement-opening-balance"), statement.opening),
-        balance_row(text!("cli-statement-closing-balance"), statement.closing),
-    );
-    let (above, below) = match request.direction {
+    let opening = balance_row(text!("cli-statement-opening-balance"), statement.opening);
+    let closing = balance_row(text!("cli-statement-closing-balance"), statement.closing);
+    let (above, below) = match direction {
         Direction::OldestFirst => (opening, closing),
         Direction::NewestFirst => (closing, opening),
     };
-    let lines = statement.lines.iter().enumerate().map(|(index, line)| {
-        let reason = payment_narrative(
-            remittances.remittance_for_statement_line(line),
-            line.transfer.credit_account_id == account.id,
-        );
-        let mut row = format_statement_row(line, account.id, ledger, reason);
-        row.extend(requester_names.get(index).map(|requester| format_requester(requester.as_deref())));
-        row
+    let lines = statement.lines.iter().enumerate().map(|(index, line)| StatementRow {
+        requester: requester_at(requester_names, index),
+        ..statement_row(line, account, remittances)
     });
-    let rows = std::iter::once(above).chain(lines).chain(std::iter::once(below));
-    let mut out = translate_line!(
-        "cli-statement-account-account-currency",
-        account = print::format_id(account.id.get()),
-        currency = print::currency(ledger.get())
-    ) + "\n";
-    out.push_str(&print::render_table(&columns, rows));
-    if let Some(next) = next {
-        out += &translate_paragraph!("cli-statement-more-after-next", next);
-    }
-    out
+    let rows: Vec<StatementRow> = [above].into_iter().chain(lines).chain([below]).collect();
+    let table = Table::of(&rows)
+        .text(text!("cli-statement-booked"), |row| &row.booked_on)
+        .text(text!("cli-statement-value"), |row| &row.value_on)
+        .text(text!("cli-common-what"), |row| &row.description)
+        .text(text!("cli-common-transfer"), |row| &row.transfer)
+        .text(text!("cli-statement-counterparty"), |row| &row.counterparty)
+        .number(text!("cli-common-debit"), |row| &row.debit)
+        .number(text!("cli-common-credit"), |row| &row.credit)
+        .number(text!("cli-common-balance"), |row| &row.balance)
+        .text(text!("cli-common-requested-by"), |row| &row.requester)
+        .only_if(!requester_names.is_empty());
+    let (account, currency) = (print::format_id(account.id.get()), print::currency(account.ledger.get()));
+    translate_line!("cli-statement-account-account-currency", account, currency) + "\n" + &table.render()
 }
 
-fn format_statement_row(
-    line: &StatementLine,
-    account: AccountId,
-    ledger: LedgerCode,
-    reason: Option<String>,
-) -> Vec<String> {
+fn requester_at(names: &[Option<String>], index: usize) -> String {
+    names.get(index).map(|name| format_requester(name.as_deref())).unwrap_or_default()
+}
+
+fn statement_row(line: &StatementLine, account: &Account, remittances: &mut RemittanceStore) -> StatementRow {
     let transfer = &line.transfer;
     let reserves = TransferFlags::PENDING.with(TransferFlags::VOID_PENDING_TRANSFER);
-    let money = print::unsigned_money(ledger.get(), transfer.amount.get());
+    let money = print::unsigned_money(account.ledger.get(), transfer.amount.get());
     let amount = if transfer.flags.intersects(reserves) { format!("({money})") } else { money };
-    let is_debit = transfer.debit_account_id == account;
-    let (debit, credit) = if is_debit { (amount, String::new()) } else { (String::new(), amount) };
-    let other = if is_debit { transfer.credit_account_id } else { transfer.debit_account_id };
-    vec![
-        format_business_date(line.booked_on),
-        format_business_date(line.value_on),
-        match reason {
+    let (debit, credit) = if transfer.debit_account_id == account.id {
+        (amount, String::new())
+    } else {
+        (String::new(), amount)
+    };
+    let is_credit = transfer.credit_account_id == account.id;
+    StatementRow {
+        booked_on: format_business_date(line.booked_on),
+        value_on: format_business_date(line.value_on),
+        description: match payment_narrative(remittances.remittance_for_statement_line(line), is_credit) {
             Some(reason) if fen_ledger::loan_posting(transfer).is_some() => {
                 format!("{}: {reason}", describe_transfer(transfer))
             }
             Some(reason) => reason,
             None => describe_transfer(transfer),
         },
-        format_transfer_id(transfer.id),
-        counterparty_name(other),
+        transfer: format_transfer_id(transfer.id),
+        counterparty: counterparty_name(transfer, account.id),
         debit,
         credit,
-        format_net_balance(ledger, &line.balances),
-    ]
+        balance: format_net_balance(account.ledger, &line.balances),
+        requester: String::new(),
+    }
 }
 
 /// Prints one loan's statement: all postings of its events, grouped by event.
@@ -369,38 +356,32 @@ fn loan_statement(
     let requester_names =
         arguments.fetch_requesters(connection.as_ref(), postings.iter().map(|posting| posting.id))?;
     if json {
-        print_stdout(&(report::loan_postings_with_requesters(loan, &postings, &requester_names) + "\n"))?;
-        return Ok(Exit::Success);
+        return print_text(
+            &(report::loan_postings_with_requesters(loan, &postings, &requester_names) + "\n"),
+        );
     }
-    let mut columns = vec![
-        Column::Text(text!("cli-statement-value")),
-        Column::Text(text!("cli-statement-event")),
-        Column::Text(text!("cli-common-transfer")),
-        Column::Text(text!("cli-common-debit")),
-        Column::Text(text!("cli-common-credit")),
-        Column::Number(text!("cli-common-amount")),
-    ];
-    if !requester_names.is_empty() {
-        columns.push(Column::Text(text!("cli-common-requested-by")));
-    }
-    let rows = postings.iter().enumerate().map(|(index, posting)| {
-        let day = fen_book::loan::bank_days::explicit_value_date(posting);
-        let amount = print::unsigned_money(posting.ledger.get(), posting.amount.get());
-        let mut row = vec![
-            day.map_or_else(String::new, |day| day.to_string()),
-            i18n::translate_name(fen_ledger::loan_posting(posting).unwrap_or_default()).to_owned(),
-            if fen_workflows::formatting::is_first_posting_of_loan_event(posting) {
+    let account_name = |account| print::account_name(account).replace('_', " ");
+    let table = Table::of(postings.iter().enumerate())
+        .text(text!("cli-statement-value"), |(_, posting)| {
+            explicit_value_date(posting).map_or_else(String::new, |day| day.to_string())
+        })
+        .text(text!("cli-statement-event"), |(_, posting)| {
+            i18n::translate_name(fen_ledger::loan_posting(posting).unwrap_or_default())
+        })
+        .text(text!("cli-common-transfer"), |(_, posting)| {
+            if is_first_posting_of_loan_event(posting) {
                 print::format_id(posting.id.get())
             } else {
                 String::new()
-            },
-            print::account_name(posting.debit_account_id).replace('_', " "),
-            print::account_name(posting.credit_account_id).replace('_', " "),
-            amount,
-        ];
-        row.extend(requester_names.get(index).map(|requester| format_requester(requester.as_deref())));
-        row
-    });
+            }
+        })
+        .text(text!("cli-common-debit"), |(_, posting)| account_name(posting.debit_account_id))
+        .text(text!("cli-common-credit"), |(_, posting)| account_name(posting.credit_account_id))
+        .number(text!("cli-common-amount"), |(_, posting)| {
+            print::unsigned_money(posting.ledger.get(), posting.amount.get())
+        })
+        .text(text!("cli-common-requested-by"), |(index, _)| requester_at(&requester_names, index))
+        .only_if(!requester_names.is_empty());
     let price =
         crate::loan::format_rate_and_annual_cost(&loan_view).map(|price| price + "\n").unwrap_or_default();
     let state = i18n::display_name(&loan_view.state);
@@ -412,11 +393,10 @@ fn loan_statement(
         as_of = loan_view.as_of,
         price
     );
-    print_stdout(&(title + &print::render_table(&columns, rows)))?;
-    Ok(Exit::Success)
+    print_text(&(title + &table.render()))
 }
 
 /// Formats a transfer id. The ids of the bank's own transfers mean nothing to users and are left blank.
 pub(crate) fn format_transfer_id(id: TransferId) -> String {
-    if id.get() >> 64 == u128::from(u64::MAX) { String::new() } else { print::format_id(id.get()) }
+    if is_user_visible_id(id) { print::format_id(id.get()) } else { String::new() }
 }

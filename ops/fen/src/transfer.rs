@@ -6,8 +6,8 @@ use crate::books::LedgerArguments;
 use crate::exit::{Exit, Failure};
 use crate::ids::parse_id_or_iban;
 use crate::order::{
-    format_money, new_id, next_step, parse_amount, print_outcome, require_account_ledger, require_response,
-    require_response_for_id, require_success,
+    accept, accept_with_id, format_money, new_id, next_step, parse_amount, print_outcome,
+    require_account_ledger, require_response, require_success, reverse_hint,
 };
 use crate::print;
 use clap::Args;
@@ -136,8 +136,7 @@ pub(crate) fn run_pay(arguments: &PayArguments, json: bool) -> Result<Exit, Fail
         id = print::format_id(*from),
         to = print::format_id(*to),
         payment = print::format_id(id),
-        next_step =
-            next_step(text!("cli-common-to-reverse-it"), &format!("reverse {}", print::format_id(id)), books)
+        next_step = reverse_hint(id, books)
     );
     print_outcome(&outcome, &[("id", id)], &message, json)
 }
@@ -188,7 +187,7 @@ fn submit_payment_transfer(
         reference: payment.reference.unwrap_or(0),
     };
     let sent = order::post_transfers(connection, &[build_transfer(&payment_order)?]);
-    let outcome = require_success(require_response_for_id(sent, id)?)?;
+    let outcome = accept_with_id(sent, id)?;
     Ok((id, format_money(ledger, minor), outcome))
 }
 
@@ -225,8 +224,7 @@ pub(crate) fn run_post_reservation(
             .with_help(text!("cli-transfer-fen-void-releases-reservation")));
     }
     let (id, posting) = payment::build_post_transfer(arguments.reservation, minor);
-    let outcome =
-        require_success(require_response(order::post_transfers(connection.as_ref(), &[posting]), None)?)?;
+    let outcome = accept(order::post_transfers(connection.as_ref(), &[posting]))?;
     let remainder = reserved.amount.get().saturating_sub(minor);
     let released = if remainder == 0 {
         String::new()
@@ -240,11 +238,7 @@ pub(crate) fn run_post_reservation(
         credit_account_id = print::format_id(reserved.credit_account_id.get()),
         released,
         payment = print::format_id(id),
-        next_step = next_step(
-            text!("cli-common-to-reverse-it"),
-            &format!("reverse {}", print::format_id(id)),
-            &arguments.books
-        )
+        next_step = reverse_hint(id, &arguments.books)
     );
     print_outcome(&outcome, &[("id", id)], &message, json)
 }
@@ -257,8 +251,7 @@ pub(crate) fn run_void_reservation(
     let connection = arguments.books.open()?;
     let reserved = require_reservation(connection.as_ref(), arguments.reservation)?;
     let (id, release) = payment::build_void_transfer(arguments.reservation);
-    let outcome =
-        require_success(require_response(order::post_transfers(connection.as_ref(), &[release]), None)?)?;
+    let outcome = accept(order::post_transfers(connection.as_ref(), &[release]))?;
     let formatted_amount = format_money(reserved.ledger.get(), reserved.amount.get());
     let from = print::format_id(reserved.debit_account_id.get());
     print_outcome(

@@ -4,7 +4,7 @@ use crate::books::LedgerArguments;
 use crate::exit::{Exit, Failure, print_stdout};
 use crate::i18n;
 use crate::ids;
-use crate::print::{self, Column, count};
+use crate::print::{self, Table, count, format_total};
 use clap::Args;
 use fen_json::report;
 use fen_ledger::reports::TrialBalanceLine;
@@ -61,15 +61,13 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     if json {
         print_stdout(&(report::format_trial_balance_as_of(&lines, Some(as_of.unwrap_or(today))) + "\n"))?;
     } else {
-        print_stdout(
-            &(format_heading(as_of, (date_label, today)) + &format_text(&lines, &sums, is_balanced)),
-        )?;
+        print_stdout(&(format_heading(as_of, date_label, today) + &format_text(&lines, &sums, is_balanced)))?;
     }
     Ok(if is_balanced { Exit::Success } else { Exit::Rejected })
 }
 
 /// Returns the heading with the date of the trial balance.
-fn format_heading(as_of: Option<BusinessDate>, (date_label, today): (&str, BusinessDate)) -> String {
+fn format_heading(as_of: Option<BusinessDate>, date_label: &str, today: BusinessDate) -> String {
     match as_of.filter(|day| *day < today) {
         Some(day) => {
             translate_line!(
@@ -88,55 +86,45 @@ fn format_heading(as_of: Option<BusinessDate>, (date_label, today): (&str, Busin
 }
 
 fn format_text(lines: &[TrialBalanceLine], sums: &[(u32, Total, Total)], is_balanced: bool) -> String {
-    let money = |ledger: u32, total: Total| match total.get() {
-        Some(minor) => print::unsigned_money(ledger, minor),
-        None => total.to_string(),
-    };
-    let columns = [
-        Column::Text(text!("cli-common-ledger")),
-        Column::Text(text!("cli-trial-balance-accounts")),
-        Column::Number(text!("cli-trial-balance-count")),
-        Column::Number(text!("cli-common-debits")),
-        Column::Number(text!("cli-common-credits")),
-        Column::Number(text!("cli-trial-balance-debit-balances")),
-        Column::Number(text!("cli-trial-balance-credit-balances")),
-    ];
-    let mut rows = Vec::new();
-    for (ledger, debits, credits) in sums {
+    // Each ledger's lines are followed by its totals, which have no line.
+    let mut rows: Vec<(u32, Total, Total, Option<&TrialBalanceLine>)> = Vec::new();
+    for &(ledger, debits, credits) in sums {
         let is_visible = |line: &&TrialBalanceLine| {
             let is_unused = line.debits == Total::default() && line.credits == Total::default();
-            line.ledger == *ledger && !(line.role.is_some() && is_unused)
+            line.ledger == ledger && !(line.role.is_some() && is_unused)
         };
-        for line in lines.iter().filter(is_visible) {
-            let name = line.role.map_or_else(
-                || translate!("cli-common-code-code", code = line.code),
-                |role| translate!("cli-trial-balance-loans-role", role = i18n::display_name(role)),
-            );
-            rows.push(vec![
-                print::currency(*ledger),
-                name,
-                count(line.accounts),
-                money(*ledger, line.debits),
-                money(*ledger, line.credits),
-                money(*ledger, line.debit_balances),
-                money(*ledger, line.credit_balances),
-            ]);
-        }
-        rows.push(vec![
-            print::currency(*ledger),
-            translate!("cli-common-all"),
-            String::new(),
-            money(*ledger, *debits),
-            money(*ledger, *credits),
-        ]);
+        rows.extend(
+            lines.iter().filter(is_visible).map(|line| (ledger, line.debits, line.credits, Some(line))),
+        );
+        rows.push((ledger, debits, credits, None));
     }
     if rows.is_empty() {
         return translate_line!("cli-trial-balance-there-are-no-accounts");
     }
+    let name = |line: &TrialBalanceLine| match line.role {
+        Some(role) => translate!("cli-trial-balance-loans-role", role = i18n::display_name(role)),
+        None => translate!("cli-common-code-code", code = line.code),
+    };
+    let table = Table::of(rows)
+        .text(text!("cli-common-ledger"), |(ledger, ..)| print::currency(ledger))
+        .text(text!("cli-trial-balance-accounts"), |(.., line)| {
+            line.map_or_else(|| translate!("cli-common-all"), name)
+        })
+        .number(text!("cli-trial-balance-count"), |(.., line)| {
+            line.map_or_else(String::new, |line| count(line.accounts))
+        })
+        .number(text!("cli-common-debits"), |(ledger, debits, ..)| format_total(ledger, debits))
+        .number(text!("cli-common-credits"), |(ledger, _, credits, _)| format_total(ledger, credits))
+        .number(text!("cli-trial-balance-debit-balances"), |(ledger, .., line)| {
+            line.map_or_else(String::new, |line| format_total(ledger, line.debit_balances))
+        })
+        .number(text!("cli-trial-balance-credit-balances"), |(ledger, .., line)| {
+            line.map_or_else(String::new, |line| format_total(ledger, line.credit_balances))
+        });
     let summary = if is_balanced {
         text!("cli-trial-balance-debits-equal-credits")
     } else {
         text!("cli-trial-balance-debits-do-not-equal-credits")
     };
-    format!("{}\n{summary}\n", print::render_table(&columns, rows))
+    format!("{}\n{summary}\n", table.render())
 }

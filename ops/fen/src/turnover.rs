@@ -5,11 +5,12 @@
 use crate::books::LedgerArguments;
 use crate::exit::{Exit, Failure, print_stdout};
 use crate::ids;
-use crate::print::{self, Column, count};
+use crate::print::{self, Table, count, format_total};
 use clap::Args;
 use fen_json::report;
-use fen_ledger::{AccountId, BusinessDate, Period, Total, TurnoverGranularity, TurnoverQuery, Turnovers};
+use fen_ledger::{AccountId, TurnoverGranularity, TurnoverQuery, Turnovers};
 use fen_terms::Day;
+use fen_workflows::calendar::booking_period;
 
 /// Show sums and counts of transfers by ledger and code, in total or per day.
 #[derive(Args, Debug)]
@@ -46,17 +47,11 @@ pub(crate) struct Arguments {
 
 /// Runs the command.
 pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
-    let bound = |day: Option<Day>, fallback: Day| BusinessDate::new(day.unwrap_or(fallback).number());
-    let period = if arguments.from.is_none() && arguments.to.is_none() {
-        Period::All
-    } else {
-        Period::Booked { first: bound(arguments.from, Day::MIN), last: bound(arguments.to, Day::MAX) }
-    };
     let request = TurnoverQuery {
         account_id: arguments.account.map(AccountId::new),
         ledger: arguments.ledger,
         code: arguments.code,
-        period,
+        period: booking_period(arguments.from, arguments.to),
         split: if arguments.by_day { TurnoverGranularity::Days } else { TurnoverGranularity::Whole },
     };
     let turnovers = arguments.books.open()?.turnover(request)?;
@@ -68,32 +63,15 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
 }
 
 fn format_text(turnovers: &Turnovers) -> String {
-    let columns = [
-        Column::Text(text!("cli-common-date")),
-        Column::Text(text!("cli-common-ledger")),
-        Column::Text(text!("cli-common-code")),
-        Column::Number(text!("cli-turnover-transfers")),
-        Column::Number(text!("cli-turnover-booked-sum")),
-        Column::Number(text!("cli-turnover-reservations")),
-        Column::Number(text!("cli-turnover-reserved-sum")),
-    ];
-    let money = |ledger: u32, total: Total| {
-        total.get().map_or_else(|| total.to_string(), |minor| print::unsigned_money(ledger, minor))
-    };
-    let rows = turnovers.lines.iter().map(|line| {
-        vec![
-            line.date.map(report::format_business_date).unwrap_or_default(),
-            print::currency(line.ledger),
-            line.code.to_string(),
-            count(line.posted_count),
-            money(line.ledger, line.posted),
-            count(line.reserved_count),
-            money(line.ledger, line.reserved),
-        ]
-    });
-    if turnovers.lines.is_empty() {
-        translate_line!("cli-common-nothing-was-booked")
-    } else {
-        print::render_table(&columns, rows)
-    }
+    Table::of(&turnovers.lines)
+        .text(text!("cli-common-date"), |line| {
+            line.date.map(report::format_business_date).unwrap_or_default()
+        })
+        .text(text!("cli-common-ledger"), |line| print::currency(line.ledger))
+        .text(text!("cli-common-code"), |line| line.code)
+        .number(text!("cli-turnover-transfers"), |line| count(line.posted_count))
+        .number(text!("cli-turnover-booked-sum"), |line| format_total(line.ledger, line.posted))
+        .number(text!("cli-turnover-reservations"), |line| count(line.reserved_count))
+        .number(text!("cli-turnover-reserved-sum"), |line| format_total(line.ledger, line.reserved))
+        .render_or(&translate_line!("cli-common-nothing-was-booked"))
 }

@@ -12,13 +12,13 @@ use crate::books::{LedgerArguments, LedgerLocation};
 use crate::customer::CUSTOMER_FILE_DIR;
 use crate::errors::{ledger_stopped_failure, open_existing};
 use crate::exit::{Exit, Failure, print_stdout};
-use crate::print::{self, Column, count};
+use crate::print::{self, Table, count, format_total};
 use crate::proof::check_stored_digests;
 use clap::Args;
 use data_encoding::HEXLOWER;
 use fen_api::findings::Finding;
 use fen_customers::CustomerStore;
-use fen_ledger::{Audit, MalformedEntry, SkippedCommand, Total};
+use fen_ledger::{Audit, MalformedEntry, SkippedCommand};
 use serde::Serialize;
 use std::path::PathBuf;
 use std::time::Instant;
@@ -264,27 +264,13 @@ impl VerifyReport<'_> {
 
     /// Formats debits and credits for each ledger.
     pub(crate) fn trial_balance(&self) -> String {
-        let columns = [
-            Column::Text("ledger"),
-            Column::Number("accounts"),
-            Column::Number("debits posted"),
-            Column::Number("credits posted"),
-            Column::Number("debits reserved"),
-            Column::Number("credits reserved"),
-        ];
-        let rows = self.audit.ledgers.iter().map(|(ledger, totals)| {
-            let money = |total: Total| {
-                total.get().map_or_else(|| total.to_string(), |minor| print::unsigned_money(*ledger, minor))
-            };
-            vec![
-                print::currency(*ledger),
-                count(totals.accounts),
-                money(totals.debits_posted),
-                money(totals.credits_posted),
-                money(totals.debits_pending),
-                money(totals.credits_pending),
-            ]
-        });
-        print::render_table(&columns, rows)
+        Table::of(&self.audit.ledgers)
+            .text("ledger", |(ledger, _)| print::currency(*ledger))
+            .number("accounts", |(_, totals)| count(totals.accounts))
+            .number("debits posted", |(ledger, totals)| format_total(*ledger, totals.debits_posted))
+            .number("credits posted", |(ledger, totals)| format_total(*ledger, totals.credits_posted))
+            .number("debits reserved", |(ledger, totals)| format_total(*ledger, totals.debits_pending))
+            .number("credits reserved", |(ledger, totals)| format_total(*ledger, totals.credits_pending))
+            .render()
     }
 }

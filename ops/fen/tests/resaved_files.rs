@@ -9,7 +9,7 @@ use fen_credit::Model;
 use fen_ledger::{Ledger, Timestamp};
 use fen_tabular::{TextEncoding, TextReader, read_document};
 use fen_terms::Currency;
-use fen_workflows::files::{LoadedPaymentFileRules, PaymentFiles};
+use fen_workflows::files::{DuplicatePolicy, FileSubmission, LoadedPaymentFileRules, PaymentFiles};
 use serde_json::{Value, json};
 use std::fmt::Debug;
 use std::fs;
@@ -199,7 +199,14 @@ fn execute_file(
     {
         return Err(format!("item {position} '{id}': {error}"));
     }
-    let entry = bank.submit(&path, rules, ("anna", Some(&name)), false).map_err(|error| error.to_string())?;
+    let submission = FileSubmission {
+        path: &path,
+        rules,
+        submitted_by: "anna",
+        message_id: Some(&name),
+        duplicates: DuplicatePolicy::Hold,
+    };
+    let entry = bank.submit(&submission).map_err(|error| error.to_string())?.registry_entry;
     let finished = bank.execute_due_items(&entry).unwrap().unwrap();
     assert_eq!(finished.progress.refused, 0);
     let accounts = [1, 1_001, 1_002, 1_003, 2, 2_001, 2_002].map(fen_book::AccountId::new);

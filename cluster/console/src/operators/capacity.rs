@@ -3,7 +3,7 @@
 
 use super::hour;
 use crate::i18n::{Operators, fill};
-use crate::layout::{self, TableColumn};
+use crate::layout::{self, Cell};
 use fen_access::audit::format_timestamp;
 use fen_api::node_reports::{MetricsSample, NodeReport};
 use fen_terms::shown::count;
@@ -59,26 +59,27 @@ fn extrapolate_to_day(report: &NodeReport, metric: impl Fn(&MetricsSample) -> u6
 
 /// Renders one row per node.
 pub(super) fn render_capacity_table(messages: &Operators, reports: &[(u64, NodeReport)]) -> Markup {
-    use TableColumn::{Number, Text};
-    let columns = [
-        Text(messages.node),
-        Number(messages.cpus),
-        Number(messages.memory),
-        Number(messages.disk_per_day),
-        Text(messages.disk_full_on),
-    ];
     let row = |(node, report): &(u64, NodeReport)| {
         let cpu_hundredths = extrapolate_to_day(report, |sample| sample.processor_ms) / (DAY_MS / 100);
         let growth = DiskGrowth::from_report(report);
         let or_unknown = |text: Option<String>| html! { (text.as_deref().unwrap_or(messages.unknown)) };
-        vec![
-            html! { (node) },
-            html! { (format!("{}.{:02}", cpu_hundredths / 100, cpu_hundredths % 100)) },
-            html! { (count(hour::max_over_samples(&report.samples, |sample| sample.memory_bytes) >> 20)) " MiB" },
-            or_unknown(growth.map(|growth| format!("{} MiB", count(growth.bytes_per_day >> 20)))),
-            or_unknown(growth.map(|growth| {
-                growth.projected_full_date().unwrap_or_else(|| messages.over_a_year.to_owned())
-            })),
+        [
+            Cell::text(messages.node, node),
+            Cell::number(messages.cpus, format!("{}.{:02}", cpu_hundredths / 100, cpu_hundredths % 100)),
+            Cell::number(
+                messages.memory,
+                html! { (count(hour::max_over_samples(&report.samples, |sample| sample.memory_bytes) >> 20)) " MiB" },
+            ),
+            Cell::number(
+                messages.disk_per_day,
+                or_unknown(growth.map(|growth| format!("{} MiB", count(growth.bytes_per_day >> 20)))),
+            ),
+            Cell::text(
+                messages.disk_full_on,
+                or_unknown(growth.map(|growth| {
+                    growth.projected_full_date().unwrap_or_else(|| messages.over_a_year.to_owned())
+                })),
+            ),
         ]
     };
     let transfers: u64 =
@@ -86,7 +87,7 @@ pub(super) fn render_capacity_table(messages: &Operators, reports: &[(u64, NodeR
     html! {
         h2 { (messages.capacity) }
         p.quiet { (fill!(messages.capacity_help, transfers = count(transfers))) }
-        (layout::render_responsive_table(&columns, &reports.iter().map(row).collect::<Vec<_>>()))
+        (layout::render_responsive_table(reports.iter().map(row)))
     }
 }
 

@@ -2,7 +2,7 @@
 
 use crate::error::Error;
 use crate::i18n::Operators;
-use crate::layout::{self, TableColumn, render_responsive_table};
+use crate::layout::{self, Cell, render_responsive_table};
 use crate::session::Session;
 use axum::extract::Query;
 use fen_access::audit::format_timestamp;
@@ -57,16 +57,17 @@ pub(super) async fn events_page(
     };
     let selected_kind = EVENT_KINDS.into_iter().find(|kind| kind.name() == filter.kind);
     let merged = merge_events_latest_first(&cluster_report, selected_kind);
-    let columns =
-        [messages.when, messages.kind, messages.description, messages.observed_by].map(TableColumn::Text);
     let rows =
         merged.iter().take(EVENTS_PER_PAGE_MAX).map(|MergedEvent { event, observer_node_ids: observers }| {
             let at = format_timestamp(event.at_ms);
-            vec![
-                html! { (at.get(..19).unwrap_or(&at).replace('T', " ")) },
-                html! { (name(messages, event.kind())) },
-                html! { (event.text) },
-                html! { (observers.iter().map(u64::to_string).collect::<Vec<_>>().join(", ")) },
+            [
+                Cell::text(messages.when, at.get(..19).unwrap_or(&at).replace('T', " ")),
+                Cell::text(messages.kind, name(messages, event.kind())),
+                Cell::text(messages.description, &event.text),
+                Cell::text(
+                    messages.observed_by,
+                    observers.iter().map(u64::to_string).collect::<Vec<_>>().join(", "),
+                ),
             ]
         });
     let body = html! {
@@ -79,7 +80,7 @@ pub(super) async fn events_page(
                     aria-current=[(selected_kind == Some(kind)).then_some("true")] { (name(messages, kind)) }
             }
         }
-        div #events data-live { (render_responsive_table(&columns, &rows.collect::<Vec<_>>())) }
+        div #events data-live { (render_responsive_table(rows)) }
     };
     Ok(layout::render_page(&session, messages.events, &body))
 }

@@ -4,8 +4,7 @@
 use super::{capacity, hour};
 use crate::i18n::Operators;
 use crate::layout::{
-    self, MessageSeverity, TableColumn, render_message, render_post_form, render_required_field,
-    render_select,
+    self, Cell, MessageSeverity, render_message, render_post_form, render_required_field, render_select,
 };
 use crate::session::Session;
 use fen_access::role::Permission;
@@ -41,18 +40,6 @@ pub(super) async fn nodes_page(session: Session) -> Markup {
 }
 
 fn render_nodes_table(messages: &Operators, cluster_status: &ClusterStatus) -> Markup {
-    use TableColumn::{Number, Text};
-    let columns = [
-        Text(messages.node),
-        Text(messages.state),
-        Text(messages.leads),
-        Text(messages.release),
-        Number(messages.memory),
-        Number(messages.disk_free),
-        Number(messages.clock),
-        Number(messages.certificate),
-        Text(messages.addresses),
-    ];
     let rows = cluster_status.reply.nodes.iter().map(|node| {
         let health = cluster_status.healths.iter().find(|health| health.node == node.id);
         let error = cluster_status.silent.iter().find(|(unresponsive, _)| *unresponsive == node.id);
@@ -61,55 +48,64 @@ fn render_nodes_table(messages: &Operators, cluster_status: &ClusterStatus) -> M
         let leads = cluster_status.groups.iter().filter(|group| group.leader == node.id);
         let leads: Vec<String> = leads.map(|group| group_display_name(group.group)).collect();
         let or_dash = |value: Option<String>| html! { (value.unwrap_or_else(|| "–".to_owned())) };
-        vec![
-            html! { (node.id) },
-            html! { @match error {
-                Some((_, reason)) => span.bad-word title=(reason) { (messages.unresponsive) },
-                None => span.good-word { (messages.up) },
-            } },
-            html! { (leads.join(", ")) },
-            or_dash(release.map(|info| info.release.clone())),
-            or_dash(health.map(|health| format!("{} MiB", count(health.memory_bytes >> 20)))),
-            or_dash(health.map(|health| format!("{} GiB", count(health.disk_free_bytes >> 30)))),
-            or_dash(health.map(|health| format!("{} ms", health.clock_ahead_ms))),
-            or_dash(
-                health.and_then(|health| Some(format!("{} {}", health.certificate_days?, messages.days))),
+        [
+            Cell::text(messages.node, node.id),
+            Cell::text(
+                messages.state,
+                html! { @match error {
+                    Some((_, reason)) => span.bad-word title=(reason) { (messages.unresponsive) },
+                    None => span.good-word { (messages.up) },
+                } },
             ),
-            html! { span.day { (node.client_address) ", " } span.day { (node.peer_address) } },
+            Cell::text(messages.leads, leads.join(", ")),
+            Cell::text(messages.release, or_dash(release.map(|info| info.release.clone()))),
+            Cell::number(
+                messages.memory,
+                or_dash(health.map(|health| format!("{} MiB", count(health.memory_bytes >> 20)))),
+            ),
+            Cell::number(
+                messages.disk_free,
+                or_dash(health.map(|health| format!("{} GiB", count(health.disk_free_bytes >> 30)))),
+            ),
+            Cell::number(
+                messages.clock,
+                or_dash(health.map(|health| format!("{} ms", health.clock_ahead_ms))),
+            ),
+            Cell::number(
+                messages.certificate,
+                or_dash(
+                    health.and_then(|health| Some(format!("{} {}", health.certificate_days?, messages.days))),
+                ),
+            ),
+            Cell::text(
+                messages.addresses,
+                html! { span.day { (node.client_address) ", " } span.day { (node.peer_address) } },
+            ),
         ]
     });
-    layout::render_responsive_table(&columns, &rows.collect::<Vec<_>>())
+    layout::render_responsive_table(rows)
 }
 
 fn render_shards_table(messages: &Operators, cluster_status: &ClusterStatus) -> Markup {
-    use TableColumn::{Number, Text};
-    let columns = [
-        Text(messages.shard),
-        Text(messages.leader),
-        Text(messages.replicas),
-        Text(messages.lag),
-        Number(messages.entries),
-        Number(messages.slots),
-    ];
     let rows = cluster_status.groups.iter().map(|group| {
         let max_lag = group.lags.iter().filter(|lag| lag.entries > 0).max_by_key(|lag| lag.entries);
-        vec![
-            html! { (group_display_name(group.group)) },
-            html! {
+        [
+Cell::text(messages.shard, group_display_name(group.group)),
+Cell::text(messages.leader, html! {
                 @if !cluster_status.can_commit(group) && !cluster_status.is_being_created(group) { span.bad-word { (messages.stopped) } }
                 @else if group.leader == 0 { (messages.no_leader) }
                 @else { (messages.node) " " (group.leader) }
-            },
-            html! { (format_node_ids(&group.voters)) @if !group.learners.is_empty() { " + " (format_node_ids(&group.learners)) } },
-            html! { @match max_lag {
+            }),
+Cell::text(messages.replicas, html! { (format_node_ids(&group.voters)) @if !group.learners.is_empty() { " + " (format_node_ids(&group.learners)) } }),
+Cell::text(messages.lag, html! { @match max_lag {
                 Some(lag) => { (messages.node) " " (lag.node) ": " (count(lag.entries)) }
                 None => "–",
-            } },
-            html! { (count(group.applied_index)) },
-            html! { @if group.group > 0 { (group.slots) } },
-        ]
+            } }),
+Cell::number(messages.entries, count(group.applied_index)),
+Cell::number(messages.slots, html! { @if group.group > 0 { (group.slots) } }),
+]
     });
-    layout::render_responsive_table(&columns, &rows.collect::<Vec<_>>())
+    layout::render_responsive_table(rows)
 }
 
 fn format_node_ids(nodes: &[u64]) -> String {

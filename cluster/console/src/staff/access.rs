@@ -1,30 +1,24 @@
 //! Pages for maker-checker approvals and the audit trail.
 
 use super::forms::PageResult;
+use super::proposals::{now_ms, send_access_request};
 use super::show::{self, PageQuery, query_param};
 use crate::error::Error;
 use crate::i18n::{Staff, fill};
-use crate::layout::{self, MessageSeverity, TableColumn, render_responsive_table};
+use crate::layout::{self, Cell, MessageSeverity, render_responsive_table};
 use crate::posted::{PostedForm, redirect_with_flash};
 use crate::session::Session;
 use axum::extract::Path;
-use axum::response::{IntoResponse, Response};
+use axum::response::IntoResponse;
 use fen_access::Operation;
 use fen_access::audit::{AuditEntry, AuditQuery, format_timestamp};
 use fen_access::proposal::ProposalState;
 use fen_access::request::{AccessControlRequest, AccessReply, ProposalEffect, ProposalView};
 use fen_api::Client;
 use maud::{Markup, html};
-use std::time::{SystemTime, UNIX_EPOCH};
 
 /// The number of audit trail lines per page.
 const AUDIT_LINES_PER_PAGE: usize = 200;
-
-async fn send_access_request(client: &Client, request: &AccessControlRequest) -> Result<AccessReply, Error> {
-    let malformed = |error: serde_json::Error| Error::service_unavailable(error.to_string());
-    let reply = client.send_access_command(&serde_json::to_string(request).map_err(malformed)?).await?;
-    serde_json::from_str(&reply).map_err(malformed)
-}
 
 /// Returns the cluster client. An embedded ledger has neither proposals nor an audit trail.
 fn cluster_client(session: &Session) -> Option<&Client> {
@@ -33,31 +27,6 @@ fn cluster_client(session: &Session) -> Option<&Client> {
 
 fn unexpected_reply_error(messages: &Staff) -> Error {
     Error::service_unavailable(messages.unexpected_response)
-}
-
-fn now_ms() -> u64 {
-    let since = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
-    u64::try_from(since.as_millis()).unwrap_or(u64::MAX)
-}
-
-/// If a form's request is now awaiting approval, attaches the form's reason to the proposal and redirects to
-/// it.
-pub(super) async fn attach_reason_to_proposal(
-    session: &Session,
-    rejected: &Error,
-    reason: &str,
-) -> Option<Response> {
-    let id = rejected.proposal().filter(|_| !reason.is_empty())?;
-    // If this fails, the proposal still exists, and its page prompts for the reason.
-    send_access_request(
-        cluster_client(session)?,
-        &AccessControlRequest::SetProposalReason { id, reason: reason.to_owned() },
-    )
-    .await
-    .ok()?;
-    let messages = session.messages();
-    let flash = format!("{} {} {id}", messages.errors.awaiting_approval, messages.errors.proposal);
-    Some(redirect_with_flash(session, &format!("/console/proposals#{id}"), &flash))
 }
 
 pub(super) async fn proposals_page(session: Session) -> PageResult {
@@ -131,15 +100,14 @@ pub(crate) fn proposal_reason_form(session: &Session, proposal: u64) -> Markup {
 
 /// Renders the changes that the proposal would make to the current state.
 fn render_proposal_effects(messages: &Staff, effects: &[ProposalEffect]) -> Markup {
-    let columns = [
-        TableColumn::Text(messages.what),
-        TableColumn::Number(messages.before),
-        TableColumn::Number(messages.after),
-    ];
     let row = |effect: &ProposalEffect| {
-        vec![html! { (effect.subject) }, html! { (effect.value_before) }, html! { (effect.value_after) }]
+        [
+            Cell::text(messages.what, &effect.subject),
+            Cell::number(messages.before, &effect.value_before),
+            Cell::number(messages.after, &effect.value_after),
+        ]
     };
-    render_responsive_table(&columns, &effects.iter().map(row).collect::<Vec<_>>())
+    render_responsive_table(effects.iter().map(row))
 }
 
 /// Truncates a timestamp such as `2026-03-02T09:30:00.123Z` to the minute.
@@ -148,25 +116,24 @@ fn truncate_to_minute(timestamp: &str) -> String {
 }
 
 fn render_closed_proposals(messages: &Staff, proposals: &[&ProposalView], now: u64) -> Markup {
-    let columns = [
-        TableColumn::Number(messages.number),
-        TableColumn::Text(messages.what),
-        TableColumn::Text(messages.requested_by),
-        TableColumn::Text(messages.decided_by),
-        TableColumn::Text(messages.state),
-    ];
     let row = |view: &&ProposalView| {
         let proposal = &view.proposal;
         let reason = proposal.rejection_reason().filter(|reason| !reason.is_empty());
-        vec![
-            html! { span id=(proposal.id) { (proposal.id) } },
-            html! { (proposal.description) },
-            html! { (proposal.requester) },
-            html! { @if let Some(principal) = proposal.decided_by() { (principal.to_string()) } },
-            html! { (proposal.status_at(now)) @if let Some(reason) = reason { ": " (crate::i18n::rejection_field_and_message(reason).1) } },
+        [
+            Cell::number(messages.number, html! { span id=(proposal.id) { (proposal.id) } }),
+            Cell::text(messages.what, &proposal.description),
+            Cell::text(messages.requested_by, proposal.requester.to_string()),
+            Cell::text(
+                messages.decided_by,
+                html! { @if let Some(principal) = proposal.decided_by() { (principal.to_string()) } },
+            ),
+            Cell::text(
+                messages.state,
+                html! { (proposal.status_at(now)) @if let Some(reason) = reason { ": " (crate::i18n::rejection_field_and_message(reason).1) } },
+            ),
         ]
     };
-    render_responsive_table(&columns, &proposals.iter().map(row).collect::<Vec<_>>())
+    render_responsive_table(proposals.iter().map(row))
 }
 
 pub(super) async fn decide_proposal(Path((id, verb)): Path<(u64, String)>, form: PostedForm) -> PageResult {
@@ -258,27 +225,17 @@ pub(super) async fn audit_page(session: Session, params: PageQuery) -> PageResul
 }
 
 fn audit_table(messages: &Staff, lines: &[AuditEntry]) -> Markup {
-    let columns = [
-        messages.when,
-        messages.user,
-        messages.operation,
-        messages.about,
-        messages.outcome,
-        messages.audit_reason,
-        messages.node,
-    ]
-    .map(TableColumn::Text);
     let row = |entry: &AuditEntry| {
         let at = entry.timestamp.get(..19).unwrap_or(&entry.timestamp).replace('T', " ");
-        vec![
-            html! { (at) },
-            html! { (entry.principal) },
-            html! { (show::localized_ledger_term(&entry.operation)) },
-            show::message_with_customer_names(&entry.subject),
-            html! { (show::localized_ledger_term(&entry.outcome)) },
-            html! { (entry.rejection_reason) },
-            html! { (entry.node) },
+        [
+            Cell::text(messages.when, at),
+            Cell::text(messages.user, &entry.principal),
+            Cell::text(messages.operation, show::localized_ledger_term(&entry.operation)),
+            Cell::text(messages.about, show::message_with_customer_names(&entry.subject)),
+            Cell::text(messages.outcome, show::localized_ledger_term(&entry.outcome)),
+            Cell::text(messages.audit_reason, &entry.rejection_reason),
+            Cell::text(messages.node, entry.node),
         ]
     };
-    render_responsive_table(&columns, &lines.iter().map(row).collect::<Vec<_>>())
+    render_responsive_table(lines.iter().map(row))
 }

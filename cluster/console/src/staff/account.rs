@@ -11,8 +11,8 @@ use super::show::{self, PageQuery, parse_path_id, query_param};
 use super::standing;
 use crate::charts::{self, Chart, Series};
 use crate::error::Error;
-use crate::i18n::{MessageCatalog, Staff, fill};
-use crate::layout::{self, MessageSeverity, TableColumn, render_key_metrics, render_responsive_table};
+use crate::i18n::{Staff, fill};
+use crate::layout::{self, Cell, MessageSeverity, render_key_metrics, render_responsive_table};
 use crate::session::Session;
 use axum::extract::Path;
 use axum::response::IntoResponse;
@@ -22,8 +22,8 @@ use fen_book::{
 };
 use fen_connection::{Connection, ConnectionError};
 use fen_ledger::{BusinessDate, Direction, Period, Statement, StatementLine, StatementQuery};
-use fen_terms::Day;
 use fen_terms::shown::{currency, money, unsigned_money};
+use fen_workflows::calendar::booking_period;
 use fen_workflows::customer;
 use fen_workflows::formatting::{format_balance, format_id};
 use maud::{Markup, html};
@@ -145,16 +145,11 @@ fn look_up_opener_and_requesters(
 }
 
 fn parse_period(query: &PageQuery) -> Result<Period, Error> {
-    let bound = |name: &str, default: Day| match query_param(query, name) {
-        "" => Ok(BusinessDate::new(default.number())),
-        text => Day::parse(text).map(|day| BusinessDate::new(day.number())).ok_or_else(|| {
-            Error::bad_request(format!("{name}: {}", MessageCatalog::current().staff_pages.invalid_date))
-        }),
+    let bound = |name: &str| {
+        show::parse_date_query_param(query, name)
+            .map_err(|error| Error::bad_request(format!("{name}: {}", error.message())))
     };
-    if query_param(query, "from").is_empty() && query_param(query, "to").is_empty() {
-        return Ok(Period::All);
-    }
-    Ok(Period::Booked { first: bound("from", Day::MIN)?, last: bound("to", Day::MAX)? })
+    Ok(booking_period(bound("from")?, bound("to")?))
 }
 
 pub(super) async fn account_page(
@@ -186,7 +181,7 @@ pub(super) async fn account_page(
         lookup.as_ref().and_then(|lookup| lookup.value_with_age.as_ref()).map(|(callers, _)| &**callers);
     let refresh = lookup.as_ref().filter(|lookup| lookup.is_refreshing).map(|_| "soon");
     let (entries, instructions) = tokio::join!(
-        render_statement(&session, &view.statement, (&cash, callers)),
+        render_statement(&session, &view.statement, &cash, callers),
         standing::active_instructions(&session, account)
     );
     let entries = entries?;
@@ -247,9 +242,7 @@ fn render_account_summary(
         (strings.reserved, money(account.debits_pending.get())),
     ];
     if has(AccountFlags::DEBITS_MUST_NOT_EXCEED_CREDITS) {
-        let spent = account.debits_posted.get().saturating_add(account.debits_pending.get());
-        let funds = account.credits_posted.get().saturating_add(position.limit.get());
-        metrics.push((strings.available, money(agreed.subtract_holds(funds.saturating_sub(spent)))));
+        metrics.push((strings.available, money(agreed.spending_restrictions.available_amount(position))));
         metrics.push((strings.limit, money(position.limit.get())));
     }
     html! {
@@ -333,7 +326,7 @@ fn render_payment_forms(
             @if !cash.is_empty() && !is_internal {
                 details name="act" {
                     summary { (cash::cash_form_title(session, direction)) }
-                    (cash::render_cash_form(session, (&account, ledger, direction), cash, FormInput::default()))
+                    (cash::render_cash_form(session, &account, ledger, direction, cash, FormInput::default()))
                 }
             }
         }
@@ -356,14 +349,6 @@ fn render_reservations(session: &Session, view: &AccountView) -> Markup {
     if pendings.is_empty() {
         return html! {};
     }
-    let columns = [
-        TableColumn::Text(strings.reservation),
-        TableColumn::Text(strings.from),
-        TableColumn::Text(strings.to),
-        TableColumn::Number(strings.amount),
-        TableColumn::Text(strings.until),
-        TableColumn::Text(strings.action),
-    ];
     let rows = pendings.iter().zip(&view.reservations).map(|(pending, transfer)| {
         let side = |of: fn(&Transfer) -> AccountId| {
             transfer.as_ref().map(|transfer| show::account_with_holder(of(transfer)))
@@ -373,16 +358,25 @@ fn render_reservations(session: &Session, view: &AccountView) -> Markup {
         } else {
             format_timestamp(pending.expires_at.get())
         };
-        vec![
-            html! { @if let Some(transfer) = transfer { (show::transfer_link(transfer)) } },
-            side(|transfer| transfer.debit_account_id).unwrap_or_default(),
-            side(|transfer| transfer.credit_account_id).unwrap_or_default(),
-            html! { (unsigned_money(view.account_position.account.ledger.get(), pending.amount.get())) },
-            html! { (until) },
-            super::payment_forms::render_post_and_void_forms(session, &format_id(pending.id.get())),
+        [
+            Cell::text(
+                strings.reservation,
+                html! { @if let Some(transfer) = transfer { (show::transfer_link(transfer)) } },
+            ),
+            Cell::text(strings.from, side(|transfer| transfer.debit_account_id).unwrap_or_default()),
+            Cell::text(strings.to, side(|transfer| transfer.credit_account_id).unwrap_or_default()),
+            Cell::number(
+                strings.amount,
+                unsigned_money(view.account_position.account.ledger.get(), pending.amount.get()),
+            ),
+            Cell::text(strings.until, until),
+            Cell::text(
+                strings.action,
+                super::payment_forms::render_post_and_void_forms(session, &format_id(pending.id.get())),
+            ),
         ]
     });
-    html! { h2 { (strings.reservations) } (render_responsive_table(&columns, &rows.collect::<Vec<_>>())) }
+    html! { h2 { (strings.reservations) } (render_responsive_table(rows)) }
 }
 
 fn period_form(strings: &Staff, account: &str, query: &PageQuery) -> Markup {
@@ -417,23 +411,14 @@ fn render_next_page_link(session: &Session, account: &str, query: &PageQuery, ne
 async fn render_statement(
     session: &Session,
     statement: &Statement,
-    (cash, callers): (&[(String, String)], Option<&OpenerAndRequesters>),
+    cash: &[(String, String)],
+    callers: Option<&OpenerAndRequesters>,
 ) -> Result<Markup, Error> {
     let strings = &session.messages().staff_pages;
     let account = statement.account;
     let ledger = account.ledger.get();
     let is_asset = account.flags.contains(AccountFlags::CREDITS_MUST_NOT_EXCEED_DEBITS);
     let reasons = super::files::counterparties_and_purposes(session, &statement.lines, account.id).await?;
-    let columns = [
-        TableColumn::Text(strings.booked),
-        TableColumn::Text(strings.what),
-        TableColumn::Text(strings.payment),
-        TableColumn::Text(strings.counterparty),
-        TableColumn::Number(strings.debit),
-        TableColumn::Number(strings.credit),
-        TableColumn::Number(strings.balance),
-        TableColumn::WideScreenNumber(strings.requested_by),
-    ];
     let requesters = |index: usize| callers.and_then(|(_, names)| names.get(index));
     let rows = statement.lines.iter().zip(&reasons).enumerate().map(|(index, (line, reason))| {
         let transfer = &line.transfer;
@@ -444,25 +429,25 @@ async fn render_statement(
         let is_debit = transfer.debit_account_id == account.id;
         let (debit, credit) = if is_debit { (sum, String::new()) } else { (String::new(), sum) };
         let counterparty = if is_debit { transfer.credit_account_id } else { transfer.debit_account_id };
-        vec![
-            html! {
+        [
+Cell::text(strings.booked, html! {
                 (show::render_date_cell(show::format_business_date(line.booked_on)))
                 @if line.value_on != line.booked_on {
                     br; span.quiet { (strings.value) " " (show::render_date_cell(show::format_business_date(line.value_on))) }
                 }
-            },
-            html! { (show::describe_transfer(transfer)) @if let Some(reason) = reason { br; span.quiet { (reason) } } },
-            show::transfer_link(transfer),
-            cash::render_counterparty(session, counterparty, cash),
-            html! { (debit) },
-            html! { (credit) },
-            html! { (money(ledger, signed_balance(is_asset, &line.balances))) },
-            html! { (requesters(index).map_or("…", |name| show::requester_name(name.as_deref()))) },
-        ]
+            }),
+Cell::text(strings.what, html! { (show::describe_transfer(transfer)) @if let Some(reason) = reason { br; span.quiet { (reason) } } }),
+Cell::text(strings.payment, show::transfer_link(transfer)),
+Cell::text(strings.counterparty, cash::render_counterparty(session, counterparty, cash)),
+Cell::number(strings.debit, debit),
+Cell::number(strings.credit, credit),
+Cell::number(strings.balance, money(ledger, signed_balance(is_asset, &line.balances))),
+Cell::wide_number(strings.requested_by, requesters(index).map_or("…", |name| show::requester_name(name.as_deref()))),
+]
     });
     let opening = statement.opening.map(|balances| money(ledger, signed_balance(is_asset, &balances)));
     Ok(html! {
-        (render_responsive_table(&columns, &rows.collect::<Vec<_>>()))
+        (render_responsive_table(rows))
         @if let Some(opening) = opening { p.quiet { (strings.opening) ": " (opening) } }
     })
 }

@@ -1,15 +1,16 @@
 //! An account's agreements: interest, overdraft limit, spending rule and holds.
 
 use super::deposit_products;
+use super::fields;
 use super::forms::{
-    self, ActionError, FormError, FormFieldKind, FormInput, PageResult, check_outcome, confirmation_message,
-    render_rejected_form_page, run_action,
+    self, ActionError, Done, FormError, FormFieldKind, FormInput, PageResult, rejected_page, require_account,
+    run_setting_form,
 };
 use super::show::{self, parse_path_id};
 use crate::error::Error;
-use crate::i18n::{MessageCatalog, Staff, fill};
-use crate::layout::{self, TableColumn, render_key_metrics, render_scrolling_table};
-use crate::posted::{PostedForm, redirect_with_flash};
+use crate::i18n::{Staff, fill};
+use crate::layout::{self, Cell, render_key_metrics, render_scrolling_table};
+use crate::posted::PostedForm;
 use crate::session::Session;
 use axum::extract::Path;
 use fen_access::role::Permission;
@@ -18,15 +19,11 @@ use fen_book::purpose::rule::SpendingRule;
 use fen_book::{Account, AccountId, Amount, Code};
 use fen_connection::{Connection, ConnectionError};
 use fen_json::agreement_reply::DepositProductResponse;
-use fen_payments::rules::PaymentFileRules;
-use fen_terms::Day;
 use fen_terms::shown::{currency, money, unsigned_money};
 use fen_workflows::agreement::{self, DepositResponse, HoldResponse, RuleResponse, SpendingRestrictions};
-use fen_workflows::files;
 use fen_workflows::formatting::{format_amount_for_input, format_balance, format_id, parse_id};
 use fen_workflows::order::{self, CommandOutcome, short_number_from_id};
 use maud::{Markup, html};
-use std::collections::BTreeMap;
 
 /// The agreements on an account.
 pub(super) struct AccountAgreements {
@@ -41,13 +38,6 @@ impl AccountAgreements {
             agreement::spending_restrictions(connection, account)?,
         );
         Ok(Self { deposit, spending_restrictions })
-    }
-
-    /// Returns the part of an amount that is not on hold.
-    pub(super) fn subtract_holds(&self, minor: u128) -> u128 {
-        let held =
-            self.spending_restrictions.holds.iter().map(|hold| hold.held_minor_units().unwrap_or(u128::MAX));
-        minor.saturating_sub(held.fold(0, u128::saturating_add))
     }
 
     fn is_earning_interest(&self) -> bool {
@@ -293,11 +283,6 @@ fn render_spending_rule(strings: &Staff, ledger: u32, rule: &RuleResponse) -> Ma
 
 fn render_holds(session: &Session, context: &AccountContext<'_>, holds: &[HoldResponse]) -> Markup {
     let strings = &session.messages().staff_pages;
-    let columns = [
-        TableColumn::Text(strings.reference),
-        TableColumn::Number(strings.amount),
-        TableColumn::Text(strings.action),
-    ];
     let row = |hold: &HoldResponse| {
         let amount = hold
             .held_minor_units()
@@ -306,153 +291,70 @@ fn render_holds(session: &Session, context: &AccountContext<'_>, holds: &[HoldRe
             input type="hidden" name="reference" value=(hold.reference);
             button.plain { (strings.release_hold) }
         };
-        vec![
-            html! { (hold.reference) },
-            html! { (amount.unwrap_or_else(|| strings.everything.to_owned())) },
-            html! { @if session.has_permission(Permission::Lend) { (layout::render_post_form(session, &form_action_url(context.account, AgreementForm::ReleaseHold), &release)) } },
+        [
+            Cell::text(strings.reference, &hold.reference),
+            Cell::number(strings.amount, amount.unwrap_or_else(|| strings.everything.to_owned())),
+            Cell::text(
+                strings.action,
+                html! { @if session.has_permission(Permission::Lend) { (layout::render_post_form(session, &form_action_url(context.account, AgreementForm::ReleaseHold), &release)) } },
+            ),
         ]
     };
-    html! { h2 { (strings.holds) } (render_scrolling_table(&columns, &holds.iter().map(row).collect::<Vec<_>>())) }
+    html! { h2 { (strings.holds) } (render_scrolling_table(holds.iter().map(row))) }
 }
 
-/// A submitted agreement form.
-struct AgreementRequest {
+fn parse_spending_rule(form: &PostedForm, ledger: u32) -> Result<SpendingRule, FormError> {
+    Ok(SpendingRule {
+        payments_max: form.optional("payments_max", PostedForm::count)?,
+        payees: form.list("payees", fields::parse_id, AccountId::new)?,
+        payee_codes: form.list("payee_codes", fields::parse_count, Code::new)?,
+        payment_max: form.optional_amount("payment_max", ledger)?,
+        day_max: form.optional_amount("day_max", ledger)?,
+        total_max: form.optional_amount("total_max", ledger)?,
+        from: form.optional("from", PostedForm::date)?,
+        until: form.optional("until", PostedForm::date)?,
+        rest_to: form.optional("rest_to", PostedForm::object_id)?.map(AccountId::new),
+    })
+}
+
+/// Submits a form's command to the ledger.
+fn submit(
+    books: &dyn Connection,
+    form: &PostedForm,
     kind: AgreementForm,
     account: u128,
-    /// The form's id.
-    form_id: u128,
-    form_fields: BTreeMap<&'static str, String>,
-}
-
-const FORM_FIELD_NAMES: [&str; 15] = [
-    "product_id",
-    "on",
-    "renews",
-    "limit",
-    "amount",
-    "reference",
-    "payees",
-    "payee_codes",
-    "payment_max",
-    "day_max",
-    "total_max",
-    "payments_max",
-    "from",
-    "until",
-    "rest_to",
-];
-
-impl AgreementRequest {
-    fn field_text(&self, field: &str) -> &str {
-        self.form_fields.get(field).map_or("", String::as_str)
-    }
-
-    /// Parses an id field. Returns `None` if it is empty.
-    fn id(&self, field: &str) -> Result<Option<u128>, FormError> {
-        let error = || FormError::for_field(field, MessageCatalog::current().staff_pages.invalid_id);
-        let text = self.field_text(field);
-        if text.is_empty() { Ok(None) } else { show::read(text).map(Some).ok_or_else(error) }
-    }
-
-    fn parse_optional_amount(&self, field: &str, ledger: u32) -> Result<Option<Amount>, FormError> {
-        let text = self.field_text(field);
-        let amount =
-            (!text.is_empty()).then(|| forms::parse_positive_amount(text, field, ledger)).transpose()?;
-        Ok(amount.map(Amount::new))
-    }
-
-    fn parse_optional_date(&self, field: &str) -> Result<Option<Day>, FormError> {
-        forms::parse_optional_date(self.field_text(field), field)
-    }
-
-    fn parse_integer<N: std::str::FromStr>(field: &str, text: &str) -> Result<N, FormError> {
-        text.parse()
-            .map_err(|_| FormError::for_field(field, MessageCatalog::current().staff_pages.invalid_count))
-    }
-
-    /// Splits a field into values separated by commas, semicolons or spaces.
-    fn split_field_values(&self, field: &str) -> impl Iterator<Item = &str> {
-        self.field_text(field).split([',', ';', ' ']).filter(|part| !part.is_empty())
-    }
-
-    /// Submits the command to the ledger.
-    fn submit(&self, connection: &dyn Connection, ledger: u32) -> Result<CommandOutcome, ActionError> {
-        let strings = &MessageCatalog::current().staff_pages;
-        let required_id =
-            |field| self.id(field)?.ok_or_else(|| FormError::for_field(field, strings.invalid_id));
-        let action = match self.kind {
-            AgreementForm::OpenDeposit => AgreementAction::OpenDeposit {
-                product_id: required_id("product_id")?,
-                renews: self.field_text("renews") == "yes",
-            },
-            AgreementForm::CloseDeposit => AgreementAction::CloseDeposit,
-            AgreementForm::EndSpendingRule => AgreementAction::EndRule,
-            AgreementForm::SetOverdraftLimit => {
-                let limit = fen_workflows::formatting::parse_grouped_amount(self.field_text("limit"), ledger);
-                let error = || {
-                    forms::parse_positive_amount(self.field_text("limit"), "limit", ledger)
-                        .err()
-                        .unwrap_or_else(|| FormError::for_field("limit", strings.zero_amount))
-                };
-                return Ok(order::set_overdraft_limit(connection, self.account, limit.ok_or_else(error)?)?);
-            }
-            AgreementForm::SetSpendingRule => {
-                AgreementAction::SetRule(Box::new(self.parse_spending_rule(ledger)?))
-            }
-            AgreementForm::PlaceHold => AgreementAction::Hold {
-                reference: self.id("reference")?.unwrap_or_else(|| short_number_from_id(self.form_id)),
-                amount: self.parse_optional_amount("amount", ledger)?.unwrap_or(Amount::MAX),
-                released_by: Vec::new(),
-            },
-            AgreementForm::ReleaseHold => AgreementAction::Release {
-                reference: required_id("reference")?,
-                left: Amount::ZERO,
-                by: None,
-            },
-        };
-        let mut on = self.parse_optional_date("on")?;
-        if on.is_none() && self.kind == AgreementForm::OpenDeposit {
-            on = today_if_no_business_date(connection)?;
+) -> Result<CommandOutcome, ActionError> {
+    let ledger = require_account(books, account, "")?.ledger.get();
+    let on = || form.optional("on", PostedForm::date);
+    let action = match kind {
+        AgreementForm::OpenDeposit => {
+            let (product, renews) = (form.object_id("product_id")?, form.field_text("renews") == "yes");
+            return Ok(agreement::open_deposit(books, account, product, renews, on()?)?);
         }
-        Ok(order::change_agreement(connection, self.account, on, action)?)
-    }
-
-    fn parse_spending_rule(&self, ledger: u32) -> Result<SpendingRule, FormError> {
-        let strings = &MessageCatalog::current().staff_pages;
-        let payee = |text: &str| show::read(text).map(AccountId::new);
-        let payees: Option<Vec<AccountId>> = self.split_field_values("payees").map(payee).collect();
-        let codes = self
-            .split_field_values("payee_codes")
-            .map(|code| Self::parse_integer("payee_codes", code).map(Code::new));
-        let maximum = self.field_text("payments_max");
-        let maximum = if maximum.is_empty() {
-            None
-        } else {
-            Some(Self::parse_integer::<u32>("payments_max", maximum)?)
-        };
-        Ok(SpendingRule {
-            payees: payees.ok_or_else(|| FormError::for_field("payees", strings.invalid_id))?,
-            payee_codes: codes.collect::<Result<_, _>>()?,
-            payment_max: self.parse_optional_amount("payment_max", ledger)?,
-            day_max: self.parse_optional_amount("day_max", ledger)?,
-            total_max: self.parse_optional_amount("total_max", ledger)?,
-            payments_max: maximum,
-            from: self.parse_optional_date("from")?,
-            until: self.parse_optional_date("until")?,
-            rest_to: self.id("rest_to")?.map(AccountId::new),
-        })
-    }
-
-    fn send(&self, connection: &dyn Connection) -> Result<CommandOutcome, ActionError> {
-        let strings = &MessageCatalog::current().staff_pages;
-        let found = connection.account(AccountId::new(self.account))?;
-        let found = found.ok_or_else(|| {
-            FormError::for_field("", fill!(strings.no_account, account = format_id(self.account)))
-        })?;
-        let outcome = self.submit(connection, found.ledger.get())?;
-        // Setting a limit returns `set` however often it is repeated.
-        if outcome.status == "set" { Ok(outcome) } else { Ok(check_outcome(outcome)?) }
-    }
+        AgreementForm::SetOverdraftLimit => {
+            return Ok(order::set_overdraft_limit(
+                books,
+                account,
+                form.amount_or_zero("limit", ledger)?.get(),
+            )?);
+        }
+        AgreementForm::CloseDeposit => AgreementAction::CloseDeposit,
+        AgreementForm::EndSpendingRule => AgreementAction::EndRule,
+        AgreementForm::SetSpendingRule => {
+            AgreementAction::SetRule(Box::new(parse_spending_rule(form, ledger)?))
+        }
+        AgreementForm::PlaceHold => AgreementAction::Hold {
+            reference: form
+                .optional("reference", PostedForm::object_id)?
+                .unwrap_or(short_number_from_id(form.id()?)),
+            amount: form.optional_amount("amount", ledger)?.unwrap_or(Amount::MAX),
+            released_by: Vec::new(),
+        },
+        AgreementForm::ReleaseHold => {
+            AgreementAction::Release { reference: form.object_id("reference")?, left: Amount::ZERO, by: None }
+        }
+    };
+    Ok(order::change_agreement(books, account, on()?, action)?)
 }
 
 /// Returns a warning if the chosen term product would lock up the account's entire balance.
@@ -470,33 +372,6 @@ async fn full_balance_lockup_warnings(posted: &PostedForm, number: u128) -> Resu
     Ok(account.filter(has_money).map(warning).into_iter().collect())
 }
 
-/// Returns today's date if the bank has no business date yet.
-fn today_if_no_business_date(connection: &dyn Connection) -> Result<Option<Day>, ConnectionError> {
-    Ok(connection
-        .day_end_status()?
-        .business_date
-        .is_none()
-        .then(|| files::current_local_day_and_minute(&PaymentFileRules::default()).0))
-}
-
-/// Opens a deposit, so that the account earns interest from now on.
-pub(super) fn open_deposit(
-    connection: &dyn Connection,
-    account: u128,
-    product: &str,
-) -> Result<(), ActionError> {
-    let product_id = fen_json::parse_id(product)
-        .map_err(|reason| FormError::for_field("product_id", reason.to_string()))?;
-    let action = AgreementAction::OpenDeposit { product_id, renews: false };
-    check_outcome(order::change_agreement(
-        connection,
-        account,
-        today_if_no_business_date(connection)?,
-        action,
-    )?)?;
-    Ok(())
-}
-
 /// Handles a form that creates or ends an agreement.
 pub(super) async fn handle_agreement_form(
     Path((account, form_name)): Path<(String, String)>,
@@ -507,15 +382,7 @@ pub(super) async fn handle_agreement_form(
         .into_iter()
         .find(|kind| kind.name() == form_name)
         .ok_or_else(Error::page_not_found)?;
-    let form_fields =
-        FORM_FIELD_NAMES.iter().map(|name| (*name, posted.field_text(name).to_owned())).collect();
-    let request = AgreementRequest {
-        kind: chosen,
-        account: parse_path_id(&account)?,
-        form_id: posted.id()?,
-        form_fields,
-    };
-    let number = request.account;
+    let number = parse_path_id(&account)?;
     let back = format!("/console/accounts/{}", format_id(number));
     if let Some(page) = posted.response_if_already_processed(&back)? {
         return Ok(page);
@@ -527,42 +394,29 @@ pub(super) async fn handle_agreement_form(
         } else {
             show::render_holder_and_balance(session, number).await
         };
-        if let Some(confirmation) = forms::confirmation_page_if_needed(
-            &posted,
-            (&form_action_url(&account, chosen), &back),
-            (&summary, &warnings),
-        ) {
-            return Ok(confirmation);
+        if let Some(page) = forms::confirmation_page_if_needed(&posted, &back, &summary, &warnings) {
+            return Ok(page);
         }
     }
-    match run_action(session, move |connection| request.send(connection)).await? {
-        Ok(outcome) => {
-            posted.mark_processed();
-            let message =
-                fill!(strings.agreement_done, chosen = chosen.title(strings), account = show::name(number));
-            Ok(redirect_with_flash(session, &back, &confirmation_message(&outcome, &message)))
-        }
-        Err(error) => {
-            let lookup = session.query_ledger(move |connection| {
-                let number = AccountId::new(number);
-                Ok((connection.account_position(number)?, AccountAgreements::load(connection, number)?))
-            });
-            let (position, agreed) = lookup.await?;
-            let (ledger, overdraft_limit) =
-                position.map_or((0, 0), |position| (position.account.ledger.get(), position.limit.get()));
-            let products = deposit_products::cached_deposit_products(session).await;
-            let context = AccountContext {
-                account: &account,
-                ledger,
-                overdraft_limit,
-                agreements: &agreed,
-                deposit_products: &products,
-            };
-            let form = html! {
-                (show::render_holder_and_balance(session, number).await)
-                (render_agreement_form(session, &context, chosen, FormInput::from_rejected_form(&posted, &error)))
-            };
-            Ok(render_rejected_form_page(session, chosen.title(strings), &back, &error, &form))
-        }
-    }
+    let (page, title) = (back.clone(), chosen.title(strings));
+    let result = run_setting_form(&posted, &back, move |books, form| {
+        let message = fill!(strings.agreement_done, chosen = title, account = show::name(number));
+        Done::of(submit(books, form, chosen, number)?, page, &message)
+    });
+    let error = match result.await? {
+        Ok(page) => return Ok(page),
+        Err(error) => error,
+    };
+    let id = AccountId::new(number);
+    let lookup = session
+        .query_ledger(move |books| Ok((books.account_position(id)?, AccountAgreements::load(books, id)?)));
+    let (position, agreements) = &lookup.await?;
+    let (ledger, overdraft_limit) =
+        position.as_ref().map_or((0, 0), |position| (position.account.ledger.get(), position.limit.get()));
+    let deposit_products = &deposit_products::cached_deposit_products(session).await;
+    let context = AccountContext { account: &account, ledger, overdraft_limit, agreements, deposit_products };
+    let holder = show::render_holder_and_balance(session, number).await;
+    Ok(rejected_page(&posted, title, &back, &error, |input| {
+        html! { (holder) (render_agreement_form(session, &context, chosen, input)) }
+    }))
 }

@@ -77,7 +77,9 @@ pub(super) fn render_counterparty(
 /// Renders the form for a cash deposit or withdrawal. `direction` is `in` or `out`.
 pub(super) fn render_cash_form(
     session: &Session,
-    (account, ledger, direction): (&str, u32, &str),
+    account: &str,
+    ledger: u32,
+    direction: &str,
     choices: &[(String, String)],
     input: FormInput<'_>,
 ) -> Markup {

@@ -6,9 +6,9 @@ mod work_list;
 use super::{documents, show};
 use crate::components::{StatusColour, render_badge};
 use crate::i18n::MessageCatalog;
-use crate::route::{get, post};
 use crate::session::ConsoleState;
 use axum::Router;
+use axum::routing::{get, post};
 use fen_json::collections::PaymentPromise;
 use maud::Markup;
 

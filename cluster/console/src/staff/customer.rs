@@ -1,52 +1,41 @@
 //! The customer page: accounts, loans, and forms to open an account and disburse a loan.
 
 use super::forms::{
-    self, ActionError, FormError, FormInput, PageResult, check_outcome, confirmation_message,
-    render_rejected_form_page, run_action,
+    self, ActionError, FormError, FormInput, PageResult, check_outcome, confirmation_message, rejected_page,
+    run_action,
 };
 use super::opening_form::render_account_opening_form;
 use super::show::{self, parse_path_id};
-use super::{agreements, customer_changes, deposit_products, details, lending, microfinance, products};
+use super::{customer_changes, deposit_products, details, lending, microfinance, products};
 use crate::error::Error;
 use crate::i18n::{MessageCatalog, fill};
-use crate::layout::{self, TableColumn, render_responsive_table};
+use crate::layout::{self, Cell, render_responsive_table};
 use crate::posted::{PostedForm, redirect_with_flash};
 use crate::session::Session;
 use axum::extract::Path;
 use axum::response::IntoResponse;
 use fen_access::role::Permission;
-use fen_book::{Account, AccountFlags, AccountId, Code, LedgerCode};
-use fen_connection::{Connection, ConnectionError};
+use fen_book::{Account, Amount};
+use fen_connection::Connection;
 use fen_customers::{CustomerDetails, CustomerRequest, DetailField};
+use fen_json::agreement_reply::DepositProductResponse;
 use fen_terms::Currency;
 use fen_terms::shown::{currency, money, unsigned_money};
-use fen_workflows::customer;
 use fen_workflows::formatting::{format_balance, format_id};
-use fen_workflows::loan::LoanResponse;
-use fen_workflows::order::{CommandOutcome, open_account, short_number_from_id};
+use fen_workflows::loan::{LoanResponse, next_due_date_and_amount};
+use fen_workflows::order::{CommandOutcome, short_number_from_id};
+use fen_workflows::{agreement, customer};
 use maud::{Markup, html};
-
-/// A customer's accounts, and their loans with each loan's ledger.
-type AccountsAndLoans = (Vec<Account>, Vec<(u32, LoanResponse)>);
-
-fn load_accounts_and_loans(
-    connection: &dyn Connection,
-    customer_id: u64,
-) -> Result<AccountsAndLoans, ConnectionError> {
-    let accounts = customer::customer_accounts(connection, customer_id)?;
-    let mut loans = Vec::new();
-    for account in &accounts {
-        let account_loans = customer::account_loans(connection, account)?;
-        loans.extend(account_loans.into_iter().map(|loan| (account.ledger.get(), loan)));
-    }
-    Ok((accounts, loans))
-}
 
 pub(super) async fn customer_page(session: Session, Path(customer_id): Path<String>) -> PageResult {
     let strings = &session.messages().staff_pages;
     let customer_id = customer::customer_number(parse_path_id(&customer_id)?);
-    let (accounts, loans) =
-        session.query_ledger(move |connection| load_accounts_and_loans(connection, customer_id)).await?;
+    let (loans, accounts) = session
+        .query_ledger(move |books| {
+            let accounts = customer::customer_accounts(books, customer_id)?;
+            Ok((customer::loans_with_ledgers(books, &accounts)?, accounts))
+        })
+        .await?;
     let details = session
         .query_customer_file(move |file| file.lookup_details(customer_id))
         .await
@@ -73,7 +62,7 @@ pub(super) async fn customer_page(session: Session, Path(customer_id): Path<Stri
         (loan_table(strings, &loans))
         (microfinance)
         @if session.has_permission(Permission::Lend) && !accounts.is_empty() {
-            (lending::render_disbursement_form(&session, &format!("/console/customers/{customer_id}/loans"), (&account_choices, &products), FormInput::default()))
+            (lending::render_disbursement_form(&session, &format!("/console/customers/{customer_id}/loans"), &account_choices, &products, FormInput::default()))
         }
         (opening)
     };
@@ -84,127 +73,78 @@ pub(super) async fn customer_page(session: Session, Path(customer_id): Path<Stri
 }
 
 fn account_table(strings: &crate::i18n::Staff, accounts: &[Account]) -> Markup {
-    let columns = [
-        TableColumn::Text(strings.account),
-        TableColumn::Text(strings.currency),
-        TableColumn::Number(strings.balance),
-        TableColumn::Number(strings.reserved),
-    ];
     let row = |account: &Account| {
         let ledger = account.ledger.get();
-        vec![
-            show::account_link(account.id),
-            html! { (currency(ledger)) },
-            html! { (format_balance(account)) },
-            html! { (unsigned_money(ledger, account.debits_pending.get())) },
+        [
+            Cell::text(strings.account, show::account_link(account.id)),
+            Cell::text(strings.currency, currency(ledger)),
+            Cell::number(strings.balance, format_balance(account)),
+            Cell::number(strings.reserved, unsigned_money(ledger, account.debits_pending.get())),
         ]
     };
-    render_responsive_table(&columns, &accounts.iter().map(row).collect::<Vec<_>>())
+    render_responsive_table(accounts.iter().map(row))
 }
 
 fn loan_table(strings: &crate::i18n::Staff, loans: &[(u32, LoanResponse)]) -> Markup {
-    let columns = [
-        TableColumn::Text(strings.loan),
-        TableColumn::Text(strings.product),
-        TableColumn::Text(strings.state),
-        TableColumn::Text(strings.rate),
-        TableColumn::Number(strings.drawn),
-        TableColumn::Number(strings.principal_owed),
-        TableColumn::Number(strings.past_due),
-        TableColumn::Number(strings.next_due),
-    ];
     let row = |(ledger, loan): &(u32, LoanResponse)| {
         let money = |minor: i128| html! { (money(*ledger, minor)) };
         let number = fen_workflows::formatting::parse_id(&loan.id).unwrap_or_default();
         // The total cost including fees is shown on the loan's own page.
-        vec![
-            show::loan_link(number),
-            show::product_link(&loan.product_id),
-            show::loan_status_badge(loan),
-            show::render_date_cell(
-                show::format_loan_price(loan).split([';', '；']).next().unwrap_or_default(),
+        [
+            Cell::text(strings.loan, show::loan_link(number)),
+            Cell::text(strings.product, show::product_link(&loan.product_id)),
+            Cell::text(strings.state, show::loan_status_badge(loan)),
+            Cell::text(
+                strings.rate,
+                show::render_date_cell(
+                    show::format_loan_price(loan).split([';', '；']).next().unwrap_or_default(),
+                ),
             ),
-            money(loan.drawn.0),
-            money(loan.balances.principal.0),
-            money(loan.overdue.total().0),
-            html! { @if let Some((due_on, amount)) = super::loan_view::next_due_date_and_amount(loan) {
-                (money(amount)) br; small.quiet { (fill!(strings.on_day, due_on)) }
-            } },
+            Cell::number(strings.drawn, money(loan.drawn.0)),
+            Cell::number(strings.principal_owed, money(loan.balances.principal.0)),
+            Cell::number(strings.past_due, money(loan.overdue.total().0)),
+            Cell::number(
+                strings.next_due,
+                html! { @if let Some((due_on, amount)) = next_due_date_and_amount(loan) {
+                    (money(amount)) br; small.quiet { (fill!(strings.on_day, due_on)) }
+                } },
+            ),
         ]
     };
-    render_responsive_table(&columns, &loans.iter().map(row).collect::<Vec<_>>())
+    render_responsive_table(loans.iter().map(row))
 }
 
-/// The submitted fields for opening an account.
-struct AccountOpeningForm {
-    /// The form's id.
-    form_id: u128,
-    customer: Option<u64>,
-    currency: String,
-    overdraft_limit: String,
-    /// The deposit product and its currency.
-    deposit_product: Option<(String, u32)>,
-}
-
-impl AccountOpeningForm {
-    /// Opens the account under the first id that is free or was already opened by this same form. A new
-    /// customer's account gets its own number. Further accounts get the customer number with a suffix, such
-    /// as `1003/2`.
-    fn open(&self, connection: &dyn Connection) -> Result<(u128, CommandOutcome), ActionError> {
-        let strings = &MessageCatalog::current().staff_pages;
-        let currency = Currency::from_code(&self.currency.to_uppercase());
-        let currency = currency.filter(|currency| currency.replaced_by().is_none());
-        let ledger =
-            currency.ok_or_else(|| FormError::for_field("currency", strings.invalid_currency))?.number();
-        if let Some((_, product_ledger)) =
-            self.deposit_product.as_ref().filter(|(_, product_ledger)| *product_ledger != ledger)
-        {
-            let message = fill!(
-                MessageCatalog::current().customer_pages.product_currency_differs,
-                currency = self::currency(*product_ledger)
-            );
-            return Err(FormError::for_field("product_id", message).into());
-        }
-        let limit = if self.overdraft_limit.is_empty() {
-            0
-        } else {
-            forms::parse_positive_amount(&self.overdraft_limit, "limit", ledger)?
-        };
-        let mut number = match self.customer.map(u128::from) {
-            None => short_number_from_id(self.form_id),
-            Some(customer) => {
-                let has_first = connection.account(AccountId::new(customer))?.is_some();
-                customer << 64 | if has_first { 2 } else { 1 }
-            }
-        };
-        loop {
-            let account = Account {
-                id: AccountId::new(number),
-                ledger: LedgerCode::new(ledger),
-                code: Code::new(1),
-                flags: AccountFlags::DEBITS_MUST_NOT_EXCEED_CREDITS,
-                user_data_128: self.form_id,
-                ..Account::default()
-            };
-            let outcome = open_account(connection, account, (limit > 0).then_some(limit))?;
-            if !outcome.status.starts_with("exists_with_different") {
-                let outcome = check_outcome(outcome)?;
-                if let Some((product, _)) = &self.deposit_product {
-                    agreements::open_deposit(connection, number, product)?;
-                }
-                return Ok((number, outcome));
-            }
-            // The next number would register the same person again, possibly after their erasure.
-            if self.customer.is_none()
-                && connection
-                    .account(AccountId::new(number))?
-                    .is_some_and(|existing| existing.user_data_128 == self.form_id)
-            {
-                return Err(FormError::for_field("", MessageCatalog::current().errors.edited_form).into());
-            }
-            number += 1;
-        }
+/// Opens the account that the form describes, with a deposit if a product is selected.
+fn open_account(
+    books: &dyn Connection,
+    form: &PostedForm,
+    product: Option<&DepositProductResponse>,
+) -> Result<(u128, CommandOutcome), ActionError> {
+    let messages = MessageCatalog::current();
+    let chosen = Currency::from_code(&form.field_text("currency").to_uppercase())
+        .filter(|currency| currency.replaced_by().is_none());
+    let ledger = chosen
+        .ok_or_else(|| FormError::for_field("currency", messages.staff_pages.invalid_currency))?
+        .number();
+    if let Some(product) = product.filter(|product| product.ledger != ledger) {
+        let message =
+            fill!(messages.customer_pages.product_currency_differs, currency = currency(product.ledger));
+        return Err(FormError::for_field("product_id", message).into());
     }
+    let limit = form.optional_amount("limit", ledger)?.map(Amount::get);
+    let opened = customer::open_next_account(
+        books,
+        form.id()?,
+        form.field_text("customer").parse().ok(),
+        ledger,
+        limit,
+    )?;
+    let (number, outcome) = opened.ok_or_else(|| FormError::for_field("", messages.errors.edited_form))?;
+    let outcome = check_outcome(outcome)?;
+    if product.is_some() {
+        check_outcome(agreement::open_deposit(books, number, form.object_id("product_id")?, false, None)?)?;
+    }
+    Ok((number, outcome))
 }
 
 /// Returns a warning for each customer who has the same identity number. `own_number` is the customer that this
@@ -242,39 +182,29 @@ async fn duplicate_identity_warnings(
 
 pub(super) async fn open(posted: PostedForm) -> PageResult {
     let (session, strings) = (&posted.session, &posted.session.messages().staff_pages);
-    let customer = posted.field_text("customer").parse().ok();
+    let (form_id, customer) = (posted.id()?, posted.field_text("customer").parse().ok());
     let products = deposit_products::cached_deposit_products(session).await;
-    let product = products.iter().find(|product| product.product_id == posted.field_text("product_id"));
-    let opening = AccountOpeningForm {
-        form_id: posted.id()?,
-        customer,
-        currency: posted.field_text("currency").to_owned(),
-        overdraft_limit: posted.field_text("limit").to_owned(),
-        deposit_product: product.map(|product| (product.product_id.clone(), product.ledger)),
-    };
+    let product = products.into_iter().find(|product| product.product_id == posted.field_text("product_id"));
     // A user who may not open accounts gets that error first, whatever fields are missing.
     let may_open = session.has_permission(Permission::OpenAccounts);
     let needs_details = customer.is_none() && session.customer_file.is_some() && may_open;
     let customer_details = if needs_details { details::parse_details(&posted).map(Some) } else { Ok(None) };
     if let Ok(Some(details)) = &customer_details {
-        let warnings = duplicate_identity_warnings(
-            session,
-            details,
-            customer::customer_number(short_number_from_id(opening.form_id)),
-        )
-        .await;
+        let own_number = customer::customer_number(short_number_from_id(form_id));
+        let warnings = duplicate_identity_warnings(session, details, own_number).await;
         let summary =
             html! { p { (details.get(DetailField::Name)) ", " (details.get(DetailField::IdentityNumber)) } };
-        let pages = ("/console/accounts", "/console/customers");
-        if let Some(confirmation) = forms::confirmation_page_if_needed(&posted, pages, (&summary, &warnings))
+        if let Some(confirmation) =
+            forms::confirmation_page_if_needed(&posted, "/console/customers", &summary, &warnings)
         {
             return Ok(confirmation);
         }
     }
     let (customer_details, opened) = match customer_details {
-        Ok(customer_details) => {
-            (customer_details, run_action(session, move |connection| opening.open(connection)).await?)
-        }
+        Ok(customer_details) => (
+            customer_details,
+            run_action(&posted, move |books, form| open_account(books, form, product.as_ref())).await?,
+        ),
         Err(error) => (None, Err(error)),
     };
     match opened {
@@ -295,15 +225,11 @@ pub(super) async fn open(posted: PostedForm) -> PageResult {
             Ok(redirect_with_flash(session, &format!("/console/accounts/{}", format_id(number)), &flash))
         }
         Err(error) => {
-            let form = render_account_opening_form(
-                session,
-                customer,
-                FormInput::from_rejected_form(&posted, &error),
-            )
-            .await;
+            let form =
+                render_account_opening_form(session, customer, FormInput::rejected(&posted, &error)).await;
             let back = customer
                 .map_or("/console/customers".to_owned(), |customer| format!("/console/customers/{customer}"));
-            Ok(render_rejected_form_page(session, strings.open_account, &back, &error, &form))
+            Ok(rejected_page(&posted, strings.open_account, &back, &error, |_| form))
         }
     }
 }

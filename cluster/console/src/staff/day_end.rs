@@ -2,11 +2,11 @@
 
 use super::background_jobs::{BackgroundJobs, DayEndJob, JobState};
 use super::files;
-use super::forms::{self, FormError, PageResult, render_rejected_form_page};
+use super::forms::{FormError, PageResult, rejected_page};
 use super::show;
 use crate::error::Error;
 use crate::i18n::{Staff, fill};
-use crate::layout::{self, MessageSeverity, TableColumn, render_key_metrics, render_scrolling_table};
+use crate::layout::{self, Cell, MessageSeverity, render_key_metrics, render_scrolling_table};
 use crate::posted::{PostedForm, redirect_with_flash};
 use crate::session::Session;
 use axum::Extension;
@@ -127,16 +127,14 @@ fn render_progress(strings: &Staff, closing: &DayEndJob) -> Markup {
             fill!(strings.closed_days, through, loans = count(progress.changed_loan_count)),
         ),
     };
-    let columns = [TableColumn::Text(strings.file), TableColumn::Text(strings.audit_reason)];
-    let skipped: Vec<Vec<Markup>> = progress
+    let skipped = progress
         .skipped_files
         .iter()
-        .map(|(name, reason)| vec![html! { (name) }, html! { (reason) }])
-        .collect();
+        .map(|(name, reason)| [Cell::text(strings.file, name), Cell::text(strings.audit_reason, reason)]);
     html! {
         (layout::render_message(tone, &html! { p { (message) } }))
         @if !progress.processed_files.is_empty() { p { (strings.files_done) " " (progress.processed_files.join(", ")) } }
-        @if !skipped.is_empty() { h3 { (strings.files_skipped) } (render_scrolling_table(&columns, &skipped)) }
+        @if !progress.skipped_files.is_empty() { h3 { (strings.files_skipped) } (render_scrolling_table(skipped)) }
     }
 }
 
@@ -147,17 +145,11 @@ pub(super) async fn start_day_end(
     let (session, strings) = (&posted.session, &posted.session.messages().staff_pages);
     let today = session.query_ledger(|connection| connection.day_end_status()).await?.business_date;
     let reject = |error: &FormError| {
-        Ok(render_rejected_form_page(
-            session,
-            strings.day_end,
-            "/console/day-end",
-            error,
-            &render_day_end_form(session, today, posted.field_text("through")),
-        ))
+        let form = render_day_end_form(session, today, posted.field_text("through"));
+        Ok(rejected_page(&posted, strings.day_end, "/console/day-end", error, |_| form))
     };
-    let through = match forms::parse_optional_date(posted.field_text("through"), "through") {
-        Ok(Some(day)) => BusinessDate::new(day.number()),
-        Ok(None) => return reject(&FormError::for_field("through", strings.invalid_date)),
+    let through = match posted.date("through") {
+        Ok(day) => BusinessDate::new(day.number()),
         Err(error) => return reject(&error),
     };
     if today.is_some_and(|today| through < today) {

@@ -1,7 +1,7 @@
 //! Displays, changes and erases a customer's details in the customer file.
 
 use super::customer_changes::{self, render_request_id_field};
-use super::forms::{FormError, FormFieldKind, FormInput, PageResult, render_rejected_form_page};
+use super::forms::{FormError, FormFieldKind, FormInput, PageResult, rejected_page};
 use super::show::parse_path_id;
 use crate::error::Error;
 use crate::i18n::{MessageCatalog, People, fill};
@@ -148,15 +148,9 @@ pub(super) async fn update_customer_details(
                 format!("{} {warning}", fill!(strings.saved, customer)).trim(),
             ))
         }
-        Err(error) => {
-            let form = render_details_form(
-                session,
-                customer,
-                &CustomerDetails::default(),
-                FormInput::from_rejected_form(&posted, &error),
-            );
-            Ok(render_rejected_form_page(session, strings.change, &back, &error, &form))
-        }
+        Err(error) => Ok(rejected_page(&posted, strings.change, &back, &error, |input| {
+            render_details_form(session, customer, &CustomerDetails::default(), input)
+        })),
     }
 }
 
@@ -187,5 +181,5 @@ pub(super) async fn erase_customer(Path(customer_param): Path<String>, posted: P
         }
         Some(UnsettledObligation::Loan(loan)) => fill!(strings.loan_unsettled, loan),
     };
-    Ok(render_rejected_form_page(session, strings.erase, &back, &FormError::for_field("", reason), &html! {}))
+    Ok(rejected_page(&posted, strings.erase, &back, &FormError::for_field("", reason), |_| html! {}))
 }

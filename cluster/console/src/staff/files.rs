@@ -12,12 +12,12 @@ mod templates;
 pub(super) use templates::download_template;
 
 use super::background_jobs::{BackgroundJobs, JobState, lock_file_registration};
-use super::forms::{FormError, PageResult, render_rejected_form_page};
+use super::forms::{FormError, PageResult, rejected_page};
 use super::show;
 use crate::error::Error;
 use crate::host::Host;
 use crate::i18n::{MessageCatalog, Staff, fill};
-use crate::layout::{self, MessageSeverity, TableColumn, render_key_metrics};
+use crate::layout::{self, Cell, MessageSeverity, render_key_metrics};
 use crate::posted::{PostedForm, redirect_with_flash};
 use crate::session::Session;
 use axum::Extension;
@@ -39,8 +39,8 @@ use fen_payments::uploads::UploadDirectory;
 use fen_payments::values::currency_code;
 use fen_terms::shown::{count, decimal};
 use fen_workflows::files::{
-    DuplicatePolicy, LoadedPaymentFileRules, PaymentFiles, PaymentFilesError, ReportFormat, named_payees,
-    payment_narrative,
+    DuplicatePolicy, FileSubmission, LoadedPaymentFileRules, PaymentFiles, PaymentFilesError, ReportFormat,
+    named_payees, payment_narrative,
 };
 use fen_workflows::formatting::{format_id, format_percentage};
 use fen_workflows::order::new_id;
@@ -197,28 +197,22 @@ pub(super) fn render_upload_form(session: &Session) -> Markup {
 /// Renders files as a table.
 pub(super) fn render_files_table(session: &Session, entries: &[BatchEntry]) -> Markup {
     let strings = &session.messages().staff_pages;
-    let columns = [
-        TableColumn::Text(strings.file),
-        TableColumn::Text(strings.state),
-        TableColumn::Number(strings.items),
-        TableColumn::Number(strings.done),
-        TableColumn::Number(strings.rejected),
-        TableColumn::Number(strings.sum),
-        TableColumn::Text(strings.submitted_by),
-    ];
     let row = |entry: &BatchEntry| {
         let (file, progress) = (&entry.file, &entry.progress);
-        vec![
-            show::render_link(&format!("/console/files/{:x}", file.key), &file.message_id),
-            html! { (format_file_status(strings, entry)) },
-            html! { (count(file.items)) },
-            html! { (count(progress.taken)) },
-            html! { (count(progress.refused)) },
-            html! { (format_file_total(entry)) },
-            html! { (file.submitted_by) },
+        [
+            Cell::text(
+                strings.file,
+                show::render_link(&format!("/console/files/{:x}", file.key), &file.message_id),
+            ),
+            Cell::text(strings.state, format_file_status(strings, entry)),
+            Cell::number(strings.items, count(file.items)),
+            Cell::number(strings.done, count(progress.taken)),
+            Cell::number(strings.rejected, count(progress.refused)),
+            Cell::number(strings.sum, format_file_total(entry)),
+            Cell::text(strings.submitted_by, &file.submitted_by),
         ]
     };
-    layout::render_responsive_table(&columns, &entries.iter().map(row).collect::<Vec<_>>())
+    layout::render_responsive_table(entries.iter().map(row))
 }
 
 fn format_file_total(entry: &BatchEntry) -> String {
@@ -259,18 +253,15 @@ pub(crate) fn clean_up_uploads(host: &Arc<dyn Host>) {
     });
 }
 
+fn rejected_upload_page(posted: &PostedForm, error: &FormError) -> Response {
+    let title = posted.session.messages().staff_pages.file_rejected;
+    rejected_page(posted, title, "/console/files", error, |_| render_upload_form(&posted.session))
+}
+
 pub(super) async fn check_uploaded_file(posted: PostedForm) -> PageResult {
     let (session, strings) = (&posted.session, &posted.session.messages().staff_pages);
     let directory = files_directory(session)?;
-    let reject = |error: &FormError| {
-        Ok(render_rejected_form_page(
-            session,
-            strings.file_rejected,
-            "/console/files",
-            error,
-            &render_upload_form(session),
-        ))
-    };
+    let reject = |error: &FormError| Ok(rejected_upload_page(&posted, error));
     let Some(upload) = posted.uploaded_file("file") else {
         return reject(&FormError::for_field("file", strings.no_file));
     };
@@ -332,15 +323,7 @@ pub(super) async fn submit(Extension(jobs): Extension<BackgroundJobs>, posted: P
     let (session, strings) = (&posted.session, &posted.session.messages().staff_pages);
     posted.id()?;
     let directory = files_directory(session)?;
-    let reject = |message: String| {
-        Ok(render_rejected_form_page(
-            session,
-            strings.file_rejected,
-            "/console/files",
-            &FormError::for_field("file", message),
-            &render_upload_form(session),
-        ))
-    };
+    let reject = |message: String| Ok(rejected_upload_page(&posted, &FormError::for_field("file", message)));
     let upload_expired = |_| Error::bad_request(strings.upload_gone);
     let upload = u128::from_str_radix(posted.field_text("upload"), 16).map_err(upload_expired)?;
     let rules = match load_payment_file_rules(&directory, posted.field_text("rules")) {
@@ -348,7 +331,7 @@ pub(super) async fn submit(Extension(jobs): Extension<BackgroundJobs>, posted: P
         Err(error) => return reject(error.message),
     };
     let (by, id) = (acting_user(&posted), posted.field_text("message_id").to_owned());
-    let on_repeats = match posted.field_text("repeats") {
+    let duplicates = match posted.field_text("repeats") {
         "pay" => DuplicatePolicy::PayAgain,
         "new" => DuplicatePolicy::PayOnlyNew,
         _ => DuplicatePolicy::Hold,
@@ -364,11 +347,11 @@ pub(super) async fn submit(Extension(jobs): Extension<BackgroundJobs>, posted: P
         if !path.exists() {
             return Ok(None);
         }
-        let id = Some(id.as_str()).filter(|id| !id.is_empty());
+        let message_id = Some(id.as_str()).filter(|id| !id.is_empty());
+        let submission =
+            FileSubmission { path: &path, rules: &rules, submitted_by: &by, message_id, duplicates };
         let _draft = lock_file_registration();
-        let entered = payment_files
-            .submit_with_check_result(&path, &rules, (&by, id), on_repeats)
-            .map(|entered| entered.registry_entry);
+        let entered = payment_files.submit(&submission).map(|entered| entered.registry_entry);
         match &entered {
             // A retry may succeed, so keep the upload.
             Err(

@@ -1,18 +1,20 @@
-//! Form handling: a rejected form keeps its input, and the invalid field shows the reason.
+//! Form handling. A handler passes its action to [`run_form`], which runs it and redirects to the next page. A rejected form
+//! keeps its input, and the invalid field shows the reason.
 
+use super::proposals::attach_reason_to_proposal;
 use super::show;
 use crate::error::Error;
 use crate::i18n::{MessageCatalog, fill, rejection_field_and_message};
 use crate::layout::{self, MessageSeverity};
-use crate::posted::PostedForm;
-use crate::session::Session;
+use crate::posted::{PostedForm, redirect_with_flash};
 use axum::http::StatusCode;
 use axum::response::{IntoResponse, Response};
+use fen_book::{Account, AccountId};
 use fen_connection::{Connection, ConnectionError};
 use fen_json::FieldError;
 use fen_terms::Day;
 use fen_terms::shown::currency;
-use fen_workflows::formatting::{example_amount, parse_grouped_amount};
+use fen_workflows::formatting::format_id;
 use fen_workflows::order::{CommandError, CommandOutcome};
 use maud::{Markup, html};
 
@@ -36,7 +38,7 @@ impl FormError {
 /// The reason why an action failed.
 pub(super) enum ActionError {
     FormError(FormError),
-    Ledger(ConnectionError),
+    Page(Error),
 }
 
 impl From<FormError> for ActionError {
@@ -47,7 +49,13 @@ impl From<FormError> for ActionError {
 
 impl From<ConnectionError> for ActionError {
     fn from(error: ConnectionError) -> Self {
-        Self::Ledger(error)
+        Self::Page(error.into())
+    }
+}
+
+impl From<Error> for ActionError {
+    fn from(error: Error) -> Self {
+        Self::Page(error)
     }
 }
 
@@ -63,23 +71,83 @@ impl From<CommandError> for ActionError {
             CommandError::InvalidField { field, reason } => {
                 Self::FormError(FormError { field, message: reason })
             }
-            CommandError::Ledger(error) => Self::Ledger(error),
-            CommandError::InvalidResponse(message) => Self::Ledger(ConnectionError::Unreachable(message)),
+            CommandError::Ledger(error) => error.into(),
+            CommandError::InvalidResponse(message) => ConnectionError::Unreachable(message).into(),
         }
     }
 }
 
-/// Runs an action against the ledger on a blocking thread. Returns its result or a validation error.
+/// Runs an action with a form's input on a blocking thread. Returns its result or a validation error.
 pub(super) async fn run_action<T: Send + 'static>(
-    session: &Session,
-    work: impl FnOnce(&dyn Connection) -> Result<T, ActionError> + Send + 'static,
+    posted: &PostedForm,
+    action: impl FnOnce(&dyn Connection, &PostedForm) -> Result<T, ActionError> + Send + 'static,
 ) -> Result<Result<T, FormError>, Error> {
-    let result = session.query_ledger(move |connection| match work(connection) {
+    let form = posted.clone();
+    match posted.session.query_ledger(move |books| Ok(action(books, &form))).await? {
         Ok(result) => Ok(Ok(result)),
         Err(ActionError::FormError(error)) => Ok(Err(error)),
-        Err(ActionError::Ledger(error)) => Err(error),
-    });
-    result.await
+        Err(ActionError::Page(error)) => Err(error),
+    }
+}
+
+/// The result of a successful form.
+pub(super) struct Done {
+    /// The page to show next.
+    pub(super) page: String,
+    /// The confirmation at its top.
+    pub(super) message: String,
+}
+
+impl Done {
+    /// Confirms an outcome that succeeded now or earlier. Otherwise returns the ledger's reason.
+    pub(super) fn of(
+        outcome: CommandOutcome,
+        page: impl Into<String>,
+        message: &str,
+    ) -> Result<Self, ActionError> {
+        Ok(Self { page: page.into(), message: confirmation_message(&check_outcome(outcome)?, message) })
+    }
+}
+
+/// Runs a form's action. Returns a redirect to the next page, or to the proposal if the action awaits approval and the form
+/// has a reason for it.
+pub(super) async fn run_form(
+    posted: &PostedForm,
+    action: impl FnOnce(&dyn Connection, &PostedForm) -> Result<Done, ActionError> + Send + 'static,
+) -> Result<Result<Response, FormError>, Error> {
+    let session = &posted.session;
+    match run_action(posted, action).await {
+        Ok(result) => Ok(result.map(|done| redirect_with_flash(session, &done.page, &done.message))),
+        Err(error) => {
+            // A voucher's narrative is also its reason.
+            let reason = Some(posted.field_text("reason")).filter(|reason| !reason.is_empty());
+            let reason = reason.unwrap_or(posted.field_text("narrative"));
+            attach_reason_to_proposal(session, &error, reason).await.map(Ok).ok_or(error)
+        }
+    }
+}
+
+/// Like [`run_form`], for a setting. The ledger has no id for it, so an old form would undo a later change.
+pub(super) async fn run_setting_form(
+    posted: &PostedForm,
+    back: &str,
+    action: impl FnOnce(&dyn Connection, &PostedForm) -> Result<Done, ActionError> + Send + 'static,
+) -> Result<Result<Response, FormError>, Error> {
+    if let Some(page) = posted.response_if_already_processed(back)? {
+        return Ok(Ok(page));
+    }
+    run_form(posted, |books, form| action(books, form).inspect(|_| form.mark_processed())).await
+}
+
+/// Looks up an account that a form names in `field`.
+pub(super) fn require_account(
+    books: &dyn Connection,
+    number: u128,
+    field: &str,
+) -> Result<Account, ActionError> {
+    let strings = &MessageCatalog::current().staff_pages;
+    let missing = || FormError::for_field(field, fill!(strings.no_account, account = format_id(number)));
+    Ok(books.account(AccountId::new(number))?.ok_or_else(missing)?)
 }
 
 /// Accepts an outcome that succeeded now or earlier. Otherwise returns the field that the ledger rejected and
@@ -99,42 +167,6 @@ pub(super) fn confirmation_message(outcome: &CommandOutcome, message: &str) -> S
     } else {
         message.to_owned()
     }
-}
-
-/// Parses an id field, such as an account or a loan.
-pub(super) fn id(posted: &PostedForm, field: &str) -> Result<u128, FormError> {
-    show::read(posted.field_text(field))
-        .ok_or_else(|| FormError::for_field(field, MessageCatalog::current().staff_pages.invalid_id))
-}
-
-/// Parses a positive amount as entered by a user into minor units.
-pub(super) fn parse_positive_amount(text: &str, field: &str, ledger: u32) -> Result<u128, FormError> {
-    let strings = &MessageCatalog::current().staff_pages;
-    match parse_grouped_amount(text, ledger) {
-        Some(0) => Err(FormError::for_field(field, strings.zero_amount)),
-        Some(minor) => Ok(minor),
-        None => {
-            let message =
-                fill!(strings.invalid_amount, currency = currency(ledger), example = example_amount(ledger));
-            Err(FormError::for_field(field, message))
-        }
-    }
-}
-
-/// Parses a date. Returns `None` if the field is empty.
-pub(super) fn parse_optional_date(text: &str, field: &str) -> Result<Option<Day>, FormError> {
-    if text.is_empty() {
-        return Ok(None);
-    }
-    Day::parse(text)
-        .map(Some)
-        .ok_or_else(|| FormError::for_field(field, MessageCatalog::current().staff_pages.invalid_date))
-}
-
-/// Parses a date that must be given.
-pub(super) fn parse_required_date(text: &str, field: &str) -> Result<Day, FormError> {
-    parse_optional_date(text, field)?
-        .ok_or_else(|| FormError::for_field(field, MessageCatalog::current().staff_pages.invalid_date))
 }
 
 /// The input type of a field.
@@ -161,7 +193,7 @@ pub(super) struct FormInput<'a> {
 }
 
 impl<'a> FormInput<'a> {
-    pub(super) fn from_rejected_form(posted: &'a PostedForm, error: &'a FormError) -> Self {
+    pub(super) fn rejected(posted: &'a PostedForm, error: &'a FormError) -> Self {
         Self { rejected_submission: Some((posted, error)) }
     }
 
@@ -185,7 +217,7 @@ impl<'a> FormInput<'a> {
         kind: FormFieldKind,
         initial: &str,
     ) -> Markup {
-        self.render_input((label, name), kind, initial, true)
+        self.render_input(label, name, kind, initial, true)
     }
 
     /// Renders an optional field.
@@ -196,12 +228,13 @@ impl<'a> FormInput<'a> {
         kind: FormFieldKind,
         initial: &str,
     ) -> Markup {
-        self.render_input((label, name), kind, initial, false)
+        self.render_input(label, name, kind, initial, false)
     }
 
     fn render_input(
         &self,
-        (label, name): (&str, &str),
+        label: &str,
+        name: &str,
         kind: FormFieldKind,
         initial: &str,
         is_required: bool,
@@ -255,8 +288,9 @@ impl<'a> FormInput<'a> {
 /// there are no warnings or the user has already confirmed. `summary` describes the action.
 pub(super) fn confirmation_page_if_needed(
     posted: &PostedForm,
-    (action, back): (&str, &str),
-    (summary, warnings): (&Markup, &[Markup]),
+    back: &str,
+    summary: &Markup,
+    warnings: &[Markup],
 ) -> Option<Response> {
     if warnings.is_empty() || is_confirmed(posted) {
         return None;
@@ -265,7 +299,7 @@ pub(super) fn confirmation_page_if_needed(
     let body = html! {
         (summary)
         (layout::render_message(MessageSeverity::Warning, &html! { div role="alert" { @for warning in warnings { p { (warning) } } } }))
-        form method="post" action=(action) {
+        form method="post" action=(posted.session.request_path) {
             @for (name, value) in posted.raw_fields() { input type="hidden" name=(name) value=(value); }
             input type="hidden" name="sure" value="yes";
             button { (strings.confirm_yes) }
@@ -281,13 +315,14 @@ pub(super) fn is_confirmed(posted: &PostedForm) -> bool {
 }
 
 /// Renders the page for a rejected form: the reason, and the form again with its input.
-pub(super) fn render_rejected_form_page(
-    session: &Session,
+pub(super) fn rejected_page(
+    posted: &PostedForm,
     title: &str,
     back: &str,
     error: &FormError,
-    form: &Markup,
+    form: impl FnOnce(FormInput<'_>) -> Markup,
 ) -> Response {
+    let (session, form) = (&posted.session, form(FormInput::rejected(posted, error)));
     let strings = &session.messages().staff_pages;
     let body = html! {
         (layout::render_message(MessageSeverity::Error, &html! { p role="alert" { b { (strings.not_done) } " " (fen_json::abbreviate(&error.message)) } }))

@@ -1,6 +1,7 @@
 //! The home page of each job: pending work and the most common first actions.
 
 use super::forms::{FormFieldKind, FormInput, PageResult};
+use super::proposals::{now_ms, send_access_request};
 use super::show::{self, PageQuery, query_param};
 use super::{files, period, portfolio};
 use crate::components::render_toolbar;
@@ -8,7 +9,7 @@ use crate::error::Error;
 use crate::i18n::fill;
 use crate::jobs::StaffJobFunction;
 use crate::layout::{
-    self, MessageSeverity, TableColumn, render_key_metrics, render_message, render_responsive_table,
+    self, Cell, MessageSeverity, render_key_metrics, render_message, render_responsive_table,
 };
 use crate::session::Session;
 use crate::sum_cache::FreshnessPolicy;
@@ -26,7 +27,6 @@ use fen_workflows::customer::customer_number as customer_of;
 use fen_workflows::formatting::parse_id;
 use maud::{Markup, html};
 use std::cmp::Reverse;
-use std::time::{SystemTime, UNIX_EPOCH};
 
 /// The number of files shown in addition to those that await approval.
 const RECENT_FILES_MAX: usize = 10;
@@ -66,18 +66,12 @@ async fn approvable_proposals(session: &Session) -> Result<Vec<ProposalView>, Er
     else {
         return Ok(Vec::new());
     };
-    let json_error = |error: serde_json::Error| Error::service_unavailable(error.to_string());
-    let reply = client
-        .send_access_command(
-            &serde_json::to_string(&AccessControlRequest::ListProposals).map_err(json_error)?,
-        )
-        .await?;
-    let AccessReply::Proposals(mut all) = serde_json::from_str(&reply).map_err(json_error)? else {
+    let AccessReply::Proposals(mut all) =
+        send_access_request(client, &AccessControlRequest::ListProposals).await?
+    else {
         return Ok(Vec::new());
     };
-    let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default().as_millis();
-    let now = u64::try_from(now).unwrap_or(u64::MAX);
-    all.retain(|view| view.may_approve && view.proposal.is_open_at(now));
+    all.retain(|view| view.may_approve && view.proposal.is_open_at(now_ms()));
     Ok(all)
 }
 
@@ -156,15 +150,17 @@ async fn referred_applications(session: &Session) -> Vec<DecisionResponse> {
 
 fn applications_table(session: &Session, applications: &[DecisionResponse]) -> Markup {
     let (labels, staff) = (&session.messages().customer_pages, &session.messages().staff_pages);
-    let columns = [TableColumn::Text(staff.customer), TableColumn::Text(labels.referred_on)];
     let row = |decision: &DecisionResponse| {
         let account = parse_id(&decision.account_id).unwrap_or_default();
-        vec![
-            show::customer_link(customer_of(account)),
-            show::render_date_cell(decision.decided_on.as_deref().unwrap_or_default()),
+        [
+            Cell::text(staff.customer, show::customer_link(customer_of(account))),
+            Cell::text(
+                labels.referred_on,
+                show::render_date_cell(decision.decided_on.as_deref().unwrap_or_default()),
+            ),
         ]
     };
-    render_responsive_table(&columns, &applications.iter().map(row).collect::<Vec<_>>())
+    render_responsive_table(applications.iter().map(row))
 }
 
 /// Returns the loans on the watch list, with the currency of each loan's account.
@@ -184,26 +180,22 @@ async fn watch_list_section(session: &Session) -> Result<Markup, Error> {
     let sum = session
         .cached_aggregate("loan watch list", FreshnessPolicy::UntilChanged, fetch_watch_list_loans)
         .await?;
-    let columns = [
-        TableColumn::Text(staff.loan),
-        TableColumn::Text(staff.account),
-        TableColumn::Text(staff.class),
-        TableColumn::Text(staff.days_past_due_column),
-        TableColumn::Number(staff.past_due),
-    ];
     let row = |(ledger, loan): &(u32, LoanSummary)| {
-        vec![
-            show::loan_link(parse_id(&loan.id).unwrap_or_default()),
-            show::account_with_holder(AccountId::new(parse_id(&loan.account_id).unwrap_or_default())),
-            show::status_badge(&loan.class),
-            show::arrears_badge(loan.days_past_due),
-            html! { (money(*ledger, loan.overdue.0)) },
+        [
+            Cell::text(staff.loan, show::loan_link(parse_id(&loan.id).unwrap_or_default())),
+            Cell::text(
+                staff.account,
+                show::account_with_holder(AccountId::new(parse_id(&loan.account_id).unwrap_or_default())),
+            ),
+            Cell::text(staff.class, show::status_badge(&loan.class)),
+            Cell::text(staff.days_past_due_column, show::arrears_badge(loan.days_past_due)),
+            Cell::number(staff.past_due, money(*ledger, loan.overdue.0)),
         ]
     };
     Ok(show::render_cached_aggregate("watched", &sum, |loans| {
         html! { @if !loans.is_empty() {
             h2 { (labels.watch_list) }
-            (render_responsive_table(&columns, &loans.iter().map(row).collect::<Vec<_>>()))
+            (render_responsive_table(loans.iter().map(row)))
         } }
     }))
 }

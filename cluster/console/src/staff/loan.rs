@@ -3,14 +3,14 @@
 use super::documents;
 use super::forms::PageResult;
 use super::loan_actions;
-use super::loan_view::{LoanWithCurrency, load_loan, next_due_date_and_amount};
+use super::loan_view::{LoanWithCurrency, load_loan};
 use super::microfinance;
 use super::show::{self, parse_path_id};
 use crate::charts::{self, Chart, Series};
 use crate::components::{StatusColour, render_badge, render_labelled_values};
 use crate::error::Error;
 use crate::i18n::{MessageCatalog, Staff, fill};
-use crate::layout::{self, TableColumn, render_key_metrics, render_scrolling_table};
+use crate::layout::{self, Cell, render_key_metrics, render_scrolling_table};
 use crate::session::Session;
 use axum::extract::Path;
 use axum::response::IntoResponse;
@@ -22,7 +22,7 @@ use fen_ledger::Direction;
 use fen_terms::Day;
 use fen_terms::shown::{currency, money};
 use fen_workflows::formatting::{format_id, is_first_posting_of_loan_event, parse_id};
-use fen_workflows::loan::{InstalmentView, LoanResponse, MinorUnits};
+use fen_workflows::loan::{InstalmentView, LoanResponse, MinorUnits, next_due_date_and_amount};
 use fen_workflows::payment::build_loan_event_reversal;
 use maud::{Markup, html};
 use std::collections::BTreeMap;
@@ -115,7 +115,7 @@ pub(super) async fn loan_page(session: Session, Path(loan_param): Path<String>) 
         (documents::render_document_links(&document_links(&session, &view, &loan_param)))
         h2 { (strings.events) }
         div #events data-live=[refresh] {
-            (render_event_timeline(&session, &view, &events, (&moved, requesters)))
+            (render_event_timeline(&session, &view, &events, &moved, requesters))
         }
     };
     Ok(layout::render_page(&session, &format!("{} {}", strings.loan, format_id(number)), &body)
@@ -267,43 +267,13 @@ fn daily_outstanding_principal(loan: &LoanResponse, events: &[LoanPageEvent]) ->
     points
 }
 
-/// A function that selects one amount of an instalment.
-type InstalmentAmountGetter = fn(&InstalmentView) -> MinorUnits;
-
 fn render_instalments(strings: &Staff, view: &LoanWithCurrency) -> Markup {
     let LoanWithCurrency { loan, ledger } = view;
-    // The total due minus the columns after it equals the outstanding amount. Less common amounts get a
-    // column only if some row is non-zero.
-    let all: [(TableColumn<'_>, bool, InstalmentAmountGetter); 11] = [
-        (TableColumn::WideScreenNumber(strings.principal), true, |row| row.due.principal),
-        (TableColumn::WideScreenNumber(strings.interest), true, |row| row.due.interest),
-        (TableColumn::WideScreenNumber(strings.fees), false, |row| {
-            MinorUnits(row.due.fees.0 + row.due.penalties.0)
-        }),
-        (TableColumn::Number(strings.total), true, |row| row.due.total()),
-        (TableColumn::WideScreenNumber(strings.subsidised), false, |row| row.subsidised),
-        (TableColumn::WideScreenNumber(strings.waived), false, |row| row.waived.total()),
-        (TableColumn::WideScreenNumber(strings.written_off), false, |row| row.written_off.total()),
-        (TableColumn::Number(strings.paid_in_all), true, |row| row.paid.total()),
-        (TableColumn::WideScreenNumber(strings.paid_early), false, |row| row.paid_early.total()),
-        (TableColumn::WideScreenNumber(strings.paid_late), false, |row| row.paid_late.total()),
-        (TableColumn::Number(strings.outstanding), true, |row| row.outstanding.total()),
-    ];
-    let is_non_zero = |sum: InstalmentAmountGetter| loan.instalments.iter().any(|row| sum(row).0 != 0);
-    let (headers, sums): (Vec<TableColumn<'_>>, Vec<InstalmentAmountGetter>) = all
-        .into_iter()
-        .filter(|(_, is_usual, sum)| *is_usual || is_non_zero(*sum))
-        .map(|(column, _, sum)| (column, sum))
-        .unzip();
-    let mut columns = vec![TableColumn::WideScreenNumber(strings.number), TableColumn::Text(strings.due_on)];
-    columns.extend(headers);
+    let sum = |minor: MinorUnits| money(*ledger, minor.0);
     let row = |row: &InstalmentView| {
-        let open = row.outstanding.total().0;
-        let status = if open == 0 {
-            render_badge(
-                if row.paid_late.total().0 > 0 { StatusColour::Neutral } else { StatusColour::Good },
-                payment_timeliness_label(strings, row),
-            )
+        let status = if row.outstanding.total().0 == 0 {
+            let tone = if row.paid_late.total().0 > 0 { StatusColour::Neutral } else { StatusColour::Good };
+            render_badge(tone, payment_timeliness_label(strings, row))
         } else if row.due_on < loan.as_of {
             render_badge(StatusColour::Bad, strings.past_due)
         } else {
@@ -313,10 +283,26 @@ fn render_instalments(strings: &Staff, view: &LoanWithCurrency) -> Markup {
             (show::render_date_cell(&row.due_on)) " " (status)
             @if row.kind != "instalment" { " " (show::localized_ledger_term(&row.kind)) }
         };
-        let head = [html! { (row.n) }, due];
-        head.into_iter().chain(sums.iter().map(|sum| html! { (money(*ledger, sum(row).0)) })).collect()
+        // The total due minus the columns after it equals the outstanding amount. Less common amounts get a
+        // column only if some row is non-zero.
+        let rare = |name, minor: MinorUnits| Cell::wide_number(name, sum(minor)).optional(minor.0 != 0);
+        [
+            Cell::wide_number(strings.number, row.n),
+            Cell::text(strings.due_on, due),
+            Cell::wide_number(strings.principal, sum(row.due.principal)),
+            Cell::wide_number(strings.interest, sum(row.due.interest)),
+            rare(strings.fees, MinorUnits(row.due.fees.0 + row.due.penalties.0)),
+            Cell::number(strings.total, sum(row.due.total())),
+            rare(strings.subsidised, row.subsidised),
+            rare(strings.waived, row.waived.total()),
+            rare(strings.written_off, row.written_off.total()),
+            Cell::number(strings.paid_in_all, sum(row.paid.total())),
+            rare(strings.paid_early, row.paid_early.total()),
+            rare(strings.paid_late, row.paid_late.total()),
+            Cell::number(strings.outstanding, sum(row.outstanding.total())),
+        ]
     };
-    render_scrolling_table(&columns, &loan.instalments.iter().map(row).collect::<Vec<_>>())
+    render_scrolling_table(loan.instalments.iter().map(row))
 }
 
 /// Returns the label for a settled instalment: paid on time, early or late.
@@ -334,18 +320,11 @@ fn render_event_timeline(
     session: &Session,
     view: &LoanWithCurrency,
     events: &[LoanPageEvent],
-    (moved, requesters): (&LoanEventAmounts, Option<&[Option<String>]>),
+    moved: &LoanEventAmounts,
+    requesters: Option<&[Option<String>]>,
 ) -> Markup {
     let strings = &session.messages().staff_pages;
     let exists = |id: u128| events.iter().any(|event| event.id == id);
-    let columns = [
-        TableColumn::Text(strings.day),
-        TableColumn::Text(strings.event),
-        TableColumn::Number(strings.amount),
-        TableColumn::Text(strings.postings),
-        TableColumn::Text(strings.requested_by),
-        TableColumn::Text(strings.action),
-    ];
     let rows = events.iter().enumerate().rev().map(|(index, event)| {
         let written_off = moved.amounts.get(index).copied().flatten();
         let amount = Some(event.paid_amount()).filter(|paid| *paid > 0).or(written_off);
@@ -353,16 +332,16 @@ fn render_event_timeline(
         // A reversal without an explicit id gets the bitwise complement of the event's id.
         let is_reversed = exists(build_loan_event_reversal(event.id).0) || exists(!event.id);
         let is_reversible = event.postings.first().is_some_and(is_first_posting_of_loan_event) && event.name != "reversed";
-        vec![
-            show::render_date_cell(&event.value_date),
-            html! { (show::localized_ledger_term(event.name)) @if is_reversed { " (" (strings.reversed) ")" } },
-            html! { (amount.unwrap_or_default()) },
-            render_postings(view.ledger, &event.postings),
-            html! { (requesters.map_or("…", |names| show::requester_name(names.get(index).and_then(Option::as_deref)))) },
-            html! { @if is_reversible && !is_reversed { (loan_actions::render_event_reversal_form(session, &view.loan, event.id)) } },
-        ]
+        [
+Cell::text(strings.day, show::render_date_cell(&event.value_date)),
+Cell::text(strings.event, html! { (show::localized_ledger_term(event.name)) @if is_reversed { " (" (strings.reversed) ")" } }),
+Cell::number(strings.amount, amount.unwrap_or_default()),
+Cell::text(strings.postings, render_postings(view.ledger, &event.postings)),
+Cell::text(strings.requested_by, requesters.map_or("…", |names| show::requester_name(names.get(index).and_then(Option::as_deref)))),
+Cell::text(strings.action, html! { @if is_reversible && !is_reversed { (loan_actions::render_event_reversal_form(session, &view.loan, event.id)) } }),
+]
     });
-    layout::render_responsive_table(&columns, &rows.collect::<Vec<_>>())
+    layout::render_responsive_table(rows)
 }
 
 /// Returns the loan component that a posting affects.

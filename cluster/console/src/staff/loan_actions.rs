@@ -1,8 +1,8 @@
 //! The actions that a loan officer or teller can perform on a loan. Each form maps to a `fen exec` command.
 
 use super::forms::{
-    self, ActionError, FormError, FormFieldKind, FormInput, PageResult, check_outcome, confirmation_message,
-    render_rejected_form_page, run_action,
+    self, ActionError, Done, FormError, FormFieldKind, FormInput, PageResult, check_outcome, rejected_page,
+    run_action, run_form,
 };
 use super::loan_quotes;
 use super::loan_view::{LoanWithCurrency, load_loan};
@@ -10,25 +10,22 @@ use super::show::{self, parse_path_id};
 use crate::error::Error;
 use crate::i18n::{MessageCatalog, Staff, fill};
 use crate::layout;
-use crate::posted::{PostedForm, redirect_with_flash};
+use crate::posted::PostedForm;
 use crate::session::Session;
 use axum::extract::Path;
 use fen_access::role::Permission;
-use fen_book::Amount;
 use fen_book::loan::event::{ChargeKind, WaivedDebtKind};
 use fen_book::loan::order::{LoanAction, LoanOperation, Reschedule};
 use fen_connection::Connection;
 use fen_json::loans::business_date;
-use fen_terms::Day;
 use fen_terms::shown::money;
 use fen_workflows::formatting::format_id;
 use fen_workflows::input;
-use fen_workflows::loan::LoanResponse;
+use fen_workflows::loan::{LoanResponse, repayment_allocation};
 use fen_workflows::order::{CommandOutcome, execute_loan_command, submit_loan_event};
 use fen_workflows::payment::build_loan_event_reversal;
 use fen_workflows::repayment::{Repayment, RepaymentAmount};
 use maud::{Markup, html};
-use std::collections::BTreeMap;
 
 /// The available actions.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -269,239 +266,116 @@ pub(super) fn render_event_reversal_form(session: &Session, loan: &LoanResponse,
     )
 }
 
-/// The fields of all forms.
-const FORM_FIELD_NAMES: [&str; 14] = [
-    "price",
-    "owner",
-    "how",
-    "amount",
-    "from",
-    "on",
-    "kind",
-    "due_on",
-    "from_day",
-    "to_day",
-    "rate",
-    "periods",
-    "first_due_on",
-    "event",
-];
+fn parse_reschedule(form: &PostedForm) -> Result<Reschedule, ActionError> {
+    let periods = form.optional("periods", PostedForm::count)?;
+    let (from, to) =
+        (form.optional("from_day", PostedForm::date)?, form.optional("to_day", PostedForm::date)?);
+    Ok(Reschedule {
+        periods,
+        // The form's field names for the instalment dates differ from the command's.
+        shift: input::due_date_shift(from, to)
+            .map_err(|error| FormError::for_field(&(error.field + "_day"), error.reason))?,
+        rate: form
+            .optional("rate", |form, field| input::parse_percent_field(field, form.field_text(field)))?,
+        first_due_on: form.optional("first_due_on", PostedForm::date)?.map(business_date),
+        ..Reschedule::default()
+    })
+}
 
-/// A submitted loan action form.
-struct LoanActionRequest {
+fn parse_repayment(form: &PostedForm, loan: u128, ledger: u32) -> Result<Repayment, ActionError> {
+    let amount = match form.field_text("how") {
+        "due" => RepaymentAmount::Due,
+        "all" => RepaymentAmount::FullBalance,
+        _ => RepaymentAmount::Fixed(form.amount("amount", ledger)?.get()),
+    };
+    let value_date = form.optional("on", PostedForm::date)?;
+    let debit_account_id = form.optional("from", PostedForm::object_id)?;
+    Ok(Repayment { id: form.id()?, loan, amount, debit_account_id, value_date })
+}
+
+/// Submits a form's command to the ledger.
+fn submit(
+    books: &dyn Connection,
+    form: &PostedForm,
     kind: LoanForm,
-    form_id: u128,
-    loan: u128,
-    form_fields: BTreeMap<&'static str, String>,
+    view: &LoanWithCurrency,
+) -> Result<CommandOutcome, ActionError> {
+    let (loan, ledger) = (super::lending::loan_id(&view.loan), view.ledger);
+    let payer = || form.optional("from", PostedForm::object_id).map(input::payer_account_id);
+    let (amount, on) = (|| form.amount("amount", ledger), || form.optional("on", PostedForm::date));
+    let charge_kind = || form.choice("kind", &ChargeKind::ALL, ChargeKind::name);
+    let action = match kind {
+        LoanForm::Repay => return Ok(parse_repayment(form, loan, ledger)?.send(books, view.loan.payoff.0)?),
+        LoanForm::Prepay => LoanAction::Prepay { account_id: payer()?, amount: amount()? },
+        LoanForm::Sell => match (form.object_id("owner")?, form.field_text("price")) {
+            (owner, "") => LoanAction::Sell { owner },
+            (owner, _) => LoanAction::SellAt { owner, price: form.amount_or_zero("price", ledger)? },
+        },
+        LoanForm::WaiveDebt => {
+            let kind = form.choice("kind", &WaivedDebtKind::ALL, WaivedDebtKind::name)?;
+            LoanAction::WaiveDebt { kind, amount: amount()? }
+        }
+        LoanForm::Settle => {
+            LoanAction::Settle { account_id: payer()?, amount: form.amount_or_zero("amount", ledger)? }
+        }
+        LoanForm::RecoverAfterWriteOff => LoanAction::Recover { account_id: payer()?, amount: amount()? },
+        LoanForm::RefundOverpayment => {
+            LoanAction::Refund { account_id: input::payer_account_id(None), amount: amount()? }
+        }
+        LoanForm::AddCharge => {
+            let (due_on, amount) = (form.optional("due_on", PostedForm::date)?, amount()?);
+            input::build_charge_action(charge_kind()?, amount, due_on, on()?)
+        }
+        LoanForm::WaiveCharge => {
+            LoanAction::Waive { event_id: 0, forgive: Some((charge_kind()?, amount()?)) }
+        }
+        LoanForm::Reschedule => LoanAction::Reschedule(parse_reschedule(form)?),
+        LoanForm::WriteOff => LoanAction::WriteOff,
+        LoanForm::Reverse => {
+            let (_, reversal) = build_loan_event_reversal(form.object_id("event")?);
+            return Ok(execute_loan_command(books, LoanOperation { loan_id: loan, ..reversal })?);
+        }
+    };
+    Ok(submit_loan_event(books, form.id()?, loan, on()?, action)?)
 }
 
-impl LoanActionRequest {
-    fn field_text(&self, field: &str) -> &str {
-        self.form_fields.get(field).map_or("", String::as_str)
+/// Executes a form's action and describes its effect.
+fn send(books: &dyn Connection, form: &PostedForm, kind: LoanForm, id: u128) -> Result<Done, ActionError> {
+    let (strings, loan) = (&MessageCatalog::current().staff_pages, format_id(id));
+    let missing = || FormError::for_field("", fill!(strings.no_loan, loan));
+    let before = load_loan(books, id)?.ok_or_else(missing)?;
+    let outcome = submit(books, form, kind, &before)?;
+    if form.field_text("how") == "due" && outcome.status == "amount_must_not_be_zero" {
+        return Err(FormError::for_field("", strings.nothing_due).into());
     }
-
-    fn parse_optional_date(&self, field: &str) -> Result<Option<Day>, FormError> {
-        forms::parse_optional_date(self.field_text(field), field)
-    }
-
-    fn parse_amount(&self, ledger: u32) -> Result<Amount, FormError> {
-        forms::parse_positive_amount(self.field_text("amount"), "amount", ledger).map(Amount::new)
-    }
-
-    fn amount_or_zero(&self, field: &str, ledger: u32) -> Result<Amount, FormError> {
-        match fen_workflows::formatting::parse_grouped_amount(self.field_text(field), ledger) {
-            Some(minor) => Ok(Amount::new(minor)),
-            None => forms::parse_positive_amount(self.field_text(field), field, ledger).map(Amount::new),
-        }
-    }
-
-    fn charge_kind(&self) -> Result<ChargeKind, FormError> {
-        let kind = ChargeKind::ALL.into_iter().find(|kind| kind.name() == self.field_text("kind"));
-        kind.ok_or_else(|| FormError::for_field("kind", "must be fee or penalty"))
-    }
-
-    fn parse_reschedule(&self) -> Result<Reschedule, ActionError> {
-        let optional = |field| Some(self.field_text(field)).filter(|text| !text.is_empty());
-        let periods = optional("periods").map(str::parse::<u16>).transpose();
-        let invalid_count =
-            |_| FormError::for_field("periods", MessageCatalog::current().staff_pages.invalid_count);
-        Ok(Reschedule {
-            periods: periods.map_err(invalid_count)?,
-            shift: input::due_date_shift(
-                self.parse_optional_date("from_day")?,
-                self.parse_optional_date("to_day")?,
-            )?,
-            rate: optional("rate").map(|rate| input::parse_percent_field("rate", rate)).transpose()?,
-            first_due_on: self.parse_optional_date("first_due_on")?.map(business_date),
-            ..Reschedule::default()
-        })
-    }
-
-    /// Returns the paying account, or `None` to use the loan's own account.
-    fn parse_payer_account(&self) -> Result<Option<u128>, FormError> {
-        let text = self.field_text("from");
-        let error = || FormError::for_field("from", MessageCatalog::current().staff_pages.invalid_id);
-        if text.is_empty() { Ok(None) } else { show::read(text).map(Some).ok_or_else(error) }
-    }
-
-    fn parse_repayment(&self, ledger: u32) -> Result<Repayment, FormError> {
-        let amount = match self.field_text("how") {
-            "due" => RepaymentAmount::Due,
-            "all" => RepaymentAmount::FullBalance,
-            _ => RepaymentAmount::Fixed(forms::parse_positive_amount(
-                self.field_text("amount"),
-                "amount",
-                ledger,
-            )?),
-        };
-        let value_date = forms::parse_optional_date(self.field_text("on"), "on")?;
-        Ok(Repayment {
-            id: self.form_id,
-            loan: self.loan,
-            amount,
-            debit_account_id: self.parse_payer_account()?,
-            value_date,
-        })
-    }
-
-    /// Submits the command to the ledger.
-    fn submit(
-        &self,
-        connection: &dyn Connection,
-        view: &LoanWithCurrency,
-    ) -> Result<CommandOutcome, ActionError> {
-        let (strings, ledger) = (&MessageCatalog::current().staff_pages, view.ledger);
-        let action = match self.kind {
-            LoanForm::Repay => {
-                return Ok(self.parse_repayment(ledger)?.send(connection, view.loan.payoff.0)?);
-            }
-            LoanForm::Prepay => LoanAction::Prepay {
-                account_id: input::payer_account_id(self.parse_payer_account()?),
-                amount: self.parse_amount(ledger)?,
-            },
-            LoanForm::Sell => {
-                let owner = show::read(self.field_text("owner"))
-                    .ok_or_else(|| FormError::for_field("owner", strings.invalid_id))?;
-                match self.field_text("price") {
-                    "" => LoanAction::Sell { owner },
-                    _ => LoanAction::SellAt { owner, price: self.amount_or_zero("price", ledger)? },
-                }
-            }
-            LoanForm::WaiveDebt => {
-                let kind =
-                    WaivedDebtKind::ALL.into_iter().find(|kind| kind.name() == self.field_text("kind"));
-                let kind = kind.ok_or_else(|| FormError::for_field("kind", strings.choose))?;
-                LoanAction::WaiveDebt { kind, amount: self.parse_amount(ledger)? }
-            }
-            LoanForm::Settle => LoanAction::Settle {
-                account_id: input::payer_account_id(self.parse_payer_account()?),
-                amount: self.amount_or_zero("amount", ledger)?,
-            },
-            LoanForm::RecoverAfterWriteOff => LoanAction::Recover {
-                account_id: input::payer_account_id(self.parse_payer_account()?),
-                amount: self.parse_amount(ledger)?,
-            },
-            LoanForm::RefundOverpayment => LoanAction::Refund {
-                account_id: input::payer_account_id(None),
-                amount: self.parse_amount(ledger)?,
-            },
-            LoanForm::AddCharge => {
-                let (due_on, amount) = (self.parse_optional_date("due_on")?, self.parse_amount(ledger)?);
-                input::build_charge_action(
-                    self.charge_kind()?,
-                    amount,
-                    due_on,
-                    self.parse_optional_date("on")?,
-                )
-            }
-            LoanForm::WaiveCharge => {
-                let amount = self.parse_amount(ledger)?;
-                LoanAction::Waive { event_id: 0, forgive: Some((self.charge_kind()?, amount)) }
-            }
-            LoanForm::Reschedule => LoanAction::Reschedule(self.parse_reschedule()?),
-            LoanForm::WriteOff => LoanAction::WriteOff,
-            LoanForm::Reverse => {
-                let event = fen_workflows::formatting::parse_id(self.field_text("event"));
-                let event = event.map_err(|_| FormError::for_field("", strings.invalid_id))?;
-                let reversal = LoanOperation { loan_id: self.loan, ..build_loan_event_reversal(event).1 };
-                return Ok(execute_loan_command(connection, reversal)?);
-            }
-        };
-        Ok(submit_loan_event(connection, self.form_id, self.loan, self.parse_optional_date("on")?, action)?)
-    }
-
-    /// Executes the action and returns a confirmation message.
-    fn send(&self, connection: &dyn Connection) -> Result<String, ActionError> {
-        let strings = &MessageCatalog::current().staff_pages;
-        let missing = || FormError::for_field("", fill!(strings.no_loan, loan = format_id(self.loan)));
-        let before = load_loan(connection, self.loan)?.ok_or_else(missing)?;
-        let outcome = self.submit(connection, &before)?;
-        if self.field_text("how") == "due" && outcome.status == "amount_must_not_be_zero" {
-            return Err(FormError::for_field("", strings.nothing_due).into());
-        }
-        let outcome = check_outcome(outcome)?;
-        let after = load_loan(connection, self.loan)?.ok_or_else(missing)?;
-        let message = match self.kind {
-            LoanForm::Repay => repayment_message(&before, &after),
-            LoanForm::Prepay
-            | LoanForm::Sell
-            | LoanForm::RecoverAfterWriteOff
-            | LoanForm::RefundOverpayment
-            | LoanForm::AddCharge
-            | LoanForm::WaiveCharge
-            | LoanForm::WaiveDebt
-            | LoanForm::Settle
-            | LoanForm::Reschedule
-            | LoanForm::WriteOff
-            | LoanForm::Reverse => {
-                let payoff = money(after.ledger, after.loan.payoff.0);
-                fill!(
-                    strings.loan_operation_done,
-                    kind = self.kind.title(strings),
-                    loan = format_id(self.loan),
-                    payoff
-                )
-            }
-        };
-        Ok(confirmation_message(&outcome, &message))
-    }
-}
-
-/// Describes how a repayment was allocated.
-fn repayment_message(before: &LoanWithCurrency, after: &LoanWithCurrency) -> String {
-    let strings = &MessageCatalog::current().staff_pages;
-    let (old, new, ledger) = (&before.loan, &after.loan, after.ledger);
-    let parts = [
-        (strings.principal, new.paid.principal.0 - old.paid.principal.0),
-        (strings.interest, new.paid.interest.0 - old.paid.interest.0),
-        (strings.fees, new.paid.fees.0 - old.paid.fees.0),
-        (strings.penalties, new.paid.penalties.0 - old.paid.penalties.0),
-        (strings.overpaid, new.overpaid.0 - old.overpaid.0),
-    ];
-    let descriptions: Vec<String> = parts
-        .iter()
-        .filter(|(_, part)| *part != 0)
-        .map(|(name, part)| format!("{name} {}", money(ledger, *part)))
-        .collect();
-    let sum: i128 = parts.iter().map(|(_, part)| part).sum();
-    let sum = show::money(ledger, sum.unsigned_abs());
-    fill!(
-        strings.repaid,
-        sum,
-        loan = new.id,
-        descriptions = descriptions.join(", "),
-        payoff = money(ledger, new.payoff.0)
-    )
+    let outcome = check_outcome(outcome)?;
+    let (after, ledger) = (books.loan(id)?.ok_or_else(missing)?, before.ledger);
+    let payoff = money(ledger, after.payoff.0);
+    let message = if kind == LoanForm::Repay {
+        let parts = repayment_allocation(&before.loan, &after);
+        let descriptions: Vec<String> = parts
+            .iter()
+            .map(|(component, part)| {
+                format!("{} {}", show::loan_component_name(*component), money(ledger, *part))
+            })
+            .collect();
+        let sum = show::money(ledger, parts.iter().map(|(_, part)| part).sum::<i128>().unsigned_abs());
+        fill!(strings.repaid, sum, loan = after.id, descriptions = descriptions.join(", "), payoff)
+    } else {
+        fill!(strings.loan_operation_done, kind = kind.title(strings), loan, payoff)
+    };
+    Done::of(outcome, format!("/console/loans/{loan}"), &message)
 }
 
 /// Returns a warning if a repayment exceeds the amount owed.
-async fn overpayment_warnings(session: &Session, loan: u128, input: &str) -> Result<Vec<Markup>, Error> {
+async fn overpayment_warnings(posted: &PostedForm, loan: u128) -> Result<Vec<Markup>, Error> {
+    let session = &posted.session;
     let Some(view) = session.query_ledger(move |connection| load_loan(connection, loan)).await? else {
         return Ok(Vec::new());
     };
     let owed = view.loan.payoff.0.unsigned_abs();
-    let is_overpayment = forms::parse_positive_amount(input, "amount", view.ledger)
-        .is_ok_and(|minor| minor > owed && owed > 0);
+    let is_overpayment =
+        posted.amount("amount", view.ledger).is_ok_and(|amount| amount.get() > owed && owed > 0);
     let message = || html! { (fill!(session.messages().customer_pages.more_than_owed, owed = show::money(view.ledger, owed))) };
     Ok(if is_overpayment { vec![message()] } else { Vec::new() })
 }
@@ -511,74 +385,34 @@ pub(super) async fn handle_loan_action(
     posted: PostedForm,
 ) -> PageResult {
     let session = &posted.session;
-    let action_kind =
+    let kind =
         LoanForm::ALL.into_iter().find(|kind| kind.name() == name).ok_or_else(Error::page_not_found)?;
     let loan = parse_path_id(&loan_param)?;
-    let form_fields =
-        FORM_FIELD_NAMES.into_iter().map(|field| (field, posted.field_text(field).to_owned())).collect();
     let back = format!("/console/loans/{}", format_id(loan));
-    if action_kind == LoanForm::Repay && posted.field_text("how") == "amount" && !forms::is_confirmed(&posted)
-    {
-        let warnings = overpayment_warnings(session, loan, posted.field_text("amount")).await?;
-        if let Some(confirmation) = forms::confirmation_page_if_needed(
-            &posted,
-            (&format!("{back}/repay"), &back),
-            (&html! {}, &warnings),
-        ) {
-            return Ok(confirmation);
+    if kind == LoanForm::Repay && posted.field_text("how") == "amount" && !forms::is_confirmed(&posted) {
+        let warnings = overpayment_warnings(&posted, loan).await?;
+        if let Some(page) = forms::confirmation_page_if_needed(&posted, &back, &html! {}, &warnings) {
+            return Ok(page);
         }
     }
-    let request = LoanActionRequest { kind: action_kind, form_id: posted.id()?, loan, form_fields };
-    let result = if action_kind == LoanForm::Reschedule && !posted.field_text("preview").is_empty() {
-        let preview = run_action(session, move |connection| {
-            loan_quotes::preview_reschedule(
-                connection,
-                loan,
-                request.parse_optional_date("on")?,
-                request.parse_reschedule()?,
-            )
+    posted.id()?;
+    let result = if kind == LoanForm::Reschedule && !posted.field_text("preview").is_empty() {
+        let preview = run_action(&posted, move |books, form| {
+            let on = form.optional("on", PostedForm::date)?;
+            loan_quotes::preview_reschedule(books, loan, on, parse_reschedule(form)?)
         });
-        match preview.await? {
-            Ok((before, after)) => {
-                return Ok(loan_quotes::reschedule_preview_page(&posted, &back, &before, &after));
-            }
-            Err(error) => Ok(Err(error)),
-        }
+        preview
+            .await?
+            .map(|(before, after)| loan_quotes::reschedule_preview_page(&posted, &back, &before, &after))
     } else {
-        run_action(session, move |connection| request.send(connection)).await
+        run_form(&posted, move |books, form| send(books, form, kind, loan)).await?
     };
-    if let Err(error) = &result
-        && let Some(pending_approval) =
-            super::access::attach_reason_to_proposal(session, error, posted.field_text("reason")).await
-    {
-        return Ok(pending_approval);
-    }
-    match result? {
-        Ok(message) => Ok(redirect_with_flash(session, &back, &message)),
-        Err(mut error) => {
-            // The form's field names for the instalment dates differ from the command's.
-            if action_kind == LoanForm::Reschedule && ["from", "to"].contains(&error.field.as_str()) {
-                error.field += "_day";
-            }
-            let found = session.query_ledger(move |connection| load_loan(connection, loan)).await?;
-            let form = found.map_or_else(
-                || html! {},
-                |view| {
-                    render_loan_form(
-                        session,
-                        &view,
-                        action_kind,
-                        FormInput::from_rejected_form(&posted, &error),
-                    )
-                },
-            );
-            Ok(render_rejected_form_page(
-                session,
-                action_kind.title(&session.messages().staff_pages),
-                &back,
-                &error,
-                &form,
-            ))
-        }
-    }
+    let error = match result {
+        Ok(page) => return Ok(page),
+        Err(error) => error,
+    };
+    let found = session.query_ledger(move |books| load_loan(books, loan)).await?;
+    Ok(rejected_page(&posted, kind.title(&session.messages().staff_pages), &back, &error, |input| {
+        found.map(|view| render_loan_form(session, &view, kind, input)).unwrap_or_default()
+    }))
 }

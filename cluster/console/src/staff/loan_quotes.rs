@@ -2,12 +2,12 @@
 //! the loan.
 
 use super::forms::{ActionError, FormError, FormFieldKind, FormInput, PageResult};
-use super::loan_view::{LoanWithCurrency, load_loan, next_due_date_and_amount};
+use super::loan_view::{LoanWithCurrency, load_loan};
 use super::show::{self, PageQuery, parse_path_id};
 use crate::components::render_labelled_values;
 use crate::error::Error;
 use crate::i18n::{MessageCatalog, fill, rejection_field_and_message};
-use crate::layout::{self, MessageSeverity, TableColumn, render_key_metrics, render_scrolling_table};
+use crate::layout::{self, Cell, MessageSeverity, render_key_metrics, render_scrolling_table};
 use crate::posted::PostedForm;
 use crate::session::Session;
 use axum::extract::Path;
@@ -18,7 +18,7 @@ use fen_json::loan_queries::{LoanQuoteResponse, PayoffQuoteRequest, ReschedulePr
 use fen_terms::Day;
 use fen_terms::shown::{currency, money};
 use fen_workflows::formatting::format_id;
-use fen_workflows::loan::{InstalmentView, LoanResponse};
+use fen_workflows::loan::{InstalmentView, LoanResponse, next_due_date_and_amount};
 use maud::{Markup, html};
 
 /// Renders the form that requests a payoff quote.
@@ -143,24 +143,20 @@ pub(super) fn reschedule_preview_page(
         strings.total_to_pay,
     ];
     let changes = names.into_iter().zip(summary(&before.loan)).zip(summary(after));
-    let changes: Vec<Vec<Markup>> =
-        changes.map(|((name, old), new)| vec![html! { (name) }, html! { (old) }, html! { (new) }]).collect();
-    let columns = [
-        TableColumn::Text(staff.due_on),
-        TableColumn::Number(staff.principal),
-        TableColumn::Number(staff.interest),
-        TableColumn::Number(staff.total),
-    ];
+    let changes = changes.map(|((name, old), new)| {
+        [Cell::text(staff.term, name), Cell::text(staff.before, old), Cell::text(staff.after, new)]
+    });
     let rows = outstanding_instalments(after).into_iter().map(|row| {
-        let sums = [row.outstanding.principal, row.outstanding.interest, row.outstanding.total()];
-        [show::render_date_cell(&row.due_on)]
-            .into_iter()
-            .chain(sums.map(|sum| html! { (money(ledger, sum.0)) }))
-            .collect()
+        [
+            Cell::text(staff.due_on, show::render_date_cell(&row.due_on)),
+            Cell::number(staff.principal, money(ledger, row.outstanding.principal.0)),
+            Cell::number(staff.interest, money(ledger, row.outstanding.interest.0)),
+            Cell::number(staff.total, money(ledger, row.outstanding.total().0)),
+        ]
     });
     let body = html! {
         (layout::render_message(MessageSeverity::Warning, &html! { p { (strings.preview_help) } }))
-        (render_scrolling_table(&[staff.term, staff.before, staff.after].map(TableColumn::Text), &changes))
+        (render_scrolling_table(changes))
         form method="post" action=(format!("{back}/reschedule")) {
             @for (name, value) in posted.raw_fields().filter(|(name, _)| *name != "preview") {
                 input type="hidden" name=(name) value=(value);
@@ -169,7 +165,7 @@ pub(super) fn reschedule_preview_page(
             a.button.plain href=(back) { (messages.customer_pages.cancel) }
         }
         h2 { (strings.new_schedule) }
-        (render_scrolling_table(&columns, &rows.collect::<Vec<_>>()))
+        (render_scrolling_table(rows))
     };
     layout::render_page(&posted.session, strings.preview_title, &body).into_response()
 }

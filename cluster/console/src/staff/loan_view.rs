@@ -21,11 +21,3 @@ pub(super) fn load_loan(
     let ledger = connection.account(account)?.map_or(0, |account| account.ledger.get());
     Ok(Some(LoanWithCurrency { loan, ledger }))
 }
-
-/// Returns the next due date from today on, and everything that falls due on it.
-pub(super) fn next_due_date_and_amount(loan: &LoanResponse) -> Option<(&str, i128)> {
-    let open =
-        || loan.instalments.iter().filter(|row| row.due_on >= loan.as_of && row.outstanding.total().0 > 0);
-    let due_on = open().map(|row| row.due_on.as_str()).min()?;
-    Some((due_on, open().filter(|row| row.due_on == due_on).map(|row| row.outstanding.total().0).sum()))
-}

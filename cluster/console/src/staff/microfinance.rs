@@ -8,9 +8,9 @@ mod takings;
 pub(super) use actions::provision_relief_policy_form;
 pub(super) use takings::{render_customer_takings_loans, takings_loan_page};
 
-use crate::route::{get, post};
 use crate::session::ConsoleState;
 use axum::Router;
+use axum::routing::{get, post};
 
 pub(super) fn routes() -> Router<ConsoleState> {
     Router::new()

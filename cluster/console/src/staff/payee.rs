@@ -37,7 +37,7 @@ fn find_payee_accounts(
 /// Resolves the form field `to` to an account, by account number, customer number or name.
 pub(super) async fn resolve_payee_account(posted: &PostedForm) -> Result<Result<u128, FormError>, Error> {
     let (session, entered) = (&posted.session, posted.field_text("to"));
-    let ledger = posted.parse_number("ledger").unwrap_or(0);
+    let ledger = posted.ledger();
     let number = show::read(entered);
     let customers = if let Some(number) = number {
         let is_account = session

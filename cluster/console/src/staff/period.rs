@@ -1,12 +1,9 @@
 //! Closes a month or a quarter. Afterwards no entry can have a value date in that period.
 
-use super::forms::{
-    self, FormError, FormFieldKind, FormInput, PageResult, check_outcome, confirmation_message,
-    render_rejected_form_page, run_action,
-};
+use super::forms::{Done, FormFieldKind, FormInput, PageResult, rejected_page, run_form};
 use crate::i18n::fill;
 use crate::layout;
-use crate::posted::{PostedForm, redirect_with_flash};
+use crate::posted::PostedForm;
 use crate::session::Session;
 use fen_access::role::Permission;
 use fen_book::BusinessDate;
@@ -40,36 +37,23 @@ pub(super) fn render_close_month_form(
 }
 
 pub(super) async fn close_accounting_period(posted: PostedForm) -> PageResult {
-    let (session, strings) = (&posted.session, &posted.session.messages().customer_pages);
-    let invalid_date = || FormError::for_field("through", session.messages().staff_pages.invalid_date);
-    let through = forms::parse_optional_date(posted.field_text("through"), "through")
-        .and_then(|day| day.ok_or_else(invalid_date));
-    let closed = match through {
-        Ok(day) => {
-            run_action(session, move |connection| {
-                Ok(check_outcome(change_agreement(
-                    connection,
-                    0,
-                    None,
-                    AgreementAction::ClosePeriod { through: day },
-                )?)?)
-            })
-            .await?
-        }
-        Err(error) => Err(error),
-    };
-    match closed {
-        Ok(outcome) => {
-            let message = fill!(strings.month_closed, posted = posted.field_text("through"));
-            Ok(redirect_with_flash(
-                session,
-                "/console/?as=accounts",
-                &confirmation_message(&outcome, &message),
-            ))
-        }
-        Err(error) => {
-            let form = render_close_month_form(session, None, FormInput::from_rejected_form(&posted, &error));
-            Ok(render_rejected_form_page(session, strings.close_month, "/console/", &error, &form))
-        }
-    }
+    let strings = &posted.session.messages().customer_pages;
+    let result = run_form(&posted, |books, form| {
+        let outcome = change_agreement(
+            books,
+            0,
+            None,
+            AgreementAction::ClosePeriod { through: form.date("through")? },
+        )?;
+        Done::of(
+            outcome,
+            "/console/?as=accounts",
+            &fill!(strings.month_closed, posted = form.field_text("through")),
+        )
+    });
+    Ok(result.await?.unwrap_or_else(|error| {
+        rejected_page(&posted, strings.close_month, "/console/", &error, |input| {
+            render_close_month_form(&posted.session, None, input)
+        })
+    }))
 }

@@ -7,7 +7,7 @@ use crate::charts::{self, Chart, Series};
 use crate::components::{StatusColour, render_badge, render_share_bar};
 use crate::error::Error;
 use crate::i18n::Staff;
-use crate::layout::{self, TableColumn, render_key_metrics, render_scrolling_table};
+use crate::layout::{self, Cell, render_key_metrics, render_scrolling_table};
 use crate::session::Session;
 use crate::sum_cache::FreshnessPolicy;
 use axum::response::IntoResponse;
@@ -122,12 +122,6 @@ pub(super) async fn render_overdue_counts(session: &Session) -> Result<Markup, E
     let sum = session
         .cached_aggregate("portfolio", FreshnessPolicy::UntilChanged, |by_currency| by_currency.portfolio())
         .await?;
-    let columns = [
-        TableColumn::Text(strings.currency),
-        TableColumn::Text(strings.days_past_due_column),
-        TableColumn::Number(strings.open_loans),
-        TableColumn::Number(strings.principal),
-    ];
     Ok(show::render_cached_aggregate("late", &sum, |portfolio| {
         let mut by_currency: BTreeMap<u32, LoanTotalsInCurrency> = BTreeMap::new();
         for product in &portfolio.products {
@@ -142,20 +136,26 @@ pub(super) async fn render_overdue_counts(session: &Session) -> Result<Markup, E
             let ledger = totals.ledger;
             let row = |((name, days), slice): (&(&str, u32), &LoanGroupTotals)| {
                 let principal = money(ledger, slice.principal.get());
-                vec![
-                    html! { (currency(ledger)) },
-                    render_badge(StatusColour::of_days_past_due(*days), &show::localized_ledger_term(name)),
-                    html! { (count(slice.loans)) },
-                    html! { (principal) },
+                [
+                    Cell::text(strings.currency, currency(ledger)),
+                    Cell::text(
+                        strings.days_past_due_column,
+                        render_badge(
+                            StatusColour::of_days_past_due(*days),
+                            &show::localized_ledger_term(name),
+                        ),
+                    ),
+                    Cell::number(strings.open_loans, count(slice.loans)),
+                    Cell::number(strings.principal, principal),
                 ]
             };
             late.map(row).collect::<Vec<_>>()
         };
-        let rows: Vec<Vec<Markup>> = by_currency.values().flat_map(ages).collect();
+        let rows: Vec<_> = by_currency.values().flat_map(ages).collect();
         if rows.is_empty() {
             html! { p { (session.messages().customer_pages.none_overdue) } }
         } else {
-            render_scrolling_table(&columns, &rows)
+            render_scrolling_table(rows)
         }
     }))
 }
@@ -182,22 +182,16 @@ fn render_portfolio(strings: &Staff, portfolio: &Portfolio, selected: Option<u12
 }
 
 fn disbursements_table(strings: &Staff, transfers: &[Transfer]) -> Markup {
-    let columns = [
-        TableColumn::Text(strings.day),
-        TableColumn::Text(strings.loan),
-        TableColumn::Text(strings.account),
-        TableColumn::Number(strings.amount),
-    ];
     let row = |transfer: &Transfer| {
         let day = explicit_value_date(transfer).map_or_else(String::new, |day| day.to_string());
-        vec![
-            show::render_date_cell(day),
-            show::loan_link(transfer.user_data_128),
-            show::account_with_holder(transfer.credit_account_id),
-            html! { (show::money(transfer.ledger.get(), transfer.amount.get())) },
+        [
+            Cell::text(strings.day, show::render_date_cell(day)),
+            Cell::text(strings.loan, show::loan_link(transfer.user_data_128)),
+            Cell::text(strings.account, show::account_with_holder(transfer.credit_account_id)),
+            Cell::number(strings.amount, show::money(transfer.ledger.get(), transfer.amount.get())),
         ]
     };
-    render_scrolling_table(&columns, &transfers.iter().map(row).collect::<Vec<_>>())
+    render_scrolling_table(transfers.iter().map(row))
 }
 
 fn render_totals(strings: &Staff, totals: &LoanTotalsInCurrency) -> Markup {
@@ -239,24 +233,17 @@ fn render_portfolio_breakdown(
     groups: &[(&str, StatusColour)],
     slices: &[LoanGroupTotals],
 ) -> Markup {
-    let columns = [
-        TableColumn::Text(head),
-        TableColumn::Number(strings.loans),
-        TableColumn::Number(strings.principal),
-        TableColumn::WideScreenNumber(strings.share),
-        TableColumn::WideScreenNumber(strings.provisions),
-    ];
     let total: i128 = slices.iter().map(|slice| slice.principal.get()).sum();
     let rows = groups.iter().zip(slices).map(|((name, tone), slice)| {
-        vec![
-            render_badge(*tone, &show::localized_ledger_term(name)),
-            html! { (count(slice.loans)) },
-            html! { (money(ledger, slice.principal.get())) },
-            html! { (format_percentage(slice.principal.get(), total)) (render_share_bar(*tone, slice.principal.get(), total)) },
-            html! { (money(ledger, slice.provision.get())) },
-        ]
+        [
+Cell::text(head, render_badge(*tone, &show::localized_ledger_term(name))),
+Cell::number(strings.loans, count(slice.loans)),
+Cell::number(strings.principal, money(ledger, slice.principal.get())),
+Cell::wide_number(strings.share, html! { (format_percentage(slice.principal.get(), total)) (render_share_bar(*tone, slice.principal.get(), total)) }),
+Cell::wide_number(strings.provisions, money(ledger, slice.provision.get())),
+]
     });
-    html! { div { h3 { (title) } (render_scrolling_table(&columns, &rows.collect::<Vec<_>>())) } }
+    html! { div { h3 { (title) } (render_scrolling_table(rows)) } }
 }
 
 /// Renders loans by the month of their first draw, with the share of the drawn amount that is now overdue.
@@ -282,50 +269,40 @@ fn render_vintages(strings: &Staff, totals: &LoanTotalsInCurrency) -> Markup {
         series(strings.written_off, |vintage| vintage.written_off),
     ];
     let show = |value: i128| format!("{}.{:02} %", value / 100, value % 100);
-    let columns = [
-        TableColumn::Text(strings.month),
-        TableColumn::WideScreenNumber(strings.loans),
-        TableColumn::Number(strings.drawn),
-        TableColumn::WideScreenNumber(strings.outstanding),
-        TableColumn::Number(strings.late_30),
-        TableColumn::WideScreenNumber(strings.late_90),
-        TableColumn::WideScreenNumber(strings.written_off),
-    ];
     let rows = labels.iter().zip(&latest).rev().map(|(month, (_, vintage))| {
-        let sums = [
-            vintage.drawn,
-            vintage.principal,
-            vintage.principal_past_due_30,
-            vintage.principal_past_due_90,
-            vintage.written_off,
-        ];
-        let head = [show::render_date_cell(month), html! { (count(vintage.loans)) }];
-        head.into_iter().chain(sums.map(money)).collect()
+        [
+            Cell::text(strings.month, show::render_date_cell(month)),
+            Cell::wide_number(strings.loans, count(vintage.loans)),
+            Cell::number(strings.drawn, money(vintage.drawn)),
+            Cell::wide_number(strings.outstanding, money(vintage.principal)),
+            Cell::number(strings.late_30, money(vintage.principal_past_due_30)),
+            Cell::wide_number(strings.late_90, money(vintage.principal_past_due_90)),
+            Cell::wide_number(strings.written_off, money(vintage.written_off)),
+        ]
     });
     html! {
         (charts::render_bar_chart(&Chart { title: strings.vintages, x_axis_labels: &labels, series: &series, format_value: &show, page_shows_values: true }))
-        (render_scrolling_table(&columns, &rows.collect::<Vec<_>>()))
+        (render_scrolling_table(rows))
     }
 }
 
 fn render_products_table(strings: &Staff, products: &[ProductPortfolio]) -> Markup {
-    let columns = [
-        TableColumn::Text(strings.product),
-        TableColumn::WideScreenNumber(strings.open_loans),
-        TableColumn::Number(strings.principal_outstanding),
-        TableColumn::Number(strings.non_performing),
-        TableColumn::WideScreenNumber(strings.provisions),
-    ];
     let row = |product: &ProductPortfolio| {
         let (id, ledger) = (product.product_id.to_string(), product.ledger.get());
         let open = &product.open;
-        vec![
-            html! { (show::render_link(&format!("/console/portfolio?product={id}"), &show::product_name(&id))) " " small.quiet { (currency(ledger)) } },
-            html! { (count(open.loans)) },
-            html! { (money(ledger, open.principal.get())) },
-            html! { (format_percentage(product.non_performing().get(), open.principal.get())) },
-            html! { (money(ledger, open.provision.get())) },
+        [
+            Cell::text(
+                strings.product,
+                html! { (show::render_link(&format!("/console/portfolio?product={id}"), &show::product_name(&id))) " " small.quiet { (currency(ledger)) } },
+            ),
+            Cell::wide_number(strings.open_loans, count(open.loans)),
+            Cell::number(strings.principal_outstanding, money(ledger, open.principal.get())),
+            Cell::number(
+                strings.non_performing,
+                format_percentage(product.non_performing().get(), open.principal.get()),
+            ),
+            Cell::wide_number(strings.provisions, money(ledger, open.provision.get())),
         ]
     };
-    render_scrolling_table(&columns, &products.iter().map(row).collect::<Vec<_>>())
+    render_scrolling_table(products.iter().map(row))
 }

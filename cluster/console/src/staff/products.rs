@@ -7,7 +7,7 @@ use crate::charts::{self, Chart, Series};
 use crate::components::{StatusColour, render_badge, render_toolbar};
 use crate::error::Error;
 use crate::i18n::{MessageCatalog, Staff, fill};
-use crate::layout::{self, MessageSeverity, TableColumn, render_key_metrics, render_scrolling_table};
+use crate::layout::{self, Cell, MessageSeverity, render_key_metrics, render_scrolling_table};
 use crate::session::Session;
 use crate::sum_cache::{CachedAggregate, FreshnessPolicy};
 
@@ -141,32 +141,32 @@ pub(super) async fn products_page(session: Session) -> PageResult {
     let strings = &session.messages().staff_pages;
     let products =
         session.cached_aggregate("products", FreshnessPolicy::UntilChanged, fetch_all_products).await?;
-    let columns = [
-        TableColumn::Text(strings.product),
-        TableColumn::Text(strings.currency),
-        TableColumn::Text(strings.amounts),
-        TableColumn::Text(strings.rate),
-        TableColumn::Text(strings.periods),
-        TableColumn::Text(strings.amortisation),
-        TableColumn::Text(strings.state),
-    ];
     let row = |product: &Value| {
         let id = product_text_field(product, "id");
-        vec![
-            html! { (show::product_link(id)) @if BankSettings::current().loan_product_name(id).is_some() { " " small.quiet { (id) } } },
-            html! { (currency(product_ledger_code(product))) },
-            html! { (format_amount_range(strings, product)) },
-            html! { (format_rates(strings, product)) },
-            html! { (format_period_range(strings, product)) },
-            html! { (show::localized_ledger_term(product_text_field(product, "amortisation"))) },
-            html! { @if product["stopped"] == json!(true) { (render_badge(StatusColour::Neutral, strings.stopped)) } @else { (render_badge(StatusColour::Good, strings.offered)) } },
+        [
+            Cell::text(
+                strings.product,
+                html! { (show::product_link(id)) @if BankSettings::current().loan_product_name(id).is_some() { " " small.quiet { (id) } } },
+            ),
+            Cell::text(strings.currency, currency(product_ledger_code(product))),
+            Cell::text(strings.amounts, format_amount_range(strings, product)),
+            Cell::text(strings.rate, format_rates(strings, product)),
+            Cell::text(strings.periods, format_period_range(strings, product)),
+            Cell::text(
+                strings.amortisation,
+                show::localized_ledger_term(product_text_field(product, "amortisation")),
+            ),
+            Cell::text(
+                strings.state,
+                html! { @if product["stopped"] == json!(true) { (render_badge(StatusColour::Neutral, strings.stopped)) } @else { (render_badge(StatusColour::Good, strings.offered)) } },
+            ),
         ]
     };
     let body = html! {
         (show::render_settings_errors())
         (render_toolbar(&[("/console/schedule".to_owned(), strings.calculator)]))
         (show::render_cached_aggregate("products", &products, |products| {
-            layout::render_responsive_table(&columns, &products.iter().map(row).collect::<Vec<_>>())
+            layout::render_responsive_table(products.iter().map(row))
         }))
     };
     Ok(layout::render_page(&session, strings.products, &body).into_response())
@@ -200,11 +200,10 @@ pub(super) async fn product_page(
     let terms: Vec<(&String, &Value)> =
         product.as_object().into_iter().flatten().filter(|(name, _)| is_term(name)).collect();
     let ledger = product_ledger_code(&product);
-    let columns = [TableColumn::Text(strings.term), TableColumn::Text(strings.setting)];
     let row = |(name, value): &(&String, &Value)| {
-        vec![
-            html! { (show::localized_ledger_term(name)) },
-            html! { (format_product_term_value(ledger, name, value)) },
+        [
+            Cell::text(strings.term, show::localized_ledger_term(name)),
+            Cell::text(strings.setting, format_product_term_value(ledger, name, value)),
         ]
     };
     let (by_default, specified): (Vec<_>, Vec<_>) =
@@ -218,9 +217,9 @@ pub(super) async fn product_page(
         ]))
         (actions(&session, &product))
         h2 { (strings.fixed_by_product) }
-        (render_scrolling_table(&columns, &specified.iter().map(row).collect::<Vec<_>>()))
+        (render_scrolling_table(specified.iter().map(row)))
         @if !open.is_empty() { h2 { (strings.set_per_loan) } p { (open.join(", ")) } }
-        details { summary { (strings.by_default) } (render_scrolling_table(&columns, &by_default.iter().map(row).collect::<Vec<_>>())) }
+        details { summary { (strings.by_default) } (render_scrolling_table(by_default.iter().map(row))) }
     };
     Ok(layout::render_page(&session, &show::product_name(product_text_field(&product, "id")), &body)
         .into_response())
@@ -451,24 +450,21 @@ fn render_calculated_schedule(strings: &Staff, terms: &Terms, of: Currency, foun
         values: found.instalments.iter().map(|row| value(of(row))).collect(),
     };
     let series = [part(strings.principal, |row| row.principal), part(strings.interest, |row| row.interest)];
-    let columns = [
-        TableColumn::WideScreenNumber(strings.number),
-        TableColumn::Text(strings.due_on),
-        TableColumn::Number(strings.principal),
-        TableColumn::Number(strings.interest),
-        TableColumn::WideScreenNumber(strings.fees),
-        TableColumn::Number(strings.total),
-        TableColumn::WideScreenNumber(strings.outstanding),
-    ];
     let rows = found.instalments.iter().map(|row| {
-        let sums = [row.principal, row.interest, row.fees, row.total, row.outstanding];
-        let head = [html! { (row.n) }, show::render_date_cell(row.due)];
-        head.into_iter().chain(sums.map(|money| html! { (sum(money)) })).collect()
+        [
+            Cell::wide_number(strings.number, row.n),
+            Cell::text(strings.due_on, show::render_date_cell(row.due)),
+            Cell::number(strings.principal, sum(row.principal)),
+            Cell::number(strings.interest, sum(row.interest)),
+            Cell::wide_number(strings.fees, sum(row.fees)),
+            Cell::number(strings.total, sum(row.total)),
+            Cell::wide_number(strings.outstanding, sum(row.outstanding)),
+        ]
     });
     html! {
         (render_key_metrics(&metrics))
         (charts::render_stacked_chart(&Chart { title: strings.each_instalment, x_axis_labels: &labels, series: &series,
             format_value: &|value| money(ledger, value), page_shows_values: true }))
-        (render_scrolling_table(&columns, &rows.collect::<Vec<_>>()))
+        (render_scrolling_table(rows))
     }
 }

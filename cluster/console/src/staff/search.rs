@@ -5,8 +5,8 @@ use super::details;
 use super::forms::PageResult;
 use super::show::{self, PageQuery, query_param};
 use crate::error::Error;
-use crate::i18n::fill;
-use crate::layout::{self, TableColumn, render_responsive_table};
+use crate::i18n::{MessageCatalog, fill};
+use crate::layout::{self, Cell, render_responsive_table};
 use crate::session::Session;
 use axum::response::{IntoResponse, Redirect};
 use fen_access::role::Permission;
@@ -226,17 +226,16 @@ fn customers_table(session: &Session, customers: &[CustomerSearchHit]) -> Markup
     let strings = &session.messages().customer_pages;
     let fields =
         [DetailField::OtherName, DetailField::IdentityNumber, DetailField::Phone, DetailField::Address];
-    let columns = [strings.name, strings.number]
-        .into_iter()
-        .chain(fields.map(|field| details::field_label(strings, field)));
-    let columns: Vec<TableColumn<'_>> = columns.map(TableColumn::Text).collect();
     let row = |found: &CustomerSearchHit| {
         let page = format!("/console/customers/{}", found.customer);
         let name = show::render_link(&page, found.details.get(DetailField::Name));
-        let texts = fields.map(|field| html! { (found.details.get(field)) });
-        [name, html! { (found.customer) }].into_iter().chain(texts).collect()
+        let mut row = vec![Cell::text(strings.name, name), Cell::text(strings.number, found.customer)];
+        row.extend(
+            fields.map(|field| Cell::text(details::field_label(strings, field), found.details.get(field))),
+        );
+        row
     };
-    render_responsive_table(&columns, &customers.iter().map(row).collect::<Vec<_>>())
+    render_responsive_table(customers.iter().map(row))
 }
 
 /// Matching payments with their remittance texts.
@@ -281,23 +280,16 @@ fn remittance_line(remittance: &RemittanceInfo) -> String {
 
 fn render_text_matches(session: &Session, payments: &[(Transfer, String)]) -> Markup {
     let strings = &session.messages().staff_pages;
-    let columns = [
-        TableColumn::Text(strings.payment),
-        TableColumn::Text(strings.remittance),
-        TableColumn::Text(strings.from),
-        TableColumn::Text(strings.to),
-        TableColumn::Number(strings.amount),
-    ];
     let row = |(transfer, remittance): &(Transfer, String)| {
-        vec![
-            show::transfer_link(transfer),
-            html! { (remittance) },
-            show::render_counterparty(transfer.debit_account_id),
-            show::render_counterparty(transfer.credit_account_id),
-            html! { (show::money(transfer.ledger.get(), transfer.amount.get())) },
+        [
+            Cell::text(strings.payment, show::transfer_link(transfer)),
+            Cell::text(strings.remittance, remittance),
+            Cell::text(strings.from, show::render_counterparty(transfer.debit_account_id)),
+            Cell::text(strings.to, show::render_counterparty(transfer.credit_account_id)),
+            Cell::number(strings.amount, show::money(transfer.ledger.get(), transfer.amount.get())),
         ]
     };
-    render_responsive_table(&columns, &payments.iter().map(row).collect::<Vec<_>>())
+    render_responsive_table(payments.iter().map(row))
 }
 
 /// Renders the customers page before any search.
@@ -318,12 +310,10 @@ pub(super) async fn render_customers_start(session: &Session) -> Markup {
 
 fn render_search_results(session: &Session, found: &SearchResults) -> Markup {
     let strings = &session.messages().staff_pages;
-    let accounts: Vec<Vec<Markup>> = found.accounts.iter().map(account_row).collect();
     html! {
-        @if !accounts.is_empty() {
+        @if !found.accounts.is_empty() {
             h2 { (strings.accounts) }
-            (render_responsive_table(&[TableColumn::Text(strings.customer), TableColumn::Text(strings.account), TableColumn::Number(strings.balance),
-                TableColumn::Text(strings.currency)], &accounts))
+            (render_responsive_table(found.accounts.iter().map(account_row)))
         }
         @if let Some(loan) = found.loan { h2 { (strings.loan) } p { (show::loan_link(loan)) } }
         @if let Some(transfer) = &found.transfer { h2 { (strings.payment) } (render_transfers_table(session, &[*transfer])) }
@@ -332,34 +322,28 @@ fn render_search_results(session: &Session, found: &SearchResults) -> Markup {
     }
 }
 
-fn account_row(account: &Account) -> Vec<Markup> {
+fn account_row(account: &Account) -> [Cell; 4] {
     let customer = customer::customer_number(account.id.get());
-    vec![
-        show::customer_link(customer),
-        show::account_link(account.id),
-        html! { (format_balance(account)) },
-        html! { (currency(account.ledger.get())) },
+    let strings = &MessageCatalog::current().staff_pages;
+    [
+        Cell::text(strings.customer, show::customer_link(customer)),
+        Cell::text(strings.account, show::account_link(account.id)),
+        Cell::number(strings.balance, format_balance(account)),
+        Cell::text(strings.currency, currency(account.ledger.get())),
     ]
 }
 
 /// Renders transfers as a table.
 pub(super) fn render_transfers_table(session: &Session, transfers: &[Transfer]) -> Markup {
     let strings = &session.messages().staff_pages;
-    let columns = [
-        TableColumn::Text(strings.payment),
-        TableColumn::Text(strings.what),
-        TableColumn::Text(strings.from),
-        TableColumn::Text(strings.to),
-        TableColumn::Number(strings.amount),
-    ];
     let row = |transfer: &Transfer| {
-        vec![
-            show::transfer_link(transfer),
-            show::describe_transfer(transfer),
-            show::account_with_holder(transfer.debit_account_id),
-            show::account_with_holder(transfer.credit_account_id),
-            html! { (show::money(transfer.ledger.get(), transfer.amount.get())) },
+        [
+            Cell::text(strings.payment, show::transfer_link(transfer)),
+            Cell::text(strings.what, show::describe_transfer(transfer)),
+            Cell::text(strings.from, show::account_with_holder(transfer.debit_account_id)),
+            Cell::text(strings.to, show::account_with_holder(transfer.credit_account_id)),
+            Cell::number(strings.amount, show::money(transfer.ledger.get(), transfer.amount.get())),
         ]
     };
-    render_responsive_table(&columns, &transfers.iter().map(row).collect::<Vec<_>>())
+    render_responsive_table(transfers.iter().map(row))
 }

@@ -22,7 +22,7 @@ use fen_payments::run::RunError;
 use fen_payments::run_at_low_priority;
 use fen_payments::uploads::UploadDirectory;
 use fen_workflows::customer::{self, UnsettledObligation};
-use fen_workflows::files::{PaymentFiles, PaymentFilesError};
+use fen_workflows::files::{FileSubmission, PaymentFiles, PaymentFilesError};
 use fen_workflows::order::new_id;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, PoisonError};
@@ -252,12 +252,9 @@ impl UserWorkflows {
             let path = uploads
                 .store(name, content)
                 .map_err(|error| FileStoreError::Io(uploads.path(name), error))?;
-            PaymentFiles::new(books, directory).submit_with_check_result(
-                &path,
-                &rules,
-                (by, message_id),
-                duplicates,
-            )
+            let submission =
+                FileSubmission { path: &path, rules: &rules, submitted_by: by, message_id, duplicates };
+            PaymentFiles::new(books, directory).submit(&submission)
         });
         // If this fails, the periodic cleanup removes the upload.
         drop(uploads.remove(name));

@@ -17,7 +17,7 @@ pub(super) use fen_workflows::formatting::format_money as money;
 use fen_workflows::formatting::{format_balance, format_id, is_user_visible_id, parse_id};
 use fen_workflows::interbank;
 use fen_workflows::language::localize_term;
-use fen_workflows::loan::LoanResponse;
+use fen_workflows::loan::{LoanComponent, LoanResponse};
 use maud::{Markup, html};
 use std::collections::BTreeMap;
 
@@ -293,6 +293,8 @@ pub(super) fn describe_transfer(transfer: &Transfer) -> Markup {
         strings.reservation,
     );
     let external = describe_external_payment(transfer);
+    let paid_component =
+        [transfer.debit_account_id, transfer.credit_account_id].into_iter().find_map(loan_component_label);
     if flags.contains(TransferFlags::PENDING) {
         html! { (strings.reserved) @if let Some(external) = external { ": " (external) } }
     } else if let Some(external) = external.filter(|_| !flags.contains(TransferFlags::VOID_PENDING_TRANSFER))
@@ -303,17 +305,11 @@ pub(super) fn describe_transfer(transfer: &Transfer) -> Markup {
     } else if flags.contains(TransferFlags::VOID_PENDING_TRANSFER) {
         html! { (strings.released) " " (reservation) }
     } else if let Some(event) = fen_ledger::loan_posting(transfer) {
-        let paid_component = [transfer.debit_account_id, transfer.credit_account_id]
-            .into_iter()
-            .find_map(loan_component_label);
         html! {
             (strings.loan) " " (loan_link(transfer.user_data_128)) " " (localized_ledger_term(event))
             @if let Some(paid_component) = paid_component { ": " (paid_component) }
         }
     } else if let Some(posting) = fen_ledger::deposit_posting(transfer) {
-        let paid_component = [transfer.debit_account_id, transfer.credit_account_id]
-            .into_iter()
-            .find_map(loan_component_label);
         html! { (localized_ledger_term(posting)) @if let Some(paid_component) = paid_component { ": " (paid_component) } }
     } else if let Some(event) = fen_ledger::receivable_posting(transfer) {
         html! { (strings.receivable) " " (format_id(transfer.user_data_128)) " " (localized_ledger_term(event)) }
@@ -338,16 +334,19 @@ pub(super) fn requester_name(name: Option<&str>) -> &str {
 
 /// Returns the loan component that a control account represents.
 pub(super) fn loan_component_label(account: AccountId) -> Option<&'static str> {
+    LoanComponent::of_account(account).map(loan_component_name)
+}
+
+pub(super) fn loan_component_name(component: LoanComponent) -> &'static str {
     let strings = &MessageCatalog::current().staff_pages;
-    Some(match fen_ledger::control_role(account)? {
-        "principal" => strings.principal,
-        "interest_receivable" | "interest_income" | "interest_accrued" | "suspense" => strings.interest,
-        "fee_receivable" | "fee_income" => strings.fees,
-        "penalty_receivable" | "penalty_income" => strings.penalties,
-        "overpaid" => strings.overpaid,
-        "recovery" => strings.recovery,
-        _ => return None,
-    })
+    match component {
+        LoanComponent::Principal => strings.principal,
+        LoanComponent::Interest => strings.interest,
+        LoanComponent::Fees => strings.fees,
+        LoanComponent::Penalties => strings.penalties,
+        LoanComponent::Overpayment => strings.overpaid,
+        LoanComponent::Recovery => strings.recovery,
+    }
 }
 
 /// Formats nanoseconds since the Unix epoch as a date and time in UTC, to the minute.

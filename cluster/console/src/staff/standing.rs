@@ -1,12 +1,12 @@
 //! Standing instructions of an account: recurring payments that run until they are cancelled.
 
 use super::files::{self, acting_user, render_name_field_if_anonymous, with_payment_files};
-use super::forms::{self, FormError, FormFieldKind, FormInput, PageResult, render_rejected_form_page};
+use super::forms::{FormError, FormFieldKind, FormInput, PageResult, rejected_page};
 use super::payee;
 use super::show::{self, parse_path_id};
 use crate::error::Error;
 use crate::i18n::{People, fill};
-use crate::layout::{self, TableColumn, render_responsive_table};
+use crate::layout::{self, Cell, render_responsive_table};
 use crate::posted::{PostedForm, redirect_with_flash};
 use crate::session::Session;
 use axum::extract::Path;
@@ -67,13 +67,6 @@ pub(super) fn instructions_table(session: &Session, instructions: &[Instruction]
     if instructions.is_empty() {
         return html! {};
     }
-    let columns = [
-        TableColumn::Text(staff.to),
-        TableColumn::Number(staff.amount),
-        TableColumn::Text(labels.frequency),
-        TableColumn::Text(staff.first_day),
-        TableColumn::Text(staff.action),
-    ];
     let row = |instruction: &Instruction| {
         let amount = instruction.amount.map(|amount| show::money(instruction.ledger.get(), amount.get()));
         let period = FREQUENCIES
@@ -86,15 +79,21 @@ pub(super) fn instructions_table(session: &Session, instructions: &[Instruction]
         };
         let action =
             format!("/console/accounts/{}/standing/cancel", format_id(instruction.debit_account_id.get()));
-        vec![
-            show::render_counterparty(instruction.credit_account_id),
-            html! { (amount.unwrap_or_default()) },
-            html! { (period.map_or("", |(name, ..)| frequency_label(labels, name))) },
-            show::render_date_cell(show::format_business_date(instruction.first_on)),
-            html! { @if may_create_standing_instructions(session) { (layout::render_post_form(session, &action, &cancel)) } },
+        [
+            Cell::text(staff.to, show::render_counterparty(instruction.credit_account_id)),
+            Cell::number(staff.amount, amount.unwrap_or_default()),
+            Cell::text(labels.frequency, period.map_or("", |(name, ..)| frequency_label(labels, name))),
+            Cell::text(
+                staff.first_day,
+                show::render_date_cell(show::format_business_date(instruction.first_on)),
+            ),
+            Cell::text(
+                staff.action,
+                html! { @if may_create_standing_instructions(session) { (layout::render_post_form(session, &action, &cancel)) } },
+            ),
         ]
     };
-    html! { h2 { (labels.standing_instructions) } (render_responsive_table(&columns, &instructions.iter().map(row).collect::<Vec<_>>())) }
+    html! { h2 { (labels.standing_instructions) } (render_responsive_table(instructions.iter().map(row))) }
 }
 
 pub(super) fn render_standing_order_form(
@@ -125,8 +124,8 @@ fn build_standing_order_item(
     from: u128,
     to: u128,
 ) -> Result<(String, Recurrence), FormError> {
-    let ledger: u32 = posted.parse_number("ledger").unwrap_or(0);
-    let amount = forms::parse_positive_amount(posted.field_text("amount"), "amount", ledger)?;
+    let ledger = posted.ledger();
+    let amount = posted.amount("amount", ledger)?.get();
     let name = format!("SI-{}", short_number_from_id(posted.id().unwrap_or_default()));
     let header = json!({"message_id": name, "initiator": "console"});
     let item = json!({"id": name, "act": "transfer", "debit_account": from.to_string(), "credit_account": to.to_string(),
@@ -135,8 +134,8 @@ fn build_standing_order_item(
         FREQUENCIES.iter().find(|(name, ..)| *name == posted.field_text("every")).unwrap_or(&FREQUENCIES[0]);
     let recurring = Recurrence {
         interval: Period { unit: frequency.1, every: frequency.2 },
-        start_date: forms::parse_optional_date(posted.field_text("from"), "from")?,
-        end_date: forms::parse_optional_date(posted.field_text("until"), "until")?,
+        start_date: posted.optional("from", PostedForm::date)?,
+        end_date: posted.optional("until", PostedForm::date)?,
         created_by: acting_user(posted),
     };
     Ok((format!("{header}\n{item}\n"), recurring))
@@ -150,10 +149,10 @@ pub(super) async fn create_standing_order(Path(account): Path<String>, posted: P
         .await?
         .and_then(|to| Ok((to, build_standing_order_item(&posted, from, to)?)));
     let reject = async |invalid: &FormError| {
-        let ledger = posted.parse_number("ledger").unwrap_or(0);
         let payer = show::render_holder_and_balance(session, from).await;
-        let form = html! { (payer) (render_standing_order_form(session, &account, ledger, FormInput::from_rejected_form(&posted, invalid))) };
-        Ok(render_rejected_form_page(session, labels.standing_new, &back_url, invalid, &form))
+        Ok(rejected_page(&posted, labels.standing_new, &back_url, invalid, |input| {
+            html! { (payer) (render_standing_order_form(session, &account, posted.ledger(), input)) }
+        }))
     };
     let (to, (text, recurring)) = match parsed {
         Ok(parsed) => parsed,
@@ -200,12 +199,9 @@ pub(super) async fn cancel_standing_order(Path(account): Path<String>, posted: P
     let back_url = format!("/console/accounts/{}", format_id(parse_path_id(&account)?));
     match cancelled {
         Ok(_) => Ok(redirect_with_flash(session, &back_url, labels.standing_cancelled)),
-        Err(error) => Ok(render_rejected_form_page(
-            session,
-            labels.standing_instructions,
-            &back_url,
-            &FormError::for_field("", error.to_string()),
-            &html! {},
-        )),
+        Err(error) => {
+            let error = FormError::for_field("", error.to_string());
+            Ok(rejected_page(&posted, labels.standing_instructions, &back_url, &error, |_| html! {}))
+        }
     }
 }

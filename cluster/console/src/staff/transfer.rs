@@ -3,8 +3,8 @@
 use super::cash;
 use super::documents;
 use super::forms::{
-    self, ActionError, FormError, FormInput, PageResult, check_outcome, confirmation_message,
-    render_rejected_form_page, run_action,
+    self, ActionError, Done, FormError, FormInput, PageResult, check_outcome, confirmation_message,
+    rejected_page, require_account, run_action, run_form,
 };
 use super::payee;
 use super::payment_forms::render_post_and_void_forms;
@@ -32,114 +32,66 @@ use std::time::Instant;
 /// The transfer code for payments that a teller enters manually.
 const MANUAL_PAYMENT_CODE: u16 = 1;
 
-/// A payment as entered in the form.
-struct PaymentInput {
-    id: u128,
-    payer_account: u128,
-    payee_account: u128,
-    amount: String,
-    reference: u128,
-    /// For a reservation, the timeout in seconds; 0 means until it is posted or released.
-    reservation_timeout_secs: Option<u64>,
-}
-
-impl PaymentInput {
-    fn from_form(
-        posted: &PostedForm,
-        (payer_account, payee_account): (u128, u128),
-        reservation_timeout_secs: Option<u64>,
-    ) -> Result<Self, FormError> {
-        let reference =
-            if posted.field_text("reference").is_empty() { 0 } else { forms::id(posted, "reference")? };
-        let id = posted.id().unwrap_or_default();
-        Ok(Self {
-            id,
-            payer_account,
-            payee_account,
-            amount: posted.field_text("amount").to_owned(),
-            reference,
-            reservation_timeout_secs,
-        })
-    }
-
-    fn send(&self, connection: &dyn Connection) -> Result<(PaymentOrder, CommandOutcome), ActionError> {
-        let labels = &MessageCatalog::current().staff_pages;
-        let account = |number: u128, field: &str| -> Result<fen_book::Account, ActionError> {
-            let found = connection.account(AccountId::new(number))?;
-            Ok(found.ok_or_else(|| {
-                FormError::for_field(field, fill!(labels.no_account, account = format_id(number)))
-            })?)
-        };
-        let ledger = account(self.payer_account, "from")?.ledger;
-        if account(self.payee_account, "to")?.ledger != ledger {
-            return Err(FormError::for_field("to", labels.other_currency).into());
+/// Submits the payment that a form describes. With `timeout_secs` it is a reservation, and 0 means until it is posted or released.
+async fn send(
+    posted: &PostedForm,
+    parties: Result<(u128, u128), FormError>,
+    timeout_secs: Option<u64>,
+) -> Result<Result<(PaymentOrder, CommandOutcome), FormError>, Error> {
+    let id = posted.id()?;
+    run_action(posted, move |books, form| {
+        let (payer, payee) = parties?;
+        let reference = form.optional("reference", PostedForm::object_id)?.unwrap_or(0);
+        let ledger = require_account(books, payer, "from")?.ledger.get();
+        if require_account(books, payee, "to")?.ledger.get() != ledger {
+            return Err(
+                FormError::for_field("to", MessageCatalog::current().staff_pages.other_currency).into()
+            );
         }
         let payment = PaymentOrder {
-            id: self.id,
-            debit_account_id: self.payer_account,
-            credit_account_id: self.payee_account,
-            amount: forms::parse_positive_amount(&self.amount, "amount", ledger.get())?,
-            ledger: ledger.get(),
+            id,
+            debit_account_id: payer,
+            credit_account_id: payee,
+            amount: form.amount("amount", ledger)?.get(),
+            ledger,
             code: MANUAL_PAYMENT_CODE,
-            reference: self.reference,
+            reference,
         };
-        let transfer = match self.reservation_timeout_secs {
+        let transfer = match timeout_secs {
             None => payment.to_transfer(),
             Some(seconds) => payment.to_pending_transfer(seconds)?,
         };
-        Ok((payment, check_outcome(order::post_transfers(connection, &[transfer])?)?))
-    }
-}
-
-/// Submits the payment from an account form. Returns its outcome, or the validation error that prevented
-/// submission.
-async fn send(
-    posted: &PostedForm,
-    payment_input: Result<PaymentInput, FormError>,
-) -> Result<Result<(PaymentOrder, CommandOutcome), FormError>, Error> {
-    posted.id()?;
-    match payment_input {
-        Ok(payment_input) => {
-            run_action(&posted.session, move |connection| payment_input.send(connection)).await
-        }
-        Err(invalid) => Ok(Err(invalid)),
-    }
+        Ok((payment, check_outcome(order::post_transfers(books, &[transfer])?)?))
+    })
+    .await
 }
 
 pub(super) async fn handle_payment_form(Path(from): Path<String>, posted: PostedForm) -> PageResult {
     let (session, labels) = (&posted.session, &posted.session.messages().staff_pages);
     let payer = parse_path_id(&from)?;
     let payee_id = payee::resolve_payee_account(&posted).await?;
-    let minor = forms::parse_positive_amount(
-        posted.field_text("amount"),
-        "amount",
-        posted.parse_number("ledger").unwrap_or(0),
-    );
+    let amount = posted.amount("amount", posted.ledger());
     let needs_confirmation = session.has_permission(Permission::Pay) && !forms::is_confirmed(&posted);
-    if let (Ok(to), Ok(minor), true) = (&payee_id, minor, needs_confirmation) {
+    if let (Ok(to), Ok(amount), true) = (&payee_id, amount, needs_confirmation) {
         let warnings = payee::new_payee_warnings(session, payer, *to).await?;
-        let pages = (format!("/console/accounts/{from}/pay"), format!("/console/accounts/{from}"));
-        let formatted_amount = show::money(posted.parse_number("ledger").unwrap_or(0), minor);
+        let (back, formatted_amount) =
+            (format!("/console/accounts/{from}"), show::money(posted.ledger(), amount.get()));
         let summary = render_key_metrics(&[
             (labels.amount, html! { (formatted_amount) }),
             (labels.from, show::account_with_holder(AccountId::new(payer))),
             (labels.to, show::account_with_holder(AccountId::new(*to))),
         ]);
-        if let Some(confirmation) =
-            forms::confirmation_page_if_needed(&posted, (&pages.0, &pages.1), (&summary, &warnings))
-        {
+        if let Some(confirmation) = forms::confirmation_page_if_needed(&posted, &back, &summary, &warnings) {
             return Ok(confirmation);
         }
     }
-    let payment_input = payee_id.and_then(|to| PaymentInput::from_form(&posted, (payer, to), None));
-    let payment_id = payment_input.as_ref().ok().map(|input| input.id);
-    let result = send(&posted, payment_input).await;
+    let result = send(&posted, payee_id.map(|payee| (payer, payee)), None).await;
     // A payment that awaits approval is later posted under the same id.
     let is_accepted = result.as_ref().map_or_else(|error| error.proposal().is_some(), Result::is_ok);
     let mut template = labels.paid;
-    if let Some(payment_id) = payment_id.filter(|_| is_accepted) {
+    if is_accepted {
         let is_duplicate = matches!(&result, Ok(Ok((_, outcome))) if outcome.is_duplicate());
-        if !payee::save_payment_purpose(&posted, payer, payment_id, is_duplicate).await? && !is_duplicate {
+        if !payee::save_payment_purpose(&posted, payer, posted.id()?, is_duplicate).await? && !is_duplicate {
             template = labels.paid_without_purpose;
         }
     }
@@ -154,15 +106,15 @@ pub(super) async fn handle_payment_form(Path(from): Path<String>, posted: Posted
 pub(super) async fn handle_cash_form(Path(account): Path<String>, posted: PostedForm) -> PageResult {
     let (session, labels) = (&posted.session, &posted.session.messages().staff_pages);
     let (account_id, direction) = (parse_path_id(&account)?, posted.field_text("way"));
-    let parties = forms::id(&posted, "cash")
+    let parties = posted
+        .object_id("cash")
         .map(|bank| if direction == "in" { (bank, account_id) } else { (account_id, bank) });
-    let payment_input = parties.and_then(|parties| PaymentInput::from_form(&posted, parties, None));
-    let result = send(&posted, payment_input).await?;
-    let choices = cash::internal_account_choices(session, posted.parse_number("ledger").unwrap_or(0)).await;
+    let result = send(&posted, parties, None).await?;
+    let choices = cash::internal_account_choices(session, posted.ledger()).await;
     respond_to_payment_form(&posted, &account, result, labels.paid, |input, ledger| {
         (
             cash::cash_form_title(session, direction),
-            cash::render_cash_form(session, (&account, ledger, direction), &choices, input),
+            cash::render_cash_form(session, &account, ledger, direction, &choices, input),
         )
     })
     .await
@@ -170,22 +122,17 @@ pub(super) async fn handle_cash_form(Path(account): Path<String>, posted: Posted
 
 pub(super) async fn handle_reservation_form(Path(from): Path<String>, posted: PostedForm) -> PageResult {
     let (session, labels) = (&posted.session, &posted.session.messages().staff_pages);
-    let hours = match posted.field_text("hours") {
-        "" => Ok(0),
-        hours => hours.parse::<u32>().map_err(|_| FormError::for_field("hours", labels.invalid_count)),
+    let (payer, payee) = (parse_path_id(&from)?, payee::resolve_payee_account(&posted).await?);
+    let result = match posted.optional("hours", PostedForm::count::<u32>) {
+        Ok(hours) => {
+            let timeout_secs = u64::from(hours.unwrap_or(0)) * 3_600;
+            send(&posted, payee.map(|payee| (payer, payee)), Some(timeout_secs)).await?
+        }
+        Err(invalid) => Err(invalid),
     };
-    let from_id = parse_path_id(&from)?;
-    let payee_id = payee::resolve_payee_account(&posted).await?;
-    let payment_input = hours.and_then(|hours| {
-        PaymentInput::from_form(&posted, (from_id, payee_id?), Some(u64::from(hours) * 3_600))
-    });
-    respond_to_payment_form(
-        &posted,
-        &from,
-        send(&posted, payment_input).await?,
-        labels.reserved_for,
-        |input, ledger| (labels.reserve, render_reserve_funds_form(session, &from, ledger, input)),
-    )
+    respond_to_payment_form(&posted, &from, result, labels.reserved_for, |input, ledger| {
+        (labels.reserve, render_reserve_funds_form(session, &from, ledger, input))
+    })
     .await
 }
 
@@ -205,20 +152,14 @@ async fn respond_to_payment_form(
                 from = show::name(payment.debit_account_id),
                 to = show::name(payment.credit_account_id)
             );
-            let to = format!("/console/transfers/{}", format_id(payment.id));
+            let to = transfer_url(payment.id);
             Ok(redirect_with_flash(&posted.session, &to, &confirmation_message(&outcome, &text)))
         }
         Err(invalid) => {
-            let ledger = posted.parse_number("ledger").unwrap_or(0);
-            let (title, form) = form(FormInput::from_rejected_form(posted, &invalid), ledger);
-            let form = html! { (show::render_holder_and_balance(&posted.session, parse_path_id(from)?).await) (form) };
-            Ok(render_rejected_form_page(
-                &posted.session,
-                title,
-                &format!("/console/accounts/{from}"),
-                &invalid,
-                &form,
-            ))
+            let holder = show::render_holder_and_balance(&posted.session, parse_path_id(from)?).await;
+            let (title, form) = form(FormInput::rejected(posted, &invalid), posted.ledger());
+            let back = format!("/console/accounts/{from}");
+            Ok(rejected_page(posted, title, &back, &invalid, |_| html! { (holder) (form) }))
         }
     }
 }
@@ -331,87 +272,66 @@ fn find_reservation(connection: &dyn Connection, number: u128) -> Result<Transfe
 
 pub(super) async fn post_reservation(Path(raw_id): Path<String>, posted: PostedForm) -> PageResult {
     let labels = &posted.session.messages().staff_pages;
-    let (number, amount) = (parse_path_id(&raw_id)?, posted.field_text("amount").to_owned());
-    let result = run_action(&posted.session, move |connection| {
-        let reserved = find_reservation(connection, number)?;
+    run_transfer_form(&posted, &raw_id, move |books, form, number| {
+        let reserved = find_reservation(books, number)?;
         let ledger = reserved.ledger.get();
-        let minor = match amount.as_str() {
-            "" => reserved.amount.get(),
-            text => forms::parse_positive_amount(text, "amount", ledger)?,
-        };
+        let minor = form.optional_amount("amount", ledger)?.unwrap_or(reserved.amount).get();
         let (paid, posting) = payment::build_post_transfer(number, minor);
-        let outcome = check_outcome(order::post_transfers(connection, &[posting])?)?;
+        let (from, to) =
+            (show::name(reserved.debit_account_id.get()), show::name(reserved.credit_account_id.get()));
+        let mut message = fill!(labels.paid, amount = show::money(ledger, minor), from, to);
         let released = reserved.amount.get().saturating_sub(minor);
-        let from = show::name(reserved.debit_account_id.get());
-        let to = show::name(reserved.credit_account_id.get());
-        let mut confirmation = fill!(labels.paid, amount = show::money(ledger, minor), from, to);
         if released > 0 {
-            confirmation =
-                confirmation + " " + &fill!(labels.rest_released, released = show::money(ledger, released));
+            message = message + " " + &fill!(labels.rest_released, released = show::money(ledger, released));
         }
-        Ok((paid, confirmation_message(&outcome, &confirmation)))
-    });
-    respond_with_result(&posted, &raw_id, result.await?)
+        Done::of(order::post_transfers(books, &[posting])?, transfer_url(paid), &message)
+    })
+    .await
 }
 
 pub(super) async fn void_reservation(Path(raw_id): Path<String>, posted: PostedForm) -> PageResult {
     let labels = &posted.session.messages().staff_pages;
-    let number = parse_path_id(&raw_id)?;
-    let result = run_action(&posted.session, move |connection| {
-        let reserved = find_reservation(connection, number)?;
+    run_transfer_form(&posted, &raw_id, move |books, _form, number| {
+        let reserved = find_reservation(books, number)?;
         let (_, release) = payment::build_void_transfer(number);
-        let outcome = check_outcome(order::post_transfers(connection, &[release])?)?;
         let formatted_amount = show::money(reserved.ledger.get(), reserved.amount.get());
-        let confirmation = fill!(
-            labels.released_of,
-            formatted_amount,
-            debit_account_id = show::name(reserved.debit_account_id.get())
-        );
-        Ok((number, confirmation_message(&outcome, &confirmation)))
-    });
-    respond_with_result(&posted, &raw_id, result.await?)
+        let debit_account_id = show::name(reserved.debit_account_id.get());
+        let message = fill!(labels.released_of, formatted_amount, debit_account_id);
+        Done::of(order::post_transfers(books, &[release])?, transfer_url(number), &message)
+    })
+    .await
 }
 
 pub(super) async fn reverse_transfer(Path(raw_id): Path<String>, posted: PostedForm) -> PageResult {
     let labels = &posted.session.messages().staff_pages;
-    let number = parse_path_id(&raw_id)?;
-    let result = run_action(&posted.session, move |connection| {
-        let (paid, warnings) = find_transfer_to_reverse(connection, number, None)?;
+    run_transfer_form(&posted, &raw_id, move |books, _form, number| {
+        let (paid, warnings) = find_transfer_to_reverse(books, number, None)?;
         let paid = paid
             .ok_or_else(|| FormError::for_field("", fill!(labels.no_payment, payment = format_id(number))))?;
-        let (reversal, outcome) = payment::reverse_whole_operation(connection, &paid)?;
-        let outcome = check_outcome(outcome)?;
+        let (reversal, outcome) = payment::reverse_whole_operation(books, &paid)?;
         let formatted_amount = show::money(paid.ledger.get(), paid.amount.get());
         let (from, to) = (show::name(paid.credit_account_id.get()), show::name(paid.debit_account_id.get()));
-        let mut confirmation =
-            confirmation_message(&outcome, &fill!(labels.payment_reversed, formatted_amount, from, to));
+        let mut message = fill!(labels.payment_reversed, formatted_amount, from, to);
         if !warnings.is_empty() {
-            let warning = warnings.join("; ");
-            confirmation.push(' ');
-            confirmation.push_str(&fill!(labels.payment_search_incomplete, warning));
+            message = message + " " + &fill!(labels.payment_search_incomplete, warning = warnings.join("; "));
         }
-        Ok((reversal, confirmation))
-    });
-    respond_with_result(&posted, &raw_id, result.await?)
+        Done::of(outcome, transfer_url(reversal), &message)
+    })
+    .await
 }
 
-/// Redirects to the resulting transfer, or shows why the operation failed.
-#[allow(clippy::unnecessary_wraps, reason = "matches the return type of all form handlers")]
-fn respond_with_result(
+fn transfer_url(id: u128) -> String {
+    format!("/console/transfers/{}", format_id(id))
+}
+
+/// Runs an action on the transfer with this id, or shows why it failed.
+async fn run_transfer_form(
     posted: &PostedForm,
     raw_id: &str,
-    result: Result<(u128, String), FormError>,
+    action: impl FnOnce(&dyn Connection, &PostedForm, u128) -> Result<Done, ActionError> + Send + 'static,
 ) -> PageResult {
-    let (session, labels) = (&posted.session, &posted.session.messages().staff_pages);
-    match result {
-        Ok((number, confirmation)) => Ok(redirect_with_flash(
-            session,
-            &format!("/console/transfers/{}", format_id(number)),
-            &confirmation,
-        )),
-        Err(invalid) => {
-            let back_url = format!("/console/transfers/{raw_id}");
-            Ok(render_rejected_form_page(session, labels.not_done, &back_url, &invalid, &html! {}))
-        }
-    }
+    let (number, title) = (parse_path_id(raw_id)?, posted.session.messages().staff_pages.not_done);
+    let result = run_form(posted, move |books, form| action(books, form, number)).await?;
+    let back = format!("/console/transfers/{raw_id}");
+    Ok(result.unwrap_or_else(|error| rejected_page(posted, title, &back, &error, |_| html! {})))
 }

@@ -5,7 +5,7 @@ use super::show::{self, PageQuery, query_param};
 use crate::bank_settings::BankSettings;
 use crate::error::Error;
 use crate::i18n::{MessageCatalog, Staff, fill};
-use crate::layout::{self, MessageSeverity, TableColumn, render_scrolling_table};
+use crate::layout::{self, Cell, MessageSeverity, render_scrolling_table};
 use crate::session::Session;
 use crate::sum_cache::FreshnessPolicy;
 use axum::extract::Path;
@@ -94,14 +94,17 @@ fn render_trial_balance(labels: &Staff, lines: &[TrialBalanceLine], as_of: &str)
     } else {
         (MessageSeverity::Error, labels.not_balanced)
     };
-    let columns = [
-        TableColumn::Text(labels.accounts),
-        TableColumn::WideScreenNumber(labels.count),
-        TableColumn::WideScreenNumber(labels.debits),
-        TableColumn::WideScreenNumber(labels.credits),
-        TableColumn::Number(labels.debit_balances),
-        TableColumn::Number(labels.credit_balances),
-    ];
+    let cells =
+        |name: Markup, count: String, [debits, credits, debit_balances, credit_balances]: [Markup; 4]| {
+            [
+                Cell::text(labels.accounts, name),
+                Cell::wide_number(labels.count, count),
+                Cell::wide_number(labels.debits, debits),
+                Cell::wide_number(labels.credits, credits),
+                Cell::number(labels.debit_balances, debit_balances),
+                Cell::number(labels.credit_balances, credit_balances),
+            ]
+        };
     let row = |line: &TrialBalanceLine| {
         let to = format!("/console/trial-balance/{}/{}?as_of={as_of}", line.ledger, line.code);
         let name = match (line.role, deposit_role(line)) {
@@ -110,14 +113,8 @@ fn render_trial_balance(labels: &Staff, lines: &[TrialBalanceLine], as_of: &str)
             (None, None) => account_code_label(labels, line.code),
         };
         let sum = |sum: Total| show::render_link(&to, &format_total(line.ledger, sum));
-        vec![
-            show::render_link(&to, &name),
-            html! { (count(line.accounts)) },
-            sum(line.debits),
-            sum(line.credits),
-            sum(line.debit_balances),
-            sum(line.credit_balances),
-        ]
+        let sums = [line.debits, line.credits, line.debit_balances, line.credit_balances];
+        cells(show::render_link(&to, &name), count(line.accounts), sums.map(sum))
     };
     let is_visible = |line: &&TrialBalanceLine| {
         let is_unused = line.debits == Total::default() && line.credits == Total::default();
@@ -131,12 +128,11 @@ fn render_trial_balance(labels: &Staff, lines: &[TrialBalanceLine], as_of: &str)
             @let column_total = |column: fn(&TrialBalanceLine) -> Total| {
                 let mut sum = Total::default();
                 lines.iter().filter(|line| line.ledger == *ledger).for_each(|line| sum.include(column(line)));
-                html! { b { (format_total(*ledger, sum)) } }
+                sum
             };
-            @let sum = vec![html! { b { (labels.total) } }, html! {}, html! { b { (format_total(*ledger, *debits)) } },
-                html! { b { (format_total(*ledger, *credits)) } }, column_total(|line| line.debit_balances),
-                column_total(|line| line.credit_balances)];
-            (render_scrolling_table(&columns, &ledger_rows.chain([sum]).collect::<Vec<_>>()))
+            @let sums = [*debits, *credits, column_total(|line| line.debit_balances), column_total(|line| line.credit_balances)];
+            @let total = cells(html! { b { (labels.total) } }, String::new(), sums.map(|sum| html! { b { (format_total(*ledger, sum)) } }));
+            (render_scrolling_table(ledger_rows.chain([total])))
         }
     }
 }
@@ -207,31 +203,29 @@ pub(super) async fn trial_balance_accounts_page(
         })
         .await?;
     let day = query_param(&requested, "as_of");
-    let columns = [
-        TableColumn::Text(labels.account),
-        TableColumn::WideScreenNumber(labels.debits),
-        TableColumn::WideScreenNumber(labels.credits),
-        TableColumn::Number(labels.balance),
-    ];
     let row = |(account, balances): &(Account, Option<Balances>)| {
         let name = format_id(account.id.get());
         let account_name = || show::name(account.id.get());
         let label =
             fen_ledger::control_role(account.id).map_or_else(account_name, show::localized_ledger_term);
         let link = show::render_link(&format!("/console/accounts/{name}?to={day}"), &label);
-        let Some(balances) = balances else { return vec![link, html! { "-" }, html! { "-" }, html! { "-" }] };
-        let (debits, credits) = (balances.debits_posted.get(), balances.credits_posted.get());
-        let side = if credits >= debits { labels.credit_short } else { labels.debit_short };
-        vec![
-            link,
-            html! { (unsigned_money(ledger, debits)) },
-            html! { (unsigned_money(ledger, credits)) },
-            html! { (unsigned_money(ledger, debits.abs_diff(credits))) " " (side) },
+        let sums = balances.map(|balances| {
+            let (debits, credits) = (balances.debits_posted.get(), balances.credits_posted.get());
+            let side = if credits >= debits { labels.credit_short } else { labels.debit_short };
+            let balance = format!("{} {side}", unsigned_money(ledger, debits.abs_diff(credits)));
+            [unsigned_money(ledger, debits), unsigned_money(ledger, credits), balance]
+        });
+        let [debits, credits, balance] = sums.unwrap_or_else(|| ["-"; 3].map(str::to_owned));
+        [
+            Cell::text(labels.account, link),
+            Cell::wide_number(labels.debits, debits),
+            Cell::wide_number(labels.credits, credits),
+            Cell::number(labels.balance, balance),
         ]
     };
     let body = html! {
         p { (show::render_link(&format!("/console/trial-balance?as_of={day}"), labels.trial_balance)) }
-        (render_scrolling_table(&columns, &found.iter().map(row).collect::<Vec<_>>()))
+        (render_scrolling_table(found.iter().map(row)))
         @if let Some(next) = next {
             p { (show::render_link(&format!("/console/trial-balance/{ledger}/{code}?as_of={day}&after={next}"), session.messages().page_layout.next)) }
         }

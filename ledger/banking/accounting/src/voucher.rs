@@ -83,6 +83,11 @@ impl VoucherError {
     }
 }
 
+/// Returns the total of the lines on one side.
+pub fn side_total(lines: &[VoucherLine], side: PostingSide) -> u128 {
+    lines.iter().filter(|line| line.side == side).fold(0, |sum, line| sum.saturating_add(line.amount))
+}
+
 /// Returns the id of a further leg with a customer's account. Legs are numbered from 1.
 fn customer_leg_id(main_leg: &Transfer, number: usize) -> TransferId {
     TransferId::new(FileIds::derive_id(main_leg.id.get(), &format!("voucher leg {number}")))

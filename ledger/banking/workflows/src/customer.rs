@@ -1,9 +1,12 @@
-//! Queries for a customer's accounts and loans. The customer number is the upper half of their account ids.
+//! A customer's accounts, loans and record. The customer number is the upper half of their account ids.
 //! An account with a short id is its own customer.
 
-use crate::loan::LoanResponse;
-use fen_book::Transfer;
+use crate::loan::{LoanResponse, MinorUnits};
+use crate::order::{CommandError, CommandOutcome, open_account, short_number_from_id};
+use fen_book::customer::{CustomerRecord, CustomerState};
+use fen_book::{AccountFlags, Amount, LedgerCode, Transfer};
 use fen_connection::{Connection, ConnectionError, report_query};
+use fen_json::agreement_reply::CustomerResponse;
 use fen_ledger::search::Bounds;
 use fen_ledger::{Account, AccountId, AccountSearch, Code, Direction, Period, TransferSearch};
 
@@ -48,6 +51,86 @@ pub fn account_loans(
     let ids = summaries.iter().flatten().filter_map(|loan| loan.id.parse().ok());
     let loans = connection.run_report(report_query::Loans(ids.take(RESULTS_MAX as usize).collect()))?;
     Ok(loans.into_iter().flatten().collect())
+}
+
+/// Opens a customer's account under the first number that is free or was already opened by the same `request`, and returns that
+/// number. A new customer's account gets its own number. Further accounts get the customer number with a suffix, such as
+/// `1003/2`. Returns `None` if the request has already registered a new customer, with other input.
+pub fn open_next_account(
+    books: &dyn Connection,
+    request: u128,
+    customer: Option<u64>,
+    ledger: u32,
+    limit: Option<u128>,
+) -> Result<Option<(u128, CommandOutcome)>, CommandError> {
+    let mut number = match customer.map(u128::from) {
+        None => short_number_from_id(request),
+        Some(customer) => {
+            let has_first = books.account(AccountId::new(customer))?.is_some();
+            customer << 64 | if has_first { 2 } else { 1 }
+        }
+    };
+    loop {
+        let account = Account {
+            id: AccountId::new(number),
+            ledger: LedgerCode::new(ledger),
+            code: Code::new(1),
+            flags: AccountFlags::DEBITS_MUST_NOT_EXCEED_CREDITS,
+            user_data_128: request,
+            ..Account::default()
+        };
+        let outcome = open_account(books, account, limit)?;
+        if !outcome.status.starts_with("exists_with_different") {
+            return Ok(Some((number, outcome)));
+        }
+        // The next number would register the same person again, possibly after their erasure.
+        if customer.is_none()
+            && books.account(account.id)?.is_some_and(|existing| existing.user_data_128 == request)
+        {
+            return Ok(None);
+        }
+        number += 1;
+    }
+}
+
+/// Returns the loans of all accounts, each with its account's ledger.
+pub fn loans_with_ledgers(
+    connection: &dyn Connection,
+    accounts: &[Account],
+) -> Result<Vec<(u32, LoanResponse)>, ConnectionError> {
+    let mut loans = Vec::new();
+    for account in accounts {
+        loans
+            .extend(account_loans(connection, account)?.into_iter().map(|loan| (account.ledger.get(), loan)));
+    }
+    Ok(loans)
+}
+
+/// Returns a customer's stored record, or that of an active customer without limits if there is none.
+pub fn stored_or_default_record(stored: Option<&CustomerResponse>) -> Result<CustomerRecord, CommandError> {
+    let invalid = |field: &str| CommandError::InvalidResponse(format!("the customer's {field} is invalid"));
+    let limit = |field: fn(&CustomerResponse) -> Option<MinorUnits<u128>>| {
+        stored.and_then(field).map(|minor| Amount::new(minor.0))
+    };
+    let state = stored.map_or(Some(CustomerState::Active), |stored| CustomerState::from_name(&stored.state));
+    let reference = stored.map_or(Ok(0), |stored| fen_json::parse_id(&stored.reference));
+    Ok(CustomerRecord {
+        state: state.ok_or_else(|| invalid("state"))?,
+        level: stored.map_or(0, |stored| stored.level),
+        ledger: LedgerCode::new(stored.map_or(0, |stored| stored.ledger)),
+        day_max: limit(|stored| stored.day_max),
+        year_max: limit(|stored| stored.year_max),
+        balance_max: limit(|stored| stored.balance_max),
+        owed_max: limit(|stored| stored.owed_max),
+        shares_facts: stored.is_some_and(|stored| stored.shares_facts),
+        reference: reference.map_err(|_| invalid("reference"))?,
+    })
+}
+
+/// Returns the currency of a customer's accounts if they have only one. It is the default for the customer's limits.
+pub fn only_currency(accounts: &[Account]) -> Option<LedgerCode> {
+    let ledger = accounts.first()?.ledger;
+    accounts.iter().all(|account| account.ledger == ledger).then_some(ledger)
 }
 
 /// An obligation that prevents offboarding a customer.
@@ -111,7 +194,7 @@ pub fn recent_disbursements(
         let first = found.iter_mut().rfind(|first| first.user_data_128 == posting.user_data_128);
         match first.filter(|_| !crate::formatting::is_user_visible_id(posting.id)) {
             Some(first) => {
-                first.amount = fen_book::Amount::new(first.amount.get().saturating_add(posting.amount.get()));
+                first.amount = Amount::new(first.amount.get().saturating_add(posting.amount.get()));
             }
             None => found.push(posting),
         }

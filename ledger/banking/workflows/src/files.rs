@@ -102,6 +102,21 @@ pub enum DuplicatePolicy {
     PayOnlyNew,
 }
 
+/// A payment file to submit, and how to treat it.
+#[derive(Clone, Copy, Debug)]
+pub struct FileSubmission<'s> {
+    /// The file.
+    pub path: &'s Path,
+    /// The rules for accepting it.
+    pub rules: &'s LoadedPaymentFileRules,
+    /// The person who submits it.
+    pub submitted_by: &'s str,
+    /// The message id, if the file has none.
+    pub message_id: Option<&'s str>,
+    /// What to do with payments that repeat an earlier file.
+    pub duplicates: DuplicatePolicy,
+}
+
 /// A submitted payment file, with the findings from checking it.
 #[derive(Debug)]
 pub struct SubmittedFile {
@@ -319,32 +334,15 @@ impl<'b> PaymentFiles<'b> {
     /// where it stopped.
     ///
     /// # Errors
-    /// Returns an error if the file is rejected. A file that repeats payments of an earlier file is held
-    /// unless `is_confirmed` is set.
-    pub fn submit(
-        &self,
-        path: &Path,
-        loaded_rules: &LoadedPaymentFileRules,
-        (submitted_by, message_id): (&str, Option<&str>),
-        is_confirmed: bool,
-    ) -> Result<BatchEntry, PaymentFilesError> {
-        let duplicate_policy = if is_confirmed { DuplicatePolicy::PayAgain } else { DuplicatePolicy::Hold };
-        Ok(self
-            .submit_with_check_result(path, loaded_rules, (submitted_by, message_id), duplicate_policy)?
-            .registry_entry)
-    }
-
-    /// Like [`Self::submit`], but also returns the findings from checking the file.
-    ///
-    /// # Errors
-    /// Same as `submit`.
-    pub fn submit_with_check_result(
-        &self,
-        path: &Path,
-        loaded_rules: &LoadedPaymentFileRules,
-        (submitted_by, message_id): (&str, Option<&str>),
-        duplicate_policy: DuplicatePolicy,
-    ) -> Result<SubmittedFile, PaymentFilesError> {
+    /// Returns an error if the file is rejected, or held because it repeats payments of an earlier file.
+    pub fn submit(&self, file: &FileSubmission<'_>) -> Result<SubmittedFile, PaymentFilesError> {
+        let FileSubmission {
+            path,
+            rules: loaded_rules,
+            submitted_by,
+            message_id,
+            duplicates: duplicate_policy,
+        } = *file;
         let skips_duplicates = duplicate_policy == DuplicatePolicy::PayOnlyNew;
         let submission =
             Submission { skips_duplicates, ..self.build_submission(loaded_rules, submitted_by, message_id)? };

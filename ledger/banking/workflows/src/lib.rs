@@ -11,13 +11,17 @@
 //! | [`repayment`] | loan repayments |
 //! | [`collections`] | work lists, promises to pay, reminders and portfolio reports |
 //! | [`voucher`] | posting, reversing and listing manual journal vouchers |
-//! | [`loan`] | parsing a loan from the output of `lookup_loans` |
+//! | [`disbursement`] | disbursing a loan, once, under a given or a generated number |
+//! | [`repricing`] | a new rate for all open loans of a product |
+//! | [`loan`] | a loan's components, next instalment and annual cost |
+//! | [`receivable`] | the price of a discounted receivable |
 //! | [`takings`] | looking up loans that are repaid from takings |
-//! | [`agreement`] | an account's interest terms and spending restrictions |
+//! | [`agreement`] | an account's deposit and spending restrictions |
 //! | [`interest`] | how a deposit's interest was calculated |
 //! | [`language`] | localised dates, spelled-out amounts and ledger terms |
 //! | [`credit`] | credit decisions, recorded and disbursed in one call |
-//! | [`customer`] | a customer's accounts and loans |
+//! | [`customer`] | a customer's accounts, loans, status and limits |
+//! | [`calendar`] | the local date, which applies until a ledger has a business date |
 //! | [`files`] | payment files: check, submit, approve, execute, report |
 //! | [`first_day`] | whether a new ledger may start on a given date |
 //! | [`day_end`] | closing business days, along with the files due on them |
@@ -26,10 +30,12 @@
 //! need different text.
 
 pub mod agreement;
+pub mod calendar;
 pub mod collections;
 pub mod credit;
 pub mod customer;
 pub mod day_end;
+pub mod disbursement;
 pub mod files;
 pub mod first_day;
 pub mod formatting;
@@ -40,7 +46,9 @@ pub mod language;
 pub mod loan;
 pub mod order;
 pub mod payment;
+pub mod receivable;
 pub mod repayment;
+pub mod repricing;
 pub mod reversal;
 pub mod takings;
 pub mod voucher;

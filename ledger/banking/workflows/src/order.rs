@@ -30,9 +30,9 @@ impl<S: Display> From<&TimestampedStatus<S>> for CommandOutcome {
 }
 
 impl CommandOutcome {
-    /// Returns whether the command succeeded, now or on an earlier attempt.
+    /// Returns whether the command succeeded, now or on an earlier attempt. A limit is `set` however often it is repeated.
     pub fn is_success(&self) -> bool {
-        self.status == "created" || self.is_duplicate()
+        matches!(&*self.status, "created" | "set") || self.is_duplicate()
     }
 
     /// Returns whether the command had already been executed, so that this attempt had no effect. An account
@@ -191,43 +191,6 @@ pub fn candidate_numbers_in_slot(account: AccountId, id: u128) -> impl Iterator<
     let first = short_number_from_id(id) + id % (1 << 20);
     (first..u128::from(u64::MAX))
         .filter(move |number| !matches!(slot, Home::Slot(_)) || home(AccountId::new(*number)) == slot)
-}
-
-/// Like [`loan_number_for_event`], but takes the number from [`candidate_numbers_in_slot`].
-///
-/// # Errors
-/// Same as [`Connection::read`].
-pub fn loan_number_in_slot(
-    books: &dyn Connection,
-    borrower: AccountId,
-    event: u128,
-) -> Result<u128, ConnectionError> {
-    first_available_loan_number(books, candidate_numbers_in_slot(borrower, event), event)
-}
-
-/// Returns the number for the loan that an event opens, which is always the same for a given event. Numbers
-/// used by other loans are skipped.
-///
-/// # Errors
-/// Same as [`Connection::read`].
-pub fn loan_number_for_event(books: &dyn Connection, event: u128) -> Result<u128, ConnectionError> {
-    first_available_loan_number(books, short_number_from_id(event)..u128::MAX, event)
-}
-
-/// Returns the first candidate loan number that is unused or belongs to the event's own loan.
-fn first_available_loan_number(
-    books: &dyn Connection,
-    numbers: impl Iterator<Item = u128>,
-    event: u128,
-) -> Result<u128, ConnectionError> {
-    for number in numbers {
-        let existing = books.moved(number, vec![event])?;
-        let belongs_to_event = existing.amounts.first().is_some_and(Option::is_some);
-        if existing.account.is_none() || belongs_to_event {
-            return Ok(number);
-        }
-    }
-    Err(ConnectionError::invalid_request("no loan number is free"))
 }
 
 #[cfg(test)]

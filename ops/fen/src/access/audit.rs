@@ -2,10 +2,10 @@
 
 use super::{send_request, unexpected_reply};
 use crate::argument_error::ArgumentError;
-use crate::connect::{ClusterArgs, block_on, client_failure};
-use crate::exit::{Exit, Failure, print_stdout};
+use crate::connect::{ClusterArgs, block_on};
+use crate::exit::{Exit, Failure, print_stdout, to_json_line};
 use crate::ids::{parse_day, parse_id_or_iban};
-use crate::print::{Column, render_table};
+use crate::print::Table;
 use clap::Args;
 use fen_access::audit::{AuditEntry, AuditQuery};
 use fen_access::request::{AccessControlRequest, AccessReply};
@@ -73,25 +73,16 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
         block_on(fetch_audit_lines(&arguments.reach, query, limit))?;
     entries.sort_by(|left, right| left.timestamp.cmp(&right.timestamp));
     let text = if json {
-        let lines: Result<Vec<String>, _> = entries.iter().map(serde_json::to_string).collect();
-        lines
-            .map_err(|error| Failure::unreachable(error.to_string()))?
-            .into_iter()
-            .flat_map(|line| [line, "\n".to_owned()])
-            .collect()
+        entries.iter().map(to_json_line).collect::<Result<String, _>>()?
     } else {
-        let columns = ["when (UTC)", "who", "released by", "from", "operation", "about", "ended", "why"];
-        let columns = columns.map(Column::Text);
         let (changes, reads): (Vec<&AuditEntry>, Vec<&AuditEntry>) =
             entries.iter().partition(|entry| entry.is_change());
-        let render =
-            |lines: &[&AuditEntry]| render_table(&columns, lines.iter().copied().map(format_audit_row));
         if reads.is_empty() {
-            render(&changes)
+            format_entries(&changes)
         } else if changes.is_empty() {
-            render(&reads)
+            format_entries(&reads)
         } else {
-            format!("{}\nreads:\n{}", render(&changes), render(&reads))
+            format!("{}\nreads:\n{}", format_entries(&changes), format_entries(&reads))
         }
     };
     print_stdout(&text)?;
@@ -106,18 +97,17 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     Ok(if failed_nodes.is_empty() { Exit::Success } else { Exit::Rejected })
 }
 
-fn format_audit_row(entry: &AuditEntry) -> Vec<String> {
-    let caller = if entry.principal.is_empty() { "anonymous" } else { &entry.principal };
-    let at = entry.timestamp.get(..19).unwrap_or(&entry.timestamp).replace('T', " ");
-    let rest = [
-        &entry.approved_by,
-        &entry.source_address,
-        &entry.operation,
-        &entry.subject,
-        &entry.outcome,
-        &entry.rejection_reason,
-    ];
-    [at, caller.to_owned()].into_iter().chain(rest.into_iter().cloned()).collect()
+fn format_entries(entries: &[&AuditEntry]) -> String {
+    Table::of(entries)
+        .text("when (UTC)", |entry| entry.timestamp.get(..19).unwrap_or(&entry.timestamp).replace('T', " "))
+        .text("who", |entry| if entry.principal.is_empty() { "anonymous" } else { &entry.principal })
+        .text("released by", |entry| &entry.approved_by)
+        .text("from", |entry| &entry.source_address)
+        .text("operation", |entry| &entry.operation)
+        .text("about", |entry| &entry.subject)
+        .text("ended", |entry| &entry.outcome)
+        .text("why", |entry| &entry.rejection_reason)
+        .render()
 }
 
 /// The audit lines of all nodes.
@@ -135,13 +125,13 @@ async fn fetch_audit_lines(
     query: AuditQuery,
     limit: usize,
 ) -> Result<AuditResults, Failure> {
-    let status = connection.create_client()?.status().await.map_err(client_failure)?;
+    let status = connection.create_client()?.status().await?;
     let mut results = AuditResults::default();
     let request = AccessControlRequest::QueryNodeAuditLog(query);
     for node in status.nodes {
         let reply = match connection.probe_client(&node.client_address) {
             Ok(client) => send_request(&client, &request).await,
-            Err(error) => Err(client_failure(error)),
+            Err(error) => Err(Failure::from(error)),
         };
         match reply {
             Ok(AccessReply::NodeAuditEntries(mut reply)) => {

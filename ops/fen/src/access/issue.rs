@@ -1,7 +1,6 @@
 //! `fen access issue`: issues a certificate for a person or a program.
 
-use crate::errors::ca_failure;
-use crate::exit::{Exit, Failure, print_stdout};
+use crate::exit::{Exit, Failure, print_result};
 use clap::Args;
 use fen_access::Principal;
 use fen_cluster::certificates::CaDirectory;
@@ -36,7 +35,7 @@ pub(super) struct Arguments {
 pub(super) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     let Arguments { principal, days, .. } = arguments;
     let with_help = |error| {
-        ca_failure(error).with_help(
+        Failure::from(error).with_help(
             "--authority names the directory with authority.pem and authority.key, --request the signing request",
         )
     };
@@ -48,11 +47,10 @@ pub(super) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     let ca = CaDirectory::open(&arguments.authority).map_err(with_help)?;
     ca.issue_principal_certificate(principal, request.as_deref(), &out, *days).map_err(with_help)?;
     let out_dir = out.display().to_string();
-    print_stdout(&if json {
-        let output = serde_json::json!({"principal": principal, "folder": out_dir, "days": days, "has_key": request.is_none()});
-        format!("{output}\n")
-    } else {
-        format!("issued a certificate for {principal}, valid for {days} days: --certificates {out_dir}\n")
-    })?;
-    Ok(Exit::Success)
+    let output = serde_json::json!({"principal": principal, "folder": out_dir, "days": days, "has_key": request.is_none()});
+    print_result(
+        json,
+        &output,
+        &format!("issued a certificate for {principal}, valid for {days} days: --certificates {out_dir}\n"),
+    )
 }

@@ -2,9 +2,9 @@
 
 use super::{execute_and_print, unexpected_reply};
 use crate::connect::ClusterArgs;
-use crate::exit::{Exit, Failure, print_stdout};
+use crate::exit::{Exit, Failure, print_json, print_result, print_text};
 use crate::i18n;
-use crate::print::{Column, render_table};
+use crate::print::Table;
 use clap::Args;
 use fen_access::audit::format_timestamp;
 use fen_access::request::{AccessControlRequest, AccessReply, ProposalEffect, ProposalView};
@@ -72,37 +72,23 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
                 })
             })
             .collect();
-        print_stdout(&format!("{}\n", serde_json::Value::from(output)))?;
-        return Ok(Exit::Success);
+        return print_json(&output);
     }
-    if proposals.is_empty() {
-        print_stdout(&translate_line!("cli-proposals-no-proposals-are-awaiting-approval"))?;
-        return Ok(Exit::Success);
-    }
-    let columns = [
-        Column::Number(text!("cli-proposals-id")),
-        Column::Text(text!("cli-common-state")),
-        Column::Text(text!("cli-proposals-proposed-by")),
-        Column::Text(text!("cli-proposals-until-it-expires")),
-        Column::Text(text!("cli-proposals-operation")),
-        Column::Text(text!("cli-common-what")),
-    ];
-    let row = |view: &ProposalView| {
-        let proposal = &view.proposal;
-        let rejection = proposal.rejection_reason().filter(|rejection| !rejection.is_empty());
-        vec![
-            proposal.id.to_string(),
-            rejection.map_or_else(
-                || i18n::translate_name(proposal.status_at(now)).to_owned(),
-                |rejection| translate!("cli-common-rejected-rejection", rejection),
-            ),
-            proposal.requester.to_string(),
-            format_timestamp(proposal.expires_at_ms).get(..16).unwrap_or_default().replace('T', " "),
-            proposal.operation.clone(),
-            proposal.description.clone(),
-        ]
-    };
-    let mut output = render_table(&columns, proposals.iter().map(row));
+    let mut output = Table::of(proposals.iter().map(|view| &view.proposal))
+        .number(text!("cli-proposals-id"), |proposal| proposal.id)
+        .text(text!("cli-common-state"), |proposal| {
+            match proposal.rejection_reason().filter(|rejection| !rejection.is_empty()) {
+                Some(rejection) => translate!("cli-common-rejected-rejection", rejection),
+                None => i18n::translate_name(proposal.status_at(now)).to_owned(),
+            }
+        })
+        .text(text!("cli-proposals-proposed-by"), |proposal| &proposal.requester)
+        .text(text!("cli-proposals-until-it-expires"), |proposal| {
+            format_timestamp(proposal.expires_at_ms).get(..16).unwrap_or_default().replace('T', " ")
+        })
+        .text(text!("cli-proposals-operation"), |proposal| &proposal.operation)
+        .text(text!("cli-common-what"), |proposal| &proposal.description)
+        .render_or(&translate_line!("cli-proposals-no-proposals-are-awaiting-approval"));
     for view in &proposals {
         let (id, reason) = (view.proposal.id, &view.proposal.justification);
         if view.proposal.status_at(now) == "released" {
@@ -117,8 +103,7 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
                 + &format_effects(&view.effects);
         }
     }
-    print_stdout(&output)?;
-    Ok(Exit::Success)
+    print_text(&output)
 }
 
 /// Formats a proposal's effects, one per line.
@@ -150,16 +135,13 @@ pub(crate) fn run_approve(arguments: &ApproveProposalArguments, json: bool) -> R
     let request = AccessControlRequest::ApproveProposal { id: *id, hash: proposal.approval_hash() };
     let reply = super::request(connection, &request)?;
     let AccessReply::Done { text } = reply else { return Err(unexpected_reply()) };
-    print_stdout(&if json {
-        format!("{}\n", serde_json::json!({"id": id, "operation": proposal.operation, "done": text}))
-    } else {
-        translate_line!(
-            "cli-proposals-text-operation-requested-by-by-proposal",
-            text,
-            operation = proposal.operation,
-            by = proposal.requester,
-            proposal = proposal.description
-        ) + &format_effects(&changes)
-    })?;
-    Ok(Exit::Success)
+    let output = serde_json::json!({"id": id, "operation": proposal.operation, "done": text});
+    let text = translate_line!(
+        "cli-proposals-text-operation-requested-by-by-proposal",
+        text,
+        operation = proposal.operation,
+        by = proposal.requester,
+        proposal = proposal.description
+    ) + &format_effects(&changes);
+    print_result(json, &output, &text)
 }

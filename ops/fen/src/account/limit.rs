@@ -3,9 +3,7 @@
 use crate::books::LedgerArguments;
 use crate::exit::{Exit, Failure};
 use crate::ids::parse_id_or_iban;
-use crate::order::{
-    format_money, next_step, parse_amount, print_outcome, require_account, require_response, require_success,
-};
+use crate::order::{accept, format_money, parse_amount, print_outcome, require_account, view_hint};
 use crate::print;
 use clap::Args;
 use fen_workflows::order::set_overdraft_limit;
@@ -33,15 +31,13 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     let connection = arguments.books.open()?;
     let ledger = require_account(connection.as_ref(), arguments.account)?.ledger.get();
     let minor_units = parse_amount(&arguments.amount, ledger)?;
-    let outcome =
-        require_response(set_overdraft_limit(connection.as_ref(), arguments.account, minor_units), None)?;
-    let outcome = if outcome.status == "set" { outcome } else { require_success(outcome)? };
+    let outcome = accept(set_overdraft_limit(connection.as_ref(), arguments.account, minor_units))?;
     let name = print::format_id(arguments.account);
     let message = translate!(
         "cli-account-account-may-be-overdrawn-by",
         account = name,
         amount = format_money(ledger, minor_units),
-        next_step = next_step(text!("cli-common-to-view-it"), &format!("account {name}"), &arguments.books)
+        next_step = view_hint(&format!("account {name}"), &arguments.books)
     );
     print_outcome(&outcome, &[("account_id", arguments.account)], &message, json)
 }

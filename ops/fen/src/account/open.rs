@@ -5,8 +5,8 @@ use crate::books::LedgerArguments;
 use crate::exit::{Exit, Failure};
 use crate::ids::parse_id_or_iban;
 use crate::order::{
-    format_money, new_account_id, next_step, parse_amount, print_outcome_with_details, require_response,
-    require_success,
+    format_money, new_account_id, parse_amount, print_outcome_with_details, require_response,
+    require_success, view_hint,
 };
 use crate::print;
 use clap::Args;
@@ -93,8 +93,7 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
             account = name,
             currency = arguments.currency,
             limit,
-            next_step =
-                next_step(text!("cli-common-to-view-it"), &format!("account {name}"), &arguments.books)
+            next_step = view_hint(&format!("account {name}"), &arguments.books)
         ))
     };
     print_outcome_with_details(&outcome, &[("id", id)], read_message, json)

@@ -8,7 +8,7 @@ use super::{EXCLUDED_ENTRIES, TextErasure, file_failure, missing_key_failure, sy
 use crate::cluster::BackupKeyArguments;
 use crate::customer::CUSTOMER_FILE_DIR;
 use crate::errors::{LEDGER_MARKER_FILE, open_existing};
-use crate::exit::{Exit, Failure, print_stdout};
+use crate::exit::{Exit, Failure, print_result};
 use clap::Args;
 use fen_cluster::config::BACKUP_KEY_FILE_NAME;
 use fen_customers::CustomerStore;
@@ -88,18 +88,15 @@ pub(crate) fn restore(arguments: &RestoreArguments, json: bool) -> Result<Exit, 
     for lack in &lacks {
         eprintln!("fen: the restored ledger lacks {lack}");
     }
-    print_stdout(&if json {
-        let output = json!({"backup": name.file_name, "erased_records": records, "erased_texts": texts, "lacks": lacks});
-        format!("{output}\n")
-    } else {
-        format!(
-            "Restored {} into {}. Erasures repeated: {}.\n",
-            name.file_name,
-            data.display(),
-            records + texts
-        )
-    })?;
-    Ok(Exit::Success)
+    let output =
+        json!({"backup": name.file_name, "erased_records": records, "erased_texts": texts, "lacks": lacks});
+    let text = format!(
+        "Restored {} into {}. Erasures repeated: {}.\n",
+        name.file_name,
+        data.display(),
+        records + texts
+    );
+    print_result(json, &output, &text)
 }
 
 fn choose_backup<'a>(

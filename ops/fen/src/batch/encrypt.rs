@@ -1,6 +1,6 @@
 //! `fen batch encrypt`: enables encryption at rest for payment files.
 
-use crate::exit::{Exit, Failure, print_stdout};
+use crate::exit::{Exit, Failure, print_result};
 use crate::print::count;
 use clap::Args;
 use fen_payments::encrypted::{KeySource, encrypt_all};
@@ -48,15 +48,12 @@ pub(super) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
         (None, None) => return Err(Failure::usage(text!("cli-batch-name-key-with-key-or-key-command"))),
     };
     let (newly_encrypted, total) = encrypt_all(&directory, &source).map_err(io_failure)?;
-    print_stdout(&if json {
-        format!("{}\n", serde_json::json!({"files": total, "encrypted_now": newly_encrypted}))
-    } else {
-        translate_line!(
-            "cli-batch-payment-in-encrypted",
-            total = count(total),
-            directory = directory.display(),
-            newly_encrypted = count(newly_encrypted)
-        )
-    })?;
-    Ok(Exit::Success)
+    let output = serde_json::json!({"files": total, "encrypted_now": newly_encrypted});
+    let text = translate_line!(
+        "cli-batch-payment-in-encrypted",
+        total = count(total),
+        directory = directory.display(),
+        newly_encrypted = count(newly_encrypted)
+    );
+    print_result(json, &output, &text)
 }

@@ -50,7 +50,8 @@ pub(super) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     }
     print_erasure_result(
         &erased,
-        ("message_id", &arguments.message_id),
+        "message_id",
+        &arguments.message_id,
         text!("cli-batch-file-has-no-such-payment"),
         json,
     )
@@ -59,7 +60,8 @@ pub(super) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
 /// Prints the result of erasing the texts of the named file or instruction.
 pub(super) fn print_erasure_result(
     erased: &EraseRemittanceTextsResult,
-    (field, name): (&str, &str),
+    field: &str,
+    name: &str,
     not_found_message: &str,
     json: bool,
 ) -> Result<Exit, Failure> {

@@ -1,6 +1,7 @@
 //! Text and JSON output of `fen batch`.
 
-use crate::print::{Column, count, render_table as print_table, shell_quote};
+use crate::exit::{Exit, Failure, print_text};
+use crate::print::{Table, count, shell_quote};
 use data_encoding::HEXLOWER;
 use fen_book::Timestamp;
 use fen_book::payment_files::{
@@ -11,7 +12,6 @@ use fen_payments::run::RunResult;
 use fen_payments::values::currency_code;
 use fen_terms::Day;
 use serde_json::{Value, json};
-use std::fmt::Write as _;
 use std::time::Duration;
 
 pub(super) fn format_day_number_as_date(number: i32) -> Option<String> {
@@ -78,48 +78,35 @@ pub(super) fn format_amount_paid(file: &BatchFile, progress: &BatchProgress) -> 
     format!("{} {}", format_registry_total(file, progress.taken_sum), currency_code(file.ledger.get()))
 }
 
-/// Formats files as one JSON object per line.
-pub(super) fn format_json_lines(entries: &[BatchEntry]) -> String {
-    entries.iter().fold(String::new(), |mut out, file_entry| {
-        writeln!(out, "{}", payment_file_json(file_entry)).expect("writing to a string cannot fail");
-        out
-    })
+/// Prints files as a table, or as one JSON object per line. `now` is as for [`format_files_table`].
+pub(super) fn print_files(
+    entries: &[BatchEntry],
+    now: Option<Timestamp>,
+    json: bool,
+) -> Result<Exit, Failure> {
+    if json {
+        return print_text(
+            &entries.iter().map(|entry| payment_file_json(entry).to_string() + "\n").collect::<String>(),
+        );
+    }
+    print_text(&format_files_table(entries, now))
 }
 
 /// Formats files as a table. `now` is set if another process may be executing them.
-pub(super) fn format_files_table(entries: &[BatchEntry], now: Option<Timestamp>) -> String {
-    if entries.is_empty() {
-        return translate_line!("cli-batch-no-files-have-been-submitted-yet");
-    }
-    let columns = [
-        Column::Text(text!("cli-batch-message-id")),
-        Column::Text(text!("cli-batch-format")),
-        Column::Text(text!("cli-common-state")),
-        Column::Number(text!("cli-batch-items")),
-        Column::Number(text!("cli-batch-done")),
-        Column::Number(text!("cli-common-rejected")),
-        Column::Number(text!("cli-batch-sum")),
-        Column::Text(text!("cli-batch-by")),
-    ];
-    let rows = entries.iter().map(|entry| {
-        let file = &entry.file;
-        vec![
-            file.message_id.clone(),
-            file.format.clone(),
-            format_batch_state(entry, now),
-            count(file.items),
-            count(entry.progress.taken),
-            count(entry.progress.refused),
-            format_file_total(file),
-            [&file.submitted_by, &entry.released_by]
-                .into_iter()
-                .filter(|name| !name.is_empty())
-                .cloned()
-                .collect::<Vec<String>>()
-                .join(", "),
-        ]
-    });
-    print_table(&columns, rows)
+fn format_files_table(entries: &[BatchEntry], now: Option<Timestamp>) -> String {
+    Table::of(entries)
+        .text(text!("cli-batch-message-id"), |entry| &entry.file.message_id)
+        .text(text!("cli-batch-format"), |entry| &entry.file.format)
+        .text(text!("cli-common-state"), |entry| format_batch_state(entry, now))
+        .number(text!("cli-batch-items"), |entry| count(entry.file.items))
+        .number(text!("cli-batch-done"), |entry| count(entry.progress.taken))
+        .number(text!("cli-common-rejected"), |entry| count(entry.progress.refused))
+        .number(text!("cli-batch-sum"), |entry| format_file_total(&entry.file))
+        .text(text!("cli-batch-by"), |entry| {
+            let names = [&*entry.file.submitted_by, &entry.released_by].into_iter();
+            names.filter(|name| !name.is_empty()).collect::<Vec<_>>().join(", ")
+        })
+        .render_or(&translate_line!("cli-batch-no-files-have-been-submitted-yet"))
 }
 
 fn format_batch_state(entry: &BatchEntry, now: Option<Timestamp>) -> String {

@@ -3,14 +3,12 @@
 
 use super::erase::print_erasure_result;
 use super::text_erasure::TextErasure;
-use super::{
-    PaymentFilesLocation, file_failure, load_processing_rules, payment_files_failure, show_progress,
-};
+use super::{PaymentFilesLocation, file_failure, load_processing_rules, show_progress};
 use crate::argument_error::ArgumentError;
-use crate::exit::{Exit, Failure, print_stdout};
+use crate::exit::{Exit, Failure, print_result, print_stdout, print_text};
 use crate::i18n;
 use crate::ids::{parse_day, user_name_parser};
-use crate::print::{Column, count, render_table};
+use crate::print::{Table, count};
 use clap::{Args, Subcommand};
 use fen_book::BusinessDate;
 use fen_book::payment_files::Instruction;
@@ -145,16 +143,14 @@ pub(super) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
         StandingInstructionCommand::Create(arguments) => create_standing_instructions(arguments, json),
         StandingInstructionCommand::List { location } => {
             let bank = location.open_existing()?;
-            let instructions =
-                bank.payment_files().list_standing_instructions().map_err(payment_files_failure)?;
+            let instructions = bank.payment_files().list_standing_instructions()?;
             let (found, business_date, mut texts) =
                 (&instructions.found, instructions.begun, bank.payment_files().remittance_store());
-            print_stdout(&if json {
+            print_text(&if json {
                 json_lines(found, business_date, &mut texts)
             } else {
                 table_text(found, business_date, &mut texts)
-            })?;
-            Ok(Exit::Success)
+            })
         }
         StandingInstructionCommand::Cancel { name, by, location } => {
             let status = location.open_existing()?.payment_files().cancel_standing_instruction(name, by);
@@ -168,24 +164,20 @@ pub(super) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
                 return Err(rejected
                     .with_help(text!("cli-batch-fen-batch-standing-list-shows-existing-instructions")));
             }
-            let status = status.map_err(payment_files_failure)?;
-            print_stdout(&if json {
-                format!("{}\n", json!({"name": name, "status": status.name()}))
-            } else {
-                translate_line!("cli-batch-name-cancelled", name)
-            })?;
-            Ok(Exit::Success)
+            let status = status?;
+            let output = json!({"name": name, "status": status.name()});
+            print_result(json, &output, &translate_line!("cli-batch-name-cancelled", name))
         }
         StandingInstructionCommand::Erase { name, location } => {
             let bank = location.open_existing()?;
-            let erased =
-                bank.payment_files().erase_standing_instruction_texts(name).map_err(payment_files_failure)?;
+            let erased = bank.payment_files().erase_standing_instruction_texts(name)?;
             if erased.had_texts {
                 TextErasure::Instruction { name: name.clone() }.record(location.data_directory())?;
             }
             print_erasure_result(
                 &erased,
-                ("name", name),
+                "name",
+                name,
                 text!("cli-batch-no-texts-are-stored-for-such-instruction"),
                 json,
             )
@@ -268,48 +260,29 @@ fn json_lines(found: &[Instruction], business_date: BusinessDate, texts: &mut Re
 }
 
 fn table_text(found: &[Instruction], business_date: BusinessDate, texts: &mut RemittanceStore) -> String {
-    if found.is_empty() {
-        return translate_line!("cli-batch-there-are-no-standing-instructions");
-    }
-    let columns = [
-        Column::Text(text!("cli-common-name")),
-        Column::Text(text!("cli-common-from")),
-        Column::Text(text!("cli-common-to")),
-        Column::Number(text!("cli-common-amount")),
-        Column::Text(text!("cli-batch-every")),
-        Column::Text(text!("cli-batch-next")),
-        Column::Text(text!("cli-batch-for")),
-        Column::Text(text!("cli-batch-by")),
-    ];
-    let rows = found.iter().map(|instruction| {
-        let from = instruction.debit_account_id;
-        let next = instruction.next_after(business_date).map(format_date);
-        let ended = if instruction.cancelled_by.is_empty() {
-            text!("cli-batch-ended")
-        } else {
-            text!("cli-batch-cancelled")
-        };
-        vec![
-            instruction.name.clone(),
-            if from.is_zero() { translate!("cli-batch-loan-account") } else { format_id(from.get()) },
-            if instruction.loan_id == 0 {
-                format_id(instruction.credit_account_id.get())
-            } else {
-                translate!("cli-batch-loan-loan", loan = format_id(instruction.loan_id))
-            },
-            format!(
-                "{} {}",
-                instruction.amount.map_or_else(
-                    || text!("cli-batch-due-of-loan").to_owned(),
-                    |_| format_instruction_amount(instruction)
-                ),
-                currency_code(instruction.ledger.get())
-            ),
-            frequency_text(instruction.every),
-            next.unwrap_or_else(|| ended.to_owned()),
-            remittance_text(instruction, texts),
-            instruction.given_by.clone(),
-        ]
-    });
-    render_table(&columns, rows)
+    Table::of(found)
+        .text(text!("cli-common-name"), |row| &row.name)
+        .text(text!("cli-common-from"), |row| match row.debit_account_id.get() {
+            0 => translate!("cli-batch-loan-account"),
+            account => format_id(account),
+        })
+        .text(text!("cli-common-to"), |row| match row.loan_id {
+            0 => format_id(row.credit_account_id.get()),
+            loan => translate!("cli-batch-loan-loan", loan = format_id(loan)),
+        })
+        .number(text!("cli-common-amount"), |row| {
+            let amount = row
+                .amount
+                .map_or_else(|| translate!("cli-batch-due-of-loan"), |_| format_instruction_amount(row));
+            format!("{amount} {}", currency_code(row.ledger.get()))
+        })
+        .text(text!("cli-batch-every"), |row| frequency_text(row.every))
+        .text(text!("cli-batch-next"), |row| match row.next_after(business_date) {
+            Some(next) => format_date(next),
+            None if row.cancelled_by.is_empty() => translate!("cli-batch-ended"),
+            None => translate!("cli-batch-cancelled"),
+        })
+        .text(text!("cli-batch-for"), |row| remittance_text(row, texts))
+        .text(text!("cli-batch-by"), |row| &row.given_by)
+        .render_or(&translate_line!("cli-batch-there-are-no-standing-instructions"))
 }

@@ -3,7 +3,7 @@
 //!
 //! Payer-supplied texts come from the locally stored files or from the cluster's nodes.
 
-use super::{payment_files_failure, write_atomically};
+use super::write_atomically;
 use crate::books::LedgerArguments;
 use crate::exit::{Exit, Failure};
 use crate::ids::parse_day;
@@ -84,8 +84,7 @@ pub(super) fn run(arguments: &Arguments) -> Result<Exit, Failure> {
     // Before its first business date, a ledger uses the UTC calendar date.
     let today = bank
         .payment_files()
-        .business_date()
-        .map_err(payment_files_failure)?
+        .business_date()?
         .unwrap_or(current_local_day_and_minute(&PaymentFileRules::default()).0);
     if from > today {
         return Err(Failure::rejected(translate!("cli-batch-from-has-not-come-bank-day-is", from, today)));

@@ -18,9 +18,7 @@ use fen_payments::file_store::FileStoreError;
 use fen_payments::reason::{FileError, Reason};
 use fen_payments::repeats::DuplicateReport;
 use fen_payments::report::status_report;
-use fen_workflows::files::{
-    DuplicatePolicy, FileProgressEvent, LoadedPaymentFileRules, PaymentFilesError, utc_now,
-};
+use fen_workflows::files::{DuplicatePolicy, FileProgressEvent, FileSubmission, PaymentFilesError, utc_now};
 use std::fs::File;
 use std::path::{Path, PathBuf};
 
@@ -57,14 +55,20 @@ pub(super) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     let bank = arguments.location.open()?;
     let bar = progress_bar_for(path);
     let on_step = |step: FileProgressEvent<'_>| show_progress(&bar, step);
-    let (files, by) =
-        (bank.payment_files().with_progress_callback(&on_step), (&*arguments.by, message_id.as_deref()));
-    let on_repeats = match (arguments.confirm_repeats, arguments.only_new) {
+    let files = bank.payment_files().with_progress_callback(&on_step);
+    let duplicates = match (arguments.confirm_repeats, arguments.only_new) {
         (true, _) => DuplicatePolicy::PayAgain,
         (false, true) => DuplicatePolicy::PayOnlyNew,
         (false, false) => DuplicatePolicy::Hold,
     };
-    let registered = files.submit_with_check_result(path, &processing_rules, by, on_repeats);
+    let submission = FileSubmission {
+        path,
+        rules: &processing_rules,
+        submitted_by: &arguments.by,
+        message_id: message_id.as_deref(),
+        duplicates,
+    };
+    let registered = files.submit(&submission);
     bar.finish_and_clear();
     // Even if no item is new, an amount may differ from the one already paid, which must be reported.
     let registered = registered.map_err(|error| {
@@ -84,7 +88,7 @@ pub(super) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
                     (rejection, _) => rejection.as_ref(),
                 };
                 if let Some(rejection) = rejection {
-                    report_rejection(report, path, (&processing_rules, message_id.as_deref()), rejection)?;
+                    report_rejection(report, &submission, rejection)?;
                 }
             }
             let error =
@@ -158,10 +162,10 @@ fn file_rejection(error: &PaymentFilesError) -> Option<FileError> {
 /// Writes the status report for a rejected file, using the header fields read before the error.
 fn report_rejection(
     report: &Path,
-    path: &Path,
-    (processing_rules, message_id): (&LoadedPaymentFileRules, Option<&str>),
+    submission: &FileSubmission<'_>,
     error: &FileError,
 ) -> Result<(), Failure> {
+    let FileSubmission { path, rules: processing_rules, message_id, .. } = *submission;
     let file =
         File::open(path).map_err(|error| Failure::unreachable(format!("{}: {error}", path.display())))?;
     let (mut head, format) =

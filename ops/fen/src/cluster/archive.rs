@@ -1,8 +1,8 @@
 //! `fen cluster archive`: shows which points in time the log archive can restore, and which of its files can
 //! be deleted.
 
-use super::backup::{BackupKeyArguments, backup_error};
-use crate::exit::{Failure, print_stdout};
+use super::backup::BackupKeyArguments;
+use crate::exit::{Exit, Failure, print_stdout};
 use crate::print::{count, plural};
 use clap::Args;
 use fen_cluster::backup;
@@ -32,13 +32,12 @@ pub(super) struct LogArchiveArguments {
 }
 
 /// Runs the command.
-pub(super) fn show_restorable_time_range(options: &LogArchiveArguments, json: bool) -> Result<(), Failure> {
+pub(super) fn show_restorable_time_range(options: &LogArchiveArguments, json: bool) -> Result<Exit, Failure> {
     let span = backup::find_restorable_span(
         options.keys.backup_dir(&options.folder, &[])?,
         &options.logs,
         options.remove,
-    )
-    .map_err(backup_error)?;
+    )?;
     let ranges = span.formatted_ranges();
     let text = if json {
         let ranges = ranges.iter().map(|(from, until)| json!({"from": from, "until": until}));
@@ -85,7 +84,7 @@ pub(super) fn show_restorable_time_range(options: &LogArchiveArguments, json: bo
         .with_help("start a new archive and take a backup: ops/runbooks/FenArchiveBehind.md"));
     }
     match span.corrupt_files.first() {
-        None => Ok(()),
+        None => Ok(Exit::Success),
         Some(first) => Err(Failure::rejected(format!(
             "corrupt files: {}; the first is {first}",
             count(span.corrupt_files.len() as u64)

@@ -1,8 +1,9 @@
 //! `fen cluster backup` and `fen cluster restore`.
 
 use super::Config;
-use crate::connect::{ClusterArgs, block_on, client_failure};
-use crate::exit::{Failure, print_stdout};
+use super::read_configs;
+use crate::connect::{ClusterArgs, block_on};
+use crate::exit::{Exit, Failure, print_result, print_stdout};
 use crate::print::plural;
 use crate::progress;
 use clap::Args;
@@ -11,6 +12,7 @@ use fen_cluster::backup::{
 };
 use fen_cluster::config::{BACKUP_KEY_FILE_NAME, backup_key_path_from_environment};
 use futures_util::future::join_all;
+use indicatif::ProgressBar;
 use serde_json::json;
 use std::path::{Path, PathBuf};
 use std::time::{SystemTime, UNIX_EPOCH};
@@ -163,14 +165,24 @@ fn restore_target(until: &str, archive: Option<&Path>, configs: &[Config]) -> Re
     Ok(RestorePoint { target_time_ns, log_archive_path: archive.to_owned() })
 }
 
-pub(super) fn backup_error(error: BackupError) -> Failure {
-    match error {
-        BackupError::Client(error) => client_failure(error),
-        BackupError::File { .. } => Failure::unreachable(error.to_string()),
-        BackupError::InvalidRequest(reason) => Failure::rejected(reason),
-        BackupError::Corrupt(_) => Failure::rejected(error).with_help(
-            "fen cluster backup --check copies it again while the cluster runs; otherwise use another backup or copy",
-        ),
+impl From<BackupError> for Failure {
+    fn from(error: BackupError) -> Self {
+        match error {
+BackupError::Client(error) => error.into(),
+BackupError::File { .. } => Self::unreachable(error.to_string()),
+BackupError::InvalidRequest(reason) => Self::rejected(reason),
+BackupError::Corrupt(_) => Self::rejected(error).with_help(
+"fen cluster backup --check copies it again while the cluster runs; otherwise use another backup or copy",
+),
+}
+    }
+}
+
+/// Returns a callback that shows the progress of a backup or a restore.
+pub(super) fn show_progress(bar: &ProgressBar) -> impl Fn(BackupProgress) {
+    |progress| {
+        bar.set_length(progress.bytes_total);
+        bar.set_position(progress.bytes_done);
     }
 }
 
@@ -179,7 +191,7 @@ pub(super) fn backup_error(error: BackupError) -> Failure {
 async fn notify_nodes_of_backup(reach: &ClusterArgs, is_checked: bool) -> Result<(), Failure> {
     let at_ms = SystemTime::now().duration_since(UNIX_EPOCH).map_or(0, |since_epoch| since_epoch.as_millis());
     let at_ms = u64::try_from(at_ms).unwrap_or(u64::MAX);
-    let nodes = reach.create_client()?.status().await.map_err(client_failure)?.nodes;
+    let nodes = reach.create_client()?.status().await?.nodes;
     let notifications = nodes.iter().map(|node| async move {
         reach.probe_client(&node.client_address)?.report_backup(at_ms, is_checked).await
     });
@@ -188,18 +200,15 @@ async fn notify_nodes_of_backup(reach: &ClusterArgs, is_checked: bool) -> Result
 }
 
 /// Runs `fen cluster backup`.
-pub(super) fn back_up(options: &ClusterBackupArguments, json: bool) -> Result<(), Failure> {
+pub(super) fn back_up(options: &ClusterBackupArguments, json: bool) -> Result<Exit, Failure> {
     let bar = progress::bytes_progress_bar("backup", 0);
-    let on_progress = |progress: BackupProgress| {
-        bar.set_length(progress.bytes_total);
-        bar.set_position(progress.bytes_done);
-    };
+    let on_progress = show_progress(&bar);
     let backup_dir = options.keys.writable_backup_dir(&options.folder, &options.reach)?;
     let result = block_on(async {
         let client = options.reach.create_client()?;
         backup::take_and_verify_backup(&client, backup_dir, options.check, &on_progress)
             .await
-            .map_err(backup_error)
+            .map_err(Failure::from)
     })?;
     bar.finish_and_clear();
     // Defects of earlier backups are reported below and do not affect this backup.
@@ -228,7 +237,7 @@ fn format_outcome(outcome: &BackupOutcome, json: bool) -> String {
 }
 
 /// Fails unless the new backup and the earlier ones restore the whole bank.
-fn check_outcome(outcome: &BackupOutcome) -> Result<(), Failure> {
+fn check_outcome(outcome: &BackupOutcome) -> Result<Exit, Failure> {
     let BackupOutcome { shard_inconsistencies, corrupt_files: corrupt, incomplete_backups, lacks, .. } =
         outcome;
     let (reason, help) = if !shard_inconsistencies.is_empty() {
@@ -262,7 +271,7 @@ fn check_outcome(outcome: &BackupOutcome) -> Result<(), Failure> {
             "delete those .json files, and keep the other backups",
         )
     } else {
-        return Ok(());
+        return Ok(Exit::Success);
     };
     Err(Failure::rejected(reason).with_help(help))
 }
@@ -280,14 +289,10 @@ pub(super) fn report_lacks(lacks: &[String]) {
 }
 
 /// Runs `fen cluster restore`.
-pub(super) fn restore(options: &ClusterRestoreArguments, json: bool) -> Result<(), Failure> {
-    let configs = options.configs.iter().map(|file| Config::read(file)).collect::<Result<Vec<_>, _>>();
-    let configs = configs.map_err(Failure::usage)?;
+pub(super) fn restore(options: &ClusterRestoreArguments, json: bool) -> Result<Exit, Failure> {
+    let configs = read_configs(&options.configs)?;
     let bar = progress::bytes_progress_bar("restore", 0);
-    let on_progress = |progress: BackupProgress| {
-        bar.set_length(progress.bytes_total);
-        bar.set_position(progress.bytes_done);
-    };
+    let on_progress = show_progress(&bar);
     let target =
         options.until.as_deref().map(|until| restore_target(until, options.archive.as_deref(), &configs));
     let target = target.transpose()?;
@@ -295,12 +300,15 @@ pub(super) fn restore(options: &ClusterRestoreArguments, json: bool) -> Result<(
         options.keys.backup_dir(&options.folder, &configs)?.with_log_archive(options.archive.clone());
     let name = options.backup.as_deref();
     let restored = match &target {
-        Some(target) => {
-            backup::restore_to_point_in_time(backup_dir, (name, target), &configs, options.node, &on_progress)
-        }
-        None => backup::restore(backup_dir, name, &configs, options.node, &on_progress),
+        Some(target) => backup::restore_to_point_in_time(
+            backup_dir,
+            (name, target),
+            &configs,
+            options.node,
+            &on_progress,
+        )?,
+        None => backup::restore(backup_dir, name, &configs, options.node, &on_progress)?,
     };
-    let restored = restored.map_err(backup_error)?;
     let until = target.map(|target| RestorePoint::format_time(target.target_time_ns));
     bar.finish_and_clear();
     if !json {
@@ -312,24 +320,18 @@ pub(super) fn restore(options: &ClusterRestoreArguments, json: bool) -> Result<(
             restored.backup_name
         );
     }
-    print_stdout(&if json {
-        let (backup, from) = (restored.backup_name, restored.source_cluster_id);
-        format!(
-            "{}\n",
-            json!({
-                "backup": backup, "from": from, "shards": restored.shard_count, "nodes": restored.restored_nodes, "until": until,
-                "lacks": restored.lacks,
-            })
-        )
-    } else {
-        format!(
-            "{}{} of cluster {}: {} {}, on nodes {:?}; start them now: fen start --config ...\n",
-            restored.backup_name,
-            until.map_or(String::new(), |until| format!(", restored to {until},")),
-            restored.source_cluster_id,
-            restored.shard_count,
-            plural(u64::try_from(restored.shard_count).unwrap_or(u64::MAX), "shard", "shards"),
-            restored.restored_nodes
-        )
-    })
+    let output = json!({
+        "backup": restored.backup_name, "from": restored.source_cluster_id, "shards": restored.shard_count, "nodes": restored.restored_nodes, "until": until,
+        "lacks": restored.lacks,
+    });
+    let text = format!(
+        "{}{} of cluster {}: {} {}, on nodes {:?}; start them now: fen start --config ...\n",
+        restored.backup_name,
+        until.as_ref().map_or(String::new(), |until| format!(", restored to {until},")),
+        restored.source_cluster_id,
+        restored.shard_count,
+        plural(u64::try_from(restored.shard_count).unwrap_or(u64::MAX), "shard", "shards"),
+        restored.restored_nodes
+    );
+    print_result(json, &output, &text)
 }

@@ -2,11 +2,9 @@
 
 use crate::access::{request, unexpected_reply};
 use crate::connect::ClusterArgs;
-use crate::errors::ca_failure;
-use crate::exit::{Failure, print_stdout};
+use crate::exit::{Exit, Failure, file_failure, print_result};
 use clap::Args;
 use fen_access::request::{AccessControlRequest, AccessReply};
-use fen_cluster::Config;
 use fen_cluster::certificates::CaDirectory;
 use serde_json::json;
 use std::path::{Path, PathBuf};
@@ -67,30 +65,27 @@ pub(super) struct RevokeCertificateArguments {
 }
 
 /// Runs `fen cluster issue`.
-pub(super) fn run_issue(options: &IssueCertificateArguments, json: bool) -> Result<(), Failure> {
-    let configs = options.configs.iter().map(|file| Config::read(file)).collect::<Result<Vec<_>, _>>();
-    let configs = configs.map_err(Failure::usage)?;
-    let authority = CaDirectory::open_or_create(&options.authority).map_err(ca_failure)?;
+pub(super) fn run_issue(options: &IssueCertificateArguments, json: bool) -> Result<Exit, Failure> {
+    let configs = super::read_configs(&options.configs)?;
+    let authority = CaDirectory::open_or_create(&options.authority)?;
     let mut lines = Vec::new();
     if authority.is_newly_generated {
         let dir = options.authority.display();
         lines.push(format!("created a new CA in {dir}; keep {dir}/authority.key off the nodes"));
     }
     for config in &configs {
-        authority.issue_node_certificate(config, options.days).map_err(ca_failure)?;
+        authority.issue_node_certificate(config, options.days)?;
         let file = config.security.certificate.as_deref().unwrap_or(&options.authority);
         lines.push(format!("node {}: {}, for {} days", config.node_id, file.display(), options.days));
     }
     for node in &options.nodes {
         let dir = Path::new("nodes");
-        let file = authority
-            .issue_node_certificate_to_dir(*node, &options.host, dir, options.days)
-            .map_err(ca_failure)?;
+        let file = authority.issue_node_certificate_to_dir(*node, &options.host, dir, options.days)?;
         lines.push(format!("node {node}: {}, for {} days", file.display(), options.days));
     }
     for name in &options.client {
         let dir = PathBuf::from(name);
-        authority.issue_client_certificate(name, &dir, options.days).map_err(ca_failure)?;
+        authority.issue_client_certificate(name, &dir, options.days)?;
         lines.push(format!("client {name}: --certificates {name}, for {} days", options.days));
     }
     let nodes: Vec<u64> =
@@ -98,25 +93,21 @@ pub(super) fn run_issue(options: &IssueCertificateArguments, json: bool) -> Resu
     if !nodes.is_empty() {
         lines.push(super::backup_key_notice(&authority.backup_key_path()));
     }
-    print_stdout(&if json {
-        format!(
-            "{}\n",
-            json!({"nodes": nodes, "clients": options.client, "new_authority": authority.is_newly_generated})
-        )
-    } else {
-        lines.join("\n") + "\n"
-    })
+    let output =
+        json!({"nodes": nodes, "clients": options.client, "new_authority": authority.is_newly_generated});
+    let text = lines.join("\n") + "\n";
+    print_result(json, &output, &text)
 }
 
 /// Runs `fen cluster revoke`.
-pub(super) fn run_revoke(options: &RevokeCertificateArguments, json: bool) -> Result<(), Failure> {
+pub(super) fn run_revoke(options: &RevokeCertificateArguments, json: bool) -> Result<Exit, Failure> {
     let notifies_cluster = !options.endpoint.is_empty();
     let crls = match &options.authority {
         Some(dir) => {
-            let authority = CaDirectory::open(dir).map_err(ca_failure)?;
+            let authority = CaDirectory::open(dir)?;
             let cluster_crls = if notifies_cluster { fetch_cluster_crls(options)? } else { String::new() };
             let revoked = options.files.iter().map(|certificate| {
-                authority.revoke_and_merge(&cluster_crls, certificate).map_err(ca_failure)
+                authority.revoke_and_merge(&cluster_crls, certificate).map_err(Failure::from)
             });
             revoked.collect::<Result<Vec<_>, _>>()?.pop().into_iter().collect()
         }
@@ -124,12 +115,8 @@ pub(super) fn run_revoke(options: &RevokeCertificateArguments, json: bool) -> Re
     };
     let cluster_reply = if notifies_cluster { publish_crls(options, &crls)? } else { String::new() };
     let crl = crls.first().map(|crl| crl.display().to_string()).unwrap_or_default();
-    print_stdout(&if json {
-        format!(
-            "{}\n",
-            json!({"revoked": options.files.len(), "list": crl, "cluster_told": notifies_cluster})
-        )
-    } else if notifies_cluster {
+    let output = json!({"revoked": options.files.len(), "list": crl, "cluster_told": notifies_cluster});
+    let text = if notifies_cluster {
         format!(
             "revoked: {cluster_reply}; connections and console sessions that used these certificates are \
              closed\n"
@@ -140,7 +127,8 @@ pub(super) fn run_revoke(options: &RevokeCertificateArguments, json: bool) -> Re
              --endpoint ... to notify them all, or copy the file to the path that security.revoked \
              names in each node's configuration\n"
         )
-    })
+    };
+    print_result(json, &output, &text)
 }
 
 /// Fetches the revocation lists that the cluster uses, since the CA directory may be missing some entries.
@@ -154,10 +142,7 @@ fn fetch_cluster_crls(options: &RevokeCertificateArguments) -> Result<String, Fa
 /// Distributes revocation lists to all nodes through the cluster directory, and returns a message listing the
 /// nodes that enforce them so far.
 fn publish_crls(options: &RevokeCertificateArguments, crls: &[PathBuf]) -> Result<String, Failure> {
-    let read = |crl: &PathBuf| {
-        std::fs::read_to_string(crl)
-            .map_err(|error| Failure::unreachable(format!("{}: {error}", crl.display())))
-    };
+    let read = |crl: &PathBuf| std::fs::read_to_string(crl).map_err(file_failure(crl));
     let crls = crls.iter().map(read).collect::<Result<Vec<_>, _>>()?.join("\n");
     let connection = ClusterArgs::new(options.endpoint.clone(), options.certificates.clone());
     let reply = request(&connection, &AccessControlRequest::RevokeCertificates { lists: crls })?;

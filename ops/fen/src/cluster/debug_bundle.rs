@@ -4,8 +4,8 @@
 //! configuration. The descriptions of problems can quote a command, so only their codes are included.
 
 use super::status;
-use crate::connect::{ClusterArgs, DEFAULT_TIMEOUT, block_on, client_failure};
-use crate::exit::{Exit, Failure, print_stdout};
+use crate::connect::{ClusterArgs, DEFAULT_TIMEOUT, block_on};
+use crate::exit::{Exit, Failure, file_failure, print_stdout};
 use clap::Args;
 use fen_api::{Client, ClientError, wire};
 use futures_util::future::join_all;
@@ -61,7 +61,7 @@ pub(super) fn run(arguments: &DebugBundleArguments, json: bool) -> Result<Exit, 
     }
     for (path, text) in &files {
         let path = directory.join(path);
-        write(&path, text).map_err(|error| Failure::unreachable(format!("{}: {error}", path.display())))?;
+        write(&path, text).map_err(file_failure(&path))?;
     }
     print_stdout(&if json {
         let names: Vec<&String> = files.iter().map(|(path, _)| path).collect();
@@ -126,7 +126,7 @@ async fn collect_node_diagnostics(
     let timeout = DEFAULT_TIMEOUT + Duration::from_secs(profile_seconds.unwrap_or(0));
     let options = reach.options_with_timeout(timeout)?.with_attempt_timeout(timeout);
     // A client follows hints to the leader, so each call gets a new one.
-    let client = || -> Result<Client, Failure> { reach.connect(options.clone()).map_err(client_failure) };
+    let client = || -> Result<Client, Failure> { reach.connect(options.clone()).map_err(Failure::from) };
     let path = |name: &str| format!("node-{node}/{name}");
     let mut contents = BundleContents::default();
     let reply = client()?.status().await;

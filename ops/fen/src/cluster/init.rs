@@ -1,8 +1,8 @@
 //! `fen cluster init`: forms a cluster from running nodes, and appoints its first administrator.
 
 use super::read_node_entry;
-use crate::connect::{FIRST_RESPONSE_TIMEOUT, block_on, client_failure};
-use crate::exit::{Failure, print_stdout};
+use crate::connect::{FIRST_RESPONSE_TIMEOUT, block_on};
+use crate::exit::{Exit, Failure, print_json, print_text};
 use crate::print::plural;
 use clap::Args;
 use fen_access::Principal;
@@ -33,9 +33,8 @@ pub(super) struct InitClusterArguments {
 }
 
 /// Runs the command.
-pub(super) fn run(options: &InitClusterArguments, json: bool) -> Result<(), Failure> {
-    let configs = options.configs.iter().map(|file| Config::read(file)).collect::<Result<Vec<_>, _>>();
-    let configs = configs.map_err(Failure::usage)?;
+pub(super) fn run(options: &InitClusterArguments, json: bool) -> Result<Exit, Failure> {
+    let configs = super::read_configs(&options.configs)?;
     let first = configs.first().ok_or_else(|| Failure::usage("no node configuration was specified"))?;
     let (nodes, shards) = (configs.len(), options.shards);
     let request = wire::InitClusterRequest {
@@ -46,15 +45,12 @@ pub(super) fn run(options: &InitClusterArguments, json: bool) -> Result<(), Fail
     };
     let administrator = Some(block_on(send(first, request))?.administrator).filter(|name| !name.is_empty());
     if json {
-        return print_stdout(&format!(
-            "{}\n",
-            json!({"nodes": nodes, "shards": shards, "administrator": administrator})
-        ));
+        return print_json(&json!({"nodes": nodes, "shards": shards, "administrator": administrator}));
     }
     let appointed = administrator.map_or_else(String::new, |name| {
         format!("{name} is its administrator; everyone else needs a role from `fen access grant`\n")
     });
-    print_stdout(&format!(
+    print_text(&format!(
         "the cluster is initialised: {nodes} {}, {shards} {}\n{appointed}",
         plural(u64::try_from(nodes).unwrap_or(u64::MAX), "node", "nodes"),
         plural(u64::from(shards), "shard", "shards")
@@ -73,15 +69,13 @@ async fn send(first: &Config, request: wire::InitClusterRequest) -> Result<wire:
     let mut addresses: Vec<String> =
         request.nodes.iter().take(1).map(|node| node.client_address.clone()).chain(listen_address).collect();
     addresses.dedup();
-    let probe = Client::new(&addresses, options.clone())
-        .map_err(client_failure)?
-        .with_first_contact_timeout(FIRST_RESPONSE_TIMEOUT);
+    let probe = Client::new(&addresses, options.clone())?.with_first_contact_timeout(FIRST_RESPONSE_TIMEOUT);
     if let Err(error @ ClientError::Unreachable { .. }) = probe.status().await {
         eprintln!(
             "fen: {error}. The node may still be starting: waiting up to {} s more",
             options.patience.as_secs()
         );
     }
-    let client = Client::new(&addresses, options).map_err(client_failure)?;
-    client.init_with(request).await.map_err(client_failure)
+    let client = Client::new(&addresses, options)?;
+    client.init_with(request).await.map_err(Failure::from)
 }

@@ -1,8 +1,8 @@
 //! `fen cluster locate`: shows which shard serves an account.
 
-use crate::connect::{ClusterArgs, block_on, client_failure};
-use crate::exit::{Failure, print_stdout};
-use crate::print::{Column, render_table};
+use crate::connect::ClusterArgs;
+use crate::exit::{Exit, Failure, print_json, print_text};
+use crate::print::Table;
 use clap::Args;
 use serde_json::{Value, json};
 
@@ -21,24 +21,17 @@ pub(super) struct LocateArguments {
 }
 
 /// Runs the command.
-pub(super) fn run(options: &LocateArguments, json: bool) -> Result<(), Failure> {
-    let reply = block_on(async {
-        options.reach.create_client()?.locate_accounts(&options.accounts).await.map_err(client_failure)
-    })?;
+pub(super) fn run(options: &LocateArguments, json: bool) -> Result<Exit, Failure> {
+    let reply = options.reach.call(async |client| client.locate_accounts(&options.accounts).await)?;
     if json {
-        return print_stdout(&format!("{}\n", json!({"accounts": reply})));
+        return print_json(&json!({"accounts": reply}));
     }
     let cell =
         |value: &Value, absent: &str| if value.is_null() { absent.to_owned() } else { value.to_string() };
-    let rows = reply.as_array().into_iter().flatten().map(|location| {
-        vec![
-            location["account_id"].as_str().unwrap_or_default().to_owned(),
-            cell(&location["slot"], "-"),
-            cell(&location["shard"], "all"),
-            cell(&location["nodes"], "-"),
-        ]
-    });
-    let columns =
-        [Column::Text("ACCOUNT"), Column::Number("SLOT"), Column::Number("SHARD"), Column::Text("NODES")];
-    print_stdout(&render_table(&columns, rows))
+    let table = Table::of(reply.as_array().into_iter().flatten())
+        .text("ACCOUNT", |location| location["account_id"].as_str().unwrap_or_default())
+        .number("SLOT", |location| cell(&location["slot"], "-"))
+        .number("SHARD", |location| cell(&location["shard"], "all"))
+        .text("NODES", |location| cell(&location["nodes"], "-"));
+    print_text(&table.render())
 }

@@ -1,8 +1,7 @@
 //! `fen cluster prepare`: generates the configurations and certificates of a new cluster, one directory per
 //! machine.
 
-use crate::errors::ca_failure;
-use crate::exit::{Failure, print_stdout};
+use crate::exit::{Exit, Failure, print_result};
 use clap::Args;
 use fen_cluster::Config;
 use fen_cluster::certificates::CaDirectory;
@@ -46,7 +45,7 @@ pub(super) struct PrepareClusterArguments {
 }
 
 /// Runs the command.
-pub(super) fn prepare_cluster(options: &PrepareClusterArguments, json: bool) -> Result<(), Failure> {
+pub(super) fn prepare_cluster(options: &PrepareClusterArguments, json: bool) -> Result<Exit, Failure> {
     let dir = &options.folder;
     if dir.exists() {
         return Err(Failure::rejected(format!("{} already exists", dir.display())).with_help(
@@ -72,34 +71,28 @@ pub(super) fn prepare_cluster(options: &PrepareClusterArguments, json: bool) -> 
         return Err(Failure::usage("--archive must be an absolute path or an s3:// URL"));
     }
     let cluster = uuid::Uuid::new_v4().simple().to_string();
-    let authority = CaDirectory::open_or_create(&dir.join("authority")).map_err(ca_failure)?;
+    let authority = CaDirectory::open_or_create(&dir.join("authority"))?;
     for (node, host) in (1..).zip(&options.hosts) {
         let file = dir.join(format!("node-{node}")).join("node.toml");
         write(&file, &fill_storage_paths(&render_config(&cluster, node, host), &options.data_dir, archive))?;
         let config = Config::read(&file).map_err(Failure::usage)?;
-        authority.issue_node_certificate(&config, fen_net::CERTIFICATE_VALIDITY_DAYS).map_err(ca_failure)?;
+        authority.issue_node_certificate(&config, fen_net::CERTIFICATE_VALIDITY_DAYS)?;
     }
     let operator = dir.join("operator");
-    authority
-        .issue_client_certificate("operator", &operator, fen_net::CERTIFICATE_VALIDITY_DAYS)
-        .map_err(ca_failure)?;
-    authority.provide_backup_key(&operator.join(BACKUP_KEY_FILE_NAME)).map_err(ca_failure)?;
+    authority.issue_client_certificate("operator", &operator, fen_net::CERTIFICATE_VALIDITY_DAYS)?;
+    authority.provide_backup_key(&operator.join(BACKUP_KEY_FILE_NAME))?;
     let backup_key = authority.backup_key_path();
-    print_stdout(&if json {
-        format!(
-            "{}\n",
-            json!({"cluster": cluster, "nodes": options.hosts.len(), "folder": dir, "backup_key": backup_key})
-        )
-    } else {
-        format!(
-            "the files of {} nodes are in {}/node-*: copy the files in each directory to /etc/fen on \
+    let output =
+        json!({"cluster": cluster, "nodes": options.hosts.len(), "folder": dir, "backup_key": backup_key});
+    let text = format!(
+        "the files of {} nodes are in {}/node-*: copy the files in each directory to /etc/fen on \
              its machine, and start fen there\nthen: fen cluster init {}/node-*/node.toml\n",
-            options.hosts.len(),
-            dir.display(),
-            dir.display()
-        ) + &super::backup_key_notice(&backup_key)
-            + "\n"
-    })
+        options.hosts.len(),
+        dir.display(),
+        dir.display()
+    ) + &super::backup_key_notice(&backup_key)
+        + "\n";
+    print_result(json, &output, &text)
 }
 
 /// Returns whether the text is an IP address or a host name without a port.

@@ -1,7 +1,7 @@
 //! `fen cluster ready`: checks whether the node on this machine is serving, for container probes and scripts.
 //! It needs no certificate, because it uses the node's `watch_address`.
 
-use crate::exit::{Exit, Failure, print_stdout};
+use crate::exit::{Exit, Failure, print_result};
 use clap::Args;
 use fen_cluster::Config;
 use serde_json::json;
@@ -41,11 +41,8 @@ pub(super) fn run(arguments: &ReadinessArguments, json: bool) -> Result<Exit, Fa
     let (is_ready, reasons) = http_get(address, path)
         .map_err(|error| Failure::unreachable(format!("the node is not responding at {address}: {error}")))?;
     let reasons = reasons.trim_end();
-    print_stdout(&if json {
-        format!("{}\n", json!({"ready": is_ready, "reasons": reasons.lines().collect::<Vec<_>>()}))
-    } else {
-        format!("{reasons}\n")
-    })?;
+    let output = json!({"ready": is_ready, "reasons": reasons.lines().collect::<Vec<_>>()});
+    print_result(json, &output, &format!("{reasons}\n"))?;
     Ok(if is_ready { Exit::Success } else { Exit::Rejected })
 }
 

@@ -1,9 +1,7 @@
 //! `fen cluster rebalance`: runs, pauses or resumes the balancer, or shows its plan.
 
 use super::ClusterChangeArguments;
-use super::membership_change::apply_membership_change;
-use crate::connect::{block_on, client_failure};
-use crate::exit::{Failure, print_stdout};
+use crate::exit::{Exit, Failure, print_result, print_text};
 use clap::Args;
 use fen_api::wire::{self, RebalanceAction};
 use serde_json::json;
@@ -30,23 +28,23 @@ pub(super) struct RebalanceArguments {
     watch: ClusterChangeArguments,
 }
 
-pub(super) fn run(options: &RebalanceArguments, json: bool) -> Result<(), Failure> {
-    let ClusterChangeArguments { reach, detach } = &options.watch;
+pub(super) fn run(options: &RebalanceArguments, json: bool) -> Result<Exit, Failure> {
+    let reach = &options.watch.reach;
     if options.dry_run {
-        let plan = block_on(async { reach.create_client()?.rebalance_plan().await.map_err(client_failure) })?;
-        return print_stdout(&if json { plan_json(&plan) } else { plan_text(&plan) });
+        let plan = reach.call(async |client| client.rebalance_plan().await)?;
+        return print_text(&if json { plan_json(&plan) } else { plan_text(&plan) });
     }
     let (action, message) = match (options.pause, options.resume) {
         (true, _) => (RebalanceAction::Pause, "the balancer is paused; a move in progress is completed\n"),
         (_, true) => (RebalanceAction::Resume, "the balancer runs automatically\n"),
         _ => {
             let change = async |client: &fen_api::Client| client.rebalance(RebalanceAction::Run).await;
-            return apply_membership_change(reach, *detach, json, "the balancer's run has ended", change);
+            return options.watch.apply(json, "the balancer's run has ended", change);
         }
     };
-    block_on(async { reach.create_client()?.rebalance(action).await.map_err(client_failure) })?;
+    reach.call(async |client| client.rebalance(action).await)?;
     let result = json!({"kept": true, "done": true, "automatic": options.resume});
-    print_stdout(&if json { format!("{result}\n") } else { message.to_owned() })
+    print_result(json, &result, message)
 }
 
 fn plan_text(plan: &wire::RebalancePlan) -> String {

@@ -1,9 +1,9 @@
 //! `fen cluster recover-shard`: rebuilds a shard that has lost its quorum permanently.
 
 use super::Config;
-use super::backup::{BackupKeyArguments, backup_error};
-use crate::connect::{ClusterArgs, block_on, client_failure};
-use crate::exit::{Failure, print_stdout};
+use super::backup::BackupKeyArguments;
+use crate::connect::{ClusterArgs, block_on};
+use crate::exit::{Exit, Failure, print_result};
 use crate::print::{count, currency, unsigned_money};
 use clap::Args;
 use fen_book::{AccountId, TransferFlags};
@@ -50,7 +50,7 @@ pub(super) struct RecoverShardArguments {
 }
 
 /// Runs `fen cluster recover-shard`.
-pub(super) fn run(options: &RecoverShardArguments, json: bool) -> Result<(), Failure> {
+pub(super) fn run(options: &RecoverShardArguments, json: bool) -> Result<Exit, Failure> {
     let config = Config::read(&options.config).map_err(Failure::usage)?;
     let backup_dir = options.keys.backup_dir(&options.folder, std::slice::from_ref(&config))?;
     let archive = config.archive.as_ref().ok_or_else(|| {
@@ -62,7 +62,7 @@ pub(super) fn run(options: &RecoverShardArguments, json: bool) -> Result<(), Fai
     let target =
         RestorePoint { target_time_ns: quorum_lost_log_time, log_archive_path: archive.directory.clone() };
     // After the deadline, the recovery itself names the log that is missing.
-    while !backup::are_other_groups_archived(&backup_dir, &target, options.shard).map_err(backup_error)?
+    while !backup::are_other_groups_archived(&backup_dir, &target, options.shard)?
         && Instant::now() < deadline
     {
         std::thread::sleep(POLL_INTERVAL);
@@ -76,14 +76,14 @@ pub(super) fn run(options: &RecoverShardArguments, json: bool) -> Result<(), Fai
         suspense_accounts: &suspense,
         should_install_replica: options.accept_data_loss,
     };
-    let recovered = backup::recover_shard(backup_dir, &request).map_err(backup_error)?;
-    print_stdout(&if json {
-        format!("{}\n", recovery_report_json(&request, &recovered))
-    } else {
-        format_recovery_report(&request, &recovered)
-    })?;
+    let recovered = backup::recover_shard(backup_dir, &request)?;
+    print_result(
+        json,
+        &recovery_report_json(&request, &recovered),
+        &format_recovery_report(&request, &recovered),
+    )?;
     if request.should_install_replica {
-        return Ok(());
+        return Ok(Exit::Success);
     }
     Err(Failure::rejected("nothing was changed")
         .with_help("to recover the shard as reported, repeat the command with --accept-data-loss"))
@@ -94,8 +94,7 @@ async fn fetch_log_time_and_empty_nodes(
     options: &RecoverShardArguments,
     config: &Config,
 ) -> Result<(u64, Vec<u64>), Failure> {
-    let (status, shard) =
-        (options.reach.create_client()?.status().await.map_err(client_failure)?, options.shard);
+    let (status, shard) = (options.reach.create_client()?.status().await?, options.shard);
     if u128::from_str_radix(&status.cluster_id, 16).ok() != u128::from_str_radix(&config.cluster_id, 16).ok()
     {
         return Err(Failure::rejected(format!(
@@ -109,8 +108,7 @@ async fn fetch_log_time_and_empty_nodes(
     }
     let (mut until, mut empty_nodes) = (status.log_time, Vec::new());
     for node in &status.nodes {
-        let response =
-            options.reach.probe_client(&node.client_address).map_err(client_failure)?.status().await;
+        let response = options.reach.probe_client(&node.client_address)?.status().await;
         // A replacement may have a lost node's address.
         let Some(own) = response.ok().filter(|own| own.node == node.id) else { continue };
         if own.node == config.node_id {

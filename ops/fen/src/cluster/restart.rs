@@ -2,8 +2,8 @@
 //! or changing settings that are read at startup.
 
 use super::status;
-use crate::connect::{ClusterArgs, block_on, client_failure};
-use crate::exit::{Failure, print_stdout};
+use crate::connect::{ClusterArgs, block_on};
+use crate::exit::{Exit, Failure, print_json, print_stdout};
 use fen_api::cluster_status::ClusterStatus;
 use fen_api::wire;
 use serde_json::json;
@@ -64,12 +64,12 @@ async fn restart_one_node(
     node: &wire::Node,
     before: &ClusterStatus,
 ) -> Result<ClusterStatus, Failure> {
-    let node_client = connection.probe_client(&node.client_address).map_err(client_failure)?;
+    let node_client = connection.probe_client(&node.client_address)?;
     if before.reply.nodes.len() > 1 {
-        let node_status = node_client.status().await.map_err(client_failure)?;
-        connection.create_client()?.drain_leadership(&node_status).await.map_err(client_failure)?;
+        let node_status = node_client.status().await?;
+        connection.create_client()?.drain_leadership(&node_status).await?;
     }
-    node_client.restart(node.id).await.map_err(client_failure)?;
+    node_client.restart(node.id).await?;
     let started = Instant::now();
     loop {
         let overview = wait_until_healthy(connection, NODE_RESTART_TIMEOUT).await?;
@@ -85,7 +85,11 @@ async fn restart_one_node(
 }
 
 /// Restarts all nodes, or only the given one.
-pub(super) fn restart_nodes(connection: &ClusterArgs, only: Option<u64>, json: bool) -> Result<(), Failure> {
+pub(super) fn restart_nodes(
+    connection: &ClusterArgs,
+    only: Option<u64>,
+    json: bool,
+) -> Result<Exit, Failure> {
     block_on(async {
         let mut overview = wait_until_healthy(connection, Duration::ZERO).await?;
         let nodes = overview.reply.nodes.clone();
@@ -104,6 +108,6 @@ pub(super) fn restart_nodes(connection: &ClusterArgs, only: Option<u64>, json: b
             }
             restarted.push(json!({"node": node.id, "release": release}));
         }
-        if json { print_stdout(&format!("{}\n", json!({"restarted": restarted}))) } else { Ok(()) }
+        if json { print_json(&json!({"restarted": restarted})) } else { Ok(Exit::Success) }
     })
 }

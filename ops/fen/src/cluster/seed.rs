@@ -1,7 +1,7 @@
 //! `fen cluster seed`: makes `restore` and `follow` safe to run before every start of a node, as an init
 //! container does.
 
-use crate::exit::{Exit, Failure, print_stdout};
+use crate::exit::{Exit, Failure, print_result};
 use clap::Args;
 use fen_cluster::Config;
 use fen_store::disk::RealDisk;
@@ -30,12 +30,12 @@ pub(super) fn run(arguments: &SeedArguments, json: bool) -> Result<Exit, Failure
     }
     let config = Config::read(&arguments.config).map_err(Failure::usage)?;
     if has_node_data(&config.data_dir)? {
-        print_stdout(&if json {
-            format!("{}\n", serde_json::json!({"node": config.node_id, "skipped": true}))
-        } else {
-            format!("node {} already has data: nothing to do\n", config.node_id)
-        })?;
-        return Ok(Exit::Success);
+        let output = serde_json::json!({"node": config.node_id, "skipped": true});
+        return print_result(
+            json,
+            &output,
+            &format!("node {} already has data: nothing to do\n", config.node_id),
+        );
     }
     let cannot_run = |error: std::io::Error| Failure::unreachable(format!("cannot run fen: {error}"));
     let mut command = std::process::Command::new(std::env::current_exe().map_err(cannot_run)?);

@@ -6,15 +6,15 @@ mod lost;
 pub(super) mod promote;
 pub(super) mod switchover;
 
-use super::Config;
-use super::backup::{BackupKeyArguments, backup_error, report_lacks};
+use super::backup::{BackupKeyArguments, report_lacks, show_progress};
+use super::read_configs;
 use crate::confirm;
-use crate::connect::{ClusterArgs, client_failure};
-use crate::exit::{Failure, print_stdout};
+use crate::connect::ClusterArgs;
+use crate::exit::{Exit, Failure, print_result};
 use crate::progress;
 use clap::Args;
 use fen_api::{Client, wire};
-use fen_cluster::backup::{self, BackupProgress};
+use fen_cluster::backup;
 use serde::Deserialize;
 use serde_json::json;
 use std::path::{Path, PathBuf};
@@ -83,19 +83,14 @@ impl StandbySiteConfig {
 }
 
 /// Runs `fen cluster follow`.
-pub(super) fn restore_standby_site(options: &FollowPrimaryArguments, json: bool) -> Result<(), Failure> {
+pub(super) fn restore_standby_site(options: &FollowPrimaryArguments, json: bool) -> Result<Exit, Failure> {
     let site = StandbySiteConfig::read(&options.file)?;
-    let configs = site.nodes.iter().map(|file| Config::read(file)).collect::<Result<Vec<_>, _>>();
-    let configs = configs.map_err(Failure::usage)?;
+    let configs = read_configs(&site.nodes)?;
     let bar = progress::bytes_progress_bar("follow", 0);
-    let on_progress = |progress: BackupProgress| {
-        bar.set_length(progress.bytes_total);
-        bar.set_position(progress.bytes_done);
-    };
+    let on_progress = show_progress(&bar);
     let dir = options.keys.backup_dir(&site.backup, &configs)?;
     let source = (options.backup.as_deref(), site.site.as_str(), site.archive.as_path());
-    let restored = backup::restore_standby(dir, source, &configs, options.node, &on_progress);
-    let restored = restored.map_err(backup_error)?;
+    let restored = backup::restore_standby(dir, source, &configs, options.node, &on_progress)?;
     bar.finish_and_clear();
     if !json {
         report_lacks(&restored.lacks);
@@ -106,19 +101,13 @@ pub(super) fn restore_standby_site(options: &FollowPrimaryArguments, json: bool)
             restored.backup_name
         );
     }
-    print_stdout(&if json {
-        let (site, backup, from) = (site.site, restored.backup_name, restored.source_cluster_id);
-        format!(
-            "{}\n",
-            json!({"site": site, "backup": backup, "from": from, "nodes": restored.restored_nodes, "lacks": restored.lacks})
-        )
-    } else {
-        format!(
-            "site {} is a standby of cluster {}, starting from {}, on nodes {:?}; start them now: \
+    let output = json!({"site": site.site, "backup": restored.backup_name, "from": restored.source_cluster_id, "nodes": restored.restored_nodes, "lacks": restored.lacks});
+    let text = format!(
+        "site {} is a standby of cluster {}, starting from {}, on nodes {:?}; start them now: \
              fen start --config ...\n",
-            site.site, restored.source_cluster_id, restored.backup_name, restored.restored_nodes
-        )
-    })
+        site.site, restored.source_cluster_id, restored.backup_name, restored.restored_nodes
+    );
+    print_result(json, &output, &text)
 }
 
 /// Requires a dangerous action to be confirmed by typing a name. Scripts pass the name as an argument.
@@ -140,7 +129,7 @@ fn confirm_by_typing(given: Option<&str>, expected: &str, prompt: &str) -> Resul
 
 /// A site's status, with the standby's errors as its directory's leader reports them. Other nodes do not know them.
 async fn status_from_leader(connection: &ClusterArgs, client: &Client) -> Result<wire::StatusReply, Failure> {
-    let mut status = client.status().await.map_err(client_failure)?;
+    let mut status = client.status().await?;
     let leader = status.groups.iter().find(|group| group.group == 0).map(|group| group.leader);
     let leader = status.nodes.iter().find(|node| Some(node.id) == leader && node.id != status.node);
     if let Some(leader) = leader.filter(|_| status.standby.is_some())

@@ -1,12 +1,10 @@
 //! `fen cluster add-shard` and `fen cluster cancel-split`: start and cancel a shard split.
 
-use super::membership_change::{
-    apply_membership_change, print_change_completed, print_change_in_progress, wait_for_pending_changes,
-};
+use super::membership_change::{print_change_completed, print_change_in_progress, wait_for_pending_changes};
 use super::status::fetch_cluster_status;
 use super::{AddShardArguments, ClusterChangeArguments};
-use crate::connect::{block_on, client_failure};
-use crate::exit::{Failure, print_stderr};
+use crate::connect::block_on;
+use crate::exit::{Exit, Failure, print_stderr};
 use clap::Args;
 use fen_api::{Client, wire};
 use std::time::Duration;
@@ -26,10 +24,10 @@ pub(super) struct CancelSplitArguments {
     watch: ClusterChangeArguments,
 }
 
-pub(super) fn add_shard(options: &AddShardArguments, json: bool) -> Result<(), Failure> {
+pub(super) fn add_shard(options: &AddShardArguments, json: bool) -> Result<Exit, Failure> {
     block_on(async {
         let client = options.watch.reach.create_client()?;
-        let status = client.status().await.map_err(client_failure)?;
+        let status = client.status().await?;
         let requested = options.shard.unwrap_or_else(|| default_shard_number(&status));
         let in_progress = status.split.as_ref().map(|split| split.shard);
         // The directory accepts any shard number as a retry of the split in progress.
@@ -51,7 +49,7 @@ pub(super) fn add_shard(options: &AddShardArguments, json: bool) -> Result<(), F
                  --shard {requested}\n"
             ));
         }
-        client.add_shard(requested, options.nodes.clone(), options.from).await.map_err(client_failure)?;
+        client.add_shard(requested, options.nodes.clone(), options.from).await?;
         if let Some(warning) = warning {
             print_stderr(format_args!("fen: warning: {warning}\n"));
         }
@@ -121,14 +119,11 @@ fn has_split_ended(status: &wire::StatusReply, shards: &[wire::ShardPlacement], 
     status.shards_last >= first && status.split.as_ref().is_none_or(is_unrelated)
 }
 
-pub(super) fn cancel_split(options: &CancelSplitArguments, json: bool) -> Result<(), Failure> {
-    let ClusterChangeArguments { reach, detach } = &options.watch;
-    let status = block_on(async { reach.create_client()?.status().await.map_err(client_failure) })?;
+pub(super) fn cancel_split(options: &CancelSplitArguments, json: bool) -> Result<Exit, Failure> {
+    let status = options.watch.reach.call(async |client| client.status().await)?;
     let split = status.split.ok_or_else(|| Failure::rejected("no split is in progress"))?;
     let message = format!("the split is cancelled: shard {} keeps all its customers", split.parent);
-    apply_membership_change(reach, *detach, json, &message, async |client: &Client| {
-        client.cancel_split(split.shard).await
-    })
+    options.watch.apply(json, &message, async |client| client.cancel_split(split.shard).await)
 }
 
 #[cfg(test)]

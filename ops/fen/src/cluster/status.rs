@@ -4,8 +4,8 @@
 //! and the rest is still reported.
 
 use super::status_tables;
-use crate::connect::{ClusterArgs, block_on, client_failure};
-use crate::exit::{Exit, Failure, print_stdout};
+use crate::connect::{ClusterArgs, block_on};
+use crate::exit::{Exit, Failure, print_result};
 use crate::print::{count, plural};
 use fen_api::cluster_status::group_display_name;
 use fen_api::cluster_status::{ClusterStatus, NodeStatusResponse};
@@ -26,11 +26,7 @@ pub(super) type NodeFindings = BTreeMap<u64, Vec<Finding>>;
 /// Runs `fen cluster status`.
 pub(super) fn run(connection: &ClusterArgs, json: bool) -> Result<Exit, Failure> {
     let (overview, findings) = block_on(fetch_status_and_findings(connection))?;
-    print_stdout(&if json {
-        format!("{}\n", cluster_status_json(&overview, &findings))
-    } else {
-        format_cluster_status(&overview)
-    })?;
+    print_result(json, &cluster_status_json(&overview, &findings), &format_cluster_status(&overview))?;
     Ok(if overview.is_healthy() { Exit::Success } else { Exit::Rejected })
 }
 
@@ -69,7 +65,7 @@ pub(super) async fn fetch_status_and_findings(
     connection: &ClusterArgs,
 ) -> Result<(ClusterStatus, NodeFindings), Failure> {
     let mut client = connection.create_client()?;
-    let (mut reply, mut membership) = client.status_with_membership().await.map_err(client_failure)?;
+    let (mut reply, mut membership) = client.status_with_membership().await?;
     if reply.nodes.is_empty() {
         // A node that has lost its disk knows no peers. The other endpoints know the cluster and may be
         // rejecting this node.

@@ -1,6 +1,6 @@
 //! The tables of `fen cluster status`: one row for each Raft group, and one for each node.
 
-use crate::print::{Column, count, render_table};
+use crate::print::{Table, count};
 use fen_api::cluster_status::{ClusterStatus, group_display_name};
 use fen_api::wire;
 
@@ -61,75 +61,60 @@ fn format_replica_lag(group: &wire::RaftGroupStatus) -> String {
 
 /// Formats the table of groups.
 pub(super) fn format_group_table(status: &ClusterStatus) -> String {
-    let columns = [
-        Column::Text("GROUP"),
-        Column::Text("LEADER"),
-        Column::Text("QUORUM"),
-        Column::Text("REPLICAS"),
-        Column::Number("TERM"),
-        Column::Number("APPLIED"),
-        Column::Number("SLOTS"),
-        Column::Number("RPO"),
-        Column::Text("LAG"),
-    ];
-    let rows = status.groups.iter().map(|group| {
-        let rpo = rpo_ms(status, group.group).map(|ms| format!("{} s", count(ms.div_ceil(1_000))));
-        vec![
-            group_display_name(group.group),
-            if group.leader == 0 { "no leader".to_owned() } else { format!("node {}", group.leader) },
-            format_quorum(status, group),
-            format_replicas(group),
-            group.term.to_string(),
-            count(group.applied_index),
-            if group.group == 0 { EMPTY_CELL.to_owned() } else { group.slots.to_string() },
-            rpo.unwrap_or_else(|| EMPTY_CELL.to_owned()),
-            format_replica_lag(group),
-        ]
-    });
-    render_table(&columns, rows)
+    Table::of(&status.groups)
+        .text("GROUP", |group| group_display_name(group.group))
+        .text("LEADER", |group| {
+            if group.leader == 0 { "no leader".to_owned() } else { format!("node {}", group.leader) }
+        })
+        .text("QUORUM", |group| format_quorum(status, group))
+        .text("REPLICAS", format_replicas)
+        .number("TERM", |group| group.term)
+        .number("APPLIED", |group| count(group.applied_index))
+        .number(
+            "SLOTS",
+            |group| if group.group == 0 { EMPTY_CELL.to_owned() } else { group.slots.to_string() },
+        )
+        .number("RPO", |group| {
+            rpo_ms(status, group.group)
+                .map_or(EMPTY_CELL.to_owned(), |ms| format!("{} s", count(ms.div_ceil(1_000))))
+        })
+        .text("LAG", format_replica_lag)
+        .render()
 }
 
 /// Formats the table of nodes.
 pub(super) fn format_node_table(status: &ClusterStatus, departing_nodes: &[u64]) -> String {
-    let columns = [
-        Column::Text("NODE"),
-        Column::Text("STATE"),
-        Column::Text("RELEASE"),
-        Column::Number("REPLICAS"),
-        Column::Number("LEADERS"),
-        Column::Number("DISK FREE"),
-        Column::Text("CLIENT ADDRESS"),
-        Column::Text("PEER ADDRESS"),
-    ];
-    let rows = status.reply.nodes.iter().map(|node| {
-        let health = status.healths.iter().find(|health| health.node == node.id);
-        let state = if status.silent.iter().any(|(unresponsive, _)| *unresponsive == node.id) {
+    let health = |node: u64| status.healths.iter().find(|health| health.node == node);
+    let state = |node: u64| {
+        let state = if status.silent.iter().any(|(unresponsive, _)| *unresponsive == node) {
             "DOWN"
-        } else if health.is_some_and(|health| !health.refusals.is_empty()) {
+        } else if health(node).is_some_and(|health| !health.refusals.is_empty()) {
             "DEGRADED"
         } else {
             "up"
         };
-        let release = status.releases.iter().find(|info| info.node == node.id && info.fault.is_empty());
-        let has_replica = |group: &&wire::RaftGroupStatus| {
-            group.voters.contains(&node.id) || group.learners.contains(&node.id)
-        };
-        let disk = health.filter(|health| health.disk_bytes > 0);
-        vec![
-            format!("node {}", node.id),
-            if departing_nodes.contains(&node.id) { format!("{state}, leaving") } else { state.to_owned() },
-            release.map_or(EMPTY_CELL, |info| info.release.as_str()).to_owned(),
-            status.groups.iter().filter(has_replica).count().to_string(),
-            status.groups.iter().filter(|group| group.leader == node.id).count().to_string(),
-            disk.map_or_else(
-                || EMPTY_CELL.to_owned(),
-                |disk| format!("{} MiB", count(disk.disk_free_bytes >> 20)),
-            ),
-            node.client_address.clone(),
-            node.peer_address.clone(),
-        ]
-    });
-    render_table(&columns, rows)
+        if departing_nodes.contains(&node) { format!("{state}, leaving") } else { state.to_owned() }
+    };
+    let release = |node: u64| status.releases.iter().find(|info| info.node == node && info.fault.is_empty());
+    Table::of(&status.reply.nodes)
+        .text("NODE", |node| format!("node {}", node.id))
+        .text("STATE", |node| state(node.id))
+        .text("RELEASE", |node| release(node.id).map_or(EMPTY_CELL, |info| info.release.as_str()))
+        .number("REPLICAS", |node| {
+            status
+                .groups
+                .iter()
+                .filter(|group| group.voters.contains(&node.id) || group.learners.contains(&node.id))
+                .count()
+        })
+        .number("LEADERS", |node| status.groups.iter().filter(|group| group.leader == node.id).count())
+        .number("DISK FREE", |node| match health(node.id).filter(|health| health.disk_bytes > 0) {
+            Some(disk) => format!("{} MiB", count(disk.disk_free_bytes >> 20)),
+            None => EMPTY_CELL.to_owned(),
+        })
+        .text("CLIENT ADDRESS", |node| &node.client_address)
+        .text("PEER ADDRESS", |node| &node.peer_address)
+        .render()
 }
 
 #[cfg(test)]

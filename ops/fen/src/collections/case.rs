@@ -1,17 +1,20 @@
 //! `fen collections show`, `assign`, `note` and `promise`: the commands on one loan's case.
 
-use super::selection::{borrower_details, case_json, format_amount, format_report};
+use super::selection::{borrower_details, case_json, format_amount, format_next_due};
 use crate::books::LedgerArguments;
-use crate::exit::{Exit, Failure, print_stdout};
+use crate::exit::{Exit, Failure, print_result, to_json_line};
 use crate::ids::{parse_day, parse_id_or_iban, user_name_parser};
-use crate::order::{self, print_confirmation, print_outcome, require_response_for_id, require_success};
-use crate::print::{self, Column};
-use crate::{calendar, customer, i18n};
+use crate::order::{
+    self, accept_with_id, print_confirmation, print_outcome, require_response_for_id, require_success,
+};
+use crate::print;
+use crate::{customer, i18n};
 use clap::{ArgGroup, Args};
 use fen_connection::Connection;
 use fen_customers::{ContactNote, CustomerDetails, DetailField};
 use fen_json::collections::{CollectionCase, PaymentPromise};
 use fen_terms::Day;
+use fen_workflows::calendar;
 use fen_workflows::{collections, input};
 use serde_json::{Value, json};
 
@@ -94,8 +97,6 @@ fn require_collection_case(books: &dyn Connection, loan: u128) -> Result<Collect
 
 fn format_case_details(case: &CollectionCase, details: &CustomerDetails) -> String {
     let detail = |field| details.get(field).replace('\n', ", ");
-    let next_due =
-        case.next_due_on.map(|day| format!("{} {}", day.0, format_amount(case.ledger, case.next_due)));
     let rows = [
         (text!("cli-collections-loan"), print::format_id(case.loan_id.0)),
         (text!("cli-collections-borrower"), detail(DetailField::Name)),
@@ -105,7 +106,7 @@ fn format_case_details(case: &CollectionCase, details: &CustomerDetails) -> Stri
         (text!("cli-collections-days-past-due"), case.days_past_due.to_string()),
         (text!("cli-collections-overdue"), format_amount(case.ledger, case.overdue)),
         (text!("cli-collections-principal"), format_amount(case.ledger, case.principal)),
-        (text!("cli-collections-next-due"), next_due.unwrap_or_default()),
+        (text!("cli-collections-next-due"), format_next_due(case)),
         (text!("cli-collections-officer"), case.officer.clone()),
         (text!("cli-collections-branch"), case.branch.clone()),
         (
@@ -113,11 +114,7 @@ fn format_case_details(case: &CollectionCase, details: &CustomerDetails) -> Stri
             case.reminded_on.map(|day| day.0.to_string()).unwrap_or_default(),
         ),
     ];
-    let rows = rows.into_iter().filter(|(_, value)| !value.is_empty());
-    print::render_table(
-        &[Column::Text(""), Column::Text("")],
-        rows.map(|(name, value)| vec![name.to_owned(), value]),
-    )
+    print::labelled_texts(rows.into_iter().filter(|(_, value)| !value.is_empty()))
 }
 
 fn format_payment_promise(ledger: u32, promise: &PaymentPromise) -> String {
@@ -134,20 +131,15 @@ fn format_payment_promise(ledger: u32, promise: &PaymentPromise) -> String {
 pub(super) fn show_case(arguments: &ShowCaseArguments, json: bool) -> Result<Exit, Failure> {
     let books = arguments.books.open()?;
     let case = require_collection_case(books.as_ref(), arguments.loan)?;
-    let details = borrower_details(customer::customer_file_of_ledger(&arguments.books)?.as_ref(), &case)?;
+    let details = borrower_details(customer::open_customer_file(&arguments.books)?.as_ref(), &case)?;
     let mut notes = details.contact_notes();
     notes.retain(|note| note.loan_id == arguments.loan);
     let mut document = case_json(&case, &details);
     document["notes"] = notes.iter().map(ContactNote::to_json).collect::<Value>();
-    print_stdout(&format_report(&document, json, || {
-        let mut text = format_case_details(&case, &details);
-        text.extend(case.promises.iter().map(|promise| format_payment_promise(case.ledger, promise)));
-        text.extend(
-            notes.iter().map(|note| format!("{} {}: {}\n", note.contacted_on, note.author, note.text)),
-        );
-        text
-    })?)?;
-    Ok(Exit::Success)
+    let mut text = format_case_details(&case, &details);
+    text.extend(case.promises.iter().map(|promise| format_payment_promise(case.ledger, promise)));
+    text.extend(notes.iter().map(|note| format!("{} {}: {}\n", note.contacted_on, note.author, note.text)));
+    print_result(json, &document, &text)
 }
 
 /// Runs `fen collections assign`.
@@ -168,7 +160,7 @@ pub(super) fn assign_cases(arguments: &AssignCaseArguments, json: bool) -> Resul
 pub(super) fn add_case_note(arguments: &CaseNoteArguments, json: bool) -> Result<Exit, Failure> {
     let books = arguments.books.open()?;
     let case = require_collection_case(books.as_ref(), arguments.loan)?;
-    let today = books.day_end_status()?.business_date.unwrap_or_else(calendar::today);
+    let today = calendar::business_date_or_today(books.as_ref())?;
     let note = ContactNote {
         id: arguments.id.unwrap_or_else(order::new_id),
         contacted_on: fen_json::report::format_business_date(today),
@@ -181,11 +173,11 @@ pub(super) fn add_case_note(arguments: &CaseNoteArguments, json: bool) -> Result
     }
     let change =
         (collections::borrower_customer_number(&case), CustomerDetails::default().with_contact_note(&note));
-    let sent = customer::customer_file_of_ledger(&arguments.books)?.upsert_customers(vec![change]);
+    let sent = customer::open_customer_file(&arguments.books)?.upsert_customers(vec![change]);
     let missing = require_response_for_id(sent, note.id)?;
     let document = json!({"id": note.id.to_string(), "missing": missing});
-    let message = || translate_line!("cli-collections-noted", loan = print::format_id(arguments.loan));
-    print_confirmation(&format_report(&document, json, message)?, &[("id", note.id)])?;
+    let message = translate_line!("cli-collections-noted", loan = print::format_id(arguments.loan));
+    print_confirmation(&if json { to_json_line(&document)? } else { message }, &[("id", note.id)])?;
     Ok(Exit::Success)
 }
 
@@ -196,7 +188,7 @@ pub(super) fn add_payment_promise(arguments: &PaymentPromiseArguments, json: boo
     let (id, minor) =
         (arguments.id.unwrap_or_else(order::new_id), order::parse_amount(&arguments.amount, case.ledger)?);
     let sent = collections::record_payment_promise(books.as_ref(), &case, id, minor, arguments.date);
-    let outcome = require_success(require_response_for_id(sent, id)?)?;
+    let outcome = accept_with_id(sent, id)?;
     let message = translate!(
         "cli-collections-promised",
         amount = order::format_money(case.ledger, minor),

@@ -1,19 +1,18 @@
 //! `fen collections list`, `due` and `remind`.
 
-use super::selection::{LoanSelection, borrower_details, case_json, format_amount, format_report};
+use super::selection::{LoanSelection, borrower_details, case_json, format_amount, format_next_due};
 use crate::argument_error::ArgumentError;
 use crate::books::LedgerArguments;
 use crate::customer;
 use crate::document::{self, DocumentOptions};
-use crate::exit::{Exit, Failure, print_stdout};
+use crate::exit::{Exit, Failure, print_result};
 use crate::order;
-use crate::print::{self, Column};
+use crate::print::{self, Table};
 use clap::Args;
 use fen_connection::Connection;
-use fen_customers::{CustomerDetails, DetailField};
+use fen_customers::DetailField;
 use fen_json::collections::{
-    CollectionCase, LOANS_PER_PAGE_MAX, ListCursor, LoansDueSoonQuery, WorkList, WorkListQuery,
-    WorkListSortOrder,
+    LOANS_PER_PAGE_MAX, ListCursor, LoansDueSoonQuery, WorkList, WorkListQuery, WorkListSortOrder,
 };
 use fen_workflows::collections;
 use serde_json::{Value, json};
@@ -161,58 +160,36 @@ pub(super) fn list_loans_due_soon(arguments: &DueSoonArguments, json: bool) -> R
     print_page(&collections::loans_due_soon(books.as_ref(), query)?, &arguments.books, json)
 }
 
-fn format_case_row(case: &CollectionCase, details: &CustomerDetails) -> Vec<String> {
-    let next_due =
-        case.next_due_on.map(|day| format!("{} {}", day.0, format_amount(case.ledger, case.next_due)));
-    let promise = case
-        .promises
-        .last()
-        .map(|promise| format!("{} {}", promise.due_on.0, crate::i18n::translate_name(&promise.state)));
-    vec![
-        print::format_id(case.loan_id.0),
-        details.get(DetailField::Name).to_owned(),
-        details.get(DetailField::Phone).replace('\n', " "),
-        case.days_past_due.to_string(),
-        format_amount(case.ledger, case.overdue),
-        format_amount(case.ledger, case.principal),
-        next_due.unwrap_or_default(),
-        case.officer.clone(),
-        case.branch.clone(),
-        promise.unwrap_or_default(),
-    ]
-}
-
 fn print_page(page: &WorkList, books: &LedgerArguments, json: bool) -> Result<Exit, Failure> {
-    let file = customer::customer_file_of_ledger(books)?;
+    let file = customer::open_customer_file(books)?;
     let borrowers = page.loans.iter().map(|case| borrower_details(file.as_ref(), case));
     let borrowers = borrowers.collect::<Result<Vec<_>, Failure>>()?;
     let cases = || page.loans.iter().zip(&borrowers);
     let mut document = json!(page);
     document["loans"] = cases().map(|(case, details)| case_json(case, details)).collect::<Value>();
-    print_stdout(&format_report(&document, json, || {
-        let columns = [
-            Column::Number(text!("cli-collections-loan")),
-            Column::Text(text!("cli-collections-borrower")),
-            Column::Text(text!("cli-collections-phone")),
-            Column::Number(text!("cli-collections-days-past-due")),
-            Column::Number(text!("cli-collections-overdue")),
-            Column::Number(text!("cli-collections-principal")),
-            Column::Text(text!("cli-collections-next-due")),
-            Column::Text(text!("cli-collections-officer")),
-            Column::Text(text!("cli-collections-branch")),
-            Column::Text(text!("cli-collections-promise")),
-        ];
-        let mut text = translate_line!("cli-collections-page", shown = page.loans.len(), total = page.total);
-        if !page.loans.is_empty() {
-            text +=
-                &print::render_table(&columns, cases().map(|(case, details)| format_case_row(case, details)));
-        }
-        if let Some(cursor) = &page.next {
-            text += &translate_line!("cli-collections-next-page", cursor);
-        }
-        text
-    })?)?;
-    Ok(Exit::Success)
+    let table = Table::of(cases())
+        .number(text!("cli-collections-loan"), |(case, _)| print::format_id(case.loan_id.0))
+        .text(text!("cli-collections-borrower"), |(_, details)| details.get(DetailField::Name))
+        .text(text!("cli-collections-phone"), |(_, details)| {
+            details.get(DetailField::Phone).replace('\n', " ")
+        })
+        .number(text!("cli-collections-days-past-due"), |(case, _)| case.days_past_due)
+        .number(text!("cli-collections-overdue"), |(case, _)| format_amount(case.ledger, case.overdue))
+        .number(text!("cli-collections-principal"), |(case, _)| format_amount(case.ledger, case.principal))
+        .text(text!("cli-collections-next-due"), |(case, _)| format_next_due(case))
+        .text(text!("cli-collections-officer"), |(case, _)| &case.officer)
+        .text(text!("cli-collections-branch"), |(case, _)| &case.branch)
+        .text(text!("cli-collections-promise"), |(case, _)| {
+            case.promises.last().map_or_else(String::new, |promise| {
+                format!("{} {}", promise.due_on.0, crate::i18n::translate_name(&promise.state))
+            })
+        });
+    let mut text = translate_line!("cli-collections-page", shown = page.loans.len(), total = page.total)
+        + &table.render_or("");
+    if let Some(cursor) = &page.next {
+        text += &translate_line!("cli-collections-next-page", cursor);
+    }
+    print_result(json, &document, &text)
 }
 
 impl RemindArguments {
@@ -266,6 +243,5 @@ pub(super) fn run_reminders(arguments: &RemindArguments, json: bool) -> Result<E
         text += &translate_line!("cli-collections-letters", folder = folder.display());
     }
     let document = json!({"reminded": reminded, "already_reminded": earlier, "folder": arguments.letters});
-    print_stdout(&format_report(&document, json, || text)?)?;
-    Ok(Exit::Success)
+    print_result(json, &document, &text)
 }

@@ -1,14 +1,14 @@
 //! `fen collections quality`, `roll-rates` and `vintages`.
 
-use super::selection::{LoanSelection, format_report};
+use super::selection::LoanSelection;
 use crate::books::LedgerArguments;
-use crate::exit::{Exit, Failure, print_stdout};
+use crate::exit::{Exit, Failure, print_result};
 use crate::i18n;
 use crate::ids::parse_day;
-use crate::print::{self, Column};
+use crate::print::{self, Table, money};
 use clap::Args;
 use clap::builder::{PossibleValuesParser, TypedValueParser};
-use fen_json::collections::{GroupBy, PortfolioQuery, QualityRow, RollRow, VintagePoint};
+use fen_json::collections::{GroupBy, PortfolioQuery};
 use fen_json::responses::Date;
 use fen_terms::Day;
 use fen_workflows::collections;
@@ -67,88 +67,42 @@ fn format_percent(percent: Option<&String>) -> String {
     percent.map_or_else(|| "-".to_owned(), |percent| format!("{percent} %"))
 }
 
-fn render_report_table(columns: &[Column], rows: Vec<Vec<String>>) -> String {
-    if rows.is_empty() {
-        translate_line!("cli-collections-no-figures")
-    } else {
-        print::render_table(columns, rows)
-    }
-}
-
 /// Runs `fen collections quality`.
 pub(super) fn run_quality_report(arguments: &ReportArguments, json: bool) -> Result<Exit, Failure> {
-    let breakdown = &arguments.breakdown;
-    let report = collections::portfolio_quality(
-        breakdown.books.open()?.as_ref(),
-        breakdown.to_portfolio_query(arguments.months),
-    )?;
-    let columns = [
-        Column::Text(""),
-        Column::Text(text!("cli-collections-month-end")),
-        Column::Number(text!("cli-collections-loans")),
-        Column::Number(text!("cli-collections-principal")),
-        Column::Number(text!("cli-collections-par-30")),
-        Column::Number(text!("cli-collections-par-90")),
-        Column::Number(text!("cli-collections-restructured")),
-        Column::Number(text!("cli-collections-due")),
-        Column::Number(text!("cli-collections-collected")),
-        Column::Number(text!("cli-collections-collection-rate")),
-        Column::Number(text!("cli-collections-disbursed")),
-        Column::Number(text!("cli-collections-written-off")),
-    ];
-    let row = |row: &QualityRow| {
-        vec![
-            breakdown.format_group_label(row.ledger, &row.group),
-            format_month_end(row.month_end),
-            row.loans.to_string(),
-            print::money(row.ledger, row.principal.0),
-            format_percent(row.par_30_percent.as_ref()),
-            format_percent(row.par_90_percent.as_ref()),
-            print::money(row.ledger, row.restructured.0),
-            print::money(row.ledger, row.due.0),
-            print::money(row.ledger, row.collected.0),
-            format_percent(row.collection_percent.as_ref()),
-            print::money(row.ledger, row.disbursed.0),
-            print::money(row.ledger, row.written_off.0),
-        ]
-    };
-    print_stdout(&format_report(&report, json, || {
-        render_report_table(&columns, report.rows.iter().map(row).collect())
-    })?)?;
-    Ok(Exit::Success)
+    let ReportArguments { months, breakdown } = arguments;
+    let report =
+        collections::portfolio_quality(&*breakdown.books.open()?, breakdown.to_portfolio_query(*months))?;
+    let table = Table::of(&report.rows)
+        .text("", |row| breakdown.format_group_label(row.ledger, &row.group))
+        .text(text!("cli-collections-month-end"), |row| format_month_end(row.month_end))
+        .number(text!("cli-collections-loans"), |row| row.loans)
+        .number(text!("cli-collections-principal"), |row| money(row.ledger, row.principal.0))
+        .number(text!("cli-collections-par-30"), |row| format_percent(row.par_30_percent.as_ref()))
+        .number(text!("cli-collections-par-90"), |row| format_percent(row.par_90_percent.as_ref()))
+        .number(text!("cli-collections-restructured"), |row| money(row.ledger, row.restructured.0))
+        .number(text!("cli-collections-due"), |row| money(row.ledger, row.due.0))
+        .number(text!("cli-collections-collected"), |row| money(row.ledger, row.collected.0))
+        .number(text!("cli-collections-collection-rate"), |row| {
+            format_percent(row.collection_percent.as_ref())
+        })
+        .number(text!("cli-collections-disbursed"), |row| money(row.ledger, row.disbursed.0))
+        .number(text!("cli-collections-written-off"), |row| money(row.ledger, row.written_off.0));
+    print_result(json, &report, &table.render_or(&translate_line!("cli-collections-no-figures")))
 }
 
 /// Runs `fen collections roll-rates`.
 pub(super) fn roll_rates(arguments: &ReportArguments, json: bool) -> Result<Exit, Failure> {
-    let breakdown = &arguments.breakdown;
-    let report = collections::roll_rates(
-        breakdown.books.open()?.as_ref(),
-        breakdown.to_portfolio_query(arguments.months),
-    )?;
-    let columns = [
-        Column::Text(""),
-        Column::Text(text!("cli-collections-month-end")),
-        Column::Text(text!("cli-collections-from")),
-        Column::Text(text!("cli-collections-to")),
-        Column::Number(text!("cli-collections-loans")),
-        Column::Number(text!("cli-collections-principal")),
-        Column::Number(text!("cli-collections-roll-rate")),
-    ];
-    let row = |row: &RollRow| {
-        vec![
-            breakdown.format_group_label(row.ledger, &row.group),
-            format_month_end(row.month_end),
-            i18n::display_name(&row.from),
-            i18n::display_name(&row.to),
-            row.loans.to_string(),
-            print::money(row.ledger, row.principal.0),
-            format_percent(row.percent.as_ref()),
-        ]
-    };
-    print_stdout(&format_report(&report, json, || {
-        render_report_table(&columns, report.rows.iter().map(row).collect())
-    })?)?;
-    Ok(Exit::Success)
+    let ReportArguments { months, breakdown } = arguments;
+    let report = collections::roll_rates(&*breakdown.books.open()?, breakdown.to_portfolio_query(*months))?;
+    let table = Table::of(&report.rows)
+        .text("", |row| breakdown.format_group_label(row.ledger, &row.group))
+        .text(text!("cli-collections-month-end"), |row| format_month_end(row.month_end))
+        .text(text!("cli-collections-from"), |row| i18n::display_name(&row.from))
+        .text(text!("cli-collections-to"), |row| i18n::display_name(&row.to))
+        .number(text!("cli-collections-loans"), |row| row.loans)
+        .number(text!("cli-collections-principal"), |row| money(row.ledger, row.principal.0))
+        .number(text!("cli-collections-roll-rate"), |row| format_percent(row.percent.as_ref()));
+    print_result(json, &report, &table.render_or(&translate_line!("cli-collections-no-figures")))
 }
 
 /// Runs `fen collections vintages`.
@@ -156,32 +110,15 @@ pub(super) fn show_vintage_curves(
     breakdown: &PortfolioBreakdownArguments,
     json: bool,
 ) -> Result<Exit, Failure> {
-    let report =
-        collections::vintage_curves(breakdown.books.open()?.as_ref(), breakdown.to_portfolio_query(0))?;
-    let columns = [
-        Column::Text(""),
-        Column::Text(text!("cli-collections-vintage")),
-        Column::Number(text!("cli-collections-months-on-book")),
-        Column::Number(text!("cli-collections-disbursed")),
-        Column::Number(text!("cli-collections-principal")),
-        Column::Number(text!("cli-collections-written-off")),
-        Column::Number(text!("cli-collections-bad-30")),
-        Column::Number(text!("cli-collections-bad-90")),
-    ];
-    let row = |point: &VintagePoint| {
-        vec![
-            breakdown.format_group_label(point.ledger, &point.group),
-            point.vintage.clone(),
-            point.months_on_book.to_string(),
-            print::money(point.ledger, point.disbursed.0),
-            print::money(point.ledger, point.principal.0),
-            print::money(point.ledger, point.written_off.0),
-            format_percent(point.bad_30_percent.as_ref()),
-            format_percent(point.bad_90_percent.as_ref()),
-        ]
-    };
-    print_stdout(&format_report(&report, json, || {
-        render_report_table(&columns, report.rows.iter().map(row).collect())
-    })?)?;
-    Ok(Exit::Success)
+    let report = collections::vintage_curves(&*breakdown.books.open()?, breakdown.to_portfolio_query(0))?;
+    let table = Table::of(&report.rows)
+        .text("", |row| breakdown.format_group_label(row.ledger, &row.group))
+        .text(text!("cli-collections-vintage"), |row| &row.vintage)
+        .number(text!("cli-collections-months-on-book"), |row| row.months_on_book)
+        .number(text!("cli-collections-disbursed"), |row| money(row.ledger, row.disbursed.0))
+        .number(text!("cli-collections-principal"), |row| money(row.ledger, row.principal.0))
+        .number(text!("cli-collections-written-off"), |row| money(row.ledger, row.written_off.0))
+        .number(text!("cli-collections-bad-30"), |row| format_percent(row.bad_30_percent.as_ref()))
+        .number(text!("cli-collections-bad-90"), |row| format_percent(row.bad_90_percent.as_ref()));
+    print_result(json, &report, &table.render_or(&translate_line!("cli-collections-no-figures")))
 }

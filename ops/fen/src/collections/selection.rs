@@ -2,7 +2,6 @@
 
 use crate::exit::Failure;
 use crate::ids::{parse_id_or_iban, user_name_parser};
-use crate::order::to_json_line;
 use crate::print;
 use clap::Args;
 use fen_customers::{CustomerDetails, CustomerFile, DetailField};
@@ -57,11 +56,8 @@ pub(super) fn format_amount(ledger: u32, minor: MinorUnits) -> String {
     format!("{} {}", print::money(ledger, minor.0), print::currency(ledger))
 }
 
-/// Returns a report as JSON, or else as text.
-pub(super) fn format_report(
-    report: &impl serde::Serialize,
-    json: bool,
-    text: impl FnOnce() -> String,
-) -> Result<String, Failure> {
-    if json { to_json_line(report) } else { Ok(text()) }
+/// Formats the date and amount of the next instalment. Empty if there is none.
+pub(super) fn format_next_due(case: &CollectionCase) -> String {
+    case.next_due_on
+        .map_or_else(String::new, |day| format!("{} {}", day.0, format_amount(case.ledger, case.next_due)))
 }

@@ -5,9 +5,9 @@ use crate::batch::LedgerWithPaymentFiles;
 use crate::books::{LedgerArguments, LedgerLocation, connect_to_cluster};
 use crate::confirm;
 use crate::encoding::parse_encoding;
-use crate::exit::{Exit, Failure, print_stdout};
+use crate::exit::{Exit, Failure, file_failure, print_json, print_result, print_stdout};
 use crate::ids::parse_id_or_iban;
-use crate::print::{self, Column};
+use crate::print::{self, Table};
 use clap::Args;
 use fen_connection::ConnectionError;
 use fen_customers::backup::{BackupDirs, Keys, restore as put_back};
@@ -37,7 +37,7 @@ const PRINTED_REJECTED_ROWS_MAX: usize = 20;
 const JSON_REJECTED_ROWS_MAX: usize = 10_000;
 
 /// Opens the customer file of a ledger. The ledger must be open, which guarantees exclusive access.
-pub(super) fn open_customer_file(books: &LedgerArguments) -> Result<Arc<dyn CustomerFile>, Failure> {
+pub(crate) fn open_customer_file(books: &LedgerArguments) -> Result<Arc<dyn CustomerFile>, Failure> {
     Ok(match books.location() {
         LedgerLocation::Directory(directory) => {
             Arc::new(CustomerStore::new(directory.join(CUSTOMER_FILE_DIR), 0))
@@ -98,23 +98,15 @@ pub(super) fn find_customers(options: &FindCustomerArguments, json: bool) -> Res
         if !missing_shards.is_empty() {
             output["missing_shards"] = json!(missing_shards);
         }
-        print_stdout(&(output.to_string() + "\n"))?;
+        print_json(&output)?;
     } else if !found.is_empty() {
-        let fields =
-            [DetailField::Name, DetailField::OtherName, DetailField::IdentityNumber, DetailField::Phone];
-        let columns = [
-            text!("cli-customer-customer"),
-            text!("cli-customer-name-customer"),
-            text!("cli-customer-other-name"),
-            text!("cli-customer-identity"),
-            text!("cli-customer-telephone"),
-        ]
-        .map(Column::Text);
-        let rows = found.iter().map(|found| {
-            let texts = fields.iter().map(|field| found.details.get(*field).to_owned());
-            std::iter::once(found.customer.to_string()).chain(texts).collect()
-        });
-        print_stdout(&print::render_table(&columns, rows))?;
+        let table = Table::of(&found)
+            .text(text!("cli-customer-customer"), |found| found.customer)
+            .text(text!("cli-customer-name-customer"), |found| found.details.get(DetailField::Name))
+            .text(text!("cli-customer-other-name"), |found| found.details.get(DetailField::OtherName))
+            .text(text!("cli-customer-identity"), |found| found.details.get(DetailField::IdentityNumber))
+            .text(text!("cli-customer-telephone"), |found| found.details.get(DetailField::Phone));
+        print_stdout(&table.render())?;
     }
     if !missing_shards.is_empty() {
         let shards = missing_shards.iter().map(u32::to_string).collect::<Vec<_>>().join(", ");
@@ -179,10 +171,7 @@ pub(super) fn import_customers(options: &ImportCustomersArguments, json: bool) -
     let reader: Box<dyn Read> = if options.file == Path::new("-") {
         Box::new(std::io::stdin())
     } else {
-        Box::new(
-            File::open(&options.file)
-                .map_err(|error| Failure::unreachable(format!("{}: {error}", options.file.display())))?,
-        )
+        Box::new(File::open(&options.file).map_err(file_failure(&options.file))?)
     };
     let mut rows =
         CustomerImport::from_reader(reader, options.encoding).map_err(|reason| invalid_input(&reason))?;
@@ -228,11 +217,7 @@ pub(super) fn import_customers(options: &ImportCustomersArguments, json: bool) -
     if json {
         let rejected: Vec<String> =
             rejected.iter().map(|(line, reason)| format!("line {line}: {reason}")).collect();
-        print_stdout(
-            &(json!({ "entered": imported, "refused": rejected, "refused_count": rejected_count })
-                .to_string()
-                + "\n"),
-        )?;
+        print_json(&json!({ "entered": imported, "refused": rejected, "refused_count": rejected_count }))?;
     } else {
         for (line, reason) in &rejected {
             eprintln!("fen: {}", translate!("cli-customer-line-line-reason", line, reason));
@@ -293,19 +278,17 @@ pub(super) fn run_erase_customer(options: &EraseCustomerArguments, json: bool) -
         return Err(Failure::rejected(text!("cli-customer-nothing-was-erased")));
     }
     report_lagging_nodes(&file.erase(number)?);
-    let failure =
-        |path: &Path, error: std::io::Error| Failure::unreachable(format!("{}: {error}", path.display()));
     for outbox in SentStatementDirectory::registered_directories(bank.directory())
-        .map_err(|error| failure(bank.directory(), error))?
+        .map_err(file_failure(bank.directory()))?
     {
-        outbox.truncate_erased_customer_files(file.as_ref()).map_err(|error| failure(&outbox.0, error))?;
+        outbox.truncate_erased_customer_files(file.as_ref()).map_err(file_failure(&outbox.0))?;
     }
-    print_stdout(&if json {
-        json!({"customer": number.to_string(), "status": "erased"}).to_string() + "\n"
-    } else {
-        translate_line!("cli-customer-erased-name-and-contact-details-of-customer", customer = number)
-    })?;
-    Ok(Exit::Success)
+    let output = json!({"customer": number.to_string(), "status": "erased"});
+    print_result(
+        json,
+        &output,
+        &translate_line!("cli-customer-erased-name-and-contact-details-of-customer", customer = number),
+    )
 }
 
 /// Returns the error that describes why a customer cannot be closed or erased.
@@ -361,12 +344,11 @@ pub(super) struct CustomerRestoreArguments {
 pub(super) fn restore(options: &CustomerRestoreArguments, json: bool) -> Result<Exit, Failure> {
     let restored =
         put_back(&options.directories.open()?, &CustomerStore::new(options.data.join(CUSTOMER_FILE_DIR), 0))?;
-    print_stdout(&if json {
-        json!({ "customers": restored }).to_string() + "\n"
-    } else {
-        translate_line!("cli-customer-restored-restored", restored = format_customer_count(restored))
-    })?;
-    Ok(Exit::Success)
+    print_result(
+        json,
+        &json!({ "customers": restored }),
+        &translate_line!("cli-customer-restored-restored", restored = format_customer_count(restored)),
+    )
 }
 
 /// A customer's name and contacts, as options.

@@ -3,7 +3,7 @@
 use super::format_heading;
 use crate::errors::ledger_stopped_failure;
 use crate::exit::Failure;
-use crate::print::{self, Column};
+use crate::print::{self, Table};
 use fen_book::{
     Account, AccountFlags, AccountId, Amount, Code, CreateTransferStatus, LedgerCode, TimeoutSeconds,
     Transfer, TransferFlags, TransferId,
@@ -173,27 +173,26 @@ impl BankDayDemo<'_> {
     fn append_balances_table(&mut self) -> Result<(), Failure> {
         let ids = DEMO_ACCOUNTS.map(|(_, id, _)| id);
         let positions = self.ledger.lookup_positions(&ids).map_err(|error| ledger_stopped_failure(&error))?;
-        let columns = [
-            Column::Text("account"),
-            Column::Number("posted"),
-            Column::Number("reserved"),
-            Column::Number("available"),
-        ];
-        let rows = DEMO_ACCOUNTS.iter().zip(positions).filter_map(|((name, id, _), position)| {
-            let account = position?.account;
-            let posted =
-                saturating_to_i128(account.credits_posted) - saturating_to_i128(account.debits_posted);
-            let reserved = saturating_to_i128(account.debits_pending);
-            let available =
-                if *id == CASH_ACCOUNT { String::new() } else { print::money(CNY_LEDGER, posted - reserved) };
-            Some(vec![
-                (*name).to_owned(),
-                print::money(CNY_LEDGER, posted),
-                print::money(CNY_LEDGER, reserved),
-                available,
-            ])
-        });
-        let table = print::render_table(&columns, rows);
+        let rows = DEMO_ACCOUNTS
+            .iter()
+            .zip(&positions)
+            .filter_map(|((name, ..), position)| Some((name, &position.as_ref()?.account)));
+        let posted = |account: &Account| {
+            saturating_to_i128(account.credits_posted) - saturating_to_i128(account.debits_posted)
+        };
+        let reserved = |account: &Account| saturating_to_i128(account.debits_pending);
+        let table = Table::of(rows)
+            .text("account", |(name, _)| name)
+            .number("posted", |(_, account)| print::money(CNY_LEDGER, posted(account)))
+            .number("reserved", |(_, account)| print::money(CNY_LEDGER, reserved(account)))
+            .number("available", |(_, account)| {
+                if account.id == CASH_ACCOUNT {
+                    String::new()
+                } else {
+                    print::money(CNY_LEDGER, posted(account) - reserved(account))
+                }
+            })
+            .render();
         self.append("\n");
         self.append(&table);
         Ok(())

@@ -3,7 +3,7 @@
 
 use super::bank_day::{sample_account, sample_transfer};
 use super::format_heading;
-use crate::connect::{client_failure, create_runtime};
+use crate::connect::create_runtime;
 use crate::exit::Failure;
 use crate::print::{self, count};
 use crate::verify::found_in_cluster;
@@ -95,7 +95,7 @@ pub(super) fn run(directory: &Path) -> Result<ClusterDemo, Failure> {
             sample_account(BANK_ACCOUNT, AccountFlags::NONE),
             sample_account(PAYEE_ACCOUNT, AccountFlags::NONE),
         ];
-        client.create_accounts(&opened).await.map_err(client_failure)?;
+        client.create_accounts(&opened).await?;
         let (acknowledged, failover_ms) = kill_the_leader(&mut cluster, &client).await?;
         let (lost_transfers, duplicated_transfers) =
             count_lost_and_duplicated(&client, &acknowledged).await?;
@@ -143,7 +143,7 @@ async fn kill_the_leader(
         }
     };
     wait_for(BATCHES_PER_PHASE).await;
-    let status = client.status().await.map_err(client_failure)?;
+    let status = client.status().await?;
     let leader = status.groups.iter().find(|group| group.group == 1).map_or(1, |group| group.leader);
     let index = (0..cluster.node_count()).find(|index| cluster.node_details(*index).0 == leader).unwrap_or(0);
     cluster.kill_node(index);
@@ -176,7 +176,7 @@ async fn send_payments(
         let batch: Vec<_> = (next..next + TRANSFERS_PER_BATCH)
             .map(|id| sample_transfer(id, BANK_ACCOUNT, PAYEE_ACCOUNT, 1))
             .collect();
-        for outcome in client.create_transfers(&batch).await.map_err(client_failure)? {
+        for outcome in client.create_transfers(&batch).await? {
             if !matches!(outcome.status, CreateTransferStatus::Created | CreateTransferStatus::Exists) {
                 return Err(Failure::rejected(format!("a payment was rejected: {}", outcome.status)));
             }
@@ -196,10 +196,10 @@ async fn count_lost_and_duplicated(
 ) -> Result<(u64, u64), Failure> {
     let mut lost = 0;
     for chunk in acknowledged.chunks(4_000) {
-        let found = client.lookup_transfers(chunk).await.map_err(client_failure)?;
+        let found = client.lookup_transfers(chunk).await?;
         lost += found.iter().filter(|found| found.is_none()).count() as u64;
     }
-    let payee = client.lookup_accounts(&[PAYEE_ACCOUNT]).await.map_err(client_failure)?;
+    let payee = client.lookup_accounts(&[PAYEE_ACCOUNT]).await?;
     let paid = payee.into_iter().flatten().next().map_or(0, |account| account.credits_posted.get());
     let paid = u64::try_from(paid).unwrap_or(u64::MAX);
     Ok((lost, paid.abs_diff(acknowledged.len() as u64 - lost)))

@@ -4,7 +4,7 @@
 use super::bank_day::{self, CASH_ACCOUNT, CNY_LEDGER, sample_transfer};
 use super::format_heading;
 use crate::decide;
-use crate::exit::Failure;
+use crate::exit::{Failure, file_failure};
 use crate::order::{CommandOutcome, require_account, require_success, submit_account_action};
 use crate::print;
 use crate::receivable::build_receivable_action;
@@ -168,7 +168,7 @@ fn run_receivable_scenario(connection: &dyn Connection) -> Result<String, Failur
 }
 
 fn run_credit_decision_scenario(books: &Arc<dyn Connection>, dir: &Path) -> Result<String, Failure> {
-    let write_error = |error| Failure::unreachable(format!("{}: {error}", dir.display()));
+    let write_error = file_failure(dir);
     for (name, text) in CREDIT_POLICY_FILES {
         std::fs::write(dir.join(name), text).map_err(write_error)?;
     }

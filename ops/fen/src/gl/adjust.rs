@@ -3,7 +3,7 @@
 use super::ChartArguments;
 use crate::exit::{Exit, Failure};
 use crate::ids::{parse_day, parse_id_or_iban};
-use crate::order::{self, print_outcome, require_response_for_id, require_success};
+use crate::order::{self, accept_with_id, print_outcome};
 use crate::print;
 use clap::Args;
 use fen_accounting::days::ensure_day_closed;
@@ -52,7 +52,7 @@ pub(super) fn post_adjustment(arguments: &AdjustArguments, json: bool) -> Result
     let id = arguments.id.unwrap_or_else(order::new_id);
     let accounts = (AccountId::new(*debit), AccountId::new(*credit));
     let entry = late::build_backdated_entry(TransferId::new(id), accounts, (amount, ledger), *date);
-    let outcome = require_success(require_response_for_id(post_transfers(books.as_ref(), &[entry]), id)?)?;
+    let outcome = accept_with_id(post_transfers(books.as_ref(), &[entry]), id)?;
     let message = translate!(
         "cli-gl-debited-and-credited",
         debit = print::format_id(*debit),

@@ -4,7 +4,7 @@ use crate::books::LedgerArguments;
 use crate::encoding::parse_encoding;
 use crate::exit::{Exit, Failure, print_stdout};
 use crate::i18n;
-use crate::print::{self, Column, count};
+use crate::print::{self, Table, count};
 use clap::Args;
 use fen_accounting::balances::{accounts_with_code, balances_by_mapping_key};
 use fen_accounting::chart::UnmappedBalance;
@@ -125,28 +125,17 @@ fn format_mapped_codes_and_roles(account: &ChartAccount) -> String {
 }
 
 fn format_chart_report(chart: &Chart, comparison: &ChartComparison, is_standalone: bool) -> String {
-    let columns = [
-        Column::Text(text!("cli-gl-account-of-chart")),
-        Column::Text(text!("cli-common-name")),
-        Column::Text(text!("cli-common-kind")),
-        Column::Text(text!("cli-gl-branch")),
-        Column::Text(text!("cli-gl-codes-and-control-roles")),
-    ];
-    let rows = declared_accounts(chart).map(|account| {
-        let ChartAccount { number, name, kind, branch, .. } = account;
-        vec![
-            number.clone(),
-            name.clone(),
-            i18n::translate_name(kind.name()).to_owned(),
-            branch.clone(),
-            format_mapped_codes_and_roles(account),
-        ]
-    });
+    let table = Table::of(declared_accounts(chart))
+        .text(text!("cli-gl-account-of-chart"), |account| &account.number)
+        .text(text!("cli-common-name"), |account| &account.name)
+        .text(text!("cli-common-kind"), |account| i18n::translate_name(account.kind.name()))
+        .text(text!("cli-gl-branch"), |account| &account.branch)
+        .text(text!("cli-gl-codes-and-control-roles"), format_mapped_codes_and_roles);
     let mut out = translate_line!(
         "cli-gl-chart-in-currency-table",
         chart = chart.name,
         currency = chart.currency,
-        table = print::render_table(&columns, rows)
+        table = table.render()
     );
     if !comparison.unused_account_codes.is_empty() {
         let codes: Vec<String> = comparison.unused_account_codes.iter().map(ToString::to_string).collect();

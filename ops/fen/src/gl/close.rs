@@ -1,10 +1,10 @@
 //! `fen gl close`: closes a month, a quarter or a year.
 
+use super::ChartArguments;
 use super::period::{self, ReportPeriod};
-use super::{ChartArguments, format_total};
-use crate::exit::{Exit, Failure, print_stdout};
+use crate::exit::{Exit, Failure, print_json, print_text};
 use crate::order::print_outcome;
-use crate::print::{self, Column, count};
+use crate::print::{self, Table, count, format_total};
 use clap::Args;
 use fen_accounting::business_year::BusinessYear;
 use fen_accounting::close::{self, YearEndClosePlan, YearEndClosingEntry};
@@ -54,7 +54,7 @@ pub(super) struct Arguments {
 /// Runs the command.
 pub(super) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     if let ReportPeriod::MonthOrQuarter { first, last } = arguments.period {
-        return close_months(arguments, (first, last), json);
+        return close_months(arguments, first, last, json);
     }
     let chart = arguments.charted.read()?;
     let (first, last) = arguments.period.first_and_last_day(chart.fiscal_year_start_month)?;
@@ -77,22 +77,17 @@ pub(super) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
         period::close(books.as_ref(), last)?;
         Some(posted_counts)
     };
-    print_stdout(&if json {
+    print_text(&if json {
         closing_report_json(&chart, &closing, posted_counts, &omissions)
     } else {
         revalued
             + &format_closing_report(&chart, &closing, posted_counts)
             + &format_missed_period_end_steps(&omissions)
-    })?;
-    Ok(Exit::Success)
+    })
 }
 
 /// Closes a month or a quarter, which posts nothing but a missing revaluation.
-fn close_months(
-    arguments: &Arguments,
-    (first_day, last_day): (Day, Day),
-    json: bool,
-) -> Result<Exit, Failure> {
+fn close_months(arguments: &Arguments, first_day: Day, last_day: Day, json: bool) -> Result<Exit, Failure> {
     let Arguments { charted: chart_arguments, rates, preview, .. } = arguments;
     let books = chart_arguments.books.open()?;
     let chart =
@@ -121,12 +116,10 @@ fn close_months(
     let forgotten: Vec<String> = omissions.iter().map(ToString::to_string).collect();
     if *preview && json {
         let plan = json!({"from": first_day.to_string(), "to": last_day.to_string(), "forgotten": forgotten, "preview": true});
-        print_stdout(&format!("{plan}\n"))?;
-        return Ok(Exit::Success);
+        return print_json(&plan);
     }
     if *preview {
-        print_stdout(&translate!("cli-gl-value-dates-up-to-would-no-longer", last = last_day, notes))?;
-        return Ok(Exit::Success);
+        return print_text(&translate!("cli-gl-value-dates-up-to-would-no-longer", last = last_day, notes));
     }
     let mut outcome = period::close(books.as_ref(), last_day)?;
     if let Some(fields) = outcome.result.as_object_mut() {
@@ -208,32 +201,18 @@ fn format_closing_report(
     if closing.closing_entries.is_empty() {
         return translate_line!("cli-gl-has-no-income-and-no-expense", year);
     }
-    let columns = [
-        Column::Text(text!("cli-gl-account-of-chart")),
-        Column::Text(text!("cli-common-name")),
-        Column::Text(text!("cli-gl-ledger-account")),
-        Column::Text(text!("cli-common-currency")),
-        Column::Number(text!("cli-common-debit")),
-        Column::Number(text!("cli-common-credit")),
-    ];
-    let rows = closing.closing_entries.iter().map(|line| {
-        let YearEndClosingEntry { chart_index: place, ledger, side, amount, account, .. } = *line;
-        let chart_account = &chart.accounts[place];
-        let amount = print::unsigned_money(ledger, amount);
+    let amount_on = |side, line: &YearEndClosingEntry| {
+        if line.side == side { print::unsigned_money(line.ledger, line.amount) } else { String::new() }
+    };
+    let table = Table::of(&closing.closing_entries)
+        .text(text!("cli-gl-account-of-chart"), |line| &chart.accounts[line.chart_index].number)
+        .text(text!("cli-common-name"), |line| &chart.accounts[line.chart_index].name)
+        .text(text!("cli-gl-ledger-account"), |line| print::account_name(line.account).replace('_', " "))
+        .text(text!("cli-common-currency"), |line| print::currency(line.ledger))
         // Income has a credit balance, which a debit closes.
-        let (debit, credit) =
-            if side == PostingSide::Credit { (amount, String::new()) } else { (String::new(), amount) };
-        let name = print::account_name(account).replace('_', " ");
-        vec![
-            chart_account.number.clone(),
-            chart_account.name.clone(),
-            name,
-            print::currency(ledger),
-            debit,
-            credit,
-        ]
-    });
-    let mut out = print::render_table(&columns, rows) + "\n";
+        .number(text!("cli-common-debit"), |line| amount_on(PostingSide::Credit, line))
+        .number(text!("cli-common-credit"), |line| amount_on(PostingSide::Debit, line));
+    let mut out = table.render() + "\n";
     for (ledger, result) in &closing.profit_or_loss_by_ledger {
         let (side, amount) = result.net_balance();
         let label =

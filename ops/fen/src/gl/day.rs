@@ -1,7 +1,7 @@
 //! `fen gl day`: exports a day's journal for the bank's accounting system.
 
 use super::{ChartArguments, format_money_ungrouped};
-use crate::exit::{Exit, Failure, print_stdout};
+use crate::exit::{Exit, Failure, file_failure, print_text};
 use crate::ids;
 use clap::Args;
 use fen_accounting::Chart;
@@ -40,14 +40,13 @@ pub(super) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     let journal = journal::build_day_journal(books.as_ref(), &chart, arguments.date)?;
     let text = if json { journal_to_json(&chart, &journal) } else { journal_to_csv(&chart, &journal)? };
     let Some(path) = &arguments.out else {
-        print_stdout(&text)?;
-        return Ok(Exit::Success);
+        return print_text(&text);
     };
     // The file is renamed into place only once it is complete.
     let temp_path = fen_export::temp_path(path);
     std::fs::write(&temp_path, text)
         .and_then(|()| std::fs::rename(&temp_path, path))
-        .map_err(|error| Failure::unreachable(format!("{}: {error}", path.display())))?;
+        .map_err(file_failure(path))?;
     Ok(Exit::Success)
 }
 

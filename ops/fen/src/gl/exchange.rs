@@ -1,11 +1,11 @@
 //! `fen gl positions`, `revalue` and `exchange`: foreign currency commands.
 
-use super::{ChartArguments, format_total};
+use super::ChartArguments;
 use crate::argument_error::ArgumentError;
-use crate::exit::{Exit, Failure, print_stdout};
+use crate::exit::{Exit, Failure, print_json, print_stdout, print_text};
 use crate::ids::parse_id_or_iban;
 use crate::order;
-use crate::print::{self, Column};
+use crate::print::{self, Table, format_total};
 use clap::Args;
 use fen_accounting::days::ensure_day_closed;
 use fen_accounting::exchange::{
@@ -125,36 +125,25 @@ pub(super) fn show_currency_positions(arguments: &PositionsArguments, json: bool
                 "result_not_closed": minor(result, PostingSide::Credit)})
         };
         let lines: Vec<_> = positions.iter().map(line).collect();
-        print_stdout(&(json!({"currency": base_currency.code(), "positions": lines}).to_string() + "\n"))?;
-        return Ok(Exit::Success);
+        return print_json(&json!({"currency": base_currency.code(), "positions": lines}));
     }
     if positions.is_empty() {
-        print_stdout(&translate_line!("cli-gl-bank-has-no-position-in-foreign-currency"))?;
-        return Ok(Exit::Success);
+        return print_text(&translate_line!("cli-gl-bank-has-no-position-in-foreign-currency"));
     }
     let has_results = positions.iter().any(|(_, result)| !result.is_balanced());
-    let mut columns = vec![
-        Column::Text(text!("cli-common-currency")),
-        Column::Number(text!("cli-gl-position")),
-        Column::Number(text!("cli-gl-cost")),
-    ];
-    columns.extend(has_results.then_some(Column::Number(text!("cli-gl-result-not-closed-yet"))));
-    let row = |(position, result): &(CurrencyPosition, DebitsAndCredits)| {
-        let ledger = position.ledger;
-        let mut row = vec![
-            print::currency(ledger),
-            format_net_balance(ledger, &position.foreign_amount, PostingSide::Credit),
-            format_net_balance(base_currency.number(), &position.base_currency_cost, PostingSide::Debit),
-        ];
-        row.extend(has_results.then(|| format_net_balance(ledger, result, PostingSide::Credit)));
-        row
-    };
-    print_stdout(&translate!(
-        "cli-gl-costs-in-base-currency-table",
-        base_currency,
-        table = print::render_table(&columns, positions.iter().map(row))
-    ))?;
-    Ok(Exit::Success)
+    let table = Table::of(&positions)
+        .text(text!("cli-common-currency"), |(row, _)| print::currency(row.ledger))
+        .number(text!("cli-gl-position"), |(row, _)| {
+            format_net_balance(row.ledger, &row.foreign_amount, PostingSide::Credit)
+        })
+        .number(text!("cli-gl-cost"), |(row, _)| {
+            format_net_balance(base_currency.number(), &row.base_currency_cost, PostingSide::Debit)
+        })
+        .number(text!("cli-gl-result-not-closed-yet"), |(row, result)| {
+            format_net_balance(row.ledger, result, PostingSide::Credit)
+        })
+        .only_if(has_results);
+    print_text(&translate!("cli-gl-costs-in-base-currency-table", base_currency, table = table.render()))
 }
 
 /// Runs `fen gl revalue`.
@@ -188,40 +177,28 @@ pub(super) fn revalue_positions(arguments: &RevalueArguments, json: bool) -> Res
                 "transfer_id": line.entry.map(|entry| entry.id.get().to_string())})
         };
         let lines: Vec<_> = revalued.iter().map(line).collect();
-        print_stdout(
-            &(json!({"currency": chart.currency.code(), "positions": lines, "posted": posted}).to_string()
-                + "\n"),
-        )?;
-        return Ok(Exit::Success);
+        return print_json(&json!({"currency": chart.currency.code(), "positions": lines, "posted": posted}));
     }
-    let columns = [
-        Column::Text(text!("cli-common-currency")),
-        Column::Number(text!("cli-gl-position")),
-        Column::Number(text!("cli-gl-cost")),
-        Column::Number(text!("cli-gl-worth")),
-        Column::Number(text!("cli-gl-gain")),
-    ];
-    let row = |line: &PositionRevaluation| {
-        let CurrencyPosition { ledger, foreign_amount, base_currency_cost } = &line.position;
-        let signed = |amount: (PostingSide, u128), normal_side| {
-            format!("{}{}", sign(amount, normal_side), print::unsigned_money(base_currency, amount.1))
-        };
-        vec![
-            print::currency(*ledger),
-            format_net_balance(*ledger, foreign_amount, PostingSide::Credit),
-            format_net_balance(base_currency, base_currency_cost, PostingSide::Debit),
-            signed(line.market_value, PostingSide::Debit),
-            signed(line.gain_or_loss, PostingSide::Credit),
-        ]
+    let signed = |amount: (PostingSide, u128), normal_side| {
+        format!("{}{}", sign(amount, normal_side), print::unsigned_money(base_currency, amount.1))
     };
-    let out = print::render_table(&columns, revalued.iter().map(row));
+    let out = Table::of(&revalued)
+        .text(text!("cli-common-currency"), |line| print::currency(line.position.ledger))
+        .number(text!("cli-gl-position"), |line| {
+            format_net_balance(line.position.ledger, &line.position.foreign_amount, PostingSide::Credit)
+        })
+        .number(text!("cli-gl-cost"), |line| {
+            format_net_balance(base_currency, &line.position.base_currency_cost, PostingSide::Debit)
+        })
+        .number(text!("cli-gl-worth"), |line| signed(line.market_value, PostingSide::Debit))
+        .number(text!("cli-gl-gain"), |line| signed(line.gain_or_loss, PostingSide::Credit))
+        .render();
     let summary = match (arguments.preview, posted) {
         (true, _) => translate_paragraph!("cli-gl-nothing-was-posted"),
         (false, 0) => translate_paragraph!("cli-gl-every-position-is-already-at-its-current"),
         (false, posted) => translate_paragraph!("cli-gl-posted-posted", posted),
     };
-    print_stdout(&(out + &summary))?;
-    Ok(Exit::Success)
+    print_text(&(out + &summary))
 }
 
 /// Runs `fen gl exchange`.
@@ -245,20 +222,20 @@ pub(super) fn run_currency_exchange(
     } else {
         Some(order::require_response_for_id(plan.execute(connection.as_ref()), id)?)
     };
-    let print_result = |text: &str| {
+    let print_exchange = |text: &str| {
         if arguments.preview { print_stdout(text) } else { order::print_confirmation(text, &[("id", id)]) }
     };
     if json {
         let response = json!({"id": id.to_string(), "paid": amount.to_string(), "received": plan.received_amount.to_string(),
             "margin": plan.margin.to_string(), "margin_ledger": base_currency,
             "status": match is_new { None => "preview", Some(true) => "created", Some(false) => "exists" }});
-        print_result(&(response.to_string() + "\n"))?;
+        print_exchange(&(response.to_string() + "\n"))?;
         return Ok(Exit::Success);
     }
     let (paid, received) = (order::format_money(from, amount), order::format_money(to, plan.received_amount));
     let margin =
         translate_line!("cli-gl-bank-margin", margin = order::format_money(base_currency, plan.margin));
-    print_result(&match is_new {
+    print_exchange(&match is_new {
         None => translate!("cli-gl-would-be-exchanged-for", paid, received, margin),
         Some(true) => {
             let (payer, payee) = (print::format_id(arguments.from), print::format_id(arguments.to));

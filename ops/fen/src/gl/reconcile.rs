@@ -2,10 +2,10 @@
 
 use crate::books::LedgerArguments;
 use crate::encoding::{parse_encoding, with_encoding_remedy};
-use crate::exit::{Exit, Failure, print_stdout};
+use crate::exit::{Exit, Failure, file_failure, print_stdout};
 use crate::ids::parse_id_or_iban;
 use crate::order;
-use crate::print::{self, Column, count};
+use crate::print::{self, Table, count};
 use clap::Args;
 use fen_accounting::bank_statement::{
     self, BankStatement, BankStatementEntry, BankStatementError, StatementGap, UnbookedReason,
@@ -135,8 +135,7 @@ fn add_unique_statements(statements: &mut Vec<BankStatement>, incoming: Vec<Bank
 
 /// Reads the statements in a file of any supported format.
 fn read(path: &Path, arguments: &Arguments) -> Result<Vec<BankStatement>, Failure> {
-    let bytes =
-        std::fs::read(path).map_err(|error| Failure::unreachable(format!("{}: {error}", path.display())))?;
+    let bytes = std::fs::read(path).map_err(file_failure(path))?;
     match (bank_statement::read(&bytes, arguments.encoding), &arguments.map) {
         (Ok(parsed), _) => Ok(parsed),
         (Err(_no_statement), Some(map)) if !bank_statement::has_known_format(&bytes) => {
@@ -198,67 +197,58 @@ fn format_text(
     BankStatementFindings { unbooked_entries, missing_parts }: &BankStatementFindings<'_>,
 ) -> String {
     let money = |amount| print::money(ledger, amount);
-    let columns = [
-        Column::Text(text!("cli-common-date")),
-        Column::Number(text!("cli-common-amount")),
-        Column::Text(text!("cli-common-reference")),
-        Column::Text(text!("cli-gl-text")),
-    ];
-    let theirs = |entry: &BankStatementEntry| {
-        vec![entry.booked_on.to_string(), money(entry.amount), entry.references.join(" "), entry.text.clone()]
-    };
-    let ours = |entry: &LedgerEntry| {
+    let our_reference = |entry: &LedgerEntry| {
         let transfer =
             translate!("cli-gl-transfer-transfer", transfer = print::format_id(entry.transfer.id.get()));
-        let own = Some(entry.transfer.user_data_128).filter(|reference| *reference != 0);
-        let reference =
-            own.map_or_else(String::new, |reference| format!("{}, ", print::format_id(reference)));
-        vec![entry.booked_on.to_string(), money(entry.amount), reference + &transfer]
+        match entry.transfer.user_data_128 {
+            0 => transfer,
+            own => format!("{}, {transfer}", print::format_id(own)),
+        }
     };
     let (first, last) = reconciled.period;
     let (currency, matched) = (print::currency(ledger), count(reconciled.matched_count as u64));
     let mut out = translate_line!("cli-gl-from-to-in", first, last, currency, matched);
     if !reconciled.only_in_statements.is_empty() {
         out += &(translate_paragraph!("cli-gl-only-on-other-bank-statement") + "\n");
-        out += &print::render_table(&columns, reconciled.only_in_statements.iter().map(theirs));
+        out += &Table::of(&reconciled.only_in_statements)
+            .text(text!("cli-common-date"), |entry| entry.booked_on)
+            .number(text!("cli-common-amount"), |entry| money(entry.amount))
+            .text(text!("cli-common-reference"), |entry| entry.references.join(" "))
+            .text(text!("cli-gl-text"), |entry| &entry.text)
+            .render();
     }
     if !reconciled.only_in_ledger.is_empty() {
         out += &(translate_paragraph!("cli-gl-only-in-our-ledger") + "\n");
-        out += &print::render_table(&columns[..3], reconciled.only_in_ledger.iter().map(ours));
+        out += &Table::of(&reconciled.only_in_ledger)
+            .text(text!("cli-common-date"), |entry| entry.booked_on)
+            .number(text!("cli-common-amount"), |entry| money(entry.amount))
+            .text(text!("cli-common-reference"), our_reference)
+            .render();
     }
     if !unbooked_entries.is_empty() {
         out += &(translate_paragraph!("cli-gl-skipped-these-are-listed-in-files") + "\n");
-        let row = |(reason, entry): &&(UnbookedReason, BankStatementEntry)| {
-            vec![
-                entry.booked_on.to_string(),
-                money(entry.amount),
-                match reason {
-                    UnbookedReason::Expected => text!("cli-gl-expected-or-pending"),
-                    UnbookedReason::Interim => text!("cli-gl-in-interim-report"),
-                }
-                .to_owned(),
-                entry.text.clone(),
-            ]
-        };
-        let columns = [
-            Column::Text(text!("cli-common-date")),
-            Column::Number(text!("cli-common-amount")),
-            Column::Text(text!("cli-gl-why")),
-            Column::Text(text!("cli-gl-text")),
-        ];
-        out += &print::render_table(&columns, unbooked_entries.iter().map(row));
+        out += &Table::of(unbooked_entries)
+            .text(text!("cli-common-date"), |(_, entry)| entry.booked_on)
+            .number(text!("cli-common-amount"), |(_, entry)| money(entry.amount))
+            .text(text!("cli-gl-why"), |(reason, _)| match reason {
+                UnbookedReason::Expected => text!("cli-gl-expected-or-pending"),
+                UnbookedReason::Interim => text!("cli-gl-in-interim-report"),
+            })
+            .text(text!("cli-gl-text"), |(_, entry)| &entry.text)
+            .render();
     }
-    let mut balances = vec![vec![translate!("cli-gl-our-balance"), money(reconciled.our_balance)]];
-    if reconciled.amount_booked_after_period != 0 {
-        balances
-            .push(vec![translate!("cli-gl-booked-here-later"), money(reconciled.amount_booked_after_period)]);
-    }
-    if let Some((theirs, carried)) = reconciled.their_balance.zip(reconciled.carried_forward()) {
-        balances.push(vec![translate!("cli-gl-their-balance"), money(theirs)]);
-        balances.push(vec![translate!("cli-gl-open-before-this-period"), money(carried)]);
-    }
+    let (theirs, carried) = reconciled.their_balance.zip(reconciled.carried_forward()).unzip();
+    let balances = [
+        (text!("cli-gl-our-balance"), Some(reconciled.our_balance)),
+        (
+            text!("cli-gl-booked-here-later"),
+            Some(reconciled.amount_booked_after_period).filter(|amount| *amount != 0),
+        ),
+        (text!("cli-gl-their-balance"), theirs),
+        (text!("cli-gl-open-before-this-period"), carried),
+    ];
     out.push('\n');
-    out += &print::render_table(&[Column::Text(""), Column::Number("")], balances);
+    out += &print::labelled_numbers(balances.map(|(label, amount)| (label, amount.map(money))));
     for message in missing_parts {
         out.extend(["\n", message, "\n"]);
     }

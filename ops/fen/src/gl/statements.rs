@@ -1,10 +1,10 @@
 //! `fen gl balance-sheet` and `fen gl income`: the financial statements, and the accounts that make up each
 //! amount.
 
-use super::{ChartArguments, format_total, normal_side_balance};
-use crate::exit::{Exit, Failure, print_stdout};
+use super::{ChartArguments, normal_side_balance};
+use crate::exit::{Exit, Failure, print_json, print_stdout, print_text};
 use crate::ids;
-use crate::print::{self, Column};
+use crate::print::{self, Table, format_total};
 use clap::Args;
 use fen_accounting::foreign_currency;
 use fen_accounting::statements::{self, BalanceSheetReport, ChartTotals, DrillDownAccount};
@@ -80,7 +80,7 @@ pub(super) fn balance_sheet(arguments: &BalanceSheetArguments, json: bool) -> Re
     let chart = shared.charted.read()?;
     let connection = shared.charted.books.open()?;
     if let Some(number) = &shared.detail {
-        return print_chart_account_detail(connection.as_ref(), &chart, shared, (number, None, *date), json);
+        return print_chart_account_detail(connection.as_ref(), &chart, shared, number, (None, *date), json);
     }
     let rates = shared.rates.as_deref().map(|path| shared.charted.read_rates(&chart, path)).transpose()?;
     let sheets_of = |day: Day| -> Result<Vec<BalanceSheetReport>, Failure> {
@@ -152,8 +152,8 @@ fn format_table(mut rows: Vec<Vec<String>>, headings: Option<&[String; 2]>) -> S
     if let Some(headings) = headings {
         rows.insert(0, total_row("", headings.iter().cloned()));
     }
-    let columns = [Column::Text(""); 2].into_iter().chain(vec![Column::Number(""); amount_columns]);
-    print::render_table(&columns.collect::<Vec<_>>(), rows)
+    let names = Table::of(&rows).text("", |row| &row[0]).text("", |row| &row[1]);
+    (0..amount_columns).fold(names, |table, column| table.number("", |row| &row[2 + column])).render()
 }
 
 fn format_amount(ledger: u32, kind: AccountKind, sum: &DebitsAndCredits) -> String {
@@ -271,7 +271,8 @@ pub(super) fn show_income_statement(
             connection.as_ref(),
             &chart,
             shared,
-            (number, Some(*from), *to),
+            number,
+            (Some(*from), *to),
             json,
         );
     }
@@ -303,8 +304,7 @@ pub(super) fn show_income_statement(
         if shared.previous {
             all["previous"] = json!({"from": before.0.to_string(), "to": before.1.to_string(), "statements": to_json(&previous)});
         }
-        print_stdout(&(all.to_string() + "\n"))?;
-        return Ok(Exit::Success);
+        return print_json(&all);
     }
     let mut out = translate_line!("cli-gl-income-statement-from-to", from, to, chart = chart.name);
     let headings = shared
@@ -325,8 +325,7 @@ pub(super) fn show_income_statement(
             charted = shared.charted.to_command_line()
         )
     };
-    print_stdout(&(out + &footer))?;
-    Ok(Exit::Success)
+    print_text(&(out + &footer))
 }
 
 /// Returns whether the result is a loss, and its amount.
@@ -379,10 +378,12 @@ fn print_chart_account_detail(
     connection: &dyn Connection,
     chart: &Chart,
     shared: &FinancialStatementOptions,
-    (number, first, last): (&str, Option<Day>, Day),
+    number: &str,
+    period: (Option<Day>, Day),
     json: bool,
 ) -> Result<Exit, Failure> {
-    let (found, has_more) = statements::drill_down(connection, chart, number, (first, last), shared.limit)?;
+    let (first, last) = period;
+    let (found, has_more) = statements::drill_down(connection, chart, number, period, shared.limit)?;
     let from = first.map_or_else(String::new, |first| format!(" --from {first}"));
     let location_arguments = shared.charted.books.to_shell_arguments();
     let command = |source_account: &DrillDownAccount| {
@@ -401,27 +402,13 @@ fn print_chart_account_detail(
                 "code": source_account.account.code.get(), "balance": format!("{sign}{amount}"), "transfers": command(source_account)})
         };
         let lines: Vec<Value> = found.iter().map(line).collect();
-        print_stdout(
-            &(json!({"account": number, "accounts": lines, "has_more": has_more}).to_string() + "\n"),
-        )?;
-        return Ok(Exit::Success);
+        return print_json(&json!({"account": number, "accounts": lines, "has_more": has_more}));
     }
-    let columns = [
-        Column::Text(text!("cli-common-account")),
-        Column::Text(text!("cli-common-currency")),
-        Column::Number(text!("cli-common-balance")),
-        Column::Text(text!("cli-gl-its-transfers")),
-    ];
-    let row = |source_account: &DrillDownAccount| {
-        let ledger = source_account.account.ledger.get();
-        let name = print::account_name(source_account.account.id).replace('_', " ");
-        vec![
-            name,
-            print::currency(ledger),
-            format_amount(ledger, kind, &source_account.sum),
-            command(source_account),
-        ]
-    };
+    let table = Table::of(&found)
+        .text(text!("cli-common-account"), |row| print::account_name(row.account.id).replace('_', " "))
+        .text(text!("cli-common-currency"), |row| print::currency(row.account.ledger.get()))
+        .number(text!("cli-common-balance"), |row| format_amount(row.account.ledger.get(), kind, &row.sum))
+        .text(text!("cli-gl-its-transfers"), command);
     let mut out = format!(
         "{}, {}\n\n",
         chart.accounts[index].title(),
@@ -430,17 +417,12 @@ fn print_chart_account_detail(
             |first| translate!("cli-gl-from-first-to-last", first, last)
         )
     );
-    out += &if found.is_empty() {
-        translate_line!("cli-common-nothing-was-booked")
-    } else {
-        print::render_table(&columns, found.iter().map(row))
-    };
+    out += &table.render_or(&translate_line!("cli-common-nothing-was-booked"));
     if found.iter().any(|source_account| source_account.has_year_end_postings) {
         out += &translate_line!("cli-gl-year-was-closed-in-this-period");
     }
     if has_more {
         out += &translate_line!("cli-gl-there-are-more-accounts");
     }
-    print_stdout(&out)?;
-    Ok(Exit::Success)
+    print_text(&out)
 }

@@ -3,13 +3,13 @@
 use crate::argument_error::ArgumentError;
 use crate::books::LedgerArguments;
 use crate::customer;
-use crate::exit::{Exit, Failure, print_stdout};
+use crate::exit::{Exit, Failure, print_result};
 use crate::ids::{parse_day, parse_id_or_iban};
-use crate::order::{self, print_outcome, require_response_for_id, require_success, to_json_line};
-use crate::print::{self, Column};
+use crate::order::{self, accept_with_id, print_outcome};
+use crate::print::{self, Table};
 use clap::Args;
 use fen_accounting::PostingSide;
-use fen_accounting::voucher::{Voucher, VoucherLine};
+use fen_accounting::voucher::{Voucher, VoucherLine, side_total};
 use fen_book::AccountId;
 use fen_terms::Day;
 use fen_workflows::voucher::{self, PostedVoucher};
@@ -82,13 +82,7 @@ pub(super) fn post_voucher(arguments: &PostVoucherArguments, json: bool) -> Resu
         }
     }
     let (id, ledger) = (arguments.id.unwrap_or_else(order::new_id), currency.unwrap_or_default());
-    let total = |side: PostingSide| {
-        lines
-            .iter()
-            .filter(|line| line.side == side)
-            .fold(0_u128, |sum, line| sum.saturating_add(line.amount))
-    };
-    let (debits, credits) = (total(PostingSide::Debit), total(PostingSide::Credit));
+    let (debits, credits) = (side_total(&lines, PostingSide::Debit), side_total(&lines, PostingSide::Credit));
     let amount = order::format_money(ledger, debits);
     if debits != credits {
         let credits = order::format_money(ledger, credits);
@@ -96,47 +90,41 @@ pub(super) fn post_voucher(arguments: &PostVoucherArguments, json: bool) -> Resu
     }
     let message = translate!("cli-voucher-posted", id = print::format_id(id), lines = lines.len(), amount);
     let entry = Voucher { id, ledger, lines, narrative: arguments.narrative.clone() };
-    let file = customer::customer_file_of_ledger(&arguments.books)?;
+    let file = customer::open_customer_file(&arguments.books)?;
     let sent = voucher::post_voucher(books.as_ref(), Some(file.as_ref()), &entry);
-    let outcome = require_success(require_response_for_id(sent, id)?)?;
+    let outcome = accept_with_id(sent, id)?;
     print_outcome(&outcome, &[("id", id)], &message, json)
 }
 
 fn format_posted_voucher(posted: &PostedVoucher) -> String {
     let Voucher { id, ledger, lines, narrative } = &posted.voucher;
-    let row = |line: &VoucherLine| {
-        let on =
-            |side| if line.side == side { order::format_money(*ledger, line.amount) } else { String::new() };
-        vec![print::account_name(line.account), on(PostingSide::Debit), on(PostingSide::Credit)]
+    let on = |side, line: &VoucherLine| {
+        if line.side == side { order::format_money(*ledger, line.amount) } else { String::new() }
     };
-    let columns = [
-        Column::Text(text!("cli-voucher-account")),
-        Column::Number(text!("cli-voucher-debit")),
-        Column::Number(text!("cli-voucher-credit")),
-    ];
+    let table = Table::of(lines)
+        .text(text!("cli-voucher-account"), |line| print::account_name(line.account))
+        .number(text!("cli-voucher-debit"), |line| on(PostingSide::Debit, line))
+        .number(text!("cli-voucher-credit"), |line| on(PostingSide::Credit, line));
     let (id, date) = (print::format_id(*id), posted.booked_on);
     let heading = if posted.is_reversed {
         translate_line!("cli-voucher-heading-reversed", id, date, narrative)
     } else {
         translate_line!("cli-voucher-heading", id, date, narrative)
     };
-    heading + &print::render_table(&columns, lines.iter().map(row))
+    heading + &table.render()
 }
 
 /// Runs `fen gl vouchers`.
 pub(super) fn list_vouchers(arguments: &ListVouchersArguments, json: bool) -> Result<Exit, Failure> {
     let books = arguments.books.open()?;
-    let file = customer::customer_file_of_ledger(&arguments.books)?;
+    let file = customer::open_customer_file(&arguments.books)?;
     let vouchers =
         voucher::list_vouchers(books.as_ref(), Some(file.as_ref()), arguments.first, arguments.last)?;
-    print_stdout(&if json {
-        to_json_line(
-            &json!({"vouchers": vouchers.iter().map(PostedVoucher::to_json).collect::<Vec<Value>>()}),
-        )?
-    } else if vouchers.is_empty() {
+    let output = json!({"vouchers": vouchers.iter().map(PostedVoucher::to_json).collect::<Vec<Value>>()});
+    let text = if vouchers.is_empty() {
         translate_line!("cli-voucher-none")
     } else {
         vouchers.iter().map(format_posted_voucher).collect::<Vec<_>>().join("\n")
-    })?;
-    Ok(Exit::Success)
+    };
+    print_result(json, &output, &text)
 }

@@ -141,7 +141,7 @@ fn non_english_languages() -> impl Iterator<Item = Language> {
 /// Returns whether a literal in a staff module is English text that belongs in the catalogue.
 fn needs_translation(SourceStringLiteral { preceding_code, text }: &SourceStringLiteral) -> bool {
     let follows_call = |calls: &[&str]| calls.iter().any(|call| preceding_code.ends_with(call));
-    let is_column_header = follows_call(&["Column::Text(", "Column::Number("]);
+    let is_column_header = follows_call(&[".text(", ".number("]);
     // Commands for copy and paste are built with `format!` and not translated.
     let is_exempt =
         follows_call(&["expect(", "format!(", "starts_with("]) || preceding_code.contains("plural(");

@@ -1,7 +1,7 @@
 //! `fen import --guess`: prints a proposed mapping and shows how it interprets the first rows.
 
 use crate::exit::{Exit, Failure, print_stdout};
-use crate::print::{self, Column};
+use crate::print::{self, Table};
 use crate::progress::import_progress_callback;
 use fen_import::{MappingDraft, MappingPreview, preview_mapping};
 use fen_tabular::TextEncoding;
@@ -48,15 +48,14 @@ pub(super) fn run(
 fn format_preview(file: &Path, rows: &[[String; 5]], warnings: &[String]) -> String {
     let mut out = String::new();
     if !rows.is_empty() {
-        let columns = [
-            Column::Text("date"),
-            Column::Text("account"),
-            Column::Number("amount"),
-            Column::Number("balance"),
-            Column::Text("key"),
-        ];
+        let table = Table::of(rows)
+            .text("date", |row| &row[0])
+            .text("account", |row| &row[1])
+            .number("amount", |row| &row[2])
+            .number("balance", |row| &row[3])
+            .text("key", |row| &row[4]);
         out.push_str("\nThe first rows with this mapping (positive amounts credit the account):\n");
-        out.push_str(&print::render_table(&columns, rows.iter().map(|row| row.to_vec()).collect::<Vec<_>>()));
+        out.push_str(&table.render());
     }
     for warning in warnings {
         writeln!(out, "check: {warning}").expect("writing to a string cannot fail");

@@ -1,7 +1,7 @@
 //! The summary that `fen import` prints, as text or JSON.
 
 use crate::exit::{Exit, Failure};
-use crate::print::{self, Column, count, plural};
+use crate::print::{self, Table, count, plural};
 use fen_book::CreateTransferStatus;
 use fen_import::{
     Difference, ImportOutcome, ImportSummary, ImportedKind, LedgerTotals, LoanImportSummary, RejectedLoan,
@@ -121,7 +121,7 @@ impl MappedImportSummary<'_> {
             ImportedKind::Transfers => "posted now",
             ImportedKind::Accounts => "opened now",
         };
-        let line = |name: &str, value: u64, note: &str| vec![name.to_owned(), count(value), note.to_owned()];
+        let line = |name: &str, value: u64, note: &str| [name.to_owned(), count(value), note.to_owned()];
         let mut rows = vec![
             line("rows", balance_counts.rows, &format!("of {} accounts", count(self.outcome.account_count))),
             line(created_label, posted.created, ""),
@@ -165,8 +165,9 @@ impl MappedImportSummary<'_> {
                 "differ by more: a row is missing, or the order is ambiguous",
             ));
         }
-        let columns = [Column::Text(""), Column::Number(""), Column::Text("")];
-        out.push_str(&print::render_table(&columns, rows));
+        let table =
+            Table::of(&rows).text("", |row| &row[0]).number("", |row| &row[1]).text("", |row| &row[2]);
+        out.push_str(&table.render());
         for SkippedLine { line, text } in &self.outcome.skipped_lines {
             writeln!(out, "line {line} is not a data row and was skipped: {text}")?;
         }
@@ -180,29 +181,16 @@ impl MappedImportSummary<'_> {
             return Ok(());
         }
         writeln!(out, "\nRows that break the running balance (reported, not hidden or repaired):")?;
-        let columns = [
-            Column::Number("row"),
-            Column::Text("key"),
-            Column::Text("account"),
-            Column::Text("date"),
-            Column::Number("amount"),
-            Column::Number("expected"),
-            Column::Number("printed"),
-            Column::Number("differs by"),
-        ];
-        let rows = self.outcome.balance_mismatches.iter().map(|row| {
-            let texts = [
-                &row.key as &str,
-                &row.account,
-                &row.date,
-                &row.amount,
-                &row.expected_balance,
-                &row.printed_balance,
-                &row.differs_by,
-            ];
-            std::iter::once(row.row.to_string()).chain(texts.map(str::to_owned)).collect()
-        });
-        out.push_str(&print::render_table(&columns, rows));
+        let table = Table::of(&self.outcome.balance_mismatches)
+            .number("row", |row| row.row)
+            .text("key", |row| &row.key)
+            .text("account", |row| &row.account)
+            .text("date", |row| &row.date)
+            .number("amount", |row| &row.amount)
+            .number("expected", |row| &row.expected_balance)
+            .number("printed", |row| &row.printed_balance)
+            .number("differs by", |row| &row.differs_by);
+        out.push_str(&table.render());
         let more = self
             .outcome
             .balance_counts
@@ -219,13 +207,12 @@ impl MappedImportSummary<'_> {
             return Ok(());
         }
         writeln!(out, "\nRows that were not posted:")?;
-        let columns =
-            [Column::Number("row"), Column::Number("line"), Column::Text("key"), Column::Text("status")];
-        let rows = self.outcome.posting_counts.unposted_samples.iter();
-        let rows = rows.map(|row| {
-            vec![row.row.to_string(), row.line.to_string(), row.key.to_string(), row.status.to_owned()]
-        });
-        out.push_str(&print::render_table(&columns, rows));
+        let table = Table::of(&self.outcome.posting_counts.unposted_samples)
+            .number("row", |row| row.row)
+            .number("line", |row| row.line)
+            .text("key", |row| &row.key)
+            .text("status", |row| row.status);
+        out.push_str(&table.render());
         if self.outcome.posting_counts.rejected > 0 {
             writeln!(
                 out,

@@ -1,20 +1,18 @@
 //! `fen loan prepay`, `charge`, `waive`, `settle`, `reschedule` and `sell`: operations that change a loan's schedule or
 //! the amount owed.
 
-use super::operations::{
-    LoanAndAmountArguments, LoanEventOptions, fetch_loan, fetch_loan_currency_number, send_loan_event,
-};
+use super::operations::{LoanAndAmountArguments, LoanEventOptions, OpenedLoan};
 use super::pricing::require_accepted_status;
-use crate::exit::{Exit, Failure, print_stdout};
+use crate::exit::{Exit, Failure, print_result};
 use crate::i18n;
 use crate::ids::{parse_day, parse_id_or_iban};
-use crate::order::{parse_amount, to_json_line};
+use crate::order::parse_amount;
 use crate::print;
 use clap::{Args, ValueEnum};
 use fen_book::Amount;
 use fen_book::loan::event::{ChargeKind, WaivedDebtKind};
 use fen_book::loan::order::{self, LoanAction};
-use fen_connection::{Connection, report_query};
+use fen_connection::report_query;
 use fen_json::loan_queries::ReschedulePreviewRequest;
 use fen_json::loans::business_date;
 use fen_terms::Day;
@@ -239,27 +237,21 @@ pub(crate) fn settle_loan(arguments: &SettleLoanArguments, json: bool) -> Result
 
 /// Prints a loan as a rescheduling would leave it.
 fn print_reschedule_preview(
-    connection: &dyn Connection,
+    current: &OpenedLoan,
     request: ReschedulePreviewRequest,
     json: bool,
 ) -> Result<Exit, Failure> {
-    let preview = connection.run_report(report_query::LoanPreview(request))?.pop().flatten();
+    let preview = current.connection.run_report(report_query::LoanPreview(request))?.pop().flatten();
     let preview = preview.ok_or_else(|| super::not_found(request.loan_id))?;
     require_accepted_status(&preview.status)?;
     let loan = preview.loan.ok_or_else(|| super::not_found(request.loan_id))?;
-    if json {
-        print_stdout(&to_json_line(&loan)?)?;
-    } else {
-        let table = super::format_loan(&loan, fetch_loan_currency_number(connection, &loan)?);
-        print_stdout(&format!("{}\n{table}", text!("cli-loan-preview")))?;
-    }
-    Ok(Exit::Success)
+    let table = super::format_loan(&loan, current.ledger);
+    print_result(json, &loan, &format!("{}\n{table}", text!("cli-loan-preview")))
 }
 
 /// Runs `fen loan reschedule`.
 pub(crate) fn reschedule_loan(arguments: &RescheduleLoanArguments, json: bool) -> Result<Exit, Failure> {
-    let connection = arguments.event.open()?;
-    fetch_loan(connection.as_ref(), arguments.loan)?;
+    let loan = OpenedLoan::open(&arguments.event.books, arguments.loan)?;
     let change = order::Reschedule {
         shift: input::due_date_shift(arguments.due, arguments.to)?,
         rate: arguments.rate.as_deref().map(|rate| input::parse_percent_field("rate", rate)).transpose()?,
@@ -271,24 +263,19 @@ pub(crate) fn reschedule_loan(arguments: &RescheduleLoanArguments, json: bool) -
     if arguments.preview {
         let request =
             ReschedulePreviewRequest { loan_id: arguments.loan, effective_on: arguments.event.on, change };
-        return print_reschedule_preview(connection.as_ref(), request, json);
+        return print_reschedule_preview(&loan, request, json);
     }
     let action = LoanAction::Reschedule(change);
     let name = print::format_id(arguments.loan);
     let message = translate!("cli-loan-rescheduled-loan-fen-loan-lists-its-instalments", loan = name, name);
-    send_loan_event(connection.as_ref(), (arguments.loan, &arguments.event), action, &message, json)
+    loan.send_event(&arguments.event, action, &message, json)
 }
 
 /// Runs `fen loan sell`.
 pub(crate) fn sell_loan(arguments: &SellLoanArguments, json: bool) -> Result<Exit, Failure> {
-    let connection = arguments.event.open()?;
-    let (loan, owner) = (fetch_loan(connection.as_ref(), arguments.loan)?, arguments.buyer);
+    let (loan, owner) = (OpenedLoan::open(&arguments.event.books, arguments.loan)?, arguments.buyer);
     let action = match &arguments.price {
-        Some(price) => {
-            let price =
-                Amount::new(parse_amount(price, fetch_loan_currency_number(connection.as_ref(), &loan)?)?);
-            LoanAction::SellAt { owner, price }
-        }
+        Some(price) => LoanAction::SellAt { owner, price: Amount::new(parse_amount(price, loan.ledger)?) },
         None => LoanAction::Sell { owner },
     };
     let message = translate!(
@@ -296,5 +283,5 @@ pub(crate) fn sell_loan(arguments: &SellLoanArguments, json: bool) -> Result<Exi
         loan = print::format_id(arguments.loan),
         buyer = print::format_id(arguments.buyer)
     );
-    send_loan_event(connection.as_ref(), (arguments.loan, &arguments.event), action, &message, json)
+    loan.send_event(&arguments.event, action, &message, json)
 }

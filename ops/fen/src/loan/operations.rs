@@ -6,18 +6,21 @@ use crate::exit::{Exit, Failure};
 use crate::i18n;
 use crate::ids::{parse_day, parse_id_or_iban};
 use crate::order::{
-    format_money, new_id, new_short_id_in_account_slot, next_step, parse_amount, print_outcome,
-    print_outcome_with_details, require_account, require_response, require_response_for_id, require_success,
+    accept_with_id, format_money, new_id, next_step, parse_amount, print_outcome, print_outcome_with_details,
+    require_account, require_response, require_response_for_id, require_success, reverse_hint, view_hint,
 };
 use crate::print;
 use clap::Args;
+use fen_book::Amount;
 use fen_book::loan::order::LoanAction;
-use fen_book::{AccountId, Amount};
-use fen_connection::{Connection, report_query};
+use fen_connection::Connection;
 use fen_ledger::Direction;
 use fen_ledger::statement::LINES_MAX;
 use fen_terms::Day;
+use fen_workflows::disbursement::{Disbursement, LoanNumber};
+use fen_workflows::first_day::{FirstDateProblem, check_first_date};
 use fen_workflows::input;
+use fen_workflows::loan::repayment_allocation;
 use fen_workflows::order::submit_loan_event;
 use fen_workflows::repayment::{Repayment, RepaymentAmount};
 use std::sync::Arc;
@@ -149,12 +152,10 @@ impl LoanAndAmountArguments {
         message: impl FnOnce(&str, &str) -> String,
         json: bool,
     ) -> Result<Exit, Failure> {
-        let connection = options.open()?;
-        let ledger =
-            fetch_loan_currency_number(connection.as_ref(), &fetch_loan(connection.as_ref(), self.loan)?)?;
-        let minor = parse_amount(&self.amount, ledger)?;
-        let message = message(&format_money(ledger, minor), &print::format_id(self.loan));
-        send_loan_event(connection.as_ref(), (self.loan, options), action(Amount::new(minor)), &message, json)
+        let loan = OpenedLoan::open(&options.books, self.loan)?;
+        let minor = parse_amount(&self.amount, loan.ledger)?;
+        let message = message(&format_money(loan.ledger, minor), &print::format_id(self.loan));
+        loan.send_event(options, action(Amount::new(minor)), &message, json)
     }
 }
 
@@ -168,124 +169,107 @@ pub(super) struct LoanEventOptions {
     #[arg(long, value_name = "ID", value_parser = parse_id_or_iban)]
     id: Option<u128>,
     #[command(flatten)]
-    books: LedgerArguments,
+    pub(super) books: LedgerArguments,
 }
 
-impl LoanEventOptions {
-    /// Opens the specified ledger.
-    pub(super) fn open(&self) -> Result<Arc<dyn Connection>, Failure> {
-        self.books.open()
+/// A loan as it was when the command began, and the connection to its ledger.
+pub(super) struct OpenedLoan {
+    pub(super) connection: Arc<dyn Connection>,
+    id: u128,
+    before: LoanResponse,
+    /// The currency of the borrower's account.
+    pub(super) ledger: u32,
+}
+
+impl OpenedLoan {
+    pub(super) fn open(books: &LedgerArguments, id: u128) -> Result<Self, Failure> {
+        let connection = books.open()?;
+        let before = fetch_loan(connection.as_ref(), id)?;
+        let account =
+            parse_id_or_iban(&before.account_id).map_err(|error| Failure::unreachable(error.to_string()))?;
+        let ledger = require_account(connection.as_ref(), account)?.ledger.get();
+        Ok(Self { connection, id, before, ledger })
+    }
+
+    /// Sends an event and prints a confirmation.
+    pub(super) fn send_event(
+        &self,
+        options: &LoanEventOptions,
+        action: LoanAction,
+        message: &str,
+        json: bool,
+    ) -> Result<Exit, Failure> {
+        let id = options.id.unwrap_or_else(new_id);
+        let outcome =
+            accept_with_id(submit_loan_event(&*self.connection, id, self.id, options.on, action), id)?;
+        let (event, reverse_hint) = (print::format_id(id), reverse_hint(id, &options.books));
+        let message = translate!("cli-loan-message-event-event-reverse-hint", message, event, reverse_hint);
+        print_outcome(&outcome, &[("id", id)], &message, json)
     }
 }
 
 /// Returns a loan's current state.
-pub(super) fn fetch_loan(connection: &dyn Connection, loan: u128) -> Result<LoanResponse, Failure> {
+fn fetch_loan(connection: &dyn Connection, loan: u128) -> Result<LoanResponse, Failure> {
     connection.loan(loan)?.ok_or_else(|| super::missing_loan_error(connection, loan))
 }
 
-/// Returns a loan's currency, taken from its account.
-pub(super) fn fetch_loan_currency_number(
-    connection: &dyn Connection,
-    loan: &LoanResponse,
-) -> Result<u32, Failure> {
-    let account =
-        parse_id_or_iban(&loan.account_id).map_err(|error| Failure::unreachable(error.to_string()))?;
-    Ok(require_account(connection, account)?.ledger.get())
-}
-
-/// Rejects a date far from today as the first date of a new ledger, because it becomes the business date,
-/// which cannot be moved back.
-fn check_first_business_date(on: Day) -> Result<(), Failure> {
-    let (today, _) =
-        fen_workflows::files::current_local_day_and_minute(&fen_payments::rules::PaymentFileRules::default());
-    let Some(reason) = fen_workflows::first_day::implausible_first_date_reason(on, today) else {
-        return Ok(());
-    };
-    let before = on.plus_days(-1).unwrap_or(on);
-    Err(Failure::rejected(i18n::render(&reason))
-        .with_help(translate!("cli-loan-check-year-if-it-is-correct-set", before)))
+fn first_date_failure(problem: FirstDateProblem) -> Failure {
+    match problem {
+        FirstDateProblem::Missing => Failure::usage(text!("cli-common-ledger-has-no-business-date-yet"))
+            .with_help(text!("cli-loan-specify-date-with-on-date")),
+        FirstDateProblem::Implausible(on, reason) => {
+            let before = on.plus_days(-1).unwrap_or(on);
+            Failure::rejected(i18n::render(&reason))
+                .with_help(translate!("cli-loan-check-year-if-it-is-correct-set", before))
+        }
+    }
 }
 
 /// Runs `fen loan disburse`.
 pub(crate) fn disburse_loan(arguments: &DisburseLoanArguments, json: bool) -> Result<Exit, Failure> {
-    let connection = arguments.event.books.open()?;
-    let connection = connection.as_ref();
-    if connection.day_end_status()?.business_date.is_none() {
-        let Some(on) = arguments.event.on else {
-            return Err(Failure::usage(text!("cli-common-ledger-has-no-business-date-yet"))
-                .with_help(text!("cli-loan-specify-date-with-on-date")));
-        };
-        check_first_business_date(on)?;
+    let DisburseLoanArguments {
+        account,
+        product,
+        periods,
+        event: LoanEventOptions { on, id, ref books },
+        ..
+    } = *arguments;
+    let connection = &*books.open()?;
+    if let Some(problem) = check_first_date(connection, on)? {
+        return Err(first_date_failure(problem));
     }
-    let ledger = require_account(connection, arguments.account)?.ledger.get();
-    let minor = parse_amount(&arguments.amount, ledger)?;
-    let mut loan = match arguments.loan {
-        Some(loan) => loan,
-        None => new_short_id_in_account_slot(arguments.account, |loan| Ok(connection.loan(loan)?.is_some()))?,
+    let ledger = require_account(connection, account)?.ledger.get();
+    let amount = parse_amount(&arguments.amount, ledger)?;
+    let loan = match arguments.loan {
+        Some(loan) => LoanNumber::chosen(loan),
+        None => LoanNumber::generate(connection, account, new_id())?,
     };
-    let event = arguments.event.id.unwrap_or_else(new_id);
+    let id = id.unwrap_or_else(new_id);
     let rate = input::parse_interest_rate(arguments.annual_rate.as_deref(), arguments.daily_rate.as_deref())?;
-    let send = |loan: u128| {
-        let action =
-            input::disbursement_action(arguments.product, arguments.account, minor, rate, arguments.periods);
-        let sent = submit_loan_event(connection, event, loan, arguments.event.on, action);
-        let retry_arguments = format!("--id {} --loan {}", print::format_id(event), print::format_id(loan));
-        require_response(sent, Some(&retry_arguments))
-    };
-    let mut outcome = send(loan)?;
-    // A retry without `--loan` generates another number. The ledger compares the other fields once the number
-    // is that of the first attempt.
-    if arguments.loan.is_none()
-        && outcome.status == "exists_with_different_loan_id"
-        && let Some(existing) = find_loan_of_event(connection, arguments.account, event)?
-    {
-        loan = existing;
-        outcome = send(loan)?;
-    }
-    let outcome = require_success(outcome)?;
-    let read_message = || -> Result<String, Failure> {
-        let price = super::format_rate_and_annual_cost(&fetch_loan(connection, loan)?).unwrap_or_default();
-        let name = print::format_id(loan);
+    let mut disbursement = Disbursement { id, loan, product, account, amount, rate, periods, value_date: on };
+    let sent = disbursement.send(connection);
+    let loan = disbursement.loan.value;
+    let (event, name) = (print::format_id(id), print::format_id(loan));
+    let outcome = require_success(require_response(sent, Some(&format!("--id {event} --loan {name}")))?)?;
+    let read_message = || {
         Ok(translate!(
             "cli-loan-disbursed-to-loan-event",
-            amount = format_money(ledger, minor),
-            account = print::format_id(arguments.account),
+            amount = format_money(ledger, amount),
+            account = print::format_id(account),
             loan = name,
-            price,
-            event = print::format_id(event),
-            next_step =
-                next_step(text!("cli-common-to-view-it"), &format!("loan {name}"), &arguments.event.books),
-            books = next_step(
-                text!("cli-common-to-reverse-it"),
-                &format!("reverse {}", print::format_id(event)),
-                &arguments.event.books
-            )
+            price = super::format_rate_and_annual_cost(&fetch_loan(connection, loan)?).unwrap_or_default(),
+            event,
+            next_step = view_hint(&format!("loan {name}"), books),
+            books = reverse_hint(id, books)
         ))
     };
-    print_outcome_with_details(&outcome, &[("id", event), ("loan_id", loan)], read_message, json)
-}
-
-/// Returns the account's loan to which an event was applied.
-fn find_loan_of_event(
-    connection: &dyn Connection,
-    account: u128,
-    event: u128,
-) -> Result<Option<u128>, Failure> {
-    let loans = connection.run_report(report_query::AccountLoans(AccountId::new(account)))?;
-    for loan in loans.into_iter().flatten().filter_map(|loan| parse_id_or_iban(&loan.id).ok()) {
-        if connection.moved(loan, vec![event])?.amounts.iter().any(Option::is_some) {
-            return Ok(Some(loan));
-        }
-    }
-    Ok(None)
+    print_outcome_with_details(&outcome, &[("id", id), ("loan_id", loan)], read_message, json)
 }
 
 /// Runs `fen loan repay`.
 pub(crate) fn repay_loan(arguments: &RepayLoanArguments, json: bool) -> Result<Exit, Failure> {
-    let connection = arguments.event.books.open()?;
-    let connection = connection.as_ref();
-    let before = fetch_loan(connection, arguments.loan)?;
-    let ledger = fetch_loan_currency_number(connection, &before)?;
+    let OpenedLoan { connection, before, ledger, .. } =
+        OpenedLoan::open(&arguments.event.books, arguments.loan)?;
     let amount = match arguments.amount.as_str() {
         "due" => RepaymentAmount::Due,
         "all" => RepaymentAmount::FullBalance,
@@ -294,7 +278,7 @@ pub(crate) fn repay_loan(arguments: &RepayLoanArguments, json: bool) -> Result<E
     let event = arguments.event.id.unwrap_or_else(new_id);
     let (loan, debit_account_id, value_date) = (arguments.loan, arguments.from, arguments.event.on);
     let repayment = Repayment { id: event, loan, amount, debit_account_id, value_date };
-    let outcome = require_response_for_id(repayment.send(connection, before.payoff.0), event)?;
+    let outcome = require_response_for_id(repayment.send(&*connection, before.payoff.0), event)?;
     if amount == RepaymentAmount::Due && outcome.status == "amount_must_not_be_zero" {
         let name = print::format_id(arguments.loan);
         return Err(Failure::rejected(translate!("cli-loan-nothing-is-due-on-loan", loan = name))
@@ -307,7 +291,7 @@ pub(crate) fn repay_loan(arguments: &RepayLoanArguments, json: bool) -> Result<E
     }
     let outcome = require_success(outcome)?;
     let read_message = || {
-        fetch_loan(connection, loan)
+        fetch_loan(&*connection, loan)
             .map(|after| describe_repayment(arguments, event, ledger, &before, &after))
     };
     print_outcome_with_details(&outcome, &[("id", event)], read_message, json)
@@ -321,16 +305,13 @@ fn describe_repayment(
     before: &LoanResponse,
     after: &LoanResponse,
 ) -> String {
-    let parts = [
-        (text!("cli-common-principal"), after.paid.principal.0 - before.paid.principal.0),
-        (text!("cli-common-interest"), after.paid.interest.0 - before.paid.interest.0),
-        (text!("cli-common-fees"), after.paid.fees.0 - before.paid.fees.0),
-        (text!("cli-common-penalties"), after.paid.penalties.0 - before.paid.penalties.0),
-        (text!("cli-common-overpayment"), after.overpaid.0 - before.overpaid.0),
-    ];
-    let breakdown = parts.iter().filter(|(_, part)| *part != 0);
-    let breakdown: Vec<String> =
-        breakdown.map(|(name, part)| format!("{} {}", name, print::money(ledger, *part))).collect();
+    let parts = repayment_allocation(before, after);
+    let breakdown: Vec<String> = parts
+        .iter()
+        .map(|(component, part)| {
+            format!("{} {}", print::loan_component_name(*component), print::money(ledger, *part))
+        })
+        .collect();
     let total: i128 = parts.iter().map(|(_, part)| part).sum();
     let books = &arguments.event.books;
     let name = print::format_id(arguments.loan);
@@ -353,24 +334,18 @@ fn describe_repayment(
         },
         payoff = print::money(ledger, after.payoff.0),
         event = print::format_id(event),
-        next_step = next_step(
-            text!("cli-common-to-reverse-it"),
-            &format!("reverse {}", print::format_id(event)),
-            books
-        ),
+        next_step = reverse_hint(event, books),
         refund_hint = refund_hint.map(|refund_hint| format!("\n{refund_hint}")).unwrap_or_default()
     )
 }
 
 /// Runs `fen loan write-off`.
 pub(crate) fn write_off(arguments: &WriteOffLoanArguments, json: bool) -> Result<Exit, Failure> {
-    let connection = arguments.event.books.open()?;
+    let OpenedLoan { connection, ledger, .. } = OpenedLoan::open(&arguments.event.books, arguments.loan)?;
     let connection = connection.as_ref();
-    let before = fetch_loan(connection, arguments.loan)?;
-    let ledger = fetch_loan_currency_number(connection, &before)?;
     let event = arguments.event.id.unwrap_or_else(new_id);
     let sent = submit_loan_event(connection, event, arguments.loan, arguments.event.on, LoanAction::WriteOff);
-    let outcome = require_success(require_response_for_id(sent, event)?)?;
+    let outcome = accept_with_id(sent, event)?;
     let read_message = || -> Result<String, Failure> {
         let after = fetch_loan(connection, arguments.loan)?;
         let written_off = after.given_up.unwrap_or_default();
@@ -381,11 +356,7 @@ pub(crate) fn write_off(arguments: &WriteOffLoanArguments, json: bool) -> Result
             interest = print::money(ledger, written_off.interest.0),
             currency = print::currency(ledger),
             event = print::format_id(event),
-            next_step = next_step(
-                text!("cli-common-to-reverse-it"),
-                &format!("reverse {}", print::format_id(event)),
-                &arguments.event.books
-            )
+            next_step = reverse_hint(event, &arguments.event.books)
         ))
     };
     print_outcome_with_details(&outcome, &[("id", event)], read_message, json)
@@ -400,9 +371,8 @@ pub(crate) fn record_loan_recovery(arguments: &LoanRecoveryArguments, json: bool
 
 /// Runs `fen loan refund`.
 pub(crate) fn refund_loan_overpayment(arguments: &LoanRefundArguments, json: bool) -> Result<Exit, Failure> {
-    let connection = arguments.event.books.open()?;
-    let loan = fetch_loan(connection.as_ref(), arguments.loan)?;
-    let ledger = fetch_loan_currency_number(connection.as_ref(), &loan)?;
+    let loan = OpenedLoan::open(&arguments.event.books, arguments.loan)?;
+    let ledger = loan.ledger;
     let refund = |minor: u128| {
         let name = print::format_id(arguments.loan);
         if minor == 0 {
@@ -412,44 +382,22 @@ pub(crate) fn refund_loan_overpayment(arguments: &LoanRefundArguments, json: boo
             "cli-loan-refunded-of-loan-to",
             amount = format_money(ledger, minor),
             loan = name,
-            account_id = loan.account_id
+            account_id = loan.before.account_id
         );
         let action =
             LoanAction::Refund { account_id: input::payer_account_id(None), amount: Amount::new(minor) };
-        send_loan_event(connection.as_ref(), (arguments.loan, &arguments.event), action, &message, json)
+        loan.send_event(&arguments.event, action, &message, json)
     };
     if let Some(text) = &arguments.amount {
         return refund(parse_amount(text, ledger)?);
     }
-    let overpaid = loan.overpaid.0.unsigned_abs();
+    let overpaid = loan.before.overpaid.0.unsigned_abs();
     let result = refund(overpaid);
     // The first attempt changed the overpaid balance, so a retry takes the amount from that attempt's posting.
     let may_be_retry = overpaid == 0
         || result.as_ref().is_err_and(|failure| failure.has_status("exists_with_different_amount"));
     let Some(event) = arguments.event.id.filter(|_| may_be_retry) else { return result };
-    let postings = connection.loan_postings(arguments.loan, Direction::NewestFirst, LINES_MAX)?;
+    let postings = loan.connection.loan_postings(arguments.loan, Direction::NewestFirst, LINES_MAX)?;
     let earlier = postings.iter().find(|posting| posting.id.get() == event);
     earlier.map_or(result, |posting| refund(posting.amount.get()))
-}
-
-/// Sends a loan event and prints a confirmation.
-pub(super) fn send_loan_event(
-    connection: &dyn Connection,
-    (loan, options): (u128, &LoanEventOptions),
-    action: LoanAction,
-    message: &str,
-    json: bool,
-) -> Result<Exit, Failure> {
-    let event = options.id.unwrap_or_else(new_id);
-    let sent = submit_loan_event(connection, event, loan, options.on, action);
-    let outcome = require_success(require_response_for_id(sent, event)?)?;
-    let name = print::format_id(event);
-    let reverse_hint =
-        next_step(text!("cli-common-to-reverse-it"), &format!("reverse {name}"), &options.books);
-    print_outcome(
-        &outcome,
-        &[("id", event)],
-        &translate!("cli-loan-message-event-event-reverse-hint", message, event = name, reverse_hint),
-        json,
-    )
 }

@@ -1,18 +1,17 @@
 //! `fen loan quote` and `fen loan reprice`: the amount that settles a loan, and new rates for a whole product.
 
-use super::operations::{fetch_loan, fetch_loan_currency_number};
+use super::operations::OpenedLoan;
 use crate::books::LedgerArguments;
-use crate::exit::{Exit, Failure, print_stdout};
+use crate::exit::{Exit, Failure, print_json, print_text};
 use crate::ids::{parse_day, parse_id_or_iban};
-use crate::order::{CommandOutcome, print_outcome, require_success, to_json_line};
-use crate::print::{self, Column};
+use crate::order::{CommandOutcome, print_outcome, require_success};
+use crate::print;
 use clap::Args;
-use fen_book::TimestampedStatus;
-use fen_book::loan::pricing::{FloatingRate, ProductPricingRules, Repricing};
 use fen_connection::report_query;
 use fen_json::loan_queries::PayoffQuoteRequest;
 use fen_terms::Day;
 use fen_workflows::input;
+use fen_workflows::repricing::{self, NewRate, RepricingError};
 
 /// Quote the amount that settles a loan today or on a future date.
 #[derive(Args, Debug)]
@@ -67,16 +66,13 @@ pub(super) fn require_accepted_status(status: &str) -> Result<(), Failure> {
 
 /// Runs `fen loan quote`.
 pub(crate) fn show_payoff_quote(arguments: &PayoffQuoteArguments, json: bool) -> Result<Exit, Failure> {
-    let connection = arguments.books.open()?;
-    let connection = connection.as_ref();
-    let ledger = fetch_loan_currency_number(connection, &fetch_loan(connection, arguments.loan)?)?;
+    let OpenedLoan { connection, ledger, .. } = OpenedLoan::open(&arguments.books, arguments.loan)?;
     let request = PayoffQuoteRequest { loan_id: arguments.loan, settlement_date: arguments.on };
     let quote = connection.run_report(report_query::LoanQuote(request))?.pop().flatten();
     let quote = quote.ok_or_else(|| super::not_found(arguments.loan))?;
     require_accepted_status(&quote.status)?;
     if json {
-        print_stdout(&to_json_line(&quote)?)?;
-        return Ok(Exit::Success);
+        return print_json(&quote);
     }
     let amounts = [
         (text!("cli-common-principal-owed"), quote.owed.principal.0),
@@ -87,7 +83,7 @@ pub(crate) fn show_payoff_quote(arguments: &PayoffQuoteArguments, json: bool) ->
         (text!("cli-loan-owed-to-customer"), -quote.overpaid.0),
     ];
     let rows = amounts.into_iter().filter(|(_, amount)| *amount != 0);
-    let rows = rows.map(|(name, amount)| vec![name.to_owned(), print::money(ledger, amount)]);
+    let rows = rows.map(|(name, amount)| (name, print::money(ledger, amount)));
     let head = translate_line!(
         "cli-loan-quote",
         amount = print::money(ledger, quote.payoff.0),
@@ -95,45 +91,32 @@ pub(crate) fn show_payoff_quote(arguments: &PayoffQuoteArguments, json: bool) ->
         loan = print::format_id(arguments.loan),
         on = quote.on
     );
-    print_stdout(&(head + &print::render_table(&[Column::Text(""), Column::Number("")], rows)))?;
-    Ok(Exit::Success)
-}
-
-impl RepriceLoanArguments {
-    /// Returns the product's pricing rules with the new rate.
-    fn apply_to(&self, pricing: ProductPricingRules) -> Result<ProductPricingRules, Failure> {
-        let from = self.from;
-        match (&self.reference, pricing.floating_rate) {
-            (Some(reference), Some(floating)) => {
-                let reference = input::parse_percent_field("reference", reference)?;
-                Ok(ProductPricingRules {
-                    floating_rate: Some(FloatingRate { reference, from, ..floating }),
-                    ..pricing
-                })
-            }
-            (None, None) => {
-                let rate =
-                    input::parse_interest_rate(self.annual_rate.as_deref(), self.daily_rate.as_deref())?;
-                Ok(ProductPricingRules { repricing: rate.map(|rate| Repricing { rate, from }), ..pricing })
-            }
-            (Some(_), None) => Err(Failure::rejected(text!("cli-loan-product-rate-is-fixed"))),
-            (None, Some(_)) => Err(Failure::rejected(text!("cli-loan-product-rate-floats"))),
-        }
-    }
+    print_text(&(head + &print::labelled_numbers(rows)))
 }
 
 /// Runs `fen loan reprice`.
 pub(crate) fn reprice_product(arguments: &RepriceLoanArguments, json: bool) -> Result<Exit, Failure> {
-    let connection = arguments.books.open()?;
-    let stored = connection.products(vec![arguments.product])?.pop().flatten().ok_or_else(|| {
-        Failure::not_found(translate!("cli-common-product-does-not-exist", product = arguments.product))
+    let RepriceLoanArguments { product, from, .. } = *arguments;
+    let fixed =
+        input::parse_interest_rate(arguments.annual_rate.as_deref(), arguments.daily_rate.as_deref())?;
+    let rate = match fixed {
+        Some(rate) => NewRate::Fixed(rate),
+        None => NewRate::Reference(input::parse_percent_field(
+            "reference",
+            arguments.reference.as_deref().unwrap_or_default(),
+        )?),
+    };
+    let outcome = repricing::reprice_product(&*arguments.books.open()?, product, rate, from)?;
+    let outcome = outcome.map_err(|error| match error {
+        RepricingError::ProductNotFound => {
+            Failure::not_found(translate!("cli-common-product-does-not-exist", product))
+        }
+        RepricingError::UnknownTerms => {
+            Failure::unreachable(text!("cli-product-product-has-terms-that-this-version"))
+        }
+        RepricingError::RateIsFixed => Failure::rejected(text!("cli-loan-product-rate-is-fixed")),
+        RepricingError::RateFloats => Failure::rejected(text!("cli-loan-product-rate-floats")),
     })?;
-    let mut product = stored
-        .product
-        .ok_or_else(|| Failure::unreachable(text!("cli-product-product-has-terms-that-this-version")))?;
-    product.pricing = arguments.apply_to(product.pricing)?;
-    let TimestampedStatus { timestamp, status } = connection.put_product(product)?;
-    let outcome = CommandOutcome::from(&TimestampedStatus { timestamp, status: status.name() });
-    let message = translate!("cli-loan-repriced", product = arguments.product, from = arguments.from);
-    print_outcome(&require_success(outcome)?, &[("product_id", arguments.product)], &message, json)
+    let message = translate!("cli-loan-repriced", product, from);
+    print_outcome(&require_success(outcome)?, &[("product_id", product)], &message, json)
 }

@@ -1,15 +1,17 @@
 //! `fen collateral`: the register of collateral, its pledges, and how cover lowers provisions.
 
 use super::common::{
-    AccountArguments, LoanArguments, change_loan_security, fetch_account_loan_security, format_amount,
-    parse_percent, pledge_table, send, show_loan_security,
+    LoanArguments, change_loan_security, fetch_account_loan_security, format_amount, parse_percent,
+    pledge_table, send, show_loan_security,
 };
 use crate::argument_error::ArgumentError;
 use crate::books::LedgerArguments;
-use crate::exit::{Exit, Failure, print_stdout};
+use crate::exit::{Exit, Failure, print_result};
 use crate::i18n;
 use crate::ids::parse_id_or_iban;
-use crate::order::{parse_amount, print_outcome, print_outcome_with_details, require_account, to_json_line};
+use crate::order::{
+    AccountArguments, parse_amount, print_outcome, print_outcome_with_details, require_account,
+};
 use crate::print;
 use clap::{Args, Subcommand};
 use fen_book::microfinance::{CollateralKind, MicrofinanceAction, ProvisionCoverPolicy};
@@ -174,20 +176,10 @@ fn set_collateral_value(options: &CollateralValuationArguments, json: bool) -> R
 
 fn list_collateral(target: &AccountArguments, json: bool) -> Result<Exit, Failure> {
     let security = fetch_account_loan_security(target.books.open()?.as_ref(), target.account)?;
-    let text = if json {
-        to_json_line(&security.collateral)?
-    } else if security.collateral.is_empty() {
-        translate_line!("cli-microfinance-no-collateral", account = print::format_id(target.account))
-    } else {
-        security
-            .collateral
-            .iter()
-            .map(|item| format_collateral(security.ledger, item))
-            .collect::<Vec<_>>()
-            .join("\n")
-    };
-    print_stdout(&text)?;
-    Ok(Exit::Success)
+    let items: Vec<String> =
+        security.collateral.iter().map(|item| format_collateral(security.ledger, item)).collect();
+    let none = translate_line!("cli-microfinance-no-collateral", account = print::format_id(target.account));
+    print_result(json, &security.collateral, &if items.is_empty() { none } else { items.join("\n") })
 }
 
 fn format_collateral(ledger: u32, item: &CollateralResponse) -> String {

@@ -2,14 +2,14 @@
 
 use crate::argument_error::ArgumentError;
 use crate::books::LedgerArguments;
-use crate::exit::{Exit, Failure, print_stdout};
+use crate::exit::{Exit, Failure, print_result};
 use crate::i18n;
 use crate::ids::parse_id_or_iban;
 use crate::order::{
     CommandOutcome, print_outcome_with_details, require_account, require_response, require_response_for_id,
-    require_success, to_json_line,
+    require_success,
 };
-use crate::print::{self, Column};
+use crate::print::{self, Table};
 use clap::Args;
 use fen_book::AccountId;
 use fen_book::agreement::command::AgreementAction;
@@ -20,6 +20,7 @@ use fen_json::microfinance::{
 };
 use fen_json::responses::MinorUnits;
 use fen_terms::Percent;
+use fen_workflows::order::change_agreement;
 
 // A loan and its ledger. A doc comment would replace the summary of each command that uses it.
 #[derive(Args, Debug)]
@@ -27,16 +28,6 @@ pub(super) struct LoanArguments {
     /// The loan's id.
     #[arg(value_name = "LOAN", value_parser = parse_id_or_iban)]
     pub(super) loan: u128,
-    #[command(flatten)]
-    pub(super) books: LedgerArguments,
-}
-
-// An account and its ledger.
-#[derive(Args, Debug)]
-pub(super) struct AccountArguments {
-    /// The account.
-    #[arg(value_name = "ACCOUNT", value_parser = parse_id_or_iban)]
-    pub(super) account: u128,
     #[command(flatten)]
     pub(super) books: LedgerArguments,
 }
@@ -85,12 +76,7 @@ pub(super) fn send(
     } else {
         action.payment_id()
     };
-    let sent = fen_workflows::order::change_agreement(
-        connection,
-        account,
-        None,
-        AgreementAction::Microfinance(action),
-    );
+    let sent = change_agreement(connection, account, None, AgreementAction::Microfinance(action));
     let outcome = match id {
         Some(id) => require_response_for_id(sent, id)?,
         None => require_response(sent, None)?,
@@ -123,8 +109,7 @@ pub(super) fn change_loan_security(
 
 pub(super) fn show_loan_security(arguments: &LoanArguments, json: bool) -> Result<Exit, Failure> {
     let security = fetch_loan_security(arguments.books.open()?.as_ref(), arguments.loan)?;
-    print_stdout(&if json { to_json_line(&security)? } else { describe_loan_security(&security) })?;
-    Ok(Exit::Success)
+    print_result(json, &security, &describe_loan_security(&security))
 }
 
 fn describe_loan_security(security: &LoanSecurityResponse) -> String {
@@ -148,36 +133,22 @@ fn describe_loan_security(security: &LoanSecurityResponse) -> String {
 
 /// Formats guarantees as a table, which is empty if there are none.
 pub(super) fn guarantee_table(ledger: u32, guarantees: &[GuaranteeResponse]) -> String {
-    let columns = [
-        Column::Text(text!("cli-microfinance-loan")),
-        Column::Text(text!("cli-microfinance-guarantor")),
-        Column::Number(text!("cli-common-amount")),
-        Column::Number(text!("cli-microfinance-held")),
-        Column::Number(text!("cli-microfinance-called")),
-    ];
-    let rows = guarantees.iter().map(|guarantee| {
-        let ids = [guarantee.loan_id, guarantee.guarantor_account_id].map(|id| print::format_id(id.0));
-        let amounts =
-            [guarantee.amount, guarantee.held, guarantee.called].map(|amount| format_amount(ledger, amount));
-        ids.into_iter().chain(amounts).collect::<Vec<String>>()
-    });
-    if guarantees.is_empty() { String::new() } else { print::render_table(&columns, rows) }
+    Table::of(guarantees)
+        .text(text!("cli-microfinance-loan"), |row| print::format_id(row.loan_id.0))
+        .text(text!("cli-microfinance-guarantor"), |row| print::format_id(row.guarantor_account_id.0))
+        .number(text!("cli-common-amount"), |row| format_amount(ledger, row.amount))
+        .number(text!("cli-microfinance-held"), |row| format_amount(ledger, row.held))
+        .number(text!("cli-microfinance-called"), |row| format_amount(ledger, row.called))
+        .render_or("")
 }
 
 /// Formats pledges as a table, which is empty if there are none.
 pub(super) fn pledge_table(ledger: u32, pledges: &[PledgeResponse]) -> String {
-    let columns = [
-        Column::Text(text!("cli-microfinance-loan")),
-        Column::Text(text!("cli-microfinance-owner")),
-        Column::Text(text!("cli-microfinance-item")),
-        Column::Number(text!("cli-microfinance-pledged")),
-        Column::Number(text!("cli-microfinance-cover")),
-    ];
-    let rows = pledges.iter().map(|pledge| {
-        let ids =
-            [pledge.loan_id, pledge.owner_account_id, pledge.collateral_id].map(|id| print::format_id(id.0));
-        let amounts = [pledge.amount, pledge.cover].map(|amount| format_amount(ledger, amount));
-        ids.into_iter().chain(amounts).collect::<Vec<String>>()
-    });
-    if pledges.is_empty() { String::new() } else { print::render_table(&columns, rows) }
+    Table::of(pledges)
+        .text(text!("cli-microfinance-loan"), |row| print::format_id(row.loan_id.0))
+        .text(text!("cli-microfinance-owner"), |row| print::format_id(row.owner_account_id.0))
+        .text(text!("cli-microfinance-item"), |row| print::format_id(row.collateral_id.0))
+        .number(text!("cli-microfinance-pledged"), |row| format_amount(ledger, row.amount))
+        .number(text!("cli-microfinance-cover"), |row| format_amount(ledger, row.cover))
+        .render_or("")
 }

@@ -1,12 +1,12 @@
 //! `fen guarantee`: guarantors and joint-liability groups.
 
 use super::common::{
-    AccountArguments, LoanArguments, change_loan_security, fetch_account_loan_security, guarantee_table,
-    send, show_loan_security,
+    LoanArguments, change_loan_security, fetch_account_loan_security, guarantee_table, send,
+    show_loan_security,
 };
-use crate::exit::{Exit, Failure, print_stdout};
+use crate::exit::{Exit, Failure, print_text, to_json_line};
 use crate::ids::parse_id_or_iban;
-use crate::order::{new_id, parse_amount, print_outcome_with_details, to_json_line};
+use crate::order::{AccountArguments, new_id, parse_amount, print_outcome_with_details};
 use crate::print;
 use clap::{Args, Subcommand};
 use fen_book::microfinance::{GROUP_MEMBERS_MAX, MicrofinanceAction};
@@ -174,6 +174,5 @@ fn list_guarantees(target: &AccountArguments, json: bool) -> Result<Exit, Failur
     } else {
         describe_guarantee_group(&security) + "\n" + &guarantee_table(security.ledger, &security.guarantees)
     };
-    print_stdout(&text)?;
-    Ok(Exit::Success)
+    print_text(&text)
 }

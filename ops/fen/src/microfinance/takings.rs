@@ -1,13 +1,13 @@
 //! `fen takings`: loans that are repaid by a share of each sale.
 
-use super::common::{AccountArguments, LoanArguments, format_amount, parse_percent, send, unknown_loan};
+use super::common::{LoanArguments, format_amount, parse_percent, send, unknown_loan};
 use crate::books::LedgerArguments;
-use crate::exit::{Exit, Failure, print_stdout};
+use crate::exit::{Exit, Failure, print_result, print_text, to_json_line};
 use crate::i18n;
 use crate::ids::{parse_day, parse_id_or_iban};
 use crate::order::{
-    new_id, new_short_id_in_account_slot, parse_amount, print_outcome_with_details, require_account,
-    to_json_line,
+    AccountArguments, new_id, new_short_id_in_account_slot, parse_amount, print_outcome_with_details,
+    require_account,
 };
 use crate::print;
 use clap::{Args, Subcommand};
@@ -118,18 +118,17 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
             let loan = require_loan(connection.as_ref(), target.loan)?;
             let (id, amount) = (id.unwrap_or_else(new_id), Amount::new(parse_amount(text, loan.ledger)?));
             let action = MicrofinanceAction::Repay { id, loan_id: target.loan, amount };
-            submit_and_print_loan(connection.as_ref(), (loan.account_id.0, target.loan), action, json)
+            submit_and_print_loan(connection.as_ref(), loan.account_id.0, target.loan, action, json)
         }
         TakingsLoanCommand::WriteOff(target) => {
             let connection = target.books.open()?;
             let borrower = require_loan(connection.as_ref(), target.loan)?.account_id.0;
             let action = MicrofinanceAction::WriteOff { loan_id: target.loan };
-            submit_and_print_loan(connection.as_ref(), (borrower, target.loan), action, json)
+            submit_and_print_loan(connection.as_ref(), borrower, target.loan, action, json)
         }
         TakingsLoanCommand::Show(target) => {
             let loan = require_loan(target.books.open()?.as_ref(), target.loan)?;
-            print_stdout(&if json { to_json_line(&loan)? } else { format_takings_loan(&loan) })?;
-            Ok(Exit::Success)
+            print_result(json, &loan, &format_takings_loan(&loan))
         }
         TakingsLoanCommand::List(target) => list_takings_loans(target, json),
     }
@@ -143,7 +142,8 @@ fn require_loan(connection: &dyn Connection, loan: u128) -> Result<TakingsLoanRe
 /// Sends an operation and prints the resulting state of the loan.
 fn submit_and_print_loan(
     connection: &dyn Connection,
-    (borrower, loan): (u128, u128),
+    borrower: u128,
+    loan: u128,
     action: MicrofinanceAction,
     json: bool,
 ) -> Result<Exit, Failure> {
@@ -178,7 +178,7 @@ fn disburse_takings_loan(options: &DisburseTakingsLoanArguments, json: bool) -> 
         })?,
     };
     let action = MicrofinanceAction::Disburse { loan_id, product_id: options.product, terms };
-    submit_and_print_loan(connection.as_ref(), (options.account, loan_id), action, json)
+    submit_and_print_loan(connection.as_ref(), options.account, loan_id, action, json)
 }
 
 fn list_takings_loans(target: &AccountArguments, json: bool) -> Result<Exit, Failure> {
@@ -192,8 +192,7 @@ fn list_takings_loans(target: &AccountArguments, json: bool) -> Result<Exit, Fai
     } else {
         format_takings_loans(&loans.into_iter().flatten().collect::<Vec<_>>())
     };
-    print_stdout(&text)?;
-    Ok(Exit::Success)
+    print_text(&text)
 }
 
 /// Describes loans, each in a paragraph.

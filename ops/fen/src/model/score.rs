@@ -2,7 +2,7 @@
 
 use super::features::{ErrorJson, FeatureRow, FeatureRowReader, NonFeatureColumns};
 use crate::encoding::parse_encoding;
-use crate::exit::{Exit, Failure, print_stdout};
+use crate::exit::{Exit, Failure, print_stdout, to_json_line};
 use clap::Args;
 use fen_credit::{Contribution, FeatureSchema, FeatureValues, FileError, Scorer, ScorerScratch};
 use fen_tabular::TextEncoding;
@@ -120,9 +120,9 @@ pub(super) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
         tally.rows += 1;
         let result = score_row(&row, &scorer, &schema, arguments, &mut scratch, &mut tally);
         let line = match result {
-            Ok(score) if json => serialize_json_line(&score)?,
+            Ok(score) if json => to_json_line(&score)?,
             Ok(score) => score_text(&score),
-            Err(errors) if json => serialize_json_line(&ErrorJson { error: errors })?,
+            Err(errors) if json => to_json_line(&ErrorJson { error: errors })?,
             Err(errors) => {
                 eprint!("{}", errors.to_message());
                 continue;
@@ -167,13 +167,6 @@ fn score_row<'a>(
             .collect(),
         features_hash: features.hash(schema).to_string(),
     })
-}
-
-/// Serializes a value as one line of JSON.
-pub(crate) fn serialize_json_line(value: &impl Serialize) -> Result<String, Failure> {
-    let line = serde_json::to_string(value);
-    line.map(|line| line + "\n")
-        .map_err(|error| Failure::rejected(format!("cannot serialize the result as JSON: {error}")))
 }
 
 fn score_text(score: &ScoreJson) -> String {

@@ -1,8 +1,8 @@
 //! Model performance: approval rates by month, loans and bad loans by score, first-time borrowers, and drift.
 
-use crate::print::{self, Column, count};
+use crate::print::{self, Table, count};
 use fen_json::report::models::{BandReport, LoansReport, ModelReport, MonthReport};
-use fen_workflows::formatting;
+use fen_workflows::formatting::format_percentage;
 
 /// Formats a model's report as text.
 pub(super) fn format_model_report(model: &ModelReport) -> String {
@@ -37,62 +37,36 @@ fn interpret_drift(index: &str) -> &'static str {
     }
 }
 
-fn format_count_percentage(part: u64, total: u64) -> String {
-    formatting::format_percentage(i128::from(part), i128::from(total))
-}
-
 fn format_month_table(months: &[MonthReport]) -> String {
-    let columns = [
-        Column::Text(text!("cli-portfolio-month")),
-        Column::Number(text!("cli-portfolio-decisions")),
-        Column::Number(text!("cli-portfolio-approved")),
-        Column::Number(text!("cli-portfolio-approval-rate")),
-        Column::Number(text!("cli-portfolio-referred")),
-        Column::Number(text!("cli-common-refused")),
-    ];
-    let rows = months.iter().map(|month| {
-        vec![
-            month.month.clone(),
-            count(month.application_count()),
-            count(month.approved),
-            format_count_percentage(month.approved, month.application_count()),
-            count(month.referred),
-            count(month.refused),
-        ]
-    });
-    print::render_table(&columns, rows)
+    Table::of(months)
+        .text(text!("cli-portfolio-month"), |month| &month.month)
+        .number(text!("cli-portfolio-decisions"), |month| count(month.application_count()))
+        .number(text!("cli-portfolio-approved"), |month| count(month.approved))
+        .number(text!("cli-portfolio-approval-rate"), |month| {
+            format_percentage(month.approved.into(), month.application_count().into())
+        })
+        .number(text!("cli-portfolio-referred"), |month| count(month.referred))
+        .number(text!("cli-common-refused"), |month| count(month.refused))
+        .render()
 }
 
 fn format_score_band_table(ledger: u32, bands: &[BandReport], first_time: &LoansReport) -> String {
-    let columns = [
-        Column::Text(text!("cli-portfolio-score")),
-        Column::Number(text!("cli-portfolio-decisions")),
-        Column::Number(text!("cli-portfolio-loans")),
-        Column::Number(text!("cli-common-drawn")),
-        Column::Number(text!("cli-portfolio-bad-loans")),
-        Column::Number(text!("cli-portfolio-bad")),
-        Column::Number(text!("cli-portfolio-of-drawn")),
-    ];
-    let row = |name: String, decided: String, loans: &LoansReport| {
-        vec![
-            name,
-            decided,
-            count(loans.loans),
-            print::money(ledger, loans.drawn.0),
-            count(loans.bad_loans),
-            print::money(ledger, loans.bad.0),
-            formatting::format_percentage(loans.bad.0, loans.drawn.0),
-        ]
-    };
     let name = |band: &BandReport| match (&band.from, &band.below) {
         (Some(from), Some(below)) => translate!("cli-common-first-to-last", first = from, last = below),
         (None, Some(below)) => translate!("cli-portfolio-below-below", below),
         (Some(from), None) => translate!("cli-portfolio-from-and-above", from),
         (None, None) => translate!("cli-common-all"),
     };
-    let rows = bands.iter().map(|band| row(name(band), count(band.decided), &band.loans));
-    print::render_table(
-        &columns,
-        rows.chain([row(translate!("cli-portfolio-first-time-borrowers"), String::new(), first_time)]),
-    )
+    let rows = bands.iter().map(|band| (name(band), count(band.decided), &band.loans));
+    let rows: Vec<_> =
+        rows.chain([(translate!("cli-portfolio-first-time-borrowers"), String::new(), first_time)]).collect();
+    Table::of(&rows)
+        .text(text!("cli-portfolio-score"), |(name, ..)| name)
+        .number(text!("cli-portfolio-decisions"), |(_, decided, _)| decided)
+        .number(text!("cli-portfolio-loans"), |(.., loans)| count(loans.loans))
+        .number(text!("cli-common-drawn"), |(.., loans)| print::money(ledger, loans.drawn.0))
+        .number(text!("cli-portfolio-bad-loans"), |(.., loans)| count(loans.bad_loans))
+        .number(text!("cli-portfolio-bad"), |(.., loans)| print::money(ledger, loans.bad.0))
+        .number(text!("cli-portfolio-of-drawn"), |(.., loans)| format_percentage(loans.bad.0, loans.drawn.0))
+        .render()
 }

@@ -1,7 +1,7 @@
 //! `fen product show`: prints a product as a file that can be submitted again, with the source of each term.
 
 use crate::books::LedgerArguments;
-use crate::exit::{Exit, Failure, print_stdout};
+use crate::exit::{Exit, Failure, print_text};
 use crate::ids::parse_id_or_iban;
 use clap::Args;
 use fen_book::loan::product::Product;
@@ -34,21 +34,19 @@ pub(super) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
             .with_help(text!("cli-product-fen-portfolio-lists-products-in-force")));
     };
     if json {
-        print_stdout(&(found.version_and_terms_json.to_string() + "\n"))?;
-        return Ok(Exit::Success);
+        return print_text(&(found.version_and_terms_json.to_string() + "\n"));
     }
     let version = &found.version_and_terms_json["product_version"];
     let product = found.product.ok_or_else(|| {
         Failure::unreachable(text!("cli-product-product-has-terms-that-this-version"))
             .with_help(text!("cli-product-json-prints-it-as-it-came"))
     })?;
-    print_stdout(&translate!(
+    print_text(&translate!(
         "cli-product-product-product-version-version-to-toml",
         product = id,
         version,
         to_toml = render_product_toml(&product)
-    ))?;
-    Ok(Exit::Success)
+    ))
 }
 
 /// Renders the product as TOML: its explicit terms, then the defaults that apply, then the terms that each

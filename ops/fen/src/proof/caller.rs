@@ -3,7 +3,7 @@
 use super::fields::{decode_transfer, digest_json, transfer_json};
 use super::stored::StoredDigest;
 use crate::exit::Failure;
-use crate::print::{self, Column, render_table};
+use crate::print::{self, Table};
 use crate::statement::{format_requester, format_transfer_id};
 use clap::Args;
 use clap::builder::PossibleValuesParser;
@@ -187,24 +187,18 @@ impl HistoryExcerptReport {
             Some(event) => format!("loan {} {event}", last.user_data_128),
             None => format!("transfer {}", last.id),
         };
-        let row = |transfer: &Transfer| {
-            vec![
-                format_transfer_id(transfer.id),
-                print::account_name(transfer.debit_account_id).replace('_', " "),
-                print::account_name(transfer.credit_account_id).replace('_', " "),
-                print::unsigned_money(transfer.ledger.get(), transfer.amount.get()),
-                print::currency(transfer.ledger.get()),
-            ]
-        };
-        let columns = ["transfer", "debit", "credit"].map(Column::Text).into_iter();
-        let columns: Vec<Column> =
-            columns.chain([Column::Number("amount"), Column::Text("currency")]).collect();
+        let table = Table::of(&self.transfers)
+            .text("transfer", |transfer| format_transfer_id(transfer.id))
+            .text("debit", |transfer| print::account_name(transfer.debit_account_id).replace('_', " "))
+            .text("credit", |transfer| print::account_name(transfer.credit_account_id).replace('_', " "))
+            .number("amount", |transfer| print::unsigned_money(transfer.ledger.get(), transfer.amount.get()))
+            .text("currency", |transfer| print::currency(transfer.ledger.get()));
         format!(
             "{subject}\nrequested by {}\n\nThis is record {} of the signed history: the first \
              {history}.\n\n{}",
             format_requester(self.requested_by.as_deref()),
             self.last_record_index,
-            render_table(&columns, self.transfers.iter().map(row)),
+            table.render(),
         )
     }
 }

@@ -69,7 +69,7 @@ impl ShardProofClient {
     }
 
     fn block_on<T>(&self, call: impl Future<Output = Result<T, ClientError>>) -> Result<T, Failure> {
-        self.runtime.block_on(call).map_err(connect::client_failure)
+        self.runtime.block_on(call).map_err(Failure::from)
     }
 
     /// Signs the current history of one shard or of all, and stores the notes.

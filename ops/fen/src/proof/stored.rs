@@ -2,7 +2,7 @@
 //! checks the ledger against all of them.
 
 use crate::errors::ledger_stopped_failure;
-use crate::exit::Failure;
+use crate::exit::{Failure, file_failure};
 use fen_ledger::Ledger;
 use fen_proof::{Digest, TreeHash};
 use std::fmt::Display;
@@ -42,7 +42,7 @@ pub(super) fn store_digest(dir: &Path, digest: &Digest, note: &str) -> Result<Pa
         fs::rename(&draft, &path)?;
         fs::File::open(dir)?.sync_all()
     };
-    write().map_err(|error| Failure::unreachable(format!("{}: {error}", path.display())))?;
+    write().map_err(file_failure(&path))?;
     Ok(path)
 }
 

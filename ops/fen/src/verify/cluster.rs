@@ -1,7 +1,7 @@
 //! `fen verify --endpoint`: merges the audit results of all replicas of a cluster into one report.
 
 use super::{SkippedCommandReport, VerifyReport};
-use crate::connect::{ClusterArgs, block_on, client_failure};
+use crate::connect::{ClusterArgs, block_on};
 use crate::exit::{Exit, Failure, print_stdout};
 use crate::print;
 use crate::proof::check_shard_digests;
@@ -107,7 +107,7 @@ fn merge_blocked_replicas(errors: &mut [String], findings: &[Finding], stalled: 
 async fn request_failure(reach: &ClusterArgs, error: ClientError) -> Failure {
     let is_rejected = matches!(error, ClientError::Refused(_));
     let stalled = if is_rejected { Vec::new() } else { find_stalled_replicas(reach).await };
-    with_stalled_replicas(client_failure(error), &stalled)
+    with_stalled_replicas(Failure::from(error), &stalled)
 }
 
 fn with_stalled_replicas(failure: Failure, stalled: &[Finding]) -> Failure {
@@ -177,7 +177,7 @@ fn skipped_command(command: &wire::SkippedCommandReport) -> SkippedCommandReport
 
 /// Verifies a cluster and returns the merged audit and the digests of its shards.
 pub(crate) async fn audit_cluster(client: &Client) -> Result<(Audit, String), Failure> {
-    merge_replica_audits(&client.verify(&|_loans| ()).await.map_err(client_failure)?)
+    merge_replica_audits(&client.verify(&|_loans| ()).await?)
 }
 
 /// Merges the totals of one replica per shard with the errors of all replicas.

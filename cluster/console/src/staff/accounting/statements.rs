@@ -3,7 +3,7 @@
 use super::{chart_of_accounts_or_notice, propagate_connection_error, render_accounting_error};
 use crate::error::Error;
 use crate::i18n::MessageCatalog;
-use crate::layout::{self, MessageSeverity, TableColumn, render_key_metrics, render_scrolling_table};
+use crate::layout::{self, Cell, MessageSeverity, render_key_metrics, render_scrolling_table};
 use crate::session::Session;
 use crate::staff::forms::{FormFieldKind, FormInput, PageResult};
 use crate::staff::show::{self, PageQuery};
@@ -25,7 +25,8 @@ type DateField = (&'static str, &'static str, Day);
 /// Renders a report's page: its dates, and the report once it is calculated.
 async fn report_page<T: Send + Sync + 'static>(
     session: &Session,
-    (title, dates): (&str, &[DateField]),
+    title: &str,
+    dates: &[DateField],
     load: impl Fn(&dyn Connection, &Chart) -> Result<T, AccountingError> + Send + Sync + 'static,
     render: fn(&Chart, &T) -> Markup,
 ) -> PageResult {
@@ -61,7 +62,7 @@ pub(super) async fn balance_sheet_page(session: Session, query: PageQuery) -> Pa
     };
     let as_of = show::parse_date_query_param(&query, "as_of")?.unwrap_or(today);
     let load = move |books: &dyn Connection, chart: &Chart| named::balance_sheet(books, chart, as_of);
-    report_page(&session, (title, &[(staff.as_of, "as_of", as_of)]), load, |_, sheets| {
+    report_page(&session, title, &[(staff.as_of, "as_of", as_of)], load, |_, sheets| {
         render_statements(sheets, render_balance_sheet)
     })
     .await
@@ -84,7 +85,7 @@ pub(super) async fn income_statement_page(session: Session, query: PageQuery) ->
     let load =
         move |books: &dyn Connection, chart: &Chart| named::income_statement(books, chart, first, last);
     let dates = [(staff.from_day, "from", first), (staff.to_day, "to", last)];
-    report_page(&session, (title, &dates), load, |_, statements| {
+    report_page(&session, title, &dates, load, |_, statements| {
         render_statements(statements, render_income_statement)
     })
     .await
@@ -100,7 +101,7 @@ pub(super) async fn journal_page(session: Session, query: PageQuery) -> PageResu
     let load = move |books: &dyn Connection, chart: &Chart| {
         fen_accounting::journal::build_day_journal(books, chart, day)
     };
-    report_page(&session, (title, &[(staff.day, "day", day)]), load, render_journal).await
+    report_page(&session, title, &[(staff.day, "day", day)], load, render_journal).await
 }
 
 fn render_statements(statements: &[FinancialStatement], render: fn(&FinancialStatement) -> Markup) -> Markup {
@@ -127,18 +128,19 @@ fn render_account_kind_section(statement: &FinancialStatement, kind: AccountKind
     let amount = |minor: i128| html! { (money(statement.ledger, minor)) };
     let lines =
         statement.sections.iter().filter(|section| section.kind == kind).flat_map(|section| &section.lines);
-    let mut rows: Vec<Vec<Markup>> = lines
+    let row = |name: Markup, amount: Markup| [Cell::text(title, name), Cell::number(staff.amount, amount)];
+    let mut rows: Vec<_> = lines
         .map(|line| {
-            vec![html! { span.quiet { (line.account_number) } " " (line.account_name) }, amount(line.amount)]
+            row(html! { span.quiet { (line.account_number) } " " (line.account_name) }, amount(line.amount))
         })
         .collect();
     let mut sum = section_total(statement, kind);
     if kind == AccountKind::Equity {
-        rows.push(vec![html! { (strings.unclosed_result) }, amount(statement.profit_or_loss)]);
+        rows.push(row(html! { (strings.unclosed_result) }, amount(statement.profit_or_loss)));
         sum += statement.profit_or_loss;
     }
-    rows.push(vec![html! { b { (staff.total) } }, html! { b { (amount(sum)) } }]);
-    render_scrolling_table(&[TableColumn::Text(title), TableColumn::Number(staff.amount)], &rows)
+    rows.push(row(html! { b { (staff.total) } }, html! { b { (amount(sum)) } }));
+    render_scrolling_table(rows)
 }
 
 fn render_balance_sheet(sheet: &FinancialStatement) -> Markup {
@@ -172,26 +174,20 @@ fn render_income_statement(statement: &FinancialStatement) -> Markup {
 
 fn render_journal(chart: &Chart, journal: &DayJournal) -> Markup {
     let (staff, strings) = (&MessageCatalog::current().staff_pages, &MessageCatalog::current().reports);
-    let columns = [
-        TableColumn::Text(strings.entry),
-        TableColumn::Text(staff.account),
-        TableColumn::WideScreenNumber(staff.value),
-        TableColumn::WideScreenNumber(strings.posting_count),
-        TableColumn::WideScreenNumber(staff.currency),
-        TableColumn::Number(staff.debit),
-        TableColumn::Number(staff.credit),
-    ];
     let row = |line: &JournalLine<'_>| {
         let side = |sum: Total| html! { @if sum != Total::default() { (format_total(line.ledger, sum)) } };
-        vec![
-            html! { (line.entry_number) },
-            html! { span.quiet { (line.account_number) } " " (line.account_name) @if !line.branch.is_empty() { " (" (line.branch) ")" } },
-            show::render_date_cell(line.effective_date),
-            html! { (count(line.transfer_count)) },
-            html! { (currency(line.ledger)) },
-            side(line.debit),
-            side(line.credit),
+        [
+            Cell::text(strings.entry, line.entry_number),
+            Cell::text(
+                staff.account,
+                html! { span.quiet { (line.account_number) } " " (line.account_name) @if !line.branch.is_empty() { " (" (line.branch) ")" } },
+            ),
+            Cell::wide_number(staff.value, show::render_date_cell(line.effective_date)),
+            Cell::wide_number(strings.posting_count, count(line.transfer_count)),
+            Cell::wide_number(staff.currency, currency(line.ledger)),
+            Cell::number(staff.debit, side(line.debit)),
+            Cell::number(staff.credit, side(line.credit)),
         ]
     };
-    render_scrolling_table(&columns, &journal.lines(chart).iter().map(row).collect::<Vec<_>>())
+    render_scrolling_table(journal.lines(chart).iter().map(row))
 }

@@ -4,20 +4,18 @@ use crate::bank_settings::BankSettings;
 use crate::components::{StatusColour, render_badge};
 use crate::error::Error;
 use crate::i18n::{MessageCatalog, fill};
-use crate::layout::{self, TableColumn};
-use crate::posted::{PostedForm, redirect_with_flash};
+use crate::layout::{self, Cell};
+use crate::posted::PostedForm;
 use crate::session::Session;
-use crate::staff::access::attach_reason_to_proposal;
 use crate::staff::forms::{
-    self, ActionError, FormError, FormFieldKind, FormInput, PageResult, check_outcome, confirmation_message,
-    render_rejected_form_page, run_action,
+    ActionError, Done, FormError, FormFieldKind, FormInput, PageResult, rejected_page, run_form,
 };
 use crate::staff::show::{self, PageQuery, parse_path_id};
 use crate::sum_cache::FreshnessPolicy;
 use axum::extract::Path;
 use axum::response::IntoResponse;
 use fen_access::role::Permission;
-use fen_accounting::voucher::{Voucher, VoucherLine};
+use fen_accounting::voucher::{Voucher, VoucherLine, side_total};
 use fen_accounting::{AccountKind, Chart, PostingSide, balances};
 use fen_book::loan::codes::CONTROL_CODE;
 use fen_book::{AccountFlags, AccountId};
@@ -85,17 +83,20 @@ pub(super) async fn vouchers_page(session: Session, query: PageQuery) -> PageRes
     let last = show::parse_date_query_param(&query, "to")?.unwrap_or(today);
     let first = show::parse_date_query_param(&query, "from")?.or(last.plus_months(-1)).unwrap_or(last);
     let file = session.customer_file.clone();
-    let posted =
-        run_action(&session, move |books| Ok(voucher::list_vouchers(books, file.as_deref(), first, last)?))
-            .await?;
-    let posted = posted.map_err(|error| Error::bad_request(error.message))?;
+    let posted = session
+        .query_ledger(move |books| Ok(voucher::list_vouchers(books, file.as_deref(), first, last)))
+        .await?;
+    let posted = posted.map_err(|error| match error.into() {
+        ActionError::FormError(error) => Error::bad_request(error.message),
+        ActionError::Page(error) => error,
+    })?;
     let (accounts, is_loading) = cached_named_accounts(&session).await;
     let (refresh, input) = (is_loading.then_some("soon"), FormInput::default());
     let body = html! {
         @if session.has_permission(Permission::PostToGeneralLedger) {
             (layout::render_action_row(&html! { details name="act" open {
                 summary { (strings.new_voucher) }
-                (render_voucher_form(&session, (&accounts, refresh), input))
+                (render_voucher_form(&session, &accounts, refresh, input))
             } }))
         }
         h2 { (strings.posted_vouchers) }
@@ -123,27 +124,25 @@ fn parse_account(text: &str) -> Option<AccountId> {
 
 fn render_voucher_form(
     session: &Session,
-    (accounts, refresh): (&NamedInternalAccounts, Option<&str>),
+    accounts: &NamedInternalAccounts,
+    refresh: Option<&str>,
     input: FormInput<'_>,
 ) -> Markup {
     let (staff, strings) = (&session.messages().staff_pages, &session.messages().reports);
-    let columns =
-        [TableColumn::Text(staff.account), TableColumn::Text(staff.debit), TableColumn::Text(staff.credit)];
-    let row = |line: usize| -> Vec<Markup> {
+    let row = |line: usize| {
         let cell = |(field, label): (&str, &str)| {
             let (name, is_account) = (format!("{field}{line}"), field == "account");
-            html! {
-                input name=(name) value=(input.submitted_or_initial_value(&name, "")) aria-label=(format!("{label} {line}")) autocomplete="off"
-                    list=[is_account.then_some("accounts")] inputmode=[(!is_account).then_some("decimal")]
-                    aria-invalid=[input.error_for(&name).map(|_| "true")];
-            }
+            let input = html! { input name=(name) value=(input.submitted_or_initial_value(&name, "")) aria-label=(format!("{label} {line}")) autocomplete="off"
+            list=[is_account.then_some("accounts")] inputmode=[(!is_account).then_some("decimal")]
+            aria-invalid=[input.error_for(&name).map(|_| "true")]; };
+            Cell::text(label, input)
         };
-        [("account", staff.account), ("debit", staff.debit), ("credit", staff.credit)].map(cell).into()
+        [("account", staff.account), ("debit", staff.debit), ("credit", staff.credit)].map(cell)
     };
     let fields = html! {
         p.quiet { (strings.voucher_help) }
         div.full { (input.render_required_field(strings.narrative, "narrative", FormFieldKind::Text, "")) }
-        div.full.entries { (layout::render_scrolling_table(&columns, &(1..=FORM_LINE_COUNT).map(row).collect::<Vec<_>>())) }
+        div.full.entries { (layout::render_scrolling_table((1..=FORM_LINE_COUNT).map(row))) }
         datalist #accounts data-live=[refresh] { @for (account, name) in accounts { option value=(account_label(*account, name)) {} } }
         button { (strings.post_voucher) }
     };
@@ -156,7 +155,6 @@ fn render_posted_vouchers(
     accounts: &NamedInternalAccounts,
 ) -> Markup {
     let (staff, strings) = (&session.messages().staff_pages, &session.messages().reports);
-    let columns = [staff.day, strings.narrative, staff.postings, staff.action].map(TableColumn::Text);
     let row = |posted: &PostedVoucher| {
         let voucher = &posted.voucher;
         let lines = html! { @for line in &voucher.lines { div {
@@ -182,23 +180,30 @@ fn render_posted_vouchers(
         } else {
             html! {}
         };
-        vec![show::render_date_cell(posted.booked_on), html! { (voucher.narrative) }, lines, action]
+        [
+            Cell::text(staff.day, show::render_date_cell(posted.booked_on)),
+            Cell::text(strings.narrative, &voucher.narrative),
+            Cell::text(staff.postings, lines),
+            Cell::text(staff.action, action),
+        ]
     };
-    layout::render_responsive_table(&columns, &vouchers.iter().rev().map(row).collect::<Vec<_>>())
+    layout::render_responsive_table(vouchers.iter().rev().map(row))
 }
 
 /// Validates the entered lines, each an account, a debit and a credit. The first account sets the currency.
 fn parse_voucher_form_lines(
     books: &dyn Connection,
-    entered: &[[String; 3]],
+    form: &PostedForm,
 ) -> Result<(u32, Vec<VoucherLine>), ActionError> {
     let (staff, strings) = (&MessageCatalog::current().staff_pages, &MessageCatalog::current().reports);
     let (mut currency, mut lines) = (None, Vec::new());
-    for (line, [account, debit, credit]) in (1..=FORM_LINE_COUNT).zip(entered) {
+    for line in 1..=FORM_LINE_COUNT {
+        let field = |name: &str| format!("{name}{line}");
+        let [account, debit, credit] =
+            ["account", "debit", "credit"].map(|name| form.field_text(&field(name)));
         if account.is_empty() && debit.is_empty() && credit.is_empty() {
             continue;
         }
-        let field = |name: &str| format!("{name}{line}");
         let found = parse_account(account).map(|account| books.account(account)).transpose()?.flatten();
         let found =
             found.ok_or_else(|| FormError::for_field(&field("account"), fill!(staff.no_account, account)))?;
@@ -207,12 +212,8 @@ fn parse_voucher_form_lines(
             return Err(FormError::for_field(&field("account"), staff.other_currency).into());
         }
         let (side, amount) = match (debit.is_empty(), credit.is_empty()) {
-            (false, true) => {
-                (PostingSide::Debit, forms::parse_positive_amount(debit, &field("debit"), ledger)?)
-            }
-            (true, false) => {
-                (PostingSide::Credit, forms::parse_positive_amount(credit, &field("credit"), ledger)?)
-            }
+            (false, true) => (PostingSide::Debit, form.amount(&field("debit"), ledger)?.get()),
+            (true, false) => (PostingSide::Credit, form.amount(&field("credit"), ledger)?.get()),
             (true, true) | (false, false) => {
                 return Err(FormError::for_field(&field("debit"), strings.one_side).into());
             }
@@ -220,13 +221,7 @@ fn parse_voucher_form_lines(
         lines.push(VoucherLine { account: found.id, side, amount });
     }
     let ledger = currency.ok_or_else(|| FormError::for_field("account1", strings.no_lines))?;
-    let sum = |side| {
-        lines
-            .iter()
-            .filter(|line| line.side == side)
-            .fold(0_u128, |sum, line| sum.saturating_add(line.amount))
-    };
-    let (debits, credits) = (sum(PostingSide::Debit), sum(PostingSide::Credit));
+    let (debits, credits) = (side_total(&lines, PostingSide::Debit), side_total(&lines, PostingSide::Credit));
     if debits != credits {
         let (debits, credits) = (unsigned_money(ledger, debits), unsigned_money(ledger, credits));
         return Err(FormError::for_field("", fill!(strings.unbalanced, debits, credits)).into());
@@ -235,61 +230,30 @@ fn parse_voucher_form_lines(
 }
 
 pub(super) async fn post_voucher(posted: PostedForm) -> PageResult {
-    let (session, strings) = (&posted.session, &posted.session.messages().reports);
-    let (form_id, narrative) = (posted.id()?, posted.field_text("narrative").to_owned());
-    let line = |line: usize| {
-        ["account", "debit", "credit"].map(|field| posted.field_text(&format!("{field}{line}")).to_owned())
+    let (id, session, strings) = (posted.id()?, &posted.session, &posted.session.messages().reports);
+    let result = run_form(&posted, move |books, form| {
+        let (ledger, lines) = parse_voucher_form_lines(books, form)?;
+        let entry = Voucher { id, ledger, lines, narrative: form.field_text("narrative").to_owned() };
+        let outcome = voucher::post_voucher(books, form.session.customer_file.as_deref(), &entry)?;
+        Done::of(outcome, VOUCHERS_URL_PATH, strings.voucher_posted)
+    });
+    let error = match result.await? {
+        Ok(page) => return Ok(page),
+        Err(error) => error,
     };
-    let entered: Vec<[String; 3]> = (1..=FORM_LINE_COUNT).map(line).collect();
-    let file = session.customer_file.clone();
-    let result = run_action(session, move |books| {
-        let (ledger, lines) = parse_voucher_form_lines(books, &entered)?;
-        let outcome = check_outcome(voucher::post_voucher(
-            books,
-            file.as_deref(),
-            &Voucher { id: form_id, ledger, lines, narrative },
-        )?)?;
-        Ok(confirmation_message(&outcome, strings.voucher_posted))
-    })
-    .await;
-    if let Err(error) = &result
-        && let Some(pending_approval) =
-            attach_reason_to_proposal(session, error, posted.field_text("narrative")).await
-    {
-        return Ok(pending_approval);
-    }
-    match result? {
-        Ok(message) => Ok(redirect_with_flash(session, VOUCHERS_URL_PATH, &message)),
-        Err(error) => {
-            let (accounts, _) = cached_named_accounts(session).await;
-            let form = render_voucher_form(
-                session,
-                (&accounts, None),
-                FormInput::from_rejected_form(&posted, &error),
-            );
-            Ok(render_rejected_form_page(session, strings.new_voucher, VOUCHERS_URL_PATH, &error, &form))
-        }
-    }
+    let (accounts, _) = cached_named_accounts(session).await;
+    Ok(rejected_page(&posted, strings.new_voucher, VOUCHERS_URL_PATH, &error, |input| {
+        render_voucher_form(session, &accounts, None, input)
+    }))
 }
 
 pub(super) async fn reverse_voucher(Path(voucher_param): Path<String>, posted: PostedForm) -> PageResult {
-    let (session, strings) = (&posted.session, &posted.session.messages().reports);
-    let number = parse_path_id(&voucher_param)?;
-    let result =
-        run_action(session, move |books| Ok(check_outcome(voucher::reverse_voucher(books, number)?.1)?))
-            .await?;
-    Ok(match result {
-        Ok(outcome) => redirect_with_flash(
-            session,
-            VOUCHERS_URL_PATH,
-            &confirmation_message(&outcome, strings.voucher_reversed),
-        ),
-        Err(error) => render_rejected_form_page(
-            session,
-            session.messages().staff_pages.reverse,
-            VOUCHERS_URL_PATH,
-            &error,
-            &html! {},
-        ),
-    })
+    let (messages, number) = (posted.session.messages(), parse_path_id(&voucher_param)?);
+    let result = run_form(&posted, move |books, _form| {
+        let (_, outcome) = voucher::reverse_voucher(books, number)?;
+        Done::of(outcome, VOUCHERS_URL_PATH, messages.reports.voucher_reversed)
+    });
+    Ok(result.await?.unwrap_or_else(|error| {
+        rejected_page(&posted, messages.staff_pages.reverse, VOUCHERS_URL_PATH, &error, |_| html! {})
+    }))
 }

@@ -4,13 +4,13 @@ use super::promise_state_badge;
 use crate::components::{render_labelled_values, render_toolbar};
 use crate::error::Error;
 use crate::i18n::{Collections, MessageCatalog, fill};
-use crate::layout::{self, TableColumn, render_key_metrics};
+use crate::layout::{self, Cell, render_key_metrics};
 use crate::posted::{PostedForm, redirect_with_flash};
 use crate::session::Session;
 use crate::staff::customer_changes::{self, render_request_id_field};
 use crate::staff::forms::{
-    self, FormError, FormFieldKind, FormInput, PageResult, check_outcome, confirmation_message,
-    render_rejected_form_page, run_action,
+    Done, FormError, FormFieldKind, FormInput, PageResult, check_outcome, rejected_page, run_form,
+    run_setting_form,
 };
 use crate::staff::show::{self, parse_path_id};
 use axum::extract::Path;
@@ -20,8 +20,8 @@ use fen_access::role::Permission;
 use fen_customers::{ContactNote, CustomerDetails, CustomerRequest, DetailField};
 use fen_json::collections::{CollectionCase, PaymentPromise};
 use fen_terms::shown::{currency, money};
-use fen_workflows::collections;
 use fen_workflows::formatting::{format_amount_for_input, format_id};
+use fen_workflows::{calendar, collections};
 use maud::{Markup, html};
 
 /// The actions on a case.
@@ -125,39 +125,31 @@ pub(super) async fn case_page(session: Session, Path(loan_param): Path<String>) 
 fn render_promises(case: &CollectionCase) -> Markup {
     let (staff, strings) =
         (&MessageCatalog::current().staff_pages, &MessageCatalog::current().debt_collection);
-    let columns = [
-        TableColumn::Text(strings.promised_on),
-        TableColumn::Text(strings.pay_by),
-        TableColumn::Text(staff.state),
-        TableColumn::Number(staff.amount),
-        TableColumn::Number(staff.paid_in_all),
-    ];
     let row = |promise: &PaymentPromise| {
-        vec![
-            show::render_date_cell(promise.made_on.0),
-            show::render_date_cell(promise.due_on.0),
-            promise_state_badge(promise),
-            html! { (money(case.ledger, promise.amount.0)) },
-            html! { (money(case.ledger, promise.paid.0)) },
+        [
+            Cell::text(strings.promised_on, show::render_date_cell(promise.made_on.0)),
+            Cell::text(strings.pay_by, show::render_date_cell(promise.due_on.0)),
+            Cell::text(staff.state, promise_state_badge(promise)),
+            Cell::number(staff.amount, money(case.ledger, promise.amount.0)),
+            Cell::number(staff.paid_in_all, money(case.ledger, promise.paid.0)),
         ]
     };
-    layout::render_responsive_table(&columns, &case.promises.iter().rev().map(row).collect::<Vec<_>>())
+    layout::render_responsive_table(case.promises.iter().rev().map(row))
 }
 
 /// Renders the borrower's contact notes, including those on their other loans.
 fn render_contact_notes(details: &CustomerDetails) -> Markup {
     let (staff, strings) =
         (&MessageCatalog::current().staff_pages, &MessageCatalog::current().debt_collection);
-    let columns = [staff.day, strings.note, staff.loan, staff.user].map(TableColumn::Text);
     let row = |note: &ContactNote| {
-        vec![
-            show::render_date_cell(&note.contacted_on),
-            html! { (note.text) },
-            show::loan_link(note.loan_id),
-            html! { (note.author) },
+        [
+            Cell::text(staff.day, show::render_date_cell(&note.contacted_on)),
+            Cell::text(strings.note, &note.text),
+            Cell::text(staff.loan, show::loan_link(note.loan_id)),
+            Cell::text(staff.user, &note.author),
         ]
     };
-    layout::render_responsive_table(&columns, &details.contact_notes().iter().map(row).collect::<Vec<_>>())
+    layout::render_responsive_table(details.contact_notes().iter().map(row))
 }
 
 fn render_case_form(
@@ -198,38 +190,55 @@ pub(super) async fn submit(
         .ok_or_else(Error::page_not_found)?;
     let case = load(session, &loan_param).await?;
     let back = format!("/console/collections/{}", format_id(case.loan_id.0));
-    // An assignment has no id, so an old form would undo a later assignment.
-    if kind == CollectionCaseForm::AssignCollector
-        && let Some(page) = posted.response_if_already_processed(&back)?
-    {
-        return Ok(page);
-    }
+    let (subject, page) = (case.clone(), back.clone());
     let result = match kind {
-        CollectionCaseForm::AddContactNote => add_note(&posted, &case).await?,
-        CollectionCaseForm::RecordPromiseToPay => record_promise(&posted, case.clone()).await?,
-        CollectionCaseForm::AssignCollector => assign_officer(&posted, case.clone()).await?,
-    };
-    Ok(match result {
-        Ok(message) => redirect_with_flash(session, &back, &message),
-        Err(error) => {
-            let form = render_case_form(session, &case, kind, FormInput::from_rejected_form(&posted, &error));
-            render_rejected_form_page(session, kind.title(strings), &back, &error, &form)
+        CollectionCaseForm::AddContactNote if posted.field_text("text").is_empty() => {
+            Err(FormError::for_field("text", strings.note_missing))
         }
-    })
+        CollectionCaseForm::AddContactNote => {
+            add_note(&posted, &case).await?;
+            Ok(redirect_with_flash(session, &back, strings.note_added))
+        }
+        CollectionCaseForm::RecordPromiseToPay => {
+            run_form(&posted, move |books, form| {
+                let (id, minor, day) =
+                    (form.id()?, form.amount("amount", subject.ledger)?.get(), form.date("due_on")?);
+                let outcome = collections::record_payment_promise(books, &subject, id, minor, day)?;
+                Done::of(
+                    outcome,
+                    page,
+                    &fill!(strings.promise_recorded, amount = show::money(subject.ledger, minor), day),
+                )
+            })
+            .await?
+        }
+        CollectionCaseForm::AssignCollector => {
+            run_setting_form(&posted, &back, move |books, form| {
+                let (officer, branch) = (form.field_text("officer"), form.field_text("branch"));
+                check_outcome(collections::assign_loan_officer(
+                    books,
+                    &subject,
+                    Some(officer),
+                    Some(branch),
+                )?)?;
+                Ok(Done { page, message: strings.assigned.to_owned() })
+            })
+            .await?
+        }
+    };
+    Ok(result.unwrap_or_else(|error| {
+        rejected_page(&posted, kind.title(strings), &back, &error, |input| {
+            render_case_form(session, &case, kind, input)
+        })
+    }))
 }
 
-/// A confirmation message, or the reason why the form was rejected.
-type FormResult = Result<Result<String, FormError>, Error>;
-
-async fn add_note(posted: &PostedForm, case: &CollectionCase) -> FormResult {
-    let (session, strings) = (&posted.session, &posted.session.messages().debt_collection);
-    if posted.field_text("text").is_empty() {
-        return Ok(Err(FormError::for_field("text", strings.note_missing)));
-    }
-    let today = session.query_ledger(|books| books.day_end_status()).await?.business_date;
+async fn add_note(posted: &PostedForm, case: &CollectionCase) -> Result<(), Error> {
+    let session = &posted.session;
+    let today = session.query_ledger(calendar::business_date_or_today).await?;
     let note = ContactNote {
         id: posted.id()?,
-        contacted_on: today.map(show::format_business_date).unwrap_or_default(),
+        contacted_on: show::format_business_date(today),
         loan_id: case.loan_id.0,
         author: session.principal.clone(),
         text: posted.field_text("text").to_owned(),
@@ -241,34 +250,5 @@ async fn add_note(posted: &PostedForm, case: &CollectionCase) -> FormResult {
     customer_changes::submit(posted, CustomerRequest::Change(change))
         .await?
         .ok_or_else(Error::page_not_found)?;
-    Ok(Ok(strings.note_added.to_owned()))
-}
-
-async fn record_promise(posted: &PostedForm, case: CollectionCase) -> FormResult {
-    let (form, amount, due_on) =
-        (posted.id()?, posted.field_text("amount").to_owned(), posted.field_text("due_on").to_owned());
-    run_action(&posted.session, move |books| {
-        let minor = forms::parse_positive_amount(&amount, "amount", case.ledger)?;
-        let day = forms::parse_required_date(&due_on, "due_on")?;
-        let outcome = check_outcome(collections::record_payment_promise(books, &case, form, minor, day)?)?;
-        let strings = &MessageCatalog::current().debt_collection;
-        Ok(confirmation_message(
-            &outcome,
-            &fill!(strings.promise_recorded, amount = show::money(case.ledger, minor), day),
-        ))
-    })
-    .await
-}
-
-async fn assign_officer(posted: &PostedForm, case: CollectionCase) -> FormResult {
-    let (officer, branch) = (posted.field_text("officer").to_owned(), posted.field_text("branch").to_owned());
-    let result = run_action(&posted.session, move |books| {
-        check_outcome(collections::assign_loan_officer(books, &case, Some(&officer), Some(&branch))?)?;
-        Ok(MessageCatalog::current().debt_collection.assigned.to_owned())
-    })
-    .await?;
-    if result.is_ok() {
-        posted.mark_processed();
-    }
-    Ok(result)
+    Ok(())
 }

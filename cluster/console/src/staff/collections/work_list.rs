@@ -4,10 +4,10 @@ use super::promise_state_badge;
 use crate::components::{render_tabs, render_toolbar};
 use crate::error::Error;
 use crate::i18n::fill;
-use crate::layout::{self, MessageSeverity, TableColumn};
+use crate::layout::{self, Cell, MessageSeverity};
 use crate::posted::{PostedForm, redirect_with_flash};
 use crate::session::Session;
-use crate::staff::forms::{FormError, PageResult, check_outcome, render_rejected_form_page, run_action};
+use crate::staff::forms::{FormError, PageResult, check_outcome, rejected_page, run_action};
 use crate::staff::loan_filter::{self, url_with_query_changes};
 use crate::staff::show::{self, PageQuery, query_param};
 use axum::response::IntoResponse;
@@ -140,40 +140,46 @@ fn render_work_list(
     is_dues: bool,
 ) -> Markup {
     let (staff, strings) = (&session.messages().staff_pages, &session.messages().debt_collection);
-    let columns = [
-        TableColumn::Text(strings.borrower),
-        TableColumn::Text(staff.loan),
-        TableColumn::Text(if is_dues { staff.due_on } else { staff.state }),
-        TableColumn::Number(if is_dues { staff.next_due } else { staff.past_due }),
-        TableColumn::WideScreenNumber(staff.principal_owed),
-        TableColumn::Text(strings.officer),
-        TableColumn::Text(strings.follow_up),
-    ];
     let is_selectable = !is_dues && session.has_permission(Operation::Remind.permission());
     let row = |(case, contact): (&CollectionCase, &CustomerDetails)| {
         let (loan, phone) = (format_id(case.loan_id.0), contact.get(DetailField::Phone));
         let numbered = format!("{} {}", staff.customer, collections::borrower_customer_number(case));
         let name = Some(contact.get(DetailField::Name)).filter(|name| !name.is_empty()).unwrap_or(&numbered);
         let amount = if is_dues { case.next_due } else { case.overdue };
-        vec![
-            html! { div.lead {
-                @if is_selectable {
-                    input type="checkbox" name="loan" value=(case.loan_id.0) aria-label=(fill!(strings.select, name));
-                }
-                div { (show::render_link(&format!("{WORK_LIST_URL_PATH}/{loan}"), name)) br; small.quiet.day { (phone) } }
-            } },
-            html! { (show::loan_link(case.loan_id.0)) br; small.quiet { (show::product_name(&case.product_id.0.to_string())) } },
-            html! {
-                @if let Some(due_on) = case.next_due_on.filter(|_| is_dues) { (show::render_date_cell(due_on.0)) " " }
-                @if case.days_past_due > 0 { (show::arrears_badge(case.days_past_due)) }
-            },
-            html! { (money(case.ledger, amount.0)) " " small.quiet { (currency(case.ledger)) } },
-            html! { (money(case.ledger, case.principal.0)) },
-            html! { (case.officer) @if !case.branch.is_empty() { br; small.quiet { (case.branch) } } },
-            render_last_promise_and_reminder(session, case),
+        [
+            Cell::text(
+                strings.borrower,
+                html! { div.lead {
+                    @if is_selectable {
+                        input type="checkbox" name="loan" value=(case.loan_id.0) aria-label=(fill!(strings.select, name));
+                    }
+                    div { (show::render_link(&format!("{WORK_LIST_URL_PATH}/{loan}"), name)) br; small.quiet.day { (phone) } }
+                } },
+            ),
+            Cell::text(
+                staff.loan,
+                html! { (show::loan_link(case.loan_id.0)) br; small.quiet { (show::product_name(&case.product_id.0.to_string())) } },
+            ),
+            Cell::text(
+                if is_dues { staff.due_on } else { staff.state },
+                html! {
+                    @if let Some(due_on) = case.next_due_on.filter(|_| is_dues) { (show::render_date_cell(due_on.0)) " " }
+                    @if case.days_past_due > 0 { (show::arrears_badge(case.days_past_due)) }
+                },
+            ),
+            Cell::number(
+                if is_dues { staff.next_due } else { staff.past_due },
+                html! { (money(case.ledger, amount.0)) " " small.quiet { (currency(case.ledger)) } },
+            ),
+            Cell::wide_number(staff.principal_owed, money(case.ledger, case.principal.0)),
+            Cell::text(
+                strings.officer,
+                html! { (case.officer) @if !case.branch.is_empty() { br; small.quiet { (case.branch) } } },
+            ),
+            Cell::text(strings.follow_up, render_last_promise_and_reminder(session, case)),
         ]
     };
-    layout::render_responsive_table(&columns, &list.loans.iter().zip(contacts).map(row).collect::<Vec<_>>())
+    layout::render_responsive_table(list.loans.iter().zip(contacts).map(row))
 }
 
 /// Renders a case's latest promise and reminder.
@@ -204,7 +210,7 @@ pub(super) async fn handle_reminder_form(posted: PostedForm) -> PageResult {
     let reminded = if loans.is_empty() || loans.len() > LOANS_PER_PAGE as usize {
         Err(FormError::for_field("", fill!(strings.select_loans, loans_max = LOANS_PER_PAGE)))
     } else {
-        run_action(session, move |books| {
+        run_action(&posted, move |books, _form| {
             let mut cases = Vec::new();
             for loan in loans {
                 cases.extend(collections::find_collection_case(books, loan)?);
@@ -223,6 +229,6 @@ pub(super) async fn handle_reminder_form(posted: PostedForm) -> PageResult {
             let flash = format!("{} {}", fill!(strings.reminded, loans = done), skipped.unwrap_or_default());
             redirect_with_flash(session, &back, flash.trim())
         }
-        Err(error) => render_rejected_form_page(session, strings.remind_selected, &back, &error, &html! {}),
+        Err(error) => rejected_page(&posted, strings.remind_selected, &back, &error, |_| html! {}),
     })
 }

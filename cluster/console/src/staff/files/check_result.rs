@@ -1,7 +1,7 @@
 //! The result page of a file check: the findings of `fen batch check`, and the form that submits the file.
 
 use crate::i18n::{MessageTemplate, Staff, fill};
-use crate::layout::{self, MessageSeverity, TableColumn, render_key_metrics, render_scrolling_table};
+use crate::layout::{self, Cell, MessageSeverity, render_key_metrics, render_scrolling_table};
 use crate::session::Session;
 use fen_payments::reason::ItemError;
 use fen_payments::repeats::{DuplicateItem, NonDuplicatePayment};
@@ -107,17 +107,16 @@ fn render_item_errors(
     if total == 0 {
         return html! {};
     }
-    let columns = [
-        TableColumn::Number(strings.item),
-        TableColumn::Text(strings.id),
-        TableColumn::Text(strings.audit_reason),
-    ];
     let row = |(position, id, error): &(u64, String, ItemError)| {
-        vec![html! { (position) }, html! { (id) }, html! { (error.message) " (" (error.reason.code()) ")" }]
+        [
+            Cell::number(strings.item, position),
+            Cell::text(strings.id, id),
+            Cell::text(strings.audit_reason, html! { (error.message) " (" (error.reason.code()) ")" }),
+        ]
     };
     html! {
         h2 { (fill!(title, count = count(total))) }
-        (render_scrolling_table(&columns, &listed.iter().map(row).collect::<Vec<_>>()))
+        (render_scrolling_table(listed.iter().map(row)))
     }
 }
 
@@ -125,33 +124,28 @@ fn render_duplicate_items(strings: &Staff, check: &FileCheckResult) -> Markup {
     if check.duplicates.count == 0 {
         return html! {};
     }
-    let columns = [
-        TableColumn::Number(strings.item),
-        TableColumn::Text(strings.id),
-        TableColumn::Number(strings.amount),
-        TableColumn::Text(strings.earlier_file),
-    ];
+    let item = |position: u64, id: &str, amount: u128, ledger: u32| {
+        vec![
+            Cell::number(strings.item, position),
+            Cell::text(strings.id, id),
+            Cell::number(
+                strings.amount,
+                format!("{} {}", format_money(amount, ledger), currency_code(ledger)),
+            ),
+        ]
+    };
     let row = |repeat: &DuplicateItem| {
-        vec![
-            html! { (repeat.position) },
-            html! { (repeat.id) },
-            html! { (format_money(repeat.amount, repeat.ledger)) " " (currency_code(repeat.ledger)) },
-            html! { (repeat.earlier_message_id) },
-        ]
+        let mut row = item(repeat.position, &repeat.id, repeat.amount, repeat.ledger);
+        row.push(Cell::text(strings.earlier_file, &repeat.earlier_message_id));
+        row
     };
-    let new = |new: &NonDuplicatePayment| {
-        vec![
-            html! { (new.position) },
-            html! { (new.id) },
-            html! { (format_money(new.amount, new.ledger)) " " (currency_code(new.ledger)) },
-        ]
-    };
+    let new = |new: &NonDuplicatePayment| item(new.position, &new.id, new.amount, new.ledger);
     html! {
         h2 { (fill!(strings.paid_before, repeats = count(check.duplicates.count))) }
-        (render_scrolling_table(&columns, &check.duplicates.samples.iter().map(row).collect::<Vec<_>>()))
+        (render_scrolling_table(check.duplicates.samples.iter().map(row)))
         @if check.duplicates.new_count > 0 {
             h2 { (fill!(strings.new_items, new_count = count(check.duplicates.new_count))) }
-            (render_scrolling_table(&columns[..3], &check.duplicates.new_samples.iter().map(new).collect::<Vec<_>>()))
+            (render_scrolling_table(check.duplicates.new_samples.iter().map(new)))
         }
     }
 }

@@ -1,7 +1,7 @@
 //! The payers and payees of a file that awaits approval.
 
 use crate::i18n::fill;
-use crate::layout::{self, MessageSeverity, TableColumn};
+use crate::layout::{self, Cell, MessageSeverity};
 use crate::session::Session;
 use crate::staff::show;
 use fen_book::AccountId;
@@ -32,21 +32,19 @@ pub(super) fn render_parties_section(session: &Session, parties: Option<&FilePar
 
 fn render_party_totals(session: &Session, totals: &[PartyTotal]) -> Markup {
     let strings = &session.messages().staff_pages;
-    let columns = [
-        TableColumn::Text(strings.account),
-        TableColumn::Number(strings.items),
-        TableColumn::Number(strings.sum),
-    ];
     let row = |total: &PartyTotal| {
-        vec![
-            show::account_with_holder(AccountId::new(total.account)),
-            html! { (count(total.item_count)) },
-            html! { (decimal(&format_money(total.amount, total.ledger))) " " (currency_code(total.ledger)) },
+        [
+            Cell::text(strings.account, show::account_with_holder(AccountId::new(total.account))),
+            Cell::number(strings.items, count(total.item_count)),
+            Cell::number(
+                strings.sum,
+                html! { (decimal(&format_money(total.amount, total.ledger))) " " (currency_code(total.ledger)) },
+            ),
         ]
     };
     let omitted = u64::try_from(totals.len().saturating_sub(ROWS_MAX)).unwrap_or(u64::MAX);
     html! {
-        (layout::render_scrolling_table(&columns, &totals.iter().take(ROWS_MAX).map(row).collect::<Vec<_>>()))
+        (layout::render_scrolling_table(totals.iter().take(ROWS_MAX).map(row)))
         @if omitted > 0 { p.quiet { (fill!(strings.file_parties_omitted, count = count(omitted))) } }
     }
 }

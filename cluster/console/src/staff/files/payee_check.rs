@@ -1,7 +1,7 @@
 //! Warns if a file names one person but credits another's account. The ledger pays by account number alone.
 
 use crate::i18n::fill;
-use crate::layout::{self, MessageSeverity, TableColumn};
+use crate::layout::{self, Cell, MessageSeverity};
 use crate::session::Session;
 use crate::staff::show;
 use fen_book::AccountId;
@@ -65,13 +65,17 @@ pub(super) async fn render_payee_name_mismatches(session: &Session, payees: Name
     else {
         return warning(strings.payee_names_unchecked);
     };
-    let row =
-        |(account, name): &(AccountId, String)| vec![html! { (name) }, show::account_with_holder(*account)];
-    let rows: Vec<Vec<Markup>> = found.iter().flatten().map(row).collect();
+    let row = |(account, name): &(AccountId, String)| {
+        [
+            Cell::text(strings.name_in_file, name),
+            Cell::text(strings.account, show::account_with_holder(*account)),
+        ]
+    };
+    let rows: Vec<_> = found.iter().flatten().map(row).collect();
     html! {
         @if !rows.is_empty() {
             (warning(strings.payee_names_differ))
-            (layout::render_scrolling_table(&[strings.name_in_file, strings.account].map(TableColumn::Text), &rows))
+            (layout::render_scrolling_table(rows))
         }
         @if is_partial { p.quiet { (fill!(strings.payee_names_partial, payees_max = NAMED_PAYEES_MAX)) } }
     }

@@ -2,16 +2,15 @@
 //!
 //! Each form carries its subject in hidden fields, so a rejected one is rendered again without a query.
 
-use super::commands::{FORM_OPERATIONS, MicrofinanceForm, SubmittedFields};
+use super::commands::{FORM_OPERATIONS, MicrofinanceForm, parse_action};
 use crate::error::Error;
 use crate::i18n::{MessageCatalog, fill};
 use crate::layout;
-use crate::posted::{PostedForm, redirect_with_flash};
+use crate::posted::PostedForm;
 use crate::session::Session;
-use crate::staff::access::attach_reason_to_proposal;
 use crate::staff::forms::{
-    self, ActionError, FormError, FormFieldKind, FormInput, PageResult, check_outcome, confirmation_message,
-    render_rejected_form_page, run_action,
+    ActionError, Done, FormError, FormFieldKind, FormInput, PageResult, rejected_page, require_account,
+    run_setting_form,
 };
 use crate::staff::{products, show};
 use axum::extract::Path;
@@ -195,7 +194,9 @@ pub(in crate::staff) fn provision_relief_policy_form(session: &Session, product:
 }
 
 /// Returns the page that shows the result of a command.
-fn result_page_url(command: MicrofinanceForm, account: u128, loan: u128, product: u128) -> String {
+fn result_page_url(form: &PostedForm, command: MicrofinanceForm, loan: u128) -> String {
+    let [account, product] =
+        ["account_id", "product_id"].map(|field| form.object_id(field).unwrap_or_default());
     match command {
         MicrofinanceForm::Disburse if loan == 0 => {
             format!("/console/customers/{}", fen_workflows::customer::customer_number(account))
@@ -231,29 +232,22 @@ fn rejection_to_form_error(command: MicrofinanceForm, status: MicrofinanceStatus
     FormError::for_field(status.field(), format!("{label}: {}.", status.reason()))
 }
 
-/// Sends a command. Returns the loan that it concerns, if any, and a confirmation message.
-fn send(
-    books: &dyn Connection,
-    command: MicrofinanceForm,
-    mut submission: SubmittedFields,
-) -> Result<(u128, String), ActionError> {
-    let (messages, account) = (MessageCatalog::current(), submission.account.get());
-    if command != MicrofinanceForm::SetCoverPolicy {
-        let missing = || {
-            FormError::for_field("", fill!(messages.staff_pages.no_account, account = show::name(account)))
-        };
-        submission.ledger = books.account(submission.account)?.ok_or_else(missing)?.ledger.get();
-    }
-    let action = submission.parse_action(command)?;
-    let loan = action.loan_id().unwrap_or_default();
+/// Sends a form's command.
+fn send(books: &dyn Connection, form: &PostedForm, command: MicrofinanceForm) -> Result<Done, ActionError> {
+    let (messages, account) = (MessageCatalog::current(), form.object_id("account_id").unwrap_or_default());
+    let is_for_product = command == MicrofinanceForm::SetCoverPolicy;
+    let ledger = if is_for_product { 0 } else { require_account(books, account, "")?.ledger.get() };
+    let action = parse_action(form, command, AccountId::new(account), ledger)?;
+    let page = result_page_url(form, command, action.loan_id().unwrap_or_default());
     let outcome = change_agreement(books, account, None, AgreementAction::Microfinance(action))?;
-    if let Some(status) =
-        MicrofinanceStatus::ALL.iter().copied().find(|status| status.name() == outcome.status)
-    {
+    if let Some(status) = MicrofinanceStatus::from_name(&outcome.status) {
         return Err(rejection_to_form_error(command, status).into());
     }
-    let message = fill!(messages.loan_servicing.completed, action = title_and_explanation(command).0);
-    Ok((loan, confirmation_message(&check_outcome(outcome)?, &message)))
+    Done::of(
+        outcome,
+        page,
+        &fill!(messages.loan_servicing.completed, action = title_and_explanation(command).0),
+    )
 }
 
 pub(super) async fn submit(Path(name): Path<String>, posted: PostedForm) -> PageResult {
@@ -262,43 +256,15 @@ pub(super) async fn submit(Path(name): Path<String>, posted: PostedForm) -> Page
         .into_iter()
         .find(|(_, operation)| operation.name() == name)
         .ok_or_else(Error::page_not_found)?;
-    let number = |field: &str| forms::id(&posted, field).unwrap_or_default();
-    let (account, product) = (number("account_id"), number("product_id"));
-    let back = result_page_url(command, account, number("loan_id"), product);
-    // Settings have no id in the ledger, so an old form would undo a later change.
-    if let Some(page) = posted.response_if_already_processed(&back)? {
-        return Ok(page);
-    }
-    let fields = posted.raw_fields().map(|(name, value)| (name.to_owned(), value.to_owned())).collect();
-    let submission =
-        SubmittedFields { form_id: posted.id()?, account: AccountId::new(account), ledger: 0, fields };
-    let result = run_action(session, move |books| send(books, command, submission)).await;
-    if let Err(error) = &result
-        && let Some(pending_approval) =
-            attach_reason_to_proposal(session, error, posted.field_text("reason")).await
-    {
-        return Ok(pending_approval);
-    }
-    match result? {
-        Ok((loan, message)) => {
-            posted.mark_processed();
-            Ok(redirect_with_flash(session, &result_page_url(command, account, loan, product), &message))
-        }
-        Err(error) => {
-            let subject = TARGET_ID_FIELDS.map(|field| (field, posted.field_text(field).to_owned()));
-            let products = if command == MicrofinanceForm::Disburse {
-                product_choices(session).await
-            } else {
-                Vec::new()
-            };
-            let form = render_command_form(
-                session,
-                command,
-                &subject,
-                &products,
-                FormInput::from_rejected_form(&posted, &error),
-            );
-            Ok(render_rejected_form_page(session, title_and_explanation(command).0, &back, &error, &form))
-        }
-    }
+    let back = result_page_url(&posted, command, posted.object_id("loan_id").unwrap_or_default());
+    let error = match run_setting_form(&posted, &back, move |books, form| send(books, form, command)).await? {
+        Ok(page) => return Ok(page),
+        Err(error) => error,
+    };
+    let subject = TARGET_ID_FIELDS.map(|field| (field, posted.field_text(field).to_owned()));
+    let products =
+        if command == MicrofinanceForm::Disburse { product_choices(session).await } else { Vec::new() };
+    Ok(rejected_page(&posted, title_and_explanation(command).0, &back, &error, |input| {
+        render_command_form(session, command, &subject, &products, input)
+    }))
 }

@@ -5,7 +5,7 @@ use super::commands::MicrofinanceForm;
 use crate::components::render_labelled_values;
 use crate::error::Error;
 use crate::i18n::fill;
-use crate::layout::{self, TableColumn, render_key_metrics, render_responsive_table};
+use crate::layout::{self, Cell, render_key_metrics, render_responsive_table};
 use crate::session::Session;
 use crate::staff::forms::PageResult;
 use crate::staff::show::{self, parse_path_id};
@@ -82,54 +82,47 @@ fn loan_preset_fields(security: &LoanSecurityResponse) -> Vec<(&'static str, Str
 
 fn render_guarantors(session: &Session, security: &LoanSecurityResponse) -> Markup {
     let (staff, strings) = (&session.messages().staff_pages, &session.messages().loan_servicing);
-    let columns = [
-        TableColumn::Text(staff.account),
-        TableColumn::Number(strings.guaranteed),
-        TableColumn::Number(strings.held),
-        TableColumn::Number(strings.called),
-        TableColumn::Text(staff.action),
-    ];
     let row = |guarantee: &GuaranteeResponse| {
         let mut subject = loan_preset_fields(security);
         subject.push(("guarantor_account_id", format_id(guarantee.guarantor_account_id.0)));
-        let mut cells = vec![render_account_link(guarantee.guarantor_account_id)];
-        cells.extend(
-            [guarantee.amount, guarantee.held, guarantee.called]
-                .map(|sum| html! { (money(security.ledger, sum.0)) }),
-        );
-        cells.push(html! { div.toolbar {
+        let actions = html! { div.toolbar {
             @if security.overdue.0 > 0 { (render_row_action(session, MicrofinanceForm::CallGuarantee, &subject)) }
             (render_row_action(session, MicrofinanceForm::ReleaseGuarantee, &subject))
-        } });
-        cells
+        } };
+        [
+            Cell::text(staff.account, render_account_link(guarantee.guarantor_account_id)),
+            Cell::number(strings.guaranteed, money(security.ledger, guarantee.amount.0)),
+            Cell::number(strings.held, money(security.ledger, guarantee.held.0)),
+            Cell::number(strings.called, money(security.ledger, guarantee.called.0)),
+            Cell::text(staff.action, actions),
+        ]
     };
-    render_responsive_table(&columns, &security.guarantees.iter().map(row).collect::<Vec<_>>())
+    render_responsive_table(security.guarantees.iter().map(row))
 }
 
 fn render_pledges(session: &Session, security: &LoanSecurityResponse) -> Markup {
     let (staff, strings) = (&session.messages().staff_pages, &session.messages().loan_servicing);
-    let columns = [
-        TableColumn::Text(strings.item_number),
-        TableColumn::Text(strings.owner),
-        TableColumn::Number(strings.pledged),
-        TableColumn::Number(strings.cover),
-        TableColumn::Text(staff.action),
-    ];
     let row = |pledge: &PledgeResponse| {
         let mut subject = loan_preset_fields(security);
         subject.extend([
             ("owner_account_id", format_id(pledge.owner_account_id.0)),
             ("collateral_id", format_id(pledge.collateral_id.0)),
         ]);
-        vec![
-            account_collateral_link(pledge.owner_account_id, &format_id(pledge.collateral_id.0)),
-            render_account_link(pledge.owner_account_id),
-            html! { (money(security.ledger, pledge.amount.0)) },
-            html! { (money(security.ledger, pledge.cover.0)) },
-            render_row_action(session, MicrofinanceForm::ReleaseCollateral, &subject),
+        [
+            Cell::text(
+                strings.item_number,
+                account_collateral_link(pledge.owner_account_id, &format_id(pledge.collateral_id.0)),
+            ),
+            Cell::text(strings.owner, render_account_link(pledge.owner_account_id)),
+            Cell::number(strings.pledged, money(security.ledger, pledge.amount.0)),
+            Cell::number(strings.cover, money(security.ledger, pledge.cover.0)),
+            Cell::text(
+                staff.action,
+                render_row_action(session, MicrofinanceForm::ReleaseCollateral, &subject),
+            ),
         ]
     };
-    render_responsive_table(&columns, &security.pledges.iter().map(row).collect::<Vec<_>>())
+    render_responsive_table(security.pledges.iter().map(row))
 }
 
 pub(super) async fn account_collateral_page(
@@ -147,16 +140,13 @@ pub(super) async fn account_collateral_page(
     let (ledger, members) = (security.ledger, &security.group_members);
     let others: Vec<String> = members.iter().skip(1).map(|member| show::name(member.0)).collect();
     let is_leader = members.first().is_none_or(|leader| leader.0 == account.get());
-    let columns = [
-        TableColumn::Text(staff.loan),
-        TableColumn::Number(strings.guaranteed),
-        TableColumn::Number(strings.held),
-        TableColumn::Number(strings.called),
-    ];
     let given = security.guarantees.iter().map(|guarantee| {
-        let sums =
-            [guarantee.amount, guarantee.held, guarantee.called].map(|sum| html! { (money(ledger, sum.0)) });
-        [show::loan_link(guarantee.loan_id.0)].into_iter().chain(sums).collect()
+        [
+            Cell::text(staff.loan, show::loan_link(guarantee.loan_id.0)),
+            Cell::number(strings.guaranteed, money(ledger, guarantee.amount.0)),
+            Cell::number(strings.held, money(ledger, guarantee.held.0)),
+            Cell::number(strings.called, money(ledger, guarantee.called.0)),
+        ]
     });
     let subject = [("account_id", format_id(account.get())), ("members", others.join(", "))];
     let body = html! {
@@ -168,7 +158,7 @@ pub(super) async fn account_collateral_page(
         h2 { (strings.collateral) }
         (render_collateral_register(&session, ledger, &security.collateral))
         h2 { (strings.guarantees_given) }
-        (render_responsive_table(&columns, &given.collect::<Vec<_>>()))
+        (render_responsive_table(given))
         h2 { (strings.group) }
         @if members.is_empty() { p.quiet { (strings.no_group) } }
         ul.people { @for (index, member) in members.iter().enumerate() {
@@ -180,23 +170,24 @@ pub(super) async fn account_collateral_page(
 
 fn render_collateral_register(session: &Session, ledger: u32, collateral: &[CollateralResponse]) -> Markup {
     let (staff, strings) = (&session.messages().staff_pages, &session.messages().loan_servicing);
-    let columns = [
-        TableColumn::Text(strings.item_number),
-        TableColumn::Text(staff.kind),
-        TableColumn::Number(strings.valuation),
-        TableColumn::Number(strings.pledged),
-        TableColumn::Text(staff.loans),
-        TableColumn::Text(strings.valuations),
-    ];
     let row = |item: &CollateralResponse| {
-        vec![
-            html! { (format_id(item.collateral_id.0)) },
-            html! { (collateral_kind_label(&item.kind)) },
-            html! { (money(ledger, item.value.0)) },
-            html! { span.bad-word[item.pledged > item.value] { (money(ledger, item.pledged.0)) } },
-            html! { @for pledge in &item.pledges { div { (show::loan_link(pledge.loan_id.0)) " " (money(ledger, pledge.amount.0)) } } },
-            html! { @for valuation in &item.valuations { div { (show::render_date_cell(valuation.on.0)) " " (money(ledger, valuation.value.0)) } } },
+        [
+            Cell::text(strings.item_number, format_id(item.collateral_id.0)),
+            Cell::text(staff.kind, collateral_kind_label(&item.kind)),
+            Cell::number(strings.valuation, money(ledger, item.value.0)),
+            Cell::number(
+                strings.pledged,
+                html! { span.bad-word[item.pledged > item.value] { (money(ledger, item.pledged.0)) } },
+            ),
+            Cell::text(
+                staff.loans,
+                html! { @for pledge in &item.pledges { div { (show::loan_link(pledge.loan_id.0)) " " (money(ledger, pledge.amount.0)) } } },
+            ),
+            Cell::text(
+                strings.valuations,
+                html! { @for valuation in &item.valuations { div { (show::render_date_cell(valuation.on.0)) " " (money(ledger, valuation.value.0)) } } },
+            ),
         ]
     };
-    render_responsive_table(&columns, &collateral.iter().map(row).collect::<Vec<_>>())
+    render_responsive_table(collateral.iter().map(row))
 }

@@ -4,7 +4,7 @@ use super::actions::{product_choices, render_permitted_forms};
 use super::commands::MicrofinanceForm;
 use crate::components::{StatusColour, render_badge, render_labelled_values, render_share_bar};
 use crate::i18n::{MessageCatalog, fill};
-use crate::layout::{self, TableColumn, render_key_metrics};
+use crate::layout::{self, Cell, render_key_metrics};
 use crate::session::Session;
 use crate::staff::show;
 use fen_book::{Account, AccountId};
@@ -90,27 +90,17 @@ pub(in crate::staff) fn takings_loan_page(session: &Session, loan: &TakingsLoanR
 fn takings_loan_table(loans: &[TakingsLoanResponse]) -> Markup {
     let (staff, strings) =
         (&MessageCatalog::current().staff_pages, &MessageCatalog::current().loan_servicing);
-    let columns = [
-        TableColumn::Text(staff.loan),
-        TableColumn::Text(staff.product),
-        TableColumn::Text(staff.state),
-        TableColumn::Number(strings.share_of_sales),
-        TableColumn::Number(staff.drawn),
-        TableColumn::Number(strings.still_owed),
-        TableColumn::Number(staff.past_due),
-    ];
-    let row = |loan: &TakingsLoanResponse| {
-        let head = [
-            show::loan_link(loan.id.0),
-            show::product_link(&loan.product_id.0.to_string()),
-            render_loan_status(loan),
-            html! { (decimal(&loan.share)) " %" },
-        ];
-        head.into_iter()
-            .chain([loan.amount, loan.owed, loan.overdue].map(|sum| html! { (money(loan.ledger, sum.0)) }))
-            .collect()
-    };
-    layout::render_responsive_table(&columns, &loans.iter().map(row).collect::<Vec<_>>())
+    layout::render_responsive_table(loans.iter().map(|loan| {
+        [
+            Cell::text(staff.loan, show::loan_link(loan.id.0)),
+            Cell::text(staff.product, show::product_link(&loan.product_id.0.to_string())),
+            Cell::text(staff.state, render_loan_status(loan)),
+            Cell::number(strings.share_of_sales, decimal(&loan.share) + " %"),
+            Cell::number(staff.drawn, money(loan.ledger, loan.amount.0)),
+            Cell::number(strings.still_owed, money(loan.ledger, loan.owed.0)),
+            Cell::number(staff.past_due, money(loan.ledger, loan.overdue.0)),
+        ]
+    }))
 }
 
 /// Renders a customer's takings loans, and for each account the form for a new one and a link to its security.

@@ -7,7 +7,7 @@ use super::{
 };
 use crate::components::{StatusColour, render_badge, render_share_bar, render_toolbar};
 use crate::i18n::{MessageCatalog, fill};
-use crate::layout::{self, TableColumn, render_key_metrics, render_scrolling_table};
+use crate::layout::{self, Cell, render_key_metrics, render_scrolling_table};
 use crate::session::Session;
 use crate::staff::forms::PageResult;
 use crate::staff::show;
@@ -145,17 +145,12 @@ fn key_figures(portfolio: &Portfolio, now: &QualityRow, before: Option<&QualityR
 
 fn render_ageing_table(now: &QualityRow) -> Markup {
     let staff = &MessageCatalog::current().staff_pages;
-    let columns = [
-        TableColumn::Text(staff.days_past_due_column),
-        TableColumn::Number(staff.principal),
-        TableColumn::Number(staff.share),
-    ];
     let rows = DAYS_PAST_DUE_BUCKETS.iter().zip(AGEING_BUCKET_COLOURS).zip(&now.ageing).map(|((name, tone), principal)| {
-        vec![
-            render_badge(tone, &super::ageing_bucket_label(name)),
-            html! { (money(now.ledger, principal.0)) },
-            html! { (format_percentage(principal.0, now.principal.0)) (render_share_bar(tone, principal.0, now.principal.0)) },
-        ]
+        [
+Cell::text(staff.days_past_due_column, render_badge(tone, &super::ageing_bucket_label(name))),
+Cell::number(staff.principal, money(now.ledger, principal.0)),
+Cell::number(staff.share, html! { (format_percentage(principal.0, now.principal.0)) (render_share_bar(tone, principal.0, now.principal.0)) }),
+]
     });
-    render_scrolling_table(&columns, &rows.collect::<Vec<_>>())
+    render_scrolling_table(rows)
 }

@@ -6,7 +6,7 @@ use super::{
 };
 use crate::charts::{self, Chart, Series};
 use crate::i18n::MessageCatalog;
-use crate::layout::{TableColumn, render_scrolling_table};
+use crate::layout::{Cell, render_scrolling_table};
 use fen_book::collections::GroupBy;
 use fen_json::collections::{PortfolioQuality, QualityRow};
 use fen_terms::shown::{count, currency, money};
@@ -40,29 +40,25 @@ pub(super) fn rows_by_date(report: &PortfolioQuality, ledger: u32) -> Vec<&Quali
 
 pub(super) fn render_quality_by_group(by: GroupBy, report: &PortfolioQuality, ledger: u32) -> Markup {
     let (staff, strings) = (&MessageCatalog::current().staff_pages, &MessageCatalog::current().reports);
-    let columns = [
-        TableColumn::Text(if by == GroupBy::Total { staff.portfolio } else { group_heading(by) }),
-        TableColumn::WideScreenNumber(staff.open_loans),
-        TableColumn::Number(staff.principal_outstanding),
-        TableColumn::Number(strings.par_30),
-        TableColumn::WideScreenNumber(strings.par_90),
-        TableColumn::WideScreenNumber(strings.collection_rate),
-        TableColumn::WideScreenNumber(strings.disbursed_in_month),
-        TableColumn::WideScreenNumber(strings.written_off_in_month),
-    ];
     let row = |row: &QualityRow| {
-        vec![
-            html! { (group_name(by, &row.group)) },
-            html! { (count(row.loans.unsigned_abs())) },
-            html! { (money(ledger, row.principal.0)) },
-            html! { (format_optional_percent(row.par_30_percent.as_deref())) },
-            html! { (format_optional_percent(row.par_90_percent.as_deref())) },
-            html! { (format_optional_percent(row.collection_percent.as_deref())) },
-            html! { (money(ledger, row.disbursed.0)) },
-            html! { (money(ledger, row.written_off.0)) },
+        [
+            Cell::text(
+                if by == GroupBy::Total { staff.portfolio } else { group_heading(by) },
+                group_name(by, &row.group),
+            ),
+            Cell::wide_number(staff.open_loans, count(row.loans.unsigned_abs())),
+            Cell::number(staff.principal_outstanding, money(ledger, row.principal.0)),
+            Cell::number(strings.par_30, format_optional_percent(row.par_30_percent.as_deref())),
+            Cell::wide_number(strings.par_90, format_optional_percent(row.par_90_percent.as_deref())),
+            Cell::wide_number(
+                strings.collection_rate,
+                format_optional_percent(row.collection_percent.as_deref()),
+            ),
+            Cell::wide_number(strings.disbursed_in_month, money(ledger, row.disbursed.0)),
+            Cell::wide_number(strings.written_off_in_month, money(ledger, row.written_off.0)),
         ]
     };
-    render_scrolling_table(&columns, &rows_by_date(report, ledger).into_iter().map(row).collect::<Vec<_>>())
+    render_scrolling_table(rows_by_date(report, ledger).into_iter().map(row))
 }
 
 /// Renders the portfolio's size, risk, disbursements and collections over time.

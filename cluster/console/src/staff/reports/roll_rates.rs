@@ -3,7 +3,7 @@
 use super::{ageing_bucket_label, format_optional_percent, render_report_sections};
 use crate::components::{StatusColour, render_badge};
 use crate::i18n::MessageCatalog;
-use crate::layout::{TableColumn, render_scrolling_table};
+use crate::layout::{Cell, render_scrolling_table};
 use fen_book::collections::{DAYS_PAST_DUE_BUCKETS, GroupBy, ROLL_RATE_STATES};
 use fen_json::collections::{RollRates, RollRow};
 use fen_terms::shown::money;
@@ -29,26 +29,22 @@ fn roll_rate_cell_colour(from: &str, to: &str) -> StatusColour {
 
 fn render_roll_rate_matrix(ledger: u32, moves: &[&RollRow]) -> Markup {
     let (staff, strings) = (&MessageCatalog::current().staff_pages, &MessageCatalog::current().reports);
-    let names = ROLL_RATE_STATES.map(ageing_bucket_label);
-    let mut columns = vec![TableColumn::Text(strings.at_month_start), TableColumn::Number(staff.principal)];
-    columns.extend(names.iter().map(|name| TableColumn::Number(name)));
-    let row = |from: &str| -> Vec<Markup> {
+    let row = |from: &str| -> Vec<Cell> {
         let outgoing = || moves.iter().filter(move |row| row.from == from);
         let cell = |to: &&str| {
-            let found = outgoing().find(|row| row.to == *to);
-            found
-                .map(|row| {
-                    render_badge(
-                        roll_rate_cell_colour(from, to),
-                        &format_optional_percent(row.percent.as_deref()),
-                    )
-                })
-                .unwrap_or_default()
+            let percent = outgoing()
+                .find(|row| row.to == *to)
+                .map(|row| format_optional_percent(row.percent.as_deref()));
+            let badge = percent.map(|percent| render_badge(roll_rate_cell_colour(from, to), &percent));
+            Cell::number(&ageing_bucket_label(to), badge.unwrap_or_default())
         };
         let principal: i128 = outgoing().map(|row| row.principal.0).sum();
-        let head = [html! { span.day { (ageing_bucket_label(from)) } }, html! { (money(ledger, principal)) }];
+        let head = [
+            Cell::text(strings.at_month_start, html! { span.day { (ageing_bucket_label(from)) } }),
+            Cell::number(staff.principal, money(ledger, principal)),
+        ];
         head.into_iter().chain(ROLL_RATE_STATES.iter().map(cell)).collect()
     };
     let used = DAYS_PAST_DUE_BUCKETS.into_iter().filter(|from| moves.iter().any(|row| row.from == *from));
-    render_scrolling_table(&columns, &used.map(row).collect::<Vec<_>>())
+    render_scrolling_table(used.map(row))
 }

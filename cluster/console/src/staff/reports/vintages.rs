@@ -5,7 +5,8 @@ use super::{
 };
 use crate::charts::{self, Chart, Series};
 use crate::i18n::MessageCatalog;
-use crate::layout::{TableColumn, render_scrolling_table};
+use crate::layout::{Cell, render_scrolling_table};
+use crate::staff::show;
 use fen_book::collections::GroupBy;
 use fen_json::collections::{VintageCurves, VintagePoint};
 use fen_terms::shown::money;
@@ -41,16 +42,21 @@ fn render_vintage_section(ledger: u32, points: &[&VintagePoint]) -> Markup {
                 .collect(),
         })
         .collect();
-    let mut columns = vec![TableColumn::Text(staff.month), TableColumn::Number(staff.drawn)];
-    columns.extend(labels.iter().map(|label| TableColumn::Number(label)));
     let rows = vintages.iter().map(|(vintage, curve)| {
         let disbursed = curve.values().next_back().map_or(0, |point| point.disbursed.0);
-        let cell = |months: u32| html! { @if let Some(point) = curve.get(&months) { (format_optional_percent(point.bad_30_percent.as_deref())) } };
-        let head = [html! { span.day { (vintage) } }, html! { (money(ledger, disbursed)) }];
-        head.into_iter().chain((0..=oldest).map(cell)).collect()
+        let cell = |months: u32| {
+            let percent =
+                curve.get(&months).map(|point| format_optional_percent(point.bad_30_percent.as_deref()));
+            Cell::number(&months.to_string(), percent.unwrap_or_default())
+        };
+        let head = [
+            Cell::text(staff.month, show::render_date_cell(vintage)),
+            Cell::number(staff.drawn, money(ledger, disbursed)),
+        ];
+        head.into_iter().chain((0..=oldest).map(cell)).collect::<Vec<_>>()
     });
     html! {
         (charts::render_line_chart(&Chart { title: strings.bad_share, x_axis_labels: &labels, series: &series, format_value: &format_basis_points_as_percent, page_shows_values: true }))
-        (render_scrolling_table(&columns, &rows.collect::<Vec<_>>()))
+        (render_scrolling_table(rows))
     }
 }

@@ -4,8 +4,8 @@
 //! standby has applied everything up to the start of the command, and succeeds only after that standby has applied the rest.
 
 use super::{POLL_INTERVAL, ProblemDebouncer, confirm_by_typing, lost, status_from_leader};
-use crate::connect::{ClusterArgs, block_on, client_failure};
-use crate::exit::{Exit, Failure, print_stdout};
+use crate::connect::{ClusterArgs, block_on};
+use crate::exit::{Exit, Failure, print_text};
 use clap::Args;
 use fen_api::{Client, wire};
 use fen_cluster::backup::RestorePoint;
@@ -60,7 +60,7 @@ impl SuccessorSite {
     ) -> Result<Self, Failure> {
         let connection_args = connection_args.with_endpoints(address);
         let client = connection_args.create_client()?;
-        let status = client.status().await.map_err(client_failure)?;
+        let status = client.status().await?;
         let takeover = status.takeover.filter(|takeover| takeover.cluster == cluster);
         if takeover.is_none() && status.standby.is_none_or(|standby| standby.cluster != cluster) {
             return Err(Failure::rejected(format!(
@@ -75,7 +75,7 @@ impl SuccessorSite {
 pub(crate) fn run(arguments: &FenceSiteArguments, json: bool) -> Result<Exit, Failure> {
     block_on(async {
         let client = arguments.reach.create_client()?;
-        let status = client.status().await.map_err(client_failure)?;
+        let status = client.status().await?;
         let cluster = &status.cluster_id;
         let successor = match &arguments.successor {
             Some(address) => Some(SuccessorSite::connect(&arguments.reach, address, cluster).await?),
@@ -99,7 +99,7 @@ pub(crate) fn run(arguments: &FenceSiteArguments, json: bool) -> Result<Exit, Fa
                 check_switchover(&client, successor).await?;
             }
             let (site, term) = takeover.map_or(("", 0), |takeover| (&takeover.site, takeover.term));
-            client.fence(cluster, site, term).await.map_err(client_failure)?;
+            client.fence(cluster, site, term).await?;
         }
         await_shard_fence_confirmations(&client).await?;
         if let Some((successor, takeover)) = successor.zip(takeover).filter(|_| arguments.lost) {
@@ -136,7 +136,7 @@ fn print_fence_result(
     json: bool,
 ) -> Result<Exit, Failure> {
     let at = stopped_at.map(RestorePoint::format_time);
-    print_stdout(&match (json, at, standby) {
+    print_text(&match (json, at, standby) {
         (true, at, _) => format!("{}\n", json!({"cluster": cluster, "stopped_at": at, "standby": standby})),
         (false, Some(at), Some(standby)) => format!(
             "cluster {cluster} is fenced as of {at}, and standby {standby} has all of its data; next, on the standby: fen cluster promote\n"
@@ -145,8 +145,7 @@ fn print_fence_result(
         (false, None, _) => {
             format!("cluster {cluster} is fenced; it has no log archive, or cannot write to it\n")
         }
-    })?;
-    Ok(Exit::Success)
+    })
 }
 
 /// Verifies, before anything is changed, that a standby can take everything.
@@ -159,11 +158,11 @@ pub(super) async fn check_switchover(
             "name a working standby with --successor (ops/runbooks/SecondSite.md), or fence without one: --accept-data-loss",
         )
     };
-    let before = client.status().await.map_err(client_failure)?;
+    let before = client.status().await?;
     await_standby_catch_up(client, successor, before.log_time)
         .await?
         .map_err(|error| rejected(&error.to_string()))?;
-    let after = client.status().await.map_err(client_failure)?;
+    let after = client.status().await?;
     if after.split.is_some() || after.shards_last != before.shards_last {
         return Err(rejected("a shard is being added: repeat the command when the split is complete"));
     }
@@ -213,7 +212,7 @@ async fn await_standby_catch_up(
                 }
                 status.standby.into_iter().collect()
             }
-            None => client.status().await.map_err(client_failure)?.standbys,
+            None => client.status().await?.standbys,
         };
         // A pending promotion may be blocked only because this site still runs.
         let may_catch_up =
@@ -245,7 +244,7 @@ async fn await_fence(
 ) -> Result<Option<wire::SiteFenceStatus>, Failure> {
     let deadline = Instant::now() + FENCE_CONFIRMATION_TIMEOUT;
     loop {
-        let fence = client.status().await.map_err(client_failure)?.fence.filter(&is_done);
+        let fence = client.status().await?.fence.filter(&is_done);
         if fence.is_some() || Instant::now() > deadline {
             return Ok(fence);
         }

@@ -3,8 +3,7 @@
 //! Operators resubmit from this list, so every record is classified by what must be done with it. A record that moved no money, or that
 //! the ledger derived from another command, never appears as a payment.
 
-use crate::connect::client_failure;
-use crate::exit::{Exit, Failure, print_stdout};
+use crate::exit::{Exit, Failure, print_result};
 use crate::print::{count, currency, plural, unsigned_money};
 use fen_api::{Client, records};
 use fen_book::clearing::{Step, is_clearing, step_id};
@@ -108,7 +107,7 @@ pub(super) async fn list_lost_records(
     json: bool,
 ) -> Result<Exit, Failure> {
     let lost = LostRecords::fetch(client, successor, feed).await?;
-    print_stdout(&if json { format!("{}\n", lost.to_json()) } else { lost.to_text() })?;
+    print_result(json, &lost.to_json(), &lost.to_text())?;
     let needs_action = lost.transfers.iter().any(|(kind, _)| *kind != LostRecordKind::IncompleteCrossShard)
         || !lost.accounts.is_empty()
         || lost.other_command_count > 0;
@@ -120,14 +119,14 @@ impl LostRecords {
         let (mut position, mut lost) = (feed.to_owned(), Self::default());
         let (mut missing, mut expired, mut seen_accounts) = (BTreeMap::new(), Vec::new(), BTreeSet::new());
         loop {
-            let page = client.list_lost_records(&position).await.map_err(client_failure)?;
+            let page = client.list_lost_records(&position).await?;
             let transfers =
                 page.transfers.iter().map(records::decode_transfer).collect::<Result<Vec<_>, _>>();
             let transfers = transfers
                 .map_err(|error| Failure::unreachable(format!("cannot decode a payment: {error}")))?;
             if !transfers.is_empty() {
                 let ids: Vec<_> = transfers.iter().map(|transfer| transfer.id).collect();
-                let found = successor.lookup_transfers(&ids).await.map_err(client_failure)?;
+                let found = successor.lookup_transfers(&ids).await?;
                 for (transfer, found) in transfers.into_iter().zip(found) {
                     let key = TransferKey::of(&transfer);
                     if !has_transfer(successor, key, found.as_ref().map(TransferKey::of)).await? {
@@ -138,7 +137,7 @@ impl LostRecords {
             let opened = page.accounts.iter().map(|id| AccountId::new(records::u128_from_wire(Some(*id))));
             let opened = accounts_to_reopen(opened, &mut seen_accounts);
             if !opened.is_empty() {
-                let found = successor.lookup_complete_accounts(&opened).await.map_err(client_failure)?;
+                let found = successor.lookup_complete_accounts(&opened).await?;
                 lost.accounts.extend(
                     opened.into_iter().zip(found).filter(|(_, found)| found.is_none()).map(|(id, _)| id),
                 );
@@ -263,8 +262,7 @@ async fn has_transfer(
     }
     // A lookup returns one transfer with an id, and a search returns all.
     let search = TransferSearch { id: Bounds::only(key.id), ..TransferSearch::default() };
-    let (matches, _next) =
-        successor.search_transfers(&search, &Period::All, "").await.map_err(client_failure)?;
+    let (matches, _next) = successor.search_transfers(&search, &Period::All, "").await?;
     let is_present = matches.transfers.iter().any(|transfer| TransferKey::of(transfer) == key);
     match matches.faults.first() {
         Some(error) if !is_present => {

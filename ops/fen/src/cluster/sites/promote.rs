@@ -1,8 +1,8 @@
 //! `fen cluster promote`: a standby takes over from its primary.
 
 use super::{POLL_INTERVAL, ProblemDebouncer, confirm_by_typing, status_from_leader};
-use crate::connect::{ClusterArgs, block_on, client_failure};
-use crate::exit::{Failure, print_stdout};
+use crate::connect::{ClusterArgs, block_on};
+use crate::exit::{Exit, Failure, print_result};
 use clap::Args;
 use fen_api::{Client, wire};
 use fen_cluster::backup::RestorePoint;
@@ -37,8 +37,12 @@ pub(crate) struct PromoteStandbyArguments {
 }
 
 /// Runs `fen cluster promote`.
-pub(crate) fn run(arguments: &PromoteStandbyArguments, json: bool) -> Result<(), Failure> {
-    let takeover = block_on(take_over(arguments))?;
+pub(crate) fn run(arguments: &PromoteStandbyArguments, json: bool) -> Result<Exit, Failure> {
+    print_takeover(block_on(take_over(arguments))?, json)
+}
+
+/// Reports a completed takeover, and warns of what remains to be done.
+pub(super) fn print_takeover(takeover: wire::SiteTakeoverStatus, json: bool) -> Result<Exit, Failure> {
     let wire::SiteTakeoverStatus {
         site,
         cluster,
@@ -63,13 +67,11 @@ pub(crate) fn run(arguments: &PromoteStandbyArguments, json: bool) -> Result<(),
              help: list it with: fen cluster fence --lost --endpoint FIRST --successor THIS"
         );
     }
-    print_stdout(&if json {
-        let result = json!({
-            "site": site, "cluster": cluster, "at": at, "feed": feed, "term": term,
-            "fenced": is_fence_confirmed, "lossless": is_lossless,
-        });
-        format!("{result}\n")
-    } else if is_lossless {
+    let output = json!({
+        "site": site, "cluster": cluster, "at": at, "feed": feed, "term": term,
+        "fenced": is_fence_confirmed, "lossless": is_lossless,
+    });
+    let text = if is_lossless {
         format!(
             "site {site} has taken over and serves customers; cluster {cluster} is fenced, and nothing was lost\n"
         )
@@ -77,12 +79,13 @@ pub(crate) fn run(arguments: &PromoteStandbyArguments, json: bool) -> Result<(),
         format!(
             "site {site} has taken over and serves customers, with the state of cluster {cluster} as of {at}\n"
         )
-    })
+    };
+    print_result(json, &output, &text)
 }
 
 async fn take_over(arguments: &PromoteStandbyArguments) -> Result<wire::SiteTakeoverStatus, Failure> {
     let client = arguments.reach.create_client()?;
-    let status = client.status().await.map_err(client_failure)?;
+    let status = client.status().await?;
     if let (None, Some(takeover)) = (&status.standby, status.takeover) {
         return Ok(takeover);
     }
@@ -100,13 +103,13 @@ async fn take_over(arguments: &PromoteStandbyArguments) -> Result<wire::SiteTake
         confirm_by_typing(arguments.confirm.as_deref(), &standby.site, &question)?;
     }
     if arguments.accept_data_loss {
-        client.promote_accepting_data_loss(&standby.site).await.map_err(client_failure)?;
+        client.promote_accepting_data_loss(&standby.site).await?;
     } else {
         // The standby enforces this too, but a promotion that it has recorded stays pending.
         if !standby.is_taking_over {
             check_no_data_loss(&arguments.reach, &client).await?;
         }
-        client.promote(&standby.site).await.map_err(client_failure)?;
+        client.promote(&standby.site).await?;
     }
     await_takeover(&arguments.reach, &client).await
 }

@@ -5,12 +5,10 @@
 
 use super::fence::{SuccessorSite, await_handover, check_switchover, confirm_fence};
 use super::{confirm_by_typing, promote};
-use crate::connect::{ClusterArgs, block_on, client_failure};
-use crate::exit::{Failure, print_stdout};
+use crate::connect::{ClusterArgs, block_on};
+use crate::exit::{Exit, Failure};
 use clap::Args;
 use fen_api::{Client, wire};
-use fen_cluster::backup::RestorePoint;
-use serde_json::json;
 
 /// Move to the standby site without losing anything: fence the primary, and promote the standby.
 #[derive(Args, Debug)]
@@ -33,24 +31,15 @@ pub(crate) struct SwitchoverArguments {
 }
 
 /// Runs `fen cluster switchover`.
-pub(crate) fn run(arguments: &SwitchoverArguments, json: bool) -> Result<(), Failure> {
-    let wire::SiteTakeoverStatus { site, cluster, at, feed, term, .. } = block_on(switch_over(arguments))?;
-    let at = RestorePoint::format_time(at);
-    print_stdout(&if json {
-        let result = json!({
-            "site": site, "cluster": cluster, "at": at, "feed": feed, "term": term, "fenced": true, "lossless": true,
-        });
-        format!("{result}\n")
-    } else {
-        format!(
-            "site {site} has taken over and serves customers; cluster {cluster} is fenced, and nothing was lost\n"
-        )
-    })
+pub(crate) fn run(arguments: &SwitchoverArguments, json: bool) -> Result<Exit, Failure> {
+    // A takeover without loss implies that the primary is fenced.
+    let takeover = wire::SiteTakeoverStatus { is_fence_confirmed: true, ..block_on(switch_over(arguments))? };
+    promote::print_takeover(takeover, json)
 }
 
 async fn switch_over(arguments: &SwitchoverArguments) -> Result<wire::SiteTakeoverStatus, Failure> {
     let primary = arguments.reach.create_client()?;
-    let status = primary.status().await.map_err(client_failure)?;
+    let status = primary.status().await?;
     if status.standby.is_some() {
         return Err(Failure::rejected("--endpoint is a standby")
             .with_help("name the primary with --endpoint, and the standby with --to"));
@@ -58,7 +47,7 @@ async fn switch_over(arguments: &SwitchoverArguments) -> Result<wire::SiteTakeov
     let successor = SuccessorSite::connect(&arguments.reach, &arguments.to, &status.cluster_id).await?;
     let takeover = match &successor.takeover_status {
         Some(takeover) => takeover.clone(),
-        None => hand_over(arguments, (&primary, &status), &successor).await?,
+        None => hand_over(arguments, &primary, &status, &successor).await?,
     };
     if !takeover.is_lossless {
         return Err(Failure::rejected(format!(
@@ -72,10 +61,11 @@ async fn switch_over(arguments: &SwitchoverArguments) -> Result<wire::SiteTakeov
 
 async fn hand_over(
     arguments: &SwitchoverArguments,
-    (primary, status): (&Client, &wire::StatusReply),
+    primary: &Client,
+    status: &wire::StatusReply,
     successor: &SuccessorSite,
 ) -> Result<wire::SiteTakeoverStatus, Failure> {
-    let (cluster, standby) = (&status.cluster_id, successor.client.status().await.map_err(client_failure)?);
+    let (cluster, standby) = (&status.cluster_id, successor.client.status().await?);
     let (site, needs_approval) = (standby.standby.unwrap_or_default().site, standby.access == "closed");
     let question =
         format!("Site {site} will replace cluster {cluster}, permanently. Type the site's name to confirm:");
@@ -89,13 +79,13 @@ async fn hand_over(
     // The first operator's request fails here, before customers are affected. The second operator's starts the promotion,
     // which waits for the primary's confirmation.
     if needs_approval {
-        successor.client.promote_for_switchover(&site).await.map_err(client_failure)?;
+        successor.client.promote_for_switchover(&site).await?;
     }
-    primary.fence(cluster, "", 0).await.map_err(client_failure)?;
+    primary.fence(cluster, "", 0).await?;
     let stopped_at = confirm_fence(primary).await?;
     await_handover(primary, Some(successor), stopped_at).await.map_err(|error| {
         error.with_help("restore the path from the log archive to the standby, then repeat the command")
     })?;
-    successor.client.promote_for_switchover(&site).await.map_err(client_failure)?;
+    successor.client.promote_for_switchover(&site).await?;
     promote::await_takeover(&successor.connection_args, &successor.client).await
 }

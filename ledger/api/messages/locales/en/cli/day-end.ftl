@@ -1,6 +1,5 @@
 ### Messages of `ops/fen/src/day_end`.
 
-cli-day-end-cannot-serialize-response-as-json = cannot serialize the response as JSON: { $error }
 cli-day-end-business-date-is = The business date is { $today }. Closed through { $closed }.
 cli-day-end-business-date-is-first = The business date is { $today }, the first day of this ledger.
 cli-day-end-there-is-no-business-date-yet = There is no business date yet: the first loan event or day-end sets it.

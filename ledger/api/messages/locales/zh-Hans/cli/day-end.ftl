@@ -1,6 +1,5 @@
 ### Messages of `ops/fen/src/day_end`.
 
-cli-day-end-cannot-serialize-response-as-json = 应答不是 JSON：{ $error }
 cli-day-end-business-date-is = 营业日期为 { $today }。已日结至 { $closed }。
 cli-day-end-business-date-is-first = 营业日期为 { $today }，是本账务的首日。
 cli-day-end-there-is-no-business-date-yet = 还没有营业日期：由首笔贷款业务或首次日结确定。

@@ -2,6 +2,8 @@
 //! opened, users mean their local calendar date.
 
 use fen_book::{BusinessDate, Timestamp};
+use fen_connection::{Connection, ConnectionError};
+use fen_ledger::Period;
 use fen_terms::Day;
 use jiff::Zoned;
 use jiff::civil::Date;
@@ -14,12 +16,17 @@ fn business_date(date: Date) -> BusinessDate {
 }
 
 /// Returns today's local date.
-pub(crate) fn today() -> BusinessDate {
+pub fn today() -> BusinessDate {
     business_date(Zoned::now().date())
 }
 
+/// Returns the ledger's business date, or today's local date if it has none yet.
+pub fn business_date_or_today(books: &dyn Connection) -> Result<BusinessDate, ConnectionError> {
+    Ok(books.day_end_status()?.business_date.unwrap_or_else(today))
+}
+
 /// Returns the local date of a timestamp.
-pub(crate) fn local_date_of(timestamp: Timestamp) -> BusinessDate {
+pub fn local_date_of(timestamp: Timestamp) -> BusinessDate {
     date_in_zone(timestamp, &TimeZone::system())
 }
 
@@ -28,8 +35,17 @@ fn date_in_zone(timestamp: Timestamp, zone: &TimeZone) -> BusinessDate {
     business_date(instant.to_zoned(zone.clone()).date())
 }
 
+/// Returns the period of the entries that were booked from one day up to and including another. Either end may be open.
+pub fn booking_period(from: Option<Day>, to: Option<Day>) -> Period {
+    if from.is_none() && to.is_none() {
+        return Period::All;
+    }
+    let bound = |day: Option<Day>, open: Day| BusinessDate::new(day.unwrap_or(open).number());
+    Period::Booked { first: bound(from, Day::MIN), last: bound(to, Day::MAX) }
+}
+
 /// Returns the first and last timestamp of a range of days.
-pub(crate) fn timestamp_range(first: BusinessDate, last: BusinessDate) -> (Timestamp, Timestamp) {
+pub fn timestamp_range(first: BusinessDate, last: BusinessDate) -> (Timestamp, Timestamp) {
     let start_of = |date: BusinessDate| {
         let (year, month, day) = Day::from_number(date.get())?.ymd();
         let date = Date::new(year.try_into().ok()?, month.try_into().ok()?, day.try_into().ok()?).ok()?;

@@ -1,0 +1,39 @@
+//! Requests to the cluster's access control, such as those about proposals.
+
+use crate::error::Error;
+use crate::posted::redirect_with_flash;
+use crate::session::Session;
+use axum::response::Response;
+use fen_access::request::{AccessControlRequest, AccessReply};
+use fen_api::Client;
+use std::time::{SystemTime, UNIX_EPOCH};
+
+pub(super) async fn send_access_request(
+    client: &Client,
+    request: &AccessControlRequest,
+) -> Result<AccessReply, Error> {
+    let malformed = |error: serde_json::Error| Error::service_unavailable(error.to_string());
+    let reply = client.send_access_command(&serde_json::to_string(request).map_err(malformed)?).await?;
+    serde_json::from_str(&reply).map_err(malformed)
+}
+
+pub(super) fn now_ms() -> u64 {
+    let since = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
+    u64::try_from(since.as_millis()).unwrap_or(u64::MAX)
+}
+
+/// If a form's request is now awaiting approval, attaches the form's reason to the proposal and redirects to
+/// it.
+pub(super) async fn attach_reason_to_proposal(
+    session: &Session,
+    rejected: &Error,
+    reason: &str,
+) -> Option<Response> {
+    let id = rejected.proposal().filter(|_| !reason.is_empty())?;
+    let request = AccessControlRequest::SetProposalReason { id, reason: reason.to_owned() };
+    // If this fails, the proposal still exists, and its page prompts for the reason.
+    send_access_request(session.cluster_client.as_ref()?, &request).await.ok()?;
+    let messages = session.messages();
+    let flash = format!("{} {} {id}", messages.errors.awaiting_approval, messages.errors.proposal);
+    Some(redirect_with_flash(session, &format!("/console/proposals#{id}"), &flash))
+}
