@@ -154,9 +154,7 @@ impl DailyLimitResponse {
     /// Returns whether another attempt may share the reservation that was taken over. `own_generation` is the one that
     /// this attempt received earlier.
     pub fn may_be_shared(&self, own_generation: Option<u64>) -> bool {
-        // Attempts that precede the upgrade to generations cannot be distinguished.
-        let spans_upgrade = own_generation.is_none() && self.generation.is_some();
-        spans_upgrade || self.replaced_generation != own_generation
+        self.replaced_generation != own_generation
     }
 }
 
@@ -454,16 +452,6 @@ mod tests {
             assert_eq!(second.outcome, DailyLimitOutcome::AlreadyApplied);
             assert_eq!(second.may_be_shared(first.generation), is_shared, "{intervening_person}");
         }
-    }
-
-    #[test]
-    fn reservation_without_a_generation_counts_as_shared_after_the_upgrade() {
-        let mut sums = DailyLimitUsageByPerson::default();
-        let first = reserve_for(&mut sums, "li", false);
-        let second = reserve_for(&mut sums, "li", false);
-        assert!(!second.may_be_shared(first.generation));
-        assert!(!serde_json::to_string(&second).unwrap().contains("generation"));
-        assert!(reserve_for(&mut sums, "li", true).may_be_shared(first.generation));
     }
 
     #[test]

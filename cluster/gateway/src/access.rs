@@ -13,14 +13,13 @@ use fen_access::check::{ApprovalRole, EffectivePermissions};
 use fen_access::proposal::{Proposal, pending_message};
 use fen_access::{AccessChange, AccessDenial, Operation, Principal};
 use fen_api::ErrorCause;
+use fen_api::request_id::RequestId;
 use fen_base::clock::ProposalClock as _;
 use fen_base::error::{ErrorDetail, ServeError};
-use fen_book::Behaviour;
 use fen_book::payment_files::BatchOperation;
 use fen_node::access::known_grants_version;
 use fen_node::directory::command_content::{CommandContent, GatewayAuthorisationFacts};
-use fen_node::directory::{Directory, DirectoryChange, LEAVING_SINCE};
-use fen_shard::books::grants::AUTHORIZATION_BEHAVIOUR_MIN as GRANTS_SINCE;
+use fen_node::directory::{Directory, DirectoryChange};
 use fen_shard::caller::Caller;
 use fen_shard::command_subjects::{is_standing_instruction_file, payment_file_operation};
 use fen_terms::shown::{currency, unsigned_money};
@@ -286,21 +285,11 @@ impl Gateway {
         change: AccessChange,
         call: &CallContext,
     ) -> Result<(), ServeError> {
-        let active = self.node_context.shard_router.directory().behaviour_version;
-        if active < LEAVING_SINCE {
-            return Err(ServeError::upgrade_required(
-                LEAVING_SINCE,
-                format!(
-                    "grants require behaviour version {LEAVING_SINCE}, but {active} is active: install \
-                 the newer release on all nodes, then run fen cluster upgrade"
-                ),
-            ));
-        }
         if !is_submitted_through_relay(&change) {
             // A relay would deliver the change, but this node could neither confirm nor enforce it.
             self.node_context.shard_router.check_directory_link()?;
         }
-        let change = DirectoryChange::for_access_change(change, self.setting_request_id());
+        let change = DirectoryChange::for_access_change(change, RequestId::current());
         let result = self.node_context.shard_router.submit_directory_change(&change, call.deadline).await;
         if result.as_ref().is_err_and(ServeError::needs_new_request_id) {
             // An earlier copy may have been applied. Unless the response reports that, the client adds its own advice to retry.
@@ -329,9 +318,6 @@ impl Gateway {
     pub(super) async fn wait_for_grants_on_all_shards(&self, call: &CallContext) -> Result<(), ServeError> {
         let directory = self.node_context.shard_router.read_latest_directory(call.deadline).await?;
         let version = directory.access_control.grants_version();
-        if directory.behaviour_version < GRANTS_SINCE {
-            return Ok(());
-        }
         let is_propagated =
             |directory: &Directory| directory.shards.iter().all(|shard| shard.grants_version >= version);
         if self.node_context.shard_router.wait_for_directory(is_propagated, call.deadline).await {
@@ -351,13 +337,7 @@ impl Gateway {
         mut proposal: Proposal,
         call: &CallContext,
     ) -> Result<(), ServeError> {
-        // Nodes of an earlier release do not support reasons.
-        if Behaviour::new(self.node_context.shard_router.directory().behaviour_version)
-            .records_proposal_reasons()
-        {
-            proposal.justification =
-                caller.map_or_else(String::new, |caller| caller.reason_for_approver.clone());
-        }
+        proposal.justification = caller.map_or_else(String::new, |caller| caller.reason_for_approver.clone());
         // The cluster directory checks this too, but a large request would not fit in its log.
         proposal.check_size().map_err(|error| {
             ServeError::limit_exceeded(fen_access::proposal::PROPOSAL_CONTENT_BYTES_MAX, error)

@@ -2,20 +2,21 @@
 //!
 //! A connection is authenticated by a certificate and a call by a bearer token; the token takes precedence.
 //! Permissions come from the grants in this node's copy of the cluster directory. If the call's name
-//! determines the operation, it is authorised here using [`calls`]. If its content does, the gateway
+//! determines the operation, it is authorised here using [`call_operations`]. If its content does, the gateway
 //! authorises it (`gateway/access.rs`).
 //!
 //! **Invariants.** A node with certificates serves only callers who have a role, and a node's certificate only for
 //! initialising the cluster and reading its status. A cluster is open only without TLS, which is limited to loopback, or
-//! while it is being upgraded from a release that started open. Once grants are enforced, a call unknown to [`calls`] is
-//! not served.
+//! before its data is upgraded from a release that started open. Once grants are enforced, a call unknown to
+//! [`call_operations`] is not served. Only the calls that operate the cluster are served before it follows the rules of
+//! this release, so no other code in the gateway checks a behaviour version.
 //!
 //! Internal operations, which have no caller, are not authorised.
 
 use super::access::may_merge_calls;
 use super::call_operations::{self, CallAccess};
 use super::outcome::call_outcome_label;
-use super::{Gateway, rest, sites};
+use super::{CallContext, Gateway, rest, sites};
 use axum::extract::{MatchedPath, Request, State};
 use axum::http::{HeaderMap, HeaderValue, StatusCode, header};
 use axum::middleware::Next;
@@ -201,6 +202,7 @@ fn admit(directory: &Directory, caller: &Caller, access: CallAccess, call: &str)
         let reason = "only a node's certificate can initialise a cluster: run `fen cluster init`".to_owned();
         return reject(ErrorCause::AccessRule, reason);
     }
+    // An open standby with the data of an earlier release is upgraded only after its promotion, which it must accept.
     if is_probe || !Behaviour::new(directory.behaviour_version).requires_roles() {
         return Ok(());
     }
@@ -226,6 +228,21 @@ fn admit(directory: &Directory, caller: &Caller, access: CallAccess, call: &str)
     }
 }
 
+/// Waits until the cluster follows the rules of this release, unless the call does not use its data.
+async fn wait_for_upgrade(
+    context: &NodeContext,
+    access: CallAccess,
+    call: &str,
+    headers: &HeaderMap,
+) -> Result<(), ServeError> {
+    if matches!(access, CallAccess::Unrestricted | CallAccess::UnknownCall)
+        || call_operations::operates_cluster(call)
+    {
+        return Ok(());
+    }
+    context.wait_until_upgraded(CallContext::from_headers(headers).deadline).await
+}
+
 /// Authenticates a call and forwards it if the caller is authorised to make it.
 pub(crate) async fn authorise_and_forward_call(
     State(gateway): State<Gateway>,
@@ -233,12 +250,14 @@ pub(crate) async fn authorise_and_forward_call(
     next: Next,
 ) -> Response {
     let (context, delayed_until) = (gateway.context(), gateway.pause_detector.delay_end());
-    let (control, directory) = (&context.access_control, context.shard_router.directory());
-    let is_enforced = directory.access_control.are_grants_enforced();
     let headers = request.headers();
     let matched = request.extensions().get::<MatchedPath>().map(MatchedPath::as_str);
     let (named_call, call) = call_operations::classify_call(request.method(), request.uri().path(), matched);
     let call = call.to_owned();
+    let upgraded = wait_for_upgrade(&context, named_call, &call, headers).await;
+    // The directory is read after the wait, because the grants may have changed during it.
+    let (control, directory) = (&context.access_control, context.shard_router.directory());
+    let is_enforced = directory.access_control.are_grants_enforced();
     let mut authenticated = authenticate_caller(&context, request.extensions().get(), headers);
     if matches!(authenticated, Err(AuthError::Token(TokenError::UnknownKey))) {
         // The token's issuer may have just started to use a new signing key.
@@ -273,7 +292,8 @@ pub(crate) async fn authorise_and_forward_call(
     let has_certificates = context.health_probe.tls_credentials().is_some();
     let decision = decision
         .and_then(|()| if has_certificates { admit(&directory, &caller, named_call, &call) } else { Ok(()) })
-        .and_then(|()| sites::check_call_is_served(&context, &call));
+        .and_then(|()| sites::check_call_is_served(&context, &call))
+        .and(upgraded);
     let audit = control.audit_on_drop(&caller, is_enforced, call);
     let mut response = match decision {
         Ok(()) => caller.clone().run_in_scope(next.run(request)).await,

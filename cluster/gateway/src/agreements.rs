@@ -5,16 +5,15 @@
 use super::consents::{check_withdrawal_accounts, split_after_withdrawals};
 use super::customer_closing::account_of_customer_closure;
 use super::loans::first_date::{lacks_business_date, opens_deposit};
-use super::locate::{should_locate_by_home_shard, split_at_id_conflicts};
-use super::microfinance::may_involve_other_shards;
+use super::locate::split_at_id_conflicts;
+use super::microfinance::{may_involve_other_shards, reject_security_messages};
 use super::receivables::{as_receivable_command, is_sale};
-use super::split_authorisation::authorises_on_shards;
 use super::{CallContext, Gateway, malformed_response, not_bootstrapped_error};
 use data_encoding::HEXLOWER;
 use fen_api::request_id::RequestId;
 use fen_api::wire;
 use fen_base::error::ServeError;
-use fen_base::peer_request::ShardQuery;
+use fen_book::AccountId;
 use fen_book::agreement::command::{AgreementAction, AgreementCommand, AgreementOperation};
 use fen_book::agreement::lending::DecidedLoan;
 use fen_book::agreement::status::AgreementStatus as Status;
@@ -22,8 +21,6 @@ use fen_book::deposit::product::{DepositProduct, DepositRole, deposit_control_ac
 use fen_book::home::{Home, home};
 use fen_book::loan::order::LoanOperation;
 use fen_book::loan::status::LoanStatus;
-use fen_book::{AccountId, Behaviour};
-use fen_json::report::Report;
 use fen_ledger::future_days::deposit_opening_dates;
 use fen_node::directory::command_content::CommandContent;
 use fen_node::directory::{Directory, ProductEntry};
@@ -85,16 +82,10 @@ impl Gateway {
         product: &DepositProduct,
         call: &CallContext,
     ) -> Result<wire::Result, ServeError> {
-        let required = if product.terms.has_extended_fields() {
-            Behaviour::first_with_rule(Behaviour::supports_extended_deposit_terms)
-        } else {
-            Behaviour::V3
-        };
-        self.directory_supporting_behaviour(required, call).await?;
         if let Some(status) = product.first_validation_error() {
             return Ok(status_to_wire_result(status));
         }
-        let directory = self.directory_for_product_change(required, call).await?;
+        let directory = self.directory_for_product_change(call).await?;
         let command = AgreementCommand::PutProduct(Box::new(product.clone())).encode();
         let (id, ledger) = (deposit_product_key(product.id), product.ledger.get());
         let entry = ProductEntry { id, ledger, encoded_command_hex: HEXLOWER.encode(&command) };
@@ -122,16 +113,9 @@ impl Gateway {
         operations: Vec<AgreementOperation>,
         call: &CallContext,
     ) -> Result<Vec<wire::Result>, ServeError> {
-        let directory = self.directory_supporting_behaviour(Behaviour::V3, call).await?;
+        let directory = self.node_context.shard_router.directory();
         check_withdrawal_accounts(&operations)?;
-        self.check_microfinance_supported(&operations, call).await?;
-        if operations.iter().any(|operation| matches!(operation.act, AgreementAction::Collections(_))) {
-            self.directory_supporting_behaviour(
-                Behaviour::first_with_rule(Behaviour::supports_collections),
-                call,
-            )
-            .await?;
-        }
+        reject_security_messages(&operations)?;
         let operations = self.resolve_debtors_and_holders(&directory, operations, call).await?;
         let content = CommandContent::AgreementOperations(&operations);
         self.authorize_and_run(content, call, || {
@@ -172,7 +156,7 @@ impl Gateway {
         if parts.len() > 1 || operations.iter().any(is_separate) || lacks_business_date(directory) {
             self.authorise_agreements_on_shards(directory, operations, call).await?;
         }
-        let call_id = self.setting_request_id().filter(|_| !operations.iter().all(has_idempotency_key));
+        let call_id = RequestId::current().filter(|_| !operations.iter().all(has_idempotency_key));
         for part in parts {
             let id = id_for_position(call_id, results.len());
             if is_sharded && part.iter().any(lifts_bank_account_restriction) {
@@ -206,7 +190,7 @@ impl Gateway {
         operations: &[AgreementOperation],
         call: &CallContext,
     ) -> Result<(), ServeError> {
-        if !authorises_on_shards(directory) {
+        if !directory.access_control.are_grants_enforced() {
             return Ok(());
         }
         let mut routed = Vec::with_capacity(operations.len());
@@ -314,7 +298,7 @@ impl Gateway {
         loans: Vec<DecidedLoan>,
         call: &CallContext,
     ) -> Result<Vec<wire::Result>, ServeError> {
-        let directory = self.directory_supporting_behaviour(Behaviour::V4, call).await?;
+        let directory = self.node_context.shard_router.directory();
         let decisions: Vec<AgreementOperation> =
             loans.iter().map(DecidedLoan::to_decision_operation).collect();
         let operations: Vec<LoanOperation> = loans.iter().map(|loan| loan.order.clone()).collect();
@@ -389,36 +373,11 @@ impl Gateway {
         if ids.is_empty() || directory.shards.len() < 2 {
             return Ok(rejections);
         }
-        if should_locate_by_home_shard(directory) {
-            let wanted = ids.iter().map(|id| (*id, None)).collect();
-            let shards = self
-                .locate_owning_shards(
-                    directory,
-                    IdKind::CreditDecision,
-                    wanted,
-                    &call.with_leader_only_reads(),
-                )
-                .await?;
-            for (position, id) in indexes.into_iter().zip(&ids) {
-                if let Some(holder) = shards.get(id)
-                    && *holder != shard_for_agreement(directory, operations[position].account_id)?
-                {
-                    rejections.insert(position, Status::ExistsWithDifferentDecision);
-                }
-            }
-            return Ok(rejections);
-        }
-        let query = ShardQuery::from(Report::Decisions(ids));
-        let found = self
-            .query_all_shards_and_decode::<wire::FoundLoans>(&query, &call.with_leader_only_reads())
-            .await?;
-        for (index, position) in indexes.into_iter().enumerate() {
-            let has_decision =
-                |part: &wire::FoundLoans| part.found.get(index).is_some_and(|one| one.json.is_some());
-            let holders: Vec<GroupId> =
-                found.iter().filter(|(_, part)| has_decision(part)).map(|(group, _)| *group).collect();
-            if !holders.is_empty()
-                && !holders.contains(&shard_for_agreement(directory, operations[position].account_id)?)
+        let (wanted, call) = (ids.iter().map(|id| (*id, None)).collect(), call.with_leader_only_reads());
+        let shards = self.locate_owning_shards(directory, IdKind::CreditDecision, wanted, &call).await?;
+        for (position, id) in indexes.into_iter().zip(&ids) {
+            if let Some(holder) = shards.get(id)
+                && *holder != shard_for_agreement(directory, operations[position].account_id)?
             {
                 rejections.insert(position, Status::ExistsWithDifferentDecision);
             }

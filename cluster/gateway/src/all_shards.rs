@@ -10,7 +10,7 @@ use fen_base::error::ServeError;
 use fen_base::peer_request::{self, ShardQuery};
 use fen_book::clearing::{Step, is_clearing, step_id};
 use fen_book::home::{self, Home};
-use fen_book::{AccountId, Behaviour, EVENTS_MAX, Transfer, TransferId};
+use fen_book::{AccountId, EVENTS_MAX, Transfer, TransferId};
 use fen_json::report::{Report, ReportDocuments};
 use fen_node::router::gather::ShardResponses;
 use fen_raft::GroupId;
@@ -113,15 +113,7 @@ impl Gateway {
             .zip(found)
             .filter(|(_, position)| !position.pendings.is_empty())
             .collect();
-        if open.is_empty()
-            || directory.shards.len() < 2
-            || !self
-                .is_behaviour_active(
-                    Behaviour::first_with_rule(Behaviour::shows_payer_ids_of_reservations),
-                    call,
-                )
-                .await?
-        {
+        if open.is_empty() || directory.shards.len() < 2 {
             return Ok(());
         }
         let mut needs_payers = false;

@@ -6,12 +6,11 @@
 //! **Invariants.** The required shard is never omitted, and confirms that it has not been split. While all shards are
 //! up, the same ids are found as without the header. The gateway's own lookups ignore the header.
 //!
-//! **Limits.** The header is ignored before behaviour version 6, because a shard cannot confirm its slots. The
-//! balances of one of the bank's own accounts omit the parts on the shards that are down.
+//! **Limits.** The balances of one of the bank's own accounts omit the parts on the shards that are down.
 
 use super::all_shards::{add_account_part, describe_accounts};
 use super::cross_shard_transfers::to_client_views;
-use super::new_shards::{checks_slot_counts, shards_of_home};
+use super::new_shards::shards_of_home;
 use super::scatter::home_of_wire_id;
 use super::transfer_search::is_payer_record;
 use super::{CallContext, Gateway, PartialLookup, malformed_response};
@@ -29,10 +28,10 @@ fn is_bank_account(id: wire::Uint128) -> bool {
 }
 
 impl Gateway {
-    /// Returns the call's permission to omit shards, if the cluster supports it.
+    /// Returns the call's permission to omit shards, if the cluster has several.
     pub(super) fn supported_partial_lookup(&self, call: &CallContext) -> Option<PartialLookup> {
         let directory = self.node_context.shard_router.directory();
-        call.partial_lookup.filter(|_| directory.shards.len() > 1 && checks_slot_counts(&directory))
+        call.partial_lookup.filter(|_| directory.shards.len() > 1)
     }
 
     /// Serves a client's account lookup.

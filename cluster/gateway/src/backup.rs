@@ -1,7 +1,7 @@
 //! Takes a consistent snapshot of all shards; `shard/snapshot.rs` explains why it is consistent. Before it is
 //! returned, the shards' parts are cross-checked (`cut.rs`), and an inconsistent snapshot is retaken.
 
-use super::clearing_check::{self, ClearingImbalances, ConsistentCutsByShard};
+use super::clearing_check::{self, ClearingImbalances, ConsistentCutsByShard, find_imbalances};
 use super::{CallContext, Gateway, malformed_response, not_bootstrapped_error};
 use fen_api::ErrorCause;
 use fen_api::wire::{self, BackupSnapshotStep, backup_piece_request::ChunkSelector};
@@ -127,7 +127,7 @@ impl Gateway {
         call: &CallContext,
     ) -> Result<wire::BackupReply, ServeError> {
         let (reply, cuts) = self.take_snapshot(call.deadline).await?;
-        let Some(imbalance) = self.find_imbalances_in_cuts(&cuts, call).await? else { return Ok(reply) };
+        let imbalance = find_imbalances(&cuts, &self.fetch_unacknowledged_steps(&cuts, call).await?);
         #[cfg(feature = "mutations")]
         if fen_raft::mutations::is_injected(fen_raft::mutations::InjectableBug::InconsistentBackup) {
             return Ok(reply);

@@ -34,6 +34,21 @@ pub(crate) fn call_label<'a>(path: &'a str, matched: Option<&'a str>) -> Option<
     call.split_once('/').map(|(_, method)| method).filter(|_| classify_grpc(call) != CallAccess::UnknownCall)
 }
 
+/// Returns whether a call belongs to operators and monitors.
+pub(crate) fn is_operator_call(call: &str) -> bool {
+    call.starts_with("Cluster/")
+        || call.starts_with("/grpc.")
+        || ["/metrics", "/healthz", "/readyz"].contains(&call)
+}
+
+/// Returns whether a call is an operator's that does not read all shards. It is served during an upgrade, and by a node
+/// that has left the cluster.
+pub(crate) fn operates_cluster(call: &str) -> bool {
+    is_operator_call(call)
+        && !["Cluster/Verify", "Cluster/VerifyLoans", "Cluster/VerifyReferences", "Cluster/BeginBackup"]
+            .contains(&call)
+}
+
 /// Classifies a gRPC call by its name in `fen.proto`.
 fn classify_grpc(call: &str) -> CallAccess {
     use Operation as Op;

@@ -14,7 +14,7 @@ use fen_book::customer::CustomerState;
 use fen_book::home::home;
 use fen_book::receivables::order::{ReceivableAction, ReceivableOperation};
 use fen_book::reversal::{REVERSAL_ATTEMPTS_MAX, reversal_id_after_rejections};
-use fen_book::{AccountId, Behaviour, CreateTransferStatus as Status, TransferId};
+use fen_book::{AccountId, CreateTransferStatus as Status, TransferId};
 use fen_json::agreement_reply::{AgreementsResponse, DepositResponse};
 use fen_json::receivables::AssignmentResponse;
 use fen_json::report::report_query;
@@ -108,14 +108,7 @@ impl Gateway {
             })
         });
         let remote_holders: BTreeSet<AccountId> = remote_holders.collect();
-        if remote_holders.is_empty()
-            || !self
-                .is_behaviour_active(
-                    Behaviour::first_with_rule(Behaviour::checks_remote_receivable_holders),
-                    call,
-                )
-                .await?
-        {
+        if remote_holders.is_empty() {
             return Ok(rejections);
         }
         let parties = self.fetch_receivable_parties(remote_holders.into_iter().collect(), call).await?;

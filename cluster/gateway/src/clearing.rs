@@ -4,9 +4,6 @@
 //! For a few milliseconds all shards pause cross-shard steps, as for a backup (`shard/snapshot.rs`), and
 //! their states at that cut are compared. Payments continue. Each clearing account's running total is cached,
 //! so the check does not slow down as history grows.
-//!
-//! If a shard's leader runs an earlier release, the shards are read twice instead. The posted sums of a
-//! clearing account never decrease, so a value that is equal in both reads was constant in between.
 
 use super::clearing_check::{AppliedCrossShardSteps, ConsistentCutsByShard};
 use super::{CallContext, Gateway};
@@ -25,8 +22,6 @@ use tokio::time::Instant;
 
 /// The delay between two attempts.
 const CLEARING_RETRY_DELAY: Duration = Duration::from_millis(100);
-/// Maximum number of rounds to wait for cross-shard traffic to stop.
-const CLEARING_WAIT_ROUNDS_MAX: u32 = 20;
 /// Maximum number of attempts at a consistent cut of all shards while leaders change.
 const CONSISTENT_CUT_ATTEMPTS_MAX: u32 = 5;
 /// Time limit for a consistent cut, from pausing the shards to resuming them.
@@ -36,10 +31,6 @@ const ONE_SIDED_TRANSFERS_REPORTED_MAX: usize = 5;
 
 type ClearingTotalsByShard = Vec<(GroupId, wire::ShardClearingState)>;
 
-fn comparison_skipped_result(message: String) -> (u64, Vec<Finding>) {
-    (0, vec![Finding::new(FindingCode::ComparisonIncomplete, message)])
-}
-
 fn unbalanced_finding(message: String) -> Finding {
     Finding::new(FindingCode::ClearingUnbalanced, message)
 }
@@ -48,17 +39,12 @@ impl Gateway {
     /// Returns the number of settled cross-shard transfers and the discrepancies found.
     pub(super) async fn verify_clearing(&self, call: &CallContext) -> (u64, Vec<Finding>) {
         let sum_failed = |error: &ServeError| {
-            comparison_skipped_result(format!(
-                "cross-shard balances could not be summed; run verify again: {error}"
-            ))
+            let message = format!("cross-shard balances could not be summed; run verify again: {error}");
+            (0, vec![Finding::new(FindingCode::ComparisonIncomplete, message)])
         };
         // Scan history before pausing any shard, so that only new records remain for the pause.
-        let first = match self.fetch_clearing_totals(call).await {
-            Ok(first) => first,
-            Err(error) => return sum_failed(&error),
-        };
-        if first.iter().any(|(_, part)| part.cut.is_none()) {
-            return self.verify_clearing_when_idle(call).await;
+        if let Err(error) = self.fetch_clearing_totals(call).await {
+            return sum_failed(&error);
         }
         let mut attempts = 0;
         let (parts, applied_steps) = loop {
@@ -122,38 +108,6 @@ impl Gateway {
         let resumed = pause.resume().await;
         let (result, ()) = (result?, resumed?);
         Ok(result)
-    }
-
-    async fn verify_clearing_when_idle(&self, call: &CallContext) -> (u64, Vec<Finding>) {
-        let mut previous = None;
-        for round in 1.. {
-            let mut current = match self.fetch_clearing_totals(call).await {
-                Ok(current) => current,
-                Err(error) => {
-                    return comparison_skipped_result(format!(
-                        "cross-shard balances could not be summed: {error}"
-                    ));
-                }
-            };
-            // The cut's clock advances even when nothing else changes, so exclude it from the comparison.
-            for (_, part) in &mut current {
-                part.cut = None;
-            }
-            let is_idle = current.iter().all(|(_, part)| part.under_way == 0);
-            if is_idle && previous.as_ref() == Some(&current) {
-                let (count, imbalances) =
-                    reconcile_clearing_accounts(&current, &AppliedCrossShardSteps::new());
-                return (count, imbalances.into_iter().map(|(_, error)| unbalanced_finding(error)).collect());
-            }
-            previous = Some(current);
-            if round >= CLEARING_WAIT_ROUNDS_MAX || Instant::now() + CLEARING_RETRY_DELAY >= call.deadline {
-                break;
-            }
-            tokio::time::sleep(CLEARING_RETRY_DELAY).await;
-        }
-        let message = "cross-shard balances could not be compared because transfers were always in flight: retry \
-             when the payment rate is lower";
-        comparison_skipped_result(message.to_owned())
     }
 
     async fn fetch_clearing_totals(&self, call: &CallContext) -> Result<ClearingTotalsByShard, ServeError> {
@@ -346,10 +300,7 @@ fn reconcile_clearing_accounts(
         &accounts
     {
         let (source, target) = clearing_account_shards(*id);
-        let name = format!(
-            "{} from shard {source} to shard {target}",
-            fen_api::compat_0_2_0_3::clearing_error_prefix(*id)
-        );
+        let name = format!("clearing account {id} from shard {source} to shard {target}");
         if debits != credits {
             let message = format!(
                 "{name}: its parts were debited {debits} and credited {credits}, but no transfer is \

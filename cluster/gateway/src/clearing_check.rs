@@ -26,19 +26,6 @@ pub(super) type AppliedCrossShardSteps = BTreeMap<u128, u128>;
 pub(super) type ConsistentCutsByShard = Vec<(GroupId, wire::ClearingSnapshot)>;
 
 impl Gateway {
-    /// Returns the clearing accounts that do not balance, or `None` if a shard's leader runs a release that
-    /// does not report cuts.
-    pub(super) async fn find_imbalances_in_cuts(
-        &self,
-        cuts: &ConsistentCutsByShard,
-        call: &CallContext,
-    ) -> Result<Option<ClearingImbalances>, ServeError> {
-        if cuts.iter().any(|(_, cut)| cut.clock == 0) {
-            return Ok(None);
-        }
-        Ok(Some(find_imbalances(cuts, &self.fetch_unacknowledged_steps(cuts, call).await?)))
-    }
-
     /// Returns the steps that were applied but not yet acknowledged to the requesting side.
     pub(super) async fn fetch_unacknowledged_steps(
         &self,
@@ -72,7 +59,11 @@ impl Gateway {
     }
 }
 
-fn find_imbalances(cuts: &ConsistentCutsByShard, applied: &AppliedCrossShardSteps) -> ClearingImbalances {
+/// Returns the clearing accounts that do not balance.
+pub(super) fn find_imbalances(
+    cuts: &ConsistentCutsByShard,
+    applied: &AppliedCrossShardSteps,
+) -> ClearingImbalances {
     let mut sides = ClearingImbalances::new();
     let mut add = |account, sent: u128, arrived: u128| {
         let sum = sides.entry(records::u128_from_wire(account)).or_default();

@@ -9,7 +9,6 @@ use fen_api::wire::cluster_server::Cluster;
 use fen_api::{ErrorCause, wire};
 use fen_base::error::ServeError;
 use fen_base::peer_request::ShardQuery;
-use fen_book::Behaviour;
 use fen_net::NodeId;
 use fen_node::directory::command_content::CommandContent;
 use fen_node::directory::{BalancerChange, DirectoryChange, NodeEntry, SplitChange};
@@ -181,7 +180,6 @@ async_service! {
         async fn upgrade(&self, request: Request<wire::UpgradeRequest>) -> RpcReply<wire::ClusterChangeReply> {
             let call = CallContext::from_metadata(request.metadata());
             let to = u16::try_from(request.into_inner().behaviour).unwrap_or(u16::MAX);
-            self.check_upgrade_leaves_an_administrator(to).map_err(to_grpc_status)?;
             self.node_context.activate_behaviour_version((to != 0).then_some(to), call.deadline).await.map_err(to_grpc_status)?;
             self.record_operator_action("behaviour version upgrade activated");
             Ok(Response::new(wire::ClusterChangeReply {}))
@@ -314,20 +312,6 @@ impl Gateway {
         Ok(appointed)
     }
 
-    /// Rejects the upgrade of an open cluster with certificates to a version that would serve nobody. Zero is the newest.
-    fn check_upgrade_leaves_an_administrator(&self, to: u16) -> Result<(), ServeError> {
-        let requires_roles = to == 0 || Behaviour::new(to).requires_roles();
-        if requires_roles
-            && self.node_context.lacks_administrator(&self.node_context.shard_router.directory())
-        {
-            return Err(ServeError::conflict(
-                "this cluster is open, and the upgrade enforces roles: grant each user and program its role, then run \
-                 fen cluster init --administrator NAME with the nodes' configurations",
-            ));
-        }
-        Ok(())
-    }
-
     fn change_directory<'a>(
         &'a self,
         change: &'a DirectoryChange,
@@ -389,11 +373,9 @@ impl Gateway {
                 context.check_reachable_and_compatible(&node_entry_to_wire(*node, entry), deadline).await
             }
             DirectoryChange::Remove { node } | DirectoryChange::RemoveWithReplacements { node, .. } => {
-                context.check_supports_node_removal()?;
                 context.check_quorum_after_removal(*node, deadline).await
             }
             DirectoryChange::Readdress { node, entry } => {
-                context.check_supports_node_removal()?;
                 context.check_address_change(&node_entry_to_wire(*node, entry), deadline).await
             }
             DirectoryChange::Move { from, to, .. } => {
@@ -406,10 +388,9 @@ impl Gateway {
                 }
                 Ok(())
             }
-            DirectoryChange::Balancer(_) | DirectoryChange::Split { .. } => {
-                context.check_has_balancer().map_err(Into::into)
-            }
-            DirectoryChange::Found { .. }
+            DirectoryChange::Balancer(_)
+            | DirectoryChange::Split { .. }
+            | DirectoryChange::Found { .. }
             | DirectoryChange::FoundAtVersion { .. }
             | DirectoryChange::ParentReleasedSlots { .. }
             | DirectoryChange::NewShardReplicasReady { .. }

@@ -10,7 +10,6 @@
 use super::{CallContext, Gateway};
 use fen_api::wire;
 use fen_base::error::ServeError;
-use fen_book::Behaviour;
 use fen_book::agreement::command::{AgreementAction, AgreementCommand, AgreementOperation};
 use fen_book::agreement::status::AgreementStatus as Status;
 use fen_book::other_shards::CONSENT_COPY_ACCOUNT;
@@ -75,15 +74,6 @@ impl Gateway {
             }
         }
         if copies.is_empty() {
-            return Ok(());
-        }
-        let router = &self.node_context.shard_router;
-        let is_copied = || Behaviour::new(router.directory().behaviour_version).copies_consent_withdrawals();
-        // This node may have missed the upgrade. The withdrawal is applied, so a directory without a quorum must not fail it.
-        if !is_copied() {
-            self.try_refresh_directory(call).await;
-        }
-        if !is_copied() {
             return Ok(());
         }
         let encode = |operations| AgreementCommand::Orders(operations).encode();

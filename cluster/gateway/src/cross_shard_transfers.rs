@@ -12,7 +12,7 @@ use fen_base::error::{ServeError, malformed_response};
 use fen_base::peer_request::{PeerRequest, Priority, ShardQuery};
 use fen_book::clearing::{Step, is_clearing, step_id, to_submitted_transfer};
 use fen_book::home::{Home, home};
-use fen_book::{Behaviour, CreateTransferStatus as Status, Transfer, TransferFlags, TransferId};
+use fen_book::{CreateTransferStatus as Status, Transfer, TransferFlags, TransferId};
 use fen_node::router::ShardRouter;
 use fen_raft::GroupId;
 use fen_shard::caller::Caller;
@@ -132,8 +132,6 @@ pub(super) async fn submit_cross_shard(
     priority: Priority,
     deadline: Instant,
 ) -> Result<Bytes, ServeError> {
-    let is_supported = Behaviour::new(router.directory().behaviour_version).forwards_bulk_priority();
-    let priority = if is_supported { priority } else { Priority::Normal };
     let response_bytes = submit_to_source(router, source, batch.clone(), priority, deadline).await?;
     // A later step may still be rejected.
     Caller::record_current_execution();

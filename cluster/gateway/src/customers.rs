@@ -11,7 +11,7 @@ use fen_access::{AccessDenial, Operation};
 use fen_api::wire;
 use fen_base::error::ServeError;
 use fen_base::peer_request::{self, ShardQuery};
-use fen_book::{Account, AccountOpening, Behaviour};
+use fen_book::{Account, AccountOpening};
 use fen_customers::{ClusterCustomerRequest, CustomerMatches, CustomerReply, CustomerRequest, ErasureGuard};
 use fen_ledger::lookup::customer_of;
 use fen_node::directory::command_content::CommandContent;
@@ -220,7 +220,7 @@ impl Gateway {
     }
 
     /// Checks that the caller still holds the role for a change, even if this node has missed a revocation. It needs
-    /// only the customers' shards, if those store the records.
+    /// only the customers' shards.
     async fn check_latest_grants(
         &self,
         operation: Operation,
@@ -232,9 +232,6 @@ impl Gateway {
         }
         let router = &self.node_context.shard_router;
         let directory = router.directory();
-        if !Behaviour::new(directory.behaviour_version).authorises_reads_on_shards() {
-            return self.check_grants_unchanged(call).await;
-        }
         let mut shards = BTreeSet::new();
         for customer in customers {
             shards.extend(directory.shard_of_slot(slot_of_customer(*customer)).map(|group| group.0));

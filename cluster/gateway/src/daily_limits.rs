@@ -17,7 +17,7 @@ use fen_access::allowed_sums::{self, DailyLimitCommand, DailyLimitOutcome, Daily
 use fen_access::check::{ApprovalRole, EffectivePermissions};
 use fen_access::day_sums::{DailyTotal, DailyTotalKind};
 use fen_access::{AccessDenial, Principal};
-use fen_api::{records, wire};
+use fen_api::wire;
 use fen_base::entry_batch::PackedCommand;
 use fen_base::error::ServeError;
 use fen_base::peer_request::local_responses::collect_json_responses;
@@ -25,14 +25,14 @@ use fen_base::peer_request::{PeerRequest, ShardQuery};
 use fen_book::command::kind as book;
 use fen_book::loan::command::LoanCommand;
 use fen_book::loan::order::LoanOperation;
-use fen_book::{AccountId, Behaviour, LimitChange, Transfer, TransferId};
+use fen_book::{AccountId, LimitChange, TransferId};
 use fen_node::directory::command_content::{CommandContent, GatewayAuthorisationFacts};
 use fen_node::directory::{Directory, batch_split};
 use fen_raft::GroupId;
 use fen_shard::books::WRONG_SHARD_RESPONSE;
 use fen_shard::books::grants::preview::{DUPLICATE_RESPONSE, encode_access_preview_query};
 use fen_shard::caller::{Caller, CommandDailyLimitShare};
-use fen_shard::command_subjects::{self, LoanEventDetails, MovedAmount, ReservationDetails};
+use fen_shard::command_subjects::{self, LoanEventDetails, ReservationDetails};
 use fen_shard::kind;
 use futures_util::future::join_all;
 use std::collections::BTreeSet;
@@ -49,20 +49,21 @@ fn reserve_command(allowed: &CommandDailyLimitShare, expected_totals: &[DailyTot
     }
 }
 
-/// Returns the amounts of an allowance that the applied events do not need, and the amounts that this attempt may have
-/// moved although an earlier one can release them. `was_resent` is whether this attempt reached a shard more than once.
-fn unused_and_created_amounts(
+/// Returns the amounts of an allowance that the applied events do not need. `was_resent` is whether this attempt reached a
+/// shard more than once.
+fn unused_amounts(
     allowed: &CommandDailyLimitShare,
     outcomes: &[EventOutcome],
     was_resent: bool,
-) -> (Vec<DailyTotal>, Vec<DailyTotal>) {
-    let is_shared_with_earlier_attempt = allowed.is_retry && allowed.generation.is_none();
-    let [mut events, mut applied, mut created]: [Vec<Vec<MovedAmount>>; 3] = Default::default();
+) -> Vec<DailyTotal> {
+    let (mut events, mut applied) = (Vec::new(), Vec::new());
     for (index, moved) in allowed.moved_by_event.iter().enumerate() {
-        let outcome = outcomes.get(index).copied().unwrap_or(EventOutcome::Rejected);
-        let may_be_own = outcome == EventOutcome::Created || (outcome == EventOutcome::Exists && was_resent);
-        // For a retry, an existing event may be the work of an earlier attempt.
-        let is_applied = may_be_own || (outcome == EventOutcome::Exists && allowed.is_retry);
+        let is_applied = match outcomes.get(index) {
+            Some(EventOutcome::Created) => true,
+            // An existing event may be the work of an earlier copy or attempt.
+            Some(EventOutcome::Exists) => was_resent || allowed.is_retry,
+            Some(EventOutcome::Rejected) | None => false,
+        };
         // A retry does not know how much of a post came from the user's own reservations. It neither releases a
         // rejected post nor charges an applied one again.
         let is_retried_post =
@@ -73,16 +74,10 @@ fn unused_and_created_amounts(
         if is_applied {
             applied.push(moved.clone());
         }
-        if is_shared_with_earlier_attempt && may_be_own && !is_retried_post {
-            created.push(moved.clone());
-        }
     }
     // Assuming no earlier reservations gives the smallest amount to release.
     let before: &[DailyTotal] = if allowed.is_retry { &[] } else { &allowed.totals_before };
-    (
-        allowed_sums::unused_increments(before, &events, &applied),
-        allowed_sums::daily_increments(before, &created),
-    )
+    allowed_sums::unused_increments(before, &events, &applied)
 }
 
 impl Gateway {
@@ -97,13 +92,11 @@ impl Gateway {
     ) -> Result<(Result<(), AccessDenial>, Option<CommandDailyLimitShare>), ServeError> {
         let mut facts = GatewayAuthorisationFacts::from_directory(directory);
         self.look_up_bank_accounts(content, principal, &mut facts, call).await?;
-        let has_daily_limits = Behaviour::new(directory.behaviour_version).enforces_daily_limits();
-        let has_limit = has_daily_limits
-            && directory
-                .access_control
-                .permission_table()
-                .get(principal)
-                .is_some_and(EffectivePermissions::has_daily_limit);
+        let has_limit = directory
+            .access_control
+            .permission_table()
+            .get(principal)
+            .is_some_and(EffectivePermissions::has_daily_limit);
         let first = directory.shards.first().map(|shard| GroupId(shard.group));
         // A single shard enforces the limit by itself.
         let totals_shard = first.filter(|_| has_limit && directory.shards.len() > 1);
@@ -115,7 +108,7 @@ impl Gateway {
         }
         // Check an approver here first. A rejection by the shard would end the proposal, although another user
         // could have approved it.
-        let is_approval = has_daily_limits && approval == ApprovalRole::Checker;
+        let is_approval = approval == ApprovalRole::Checker;
         if totals_shard.is_some() || is_approval {
             self.look_up_authorisation_facts(content, &mut facts, call).await?;
         }
@@ -266,6 +259,7 @@ impl Gateway {
         }
     }
 
+    /// Releases a command's unused amounts. The shard applies the release only if this is the command's latest attempt.
     async fn adjust_daily_allowance(
         &self,
         allowed: CommandDailyLimitShare,
@@ -273,46 +267,13 @@ impl Gateway {
         was_resent: bool,
         call: &CallContext,
     ) {
-        let (unused, created) = unused_and_created_amounts(&allowed, outcomes, was_resent);
-        if unused.is_empty() && created.is_empty() {
-            return;
-        }
-        if let Err(error) = self.release_unused_amounts(allowed, unused, created, call).await {
+        let amounts = unused_amounts(&allowed, outcomes, was_resent);
+        let Some(totals_shard) = self.daily_totals_shard().filter(|_| !amounts.is_empty()) else { return };
+        let CommandDailyLimitShare { user: person, command_id: command, generation, .. } = allowed;
+        let release = DailyLimitCommand::ReturnUnusedAmounts { person, command, amounts, generation };
+        if let Err(error) = self.submit_daily_limit_command(totals_shard, &release, call).await {
             tracing::warn!(fault = %error, "failed to adjust a daily allowance; the reserved amount counts until tomorrow");
         }
-    }
-
-    /// Releases a command's unused amounts. Only the latest attempt can release them or, without generations, the first
-    /// to finish. `created` then holds the amounts that this retry may have moved: if a concurrent attempt finished
-    /// first, it released those too, so they are charged again.
-    async fn release_unused_amounts(
-        &self,
-        allowed: CommandDailyLimitShare,
-        unused: Vec<DailyTotal>,
-        created: Vec<DailyTotal>,
-        call: &CallContext,
-    ) -> Result<(), ServeError> {
-        let Some(totals_shard) = self.daily_totals_shard() else { return Ok(()) };
-        let CommandDailyLimitShare { user: person, command_id: command, generation, .. } = allowed;
-        let release = DailyLimitCommand::ReturnUnusedAmounts {
-            person: person.clone(),
-            command: command.clone(),
-            amounts: unused,
-            generation,
-        };
-        let mut reply = self.submit_daily_limit_command(totals_shard, &release, call).await?;
-        let mut must_charge = reply.outcome == DailyLimitOutcome::AlreadyApplied && !created.is_empty();
-        while must_charge {
-            let charge = DailyLimitCommand::ReserveAmounts {
-                person: person.clone(),
-                command: format!("{command}/retry"),
-                expected_totals: reply.daily_totals,
-                amounts: created.clone(),
-            };
-            reply = self.submit_daily_limit_command(totals_shard, &charge, call).await?;
-            must_charge = reply.outcome == DailyLimitOutcome::TotalsChanged;
-        }
-        Ok(())
     }
 
     async fn submit_daily_limit_command(
@@ -428,7 +389,9 @@ impl Gateway {
     ) -> Result<(), ServeError> {
         let command = LoanCommand::Orders(orders.to_vec()).encode();
         let request = ShardQuery::Details(wire::PackedLoanCommand { command });
-        let shards = self.shards_for_loan_events(orders, call).await?;
+        let shards: BTreeSet<GroupId> =
+            self.route_loan_events(facts.cluster_directory, orders, call).await?.into_iter().collect();
+        let shards = shards.into_iter().collect();
         let parts: Vec<Vec<LoanEventDetails>> =
             collect_json_responses(self.query_shards(shards, &request, &call.with_leader_only_reads()))
                 .await?;
@@ -454,14 +417,7 @@ impl Gateway {
             return Ok(false);
         }
         let (directory, call) = (facts.cluster_directory, &call.with_leader_only_reads());
-        if Behaviour::new(directory.behaviour_version).recognises_retries_on_executing_shard() {
-            return Box::pin(self.is_duplicate_on_executing_shards(directory, content, call)).await;
-        }
-        // Under earlier rules, a shard rejects an approved duplicate that exceeds its own totals.
-        if directory.shards.len() < 2 {
-            return Ok(false);
-        }
-        Box::pin(self.are_ids_used_on_any_shard(content, call)).await
+        Box::pin(self.is_duplicate_on_executing_shards(directory, content, call)).await
     }
 
     /// Asks the shard that would execute each part of a command whether that part is a duplicate.
@@ -529,74 +485,5 @@ impl Gateway {
         let router = &self.node_context.shard_router;
         let found = cross_shard_transfers::lookup_transfers(router, &ids, call.deadline).await?;
         Ok(found.iter().all(Option::is_some))
-    }
-
-    /// Searches all shards for a command's ids. Used while the cluster may have nodes that lack
-    /// [`ShardQuery::IsDuplicate`].
-    async fn are_ids_used_on_any_shard(
-        &self,
-        content: &CommandContent<'_>,
-        call: &CallContext,
-    ) -> Result<bool, ServeError> {
-        match content {
-            CommandContent::PackedRecords(
-                book::CREATE_TRANSFERS | book::CREATE_TRANSFERS_WITH_BALANCES,
-                bytes,
-            ) => {
-                let ids = command_subjects::iter_packed_records::<Transfer>(bytes)
-                    .map(|transfer| transfer.id.get());
-                let lookup = self.lookup_transfers(super::execute::to_wire_ids(ids), call);
-                let found = Arc::new(Caller::cluster_internal()).run_in_scope(lookup).await?.found;
-                Ok(found.iter().all(|found| found.transfer.is_some()))
-            }
-            CommandContent::LoanEvents(orders) => {
-                let ids: BTreeSet<u128> = orders.iter().map(|order| order.id).collect();
-                let request = ShardQuery::LoansHere(super::execute::to_wire_ids(ids.iter().copied()));
-                let mut found = BTreeSet::new();
-                for (_group, local_ids) in
-                    self.query_all_shards_and_decode::<wire::Ids>(&request, call).await?
-                {
-                    found.extend(local_ids.ids.into_iter().map(|id| records::u128_from_wire(Some(id))));
-                }
-                Ok(found == ids)
-            }
-            CommandContent::PackedRecords(..)
-            | CommandContent::AgreementOperations(_)
-            | CommandContent::LoanProduct(_)
-            | CommandContent::DepositProduct(_)
-            | CommandContent::DirectoryChange(_) => Ok(false),
-        }
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn retry_charges_what_it_may_have_moved_if_an_earlier_attempt_can_release_it() {
-        let payment = vec![DailyTotal::new(156, DailyTotalKind::Paid, 100)];
-        for (generation, outcome, was_resent, is_charged) in [
-            (None, EventOutcome::Created, false, true),
-            (None, EventOutcome::Exists, true, true),
-            (None, EventOutcome::Exists, false, false),
-            (Some(2), EventOutcome::Created, false, false),
-            (Some(2), EventOutcome::Exists, true, false),
-        ] {
-            let retry = CommandDailyLimitShare {
-                user: "li".parse().unwrap(),
-                command_id: "a".to_owned(),
-                generation,
-                moved_by_event: vec![vec![(156, DailyTotalKind::Paid, 100)]],
-                totals_before: Vec::new(),
-                precedes_first_business_date: false,
-                is_retry: true,
-                may_have_executed: true,
-            };
-            let (unused, created) = unused_and_created_amounts(&retry, &[outcome], was_resent);
-            assert_eq!(unused, []);
-            let expected = if is_charged { payment.clone() } else { Vec::new() };
-            assert_eq!(created, expected, "{generation:?}, {outcome:?}, resent: {was_resent}");
-        }
     }
 }

@@ -62,7 +62,7 @@ type ShardFeedPage = Result<wire::FeedPage, ServeError>;
 /// The behaviour of a stream that follows while a shard is unavailable.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum OutagePolicy {
-    /// Wait without an error. Readers of earlier releases rely on this.
+    /// Wait without an error. This is the default.
     Wait,
     /// End with an error that names the shard, after [`OUTAGE_REPORT_DELAY`]. Used for gRPC, whose pages cannot list shards.
     Report,

@@ -21,7 +21,6 @@ use fen_book::home::{Home, Slot, home};
 use fen_book::{AccountId, TransferId};
 use fen_ledger::search::Bounds;
 use fen_ledger::{Period, TransferSearch, Turnover, Turnovers};
-use fen_node::directory::Directory;
 use fen_node::router::gather::{DUPLICATE_ID_SEARCH_WAIT, ShardResponses, require_all_shard_results};
 use fen_raft::GroupId;
 use fen_shard::new_ids::OwningCustomer;
@@ -229,8 +228,7 @@ impl Gateway {
             .await?;
         let first_shard = responses.first().map(|(group, _)| *group);
         if let Some((account, group)) = customer.zip(first_shard) {
-            // A shard finds nothing for a customer who has moved, because earlier releases search all shards. This
-            // lookup returns `Busy` in that case.
+            // A shard finds nothing for a customer who has moved. This lookup returns `Busy` in that case.
             let ids = wire::Ids { ids: records::u128_to_wire(account.get()).into_iter().collect() };
             self.read_shard(group, &ShardQuery::Accounts(ids), call).await?;
         }
@@ -368,7 +366,7 @@ impl Gateway {
             let mut shards = BTreeSet::new();
             for slot in slots {
                 for group in directory.possible_past_shards_of_slot(slot) {
-                    if !shards.insert(group) || !self.may_have_parent(&directory, group, call).await? {
+                    if !shards.insert(group) || !self.has_parent(group, call).await? {
                         break;
                     }
                 }
@@ -382,16 +380,8 @@ impl Gateway {
         })
     }
 
-    /// Returns `false` if a shard is known to have existed since the cluster was initialised.
-    async fn may_have_parent(
-        &self,
-        directory: &Directory,
-        group: GroupId,
-        call: &CallContext,
-    ) -> Result<bool, ServeError> {
-        if !fen_book::Behaviour::new(directory.behaviour_version).reports_whether_shard_has_parent() {
-            return Ok(true);
-        }
+    /// Returns whether a split created a shard.
+    async fn has_parent(&self, group: GroupId, call: &CallContext) -> Result<bool, ServeError> {
         peer_request::decode_message(self.read_shard(group, &ShardQuery::HasParent, call).await?)
     }
 

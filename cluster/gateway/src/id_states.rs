@@ -6,11 +6,11 @@
 //! | Otherwise, a shard has consumed it | A record with only the id and the flag [`TransferFlags::BURNED`] |
 //! | Otherwise | A record whose fields are all zero |
 //!
-//! Every entry has a record, so that a client can distinguish this response from that of a node which ignores the header.
+//! Every entry has a record, so that a client can distinguish this response from an ordinary one.
 //!
 //! **Invariant.** An id is reported as consumed or unused only if every shard has responded.
 //!
-//! **Limits.** The header is ignored before behaviour version 6. It is also ignored for a caller with a reading scope,
+//! **Limits.** The header is ignored for a caller with a reading scope,
 //! because a consumed id has no ledger to check against the scope.
 
 use super::all_shards::{describe_transfers, describe_wire_ids};
@@ -21,7 +21,7 @@ use fen_api::{records, wire};
 use fen_base::error::ServeError;
 use fen_base::peer_request::{self, ShardQuery};
 use fen_book::clearing::to_submitted_transfer;
-use fen_book::{Behaviour, Transfer, TransferFlags};
+use fen_book::{Transfer, TransferFlags};
 use fen_node::router::gather::ShardResponses;
 
 impl Gateway {
@@ -37,8 +37,6 @@ impl Gateway {
             return self.audit_and_filter_transfers(&ids, transfers);
         }
         let reports_states = call.lookup_option == Some(LookupOption::IdStates)
-            && Behaviour::new(self.node_context.shard_router.directory().behaviour_version)
-                .reports_consumed_ids()
             && self.caller_reading_scope(Operation::ReadTransfers).is_none();
         if !reports_states {
             return self.lookup_transfers(ids, call).await;

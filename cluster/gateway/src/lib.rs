@@ -73,6 +73,7 @@ mod verify_references;
 
 pub(crate) use execute::ExecuteError;
 
+use axum::http::HeaderMap;
 use fen_api::{
     ErrorCause, LEADER_ADDRESS_METADATA_KEY, PRIORITY_METADATA_KEY, READ_CONSISTENCY_METADATA_KEY,
     RESPONSE_AGE_METADATA_KEY, RETRY_DELAY_METADATA_KEY,
@@ -205,7 +206,12 @@ impl CallContext {
 
     /// Creates a call from gRPC metadata.
     fn from_metadata(metadata: &MetadataMap) -> Self {
-        let text = |key: &str| metadata.get(key).and_then(|value| value.to_str().ok());
+        Self::from_headers(metadata.as_ref())
+    }
+
+    /// Creates a call from the headers of a request. Only `grpc-timeout` can extend the default timeout.
+    fn from_headers(headers: &HeaderMap) -> Self {
+        let text = |key: &str| headers.get(key).and_then(|value| value.to_str().ok());
         let shortened =
             text(fen_api::TIMEOUT_METADATA_KEY).and_then(|text| text.parse().ok()).map(Duration::from_millis);
         let shortened = shortened.map(|timeout| timeout.min(DEFAULT_CALL_TIMEOUT));

@@ -29,7 +29,7 @@ fn decode_shards_by_id(responses: &ShardResponses) -> Result<BTreeMap<u128, Vec<
     Ok(shards)
 }
 
-/// Describes where an event is. The loan is unknown if the shard runs an earlier release.
+/// Describes where an event is. The loan is unknown if the shard did not respond.
 fn describe_match(loan: Option<u128>, group: GroupId) -> String {
     let loan = loan.map_or_else(|| "a loan".to_owned(), |loan| format!("loan {loan}"));
     format!("{loan} on shard {}", group.0)

@@ -4,15 +4,13 @@
 mod day_end;
 pub(super) mod first_date;
 
-use super::locate::{IdWithShardHint, should_locate_by_home_shard, split_at_id_conflicts};
-use super::split_authorisation::authorises_on_shards;
+use super::locate::{IdWithShardHint, split_at_id_conflicts};
 use super::{CallContext, Gateway, not_bootstrapped_error};
 use data_encoding::HEXLOWER;
 use fen_access::Operation;
-use fen_api::{records, wire};
+use fen_api::wire;
 use fen_base::error::ServeError;
-use fen_base::peer_request::{self, BATCH_JOB_OPERATIONS_MIN, ShardQuery};
-use fen_book::Behaviour;
+use fen_base::peer_request::BATCH_JOB_OPERATIONS_MIN;
 use fen_book::agreement::command::AgreementCommand;
 use fen_book::home;
 use fen_book::loan::command::LoanCommand;
@@ -24,13 +22,11 @@ use fen_book::loan::status::LoanStatus;
 use fen_json::product_reply::ProductResponse;
 use fen_node::directory::command_content::CommandContent;
 use fen_node::directory::{Directory, ProductEntry};
-use fen_node::router::gather::ShardResponses;
 use fen_raft::GroupId;
 use fen_shard::kind;
 use fen_shard::new_ids::{IdKind, OwningCustomer, id_created_by_loan_event, opened_loan_id};
 use first_date::lacks_business_date;
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Arc;
 
 impl Gateway {
     /// Executes one encoded loan command.
@@ -78,7 +74,7 @@ impl Gateway {
             ledger: product.ledger.get(),
             encoded_command_hex: HEXLOWER.encode(&command),
         };
-        let mut directory = self.directory_for_product_change(product.required_behaviour(), call).await?;
+        let mut directory = self.directory_for_product_change(call).await?;
         if let Some(status) = product_rejection(&directory, product) {
             return Ok(result_of(status.name()));
         }
@@ -113,39 +109,6 @@ impl Gateway {
         ids.iter().map(look_up).collect()
     }
 
-    /// Returns the cluster directory after checking that its behaviour version supports `needs`. A node that
-    /// recently started or joined may have a stale copy, in which case the directory's leader is queried.
-    pub(super) async fn directory_supporting_behaviour(
-        &self,
-        needs: Behaviour,
-        call: &CallContext,
-    ) -> Result<Arc<Directory>, ServeError> {
-        let router = &self.node_context.shard_router;
-        let cached = router.directory();
-        // Every node supports the first behaviour version, even one that has not received a directory yet.
-        if needs.get() <= cached.behaviour_version.max(Behaviour::V1.get()) {
-            return Ok(cached);
-        }
-        let directory = router.read_latest_directory(call.deadline).await?;
-        if !directory.is_initialised() {
-            return Err(not_bootstrapped_error());
-        }
-        require_behaviour(&directory, needs)?;
-        Ok(directory)
-    }
-
-    /// Returns whether this behaviour version is active. A node that just joined may have to query the
-    /// directory's leader.
-    pub(super) async fn is_behaviour_active(
-        &self,
-        behaviour: Behaviour,
-        call: &CallContext,
-    ) -> Result<bool, ServeError> {
-        let router = &self.node_context.shard_router;
-        Ok(router.directory().behaviour_version >= behaviour.get()
-            || router.read_latest_directory(call.deadline).await?.behaviour_version >= behaviour.get())
-    }
-
     /// Routes each loan event to the shard that holds, or will hold, the loan.
     pub(super) async fn submit_loan_commands(
         &self,
@@ -168,7 +131,9 @@ impl Gateway {
         let runs =
             if is_sharded { split_at_id_conflicts(orders, id_created_by_loan_event) } else { vec![orders] };
         let encode = |orders| LoanCommand::Orders(orders).encode();
-        if (runs.len() > 1 || lacks_business_date(&directory)) && authorises_on_shards(&directory) {
+        if (runs.len() > 1 || lacks_business_date(&directory))
+            && directory.access_control.are_grants_enforced()
+        {
             let shards = Box::pin(self.route_loan_events(&directory, orders, call)).await?;
             let routed = shards.into_iter().zip(orders.iter().cloned()).collect();
             self.authorise_routed_commands(routed, kind::LOANS, encode, call).await?;
@@ -208,20 +173,14 @@ impl Gateway {
         }
     }
 
-    /// Returns the shard of each loan event, after ensuring that the cluster supports its terms and has a
-    /// business date.
+    /// Returns the shard of each loan event, after ensuring that the cluster has a business date.
     pub(super) async fn check_and_route_loan_events(
         &self,
         orders: &[LoanOperation],
         call: &CallContext,
     ) -> Result<Vec<GroupId>, ServeError> {
-        let required = orders.iter().map(|order| order.act.required_behaviour()).max().unwrap_or_default();
-        let directory = self.directory_supporting_behaviour(required, call).await?;
-        let shards = match &directory.shards[..] {
-            [] => return Err(not_bootstrapped_error()),
-            [only] => vec![GroupId(only.group); orders.len()],
-            _several => self.route_loan_events(&directory, orders, call).await?,
-        };
+        let directory = self.node_context.shard_router.directory();
+        let shards = self.route_loan_events(&directory, orders, call).await?;
         self.set_first_date_from_loans(&directory, (orders, &shards), call).await?;
         if directory.shards.len() > 1 {
             let opening_shards: BTreeSet<GroupId> = shards
@@ -235,21 +194,6 @@ impl Gateway {
         Ok(shards)
     }
 
-    /// Returns the shards that would receive these events.
-    pub(super) async fn shards_for_loan_events(
-        &self,
-        orders: &[LoanOperation],
-        call: &CallContext,
-    ) -> Result<Vec<GroupId>, ServeError> {
-        let directory = self.node_context.shard_router.directory();
-        if !should_locate_by_home_shard(&directory) {
-            return self.home_shards(u128::MAX);
-        }
-        let shards: BTreeSet<GroupId> =
-            self.route_loan_events(&directory, orders, call).await?.into_iter().collect();
-        Ok(shards.into_iter().collect())
-    }
-
     /// Routes each command to its loan's shard if the loan exists; otherwise to the borrower's shard, to the
     /// shard on which an earlier command opens the loan, or to the id's home shard. A waiver or reversal
     /// without a loan id goes to the shard of the event that it refers to.
@@ -259,6 +203,11 @@ impl Gateway {
         orders: &[LoanOperation],
         call: &CallContext,
     ) -> Result<Vec<GroupId>, ServeError> {
+        match &directory.shards[..] {
+            [] => return Err(not_bootstrapped_error()),
+            [only] => return Ok(vec![GroupId(only.group); orders.len()]),
+            _several => {}
+        }
         let call = &call.with_leader_only_reads();
         let account_shard =
             |order: &LoanOperation| directory.shard_of_slot(home::home(order.act.account()?).slot()?);
@@ -267,22 +216,18 @@ impl Gateway {
         let wanted = |order: &LoanOperation| {
             (order.loan_id, account_shard(order).filter(|_| opened_loan_id(order).is_none()))
         };
-        let loan_shards = if should_locate_by_home_shard(directory) {
-            let owners = if orders.len() >= BATCH_JOB_OPERATIONS_MIN {
-                let if_existing = |order| opened_loan_id(order).is_none().then(|| wanted(order));
-                let existing: Vec<Option<IdWithShardHint>> = with_loan.clone().map(if_existing).collect();
-                self.find_owners_on_local_replicas(directory, IdKind::Loan, &existing).await
-            } else {
-                vec![None; with_loan.clone().count()]
-            };
-            let wanted: Vec<IdWithShardHint> = with_loan.map(wanted).collect();
-            self.locate_owning_shards_in_order(directory, IdKind::Loan, (&wanted, owners), call).await?
+        let owners = if orders.len() >= BATCH_JOB_OPERATIONS_MIN {
+            let if_existing = |order| opened_loan_id(order).is_none().then(|| wanted(order));
+            let existing: Vec<Option<IdWithShardHint>> = with_loan.clone().map(if_existing).collect();
+            self.find_owners_on_local_replicas(directory, IdKind::Loan, &existing).await
         } else {
-            let ids: Vec<u128> = with_loan.map(|order| order.loan_id).collect();
-            let found = self.search_loans(ids.iter().copied().collect(), call).await?;
-            ids.iter().map(|id| found.get(id).copied()).collect()
+            vec![None; with_loan.clone().count()]
         };
-        let mut loan_shards = loan_shards.into_iter();
+        let wanted: Vec<IdWithShardHint> = with_loan.map(wanted).collect();
+        let mut loan_shards = self
+            .locate_owning_shards_in_order(directory, IdKind::Loan, (&wanted, owners), call)
+            .await?
+            .into_iter();
         let bare_event =
             |order: &LoanOperation| order.act.referenced_event_id().filter(|_| order.loan_id == 0);
         let events: BTreeSet<u128> = orders.iter().filter_map(bare_event).collect();
@@ -308,22 +253,6 @@ impl Gateway {
         };
         Ok(orders.iter().map(route).collect())
     }
-
-    /// Searches all shards for loans, and returns the shard of each one that exists.
-    async fn search_loans(
-        &self,
-        ids: BTreeSet<u128>,
-        call: &CallContext,
-    ) -> Result<BTreeMap<u128, GroupId>, ServeError> {
-        if ids.is_empty() {
-            return Ok(BTreeMap::new());
-        }
-        let query = ShardQuery::LoansHere(super::execute::to_wire_ids(ids.iter().copied()));
-        let has_all = |responses: &ShardResponses| {
-            decode_shards_by_loan_id(responses).is_ok_and(|found| found.len() == ids.len())
-        };
-        decode_shards_by_loan_id(&self.query_shards_until_conclusive(&query, &has_all, call).await?)
-    }
 }
 
 /// Returns whether a shard rejected a loan event because it lacks the loan or the event that it refers to, possibly
@@ -337,31 +266,6 @@ fn may_be_found_on_another_shard(result: &wire::Result) -> bool {
     ]
     .iter()
     .any(|status| status.name() == result.name)
-}
-
-/// Decodes the responses to a [`ShardQuery::LoansHere`].
-fn decode_shards_by_loan_id(responses: &ShardResponses) -> Result<BTreeMap<u128, GroupId>, ServeError> {
-    let mut shards = BTreeMap::new();
-    for (group, response) in responses {
-        let found: wire::Ids = peer_request::decode_message(response.clone())?;
-        shards.extend(found.ids.into_iter().map(|id| (records::u128_from_wire(Some(id)), *group)));
-    }
-    Ok(shards)
-}
-
-/// Rejects terms that a replica of an older release could not decode and would halt on.
-fn require_behaviour(directory: &Directory, needs: Behaviour) -> Result<(), ServeError> {
-    if needs.get() <= directory.behaviour_version {
-        return Ok(());
-    }
-    Err(ServeError::upgrade_required(
-        needs.get(),
-        format!(
-            "these terms require behaviour version {needs}, but the cluster is at version {}: run `fen \
-         cluster upgrade` first",
-            directory.behaviour_version
-        ),
-    ))
 }
 
 /// Returns the status with which every shard would reject a product, in the book's order of checks. The

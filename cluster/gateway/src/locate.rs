@@ -6,7 +6,7 @@
 //! 2. the shard of the account that the request names, if any
 //! 3. the id's home shard, which has the object, a forwarding record, or neither
 //! 4. the shard that the record names, because the record may be an orphan
-//! 5. all other shards, only if one of the above does not respond or existing ids have no records yet
+//! 5. all other shards, only if one of the above does not respond
 //! ```
 //! The search ends as soon as every id is found or is certain to be unused. An object on a healthy shard is
 //! therefore found while its home shard is down.
@@ -19,7 +19,7 @@ use fen_book::EVENTS_MAX;
 use fen_node::directory::Directory;
 use fen_node::router::gather::require_all_shard_results;
 use fen_raft::GroupId;
-use fen_shard::id_entries::{self, BackfillStage, IdEntry, IdPresence, IdQueryPurpose, IdQueryResponse};
+use fen_shard::id_entries::{self, IdEntry, IdPresence, IdQueryPurpose, IdQueryResponse};
 use fen_shard::new_ids::{IdKind, IdWithOwner, OwningCustomer};
 use futures_util::StreamExt;
 use futures_util::future::join_all;
@@ -98,7 +98,7 @@ impl<'a> IdLocationSearch<'a> {
                 self.located_ids.push(entry.id_with_owner);
             } else if !is_current {
                 self.enqueue_query_on_all_shards(id);
-            } else if self.record_absence_on_shard(group, entry, listing.backfill_stage) {
+            } else if self.record_absence_on_shard(group, entry) {
                 self.unresolved_ids.remove(&id);
             }
         }
@@ -106,12 +106,7 @@ impl<'a> IdLocationSearch<'a> {
 
     /// Records that a shard does not have an object, and plans the next query. Returns whether the id is certain
     /// to be unused.
-    fn record_absence_on_shard(
-        &mut self,
-        group: GroupId,
-        entry: &IdEntry<IdPresence>,
-        stage: BackfillStage,
-    ) -> bool {
+    fn record_absence_on_shard(&mut self, group: GroupId, entry: &IdEntry<IdPresence>) -> bool {
         let (id, directory) = (entry.id_with_owner.id, self.cluster_directory);
         self.not_found_on_shards.insert((id, group));
         let home = directory.home_shard_of(id);
@@ -121,10 +116,8 @@ impl<'a> IdLocationSearch<'a> {
             let named = directory.shard_of_owner(entry.id_with_owner.owner);
             self.unresolved_ids.insert(id, Some(named));
             self.enqueue_query(id, named);
-        } else if stage == BackfillStage::AllShardsComplete {
-            return true;
         } else {
-            self.enqueue_query_on_all_shards(id);
+            return true;
         }
         let has_denied = |group: GroupId| self.not_found_on_shards.contains(&(id, group));
         self.unresolved_ids.get(&id).copied().flatten().is_some_and(has_denied)
@@ -133,7 +126,7 @@ impl<'a> IdLocationSearch<'a> {
 }
 
 impl Gateway {
-    /// Returns the shard of each object that exists. The cluster must support forwarding records.
+    /// Returns the shard of each object that exists.
     pub(super) async fn locate_owning_shards(
         &self,
         directory: &Directory,
@@ -278,7 +271,7 @@ impl Gateway {
         )
     }
 
-    /// Returns the shards that may have an object: the one that owns it, or all of them if ids have no home slots yet.
+    /// Returns the shards that may have an object: the one that owns it, or the only one.
     pub(super) async fn shards_of_object(
         &self,
         kind: IdKind,
@@ -286,16 +279,11 @@ impl Gateway {
         call: &CallContext,
     ) -> Result<Vec<GroupId>, ServeError> {
         let directory = self.node_context.shard_router.directory();
-        if !should_locate_by_home_shard(&directory) {
+        if directory.shards.len() < 2 {
             return self.home_shards(u128::MAX);
         }
         Ok(self.locate_owning_shards(&directory, kind, vec![(id, None)], call).await?.into_values().collect())
     }
-}
-
-/// Returns whether [`Gateway::locate_owning_shards`] is both possible and necessary.
-pub(super) fn should_locate_by_home_shard(directory: &Directory) -> bool {
-    directory.shards.len() > 1 && directory.supports_forwarding_records()
 }
 
 pub(super) fn build_locate_query(kind: IdKind, ids: &[u128]) -> ShardQuery {

@@ -223,11 +223,6 @@ fn write_shard_gauges(context: &NodeContext, gauges: &mut GaugeWriter) {
         proposer.pending_command_memory_kib() << 10
     });
     put_each(
-        "fen_shard_waiting_kib",
-        "Same as fen_shard_waiting_bytes, in KiB; kept for dashboards of the first release",
-        &|proposer| proposer.pending_command_memory_kib(),
-    );
-    put_each(
         "fen_shard_waiting_commands",
         "Commands queued for an entry batch; the limit is 1024",
         &|proposer| proposer.queued_command_count(),

@@ -9,7 +9,7 @@ use fen_book::loan::status::LoanStatus;
 use fen_book::microfinance::{
     MicrofinanceAction as Action, MicrofinanceStatus, ProvisionCoverPolicy, SecurityMessage,
 };
-use fen_book::{AccountId, Amount, Behaviour};
+use fen_book::{AccountId, Amount};
 use fen_coordination::security_courier as courier;
 use fen_node::directory::Directory;
 use fen_shard::new_ids::{IdKind, OwningCustomer};
@@ -49,27 +49,15 @@ fn loan_security_message_of(operation: &AgreementOperation) -> Option<&SecurityM
     operation.act.as_microfinance()?.message()
 }
 
-impl Gateway {
-    /// Fails if an operation is internal to the cluster, or needs a behaviour version that the cluster has not
-    /// activated.
-    pub(super) async fn check_microfinance_supported(
-        &self,
-        operations: &[AgreementOperation],
-        call: &CallContext,
-    ) -> Result<(), ServeError> {
-        if operations.iter().any(|operation| loan_security_message_of(operation).is_some()) {
-            return Err(ServeError::invalid_input("only the cluster itself can send security messages"));
-        }
-        if operations.iter().any(|operation| operation.act.as_microfinance().is_some()) {
-            self.directory_supporting_behaviour(
-                Behaviour::first_with_rule(Behaviour::supports_microfinance),
-                call,
-            )
-            .await?;
-        }
-        Ok(())
+/// Rejects the operations that are internal to the cluster.
+pub(super) fn reject_security_messages(operations: &[AgreementOperation]) -> Result<(), ServeError> {
+    if operations.iter().any(|operation| loan_security_message_of(operation).is_some()) {
+        return Err(ServeError::invalid_input("only the cluster itself can send security messages"));
     }
+    Ok(())
+}
 
+impl Gateway {
     /// Checks an operation on the shards of its parties. Returns the first rejection; if there is none, submits
     /// their replies to the operation's shard.
     pub(super) async fn check_loan_security_parties(

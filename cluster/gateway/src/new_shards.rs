@@ -21,15 +21,11 @@
 //! does the same before it reports that the only shard lacks a reservation or a loan. Plain transfers need neither,
 //! unless the user has a daily limit. The request's remaining commands carry the confirmed count, and the shard compares it
 //! again in log order (`shard/slot_check.rs`). That detects a split between the read and a command.
-//!
-//! **Limits.** Shards check slot counts from behaviour version 6. Before that, a request misses a split that this node's copy
-//! of the directory does not show when the request ends.
 
 use super::{CallContext, Gateway};
 use bytes::Bytes;
 use fen_base::error::ServeError;
 use fen_base::peer_request::{ShardQuery, SlotCheckedQuery};
-use fen_book::Behaviour;
 use fen_book::home::Home;
 use fen_node::directory::{Directory, ShardSplit};
 use fen_node::router::gather::{ShardResponses, require_all_shard_results};
@@ -59,12 +55,8 @@ impl Gateway {
         call: &'a CallContext,
     ) -> BoxFuture<'a, Result<(), ServeError>> {
         Box::pin(async move {
-            if checks_slot_counts(routed_with) {
-                let call = call.with_leader_only_reads();
-                self.read_parts(routed_with, Home::Everywhere, &|_| ShardQuery::BusinessDate, &call).await?;
-            } else {
-                self.try_refresh_directory(call).await;
-            }
+            let call = call.with_leader_only_reads();
+            self.read_parts(routed_with, Home::Everywhere, &|_| ShardQuery::BusinessDate, &call).await?;
             self.check_no_shard_added(routed_with)
         })
     }
@@ -78,13 +70,7 @@ impl Gateway {
         call: &'a CallContext,
     ) -> BoxFuture<'a, Result<(), ServeError>> {
         Box::pin(async move {
-            if !checks_slot_counts(routed_with) {
-                return Ok(());
-            }
-            if let Some(shard) = routed_with.shard_entry(group)
-                && Behaviour::new(shard.behaviour_version).checks_slot_counts_of_commands()
-                && let Some(caller) = Caller::current()
-            {
+            if let Some(caller) = Caller::current() {
                 caller.assume_slot_count(group, routed_with.slot_count(group));
             }
             let call = call.with_leader_only_reads();
@@ -174,11 +160,7 @@ impl Gateway {
         call: &CallContext,
     ) -> Result<Option<T>, ServeError> {
         match result {
-            Ok(value) => {
-                let is_complete =
-                    checks_slot_counts(routed_with) || self.check_no_shard_added(routed_with).is_ok();
-                Ok(is_complete.then_some(value))
-            }
+            Ok(value) => Ok(Some(value)),
             Err(ServeError::Busy) => Box::pin(self.await_new_shard(routed_with, call)).await.map(|()| None),
             Err(error) => Err(error),
         }
@@ -187,7 +169,7 @@ impl Gateway {
     /// Waits briefly for a shard that `routed_with` lacks. Returns `Busy` if there is none and no split is about to add one.
     async fn await_new_shard(&self, routed_with: &Directory, call: &CallContext) -> Result<(), ServeError> {
         let (router, deadline) = (&self.node_context.shard_router, new_shard_deadline(call));
-        if checks_slot_counts(routed_with) && self.check_no_shard_added(routed_with).is_ok() {
+        if self.check_no_shard_added(routed_with).is_ok() {
             self.try_refresh_directory(call).await;
         }
         let known_count = routed_with.shards.len();
@@ -225,16 +207,8 @@ fn new_shard_deadline(call: &CallContext) -> Instant {
     now + NEW_SHARD_TIMEOUT.min(call.deadline.saturating_duration_since(now) / 2)
 }
 
-/// Returns whether every node can decode [`ShardQuery::SlotChecked`], which was added together with consistent cuts.
-pub(super) fn checks_slot_counts(directory: &Directory) -> bool {
-    Behaviour::new(directory.behaviour_version).reads_consistent_cuts()
-}
-
-/// Adds the shard's slot count in `directory` to a query, if the cluster supports that.
+/// Adds the shard's slot count in `directory` to a query.
 pub(super) fn with_slot_check(directory: &Directory, group: GroupId, query: ShardQuery) -> ShardQuery {
-    if !checks_slot_counts(directory) {
-        return query;
-    }
     ShardQuery::SlotChecked(SlotCheckedQuery {
         slot_count: directory.slot_count(group),
         query: Box::new(query),
@@ -311,18 +285,6 @@ mod tests {
             approver.run_in_scope(async { maker.inherit_assumed_slot_counts() }).await;
             let counts = async { [GroupId(1), GroupId(2)].map(Caller::current_assumed_slot_count) };
             assert_eq!(maker.run_in_scope(counts).await, expected, "{assumed:?}");
-        }
-    }
-
-    #[test]
-    fn slot_counts_are_sent_only_once_every_node_can_decode_them() {
-        let entry = NodeEntry { peer_address: "p:1".to_owned(), client_address: "c:1".to_owned() };
-        let found = DirectoryChange::Found { nodes: [(1, entry)].into(), shards: 2, replicas: 0 };
-        let mut directory = after_change(&Directory::default(), found);
-        let checked = SlotCheckedQuery { slot_count: 2_048, query: Box::new(ShardQuery::Portfolio) };
-        for (version, expected) in [(5, ShardQuery::Portfolio), (6, ShardQuery::SlotChecked(checked))] {
-            directory.behaviour_version = version;
-            assert_eq!(with_slot_check(&directory, GroupId(1), ShardQuery::Portfolio), expected);
         }
     }
 

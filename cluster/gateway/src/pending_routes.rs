@@ -21,7 +21,7 @@ use fen_api::{ErrorCause, records};
 use fen_base::error::ServeError;
 use fen_book::clearing::{NO_TRANSFER, is_clearing};
 use fen_book::home::{SlotRoute, owning_slot, slot_route};
-use fen_book::{Behaviour, ChainEnd, CreateTransferStatus as Status, Transfer, TransferFlags, TransferId};
+use fen_book::{ChainEnd, CreateTransferStatus as Status, Transfer, TransferFlags, TransferId};
 use fen_node::directory::Directory;
 use fen_node::directory::batch_split::{self, SplitTransferBatch};
 use fen_node::router::gather::DUPLICATE_ID_SEARCH_WAIT;
@@ -32,8 +32,7 @@ use futures_util::future::try_join_all;
 use std::collections::{BTreeMap, BTreeSet};
 use zerocopy::IntoBytes;
 
-/// The status of an ambiguous post or void. Its name states the remedy, which is to specify the debit account,
-/// and released clients can decode it.
+/// The status of an ambiguous post or void. Its name states the remedy, which is to specify the debit account.
 const AMBIGUOUS_PENDING_ID_STATUS: Status = Status::DebitAccountIdMustNotBeZero;
 
 /// The outcome of the search for a batch's reservations.
@@ -292,9 +291,7 @@ impl Gateway {
         call: &CallContext,
     ) -> Result<(), ServeError> {
         let directory = self.node_context.shard_router.directory();
-        if routes.unmatched_events.is_empty()
-            || !Behaviour::new(directory.behaviour_version).burns_ids_of_rejected_posts()
-        {
+        if routes.unmatched_events.is_empty() {
             return Ok(());
         }
         // A retry burns the id again, in case the first attempt was interrupted.

@@ -1,9 +1,8 @@
 //! Loan and deposit products. The cluster directory stores them, so that shards added later receive them too,
 //! and each shard has a product catalog.
 
-use super::{CallContext, Gateway};
+use super::{CallContext, Gateway, not_bootstrapped_error};
 use fen_base::error::ServeError;
-use fen_book::Behaviour;
 use fen_node::directory::command_content::CommandContent;
 use fen_node::directory::{Directory, DirectoryChange, ProductEntry};
 use std::sync::Arc;
@@ -13,14 +12,13 @@ impl Gateway {
     /// a superseded version as current, and a change back to that version would be skipped.
     pub(super) async fn directory_for_product_change(
         &self,
-        needs: Behaviour,
         call: &CallContext,
     ) -> Result<Arc<Directory>, ServeError> {
-        let cached = self.directory_supporting_behaviour(needs, call).await?;
-        if !cached.is_initialised() {
-            return Ok(cached);
+        let router = &self.node_context.shard_router;
+        if !router.directory().is_initialised() {
+            return Err(not_bootstrapped_error());
         }
-        self.node_context.shard_router.read_latest_directory(call.deadline).await
+        router.read_latest_directory(call.deadline).await
     }
 
     /// Registers a product in every shard's catalog, after which agreements under it are accepted on any

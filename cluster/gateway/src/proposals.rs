@@ -20,7 +20,7 @@ use fen_access::{AccessChange, Operation, Principal};
 use fen_api::request_id::RequestId;
 use fen_api::{ErrorCause, records};
 use fen_base::error::ServeError;
-use fen_book::{Behaviour, CreateAccountStatus, CreateTransferStatus};
+use fen_book::{CreateAccountStatus, CreateTransferStatus};
 use fen_node::access::known_grants_version;
 use fen_node::directory::command_content::{CommandContent, DecodedProposal, GatewayAuthorisationFacts};
 use fen_node::directory::{Directory, DirectoryChange};
@@ -387,7 +387,7 @@ impl Gateway {
             }
             result => result?,
         };
-        self.record_proposal_outcome(&directory, (&proposal, &approver), outcome, call).await
+        self.record_proposal_outcome(&proposal, &approver, outcome, call).await
     }
 
     /// Executes an approved proposal on behalf of its maker. `is_repeat` states whether an earlier approval may have
@@ -423,15 +423,13 @@ impl Gateway {
     /// Records the outcome of a proposal in the directory and the audit stream, and returns the approver's reply.
     async fn record_proposal_outcome(
         &self,
-        directory: &Directory,
-        (proposal, approver): (&Proposal, &Principal),
+        proposal: &Proposal,
+        approver: &Principal,
         ProposalOutcome { description, effect }: ProposalOutcome,
         call: &CallContext,
     ) -> Result<AccessReply, ServeError> {
         let (id, is_applied) = (proposal.id, effect == Effect::Applied);
-        // Nodes of earlier releases cannot record a proposal as rejected.
-        let supports_rejection = Behaviour::new(directory.behaviour_version).records_rejected_proposals();
-        let rejected = (!is_applied && supports_rejection).then(|| description.clone());
+        let rejected = (!is_applied).then(|| description.clone());
         self.change_access(AccessChange::MarkProposalExecuted { id, rejection_reason: rejected }, call)
             .await?;
         let audit_outcome = if is_applied { "answered" } else { "refused" };

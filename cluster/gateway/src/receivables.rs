@@ -28,9 +28,7 @@ use fen_book::receivables::order::{ReceivableAction, ReceivableOperation};
 use fen_book::receivables::status::ReceivableStatus;
 use fen_book::receivables::{CLAIM_DUE_PAYMENT_CODE, RECOURSE_CODE, SALE_CODE};
 use fen_book::reversal::reversed_payment_id;
-use fen_book::{
-    AccountId, Behaviour, BusinessDate, CreateTransferStatus, Transfer, TransferFlags, TransferId,
-};
+use fen_book::{AccountId, BusinessDate, CreateTransferStatus, Transfer, TransferFlags, TransferId};
 use fen_json::receivables::{AssignmentResponse, ReceivableResponse};
 use fen_json::report::report_query;
 use fen_node::directory::{Directory, batch_split};
@@ -352,14 +350,7 @@ impl Gateway {
         let reversals: Vec<(usize, TransferId, TransferId)> = events
             .filter_map(|(index, event)| Some((index, event.id, reversed_payment_id(&event)?)))
             .collect();
-        if reversals.is_empty()
-            || !self
-                .is_behaviour_active(
-                    Behaviour::first_with_rule(Behaviour::reverses_sales_across_shards),
-                    call,
-                )
-                .await?
-        {
+        if reversals.is_empty() {
             return Ok(indexes);
         }
         let router = &self.node_context.shard_router;
@@ -418,7 +409,7 @@ impl Gateway {
 
     /// Makes the payments that one shard's day-end has ordered. This must precede each chunk of a shard that is not in
     /// lockstep: the sender of the previous chunk may have failed before making them, and a later day could take their
-    /// funds. From behaviour version 6, the shard defers a chunk while the payment for a receivable is outstanding.
+    /// funds. The shard defers a chunk while the payment for a receivable is outstanding.
     pub(super) async fn pay_for_receivables_of_shard(
         &self,
         group: GroupId,
@@ -469,7 +460,7 @@ impl Gateway {
     }
 
     /// Returns the value dates of the receivable payments that do not carry one, by transfer id. Such payments
-    /// were requested before behaviour version 6.
+    /// were requested by an earlier release, and were still outstanding at the upgrade.
     async fn look_up_missing_value_dates(
         &self,
         paid: &[&Transfer],

@@ -1,6 +1,5 @@
 //! Sends each report only to the shards that own its subjects.
 
-use super::locate::should_locate_by_home_shard;
 use super::{CallContext, Gateway, malformed_response};
 use bytes::Bytes;
 use fen_api::wire;
@@ -21,7 +20,7 @@ type ReportForIds<'a> = dyn Fn(Vec<u128>) -> Report + Sync + 'a;
 /// Returns the query for a report.
 fn report_to_shard_query(report: &Report) -> ShardQuery {
     if let Report::Loans(ids) = report {
-        // Nodes of the first releases support only this form of the query.
+        // Unlike other reports, this form of the query has the short timeout of a lookup.
         ShardQuery::Loans(super::execute::to_wire_ids(ids.iter().copied()))
     } else {
         ShardQuery::from(report.clone())
@@ -74,8 +73,7 @@ impl Gateway {
         report: &Report,
         call: &CallContext,
     ) -> Result<Vec<ReportDocuments>, ServeError> {
-        let directory = self.node_context.shard_router.directory();
-        let is_sharded = directory.shards.len() > 1;
+        let is_sharded = self.node_context.shard_router.directory().shards.len() > 1;
         let responses = match report {
             Report::Deposits(ids) if is_sharded => {
                 return self
@@ -87,34 +85,34 @@ impl Gateway {
                     .fetch_documents_by_account(ids, &|ids| Report::Rules(to_account_ids(ids)), call)
                     .await;
             }
-            Report::Loans(ids) if should_locate_by_home_shard(&directory) => {
+            Report::Loans(ids) if is_sharded => {
                 return self.fetch_documents_by_id(IdKind::Loan, ids, &Report::Loans, call).await;
             }
-            Report::LoanQuote(request) if should_locate_by_home_shard(&directory) => {
+            Report::LoanQuote(request) if is_sharded => {
                 return self
                     .fetch_documents_by_id(IdKind::Loan, &[request.loan_id], &|_| report.clone(), call)
                     .await;
             }
-            Report::LoanPreview(request) if should_locate_by_home_shard(&directory) => {
+            Report::LoanPreview(request) if is_sharded => {
                 return self
                     .fetch_documents_by_id(IdKind::Loan, &[request.loan_id], &|_| report.clone(), call)
                     .await;
             }
-            Report::TakingsLoans(ids) if should_locate_by_home_shard(&directory) => {
+            Report::TakingsLoans(ids) if is_sharded => {
                 return self.fetch_documents_by_id(IdKind::Loan, ids, &Report::TakingsLoans, call).await;
             }
-            Report::LoanSecurity(ids) if should_locate_by_home_shard(&directory) => {
+            Report::LoanSecurity(ids) if is_sharded => {
                 return self.fetch_documents_by_id(IdKind::Loan, ids, &Report::LoanSecurity, call).await;
             }
-            Report::CollectionCases(ids) if should_locate_by_home_shard(&directory) => {
+            Report::CollectionCases(ids) if is_sharded => {
                 return self.fetch_documents_by_id(IdKind::Loan, ids, &Report::CollectionCases, call).await;
             }
-            Report::Decisions(ids) if should_locate_by_home_shard(&directory) => {
+            Report::Decisions(ids) if is_sharded => {
                 return self
                     .fetch_documents_by_id(IdKind::CreditDecision, ids, &Report::Decisions, call)
                     .await;
             }
-            Report::Receivables(ids) if should_locate_by_home_shard(&directory) => {
+            Report::Receivables(ids) if is_sharded => {
                 return self.fetch_documents_by_id(IdKind::Receivable, ids, &Report::Receivables, call).await;
             }
             Report::AccountLoans(account)

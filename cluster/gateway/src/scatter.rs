@@ -1,6 +1,6 @@
 //! Scatter-gather reads: each shard is queried for the data that it may hold, and the responses are merged.
 
-use super::new_shards::{checks_slot_counts, shards_of_home, with_slot_check};
+use super::new_shards::{shards_of_home, with_slot_check};
 use super::{CallContext, Gateway, not_bootstrapped_error};
 use bytes::Bytes;
 use fen_api::{records, wire};
@@ -138,7 +138,7 @@ impl Gateway {
             let directory = router.directory();
             let checked = |group: GroupId| with_slot_check(&directory, group, query.clone());
             let result = self.read_reachable_parts(&directory, &checked, call).await;
-            if !matches!(result, Err(ServeError::Busy)) || !checks_slot_counts(&directory) {
+            if !matches!(result, Err(ServeError::Busy)) {
                 return result;
             }
             // A new shard that the directory does not list yet is omitted, like one that is down.

@@ -1,6 +1,7 @@
 //! Operator commands for a two-site deployment, and the calls that a fenced site or a removed node still
 //! serves.
 
+use super::call_operations::{is_operator_call, operates_cluster};
 use super::feed::OutagePolicy;
 use super::gauges::{GaugeWriter, format_extra_label, format_ms_as_seconds};
 use super::{CallContext, Gateway, cross_shard_transfers, to_grpc_status};
@@ -12,7 +13,7 @@ use fen_base::error::ServeError;
 use fen_book::clearing::{Step, is_clearing, step_id};
 use fen_book::non_money::CALLER_RECORD_CODE;
 use fen_book::{AccountId, Transfer, TransferId};
-use fen_node::directory::{Directory, DirectoryChange, SiteChange, SiteFence};
+use fen_node::directory::{DirectoryChange, SiteChange, SiteFence};
 use fen_node::{NodeContext, readiness};
 use fen_shard::caller::Caller;
 use std::collections::BTreeMap;
@@ -21,41 +22,14 @@ use tonic::Status;
 /// Maximum number of payments and accounts in one response, except that a started feed page is completed.
 const LOST_CHANGES_PER_PAGE_MAX: usize = 2_048;
 
-/// Returns whether a fenced site serves this call. It serves only its status and the changes that the other
-/// site is missing.
-fn is_served_when_fenced(call: &str) -> bool {
-    call.starts_with("Cluster/")
-        || call.starts_with("/grpc.")
-        || ["/metrics", "/healthz", "/readyz"].contains(&call)
-}
-
-/// Returns whether a node that has left the cluster serves this call. Its directory is frozen, so it serves nothing
-/// that needs the current list of shards. `fen cluster remove-node` can wait through it.
-fn is_served_after_departure(call: &str) -> bool {
-    is_served_when_fenced(call)
-        && !["Cluster/Verify", "Cluster/VerifyLoans", "Cluster/VerifyReferences", "Cluster/BeginBackup"]
-            .contains(&call)
-}
-
-/// Returns whether the directory can record that a promotion is a switchover. If it cannot, a switchover that needs approval
-/// is rejected, because only that kind starts the promotion before the standby has everything.
-fn can_record_switchover(directory: &Directory) -> Result<bool, ServeError> {
-    let is_supported = directory.records_replication_cut();
-    if !is_supported && directory.access_control.are_grants_enforced() {
-        return Err(ServeError::conflict(
-            "a switchover with approval needs `fen cluster upgrade` on the primary first; \
-             or run `fen cluster fence`, then `fen cluster promote`",
-        ));
-    }
-    Ok(is_supported)
-}
-
-/// Rejects a call that this site or this node does not serve.
+/// Rejects a call that this site or this node does not serve. A fenced site serves only its status and the changes that
+/// the other site is missing. The directory of a node that has left is frozen, so it serves nothing that needs the current
+/// list of shards.
 pub(super) fn check_call_is_served(context: &NodeContext, call: &str) -> Result<(), ServeError> {
-    if let Some(fence) = context.shard_router.site_fence().filter(|_| !is_served_when_fenced(call)) {
+    if let Some(fence) = context.shard_router.site_fence().filter(|_| !is_operator_call(call)) {
         return Err(ServeError::forbidden(ErrorCause::ReadOnlySite, fence.rejection_message()));
     }
-    if !is_served_after_departure(call) && readiness::has_departed(context) {
+    if !operates_cluster(call) && readiness::has_departed(context) {
         return Err(ServeError::not_ready(readiness::DEPARTURE_REASON));
     }
     Ok(())
@@ -133,7 +107,6 @@ impl Gateway {
                 format!("this is site {}, not {}: nothing was changed", standby.site_name, request.site);
             return Err(to_grpc_status(ServeError::invalid(ErrorCause::for_field_path("site"), reason)));
         }
-        let is_switchover = is_switchover && can_record_switchover(&directory).map_err(to_grpc_status)?;
         let by = Caller::current().and_then(|caller| caller.principal.clone());
         let change = SiteChange::Promote { by, at: self.now_ms(), accept_data_loss, is_switchover };
         self.change_site(change, call).await.map_err(to_grpc_status)?;
@@ -246,35 +219,4 @@ fn payment_id_of_record(record: &Transfer) -> Option<TransferId> {
     let settles =
         is_clearing(record.credit_account_id) && record.id == step_id(record.pending_id, Step::Settle);
     Some(if settles { record.pending_id } else { record.id })
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use fen_access::access::AccessCommand;
-    use fen_access::{AccessChange, Role, Scope};
-
-    #[test]
-    fn switchover_with_approval_is_rejected_before_behaviour_version_6() {
-        let mut directory = Directory::default();
-        directory.behaviour_version = 5;
-        assert_eq!(can_record_switchover(&directory), Ok(false));
-
-        for name in ["chen", "zhou"] {
-            let command = AccessCommand::Grant {
-                principal: name.parse().unwrap(),
-                role: Role::SecurityOfficer,
-                scope: Scope::default(),
-                person: None,
-            };
-            let grant = AccessChange::GrantOrRevokeRole { command, by: None, at: 1, proposal: None };
-            directory.access_control.apply_change(grant).unwrap();
-        }
-        let enforce = AccessChange::EnforceGrants { by: "chen".parse().unwrap(), at: 2 };
-        directory.access_control.apply_change(enforce).unwrap();
-        can_record_switchover(&directory).unwrap_err();
-
-        directory.behaviour_version = 6;
-        assert_eq!(can_record_switchover(&directory), Ok(true));
-    }
 }

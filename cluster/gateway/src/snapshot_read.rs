@@ -19,7 +19,7 @@
 //! accounts are not needed to balance the result. A client's transfer is acknowledged only when both sides
 //! agree, so no acknowledged transfer is hidden.
 //!
-//! **Limits.** A cut needs behaviour version 6 and shards that accept writes. Tested in `tests/cross_shard.rs`.
+//! **Limits.** A cut needs shards that accept writes. Tested in `tests/cross_shard.rs`.
 
 use super::{CallContext, Gateway, LookupOption, malformed_response};
 use bytes::Bytes;
@@ -27,14 +27,14 @@ use fen_api::records::{self, u128_from_wire, u128_to_wire};
 use fen_api::{ErrorCause, reports, wire};
 use fen_base::clock::ProposalClock as _;
 use fen_base::entry_batch::PackedCommand;
-use fen_base::error::{ErrorDetail, ServeError};
+use fen_base::error::ServeError;
 use fen_base::peer_request::cut::{
     CutRequest, InFlightTransfer, InFlightTransfers, PastDayRequest, ShardStateAtCut,
 };
 use fen_base::peer_request::{self, PeerRequest, ShardQuery};
 use fen_book::clearing::is_clearing;
 use fen_book::home::{Home, SLOTS, Slot, Slots, home};
-use fen_book::{AccountId, Amount, Behaviour, EVENTS_MAX};
+use fen_book::{AccountId, Amount, EVENTS_MAX};
 use fen_ledger::reports::TrialBalanceLine;
 use fen_node::directory::Directory;
 use fen_node::router::gather::require_all_shard_results;
@@ -90,9 +90,9 @@ impl Gateway {
                 format!("a snapshot read takes at most {EVENTS_MAX} accounts"),
             ));
         }
-        if let Some(reason) = self.cut_unavailable_reason(call).await? {
+        if let Some(reason) = self.node_context.shard_router.read_only_reason() {
             let message = format!("a snapshot read is not available: {reason}");
-            return Err(ServeError::InvalidRequest(reason.with_message(message)));
+            return Err(ServeError::invalid(ErrorCause::ReadOnlySite, message));
         }
         let read = ConsistentCutRead { build_shard_query: ShardQuery::AccountsAtCut, accounts: Some(ids) };
         let part = |part: ShardStateAtCut| {
@@ -134,16 +134,13 @@ impl Gateway {
             Some(_past_day) => None,
         };
         let Some(cut) = cut else {
-            let is_upgraded = Behaviour::new(directory.behaviour_version).reads_consistent_cuts();
-            let mut parts = match request.as_of.filter(|_| is_upgraded) {
+            let mut parts = match request.as_of {
                 Some(day) => self.past_general_ledger_parts(directory, day, call).await?,
                 None => self.read_totals_without_cut(directory, &query, call).await?,
             };
-            // Clearing accounts are netted only once the cluster is upgraded, so that until then nodes of all
-            // releases report the same lines. A day that was closed before the upgrade keeps its original
-            // amounts.
+            // A day that was closed before clearing accounts were netted keeps its original amounts.
             let is_final = request.as_of.is_some_and(|day| Some(day) <= directory.last_gross_clearing_day);
-            if is_upgraded && !is_final {
+            if !is_final {
                 net_clearing_accounts(&mut parts);
             }
             return Ok(parts);
@@ -231,7 +228,6 @@ impl Gateway {
         let directory = self.node_context.shard_router.directory();
         if call.allows_replica_reads
             || directory.shards.len() < 2
-            || !Behaviour::new(directory.behaviour_version).reads_consistent_cuts()
             || self.node_context.shard_router.read_only_reason().is_some()
         {
             return Ok(None);
@@ -242,17 +238,6 @@ impl Gateway {
             Err(ServeError::DiskFull(_)) => Ok(None),
             result => result.map(Some),
         }
-    }
-
-    /// Returns why the cluster cannot provide a cut, if it cannot.
-    async fn cut_unavailable_reason(&self, call: &CallContext) -> Result<Option<ErrorDetail>, ServeError> {
-        if let Some(reason) = self.node_context.shard_router.read_only_reason() {
-            return Ok(Some(ErrorDetail::new(ErrorCause::ReadOnlySite, reason)));
-        }
-        let behaviour = Behaviour::first_with_rule(Behaviour::reads_consistent_cuts);
-        let is_active = self.is_behaviour_active(behaviour, call).await?;
-        let cause = ErrorCause::UpgradeRequired { behaviour_version: behaviour.get() };
-        Ok((!is_active).then(|| ErrorDetail::new(cause, "run `fen cluster upgrade` first")))
     }
 
     /// Reads a cut, with the payers of transfers in flight adjusted to the payees' side.

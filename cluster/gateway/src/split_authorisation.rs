@@ -18,9 +18,8 @@ use fen_base::peer_request::ShardQuery;
 use fen_book::loan::command::LoanCommand;
 use fen_book::loan::order::LoanAction;
 use fen_book::reversal::reversed_payment_id;
-use fen_book::{Behaviour, Transfer, TransferFlags};
+use fen_book::{Transfer, TransferFlags};
 use fen_node::access::record_rejection;
-use fen_node::directory::Directory;
 use fen_raft::GroupId;
 use fen_shard::books::grants::preview::encode_access_preview_query;
 use fen_shard::books::{WRONG_SHARD_RESPONSE, parse_denial};
@@ -60,12 +59,6 @@ fn needs_shard_authorization(permissions: &EffectivePermissions, kind_number: u1
     }
 }
 
-/// Returns whether shards are queried for their authorisation in advance.
-pub(super) fn authorises_on_shards(directory: &Directory) -> bool {
-    directory.access_control.are_grants_enforced()
-        && Behaviour::new(directory.behaviour_version).authorises_requests_as_a_whole()
-}
-
 impl Gateway {
     /// Authorises operations, each on the shard given with it, before the gateway executes them in several steps or
     /// prepares them.
@@ -102,7 +95,8 @@ impl Gateway {
         call: &CallContext,
     ) -> Result<(), ServeError> {
         let directory = self.node_context.shard_router.directory();
-        let Some(caller) = Caller::current().filter(|_| authorises_on_shards(&directory)) else {
+        let Some(caller) = Caller::current().filter(|_| directory.access_control.are_grants_enforced())
+        else {
             return Ok(());
         };
         let Some(identity) = caller.logged_identity() else { return Ok(()) };

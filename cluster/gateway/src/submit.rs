@@ -34,9 +34,7 @@ use fen_raft::GroupId;
 use fen_shard::caller::Caller;
 use fen_shard::command_subjects::iter_packed_records;
 use fen_shard::kind;
-use fen_shard::setting_requests::{
-    IDENTIFIED_SETTINGS_BEHAVIOUR_MIN, attach_request_id, check_id_was_accepted,
-};
+use fen_shard::setting_requests::{attach_request_id, check_id_was_accepted};
 use fen_shard::slot_check::wrap_command;
 use futures_util::future::{BoxFuture, join_all};
 use prost::Message;
@@ -159,13 +157,6 @@ impl Gateway {
         Ok((response.bytes, response.leader))
     }
 
-    /// Returns the id of the current call, if it has one and all nodes can apply settings with an id.
-    pub(super) fn setting_request_id(&self) -> Option<RequestId> {
-        let id = RequestId::current()?;
-        let behaviour_version = self.node_context.shard_router.directory().behaviour_version;
-        (behaviour_version >= IDENTIFIED_SETTINGS_BEHAVIOUR_MIN).then_some(id)
-    }
-
     pub(super) async fn submit_sub_batches(
         &self,
         kind_number: u16,
@@ -174,7 +165,7 @@ impl Gateway {
     ) -> Result<Vec<(Vec<usize>, Bytes)>, ServeError> {
         let bodies = parts.iter().map(|(group, part)| (*group, &part.records[..])).collect();
         self.authorise_sub_batches(kind_number, bodies, call).await?;
-        let request_id = if kind_number == kind::SET_LIMITS { self.setting_request_id() } else { None };
+        let request_id = RequestId::current().filter(|_| kind_number == kind::SET_LIMITS);
         let (mut tasks, mut abort_guards) = (Vec::new(), Vec::new());
         for (group, part) in parts {
             let (router, merger, deadline) =

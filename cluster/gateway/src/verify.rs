@@ -199,8 +199,7 @@ impl Gateway {
         (entries_per_interval > 0).then(|| now + (entries_per_interval << round.min(8)))
     }
 
-    /// Makes a replica recalculate its sealed history, and returns `false` while that is still running. A
-    /// replica that does not support this query does the work during the audit query instead.
+    /// Makes a replica recalculate its sealed history, and returns `false` while that is still running.
     async fn recalculate_history(&self, (node, group): (NodeId, GroupId), deadline: Instant) -> bool {
         let started_at = Instant::now();
         let result = self

@@ -23,7 +23,7 @@ use fen_book::read::security_differences::{
 use fen_coordination::security_courier::preview_loan_security_replies;
 use fen_node::directory::Directory;
 use fen_raft::GroupId;
-use fen_shard::id_entries::{BackfillStage, IdEntry, IdPresence, IdQueryResponse};
+use fen_shard::id_entries::{IdEntry, IdPresence, IdQueryResponse};
 use fen_shard::new_ids::{IdKind, IdWithOwner};
 use futures_util::future::try_join_all;
 use std::collections::BTreeMap;
@@ -38,7 +38,7 @@ impl Gateway {
         let directory = self.node_context.shard_router.read_latest_directory(call.deadline).await?;
         let mut reply = wire::VerifyReferencesReply::default();
         // The shards of a standby are not at the same point in time.
-        if directory.supports_forwarding_records() && directory.standby.is_none() {
+        if directory.standby.is_none() {
             let page = (self.require_known_shard(request.shard)?, request.page);
             self.verify_ids(&directory, page, &mut reply, call).await?;
             self.verify_security(page, &mut reply, call).await?;
@@ -54,9 +54,6 @@ impl Gateway {
         call: &CallContext,
     ) -> Result<(), ServeError> {
         let listing = self.query_id_presence(group, ShardQuery::ObjectIds(page), call).await.1?;
-        if listing.backfill_stage == BackfillStage::Pending {
-            return Ok(());
-        }
         reply.has_more |= listing.has_more;
         let objects = listing.entries.iter().map(|entry| entry.id_with_owner);
         let mut lookups: Vec<_> = objects

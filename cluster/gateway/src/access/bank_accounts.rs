@@ -5,7 +5,7 @@ use crate::{CallContext, Gateway};
 use fen_access::{Permission, Principal};
 use fen_api::records;
 use fen_base::error::ServeError;
-use fen_book::{AccountId, AccountOpening, Behaviour, Transfer};
+use fen_book::{AccountId, AccountOpening, Transfer};
 use fen_node::directory::command_content::{CommandContent, GatewayAuthorisationFacts};
 use fen_shard::command_subjects::{BankAccount, iter_packed_records, named_accounts};
 use fen_shard::kind;
@@ -47,7 +47,7 @@ impl Gateway {
         let permissions = directory.access_control.permission_table().get(principal);
         let is_limited = |permission| permissions.is_some_and(|held| held.is_limited_to_cash(permission));
         // A teller's other roles can only lift the limit, and any role that lifts it for payments lifts it for all.
-        if !is_limited(Permission::Pay) || !Behaviour::new(directory.behaviour_version).separates_duties() {
+        if !is_limited(Permission::Pay) {
             return Ok(());
         }
         let ids = accounts_of(content).into_iter().filter(|id| !id.is_zero()).map(AccountId::get).collect();

@@ -1,15 +1,14 @@
 //! Serves the access control API: grants, proposals, the audit trail, login links and certificate revocation.
 
 use crate::{CallContext, Gateway, to_grpc_status};
-use fen_access::access::{AccessCommand, Scope};
+use fen_access::access::AccessCommand;
 use fen_access::audit::{AuditEntry, AuditQuery};
 use fen_access::proposal::Proposal;
 use fen_access::request::{AccessControlRequest as AccessRequest, AccessReply};
 use fen_access::role::Permission;
-use fen_access::{AccessChange, AccessDenial, Operation, Principal, Role};
+use fen_access::{AccessChange, AccessDenial, Operation, Principal};
 use fen_api::{ErrorCause, wire};
 use fen_base::error::ServeError;
-use fen_book::Behaviour;
 use fen_net::{CertificateId, newest_crls, revoked_certificates};
 use fen_shard::caller::Caller;
 use futures_util::future::BoxFuture;
@@ -28,19 +27,6 @@ fn cap_audit_query_limit(query: AuditQuery) -> AuditQuery {
         query.limit.min(AUDIT_LINES_PER_RESPONSE_MAX)
     };
     AuditQuery { limit, ..query }
-}
-
-/// Returns the first behaviour version at which every node knows a role and enforces its scope.
-fn first_version_with_grant(role: Role, scope: &Scope) -> Behaviour {
-    let is_new_role =
-        matches!(role, Role::Accountant | Role::PaymentService | Role::Monitor | Role::Administrator);
-    if is_new_role || !scope.cash_codes.is_empty() {
-        Behaviour::first_with_rule(Behaviour::separates_duties)
-    } else if scope.daily_limit.is_some() || role == Role::ChangeFeedRelay {
-        Behaviour::first_with_rule(Behaviour::supports_extended_grants)
-    } else {
-        Behaviour::V1
-    }
 }
 
 /// The audit log's reason for a rejected request to the customer file.
@@ -69,6 +55,15 @@ impl Gateway {
         let request: AccessRequest = serde_json::from_slice(json.as_bytes()).map_err(|error| {
             to_grpc_status(ServeError::invalid_input(format!("invalid access command: {error}")))
         })?;
+        // Admission does not wait for this gRPC method, because an operator also needs it to diagnose an upgrade that is stuck.
+        if !matches!(
+            request,
+            AccessRequest::CreateLoginLink
+                | AccessRequest::QueryNodeAuditLog(_)
+                | AccessRequest::QueryAllAuditLogs(_)
+        ) {
+            self.node_context.wait_until_upgraded(call.deadline).await.map_err(to_grpc_status)?;
+        }
         let reply = self.execute_access_request(request, call).await.map_err(to_grpc_status)?;
         let json = serde_json::to_string(&reply).map_err(|error| Status::internal(error.to_string()))?;
         Ok(Response::new(wire::AccessCommandReply { json }))
@@ -168,11 +163,6 @@ impl Gateway {
             }
             AccessRequest::SetProposalReason { id, reason } => {
                 self.authorize_current_caller(Operation::ReadProposals)?;
-                self.directory_supporting_behaviour(
-                    Behaviour::first_with_rule(Behaviour::records_proposal_reasons),
-                    call,
-                )
-                .await?;
                 let by = require_principal(Operation::ReadProposals)?;
                 self.change_access(AccessChange::SetProposalReason { id, by, reason }, call).await?;
                 Ok(AccessReply::Done { text: format!("the reason is recorded with proposal {id}") })
@@ -255,9 +245,6 @@ impl Gateway {
             caller.record_operation(Operation::Grant, || command.to_string());
         }
         self.authorize_current_caller(Operation::Grant)?;
-        if let AccessCommand::Grant { scope, role, .. } = &command {
-            self.directory_supporting_behaviour(first_version_with_grant(*role, scope), call).await?;
-        }
         let (by, at) = (caller.and_then(|caller| caller.principal.clone()), self.now_ms());
         let directory = self.node_context.shard_router.read_latest_directory(call.deadline).await?;
         let access = &directory.access_control;

@@ -35,8 +35,6 @@ use tokio::time::Instant;
 const PROBE_LEAD_TIME_MAX: Duration = Duration::from_secs(1);
 /// How long a batch waits before it looks for an outage of its payees' shard. Bulk transfers normally take less.
 const OUTAGE_SEARCH_DELAY: Duration = Duration::from_secs(2);
-/// The first behaviour version in which all nodes decode [`CrossShardBatch::fails_fast`].
-const LEADER_FAIL_FAST_BEHAVIOUR_MIN: u16 = 6;
 
 /// Submits a batch to its payers' shard, and waits until all its transfers are decided. A batch that fails fast during a
 /// known outage is not submitted, so it reserves no funds.
@@ -97,9 +95,7 @@ async fn submit_and_name_unavailable_shard(
     deadline: Instant,
 ) -> Result<Bytes, ServeError> {
     let events = wrap_batch(batch.clone(), Caller::current_assumed_slot_count(source));
-    let fails_fast = Caller::current_fails_fast()
-        && can_fail_fast_on_leader(&batch)
-        && router.directory().behaviour_version >= LEADER_FAIL_FAST_BEHAVIOUR_MIN;
+    let fails_fast = Caller::current_fails_fast() && can_fail_fast_on_leader(&batch);
     let request = PeerRequest::SubmitCrossShardBatch(CrossShardBatch { events, fails_fast }, priority);
     let mut response = router.request_from_leader(source, &request, deadline);
     let lead_time = (deadline.saturating_duration_since(Instant::now()) / 2).min(PROBE_LEAD_TIME_MAX);

@@ -1,7 +1,7 @@
 //! Completes a batch in which a payer's spending rule needs the account code of a payee on another shard.
 //!
 //! The payers' shard executes nothing of such a batch. The gateway reads the codes and submits the batch again, so its
-//! events keep their order. Before behaviour version 6, the shard leaves out only the events that need a code.
+//! events keep their order.
 //!
 //! If the codes are not available, the events that do not depend on them are submitted first. A failed payees' shard
 //! thus does not block the other payers of the batch.

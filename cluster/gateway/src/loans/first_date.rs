@@ -18,7 +18,7 @@ use fen_book::loan::bank_days::calendar_day;
 use fen_book::loan::command::LoanCommand;
 use fen_book::loan::order::LoanOperation;
 use fen_book::loan::status::LoanStatus;
-use fen_book::{Behaviour, BusinessDate, Timestamp};
+use fen_book::{BusinessDate, Timestamp};
 use fen_ledger::future_days;
 use fen_node::directory::closed_day::day_end_rejection;
 use fen_node::directory::{Directory, DirectoryChange};
@@ -81,11 +81,9 @@ impl Gateway {
         if lacks_business_date(directory) {
             // Each shard would derive the same date from its clock, but would set it only for itself.
             let now = Timestamp::new(self.node_context.shard_router.clocks().now());
-            let clock_date = Behaviour::new(directory.behaviour_version)
-                .dates_first_loan_by_clock()
-                .then(|| BusinessDate::new(calendar_day(now).number()));
+            let clock_date = BusinessDate::new(calendar_day(now).number());
             for (event, shard) in events.iter().zip(shards) {
-                let default_date = clock_date.filter(|_| event.act.opening().is_some());
+                let default_date = event.act.opening().map(|_| clock_date);
                 if let Some(date) = explicit_date(event.effective_on).or(default_date) {
                     let operation = LoanOperation { effective_on: date, ..event.clone() };
                     candidates.push(DatedOperation { shard: *shard, date, operation });
@@ -93,7 +91,7 @@ impl Gateway {
             }
         }
         let encode = |events| LoanCommand::Orders(events).encode();
-        self.set_first_date(directory, candidates, (encode, ShardQuery::FirstDatingLoanEvent), call).await
+        self.set_first_date(candidates, (encode, ShardQuery::FirstDatingLoanEvent), call).await
     }
 
     /// Sets the first business date from the first deposit opening among these operations that its shard would accept.
@@ -112,24 +110,19 @@ impl Gateway {
             })
             .collect();
         let encode = |openings| AgreementCommand::Orders(openings).encode();
-        self.set_first_date(directory, candidates, (encode, ShardQuery::FirstDatingDeposit), call).await
+        self.set_first_date(candidates, (encode, ShardQuery::FirstDatingDeposit), call).await
     }
 
     async fn set_first_date<T>(
         &self,
-        directory: &Directory,
         candidates: Vec<DatedOperation<T>>,
         preview: (impl Fn(Vec<T>) -> Vec<u8>, fn(Bytes) -> ShardQuery),
         call: &CallContext,
     ) -> Result<(), ServeError> {
-        let is_previewed = Behaviour::new(directory.behaviour_version).previews_first_business_date();
-        let date = if is_previewed && !candidates.is_empty() {
-            Box::pin(self.date_of_first_acceptable(candidates, preview, call)).await?
-        } else {
-            candidates.first().map(|candidate| candidate.date)
-        };
-        if date.is_some() {
-            Box::pin(self.open_first_day(date, call)).await?;
+        if !candidates.is_empty()
+            && let Some(date) = Box::pin(self.date_of_first_acceptable(candidates, preview, call)).await?
+        {
+            Box::pin(self.open_first_day(Some(date), call)).await?;
         }
         self.move_allowance_to_first_business_date(call).await
     }

@@ -1,13 +1,13 @@
 //! Routes the reversal of a payment between two of the bank's own accounts.
 //!
-//! Such a reversal names no customer, so it has no slot. From behaviour version 6 it goes to the shard that posted the
+//! Such a reversal names no customer, so it has no slot. It goes to the shard that posted the
 //! payment, whose parts of the two accounts hold the amount. A split copies the payment to the new shard but leaves the
 //! bank's funds with the parent, so that is the oldest shard with the payment.
 //!
 //! **Invariant.** Shards are never removed, so all attempts to reverse a payment go to one shard, before and after any
 //! split.
 //!
-//! Earlier behaviour versions, and imports, route each attempt by its own id. All attempt ids are therefore searched on
+//! Imports route each attempt by its own id, and so did earlier releases. All attempt ids are therefore searched on
 //! all shards, and the gateway itself responds if another shard has reversed the payment.
 //!
 //! **Limits.** The search needs every shard. It does not find an attempt that another shard rejected.
@@ -17,7 +17,7 @@ use crate::{CallContext, Gateway};
 use fen_base::error::{ServeError, malformed_response};
 use fen_book::home::{is_between_bank_accounts, owning_slot};
 use fen_book::reversal::{REVERSAL_ATTEMPTS_MAX, reversal_id_after_rejections, reversed_bank_payment_id};
-use fen_book::{Behaviour, CreateTransferStatus as Status, Transfer, TransferId, first_difference};
+use fen_book::{CreateTransferStatus as Status, Transfer, TransferId, first_difference};
 use fen_node::directory::Directory;
 use fen_raft::GroupId;
 use fen_shard::command_subjects::iter_packed_records;
@@ -138,17 +138,13 @@ impl Gateway {
         Ok(routes)
     }
 
-    /// Returns the history of each payment, or none while reversals are routed by their own ids.
+    /// Returns the history of each payment.
     async fn search_payment_histories(
         &self,
         payments: Vec<TransferId>,
         call: &CallContext,
     ) -> Result<BTreeMap<TransferId, PaymentHistory>, ServeError> {
         let mut histories = BTreeMap::new();
-        let behaviour = Behaviour::first_with_rule(Behaviour::reverses_bank_payments_where_posted);
-        if !self.is_behaviour_active(behaviour, call).await? {
-            return Ok(histories);
-        }
         let router = &self.node_context.shard_router;
         for chunk in payments.chunks(PAYMENTS_PER_SEARCH_MAX) {
             let ids: Vec<TransferId> = chunk.iter().copied().flat_map(payment_and_attempt_ids).collect();

@@ -29,7 +29,7 @@ use bytes::Bytes;
 use fen_base::error::ServeError;
 use fen_base::peer_request::{self, ShardQuery};
 use fen_book::loan::command::LoanCommand;
-use fen_book::{Behaviour, BusinessDate, Transfer};
+use fen_book::{BusinessDate, Transfer};
 use fen_coordination::security_courier::drain_outboxes;
 use fen_node::directory::Directory;
 use fen_node::directory::closed_day::is_too_far_ahead;
@@ -170,8 +170,7 @@ impl Gateway {
         through: BusinessDate,
         call: &CallContext,
     ) -> Result<Option<ProgressByShard>, ServeError> {
-        let behaviour = Behaviour::new(directory.behaviour_version);
-        if directory.shards.len() < 2 || !behaviour.pays_remote_holders_on_the_due_date() {
+        if directory.shards.len() < 2 {
             return Ok(None);
         }
         let (query, leader_call) = (ShardQuery::DayEndProgress, call.with_leader_only_reads());

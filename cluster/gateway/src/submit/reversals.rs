@@ -12,8 +12,8 @@ use fen_api::records::{self, RECORD_BYTES};
 use fen_api::wire;
 use fen_base::error::{ServeError, malformed_response};
 use fen_base::peer_request::{self, PeerRequest, ShardQuery};
+use fen_book::Transfer;
 use fen_book::reversal::reversed_payment_id;
-use fen_book::{Behaviour, Transfer};
 use fen_node::directory::batch_split::SubBatchesByShard;
 use fen_raft::GroupId;
 use fen_shard::command_subjects::iter_packed_records;
@@ -53,10 +53,6 @@ impl Gateway {
         reversals: Vec<(usize, Transfer)>,
         call: &CallContext,
     ) -> Result<Vec<(usize, Transfer)>, ServeError> {
-        let behaviour = Behaviour::first_with_rule(Behaviour::verifies_cross_shard_reversals);
-        if !self.is_behaviour_active(behaviour, call).await? {
-            return Ok(Vec::new());
-        }
         let ids = reversals
             .iter()
             .map(|(_, reversal)| records::u128_to_wire(reversal.user_data_128).unwrap_or_default())
