@@ -32,7 +32,7 @@ use fen_node::payer_texts::{RemittanceTextStore, archive::sync_texts_with_archiv
 use fen_node::router::ShardRouter;
 use fen_node::router::timing::RequestTiming;
 use fen_node::stale_disk::{self, DiskIdentityRecords};
-use fen_node::upgrade::release_too_old_reason;
+use fen_node::upgrade::{self, release_too_old_reason};
 use fen_node::{
     NodeContext, certificate_renewal, clock_monitor, customers, disk_space, failed_commands, last_hour,
     leadership_transfer, log_notices, reconciler, standby, zone,
@@ -176,7 +176,7 @@ impl Node {
         let (config, archiver) = (builder.config.clone(), context.log_archiver.clone());
         let mut loops = periodic_tasks(router, gateway.clone(), config, archiver, sampled_context);
         loops.extend([certificates.boxed(), disk_full.boxed(), stale_disks.boxed(), failures.boxed()]);
-        loops.push(sites.boxed());
+        loops.extend([sites.boxed(), upgrade::run(context.clone()).boxed()]);
         let background_tasks = tokio::spawn(run_concurrently(loops));
         let supported_versions = builder.environment.supported_versions;
         let shard_supervisor = tokio::spawn(builder.supervise_shards(cluster_directory_updates.clone()));
@@ -344,6 +344,19 @@ async fn run_concurrently(loops: Vec<BoxFuture<'_, ()>>) {
     loops.into_iter().collect::<FuturesUnordered<_>>().collect::<()>().await;
 }
 
+/// Starts a loop that submits commands once the data follows the rules of this release.
+fn after_upgrade(
+    router: &ShardRouter,
+    work: impl Future<Output = ()> + Send + 'static,
+) -> BoxFuture<'static, ()> {
+    let mut changes = router.subscribe_to_directory();
+    Box::pin(async move {
+        if changes.wait_for(|directory| directory.is_upgraded()).await.is_ok() {
+            work.await;
+        }
+    })
+}
+
 /// Returns the loops for reconciliation, archiving, monitoring and catch-up. Metrics history and customer
 /// catch-up run only with a `sampled_context`.
 fn periodic_tasks(
@@ -353,7 +366,7 @@ fn periodic_tasks(
     archiver: Option<LogArchiver>,
     sampled_context: Option<Arc<NodeContext>>,
 ) -> Vec<BoxFuture<'static, ()>> {
-    let day_end_payments = gateway.clone().resume_day_end_payments().boxed();
+    let day_end_payments = after_upgrade(&router, gateway.clone().resume_day_end_payments());
     let prepare_day_end_chunks: reconciler::PrepareDayEndChunks =
         Box::new(move |groups, through, timeout| {
             let (gateway, call) = (gateway.clone(), CallContext::with_timeout(Some(timeout), false));
@@ -370,9 +383,9 @@ fn periodic_tasks(
         )
         .boxed(),
         zone::report_node_zone(router.clone(), config.zone).boxed(),
-        security_courier::run_outbox_delivery(router.clone()).boxed(),
+        after_upgrade(&router, security_courier::run_outbox_delivery(router.clone())),
         day_end_payments,
-        router.clone().run_quota_corrections().boxed(),
+        after_upgrade(&router, router.clone().run_quota_corrections()),
         router.clone().maintain_relays().boxed(),
         clock_monitor::monitor_clock_skew(router.clone(), disk_reports).boxed(),
         log_notices::log_leader_and_peer_changes(router.clone()).boxed(),
@@ -381,7 +394,7 @@ fn periodic_tasks(
     if let Some(context) = sampled_context {
         loops.push(last_hour::run_activity_sampler(context.clone()).boxed());
         loops.push(sync_texts_with_archives(context.clone()).boxed());
-        loops.push(customers::maintain_keys_and_local_file(context).boxed());
+        loops.push(customers::maintain_keys(context).boxed());
     }
     loops.extend(archiver.map(|archiver| async move { archiver.run().await }.boxed()));
     loops

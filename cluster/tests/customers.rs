@@ -15,9 +15,8 @@ use fen_cluster::peer_request::PeerRequest;
 use fen_cluster::{ArchiveConfig, Config, NodeResourceLimits};
 use fen_customers::{
     CustomerDetails, CustomerFile, CustomerReply, CustomerRequest, CustomerStore, DetailField,
-    EntryEncryptionKey, ErasureGuard, SealedEntry,
+    EntryEncryptionKey, ErasureGuard, SealedEntry, TOTAL_BUCKET_COUNT,
 };
-use fen_net::ReleaseVersions;
 use fen_raft::GroupId;
 use fen_store::checkpoint::{PageId, PageStore};
 use fen_store::disk::RealDisk;
@@ -411,34 +410,28 @@ async fn replayed_requests_undo_neither_a_later_change_nor_an_erasure() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn upgrade_merges_the_local_files_and_destroys_them() {
+async fn upgrade_merges_the_local_files_and_destroys_them_even_if_a_node_is_late() {
     let mut cluster =
         TestCluster::start_uninitialised(Vec::new(), None, &NodeResourceLimits::default(), |_configs| {})
             .await;
+    let dirs: Vec<PathBuf> = cluster.configs.iter().map(|config| config.data_dir.join("customers")).collect();
+    let files = [0, 1, 2].map(|index| CustomerStore::new(&dirs[index], index as u64 + 1));
+    files[0].upsert_customers(customers_with_names(1..=10)).unwrap();
+    store_payment_description(&files[0], 1);
+    store_payment_description(&files[0], 2);
+    let key = customer_entry_key(&files[0], 2);
+    for copy in &files[1..] {
+        let buckets = (0..TOTAL_BUCKET_COUNT).map(|bucket| files[0].bucket_entries(bucket).unwrap());
+        copy.store_if_newer(buckets.flatten().collect()).unwrap();
+    }
+    // Only node 1 knows of an erasure. Node 3 is down, and is the only one to have customer 11.
+    files[0].erase(2).unwrap();
+    files[2].upsert_customers(customers_with_names([11])).unwrap();
     cluster.stop(2).await;
-    cluster.versions_by_node[2] = ReleaseVersions { behaviour_version_max: 5, ..ReleaseVersions::CURRENT };
-    cluster.start(2).await;
     init(&cluster, 2).await;
-    cluster.client.upgrade(Some(5)).await.unwrap();
-    let key = with_customer_file(&cluster, 0, |file| {
-        file.upsert_customers(customers_with_names(1..=10)).unwrap();
-        store_payment_description(file, 1);
-        store_payment_description(file, 2);
-        customer_entry_key(file, 2)
-    })
-    .await;
-    assert!(cluster.configs[2].data_dir.join("customers").exists());
-    // Node 3 misses an erasure, and is the only one to have customer 11.
-    cluster.stop(2).await;
-    with_customer_file(&cluster, 0, |file| file.erase(2).unwrap()).await;
-    let local = CustomerStore::new(cluster.configs[2].data_dir.join("customers"), 3);
-    assert!(matches!(
-        local.execute(CustomerRequest::Change(customers_with_names([11]))),
-        Ok(CustomerReply::Done { .. })
-    ));
-    cluster.versions_by_node[2] = ReleaseVersions::CURRENT;
+    assert!(!dirs[0].exists() && !dirs[1].exists(), "clients are served only after the import");
+    assert_eq!(with_customer_file(&cluster, 1, searchable_customers).await, [1, 3, 4, 5, 6, 7, 8, 9, 10]);
     cluster.start(2).await;
-    wait_until("the upgrade is accepted", async || cluster.client.upgrade(None).await.is_ok()).await;
     with_customer_file(&cluster, 2, |file| {
         file.upsert_customers(vec![details_with_field(3, DetailField::Phone, "333")]).unwrap()
     })

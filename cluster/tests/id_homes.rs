@@ -1,5 +1,4 @@
-//! Forwarding records keep ids unique and findable through crashes, shard splits and the upgrade that
-//! introduces them.
+//! Forwarding records keep ids unique and findable through crashes and shard splits.
 
 use crate::failure_isolation::{ids_homed_on_shard, send, stop_shard};
 use crate::test_cluster::{CLIENT_OPTIONS, PRODUCT, TestCluster, execute_status};
@@ -209,26 +208,15 @@ async fn orphaned_forwarding_records_do_not_block_an_id() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn forwarding_records_are_backfilled_on_upgrade_and_survive_a_split() {
-    let mut cluster =
-        TestCluster::start_uninitialised(Vec::new(), None, &NodeResourceLimits::default(), |_configs| {})
-            .await;
-    restart_all(&mut cluster, ReleaseVersions { behaviour_version_max: 5, ..ReleaseVersions::CURRENT }).await;
-    let nodes = cluster.configs.iter().map(|config| wire::Node {
-        id: config.node_id,
-        peer_address: config.peer_address.to_string(),
-        client_address: config.client_address.to_string(),
-    });
-    cluster.client.init(nodes.collect(), 2).await.unwrap();
+async fn forwarding_records_survive_a_split() {
+    let mut cluster = TestCluster::bootstrap(2, None).await;
     create_accounts_and_product(&cluster).await;
     let created = create_objects(&cluster, 0).await;
     assert!(created.iter().all(|status| status == "created"), "{created:?}");
 
-    restart_all(&mut cluster, ReleaseVersions::CURRENT).await;
-    let deadline = Instant::now() + TIMEOUT;
-    while let Err(error) = cluster.client.upgrade(None).await {
-        assert!(Instant::now() < deadline, "{error}");
-        tokio::time::sleep(Duration::from_millis(50)).await;
+    for index in 0..3 {
+        cluster.stop(index).await;
+        cluster.start(index).await;
     }
     wait_for_reconciler(&cluster, 2).await;
     // The new shard starts from a checkpoint of its parent. No node has cached an object's location yet.
@@ -242,14 +230,6 @@ async fn forwarding_records_are_backfilled_on_upgrade_and_survive_a_split() {
         let unused = ids_homed_on_shard(&cluster, home, 1_000).next().unwrap();
         let lookup = json!({"op": "lookup_loans", "ids": [unused.to_string()]});
         assert_eq!(send(&cluster, 0, &lookup, TIMEOUT).await, Ok(Value::Null));
-    }
-}
-
-async fn restart_all(cluster: &mut TestCluster, release: ReleaseVersions) {
-    for index in 0..3 {
-        cluster.stop(index).await;
-        cluster.versions_by_node[index] = release;
-        cluster.start(index).await;
     }
 }
 

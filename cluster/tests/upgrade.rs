@@ -5,10 +5,9 @@
 
 use crate::test_cluster;
 
-use fen_api::{Client, ClusterConnection, wire};
+use fen_api::Client;
 use fen_book::CreateTransferStatus as Status;
 use fen_cluster::{Config, Node, NodeEnvironment, NodeResourceLimits, backup};
-use fen_connection::Connection as _;
 use fen_net::ReleaseVersions;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
@@ -25,23 +24,6 @@ async fn send_payments(client: Client, stop: Arc<AtomicBool>, paid: Arc<AtomicU6
         assert!(matches!(status, Status::Created | Status::Exists), "{status}");
         paid.fetch_add(1, Ordering::Relaxed);
     }
-}
-
-/// Bootstraps two shards on three nodes, of which the last supports only `versions`.
-async fn bootstrap_with_old_node(versions: ReleaseVersions) -> TestCluster {
-    let mut cluster =
-        TestCluster::start_uninitialised(Vec::new(), None, &NodeResourceLimits::default(), |_configs| {})
-            .await;
-    cluster.stop(2).await;
-    cluster.versions_by_node[2] = versions;
-    cluster.start(2).await;
-    let nodes = cluster.configs.iter().map(|config| wire::Node {
-        id: config.node_id,
-        peer_address: config.peer_address.to_string(),
-        client_address: config.client_address.to_string(),
-    });
-    cluster.client.init(nodes.collect(), 2).await.unwrap();
-    cluster
 }
 
 async fn assert_verifies(client: &Client) {
@@ -114,26 +96,6 @@ async fn new_cluster_starts_on_the_newest_behaviour() {
     let oldest = directories
         .filter_map(|directory| directory.shards.iter().map(|shard| shard.behaviour_version).min());
     assert_eq!(oldest.max(), Some(ReleaseVersions::CURRENT.behaviour_version_max));
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn open_connection_follows_the_upgrade_of_sandbox_limits() {
-    let mut cluster =
-        bootstrap_with_old_node(ReleaseVersions { behaviour_version_max: 5, ..ReleaseVersions::CURRENT })
-            .await;
-    let connection =
-        ClusterConnection::from_client(tokio::runtime::Handle::current(), cluster.client.clone());
-    let is_shared = || tokio::task::block_in_place(|| connection.limits_sandboxes_across_shards());
-    assert!(!is_shared());
-
-    cluster.stop(2).await;
-    cluster.versions_by_node[2] = ReleaseVersions::CURRENT;
-    cluster.start(2).await;
-    wait_until("timed out waiting for all nodes to support the version", async || {
-        cluster.client.upgrade(None).await.is_ok()
-    })
-    .await;
-    wait_until("timed out waiting for the connection to report the upgrade", async || is_shared()).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -229,25 +191,4 @@ async fn restarted_nodes_accept_terms_of_the_active_behaviour() {
         customer(1)
     );
     assert_eq!(execute_status(&test_cluster.client, &loan).await, "created");
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn mixed_release_nodes_serve_each_others_queries() {
-    let release_0_1_0 =
-        ReleaseVersions { protocol_version_min: 3, protocol_version_max: 3, behaviour_version_max: 1 };
-    let test_cluster = bootstrap_with_old_node(release_0_1_0).await;
-    test_cluster.open_accounts(&[BANK, customer(1), customer(2)]).await;
-    assert_eq!(post(&test_cluster.client, pay(1, BANK, customer(1), 700)).await, Status::Created);
-    assert_eq!(post(&test_cluster.client, pay(2, customer(1), customer(2), 200)).await, Status::Created);
-    // Each node queries all replicas of both shards, and their leaders.
-    for config in &test_cluster.configs {
-        let client = Client::new(&[config.client_address.to_string()], CLIENT_OPTIONS).unwrap();
-        assert_verifies(&client).await;
-        let accounts = client.lookup_accounts(&[BANK, customer(1), customer(2)]).await.unwrap();
-        let paid: Vec<u128> = accounts.iter().flatten().map(|account| account.debits_posted.get()).collect();
-        assert_eq!(paid, [700, 200, 0]);
-        let lines = client.general_ledger(None).await.unwrap();
-        assert!(!lines.is_empty() && lines.iter().all(|line| line.ledger == 156), "{lines:?}");
-        assert!(client.portfolio().await.unwrap().products.is_empty());
-    }
 }

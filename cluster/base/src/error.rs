@@ -80,8 +80,8 @@ impl ServeError {
         }
     }
 
-    /// Returns the cause that clients receive. There is none if the code says everything, or if a node of another release
-    /// raised the error.
+    /// Returns the cause that clients receive. There is none if the code says everything, or if a node of a later release
+    /// sent one that this release does not know.
     pub fn cause(&self) -> Option<&ErrorCause> {
         match self {
             Self::NotLeader(_) => Some(&ErrorCause::NoQuorum),
@@ -101,7 +101,7 @@ impl ServeError {
     }
 
     /// Reports the failure of a step that a leader runs on other shards. An unavailable shard stays in the error, so that the
-    /// client does not receive the leader's shard instead. The message repeats it for peers of earlier releases.
+    /// client does not receive the leader's shard instead.
     pub fn in_remote_step(self, step: &str) -> Self {
         if let Self::ShardUnavailable { shard, reason } = self {
             let message = format!("{step} without shard {shard}: {reason}");

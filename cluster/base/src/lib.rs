@@ -4,7 +4,6 @@
 pub mod certificates;
 pub mod cgroup;
 pub mod clock;
-pub mod compat_0_2_0_3;
 pub mod config;
 pub mod diagnostics;
 pub mod entry_batch;

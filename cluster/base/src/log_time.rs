@@ -18,7 +18,7 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
-/// The first behaviour version in which all nodes exchange log times. Earlier logs can only be cut at a
+/// The first behaviour version whose entries have log times. Earlier logs can only be cut at a
 /// backup.
 pub const LOG_TIME_BEHAVIOUR_MIN: u16 = 2;
 

@@ -12,14 +12,12 @@ pub use error::PeerRequestError;
 pub use reads::to_wire_documents;
 pub use reads::{ShardQuery, ShardReportRequest, SlotCheckedQuery};
 
-use crate::compat_0_2_0_3::{decode_denial, encode_denial};
 use crate::entry_batch::PackedCommand;
 use crate::error::{ErrorDetail, ServeError};
 use bytes::{Buf, BufMut, Bytes, BytesMut};
 use fen_api::wire;
 use fen_net::NodeId;
 use prost::Message;
-use reads::{NAMED_QUERIES_SINCE_PROTOCOL, NAMED_QUERY_TAG};
 use std::sync::Arc;
 
 /// A request with at least this many operations is taken to be part of a batch job, which prefers a low cost to a low
@@ -31,8 +29,7 @@ pub const BATCH_JOB_OPERATIONS_MIN: usize = 256;
 pub enum PeerRequest {
     /// Appends a command to the log. The response is the book's packed result.
     SubmitCommand(PackedCommand),
-    /// Wraps another request with its caller, for the audit history. Older releases never receive it, because
-    /// callers are recorded only from a later behaviour version.
+    /// Wraps another request with its caller, for the audit history.
     OnBehalfOf(CallerContext, Box<PeerRequest>),
     /// Changes the cluster directory; directory group only. The response is empty, or the reason for a
     /// rejection.
@@ -49,8 +46,7 @@ pub enum PeerRequest {
     RemittanceTexts(RemittanceTextsRequest),
     /// Requests the directory leader's planned actions. The response is a [`wire::PendingClusterChanges`].
     GetReconcilerPlan,
-    /// Requests the balancer's plan from the directory's leader. The response is a [`wire::RebalancePlan`]. Sent
-    /// from behaviour version 6.
+    /// Requests the balancer's plan from the directory's leader. The response is a [`wire::RebalancePlan`].
     RebalancePlan,
     /// Requests the leader's applied index, confirmed by a quorum. The response is a little-endian `u64`.
     ReadIndex,
@@ -58,15 +54,15 @@ pub enum PeerRequest {
     /// directory group. The response is a [`wire::NodeVersionInfo`].
     GetSupportedVersions,
     /// Requests a node's current and past status for the console, whether or not it is the leader. Addressed
-    /// to the directory group. The response is a [`fen_api::node_reports::NodeReport`]. Earlier releases reject it.
+    /// to the directory group. The response is a [`fen_api::node_reports::NodeReport`].
     GetNodeReport,
     /// A JSON request between the consoles of two nodes, served by the receiving node; see
-    /// `node/consoles.rs`. Earlier releases reject it.
+    /// `node/consoles.rs`.
     Console(Bytes),
     /// A request about customer records, for a shard's leader or, if it is addressed to the directory group, for
-    /// the receiving node; see `node/customers.rs`. Earlier releases reject it.
+    /// the receiving node; see `node/customers.rs`.
     CustomerRecords(Bytes),
-    /// Lists or reads the receiving node's files for a backup; see `node/files.rs`. Earlier releases reject it.
+    /// Lists or reads the receiving node's files for a backup; see `node/files.rs`.
     NodeFiles(Bytes),
     /// Checks that the node hosts the shard, whether or not it is the leader. The response is empty.
     HostsShard,
@@ -88,7 +84,7 @@ pub enum PeerRequest {
     /// little-endian `u64`, followed by the result.
     StaleRead(ShardQuery),
     /// A read served by this replica once it has caught up with the leader's state at request time. The
-    /// response is the same as for [`PeerRequest::Read`]. Earlier releases reject it.
+    /// response is the same as for [`PeerRequest::Read`].
     FollowerRead(ShardQuery),
 }
 
@@ -98,7 +94,7 @@ pub enum Priority {
     /// Latency matters most.
     #[default]
     Normal,
-    /// CPU time matters most. Sent between nodes from behaviour version 6.
+    /// CPU time matters most.
     Bulk,
 }
 
@@ -108,7 +104,7 @@ pub struct CrossShardBatch {
     /// The packed events. They may have a slot check; see `shard/slot_check.rs`.
     pub events: Bytes,
     /// Whether the leader may stop waiting for a lost payees' shard once the batch is applied. It then returns
-    /// [`ServeError::ShardUnavailable`] for that shard. Sent between nodes from behaviour version 6.
+    /// [`ServeError::ShardUnavailable`] for that shard.
     pub fails_fast: bool,
 }
 
@@ -116,7 +112,6 @@ impl CrossShardBatch {
     const BULK_FLAG: u8 = 1;
     const FAILS_FAST_FLAG: u8 = 2;
 
-    /// Encodes the request. Without flags, it has the form that all releases decode.
     fn encode_request(&self, priority: Priority, bytes: &mut BytesMut) {
         let priority_flag = match priority {
             Priority::Normal => 0,
@@ -124,11 +119,7 @@ impl CrossShardBatch {
         };
         let flags = priority_flag | if self.fails_fast { Self::FAILS_FAST_FLAG } else { 0 };
         bytes.reserve(2 + self.events.len());
-        if flags == 0 {
-            bytes.put_u8(CROSS_SHARD_TAG);
-        } else {
-            bytes.put_slice(&[FLAGGED_CROSS_SHARD_TAG, flags]);
-        }
+        bytes.put_slice(&[CROSS_SHARD_TAG, flags]);
         bytes.put_slice(&self.events);
     }
 
@@ -151,8 +142,7 @@ pub enum RemittanceTextsRequest {
     /// Returns an empty response.
     Erase(wire::RemittanceTextQuery),
     /// Lists the file names of the texts that the node stores or has erased, one per line, starting after the
-    /// given name. The response is empty if the digest of all names matches. Used by a node that was offline;
-    /// earlier releases reject it.
+    /// given name. The response is empty if the digest of all names matches. Used by a node that was offline.
     ListFileNames(Sha256Digest, String),
 }
 
@@ -185,12 +175,12 @@ pub enum MembershipRequest {
 
 /// The tag of a request for the balancer's plan.
 const REBALANCE_PLAN_TAG: u8 = 170;
-/// The tag of a batch with cross-shard transfers. The events follow.
+/// The tag of a batch with cross-shard transfers. One byte of flags follows, then the events.
 const CROSS_SHARD_TAG: u8 = 10;
-/// The tag of such a batch if it has bulk priority or fails fast. One byte of flags follows, then the events.
-const FLAGGED_CROSS_SHARD_TAG: u8 = 171;
 /// The tag of [`PeerRequest::NodeFiles`].
 const NODE_FILES_TAG: u8 = 172;
+/// The tag of a linearizable read. The query follows.
+const READ_TAG: u8 = 36;
 /// The tag of a stale read. The query follows.
 const STALE_READ_TAG: u8 = 32;
 /// The tag of a follower read. The query follows.
@@ -217,23 +207,14 @@ pub fn split_log_time(mut bytes: Bytes) -> (Option<u64>, Bytes) {
     (Some(time), bytes)
 }
 
-/// Returns whether nodes that use `protocol` can decode this encoded request.
-pub fn is_decodable_by(protocol: u16, request: &[u8]) -> bool {
-    protocol >= NAMED_QUERIES_SINCE_PROTOCOL
-        || !matches!(
-            request,
-            [NAMED_QUERY_TAG, ..] | [STALE_READ_TAG | FOLLOWER_READ_TAG, NAMED_QUERY_TAG, ..]
-        )
-}
-
 impl PeerRequest {
-    /// Encodes the request in a form that any node can decode.
+    /// Encodes the request without a log time.
     pub fn encode(&self) -> Bytes {
-        self.encode_for_protocol(0, None)
+        self.encode_with_log_time(None)
     }
 
-    /// Encodes the request for a node that uses `protocol`, with the latest log time known to the sender.
-    pub fn encode_for_protocol(&self, protocol: u16, log_time: Option<u64>) -> Bytes {
+    /// Encodes the request with the latest log time known to the sender.
+    pub fn encode_with_log_time(&self, log_time: Option<u64>) -> Bytes {
         let mut bytes = BytesMut::new();
         put_log_time(&mut bytes, log_time);
         match self {
@@ -314,15 +295,9 @@ impl PeerRequest {
                 bytes.put_u8(NODE_FILES_TAG);
                 bytes.put_slice(request);
             }
-            Self::Read(read) => read.encode(protocol, &mut bytes),
-            Self::StaleRead(read) => {
-                bytes.put_u8(STALE_READ_TAG);
-                read.encode(protocol, &mut bytes);
-            }
-            Self::FollowerRead(read) => {
-                bytes.put_u8(FOLLOWER_READ_TAG);
-                read.encode(protocol, &mut bytes);
-            }
+            Self::Read(query) => put_tagged_query(&mut bytes, READ_TAG, query),
+            Self::StaleRead(query) => put_tagged_query(&mut bytes, STALE_READ_TAG, query),
+            Self::FollowerRead(query) => put_tagged_query(&mut bytes, FOLLOWER_READ_TAG, query),
         }
         bytes.freeze()
     }
@@ -348,8 +323,7 @@ impl PeerRequest {
                 decode_request_message(bytes).map(MembershipRequest::TransferLeadership).map(Self::Membership)
             }
             9 => decode_request_message(bytes).map(MembershipRequest::RemoveLearners).map(Self::Membership),
-            CROSS_SHARD_TAG => Ok(CrossShardBatch::decode_request(0, bytes)),
-            FLAGGED_CROSS_SHARD_TAG if !bytes.is_empty() => {
+            CROSS_SHARD_TAG if !bytes.is_empty() => {
                 let flags = bytes.get_u8();
                 Ok(CrossShardBatch::decode_request(flags, bytes))
             }
@@ -390,15 +364,10 @@ impl PeerRequest {
                 let after = std::str::from_utf8(after)?;
                 Ok(Self::RemittanceTexts(RemittanceTextsRequest::ListFileNames(*digest, after.to_owned())))
             }
-            STALE_READ_TAG if !bytes.is_empty() => {
-                let tag = bytes.get_u8();
-                ShardQuery::decode(tag, bytes).map(Self::StaleRead)
-            }
-            FOLLOWER_READ_TAG if !bytes.is_empty() => {
-                let tag = bytes.get_u8();
-                ShardQuery::decode(tag, bytes).map(Self::FollowerRead)
-            }
-            tag => ShardQuery::decode(tag, bytes).map(Self::Read),
+            READ_TAG => ShardQuery::decode(bytes).map(Self::Read),
+            STALE_READ_TAG => ShardQuery::decode(bytes).map(Self::StaleRead),
+            FOLLOWER_READ_TAG => ShardQuery::decode(bytes).map(Self::FollowerRead),
+            tag => Err(PeerRequestError::UnknownTag(tag)),
         }
     }
 }
@@ -406,6 +375,11 @@ impl PeerRequest {
 fn put_tagged_message(bytes: &mut BytesMut, tag: u8, message: &impl Message) {
     bytes.put_u8(tag);
     message.encode(bytes).expect("a growable buffer cannot run out of capacity");
+}
+
+fn put_tagged_query(bytes: &mut BytesMut, tag: u8, query: &ShardQuery) {
+    bytes.put_u8(tag);
+    query.encode(bytes);
 }
 
 fn decode_request_message<M: Message + Default>(bytes: Bytes) -> Result<M, PeerRequestError> {
@@ -417,62 +391,33 @@ pub fn decode_message<M: Message + Default>(bytes: Bytes) -> Result<M, ServeErro
     M::decode(bytes).map_err(ServeError::malformed)
 }
 
-/// Encodes a response or error in a form that any node can decode.
-pub fn encode_response(response: &Result<Bytes, ServeError>) -> Bytes {
-    encode_response_for_peer(None, false, response)
-}
-
-/// Encodes a response or error with the latest log time known to the responding node. `includes_cause` is whether
-/// every node can decode an error's cause and shard.
-pub fn encode_response_for_peer(
-    log_time: Option<u64>,
-    includes_cause: bool,
-    response: &Result<Bytes, ServeError>,
-) -> Bytes {
+/// Encodes a response or error, with the latest log time known to the responding node.
+pub fn encode_response(log_time: Option<u64>, response: &Result<Bytes, ServeError>) -> Bytes {
     let mut bytes = BytesMut::new();
     put_log_time(&mut bytes, log_time);
+    let mut put = |tag: u8, parts: &[&[u8]]| {
+        bytes.reserve(1 + parts.iter().map(|part| part.len()).sum::<usize>());
+        bytes.put_u8(tag);
+        for part in parts {
+            bytes.put_slice(part);
+        }
+    };
     match response {
-        Ok(response) => {
-            bytes.reserve(1 + response.len());
-            bytes.put_u8(0);
-            bytes.put_slice(response);
-        }
-        Err(ServeError::NotLeader(leader)) => {
-            bytes.put_u8(1);
-            bytes.put_u64_le(leader.map_or(0, |node| node.0));
-        }
-        Err(ServeError::Busy) => bytes.put_u8(2),
-        Err(ServeError::InvalidRequest(reason)) => {
-            bytes.put_u8(3);
-            bytes.put_slice(reason.to_text(includes_cause).as_bytes());
-        }
-        // Only nodes that send a caller's name receive this tag, and all of them can decode it.
-        Err(ServeError::Forbidden(reason)) => {
-            bytes.put_u8(6);
-            bytes.put_slice(encode_denial(&reason.to_text(includes_cause), false).as_bytes());
-        }
-        Err(ServeError::AwaitingApproval { message, .. }) => {
-            bytes.put_u8(6);
-            bytes.put_slice(encode_denial(message, false).as_bytes());
-        }
-        Err(ServeError::NeedsApproval(reason)) => {
-            bytes.put_u8(6);
-            bytes.put_slice(encode_denial(&reason.to_text(includes_cause), true).as_bytes());
-        }
-        // The shard may be another one that the request depends on.
-        Err(ServeError::ShardUnavailable { shard, reason }) if includes_cause => {
-            bytes.put_u8(7);
-            bytes.put_u32_le(*shard);
-            bytes.put_slice(reason.to_text(includes_cause).as_bytes());
-        }
+        Ok(response) => put(0, &[response]),
+        Err(ServeError::NotLeader(leader)) => put(1, &[&leader.map_or(0, |node| node.0).to_le_bytes()]),
+        Err(ServeError::Busy) => put(2, &[]),
+        Err(ServeError::InvalidRequest(reason)) => put(3, &[reason.to_text().as_bytes()]),
         // The receiving router names the shard to which it sent the request.
-        Err(ServeError::Unavailable(reason) | ServeError::ShardUnavailable { reason, .. }) => {
-            bytes.put_u8(4);
-            bytes.put_slice(reason.to_text(includes_cause).as_bytes());
+        Err(ServeError::Unavailable(reason)) => put(4, &[reason.to_text().as_bytes()]),
+        Err(ServeError::DiskFull(reason)) => put(5, &[reason.to_text().as_bytes()]),
+        Err(ServeError::Forbidden(reason)) => put(6, &[reason.to_text().as_bytes()]),
+        // The shard may be another one that the request depends on.
+        Err(ServeError::ShardUnavailable { shard, reason }) => {
+            put(7, &[&shard.to_le_bytes(), reason.to_text().as_bytes()]);
         }
-        Err(ServeError::DiskFull(reason)) => {
-            bytes.put_u8(5);
-            bytes.put_slice(reason.to_text(includes_cause).as_bytes());
+        Err(ServeError::NeedsApproval(reason)) => put(8, &[reason.to_text().as_bytes()]),
+        Err(ServeError::AwaitingApproval { proposal_id, message }) => {
+            put(9, &[&proposal_id.to_le_bytes(), message.as_bytes()]);
         }
     }
     bytes.freeze()
@@ -495,10 +440,18 @@ pub fn decode_response(mut bytes: Bytes) -> Result<Bytes, ServeError> {
         3 => Err(ServeError::InvalidRequest(detail(&bytes))),
         4 => Err(ServeError::Unavailable(detail(&bytes))),
         5 => Err(ServeError::DiskFull(detail(&bytes))),
-        6 => Err(decode_denial(&String::from_utf8_lossy(&bytes))),
+        6 => Err(ServeError::Forbidden(detail(&bytes))),
         7 if bytes.len() >= 4 => {
             let shard = bytes.get_u32_le();
             Err(ServeError::ShardUnavailable { shard, reason: detail(&bytes) })
+        }
+        8 => Err(ServeError::NeedsApproval(detail(&bytes))),
+        9 if bytes.len() >= 8 => {
+            let proposal_id = bytes.get_u64_le();
+            Err(ServeError::AwaitingApproval {
+                proposal_id,
+                message: String::from_utf8_lossy(&bytes).into_owned(),
+            })
         }
         _unknown => Err(malformed()),
     }
@@ -614,51 +567,49 @@ mod tests {
             PeerRequest::StaleRead(ShardQuery::Archive(wire::ArchiveJournalRequest { before: -7 })),
         ];
         for request in all {
-            for protocol in [NAMED_QUERIES_SINCE_PROTOCOL - 1, NAMED_QUERIES_SINCE_PROTOCOL] {
-                assert_eq!(
-                    PeerRequest::decode(request.encode_for_protocol(protocol, None)).unwrap(),
-                    request
-                );
-            }
+            assert_eq!(PeerRequest::decode(request.encode()).unwrap(), request);
         }
     }
 
     #[test]
-    fn cross_shard_flags_are_independent_and_absent_by_default() {
+    fn cross_shard_flags_are_independent() {
         for priority in [Priority::Normal, Priority::Bulk] {
             for fails_fast in [false, true] {
                 let request = cross_shard_request(priority, fails_fast);
                 assert_eq!(PeerRequest::decode(request.encode()).unwrap(), request);
             }
         }
-        assert_eq!(cross_shard_request(Priority::Normal, false).encode(), Bytes::from_static(b"\x0aabc"));
     }
 
     #[test]
-    fn unavailable_shard_is_sent_only_if_all_nodes_decode_it() {
-        let response = Err(ServeError::timed_out().attribute_to_shard(GroupId(7)));
-        assert_eq!(decode_response(encode_response_for_peer(None, true, &response)), response);
-        assert!(matches!(decode_response(encode_response(&response)), Err(ServeError::Unavailable(_))));
-    }
-
-    #[test]
-    fn named_queries_need_their_protocol_version() {
-        let stale_read = PeerRequest::StaleRead(ShardQuery::Portfolio);
-        assert!(is_decodable_by(NAMED_QUERIES_SINCE_PROTOCOL - 1, &stale_read.encode()));
-        assert!(!is_decodable_by(
-            NAMED_QUERIES_SINCE_PROTOCOL - 1,
-            &stale_read.encode_for_protocol(NAMED_QUERIES_SINCE_PROTOCOL, None)
-        ));
+    fn errors_round_trip_whatever_their_message() {
+        for message in ["", "any wording", "write_off: a second person has to release it"] {
+            let detail = ErrorDetail::new(fen_api::ErrorCause::AccessRule, message);
+            for error in [
+                ServeError::NotLeader(Some(NodeId(3))),
+                ServeError::Busy,
+                ServeError::InvalidRequest(detail.clone()),
+                ServeError::Unavailable(detail.clone()),
+                ServeError::DiskFull(detail.clone()),
+                ServeError::Forbidden(detail.clone()),
+                ServeError::NeedsApproval(detail),
+                ServeError::AwaitingApproval { proposal_id: 7, message: message.to_owned() },
+                ServeError::timed_out().attribute_to_shard(GroupId(7)),
+            ] {
+                let response = Err(error);
+                assert_eq!(decode_response(encode_response(None, &response)), response);
+            }
+        }
     }
 
     #[test]
     fn log_time_round_trips_with_requests_and_responses() {
-        let timed = split_log_time(PeerRequest::GetReconcilerPlan.encode_for_protocol(0, Some(77)));
+        let timed = split_log_time(PeerRequest::GetReconcilerPlan.encode_with_log_time(Some(77)));
         assert_eq!(
             (timed.0, PeerRequest::decode(timed.1).unwrap()),
             (Some(77), PeerRequest::GetReconcilerPlan)
         );
-        let timed = split_log_time(encode_response_for_peer(Some(78), true, &Err(ServeError::Busy)));
+        let timed = split_log_time(encode_response(Some(78), &Err(ServeError::Busy)));
         assert_eq!((timed.0, decode_response(timed.1)), (Some(78), Err(ServeError::Busy)));
         assert_eq!(split_log_time(PeerRequest::GetReconcilerPlan.encode()).0, None);
     }

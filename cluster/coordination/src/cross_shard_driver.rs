@@ -78,8 +78,6 @@ struct CrossShardDriverTermState {
     last_scan_at: Option<Instant>,
     /// The highest-numbered shard with which this one has completed or abandoned a split, as of the last scan.
     highest_split_partner_shard: u32,
-    /// Whether the shard's behaviour version allowed decisions for ranges and round hints at the last scan.
-    allows_ranges_and_hints: bool,
     streams_by_pacing: [CrossShardStreams; Pacing::ALL.len()],
     /// Responses that are not in this shard's log yet.
     unlogged_responses: TargetShardResponses,
@@ -97,6 +95,7 @@ impl CrossShardDriver {
         tracker: Arc<CrossShardTracker>,
         config: CrossShardConfig,
     ) {
+        tracker.pacing_selector().enable_periodic_batches(config);
         let step_sender = Arc::new(CrossShardStepSender::new(router.clone(), proposer.clone()));
         tokio::spawn(
             Self {
@@ -115,7 +114,9 @@ impl CrossShardDriver {
         while self.router.is_current_proposer(&self.proposer) {
             self.wait().await;
             let leader_term = self.proposer.group().active_leader_term();
-            let is_active = leader_term.is_some() && self.router.read_only_reason().is_none();
+            let is_active = leader_term.is_some()
+                && self.router.read_only_reason().is_none()
+                && self.router.directory().are_shards_activated();
             if !is_active || leader_term != self.term_state.leader_term {
                 self.term_state = CrossShardDriverTermState::new(leader_term, self.config);
             }
@@ -194,15 +195,9 @@ impl CrossShardDriver {
                     books.due_transfers_after(cursor, TRANSFERS_PER_STEP_MAX),
                     books.cross_shard_transfers().last_sequence(),
                     highest_split_peer,
-                    books.shard().book().behaviour().accepts_payment_ranges(),
                 )
             });
-            let (due, last_sequence, highest_split_peer, uses_ranges) = read.await?;
-            if uses_ranges && !work.allows_ranges_and_hints {
-                // Without hints, the credits of a round would not share entries.
-                self.tracker.pacing_selector().enable_periodic_batches(self.config);
-            }
-            work.allows_ranges_and_hints = uses_ranges;
+            let (due, last_sequence, highest_split_peer) = read.await?;
             // Payers that were frozen for a split are served again if the split was abandoned.
             if std::mem::replace(&mut work.highest_split_partner_shard, highest_split_peer)
                 != highest_split_peer
@@ -268,7 +263,7 @@ impl CrossShardDriver {
 
     fn send_directly(&mut self, pacing: Pacing, (key, transfers): StepRequest, hint: Option<RoundHint>) {
         let sender = self.step_sender.clone();
-        let hint = hint.or(self.term_state.allows_ranges_and_hints.then_some(RoundHint::NO_WAIT));
+        let hint = hint.or(Some(RoundHint::NO_WAIT));
         self.term_state.tasks.spawn(async move {
             let result = delay_failure(sender.send(key, transfers, hint).await).await;
             DriverTaskResult::TargetShardResponded(pacing, key, result)
@@ -330,11 +325,8 @@ impl CrossShardDriver {
         self.term_state.is_logging_responses = true;
         let (sender, responses) =
             (self.step_sender.clone(), std::mem::take(&mut self.term_state.unlogged_responses));
-        let uses_ranges = self.term_state.allows_ranges_and_hints;
         self.term_state.tasks.spawn(async move {
-            DriverTaskResult::ResponsesLogged(
-                delay_failure(sender.record_responses(&responses, uses_ranges).await).await,
-            )
+            DriverTaskResult::ResponsesLogged(delay_failure(sender.record_responses(&responses).await).await)
         });
     }
 }
@@ -346,7 +338,6 @@ impl CrossShardDriverTermState {
             last_scanned_sequence: 0,
             last_scan_at: None,
             highest_split_partner_shard: 0,
-            allows_ranges_and_hints: false,
             streams_by_pacing: Pacing::ALL.map(|pacing| CrossShardStreams::new(pacing, config)),
             unlogged_responses: TargetShardResponses::default(),
             log_responses_at: None,
@@ -359,9 +350,9 @@ impl CrossShardDriverTermState {
         &mut self.streams_by_pacing[pacing as usize]
     }
 
-    /// Returns the hint for a request in flight. Nodes before behaviour version 6 do not expect one.
+    /// Returns the hint for a request in flight.
     fn round_hint(&self, pacing: Pacing, key: CrossShardStreamKey) -> Option<RoundHint> {
-        self.streams_by_pacing[pacing as usize].round_hint(key).filter(|_| self.allows_ranges_and_hints)
+        self.streams_by_pacing[pacing as usize].round_hint(key)
     }
 
     /// Records that a request has completed, and sets the time at which the responses so far are logged.

@@ -11,7 +11,6 @@ use bytes::Bytes;
 use fen_base::entry_batch::PackedCommand;
 use fen_base::error::ServeError;
 use fen_base::peer_request::{PeerRequest, ShardQuery};
-use fen_book::Behaviour;
 use fen_book::agreement::command::{AGREEMENT_OPERATIONS_MAX, AgreementCommand, AgreementOperation};
 use fen_node::router::ShardRouter;
 use fen_raft::GroupId;
@@ -41,10 +40,7 @@ pub async fn run_outbox_delivery(router: ShardRouter) {
     loop {
         router.clocks().poll_tick().sleep_at_most(OUTBOX_POLL_INTERVAL).await;
         let directory = router.directory();
-        if directory.shards.len() > 1
-            && Behaviour::new(directory.behaviour_version).supports_microfinance()
-            && router.read_only_reason().is_none()
-        {
+        if directory.shards.len() > 1 && router.read_only_reason().is_none() {
             let proposers = router.proposers();
             let led = proposers.iter().filter(|proposer| {
                 proposer.may_have_security_messages() && proposer.group().status().is_leader

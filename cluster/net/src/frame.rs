@@ -72,6 +72,8 @@ impl FrameKind {
     pub const FAILED: Self = Self(3);
     /// Indicates that the caller wants no further responses for this id.
     pub const END: Self = Self(4);
+    /// The response to a request that the receiver has no capacity for. The body is empty.
+    pub const OVERLOADED: Self = Self(5);
     /// The first frame kind available to users of this crate.
     pub const FIRST_APPLICATION_KIND: u16 = 16;
 }

@@ -1,7 +1,7 @@
 //! The handshake: the first frame on every connection names the sender, the recipient, the cluster and the
 //! protocol version.
 
-use crate::compat_0_2_0_3::{decode_rejection, encode_rejection};
+use crate::error::{HelloRejection, RejectionKind};
 use crate::frame::{self, CoalescingFrameWriter, Frame, FrameBody, FrameKind, StreamKind};
 use crate::ids::{ClusterId, NodeId};
 use crate::known_peers::Incarnation;
@@ -12,10 +12,6 @@ use tokio::io::{AsyncRead, AsyncWrite};
 
 /// Size of the fixed part of a hello. Later releases may append more fields.
 const HELLO_BYTES: usize = 40;
-
-/// The code of a rejection because the nodes were restored differently. A rejection carries its code in the frame's
-/// request id, where 0 means no code. Releases up to 0.3.0 send 0 and ignore the field.
-const RESTORE_MISMATCH_CODE: u64 = 1;
 
 /// The handshake message. See the module documentation.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -33,8 +29,7 @@ pub struct Hello {
 }
 
 impl Hello {
-    /// Encodes the hello and appends `introduction`, the sender's identity and disk state, which earlier
-    /// releases ignore.
+    /// Encodes the hello and appends `introduction`, the sender's identity and disk state.
     fn encode(self, introduction: &[u8]) -> Vec<u8> {
         let mut bytes = Vec::with_capacity(HELLO_BYTES + introduction.len());
         bytes.extend_from_slice(&self.supported_versions.protocol_version_max.to_le_bytes());
@@ -73,13 +68,12 @@ impl Hello {
     }
 }
 
-/// Performs the caller's side of the handshake: sends a hello and waits for the peer's. Returns the
-/// negotiated protocol version.
+/// Performs the caller's side of the handshake: sends a hello and waits for the peer's.
 pub(crate) async fn client_handshake<S: AsyncRead + AsyncWrite + Unpin>(
     stream: &mut S,
     hello: Hello,
     peer_versions: &HandshakeContext,
-) -> Result<u16, NetError> {
+) -> Result<(), NetError> {
     let body = FrameBody::from(hello.encode(&peer_versions.hello_trailer(hello.to)));
     let frame = Frame { kind: FrameKind::HELLO, raft_group_id: 0, request_id: 0, body };
     let mut writer = CoalescingFrameWriter::new(&mut *stream, StreamKind::Control);
@@ -90,15 +84,12 @@ pub(crate) async fn client_handshake<S: AsyncRead + AsyncWrite + Unpin>(
         .ok_or(NetError::MalformedFrame("no response to the hello message"))?;
     let body = response.body.into_bytes();
     if response.kind == FrameKind::REJECTED {
-        let reason = decode_rejection(&String::from_utf8_lossy(&body));
-        return Err(if response.request_id == RESTORE_MISMATCH_CODE {
-            peer_versions.record_restore_mismatch(hello.to, reason)
-        } else {
-            peer_versions.parse_rejection((hello.from, hello.to), &reason)
-        });
+        let (kind, reason) =
+            (RejectionKind::from_number(response.request_id), String::from_utf8_lossy(&body));
+        return Err(peer_versions.record_rejection(hello.to, kind, reason.into_owned()));
     }
     let reply = Hello::decode(&body)?;
-    let protocol = peer_versions.negotiate_protocol(reply.supported_versions)?;
+    peer_versions.check_release(reply.from, reply.supported_versions).map_err(|rejection| rejection.error)?;
     if reply.from != hello.to || reply.cluster != hello.cluster {
         return Err(NetError::Rejected(format!(
             "the address belongs to {} of {}",
@@ -108,14 +99,14 @@ pub(crate) async fn client_handshake<S: AsyncRead + AsyncWrite + Unpin>(
     let incarnation = Incarnation::decode(&body[HELLO_BYTES..]);
     // The node that responds at its own address is authoritative for its start id, so skip that check.
     let admission = peer_versions.admit(reply.from, Incarnation { start_id: 0, ..incarnation });
-    admission.map_err(|error| NetError::SecurityCheckFailed(error.to_string()))?;
+    admission.map_err(|rejection| NetError::SecurityCheckFailed(rejection.error.reason()))?;
     let origin_check = peer_versions.check_restore_origin((hello.from, reply.from), &body[HELLO_BYTES..]);
     origin_check.map_err(|error| NetError::SecurityCheckFailed(error.to_string()))?;
     let disk_check =
         peer_versions.check_for_stale_disks((hello.from, reply.from), &body[HELLO_BYTES..], true);
-    disk_check.map_err(|error| NetError::SecurityCheckFailed(error.to_string()))?;
+    disk_check.map_err(|rejection| NetError::SecurityCheckFailed(rejection.error.reason()))?;
     peer_versions.record_response(reply.from, incarnation);
-    Ok(protocol)
+    Ok(())
 }
 
 /// Performs the listener's side of the handshake: reads and validates the hello, then replies with a hello or
@@ -129,27 +120,7 @@ pub(crate) async fn server_handshake<S: AsyncRead + AsyncWrite + Unpin>(
     let frame = frame::read(stream, StreamKind::Control)
         .await?
         .ok_or(NetError::MalformedFrame("connection closed before the hello message"))?;
-    let mut rejection_code = 0;
-    let result = if frame.kind == FrameKind::HELLO {
-        let bytes = frame.body.into_bytes();
-        Hello::decode(&bytes).and_then(|hello| {
-            peer_versions.negotiate_protocol(hello.supported_versions)?;
-            let hello = validate_hello(hello, local, certificate)?;
-            peer_versions.admit(hello.from, Incarnation::decode(&bytes[HELLO_BYTES..]))?;
-            if let Err(error) =
-                peer_versions.check_restore_origin((local.1, hello.from), &bytes[HELLO_BYTES..])
-            {
-                if matches!(error, OriginError::Mismatch(_)) {
-                    rejection_code = RESTORE_MISMATCH_CODE;
-                }
-                return Err(NetError::Rejected(error.to_string()));
-            }
-            peer_versions.check_for_stale_disks((local.1, hello.from), &bytes[HELLO_BYTES..], false)?;
-            Ok(hello)
-        })
-    } else {
-        Err(NetError::MalformedFrame("the first frame is not a hello"))
-    };
+    let result = admit_caller(frame, local, certificate, peer_versions);
     let response = match &result {
         Ok(hello) => {
             let reply = Hello {
@@ -161,17 +132,41 @@ pub(crate) async fn server_handshake<S: AsyncRead + AsyncWrite + Unpin>(
             let body = FrameBody::from(reply.encode(&peer_versions.hello_trailer(hello.from)));
             Frame { kind: FrameKind::HELLO, raft_group_id: 0, request_id: 0, body }
         }
-        Err(error) => Frame {
+        Err(HelloRejection { kind, error }) => Frame {
             kind: FrameKind::REJECTED,
             raft_group_id: 0,
-            request_id: rejection_code,
-            body: FrameBody::from(encode_rejection(error).into_bytes()),
+            request_id: *kind as u64,
+            body: FrameBody::from(error.reason().into_bytes()),
         },
     };
     let mut writer = CoalescingFrameWriter::new(&mut *stream, StreamKind::Control);
     writer.write(&response).await?;
     writer.flush().await?;
-    result
+    result.map_err(|rejection| rejection.error)
+}
+
+/// Decodes a caller's hello, and checks its release, identity, restore origin and disk.
+fn admit_caller(
+    frame: Frame,
+    local: (ClusterId, NodeId),
+    certificate: Option<&[u8]>,
+    context: &HandshakeContext,
+) -> Result<Hello, HelloRejection> {
+    if frame.kind != FrameKind::HELLO {
+        return Err(NetError::MalformedFrame("the first frame is not a hello").into());
+    }
+    let bytes = frame.body.into_bytes();
+    let hello = Hello::decode(&bytes)?;
+    context.check_release(hello.from, hello.supported_versions)?;
+    let hello = validate_hello(hello, local, certificate)?;
+    let (nodes, trailer) = ((local.1, hello.from), &bytes[HELLO_BYTES..]);
+    context.admit(hello.from, Incarnation::decode(trailer))?;
+    context.check_restore_origin(nodes, trailer).map_err(|error| match error {
+        OriginError::Mismatch(_) => HelloRejection::new(RejectionKind::RestoreMismatch, error),
+        OriginError::LocalMinority { .. } => HelloRejection::new(RejectionKind::Other, error),
+    })?;
+    context.check_for_stale_disks(nodes, trailer, false)?;
+    Ok(hello)
 }
 
 fn validate_hello(

@@ -5,9 +5,9 @@
 //! A node's hello therefore includes a data directory id and a start id, both random, which its peers compare
 //! with their records.
 //!
-//! **Invariants.** A node of an earlier release sends neither id and is admitted as before. The response from
-//! a node's own address is authoritative; a concurrent caller with a different start id is a copy.
+//! **Invariants.** The response from a node's own address is authoritative; a concurrent caller with a different start id is a copy.
 
+use crate::error::{HelloRejection, RejectionKind};
 use crate::{NetError, NodeId};
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -40,7 +40,7 @@ impl Incarnation {
         bytes
     }
 
-    /// Decodes the bytes that follow a hello. Earlier releases send none.
+    /// Decodes the bytes that follow a hello.
     pub(crate) fn decode(bytes: &[u8]) -> Self {
         let u64_at = |offset: usize| bytes.get(offset..).and_then(<[u8]>::first_chunk::<8>);
         let u64_at = |offset| u64_at(offset).map_or(0, |bytes| u64::from_le_bytes(*bytes));
@@ -48,14 +48,13 @@ impl Incarnation {
     }
 }
 
-/// The fixed part of the rejection message for a node with a different data directory; see
-/// [`data_dir_mismatch_message`].
-pub(crate) const DATA_DIR_MISMATCH: &str = "has a different data directory than before, so its recorded votes \
-    are lost. Start it with the original one, or replace it with a new node";
-
 /// Returns the rejection message for a node that has lost its disk.
-pub fn data_dir_mismatch_message(node: NodeId) -> String {
-    format!("{node} {DATA_DIR_MISMATCH}: fen cluster replace-node --lost {}", node.0)
+pub(crate) fn data_dir_mismatch_message(node: NodeId) -> String {
+    format!(
+        "{node} has a different data directory than before, so its recorded votes are lost. Start it with the original \
+         one, or replace it with a new node: fen cluster replace-node --lost {}",
+        node.0
+    )
 }
 
 /// The reason why a node rejects a peer.
@@ -124,6 +123,8 @@ pub(crate) struct KnownPeers {
     last_connection_errors: BTreeMap<u64, (Option<String>, String)>,
     /// The peers whose last completed handshake ended in a rejection by either side, including one of a certificate.
     failed_handshakes: BTreeSet<u64>,
+    /// The peers that know this node by another data directory, and have not accepted it since.
+    data_dir_rejections: BTreeSet<u64>,
     /// Callers that failed the identity check, with the reason and the time of their last attempt.
     rejected_peers: BTreeMap<u64, (PeerRejection, String, Instant)>,
     /// Peers running on an outdated copy of their disk, with the evidence. An entry stays until the peer
@@ -161,6 +162,7 @@ impl KnownPeers {
         let Some(error) = error else {
             self.last_connection_errors.remove(&peer.0);
             self.failed_handshakes.remove(&peer.0);
+            self.data_dir_rejections.remove(&peer.0);
             return;
         };
         let is_rejection = matches!(error, NetError::Rejected(_));
@@ -172,6 +174,14 @@ impl KnownPeers {
             self.forget_start_id(peer);
         }
         self.last_connection_errors.insert(peer.0, (is_rejection.then(|| error.reason()), error.to_string()));
+    }
+
+    pub(crate) fn record_data_dir_rejection(&mut self, peer: NodeId) {
+        self.data_dir_rejections.insert(peer.0);
+    }
+
+    pub(crate) fn is_data_dir_rejected_by(&self, peer: NodeId) -> bool {
+        self.data_dir_rejections.contains(&peer.0)
     }
 
     pub(crate) fn has_failed_handshake(&self, peer: NodeId) -> bool {
@@ -216,11 +226,14 @@ impl KnownPeers {
 
     /// Admits a peer as `node`, unless that node was removed, had a different data directory or is already running.
     /// A rejection is recorded and returned.
-    pub(crate) fn admit(&mut self, node: NodeId, incarnation: Incarnation) -> Result<(), NetError> {
+    pub(crate) fn admit(&mut self, node: NodeId, incarnation: Incarnation) -> Result<(), HelloRejection> {
         self.check_admission(node, incarnation).map_err(|error| {
-            let message = error.to_string();
-            self.rejected_peers.insert(node.0, (error.rejection(), message.clone(), Instant::now()));
-            NetError::Rejected(message)
+            self.rejected_peers.insert(node.0, (error.rejection(), error.to_string(), Instant::now()));
+            let kind = match error {
+                AdmissionError::DifferentDataDirectory(_) => RejectionKind::DifferentDataDirectory,
+                AdmissionError::NodeRemoved(_) | AdmissionError::DuplicateInstance(_) => RejectionKind::Other,
+            };
+            HelloRejection::new(kind, error)
         })
     }
 
@@ -265,7 +278,7 @@ mod tests {
                 .map(AdmissionError::rejection)
         };
         assert_eq!(rejected(&known, 2, 22, 5), None);
-        assert_eq!(rejected(&known, 2, 0, 0), None, "an earlier release sends no ids");
+        assert_eq!(rejected(&known, 2, 0, 0), None, "zero means that an id is not provided");
         assert_eq!(rejected(&known, 2, 23, 5), Some(PeerRejection::DifferentDataDirectory));
         assert_eq!(rejected(&known, 3, 33, 5), Some(PeerRejection::NodeRemoved));
         assert_eq!(rejected(&known, 4, 44, 5), None, "a node that is about to join is admitted");

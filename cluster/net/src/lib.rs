@@ -17,7 +17,6 @@
 //! unknown peers.
 
 mod authority;
-mod compat_0_2_0_3;
 mod connection;
 mod credentials;
 mod error;
@@ -35,7 +34,6 @@ mod stale_disk;
 mod transport;
 
 pub use authority::{CERTIFICATE_VALIDITY_DAYS, CertificateAuthority};
-pub use compat_0_2_0_3::OVERLOADED_REASON;
 pub use credentials::{
     CertificateId, ClientAuth, Credentials, PemBundle, certificate_expiry, newest_crls, revoked_certificates,
 };
@@ -45,7 +43,7 @@ pub use frame::{Frame, FrameBody, FrameKind, HEADER_BYTES, StreamKind};
 pub use frame::{decode_frames, encode_forward_frame};
 pub use hello::Hello;
 pub use ids::{ClusterId, NodeId};
-pub use known_peers::{Incarnation, PeerRecords, PeerRejection, data_dir_mismatch_message};
+pub use known_peers::{Incarnation, PeerRecords, PeerRejection};
 pub use links::{CallSender, Link, LinkCall, LinkPool};
 pub use listener::{ListenerHandle, PeerListener, ResponseQueue, Session, SessionFactory};
 pub use log_limiter::LogRateLimiter;

@@ -15,7 +15,7 @@ use crate::{
 use bytes::Bytes;
 use rustls::pki_types::ServerName;
 use std::collections::HashMap;
-use std::sync::atomic::{AtomicU16, AtomicU64, Ordering};
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 use thiserror::Error;
@@ -50,6 +50,9 @@ impl Drop for PendingCallGuard<'_> {
 
 /// Converts a frame that reports a failure into an error.
 fn failure_frame_to_error(frame: Frame) -> Result<Frame, NetError> {
+    if frame.kind == FrameKind::OVERLOADED {
+        return Err(NetError::Overloaded);
+    }
     if frame.kind == FrameKind::FAILED {
         let reason = frame.body.into_bytes();
         return Err(NetError::Rejected(String::from_utf8_lossy(&reason).into_owned()));
@@ -164,7 +167,6 @@ pub struct Link {
     pending_calls: PendingCalls,
     next_call_id: Arc<AtomicU64>,
     peer_address: Arc<str>,
-    protocol_version: Arc<AtomicU16>,
 }
 
 impl Link {
@@ -172,7 +174,6 @@ impl Link {
         let (outgoing_frames, frames) = mpsc::channel(QUEUE_FRAMES_MAX);
         let pending_calls = PendingCalls::default();
         let peer_address: Arc<str> = peer_address.into();
-        let protocol_version = Arc::new(AtomicU16::new(hello.supported_versions.protocol_version_min));
         let dialler = Dialler {
             hello,
             address: peer_address.clone(),
@@ -181,21 +182,9 @@ impl Link {
             transport: context.transport.clone(),
             peer_versions: context.peer_versions.clone(),
             pending_calls: pending_calls.clone(),
-            protocol_version: protocol_version.clone(),
         };
         tokio::spawn(dialler.run(frames));
-        Self {
-            outgoing_frames,
-            pending_calls,
-            next_call_id: Arc::new(AtomicU64::new(1)),
-            peer_address,
-            protocol_version,
-        }
-    }
-
-    /// Returns the negotiated protocol version, or the oldest one that this node supports while disconnected.
-    pub fn protocol_version(&self) -> u16 {
-        self.protocol_version.load(Ordering::Relaxed)
+        Self { outgoing_frames, pending_calls, next_call_id: Arc::new(AtomicU64::new(1)), peer_address }
     }
 
     /// Starts an exchange of frames under a new id.
@@ -316,7 +305,6 @@ struct Dialler {
     transport: Arc<dyn Transport>,
     peer_versions: HandshakeContext,
     pending_calls: PendingCalls,
-    protocol_version: Arc<AtomicU16>,
 }
 
 impl Dialler {
@@ -326,17 +314,13 @@ impl Dialler {
         while let Some(first) = frames.recv().await {
             if Instant::now() >= not_before {
                 match self.connect_and_exchange_hellos().await {
-                    Ok((pipe, peer, protocol)) => {
-                        self.protocol_version.store(protocol, Ordering::Relaxed);
+                    Ok((pipe, peer)) => {
                         backoff = BACKOFF_INITIAL;
                         self.peer_versions.record_connect_result(self.hello.to, None);
                         let end_reason = tokio::select! {
                             end_reason = self.run_connection(pipe, first, &mut frames) => end_reason,
                             error = security::wait_for_revocation(peer.as_ref()) => error.to_string(),
                         };
-                        // The peer may run a different release on the next connection.
-                        self.protocol_version
-                            .store(self.hello.supported_versions.protocol_version_min, Ordering::Relaxed);
                         tracing::debug!(peer = %self.address, stream_kind = ?self.hello.stream_kind, end = end_reason, "connection ended");
                     }
                     Err(error) => {
@@ -366,23 +350,21 @@ impl Dialler {
         }
     }
 
-    async fn connect_and_exchange_hellos(
-        &self,
-    ) -> Result<(BoxedStream, Option<RemoteIdentity>, u16), NetError> {
+    async fn connect_and_exchange_hellos(&self) -> Result<(BoxedStream, Option<RemoteIdentity>), NetError> {
         let handshake_timeout = Duration::from_secs(HANDSHAKE_TIMEOUT_SECONDS);
         let timeout_error = NetError::Timeout { milliseconds: HANDSHAKE_TIMEOUT_SECONDS * 1_000 };
         let (mut pipe, peer) = tokio::time::timeout(handshake_timeout, self.open_stream())
             .await
             .map_err(|_| timeout_error)??;
         let timeout_error = NetError::Timeout { milliseconds: HANDSHAKE_TIMEOUT_SECONDS * 1_000 };
-        let protocol = tokio::time::timeout(
+        tokio::time::timeout(
             handshake_timeout,
             hello::client_handshake(&mut pipe, self.hello, &self.peer_versions),
         )
         .await
         .map_err(|_| timeout_error)?
         .map_err(security::map_handshake_error)?;
-        Ok((pipe, peer, protocol))
+        Ok((pipe, peer))
     }
 
     async fn open_stream(&self) -> Result<(BoxedStream, Option<RemoteIdentity>), NetError> {

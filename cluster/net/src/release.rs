@@ -1,34 +1,14 @@
-//! Defines the protocol and behaviour versions, what each one changed, and whether two nodes are compatible.
-//! **This is the single source of truth.**
+//! The versions that a release supports, and the checks of a peer's hello.
 //!
-//! **Protocol**: the wire format between nodes. Two nodes use the newest version that both support, so nodes
-//! of consecutive releases interoperate and can be upgraded in any order.
+//! **Protocol**: the wire format between nodes. A release speaks one version. A later release that is to be installed node by
+//! node must also speak the version of its predecessor, so a hello names a range.
 //!
-//! | version | changes |
-//! |---|---|
-//! | 3 | the hello message lists the versions that the node supports |
-//! | 4 | shard queries are identified by name and carry the client's original message (`cluster/base/src/peer_request/reads.rs`). A heartbeat is a separate request type (`fen_raft`'s `cluster/raft/src/network.rs`) |
-//! | 5 | a node sends a single heartbeat for all idle groups that it leads (`fen_raft`'s `cluster/raft/src/idle.rs`). Before sending a snapshot, a leader sends the start positions of its terms (`cluster/raft/src/term_starts.rs`) |
-//!
-//! **Behaviour**: how nodes interpret the log. All replicas must derive the same state from it, whichever
-//! release they run. The active version therefore decides, never the binary. It is recorded in the cluster
-//! directory and, in each shard's own log, by a command that marks where it takes effect.
-//! `fen cluster upgrade` raises it once every node supports the next version.
-//!
-//! | version | changes |
-//! |---|---|
-//! | 1 | initial version |
-//! | 2 | corrected ledger rules, listed in `fen_book::behaviour` because standalone ledgers follow them too. A shard's time advances at half speed while it is ahead of its leader's clock (`cluster/shard/src/books/time.rs`). Nodes can be removed or moved, and are identified by their data directory. Nodes exchange log times (`cluster/base/src/log_time.rs`), and the cluster directory's log has entries that carry one. The cluster directory stores grants and proposals, and shard log entries record their callers |
-//! | 3 | deposits: products in the cluster directory, and commands for them. Cross-shard payments that the ledger ordered for receivables carry a flag (`cluster/shard/src/cross_shard_transfer/steps.rs`) |
-//! | 4 | corrected ledger rules for closed savings accounts, for decisions based on shared facts, and for holds that remain when a spending rule ends; loans are disbursed with their decisions. See `fen_book::behaviour` |
-//! | 5 | corrected ledger rules; see `fen_book::behaviour`. Nodes that support this version do not report a commit to followers before the entries are on their own disk (`fen_raft`'s `cluster/raft/src/peer_logs.rs`). The cluster directory's log checks a user's submissions against their daily total (`cluster/node/src/directory/daily_limits.rs`) |
-//! | 6, 7 | the rules marked `V6` and `V7` in the tables of `fen_book::behaviour` |
-//!
-//! Any change to the effect of a log entry, any new command and any new kind of cluster directory change must
-//! add a named rule to `fen_book::behaviour`, check it where the old and new behaviour diverge, and propose nothing
-//! that the active version does not support.
+//! **Behaviour**: how nodes interpret the log; `fen_book::behaviour` lists the versions. All replicas must derive the same
+//! state from the log, whichever release they run. The active version therefore decides, never the binary. It is recorded in
+//! the cluster directory and, in each shard's own log, by a command that marks where it takes effect.
 
-use crate::known_peers::{Incarnation, KnownPeers, PeerRecords, PeerRejection};
+use crate::error::{HelloRejection, RejectionKind};
+use crate::known_peers::{Incarnation, KnownPeers, PeerRecords, PeerRejection, data_dir_mismatch_message};
 use crate::restore_origin::{OriginError, RestoreOrigin};
 use crate::stale_disk::{DiskHistory, LocalDisk, StaleDiskError, StaleDiskSide, bytes_after_disk_state};
 use crate::{NetError, NodeId};
@@ -50,7 +30,7 @@ pub struct ReleaseVersions {
 impl ReleaseVersions {
     /// The current release.
     pub const CURRENT: Self =
-        Self { protocol_version_min: 3, protocol_version_max: 5, behaviour_version_max: 7 };
+        Self { protocol_version_min: 6, protocol_version_max: 6, behaviour_version_max: 7 };
 
     /// The versions that the next release will advertise, for rolling upgrade tests.
     pub const NEXT_RELEASE: Self = Self {
@@ -60,7 +40,7 @@ impl ReleaseVersions {
     };
 }
 
-/// The initial behaviour version of a cluster.
+/// The behaviour version of a log that has activated none.
 pub const INITIAL_BEHAVIOUR: u16 = 1;
 
 /// The versions and identity that a node advertises in every hello and checks in its peers. Cheap to clone.
@@ -148,7 +128,7 @@ impl HandshakeContext {
     }
 
     /// Records that a peer rejected this node because they were restored differently, and returns the error.
-    pub(crate) fn record_restore_mismatch(&self, peer: NodeId, reason: String) -> NetError {
+    fn record_restore_mismatch(&self, peer: NodeId, reason: String) -> NetError {
         self.restore_origin.record_mismatch(peer, reason.clone());
         // A node that reports a rejection is not ready, so one wrongly restored peer would take the others out of service.
         if self.restore_origin.is_in_minority() {
@@ -165,17 +145,17 @@ impl HandshakeContext {
         (local, peer): (NodeId, NodeId),
         trailer: &[u8],
         has_responded: bool,
-    ) -> Result<(), NetError> {
+    ) -> Result<(), HelloRejection> {
         let disk = trailer.get(Incarnation::ENCODED_BYTES..).unwrap_or_default();
         let start = self
             .local_disk_state
             .check_peer_hello(local, peer, Incarnation::decode(trailer), disk)
             .map_err(|stale| self.reject_stale_disk(peer, stale))?;
         self.lock_peers().clear_stale_disk_evidence(peer);
-        if let Some(reason) =
-            self.local_disk_state.data_dir_mismatch_reason((local, self.local_incarnation), disk)
-        {
-            self.lock_peers().record_connection_result(peer, Some(&NetError::Rejected(reason)));
+        if self.local_disk_state.is_known_by_another_data_dir(self.local_incarnation, disk) {
+            let reason = data_dir_mismatch_message(local);
+            let error = self.record_rejection(peer, RejectionKind::DifferentDataDirectory, reason);
+            self.record_connect_result(peer, Some(&error));
         }
         if has_responded {
             self.local_disk_state.record_peer_start(peer, start);
@@ -183,26 +163,34 @@ impl HandshakeContext {
         Ok(())
     }
 
-    /// Converts a peer's rejection of this node's hello into an error, and records any stale disk that it reports.
-    pub(crate) fn parse_rejection(&self, nodes: (NodeId, NodeId), reason: &str) -> NetError {
-        match self.local_disk_state.parse_rejection(nodes, reason) {
+    /// Records what a peer's rejection of this node's hello reveals, and returns it as an error.
+    pub(crate) fn record_rejection(&self, peer: NodeId, kind: RejectionKind, reason: String) -> NetError {
+        match kind {
+            RejectionKind::IncompatibleRelease => NetError::Rejected(incompatible_release_message(peer)),
+            RejectionKind::RestoreMismatch => self.record_restore_mismatch(peer, reason),
+            RejectionKind::StaleCaller => {
+                self.local_disk_state.mark_stale(StaleDiskError::HelloRejected { reason: reason.clone() });
+                NetError::Rejected(reason)
+            }
             // The rejection is not specific to this node: the peer would reject any node.
-            Some(StaleDiskSide::Peer(error)) => {
-                let reason = error.to_string();
-                self.lock_peers().mark_stale(nodes.1, reason.clone());
+            RejectionKind::StaleListener => {
+                self.lock_peers().mark_stale(peer, reason.clone());
                 NetError::SecurityCheckFailed(reason)
             }
-            Some(StaleDiskSide::Local(_)) | None => NetError::Rejected(reason.to_owned()),
+            RejectionKind::DifferentDataDirectory => {
+                self.lock_peers().record_data_dir_rejection(peer);
+                NetError::Rejected(reason)
+            }
+            RejectionKind::Other => NetError::Rejected(reason),
         }
     }
 
-    fn reject_stale_disk(&self, peer: NodeId, stale: StaleDiskSide) -> NetError {
+    fn reject_stale_disk(&self, peer: NodeId, stale: StaleDiskSide) -> HelloRejection {
         match stale {
-            StaleDiskSide::Local(error) => NetError::Rejected(error.to_string()),
+            StaleDiskSide::Local(error) => HelloRejection::new(RejectionKind::StaleListener, error),
             StaleDiskSide::Peer(error) => {
-                let reason = error.to_string();
-                self.lock_peers().mark_stale(peer, reason.clone());
-                NetError::Rejected(reason)
+                self.lock_peers().mark_stale(peer, error.to_string());
+                HelloRejection::new(RejectionKind::StaleCaller, error)
             }
         }
     }
@@ -234,7 +222,7 @@ impl HandshakeContext {
 
     /// Rejects a peer that was replaced or removed, has a different data directory than before, or is a second
     /// instance of a running node.
-    pub(crate) fn admit(&self, node: NodeId, identity: Incarnation) -> Result<(), NetError> {
+    pub(crate) fn admit(&self, node: NodeId, identity: Incarnation) -> Result<(), HelloRejection> {
         self.lock_peers().admit(node, identity)
     }
 
@@ -272,6 +260,11 @@ impl HandshakeContext {
         self.lock_peers().rejections_by_peers()
     }
 
+    /// Returns whether a peer rejects this node because it knows it by another data directory.
+    pub fn is_data_dir_rejected_by(&self, peer: NodeId) -> bool {
+        self.lock_peers().is_data_dir_rejected_by(peer)
+    }
+
     /// Returns the versions that this node supports.
     pub fn supported_versions(&self) -> ReleaseVersions {
         self.supported_versions
@@ -282,68 +275,54 @@ impl HandshakeContext {
         self.active_behaviour_version.fetch_max(behaviour, Ordering::Relaxed);
     }
 
-    /// Returns the cluster's active behaviour version, as far as this node knows it.
-    pub fn active_behaviour(&self) -> u16 {
-        self.active_behaviour_version.load(Ordering::Relaxed)
+    /// Checks that a peer shares a protocol version with this node, and supports the active behaviour version.
+    pub(crate) fn check_release(
+        &self,
+        peer: NodeId,
+        versions: ReleaseVersions,
+    ) -> Result<(), HelloRejection> {
+        let local = self.supported_versions;
+        if versions.protocol_version_max < local.protocol_version_min
+            || versions.protocol_version_min > local.protocol_version_max
+        {
+            return Err(HelloRejection::new(
+                RejectionKind::IncompatibleRelease,
+                incompatible_release_message(peer),
+            ));
+        }
+        let active = self.active_behaviour_version.load(Ordering::Relaxed);
+        if versions.behaviour_version_max < active {
+            let reason = format!(
+                "the cluster runs behaviour version {active}, but {peer} supports at most {}: install the newer \
+                 release on it",
+                versions.behaviour_version_max
+            );
+            return Err(HelloRejection::new(RejectionKind::Other, reason));
+        }
+        Ok(())
     }
+}
 
-    /// Checks that a peer is compatible with this node and returns the protocol version to use.
-    pub(crate) fn negotiate_protocol(&self, peer: ReleaseVersions) -> Result<u16, NetError> {
-        let protocol = self.supported_versions.protocol_version_max.min(peer.protocol_version_max);
-        if protocol < self.supported_versions.protocol_version_min.max(peer.protocol_version_min) {
-            return Err(NetError::Rejected(format!(
-                "incompatible protocol versions {} to {}; this node supports {} to {}",
-                peer.protocol_version_min,
-                peer.protocol_version_max,
-                self.supported_versions.protocol_version_min,
-                self.supported_versions.protocol_version_max
-            )));
-        }
-        let active_behaviour = self.active_behaviour();
-        if peer.behaviour_version_max < active_behaviour {
-            return Err(NetError::Rejected(format!(
-                "the cluster runs behaviour version {active_behaviour}, but the caller supports at \
-                 most {}: install the newer release on the caller",
-                peer.behaviour_version_max
-            )));
-        }
-        Ok(protocol)
-    }
+fn incompatible_release_message(peer: NodeId) -> String {
+    format!(
+        "{peer} runs another release, and the two cannot be in one cluster: stop all nodes, install the newer release on \
+         each, and start them again"
+    )
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
+    const PEER: NodeId = NodeId(2);
+
     #[test]
-    fn adjacent_releases_are_compatible_until_behaviour_is_raised() {
-        let (current, next) =
-            (HandshakeContext::default(), HandshakeContext::new(ReleaseVersions::NEXT_RELEASE));
-        assert_eq!(
-            current.negotiate_protocol(ReleaseVersions::NEXT_RELEASE).unwrap(),
-            ReleaseVersions::CURRENT.protocol_version_max
-        );
-        assert_eq!(
-            next.negotiate_protocol(ReleaseVersions::CURRENT).unwrap(),
-            ReleaseVersions::CURRENT.protocol_version_max
-        );
-        assert_eq!(
-            next.negotiate_protocol(ReleaseVersions::NEXT_RELEASE).unwrap(),
-            ReleaseVersions::NEXT_RELEASE.protocol_version_max
-        );
+    fn next_release_is_compatible_until_its_behaviour_is_activated() {
+        let next = HandshakeContext::new(ReleaseVersions::NEXT_RELEASE);
+        assert!(HandshakeContext::default().check_release(PEER, ReleaseVersions::NEXT_RELEASE).is_ok());
+        assert!(next.check_release(PEER, ReleaseVersions::CURRENT).is_ok());
         next.activate_behaviour(ReleaseVersions::NEXT_RELEASE.behaviour_version_max);
-        assert!(
-            next.negotiate_protocol(ReleaseVersions::CURRENT)
-                .unwrap_err()
-                .to_string()
-                .contains("install the newer release")
-        );
-        let later_release = ReleaseVersions {
-            protocol_version_min: ReleaseVersions::NEXT_RELEASE.protocol_version_max,
-            ..ReleaseVersions::NEXT_RELEASE
-        };
-        assert!(
-            current.negotiate_protocol(later_release).unwrap_err().to_string().contains("this node supports")
-        );
+        let rejection = next.check_release(PEER, ReleaseVersions::CURRENT).unwrap_err();
+        assert!(rejection.error.to_string().contains("install the newer release"), "{rejection:?}");
     }
 }

@@ -95,6 +95,7 @@ pub(crate) fn map_handshake_error(error: NetError) -> NetError {
         | NetError::MalformedFrame(_)
         | NetError::FrameTooLarge { .. }
         | NetError::Rejected(_)
+        | NetError::Overloaded
         | NetError::SecurityCheckFailed(_) => error,
     }
 }

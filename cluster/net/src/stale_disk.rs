@@ -8,12 +8,10 @@
 //!
 //! **Invariants.** Only irrevocable facts count: starts, votes and committed entries. Observations of another
 //! data directory do not apply to this one. A start that is detected as stale before it participates is
-//! forgotten, so that the latest disk can be restored. A node of an earlier release sends none of this
-//! information and ignores it on receipt.
+//! forgotten, so that the latest disk can be restored.
 
 use crate::NodeId;
-use crate::compat_0_2_0_3::{reports_stale_disk, stale_disk_message_prefix};
-use crate::known_peers::{Incarnation, data_dir_mismatch_message};
+use crate::known_peers::Incarnation;
 use std::collections::BTreeMap;
 use std::fmt::Debug;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -101,7 +99,7 @@ pub enum StaleDiskError {
     /// A peer rejected a hello because of a stale disk.
     #[error("{reason}")]
     HelloRejected {
-        /// The reason in the rejection frame, which carries only a text.
+        /// The reason in the rejection frame.
         reason: String,
     },
 }
@@ -116,10 +114,9 @@ pub(crate) enum StaleDiskSide {
 
 fn stale_disk_message(node: NodeId, cause: &str) -> String {
     format!(
-        "{}: {cause}. It has lost log entries or votes and does not participate in the cluster, so \
+        "{node} runs on an older copy of its disk: {cause}. It has lost log entries or votes and does not participate in the cluster, so \
          that no payment is lost. Restore its latest disk, or replace the node: fen cluster \
          replace-node --lost {}",
-        stale_disk_message_prefix(node),
         node.0
     )
 }
@@ -181,7 +178,7 @@ impl LocalDisk {
         self.rollback_state_by_peer.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    fn mark_stale(&self, reason: StaleDiskError) -> StaleDiskSide {
+    pub(crate) fn mark_stale(&self, reason: StaleDiskError) -> StaleDiskSide {
         self.stale_reason.send_if_modified(|known| {
             let is_new = known.is_none();
             known.get_or_insert_with(|| reason.clone());
@@ -260,18 +257,12 @@ impl LocalDisk {
         Ok(start)
     }
 
-    /// Returns a reason if the peer knows this node by a different data directory. The peer then rejects this
+    /// Returns whether the peer knows this node by a different data directory. The peer then rejects this
     /// node, even if this node sends it no requests.
-    pub(crate) fn data_dir_mismatch_reason(
-        &self,
-        (local, identity): (NodeId, Incarnation),
-        trailer: &[u8],
-    ) -> Option<String> {
+    pub(crate) fn is_known_by_another_data_dir(&self, identity: Incarnation, trailer: &[u8]) -> bool {
         let observed =
             DiskStateHelloTrailer::decode(trailer).observed_peer_disk.latest_node_start.data_dir_id;
-        let is_other =
-            self.start_and_log_history.is_some() && observed != 0 && observed != identity.data_dir_id;
-        is_other.then(|| data_dir_mismatch_message(local))
+        self.start_and_log_history.is_some() && observed != 0 && observed != identity.data_dir_id
     }
 
     /// Records a peer's start after it has responded to a hello containing this node's observations, which
@@ -286,19 +277,6 @@ impl LocalDisk {
             starts.previous_start = Some(latest);
             history.record_peer_start(peer, start);
         }
-    }
-
-    /// Determines whether a peer's rejection concerns a stale disk, and if so, which node's.
-    pub(crate) fn parse_rejection(
-        &self,
-        (local, peer): (NodeId, NodeId),
-        reason: &str,
-    ) -> Option<StaleDiskSide> {
-        let error = || StaleDiskError::HelloRejected { reason: reason.to_owned() };
-        if reports_stale_disk(reason, local) {
-            return Some(self.mark_stale(error()));
-        }
-        reports_stale_disk(reason, peer).then(|| StaleDiskSide::Peer(error()))
     }
 }
 
@@ -338,7 +316,7 @@ impl DiskStateHelloTrailer {
         words.chain(raft_log_states).flat_map(u64::to_le_bytes).collect()
     }
 
-    /// Decodes the trailer. Returns the default if it is absent (an earlier release) or truncated.
+    /// Decodes the trailer. Returns the default if it is truncated.
     fn decode(bytes: &[u8]) -> Self {
         let mut words =
             bytes.chunks_exact(8).filter_map(|word| word.first_chunk().copied().map(u64::from_le_bytes));
@@ -421,7 +399,7 @@ mod tests {
         };
         assert!(presented(7, 70).is_ok(), "the observed start is accepted");
         assert!(presented(8, 80).is_ok(), "the next start is accepted");
-        assert!(presented(0, 90).is_ok(), "an earlier release does not count starts");
+        assert!(presented(0, 90).is_ok(), "a start that could not be counted is accepted");
         for (number, token) in [(6, 60), (7, 71)] {
             let Err(StaleDiskSide::Peer(error)) = presented(number, token) else {
                 panic!("start {number} should be stale")

@@ -192,27 +192,36 @@ async fn calls_fail_while_peer_is_down_and_succeed_after_restart() {
         &address.to_string(),
         StreamKind::Control,
     );
-    assert_eq!(link.protocol_version(), ReleaseVersions::CURRENT.protocol_version_min);
     assert!(link.call(REQUEST, 0, FrameBody::from(b"abc".to_vec()), TIMEOUT).await.is_ok());
-    assert_eq!(link.protocol_version(), ReleaseVersions::CURRENT.protocol_version_max);
     drop(server);
     while link.call(REQUEST, 0, FrameBody::from(b"abc".to_vec()), TIMEOUT).await.is_ok() {}
     let listener = PeerListener::bind(address, CLUSTER, NodeId(1), SecurityMode::Plaintext).await.unwrap();
-    let earlier = ReleaseVersions {
-        protocol_version_max: ReleaseVersions::CURRENT.protocol_version_min,
-        ..ReleaseVersions::CURRENT
-    };
-    let _server = listener
-        .with_handshake_context(HandshakeContext::new(earlier))
-        .serve(Arc::new(ReverseEchoServer))
-        .unwrap();
+    let _server = listener.serve(Arc::new(ReverseEchoServer)).unwrap();
     let retry = async {
         while link.call(REQUEST, 0, FrameBody::from(b"abc".to_vec()), TIMEOUT).await.is_err() {
             tokio::task::yield_now().await;
         }
     };
     tokio::time::timeout(TIMEOUT, retry).await.unwrap();
-    assert_eq!(link.protocol_version(), earlier.protocol_version_max);
+}
+
+#[tokio::test]
+async fn nodes_without_a_common_protocol_version_reject_each_other_and_say_what_to_do() {
+    let earlier =
+        ReleaseVersions { protocol_version_min: 3, protocol_version_max: 5, behaviour_version_max: 6 };
+    for (listening, calling) in [(earlier, ReleaseVersions::CURRENT), (ReleaseVersions::CURRENT, earlier)] {
+        let address = "127.0.0.1:0".parse().unwrap();
+        let listener =
+            PeerListener::bind(address, CLUSTER, NodeId(1), SecurityMode::Plaintext).await.unwrap();
+        let listener = listener.with_handshake_context(HandshakeContext::new(listening));
+        let server = listener.serve(Arc::new(ReverseEchoServer)).unwrap();
+        let links = LinkPool::new(CLUSTER, NodeId(2), SecurityMode::Plaintext)
+            .with_handshake_context(HandshakeContext::new(calling));
+        let link = links.link_to(NodeId(1), &server.address().to_string(), StreamKind::Control);
+        assert!(link.call(REQUEST, 0, FrameBody::from(b"abc".to_vec()), TIMEOUT).await.is_err());
+        let (_, reason) = links.handshake_context().rejections_by_peers().remove(0);
+        assert!(reason.contains("stop all nodes, install the newer release"), "{reason}");
+    }
 }
 
 #[tokio::test]

@@ -4,29 +4,23 @@
 //! A call is authorised against the grants in this node's copy of the directory
 //! (`directory/command_content.rs`). Nodes forward only authorised requests, over peer connections that no
 //! client certificate can open. Every replica authorises a command again when it enters a shard's log,
-//! against the grants at that log position (`shard/books/grants.rs`). In earlier behaviour versions, the
-//! receiving node does so instead if it has newer grants.
+//! against the grants at that log position (`shard/books/grants.rs`).
 
 mod keys;
 
-use crate::directory::command_content::{CommandContent, GatewayAuthorisationFacts};
-use crate::directory::{Directory, DirectoryChange, LEAVING_SINCE};
+use crate::directory::{Directory, DirectoryChange};
 use fen_access::audit::{AuditEntry, AuditFileLimits, AuditLog};
-use fen_access::check::ApprovalRole;
 use fen_access::day_sums::DailyTotal;
 use fen_access::principal::PrincipalKind;
 use fen_access::role::Permission;
 use fen_access::token::TokenValidator;
-use fen_access::{AccessDenial, Operation, Principal, Proposal};
+use fen_access::{Operation, Principal, Proposal};
 use fen_base::config::TokensConfig;
 use fen_base::error::ServeError;
 use fen_base::peer_request::{CallerContext, PeerRequest};
-use fen_book::loan::command::LoanCommand;
 use fen_json::abbreviate;
 use fen_net::{CertificateId, LogRateLimiter};
-use fen_shard::books::grants::AUTHORIZATION_BEHAVIOUR_MIN as GRANTS_SINCE;
 use fen_shard::caller::{AuditDetails, Caller};
-use fen_shard::kind;
 use fen_shard::skipped::FailedCommand;
 use std::borrow::Cow;
 use std::collections::HashMap;
@@ -280,9 +274,9 @@ fn now_ms() -> u64 {
     u64::try_from(since.as_millis()).unwrap_or(u64::MAX)
 }
 
-/// Returns the version of a directory's grants, or `None` if the ledger's log does not record callers yet.
+/// Returns the version of a directory's grants, or `None` before the cluster is initialised.
 pub fn known_grants_version(directory: &Directory) -> Option<u32> {
-    (directory.behaviour_version >= LEAVING_SINCE).then(|| directory.access_control.grants_version())
+    directory.is_initialised().then(|| directory.access_control.grants_version())
 }
 
 /// Records an access rejection in the current caller's audit details. This also covers a call that the gateway
@@ -317,10 +311,7 @@ pub(crate) fn attach_caller(request: &PeerRequest) -> Cow<'_, PeerRequest> {
 }
 
 /// Wraps a change with its requester, if there is one. Grant changes carry the requester themselves.
-pub(crate) fn attach_requester_to_change<'a>(
-    change: &'a DirectoryChange,
-    directory: &Directory,
-) -> Cow<'a, DirectoryChange> {
+pub(crate) fn attach_requester_to_change(change: &DirectoryChange) -> Cow<'_, DirectoryChange> {
     let authorises_itself = matches!(
         change,
         DirectoryChange::Access(_)
@@ -329,55 +320,13 @@ pub(crate) fn attach_requester_to_change<'a>(
             | DirectoryChange::FoundAtVersion { .. }
             | DirectoryChange::Site(_)
     );
-    let needs_authorisation = !authorises_itself;
-    let caller =
-        Caller::current().filter(|_| needs_authorisation && directory.behaviour_version >= GRANTS_SINCE);
+    let caller = Caller::current().filter(|_| !authorises_itself);
     match caller.and_then(|caller| caller.logged_identity()) {
         Some(caller) => Cow::Owned(DirectoryChange::WithCaller {
             caller: caller.name().to_string(),
             change: Box::new(change.clone()),
         }),
         None => Cow::Borrowed(change),
-    }
-}
-
-/// Authorises the caller of a peer's request again if this node has newer grants than the peer, so that a
-/// revocation applies whichever node received the request.
-pub(crate) fn reauthorise_peer_caller(
-    directory: &Directory,
-    behalf: &CallerContext,
-    request: &PeerRequest,
-) -> Result<(), ServeError> {
-    let access = &directory.access_control;
-    // A string that names two users is not a principal: an approved proposal was already authorised for both.
-    let principal = behalf.caller.parse::<Principal>().ok();
-    let has_newer_grants =
-        access.grants_version() > behalf.grants_version && directory.behaviour_version < GRANTS_SINCE;
-    if !access.are_grants_enforced() || !has_newer_grants || principal.is_none() {
-        return Ok(());
-    }
-    let facts = GatewayAuthorisationFacts::from_directory(directory);
-    let authorise = |content: CommandContent<'_>| {
-        content.authorise(&facts.authoriser_for(principal.as_ref(), ApprovalRole::Maker))
-    };
-    let decision = if let PeerRequest::SubmitCommand(command) = request
-        && command.kind == kind::LOANS
-    {
-        match LoanCommand::decode(&command.body) {
-            Ok(LoanCommand::Orders(orders)) => authorise(CommandContent::LoanEvents(&orders)),
-            Ok(LoanCommand::PutProduct(_) | LoanCommand::DayEnd { .. }) | Err(_) => Ok(()),
-        }
-    } else if let PeerRequest::SubmitCommand(command) = request {
-        authorise(CommandContent::PackedRecords(command.kind, &command.body))
-    } else if let PeerRequest::SubmitCrossShardBatch(batch, _) = request {
-        authorise(CommandContent::PackedRecords(kind::CREATE_TRANSFERS, &batch.events))
-    } else {
-        Ok(())
-    };
-    match decision {
-        // The peer has already enforced the approval.
-        Ok(()) | Err(AccessDenial::NeedsApproval { .. }) => Ok(()),
-        Err(rejection) => Err(ServeError::denied(rejection)),
     }
 }
 

@@ -1,6 +1,6 @@
 //! Customer records in a cluster: names, addresses, contact details and payment texts.
 //!
-//! From behaviour version 6, a record belongs to the shard of its customer's slot. The shard's log orders its
+//! A record belongs to the shard of its customer's slot. The shard's log orders its
 //! ciphertext (`shard/customer_records.rs`). Its key stays outside the log, so that it can be destroyed.
 //!
 //! ```text
@@ -18,20 +18,19 @@
 //! | `key_archive` | the copy of the live keys from which a standby or a restored cluster obtains them |
 //! | `key_backup` | the keys and erasures that a backup stores and a restore installs |
 //! | `key_archive_schedule` | when a leader updates that copy |
-//! | `local_file`, `migration` | the per-node file of earlier behaviour versions, and its import into the logs |
+//! | `import` | imports the records of a local file, which a restore or an earlier release has written |
 //!
 //! **Invariants.** A key is on a quorum before the first record that uses it is proposed. A replica destroys a
 //! key only when its own records show that the key can never be used again. No payment depends on any of this.
 
 mod changes;
+mod import;
 pub(crate) mod key_archive;
 mod key_archive_schedule;
 pub(crate) mod key_backup;
 mod key_exchange;
 mod key_ring;
 mod key_sync;
-mod local_file;
-mod migration;
 mod name_search;
 mod protocol;
 mod queries;
@@ -39,13 +38,11 @@ mod routing;
 
 use super::NodeContext;
 use super::router::ShardRouter;
-use crate::directory::Directory;
 use bytes::Bytes;
 use fen_api::ErrorCause;
 use fen_base::config::Config;
-use fen_base::environment::NodeEnvironment;
+use fen_base::environment::{ClientListenerMode, NodeEnvironment};
 use fen_base::error::{ErrorDetail, ServeError};
-use fen_book::Behaviour;
 use fen_raft::GroupId;
 use fen_shard::books::CustomerRecordsView;
 use fen_store::disk::Disk;
@@ -53,7 +50,6 @@ use futures_util::FutureExt as _;
 use futures_util::future::BoxFuture;
 use key_archive_schedule::KeyArchiveSchedule;
 use key_ring::KeyRing;
-use local_file::LocalCustomerFile;
 use name_search::CustomerNameIndex;
 use std::collections::{BTreeMap, HashMap};
 use std::io;
@@ -78,7 +74,7 @@ pub struct NodeCustomerRecordState {
     key_ring: Arc<Mutex<Option<KeyRing>>>,
     /// Wakes the task that synchronises the keys (`key_sync.rs`).
     keys_changed: Notify,
-    local_customer_file: Arc<LocalCustomerFile>,
+    local_file_dir: Option<PathBuf>,
     /// This site's log archive, if it has one.
     pub(super) log_archive_disk: Option<Arc<dyn Disk>>,
     pub(super) backup_key_path: Option<PathBuf>,
@@ -104,11 +100,10 @@ impl NodeCustomerRecordState {
             encryption_keys_dir: config.data_dir.join(CUSTOMER_KEYS_DIR),
             key_ring: Arc::default(),
             keys_changed: Notify::new(),
-            local_customer_file: Arc::new(LocalCustomerFile::new(
-                config.data_dir.join(LOCAL_FILE_DIR),
-                config.node_id,
-                environment.executor.clone(),
-            )),
+            local_file_dir: match environment.client_listener_mode {
+                ClientListenerMode::Network => Some(config.data_dir.join(LOCAL_FILE_DIR)),
+                ClientListenerMode::InProcess => None,
+            },
             log_archive_disk: environment.log_archive_disk.clone(),
             backup_key_path: config.backup_key_path(),
             source_archive_read_permits: Arc::new(Semaphore::new(SOURCE_ARCHIVE_READS_MAX)),
@@ -156,11 +151,8 @@ impl NodeCustomerRecordState {
     }
 }
 
-fn replicates_customer_records(directory: &Directory) -> bool {
-    Behaviour::new(directory.behaviour_version).logs_customer_records()
-}
-
-async fn run_blocking<T: Send + 'static>(
+/// Runs a job that accesses customer files on a blocking thread.
+pub(crate) async fn run_blocking<T: Send + 'static>(
     operation: impl FnOnce() -> io::Result<T> + Send + 'static,
 ) -> Result<T, ServeError> {
     tokio::task::spawn_blocking(operation)
@@ -237,23 +229,17 @@ impl ShardRouter {
         let context = self.recent_activity().node_context();
         async move {
             let context = context.ok_or_else(ServeError::still_starting)?;
-            if group != GroupId::DIRECTORY {
-                context.serve_as_leader(group, protocol::decode(&request)?).await
-            } else if request.first() == Some(&protocol::CUSTOMER_MESSAGE_TAG) {
+            if group == GroupId::DIRECTORY {
                 context.serve_key_request(protocol::decode(&request)?).await
             } else {
-                context.serve_local_file(request).await
+                context.serve_as_leader(group, protocol::decode(&request)?).await
             }
         }
         .boxed()
     }
 }
 
-/// Maintains this node's keys and its local file until the node stops.
-pub async fn maintain_keys_and_local_file(context: Arc<NodeContext>) {
-    tokio::join!(
-        key_sync::run_key_sync(&context).boxed(),
-        local_file::sync_customer_file(&context).boxed(),
-        migration::run_local_file_import(&context).boxed()
-    );
+/// Maintains this node's keys until the node stops.
+pub async fn maintain_keys(context: Arc<NodeContext>) {
+    key_sync::run_key_sync(&context).await;
 }

@@ -37,9 +37,8 @@ pub use grant_requests::GrantRequest;
 pub use machine::DirectoryMachine;
 pub use machine::{
     DIRECTORY_STATE_DIR, DirectoryBackup, IDLE_ENTRY_TAG, idle_entry_batch, log_time_of,
-    registry_batch_with_log_time, registry_batch_with_requester, registry_entry_batch,
+    registry_batch_with_log_time, registry_batch_with_requester,
 };
-pub use node_removal::NODE_REMOVAL_BEHAVIOUR_MIN as LEAVING_SINCE;
 pub use site::{PrimarySiteEntry, SiteChange, SiteFence, SplitCopyOrigin, Standby, Takeover};
 pub use skipped::{ReportedCommandFailure, SkippedCommand};
 pub use split_abort::SplitChange;
@@ -272,6 +271,10 @@ pub struct Directory {
     #[serde(default = "first_behaviour")]
     #[serde(rename = "behaviour")]
     pub behaviour_version: u16,
+    /// The behaviour version up to which `upgrade.rs` has converted the data, or zero.
+    #[serde(default, skip_serializing_if = "is_default")]
+    #[serde(rename = "upgraded")]
+    pub(crate) upgraded_version: u16,
 }
 
 fn is_default<T: Default + PartialEq>(value: &T) -> bool {

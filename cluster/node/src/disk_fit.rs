@@ -157,7 +157,7 @@ impl DiskPlan<'_> {
         let mut is_node_lost = matches!(change, DirectoryChange::Replace { .. });
         if let DirectoryChange::Remove { node } = *change {
             is_node_lost = !self.usage_by_node.contains_key(&node);
-            if self.before.has_balancer() && self.check_all(&replicas, Requirement::Headroom).is_err() {
+            if self.check_all(&replicas, Requirement::Headroom).is_err() {
                 replicas = self.choose_replacements(node, &replicas);
                 let replacements = replicas.iter().copied().collect();
                 fitted = DirectoryChange::RemoveWithReplacements { node, replacements };
@@ -410,7 +410,7 @@ mod tests {
     }
 
     #[test]
-    fn removal_crowds_no_zone_and_logs_nothing_new_before_an_upgrade() {
+    fn removal_crowds_no_zone() {
         let disks = [(4, 20), (5, 90)];
         let mut zoned = sample_directory();
         for (node, zone) in (1..).zip(["a", "b", "c", "c", "a"]) {
@@ -418,8 +418,5 @@ mod tests {
             zoned.apply_change(DirectoryChange::Balancer(change)).unwrap();
         }
         assert_eq!(removal_targets(&zoned, &disks), [4, 4]);
-        let mut outdated = sample_directory();
-        outdated.behaviour_version -= 1;
-        assert_eq!(fit(&outdated, &REMOVAL, &disks), Ok(REMOVAL));
     }
 }

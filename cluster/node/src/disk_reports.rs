@@ -17,7 +17,7 @@ pub(crate) const DISK_STALL_THRESHOLD: Duration = Duration::from_secs(5);
 const LEADERSHIP_COOLDOWN: Duration = Duration::from_mins(10);
 
 /// Fields that a node appends to its version information. Their tags differ from those of the response's other parts, so
-/// each decoder skips the others' fields. A node of an earlier release appears to have a healthy disk of unknown size.
+/// each decoder skips the others' fields.
 #[derive(Clone, PartialEq, Eq, Message)]
 pub(crate) struct DiskReport {
     /// How long the current log write has been waiting for a disk that is not full.

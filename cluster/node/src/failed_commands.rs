@@ -1,16 +1,14 @@
 //! Reports to the cluster directory the commands on which this node's shard replicas have halted, and reports
 //! skipped commands to operators.
 //!
-//! See `shard/skipped.rs` for the consequences. Until every node supports these cluster directory
-//! changes, a replica that fails stays halted.
+//! See `shard/skipped.rs` for the consequences.
 //!
 //! Two failures are the same if their log position, command and quarantined item are. The directory counts
-//! only identical reports, and must keep doing so to agree with replicas of release 0.3.0, whose assertion
-//! messages differ. A node therefore also confirms every report of its own failure in the other node's wording.
+//! only identical reports, although the assertion messages of two releases can
+//! differ. A node therefore also confirms every report of its own failure in the other node's wording.
 
 use crate::NodeContext;
 use crate::directory::{Directory, DirectoryChange};
-use fen_book::Behaviour;
 use fen_shard::skipped::FailedCommand;
 use std::sync::Arc;
 use std::time::Duration;
@@ -70,9 +68,7 @@ pub async fn report_failed_commands(context: Arc<NodeContext>) {
         let due = failure_reports_to_send(&directory, router.failed_command_registry().failed_shards());
         reported.retain(|report| due.contains(report));
         for report in due {
-            if reported.contains(&report)
-                || !Behaviour::new(directory.behaviour_version).skips_failed_commands()
-            {
+            if reported.contains(&report) {
                 continue;
             }
             let (group, failed) = report;

@@ -20,7 +20,6 @@ use fen_api::problems::key_archive_failure;
 use fen_api::wire;
 use fen_base::certificates::write_owner_only_file;
 use fen_base::clock::ProposalClock as _;
-use fen_base::compat_0_2_0_3::is_data_dir_mismatch;
 use fen_base::entry_batch::PackedCommand;
 use fen_base::error::ServeError;
 use fen_base::peer_request::PeerRequest;
@@ -193,10 +192,10 @@ impl NodeContext {
         // Ignore rejections from nodes of other clusters, which may have been probed for joining. Keep those that
         // indicate a lost disk: this node then has no cluster directory, or the peer reports a different data
         // directory.
-        let rejections = self.shard_router.rejections_by_peers().into_iter().filter(|(node, reason)| {
+        let rejections = self.shard_router.rejections_by_peers().into_iter().filter(|(node, _)| {
             !directory.is_initialised()
                 || directory.nodes.contains_key(node)
-                || is_data_dir_mismatch(reason, self.node_id)
+                || self.shard_router.is_data_dir_rejected_by(*node)
         });
         let rejections = rejections.map(|(node, reason)| {
             Finding::new(FindingCode::RejectedByPeer, format!("rejected by node {node}: {reason}"))

@@ -6,7 +6,7 @@
 //! | [`directory`] | the replicated record of nodes, shards, products and grants |
 //! | [`router`] | finds a shard's leader on any node and sends it requests |
 //! | `reconciler` | applies the directory's desired state: replicas, products, day-ends, shard splits; balances replicas and leaders |
-//! | `founding`, `zone` | writes a new cluster's first directory entry and appoints its administrator; records this node's zone in the directory |
+//! | `founding`, `zone` | appoints a cluster's first administrator; records this node's zone in the directory |
 //! | `repair`, `indexes` | replaces corrupt history from another replica; feeds secondary indexes |
 //! | [`backup`], `log_archive` | backup and restore; continuous archiving of all logs |
 //! | `standby` | replicates another site's log archive, performs failover, and fences the old primary |
@@ -20,7 +20,8 @@
 //! | `identity`, `stale_disk` | identifies the data directory and the current start; rejects a node that runs on a stale copy of its disk |
 //! | `files` | serves the texts of payment files and the audit trail to a backup |
 //! | `failed_commands` | reports to the directory the commands on which this node's replicas fail |
-//! | `member_check`, `upgrade`, `access` | preconditions for changing replicas, versions and grants |
+//! | `upgrade` | takes data of an earlier release to the rules of this one, and activates later versions |
+//! | `member_check`, `access` | preconditions for changing replicas and grants |
 
 pub mod access;
 pub mod backup;
@@ -208,7 +209,7 @@ impl NodeContext {
                 "replicas must be 3, or 5 for each shard to survive the loss of two nodes",
             );
         }
-        // Earlier releases assume three replicas and cannot read any other count.
+        // The directory stores the default as zero.
         let replicas = if request.replicas == SUPPORTED_REPLICA_COUNTS[0] { 0 } else { request.replicas };
         let members: Members = request
             .nodes
@@ -238,7 +239,7 @@ impl NodeContext {
                 current.nodes.len()
             );
             return if is_same_cluster {
-                self.wait_for_behaviour(current.behaviour_version, deadline).await
+                self.wait_until_founded(deadline).await
             } else {
                 Err(ServeError::conflict(reason))
             };
@@ -254,27 +255,22 @@ impl NodeContext {
                 (node.id, entry)
             })
             .collect();
-        self.initialise_directory(nodes, (request.shards, replicas), deadline).await?;
-        self.wait_for_behaviour(
-            self.shard_router.read_latest_directory(deadline).await?.behaviour_version,
-            deadline,
-        )
-        .await
+        // A node that starts later must support this version, or its peers reject it.
+        let version = self.shard_router.supported_versions().behaviour_version_max;
+        let change = DirectoryChange::FoundAtVersion { nodes, shards: request.shards, replicas, version };
+        self.shard_router.submit_directory_change(&change, deadline).await?;
+        self.wait_until_founded(deadline).await
     }
 
-    /// Waits until a behaviour version is in every shard's log. Anything submitted earlier would follow the
-    /// first version's rules, and a loan would do so for its entire lifetime.
-    async fn wait_for_behaviour(&self, version: u16, deadline: Instant) -> Result<(), ServeError> {
-        let is_active =
-            |directory: &Directory| directory.shards.iter().all(|shard| shard.behaviour_version >= version);
-        if self.shard_router.wait_for_directory(is_active, deadline).await {
-            // Until existing ids are recorded on their home shards, a lookup by id depends on all shards. If
-            // this step fails, the reconciler completes it.
-            drop(tokio::time::timeout_at(deadline, self.shard_router.record_existing_ids()).await);
+    /// Waits until the shards serve requests. A cluster that lacks its administrator waits for that at the appointment.
+    async fn wait_until_founded(&self, deadline: Instant) -> Result<(), ServeError> {
+        let is_ready = |directory: &Directory| {
+            directory.is_upgraded() || directory.is_initialised() && self.lacks_administrator(directory)
+        };
+        if self.shard_router.wait_for_directory(is_ready, deadline).await {
             return Ok(());
         }
-        let reason = "the cluster is bootstrapped, but not all shards have started yet: retry";
-        Err(ServeError::incomplete(reason))
+        Err(ServeError::incomplete("the cluster is bootstrapped, but not all shards have started yet: retry"))
     }
 
     /// Transfers a group's leadership at an operator's request, and keeps the balancer from undoing it.
@@ -300,15 +296,13 @@ impl NodeContext {
         }
         self.shard_router.request_from_leader(group, &request, deadline).await?;
         // The transfer must also work while the directory has no quorum, so the hold is best effort.
-        if directory.has_balancer() {
-            let hold = DirectoryChange::Balancer(BalancerChange::Hold { group: group.0 });
-            let deadline = deadline.min(Instant::now() + PLACEMENT_HOLD_TIMEOUT);
-            let held =
-                tokio::time::timeout_at(deadline, self.shard_router.submit_directory_change(&hold, deadline))
-                    .await;
-            if !matches!(held, Ok(Ok(()))) {
-                tracing::warn!(shard = group.0, "cannot record the transfer: the balancer may undo it");
-            }
+        let hold = DirectoryChange::Balancer(BalancerChange::Hold { group: group.0 });
+        let deadline = deadline.min(Instant::now() + PLACEMENT_HOLD_TIMEOUT);
+        let held =
+            tokio::time::timeout_at(deadline, self.shard_router.submit_directory_change(&hold, deadline))
+                .await;
+        if !matches!(held, Ok(Ok(()))) {
+            tracing::warn!(shard = group.0, "cannot record the transfer: the balancer may undo it");
         }
         Ok(())
     }
@@ -319,6 +313,9 @@ impl NodeContext {
         change: &DirectoryChange,
         deadline: Instant,
     ) -> Result<(), ServeError> {
+        if matches!(change, DirectoryChange::AddShard { .. }) {
+            self.wait_until_upgraded(deadline).await?;
+        }
         self.shard_router.submit_directory_change(change, deadline).await?;
         tracing::info!(?change, "an operator changed the desired cluster state");
         Ok(())
@@ -326,7 +323,6 @@ impl NodeContext {
 
     /// Returns the balancer's plan, from the directory's leader.
     pub async fn rebalance_plan(&self, deadline: Instant) -> Result<wire::RebalancePlan, ServeError> {
-        self.check_has_balancer()?;
         let response =
             self.shard_router.request_from_directory_leader(&PeerRequest::RebalancePlan, deadline).await?;
         peer_request::decode_message(response)

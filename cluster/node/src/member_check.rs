@@ -5,11 +5,10 @@
 //! node is running, is the right one and is reachable from here.
 
 use crate::NodeContext;
-use crate::directory::{Directory, DirectoryChange, LEAVING_SINCE, NODES_MAX};
+use crate::directory::{Directory, DirectoryChange, NODES_MAX};
 use fen_api::findings::{Finding, FindingCode};
 use fen_api::{ErrorCause, wire};
 use fen_base::error::ServeError;
-use fen_book::Behaviour;
 use fen_net::NodeId;
 use futures_util::future::join_all;
 use std::time::Duration;
@@ -19,8 +18,6 @@ use tokio::time::Instant;
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(5);
 /// The delay between attempts.
 const RETRY_DELAY: Duration = Duration::from_millis(100);
-/// The number of nodes beyond which releases up to 0.3.0 cannot read the directory's log.
-const NODES_MAX_BEFORE_BEHAVIOUR_6: usize = 64;
 
 /// The reason why a membership change may not start.
 pub enum MemberCheckError {
@@ -77,7 +74,7 @@ impl NodeContext {
         if others >= NODES_MAX && !is_replacement {
             return Err(too_many_nodes_error());
         }
-        if others >= NODES_MAX_BEFORE_BEHAVIOUR_6 { self.check_has_balancer() } else { Ok(()) }
+        Ok(())
     }
 
     /// Rejects a change that involves a node which is unresponsive or whose binary is too old.
@@ -162,38 +159,6 @@ impl NodeContext {
             }
         }
         Ok(())
-    }
-
-    /// Checks that the active behaviour version supports the directory changes added after the first version.
-    pub fn check_supports_node_removal(&self) -> Result<(), ServeError> {
-        let active = self.shard_router.directory().behaviour_version;
-        if active >= LEAVING_SINCE {
-            return Ok(());
-        }
-        Err(ServeError::upgrade_required(
-            LEAVING_SINCE,
-            format!(
-                "this requires behaviour version {LEAVING_SINCE}, but {active} is active: install the \
-             newer release on all nodes, then run fen cluster upgrade"
-            ),
-        ))
-    }
-
-    /// Checks that the active behaviour version has the balancer and can cancel splits.
-    pub fn check_has_balancer(&self) -> Result<(), ServeError> {
-        let directory = self.shard_router.directory();
-        if directory.has_balancer() {
-            return Ok(());
-        }
-        Err(ServeError::upgrade_required(
-            Behaviour::V6.get(),
-            format!(
-                "this requires behaviour version {}, but {} is active: install the newer release on all nodes, \
-             then run fen cluster upgrade",
-                Behaviour::V6.get(),
-                directory.behaviour_version
-            ),
-        ))
     }
 
     /// Rejects a node's new addresses if it is not running there, or while a separate instance of it, such as a

@@ -14,11 +14,12 @@ mod shard_split;
 
 pub use day_end::PrepareDayEndChunks;
 
-use crate::directory::{Directory, DirectoryChange, LEAVING_SINCE, ShardEntry};
+use crate::directory::{Directory, DirectoryChange, ShardEntry};
 use crate::disk_reports::{DiskReport, PeerDiskReports};
 use crate::plan::{BalancerView, ReconcilerPlan};
 use crate::poll_interval::ShardPollInterval;
 use crate::router::ShardRouter;
+use crate::upgrade::SERVED_BEHAVIOUR_MIN;
 use balancer::BalancerTimers;
 use bytes::Bytes;
 use data_encoding::HEXLOWER;
@@ -28,10 +29,8 @@ use fen_base::config::BalancerConfig;
 use fen_base::entry_batch::PackedCommand;
 use fen_base::error::ServeError;
 use fen_base::peer_request::{self, MembershipRequest, PeerRequest, ShardQuery};
-use fen_book::Behaviour;
 use fen_net::NodeId;
 use fen_raft::GroupId;
-use fen_shard::books::grants::AUTHORIZATION_BEHAVIOUR_MIN as GRANTS_SINCE;
 use fen_shard::books::products::{ConditionalProduct, loan_or_agreement_kind};
 use fen_shard::kind;
 use fen_shard::membership::{self, MembershipStep, next_membership_step};
@@ -209,11 +208,7 @@ impl ReconcilerRound<'_> {
             let group = GroupId(shard.group);
             let is_settled = self.reconcile_group_membership(group, &shard.desired_voters, &[]).await;
             if is_settled && sorted_ids(&shard.replica_nodes) != sorted_ids(&shard.desired_voters) {
-                let voters = if self.cluster_directory.has_balancer() {
-                    shard.desired_voters.clone()
-                } else {
-                    Vec::new()
-                };
+                let voters = shard.desired_voters.clone();
                 self.try_change_directory(&DirectoryChange::DepartingReplicasRemoved {
                     group: shard.group,
                     voters,
@@ -223,21 +218,22 @@ impl ReconcilerRound<'_> {
             // Do not act on state that came from another site's log, or wait again for a leader that has not responded.
             if self.router.read_only_reason().is_none() && self.leaders_by_group.contains_key(&shard.group) {
                 self.activate_behaviour(shard).await;
-                self.propagate_grants(shard).await;
-                self.register_products(shard).await;
-                self.check_day_end(shard).await;
+                if shard.behaviour_version >= SERVED_BEHAVIOUR_MIN {
+                    self.propagate_grants(shard).await;
+                    self.register_products(shard).await;
+                }
+                if self.cluster_directory.is_upgraded() {
+                    self.check_day_end(shard).await;
+                }
             }
         }
         if self.router.read_only_reason().is_none() {
             self.resume_day_ends().await;
-            self.advance_split().await;
-            // The backfill needs every shard.
-            if self.shards_without_quorum.is_empty()
-                && let Some(step) = self.router.record_existing_ids().await
-            {
-                self.pending_steps.push(step);
-                self.has_advanced = true;
+            if self.cluster_directory.are_shards_activated() {
+                self.advance_split().await;
             }
+            blocked_changes
+                .extend(self.cluster_directory.next_upgrade_step().map(|step| format!("upgrade: {step}")));
         }
         self.record_data_dir_ids().await;
         for node in &self.cluster_directory.departing_nodes {
@@ -249,7 +245,7 @@ impl ReconcilerRound<'_> {
                 self.try_change_directory(&DirectoryChange::NodeRemovalCompleted { node: *node }).await;
             }
         }
-        let balancer_view = if self.cluster_directory.has_balancer() {
+        let balancer_view = if self.cluster_directory.is_upgraded() {
             self.rebalance_one_step().await
         } else {
             BalancerView::default()
@@ -278,9 +274,6 @@ impl ReconcilerRound<'_> {
 
     /// Records each node's data directory id, so that no node can return with a different directory.
     async fn record_data_dir_ids(&mut self) {
-        if self.cluster_directory.behaviour_version < LEAVING_SINCE {
-            return;
-        }
         let directory = self.cluster_directory;
         for node in directory.nodes.keys().filter(|node| !directory.data_dir_ids_by_node.contains_key(node)) {
             // An unresponsive node is recorded once it responds.
@@ -506,9 +499,6 @@ impl ReconcilerRound<'_> {
     /// Sends the current grants to a shard, through entries in the shard's log.
     async fn propagate_grants(&mut self, shard: &ShardEntry) {
         let (group, mut since) = (shard.group, shard.grants_version);
-        if shard.behaviour_version < GRANTS_SINCE {
-            return;
-        }
         while let Some(update) = self.cluster_directory.access_control.next_grants_update(since) {
             let body = Bytes::from(serde_json::to_vec(&update).expect("grants always serialise"));
             let request = PeerRequest::SubmitCommand(PackedCommand { kind: kind::REPLACE_GRANTS, body });
@@ -571,13 +561,6 @@ impl ReconcilerRound<'_> {
         command: Vec<u8>,
     ) -> Result<wire::LoanCommandReply, ServeError> {
         let group = GroupId(shard.group);
-        if !Behaviour::new(self.cluster_directory.behaviour_version).registers_products_conditionally() {
-            self.confirm_next_product(group, index).await?;
-            return self.submit_loan_command(group, command).await;
-        }
-        if !Behaviour::new(shard.behaviour_version).registers_products_conditionally() {
-            return Err(ServeError::not_ready("the shard's behaviour version is being activated"));
-        }
         let query = PeerRequest::Read(ShardQuery::ProductVersion(Bytes::copy_from_slice(&command)));
         let expected_version: u32 =
             peer_request::decode_message(self.request_from_leader(group, &query).await?)?;

@@ -9,7 +9,6 @@ mod directory_leader;
 mod directory_requests;
 pub mod fail_fast;
 pub mod gather;
-mod id_backfill;
 mod id_claims;
 mod id_homes;
 mod leader_wait;
@@ -20,7 +19,6 @@ mod relay;
 mod replica_reads;
 mod sites;
 pub mod timing;
-mod unique_ids;
 
 use super::access::attach_caller;
 use super::clocks::PeerClockMonitor;
@@ -37,7 +35,7 @@ use fen_base::entry_batch::PackedCommand;
 use fen_base::error::ServeError;
 use fen_base::peer_request::{self, PeerRequest, Priority};
 use fen_base::traces;
-use fen_net::{LinkPool, NodeId, StreamKind};
+use fen_net::{LinkPool, NetError, NodeId, StreamKind};
 use fen_raft::{GroupId, ReplicationGroup};
 use fen_shard::caller::Caller;
 use fen_shard::proposer::Proposer;
@@ -45,7 +43,7 @@ use fen_shard::setting_order::SettingOrder;
 use fen_shard::skipped::FailureRegistry;
 use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
-use peers::late_commands::delay_setting_after_pause;
+use peers::late_commands::{delay_setting_after_pause, needs_ordering_token};
 use std::collections::{BTreeSet, HashMap};
 use std::sync::{Arc, Mutex, OnceLock, PoisonError, RwLock};
 use std::time::Duration;
@@ -107,7 +105,6 @@ pub struct RouterState {
     open_credit_rounds: credit_aggregation::OpenRounds,
     /// Orders the changes of the cluster directory while this node is its leader.
     directory_setting_order: Arc<SettingOrder>,
-    id_backfill_progress: Arc<tokio::sync::Mutex<id_backfill::IdBackfillProgress>>,
     /// Held while this node divides the limits of a loan product, so that its own shards do not compete.
     lending_quota_lock: Arc<tokio::sync::Mutex<()>>,
     /// For each shard that exceeds a lending quota, the time after which responses do not wait for the correction.
@@ -159,7 +156,6 @@ impl ShardRouter {
             relays: relay::RelayTable::default(),
             open_credit_rounds: credit_aggregation::OpenRounds::default(),
             directory_setting_order: Arc::default(),
-            id_backfill_progress: Arc::default(),
             lending_quota_lock: Arc::default(),
             quota_correction_deadlines: Mutex::default(),
         }))
@@ -193,6 +189,11 @@ impl ShardRouter {
     /// Returns this node's copy of the cluster directory.
     pub fn directory(&self) -> Arc<Directory> {
         self.cluster_directory.borrow().clone()
+    }
+
+    /// Returns whether the cluster's data follows the rules of this release; see `upgrade.rs`.
+    pub fn is_upgraded(&self) -> bool {
+        self.cluster_directory.borrow().is_upgraded()
     }
 
     /// Subscribes to changes of this node's copy of the cluster directory.
@@ -559,18 +560,17 @@ impl ShardRouter {
             let link =
                 self.peer_connections.link_to(target, &entry.peer_address, StreamKind::ForwardedRequests);
             let mut encoded = match read {
-                Some(read) => self
-                    .encode_request_for_protocol(&read.attach_to_request(request), link.protocol_version()),
-                None => self.encode_request_for_protocol(&attach_caller(request), link.protocol_version()),
+                Some(read) => self.encode_request(&read.attach_to_request(request)),
+                None => self.encode_request(&attach_caller(request)),
             };
-            if self.needs_ordering_token(request) {
+            if needs_ordering_token(request) {
                 // Boxed so that the future of a payment stays small.
                 encoded =
                     Box::pin(self.attach_ordering_token((target, &link), group, encoded, timeout)).await?;
             }
             match self.forward_to_peer((target, &link), group, encoded, timeout).await {
                 Ok(response) => self.decode_response(response),
-                Err(error) if error.is_overloaded() => Err(ServeError::Busy),
+                Err(NetError::Overloaded) => Err(ServeError::Busy),
                 Err(error) => Err(ServeError::peer_unreachable(error)),
             }
         })

@@ -160,7 +160,7 @@ async fn attempt_handshake(link: &Link) -> HandshakeResult {
     .await
     {
         // A request can be rejected only after the handshake has succeeded.
-        Ok(_) | Err(NetError::Rejected(_)) => HandshakeResult::Completed,
+        Ok(_) | Err(NetError::Rejected(_) | NetError::Overloaded) => HandshakeResult::Completed,
         Err(NetError::Timeout { .. }) => HandshakeResult::NoResponse,
         Err(_) => HandshakeResult::NoConnection,
     }

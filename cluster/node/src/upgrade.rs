@@ -1,112 +1,218 @@
-//! Raises the cluster's behaviour version. See [`fen_net::ReleaseVersions`] for the list of versions.
+//! Takes data of an earlier release to the rules of this one: **read every version, serve only the newest**.
 //!
-//! **Invariants.** The cluster directory's version is raised only after every node has just confirmed that
-//! its binary supports it. The reconciler then writes the version to each shard's log, and from that entry on
-//! the shard's replicas follow it, whichever release they run. A binary that is too old for the active
-//! version cannot continue: [`release_too_old_reason`] stops its node, its peers reject it, and it does not open a book
-//! at that version.
+//! It makes no difference whether the data was opened in place, restored from a backup or promoted from a standby. The
+//! replicas replay their logs with the rules under which they were written. Then the directory's leader takes these steps.
+//! A new cluster takes them too, with nothing to convert.
 //!
-//! Tested in `tests/upgrade.rs` with a rolling upgrade between two releases under load.
+//! ```text
+//! step             taken by          logged in
+//! RaiseVersion     this module       the directory
+//! ActivateShards   the reconciler    each shard, then the directory; transfers between shards resume after it
+//! FinishSplit      the reconciler    as for any split
+//! ConvertData      `ids`             each shard: forwarding records, then a mark
+//!                  `customer_file`   each shard: customer records; a node then destroys its file
+//!                  this module       the directory: the upgrade is complete
+//! ```
+//! **Invariants.** The next step follows from the directory alone, and every step is idempotent, so any node can be killed
+//! at any point. Until the last entry, no client request is served ([`NodeContext::wait_until_upgraded`]), no day is closed
+//! and no split starts. No other code therefore has to ask which version is active, except the state machines, for replay.
+//!
+//! No node is asked for its consent, because one that is down may never return. An earlier release cannot rejoin: it
+//! shares no protocol version with this one.
+//!
+//! **Limits.** The upgrade needs a quorum of every shard. A standby takes no step. It is upgraded by its primary's log, or
+//! after its promotion.
+//!
+//! Tested on released data in `ops/fen/tests/kept.rs`, and with crashes by `fen-sim --upgrade`.
+
+mod activation;
+mod customer_file;
+mod ids;
+
+pub use activation::release_too_old_reason;
 
 use crate::NodeContext;
 use crate::directory::{Directory, DirectoryChange};
-use fen_api::{ErrorCause, wire};
 use fen_base::error::ServeError;
-use fen_net::{NodeId, ReleaseVersions};
-use futures_util::future::join_all;
+use fen_book::Behaviour;
+use std::fmt;
+use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::Instant;
 
-/// How long an upgrade waits for a node that does not report its version, because it may be starting.
-const STARTING_NODE_TIMEOUT: Duration = Duration::from_secs(3);
-const STARTING_NODE_RETRY_DELAY: Duration = Duration::from_millis(200);
+/// The oldest behaviour version under which this release serves requests. Later ones are activated by an operator.
+pub(crate) const SERVED_BEHAVIOUR_MIN: u16 = Behaviour::V7.get();
 
-/// Returns an error message if this binary does not support the cluster directory's behaviour version.
-pub fn release_too_old_reason(release: ReleaseVersions, directory: &Directory) -> Option<String> {
-    (directory.behaviour_version > release.behaviour_version_max).then(|| {
-        format!(
-            "the cluster is at behaviour version {}, but this release supports at most {}: install \
-             the newer release",
-            directory.behaviour_version, release.behaviour_version_max
-        )
-    })
+/// Timeout for one request of a step.
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
+/// The delay before a step is tried again.
+const RETRY_DELAY: Duration = Duration::from_millis(100);
+/// How long a client's request waits for the upgrade. It then gets an error that names the step.
+const CLIENT_WAIT_MAX: Duration = Duration::from_secs(5);
+
+/// A step of the upgrade; see the module documentation.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(crate) enum UpgradeStep {
+    RaiseVersion,
+    ActivateShards,
+    FinishSplit,
+    ConvertData,
+}
+
+impl fmt::Display for UpgradeStep {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            Self::RaiseVersion => "raising the behaviour version",
+            Self::ActivateShards => "activating the behaviour version on every shard",
+            Self::FinishSplit => "finishing the shard split in progress",
+            Self::ConvertData => "recording the ids of loans and importing the nodes' customer files",
+        })
+    }
+}
+
+impl Directory {
+    /// Returns whether the data follows the rules of this release.
+    pub fn is_upgraded(&self) -> bool {
+        self.upgraded_version >= SERVED_BEHAVIOUR_MIN
+    }
+
+    /// Returns whether every shard applies new entries under the rules of this release.
+    pub fn are_shards_activated(&self) -> bool {
+        let is_served = |version: u16| version >= SERVED_BEHAVIOUR_MIN;
+        self.is_upgraded()
+            || is_served(self.behaviour_version)
+                && self.shards.iter().all(|shard| is_served(shard.behaviour_version))
+    }
+
+    /// Returns the next step, or `None` if the upgrade is complete or there is no cluster yet.
+    pub(crate) fn next_upgrade_step(&self) -> Option<UpgradeStep> {
+        if self.is_upgraded() || !self.is_initialised() {
+            None
+        } else if self.behaviour_version < SERVED_BEHAVIOUR_MIN {
+            Some(UpgradeStep::RaiseVersion)
+        } else if !self.are_shards_activated() {
+            Some(UpgradeStep::ActivateShards)
+        } else if self.split_in_progress.is_some() {
+            Some(UpgradeStep::FinishSplit)
+        } else {
+            Some(UpgradeStep::ConvertData)
+        }
+    }
 }
 
 impl NodeContext {
-    /// Waits until every shard follows the rules of this release.
+    /// Waits until the cluster's data follows the rules of this release.
     ///
     /// # Errors
-    /// Returns a retryable error if the deadline passes first.
+    /// Returns a retryable error if the upgrade is still running at the deadline or after a few seconds, if this site
+    /// cannot upgrade itself, or if the node belongs to no cluster.
     pub async fn wait_until_upgraded(&self, deadline: Instant) -> Result<(), ServeError> {
-        let newest = ReleaseVersions::CURRENT.behaviour_version_max;
-        let is_upgraded =
-            |directory: &Directory| directory.shards.iter().all(|shard| shard.behaviour_version >= newest);
-        if self.shard_router.wait_for_directory(is_upgraded, deadline).await {
+        let router = &self.shard_router;
+        if router.is_upgraded() {
             return Ok(());
         }
-        Err(ServeError::incomplete("the cluster is upgrading its data: retry"))
-    }
-
-    /// Queries every node for its release and supported behaviour version.
-    pub async fn fetch_node_releases(&self) -> Vec<wire::NodeVersionInfo> {
-        let directory = self.shard_router.directory();
-        let remaining = directory.nodes.iter().filter(|(id, _)| !directory.departing_nodes.contains(id));
-        let requests = remaining.map(|(id, entry)| async move {
-            let result = self.shard_router.fetch_node_release(NodeId(*id), &entry.peer_address).await;
-            result.unwrap_or_else(|error| wire::NodeVersionInfo {
-                node: *id,
-                fault: error.to_string(),
-                ..wire::NodeVersionInfo::default()
-            })
-        });
-        join_all(requests).await
-    }
-
-    /// Activates the given behaviour version, or by default the newest that any node supports.
-    pub async fn activate_behaviour_version(
-        &self,
-        to: Option<u16>,
-        deadline: Instant,
-    ) -> Result<(), ServeError> {
-        let mut releases = self.fetch_node_releases().await;
-        let retry_until = deadline.min(Instant::now() + STARTING_NODE_TIMEOUT);
-        while releases.iter().any(|node| !node.fault.is_empty()) && Instant::now() < retry_until {
-            tokio::time::sleep(STARTING_NODE_RETRY_DELAY).await;
-            releases = self.fetch_node_releases().await;
+        let directory = router.directory();
+        if !directory.is_initialised() {
+            return Err(ServeError::not_bootstrapped());
         }
-        let newest = releases.iter().map(|node| node.behaviour).max().unwrap_or_default();
-        let target = to.map_or(newest, u32::from);
-        let outdated = releases.iter().filter(|node| node.behaviour < target).map(|node| {
-            if node.fault.is_empty() {
-                format!(
-                    "node {} (release {}) supports at most version {}",
-                    node.node, node.release, node.behaviour
-                )
-            } else {
-                format!("node {} did not report its version: {}", node.node, node.fault)
-            }
-        });
-        let outdated: Vec<String> = outdated.collect();
-        if !outdated.is_empty() {
-            return Err(ServeError::invalid(
-                ErrorCause::NodeOutdated,
-                format!(
-                    "version {target} is not supported by all nodes: {}. Install the newer release on \
-                 them first",
-                    outdated.join("; ")
-                ),
+        if directory.standby.is_some() && !directory.is_taking_over() {
+            return Err(ServeError::not_ready(
+                "this standby has the data of an earlier release: upgrade its primary, or run fen cluster promote",
             ));
         }
-        let active = u32::from(self.shard_router.directory().behaviour_version);
-        if target < active {
-            return Err(ServeError::conflict(format!("version {active} is active and cannot be downgraded")));
+        router
+            .wait_for_directory(Directory::is_upgraded, deadline.min(Instant::now() + CLIENT_WAIT_MAX))
+            .await;
+        router.directory().next_upgrade_step().map_or(Ok(()), |step| {
+            Err(ServeError::not_ready(format!("the cluster is upgrading its data ({step}): retry")))
+        })
+    }
+
+    /// Takes the next step, unless it is the reconciler's.
+    async fn take_upgrade_step(&self) -> Result<(), ServeError> {
+        let (router, version) = (&self.shard_router, SERVED_BEHAVIOUR_MIN);
+        let directory = router.read_latest_directory(Instant::now() + REQUEST_TIMEOUT).await?;
+        let change = match directory.next_upgrade_step() {
+            Some(UpgradeStep::RaiseVersion) => DirectoryChange::RaiseBehaviour { version },
+            Some(UpgradeStep::ConvertData) => {
+                ids::record_existing_ids(router, &directory).await?;
+                customer_file::wait_for_imports(self).await;
+                DirectoryChange::UpgradeCompleted { version }
+            }
+            Some(UpgradeStep::ActivateShards | UpgradeStep::FinishSplit) | None => return Ok(()),
+        };
+        router.submit_directory_change(&change, Instant::now() + REQUEST_TIMEOUT).await?;
+        tracing::info!(?change, "upgrade");
+        Ok(())
+    }
+}
+
+/// Runs until the node stops.
+pub async fn run(context: Arc<NodeContext>) {
+    tokio::join!(take_steps_as_leader(&context), customer_file::import_whenever_present(&context));
+}
+
+/// Takes the steps whenever this node leads the directory, and returns once the upgrade is complete.
+async fn take_steps_as_leader(context: &NodeContext) {
+    let router = &context.shard_router;
+    let (mut changes, mut failures) = (router.subscribe_to_directory(), FailureLog::default());
+    while !changes.borrow_and_update().is_upgraded() {
+        let is_leader = router.directory_group().is_some_and(|group| group.status().is_leader);
+        if is_leader && router.read_only_reason().is_none() {
+            failures.record("the upgrade cannot continue yet", context.take_upgrade_step().await);
         }
-        if target == active {
-            return Ok(());
+        if matches!(tokio::time::timeout(RETRY_DELAY, changes.changed()).await, Ok(Err(_))) {
+            return;
         }
-        let version = u16::try_from(target).unwrap_or(u16::MAX);
-        self.shard_router
-            .submit_directory_change(&DirectoryChange::RaiseBehaviour { version }, deadline)
-            .await
+    }
+}
+
+/// Logs the error of a retried step whenever it differs from the previous one.
+#[derive(Default)]
+struct FailureLog(Option<ServeError>);
+
+impl FailureLog {
+    fn record(&mut self, message: &str, result: Result<(), ServeError>) {
+        let error = result.err();
+        if let Some(new) = error.as_ref().filter(|_| error != self.0) {
+            tracing::warn!(fault = %new, "{message}; will retry");
+        }
+        self.0 = error;
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::directory::{NodeEntry, SplitChange};
+
+    #[test]
+    fn steps_follow_from_the_directory_and_a_split_ends_before_the_conversion() {
+        let mut directory = Directory::default();
+        assert_eq!(directory.next_upgrade_step(), None);
+        assert!(!directory.is_upgraded() && !directory.are_shards_activated());
+        let (version, node) =
+            (SERVED_BEHAVIOUR_MIN, NodeEntry { peer_address: "h:1".into(), client_address: "h:2".into() });
+        for (change, next) in [
+            (
+                DirectoryChange::Found { nodes: [(1, node)].into(), shards: 2, replicas: 0 },
+                UpgradeStep::RaiseVersion,
+            ),
+            (DirectoryChange::AddShard { group: 3, nodes: vec![1], from: 1 }, UpgradeStep::RaiseVersion),
+            (DirectoryChange::RaiseBehaviour { version }, UpgradeStep::ActivateShards),
+            (
+                DirectoryChange::ShardBehaviourVersionReached { group: 1, version },
+                UpgradeStep::ActivateShards,
+            ),
+            (DirectoryChange::ShardBehaviourVersionReached { group: 2, version }, UpgradeStep::FinishSplit),
+        ] {
+            directory.apply_change(change).unwrap();
+            assert_eq!(directory.next_upgrade_step(), Some(next));
+        }
+        directory.apply_change(DirectoryChange::Split { group: 3, change: SplitChange::Cancel }).unwrap();
+        directory.apply_change(DirectoryChange::SplitDone { group: 3 }).unwrap();
+        assert_eq!(directory.next_upgrade_step(), Some(UpgradeStep::ConvertData));
+        directory.apply_change(DirectoryChange::UpgradeCompleted { version }).unwrap();
+        assert!(directory.is_upgraded() && directory.next_upgrade_step().is_none());
     }
 }

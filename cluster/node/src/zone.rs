@@ -14,8 +14,7 @@ const RETRY_DELAY: Duration = Duration::from_secs(1);
 pub async fn report_node_zone(router: ShardRouter, zone: Option<String>) {
     let node = router.node().0;
     let is_outdated = |directory: &Directory| {
-        directory.has_balancer()
-            && directory.nodes.contains_key(&node)
+        directory.nodes.contains_key(&node)
             && !directory.departing_nodes.contains(&node)
             && directory.zone_of(node) != zone.as_deref()
     };

@@ -20,7 +20,7 @@
 use crate::adapter::StateMachineAdapter;
 use crate::context::RaftTiming;
 use crate::durability_lag::{DURABILITY_LAG_MAX, DurabilityLag, LastSlowDiskTransfer};
-use crate::idle::{self, FollowerEndpoint, HeartbeatActivity, HeartbeatSchedule, IdleGroups};
+use crate::idle::{FollowerEndpoint, HeartbeatActivity, HeartbeatSchedule, IdleGroups};
 use crate::lease::{self, LeaderContact};
 use crate::tail::SharedLogTail;
 use crate::types::{GroupId, IdleGroup, LogId, LogPosition, Peer, RaftTypes};
@@ -212,7 +212,7 @@ impl HeartbeatTimer {
     }
 
     /// Returns the idle state for the other voters to confirm, and their links, if they all have the complete
-    /// log and support idle mode.
+    /// log.
     fn idle_state_and_voter_links(&self) -> Option<(IdleGroup, Vec<(FollowerEndpoint, Link)>)> {
         let metrics = self.raft.metrics();
         let metrics = metrics.borrow_watched();
@@ -245,10 +245,7 @@ impl HeartbeatTimer {
             term: metrics.current_term,
             last_log_position: LogPosition::from_log_id(committed),
         };
-        followers
-            .iter()
-            .all(|(_, link)| link.protocol_version() >= idle::IDLE_HEARTBEAT_PROTOCOL_MIN)
-            .then_some((idle, followers))
+        Some((idle, followers))
     }
 
     /// Delegates heartbeats to the node until the group becomes active. Returns whether the Raft instance is

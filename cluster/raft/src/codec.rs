@@ -26,7 +26,7 @@ pub(crate) mod kind {
     pub(crate) const MEMBERSHIP: u16 = 3;
 }
 
-/// Maximum number of voters and learners in one group. Releases up to 0.3.0 read at most 64.
+/// Maximum number of voters and learners in one group.
 const REPLICAS_PER_GROUP_MAX: u32 = 1_024;
 const ADDRESS_BYTES_MAX: u32 = 256;
 /// Maximum number of entries in one request.

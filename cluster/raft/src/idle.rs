@@ -22,8 +22,6 @@ use tokio::time::Instant;
 
 /// The message kind of coalesced heartbeats. The response lists the groups that the follower rejects.
 pub(crate) const COALESCED_HEARTBEAT_KIND: FrameKind = FrameKind(28);
-/// The first protocol version that supports coalesced heartbeats.
-pub(crate) const IDLE_HEARTBEAT_PROTOCOL_MIN: u16 = 5;
 
 /// The component that sends a group's heartbeats.
 #[derive(Clone, Copy, Default, PartialEq, Eq, Debug)]

@@ -6,8 +6,6 @@ use crate::adapter::StateMachineAdapter;
 use crate::log::GroupLog;
 use crate::log_usage::LogUsage;
 use crate::types::{LogPosition, RaftTypes};
-use fen_book::Behaviour;
-use fen_net::HandshakeContext;
 use openraft::Raft;
 use openraft::async_runtime::WatchReceiver;
 use std::io;
@@ -21,17 +19,14 @@ const STEP_INTERVAL: Duration = Duration::from_millis(500);
 pub(crate) async fn purge_pinning_entries(
     raft: Raft<RaftTypes, StateMachineAdapter>,
     log: GroupLog,
-    versions: HandshakeContext,
     mut usage: watch::Receiver<LogUsage>,
     replay_bytes_max: u64,
 ) {
     let mut server = raft.server_metrics();
     loop {
         let oldest_allowed = usage.borrow_and_update().oldest_allowed_segment(replay_bytes_max);
-        let is_enabled = Behaviour::new(versions.active_behaviour()).frees_pinned_log_segments();
         let last_pinning = log.tail().lock_state().last_index_before_segment(oldest_allowed);
         if let Some(through) = last_pinning
-            && is_enabled
             && advance_purge(&raft, &log, through).await.is_err()
         {
             // The group or the log has stopped, and reports the cause itself.

@@ -49,17 +49,14 @@ pub(crate) mod kind {
     pub(crate) const STATE_SNAPSHOT_PARTS: FrameKind = FrameKind(24);
     pub(crate) const STATE_SNAPSHOT_MISSING: FrameKind = FrameKind(25);
     pub(crate) const STATE_SNAPSHOT_KEEPALIVE: FrameKind = FrameKind(26);
-    /// Requires protocol version [`UNARY_HEARTBEAT_PROTOCOL_MIN`](super::UNARY_HEARTBEAT_PROTOCOL_MIN).
+    /// A single request and response, because an append stream would cost both sides tasks and queues.
     pub(crate) const HEARTBEAT: FrameKind = FrameKind(27);
-    /// Kind 28. Requires protocol version [`IDLE_HEARTBEAT_PROTOCOL_MIN`](crate::idle::IDLE_HEARTBEAT_PROTOCOL_MIN).
+    /// Kind 28.
     pub(crate) const IDLE_HEARTBEAT: FrameKind = crate::idle::COALESCED_HEARTBEAT_KIND;
-    /// Sent before a snapshot. Earlier releases reject it as unknown.
+    /// Sent before a snapshot.
     pub(crate) const TERM_STARTS: FrameKind = FrameKind(29);
 }
 
-/// First protocol version in which a heartbeat is a single request and response. Earlier versions open an
-/// empty append stream, which costs both sides tasks and queues many times a second per group.
-const UNARY_HEARTBEAT_PROTOCOL_MIN: u16 = 4;
 /// A peer that does not respond within this time is considered unreachable.
 const RPC_TIMEOUT: Duration = Duration::from_secs(2);
 /// The receiver of a snapshot must report progress at least this often, or the snapshot is sent again.
@@ -196,6 +193,7 @@ fn net_to_rpc_error(error: &NetError) -> RemoteError {
     match error {
         NetError::Rejected(reason) => RPCError::Network(NetworkError::new(&AnyError::error(reason))),
         NetError::Unreachable { .. }
+        | NetError::Overloaded
         | NetError::Timeout { .. }
         | NetError::MalformedFrame(_)
         | NetError::FrameTooLarge { .. }
@@ -251,8 +249,7 @@ impl NetStreamAppend<RaftTypes> for PeerClient {
                 AnyError::error("this leader has lost its quorum and has temporarily paused heartbeats");
             return Box::pin(async move { Err(RPCError::Unreachable(Unreachable::new(&reason))) });
         }
-        if self.sends_only_heartbeats && self.control_link.protocol_version() >= UNARY_HEARTBEAT_PROTOCOL_MIN
-        {
+        if self.sends_only_heartbeats {
             let responses: BoxStream<'s, _> = Box::pin(input.then(|request| self.send_heartbeat(request)));
             return Box::pin(async move { Ok(responses) });
         }

@@ -25,9 +25,6 @@ use std::sync::{Arc, PoisonError, RwLock};
 use std::time::Duration;
 use tokio::sync::{Semaphore, mpsc};
 
-/// First behaviour version in which a leader announces a commit to its followers only once the entries are on
-/// its own disk.
-const DURABLE_COMMIT_BEHAVIOUR_MIN: u16 = 5;
 /// Maximum number of queued requests per stream.
 const STREAM_REQUESTS_MAX: usize = 32;
 /// Maximum number of open streams, and of open snapshot transfers, per connection.
@@ -127,8 +124,6 @@ impl SessionFactory for GroupRegistry {
         Box::new(PeerSession {
             group_registry: self.clone(),
             peer: hello.from,
-            announces_durable_commits: hello.supported_versions.behaviour_version_max
-                >= DURABLE_COMMIT_BEHAVIOUR_MIN,
             response_queue,
             append_streams: HashMap::new(),
             snapshot_streams: HashMap::new(),
@@ -159,8 +154,6 @@ impl ReplyTarget {
 struct PeerSession {
     group_registry: GroupRegistry,
     peer: NodeId,
-    /// Whether the peer announces a commit only once the entries are on its own disk.
-    announces_durable_commits: bool,
     response_queue: ResponseQueue,
     append_streams: HashMap<u64, mpsc::Sender<AppendEntriesRequest<RaftTypes>>>,
     snapshot_streams: HashMap<u64, mpsc::Sender<(FrameKind, Bytes)>>,
@@ -211,10 +204,10 @@ impl PeerSession {
             _request => {
                 // Handled in a separate task: a vote waits for the disk and must not block other requests on
                 // the connection.
-                let (replica, commits_are_durable) = (self.replica(group)?, self.announces_durable_commits);
+                let replica = self.replica(group)?;
                 let admission = replica.admit_request()?;
                 tokio::spawn(async move {
-                    let request = pin!(replica.handle_request(frame_kind, message, commits_are_durable));
+                    let request = pin!(replica.handle_request(frame_kind, message));
                     let result = replica.stop_flag.unless_set(request).await.flatten();
                     drop(admission);
                     match result {
@@ -240,7 +233,7 @@ impl PeerSession {
 
     async fn append(&mut self, replica: Arc<Replica>, message: Bytes, reply: ReplyTarget) -> io::Result<()> {
         let request = codec::decode_append_request(message)?;
-        replica.check_leader_log(&request, self.announces_durable_commits)?;
+        replica.check_leader_log(&request)?;
         let id = reply.request_id;
         if !self.append_streams.contains_key(&id) {
             self.append_streams.retain(|_, requests| !requests.is_closed());
@@ -287,7 +280,7 @@ impl PeerSession {
 
     fn serve_forwarded_request(&self, group: GroupId, message: Bytes, reply: ReplyTarget) {
         let Ok(mut permit) = self.group_registry.forwarded_request_permits.clone().try_acquire_owned() else {
-            tokio::spawn(async move { reply.send_failure(fen_net::OVERLOADED_REASON).await });
+            tokio::spawn(async move { reply.send(FrameKind::OVERLOADED, FrameBody::EMPTY).await });
             return;
         };
         let kib = u32::try_from(message.len() >> 10).unwrap_or(u32::MAX).saturating_add(REQUEST_OVERHEAD_KIB);
@@ -464,19 +457,14 @@ impl Replica {
         ))
     }
 
-    async fn handle_request(
-        &self,
-        frame_kind: FrameKind,
-        message: Bytes,
-        commits_are_durable: bool,
-    ) -> io::Result<FrameBody> {
+    async fn handle_request(&self, frame_kind: FrameKind, message: Bytes) -> io::Result<FrameBody> {
         match frame_kind {
             kind::HEARTBEAT => {
                 let request = codec::decode_append_request(message)?;
                 if !request.entries.is_empty() {
                     return Err(codec::malformed_message_error("heartbeat contains entries"));
                 }
-                self.check_leader_log(&request, commits_are_durable)?;
+                self.check_leader_log(&request)?;
                 // Peers keep sending to a replica that has failed, and the Raft library would log an error each time.
                 if self.raft.metrics().borrow_watched().running_state.is_err() {
                     return Err(io::Error::other("this replica has stopped"));
@@ -536,14 +524,11 @@ impl Replica {
 
     /// Checks the leader's log against the locally committed entries. The Raft library assumes that they
     /// match and does not compare them.
-    fn check_leader_log(
-        &self,
-        request: &AppendEntriesRequest<RaftTypes>,
-        commits_are_durable: bool,
-    ) -> io::Result<()> {
+    fn check_leader_log(&self, request: &AppendEntriesRequest<RaftTypes>) -> io::Result<()> {
         let log = request.prev_log_id.into_iter().chain(request.entries.iter().map(|entry| entry.log_id));
         self.verify_leader_log(&request.vote, request.leader_commit, log.map(LogPosition::from_log_id))?;
-        if let Some(committed) = request.leader_commit.filter(|_| commits_are_durable) {
+        // A leader announces a commit only once the entries are on its own disk.
+        if let Some(committed) = request.leader_commit {
             self.log
                 .tail()
                 .lock_state()

@@ -160,7 +160,6 @@ impl Replica {
             tokio::spawn(purge_pinning_entries(
                 replica.raft.clone(),
                 replica.log.clone(),
-                context.peer_connections.handshake_context().clone(),
                 context.log_writer.watch_usage(),
                 context.replay_bytes_max,
             ));

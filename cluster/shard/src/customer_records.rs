@@ -147,7 +147,7 @@ pub struct RecordWrite {
 pub struct CustomerRecordsCommand {
     /// The result of the client's request. An import of local files has none.
     pub receipt: Option<RequestReceipt>,
-    /// Whether the records from the nodes' local files are now all in the log.
+    /// Whether the records count as used from now on. Only imports by behaviour version 6 leave it unset.
     pub completes_migration: bool,
     pub writes: Vec<RecordWrite>,
 }
@@ -210,8 +210,8 @@ impl CustomerRecords {
             && self.0.recent_requests.is_unused()
     }
 
-    /// Returns whether these records replace the nodes' local files.
-    pub fn is_migrated(&self) -> bool {
+    /// Returns whether a command has set [`CustomerRecordsCommand::completes_migration`].
+    fn is_migrated(&self) -> bool {
         self.0.has_migrated_local_files
     }
 

@@ -86,9 +86,9 @@ pub enum BackfillStage {
     /// Some of this shard's objects may have no record.
     #[default]
     Pending,
-    /// This shard's objects have their records.
+    /// This shard's objects have their records. Only replay sets it.
     ThisShardComplete,
-    /// The objects of all shards have their records, so an id without one is unused.
+    /// The same, and no client is served until that holds for all shards. An id without a record is therefore unused.
     AllShardsComplete,
 }
 

@@ -280,7 +280,7 @@ impl ShardMachine {
     fn publish_proposer_hints(&self) {
         // On a standby, the followed log's entries drive expiry.
         let next = self.shard_ledger.next_expiry().filter(|_| self.primary_site_applied_index.is_none());
-        self.proposer_hints.publish(next, self.shard().book().behaviour().compresses_log_entries());
+        self.proposer_hints.set_next_expiry(next);
         self.proposer_hints.set_exceeds_lending_quota(self.shard_ledger.exceeded_quotas().next().is_some());
         self.proposer_hints.set_may_have_security_messages(self.shard().book().may_have_security_messages());
         self.cross_shard_tracker.publish_table_state(&self.shard_ledger.cross_shard_transfers());

@@ -17,7 +17,6 @@ use fen_book::{AccountId, Book, BusinessDate, EVENTS_MAX};
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
 use std::ops::RangeInclusive;
-use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 /// The kind of entity that an id identifies.
@@ -97,22 +96,6 @@ impl IdKind {
     }
 }
 
-/// A shard's most restrictive state among a set of ids. It is sent between nodes as this one byte.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-#[repr(u8)]
-pub enum IdAvailability {
-    Free = 0,
-    /// The shard's leader is about to use the id, but may still release it.
-    PendingCreation = 1,
-    Taken = 2,
-}
-
-impl IdAvailability {
-    pub fn decode(response: &[u8]) -> Option<Self> {
-        [Self::Free, Self::PendingCreation, Self::Taken].into_iter().find(|state| response == [*state as u8])
-    }
-}
-
 /// Returns the id of the loan that a command creates if it does not exist yet.
 pub fn opened_loan_id(order: &LoanOperation) -> Option<u128> {
     matches!(order.act, LoanAction::OpenLine(_) | LoanAction::Disburse(_)).then_some(order.loan_id)
@@ -185,17 +168,6 @@ pub fn ids_created_by_day_end(book: &Book, through: BusinessDate) -> Vec<IdWithO
 #[derive(Clone, Default)]
 pub struct PendingCreationIds {
     reference_counts_by_id: Arc<Mutex<BTreeMap<IdWithOwner, usize>>>,
-    /// The number of [`PreUpgradeCommandGuard`]s.
-    pre_upgrade_command_count: Arc<AtomicUsize>,
-}
-
-/// A guard for a command that may create objects without forwarding records, because it predates the upgrade.
-pub struct PreUpgradeCommandGuard(Arc<AtomicUsize>);
-
-impl Drop for PreUpgradeCommandGuard {
-    fn drop(&mut self) {
-        self.0.fetch_sub(1, Ordering::SeqCst);
-    }
 }
 
 /// A guard that keeps ids announced until it is dropped.
@@ -203,7 +175,6 @@ pub struct IdAnnouncementGuard {
     announced_id_registry: PendingCreationIds,
     ids: Vec<IdWithOwner>,
     term: u64,
-    _pre_upgrade_guard: Option<PreUpgradeCommandGuard>,
 }
 
 impl IdAnnouncementGuard {
@@ -220,28 +191,12 @@ impl PendingCreationIds {
     }
 
     /// Announces ids on the leader of this term.
-    pub fn announce(
-        &self,
-        ids: &[IdWithOwner],
-        term: u64,
-        unrecorded: Option<PreUpgradeCommandGuard>,
-    ) -> IdAnnouncementGuard {
+    pub fn announce(&self, ids: &[IdWithOwner], term: u64) -> IdAnnouncementGuard {
         let mut announced = self.lock_ids();
         for id in ids {
             *announced.entry(*id).or_default() += 1;
         }
-        IdAnnouncementGuard {
-            announced_id_registry: self.clone(),
-            ids: ids.to_vec(),
-            term,
-            _pre_upgrade_guard: unrecorded,
-        }
-    }
-
-    /// Returns whether any of the ids is announced, for any owner.
-    pub(crate) fn contains_any(&self, kind: IdKind, ids: &[u128]) -> bool {
-        let announced = self.lock_ids();
-        ids.iter().any(|id| announced.range(all_owners_range(kind, *id)).next().is_some())
+        IdAnnouncementGuard { announced_id_registry: self.clone(), ids: ids.to_vec(), term }
     }
 
     /// Returns whether an id is announced for its owner's slot.
@@ -250,15 +205,6 @@ impl PendingCreationIds {
         announced
             .range(all_owners_range(object.kind, object.id))
             .any(|(other, _)| other.owner.shares_slot(object.owner))
-    }
-
-    pub fn track_pre_upgrade_command(&self) -> PreUpgradeCommandGuard {
-        self.pre_upgrade_command_count.fetch_add(1, Ordering::SeqCst);
-        PreUpgradeCommandGuard(self.pre_upgrade_command_count.clone())
-    }
-
-    pub(crate) fn has_pre_upgrade_commands(&self) -> bool {
-        self.pre_upgrade_command_count.load(Ordering::SeqCst) > 0
     }
 }
 

@@ -4,12 +4,11 @@ use fen_base::error::ServeError;
 use std::sync::OnceLock;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
-/// Values that the state machine publishes after each entry. A stale value only delays an expiry or
-/// compression. The router publishes the site's fence, which is never stale.
+/// Values that the state machine publishes after each entry. A stale value only delays an expiry.
+/// The router publishes the site's fence, which is never stale.
 #[derive(Debug, Default)]
 pub struct ProposerHints {
     next_reservation_expiry: AtomicU64,
-    allows_compression: AtomicBool,
     exceeds_lending_quota: AtomicBool,
     may_have_security_messages: AtomicBool,
     /// Published with each checkpoint instead of each entry.
@@ -18,9 +17,8 @@ pub struct ProposerHints {
 }
 
 impl ProposerHints {
-    pub(super) fn publish(&self, next_expiry: Option<u64>, allows_compression: bool) {
+    pub(super) fn set_next_expiry(&self, next_expiry: Option<u64>) {
         self.next_reservation_expiry.store(next_expiry.unwrap_or(u64::MAX), Ordering::Relaxed);
-        self.allows_compression.store(allows_compression, Ordering::Relaxed);
     }
 
     /// Must be called before the entry's responses are sent, so that their recipients see the value.
@@ -60,10 +58,5 @@ impl ProposerHints {
     /// Returns the time at which the next pending transfer expires, or `u64::MAX` if none will.
     pub(super) fn next_expiry(&self) -> u64 {
         self.next_reservation_expiry.load(Ordering::Relaxed)
-    }
-
-    /// Returns whether the applied behaviour version allows compressed log entries.
-    pub(super) fn allows_compression(&self) -> bool {
-        self.allows_compression.load(Ordering::Relaxed)
     }
 }

@@ -29,7 +29,6 @@ use crate::books::cut::{ConsistentReadContent, sum_by_ledger};
 use crate::cross_shard_transfer::steps::LegDecision;
 use crate::cross_shard_transfer::submit;
 use crate::cross_shard_transfer::table::CrossShardTransfer;
-use crate::new_ids::{IdAvailability, IdKind};
 use crate::proposer::Proposer;
 use crate::snapshot::is_permanent_read_error;
 use crate::{ShardMachine, membership};
@@ -162,13 +161,7 @@ impl ShardReader<'_> {
             ShardQuery::SecurityReplies(command) => self.read_loan_security_replies(command).boxed(),
             ShardQuery::LoansHere(ids) => self.read_local_loan_and_event_ids(ids).boxed(),
             ShardQuery::LoansOfEvents(ids) => self.read_loans_of_events(ids).boxed(),
-            ShardQuery::LoanIdState(ids) => self.read_id_availability(IdKind::Loan, ids).boxed(),
-            ShardQuery::ReceivableIdState(ids) => self.read_id_availability(IdKind::Receivable, ids).boxed(),
-            ShardQuery::DecisionIdState(ids) => {
-                self.read_id_availability(IdKind::CreditDecision, ids).boxed()
-            }
             ShardQuery::LocateIds(query) => self.locate_ids(query).boxed(),
-            ShardQuery::UnrecordedIds(page) => self.read_id_backfill_page(page).boxed(),
             ShardQuery::ObjectIds(page) => self.read_object_id_page(page).boxed(),
             ShardQuery::SecurityLinks(page) => self.read_security_link_page(page).boxed(),
             ShardQuery::SecurityOutbox(offset) => self.read_security_outbox(offset).boxed(),
@@ -609,22 +602,6 @@ impl ShardReader<'_> {
             amounts: query.events.into_iter().map(moved).collect(),
             collects_in_full: view.as_ref().is_some_and(|view| view.collects_in_full),
         }))
-    }
-
-    async fn read_id_availability(&self, id_kind: IdKind, ids: wire::Ids) -> Result<Bytes, ServeError> {
-        let ids = decode_ids(&ids)?;
-        // Check announcements first: an id that is no longer announced is either in the ledger or never will
-        // be.
-        let is_announced = self.proposer.announced_ids().contains_any(id_kind, &ids);
-        let is_taken = self.read_state(move |machine| {
-            ids.iter().any(|id| id_kind.is_known_to_book(machine.shard().book(), *id))
-        });
-        let state = match (is_taken.await?, is_announced) {
-            (true, _) => IdAvailability::Taken,
-            (false, true) => IdAvailability::PendingCreation,
-            (false, false) => IdAvailability::Free,
-        };
-        Ok(Bytes::copy_from_slice(&[state as u8]))
     }
 
     async fn read_local_loan_and_event_ids(&self, ids: wire::Ids) -> Result<Bytes, ServeError> {

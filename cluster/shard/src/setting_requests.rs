@@ -24,8 +24,6 @@ use std::sync::OnceLock;
 
 /// The checkpoint table of [`SettingResults`]. Present from behaviour version 6.
 pub(crate) const SETTING_RESULTS_TABLE_ID: u16 = 291;
-/// The first behaviour version in which all nodes can apply a setting with a request id.
-pub const IDENTIFIED_SETTINGS_BEHAVIOUR_MIN: u16 = 6;
 
 /// The complete response to a command that is not applied because its id may have been used, and that has no stored result.
 const USED_ID_RESPONSE: &[u8] = &[0xf6];

@@ -4,7 +4,6 @@
 //! shard's own directory is left to the operator.
 
 use fen_base::error::NodeError;
-use fen_book::Behaviour;
 use fen_node::directory::Directory;
 use fen_node::router::ShardRouter;
 use fen_raft::{GroupId, LogWriter, SnapshotInbox};
@@ -44,7 +43,7 @@ pub(super) async fn discard_pinning_logs(
 ) -> Result<(), NodeError> {
     let (directory, mut groups) = (router.directory(), log_writer.pinning_groups(replay_bytes_max));
     groups.retain(|group| has_departed(router, &directory, *group));
-    if groups.is_empty() || !Behaviour::new(directory.behaviour_version).frees_pinned_log_segments() {
+    if groups.is_empty() {
         return Ok(());
     }
     // The local copy may be outdated, and a replica that counts towards a quorum must keep its entries.

@@ -13,8 +13,6 @@ mod encrypted;
 mod in_flight;
 #[path = "kept/interbank.rs"]
 mod interbank;
-#[path = "kept/loan_notes.rs"]
-mod loan_notes;
 #[path = "kept/open_tls.rs"]
 mod open_tls;
 #[path = "kept/recorded.rs"]
@@ -172,10 +170,6 @@ fn released_cluster_starts_and_responds_unchanged() {
         let _cluster = DevClusterProcess::start(directory.path(), PORT);
         let endpoint = format!("127.0.0.1:{PORT}");
         replay_queries(&release, "cluster", directory.path(), &["--endpoint", &endpoint], Some("files"));
-        // This cluster has no access control, and keeps the rules of its release until it is upgraded.
-        if release.ends_with("0.1.0") {
-            loan_notes::check(&endpoint);
-        }
     }
 }
 

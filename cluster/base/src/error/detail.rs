@@ -1,7 +1,6 @@
 //! The cause and the message of a [`ServeError`], and a constructor for each common cause.
 //!
-//! Errors of peers, shards and the cluster directory arrive as text. From behaviour version 6, that text starts with the
-//! cause's JSON object and a space. Earlier releases send only the message.
+//! Between nodes, a detail is a text that starts with the cause's JSON object and a space.
 
 use super::ServeError;
 use fen_access::AccessDenial;
@@ -24,7 +23,7 @@ struct DetailedCause {
 /// See the module documentation.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct ErrorDetail {
-    /// `None` if a node of another release raised the error. It is boxed to keep results small.
+    /// `None` if this release does not know the cause that a peer has sent. It is boxed to keep results small.
     cause: Option<Box<DetailedCause>>,
     /// The explanation for a person.
     pub message: String,
@@ -54,8 +53,8 @@ impl ErrorDetail {
     }
 
     /// Encodes the detail for a response that has only a text.
-    pub fn to_text(&self, includes_cause: bool) -> String {
-        let Some(cause) = self.cause.as_deref().filter(|_| includes_cause) else {
+    pub fn to_text(&self) -> String {
+        let Some(cause) = self.cause.as_deref() else {
             return self.message.clone();
         };
         let mut json = cause.reported.to_json();
@@ -142,10 +141,6 @@ impl ServeError {
         matches!(self, Self::InvalidRequest(ErrorDetail { cause: Some(cause), .. }) if cause.needs_new_request_id)
     }
 
-    pub fn upgrade_required(behaviour_version: u16, message: impl Display) -> Self {
-        Self::invalid(ErrorCause::UpgradeRequired { behaviour_version }, message)
-    }
-
     /// Reports stored data that cannot be read. Its code tells clients not to retry.
     pub fn unreadable(message: impl Display) -> Self {
         Self::invalid(ErrorCause::StorageFailure, message)
@@ -153,6 +148,15 @@ impl ServeError {
 
     pub fn forbidden(cause: ErrorCause, message: impl Display) -> Self {
         Self::Forbidden(ErrorDetail::new(cause, message))
+    }
+
+    /// Reports a denial, and whether approval can overcome it.
+    pub fn from_denial(denial: &AccessDenial) -> Self {
+        if matches!(denial, AccessDenial::NeedsApproval { .. }) {
+            Self::NeedsApproval(denial.into())
+        } else {
+            Self::Forbidden(denial.into())
+        }
     }
 
     /// Reports a denial that is final, even if approval could have overcome it.
@@ -170,6 +174,14 @@ impl ServeError {
 
     pub fn timed_out() -> Self {
         Self::unavailable(ErrorCause::Timeout, "the request timed out")
+    }
+
+    /// The error of a node without a cluster. A node that lost its disk is in the same state and must not
+    /// bootstrap a second cluster.
+    pub fn not_bootstrapped() -> Self {
+        let message = "this node does not belong to a cluster: run fen cluster status to see whether to bootstrap \
+             the cluster or replace the node";
+        Self::unavailable(ErrorCause::NotBootstrapped, message)
     }
 
     pub fn still_starting() -> Self {
@@ -233,8 +245,7 @@ mod tests {
         for cause in all_causes() {
             for message in ["", " any wording", r#"{"name":"timeout"} of another error"#] {
                 let detail = ErrorDetail::new(cause.clone(), message);
-                assert_eq!(ErrorDetail::from_text(&detail.to_text(true)), detail);
-                assert_eq!(detail.to_text(false), message);
+                assert_eq!(ErrorDetail::from_text(&detail.to_text()), detail);
             }
             let header = axum::http::HeaderValue::try_from(cause.to_header_value().unwrap()).unwrap();
             assert_eq!(ErrorCause::parse(header.to_str().unwrap()), Some(cause));
@@ -243,7 +254,7 @@ mod tests {
     }
 
     #[test]
-    fn messages_of_other_releases_are_kept() {
+    fn message_without_a_known_cause_is_kept() {
         for text in ["", "7 ids exceed the maximum", "\"x\" is invalid", "{} is empty", "[1] and more"] {
             assert_eq!(ErrorDetail::from_text(text), ErrorDetail { cause: None, message: text.to_owned() });
         }

@@ -9,9 +9,6 @@ pub enum PeerRequestError {
     /// The request has no tag.
     #[error("empty request")]
     Empty,
-    /// The request uses an encoding that this node's protocol version lacks.
-    #[error("the request uses a newer protocol version")]
-    NewerProtocol,
     /// Nothing follows the caller's name.
     #[error("truncated request")]
     Truncated,
@@ -28,8 +25,8 @@ pub enum PeerRequestError {
     #[error("unknown query name {0}")]
     UnknownQueryName(String),
     /// This release has no request with this tag.
-    #[error("unknown query number {0}")]
-    UnknownQueryNumber(u8),
+    #[error("unknown request tag {0}")]
+    UnknownTag(u8),
     /// This release has no such report, or its parameters are invalid.
     #[error("{field}: {reason}")]
     InvalidReport {

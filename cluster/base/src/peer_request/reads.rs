@@ -1,8 +1,6 @@
 //! Read-only queries to a shard. **To add a query, add one line to the table below.**
 //!
-//! From protocol [`NAMED_QUERIES_SINCE_PROTOCOL`] on, a query is sent between nodes as its name followed by the
-//! client's message. Released nodes use an earlier protocol that identifies queries by number. Those numbers
-//! stay next to the names for as long as upgrades from such nodes are supported.
+//! Between nodes, a query is the length of its name, the name and the client's message.
 
 use super::cut::{CutRequest, InFlightTransfers, PastDayRequest};
 use super::decode_request_message;
@@ -11,12 +9,6 @@ use bytes::{Buf as _, BufMut as _, Bytes, BytesMut};
 use fen_api::wire;
 use fen_json::report::{Report, ReportDocument, ReportDocuments};
 use prost::Message;
-
-/// The first peer protocol version that identifies queries by name.
-pub(crate) const NAMED_QUERIES_SINCE_PROTOCOL: u16 = 4;
-
-/// The tag of a query identified by name. The length of the name, the name and the message follow.
-pub(super) const NAMED_QUERY_TAG: u8 = 36;
 
 /// The cost of a query. One that scans every account or loan, or much of history, is slow on a large book.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -71,19 +63,19 @@ pub struct SlotCheckedQuery {
 impl QueryMessage for SlotCheckedQuery {
     fn put(&self, bytes: &mut BytesMut) {
         bytes.put_u32_le(self.slot_count);
-        self.query.encode(NAMED_QUERIES_SINCE_PROTOCOL, bytes);
+        self.query.encode(bytes);
     }
 
     fn parse(mut bytes: Bytes) -> Result<Self, PeerRequestError> {
-        if bytes.len() < 6 {
+        if bytes.len() < 5 {
             return Err(PeerRequestError::TruncatedQuery);
         }
-        let (slot_count, tag) = (bytes.get_u32_le(), bytes.get_u8());
+        let slot_count = bytes.get_u32_le();
         // Nesting would make the depth of the recursion depend on the input.
         if bytes[1..].starts_with(b"SlotChecked") {
             return Err(PeerRequestError::UnknownQueryName("SlotChecked".to_owned()));
         }
-        Ok(Self { slot_count, query: Box::new(ShardQuery::decode(tag, bytes)?) })
+        Ok(Self { slot_count, query: Box::new(ShardQuery::decode(bytes)?) })
     }
 }
 
@@ -94,17 +86,14 @@ pub fn to_wire_documents(documents: ReportDocuments) -> wire::FoundLoans {
     wire::FoundLoans { found: documents.into_iter().map(message).collect() }
 }
 
-/// Defines the queries. Each line gives a query, its message and, if it has one, its number in protocol 3.
+/// Defines the queries. Each line gives a query's cost, name and message.
 macro_rules! queries {
-    ($($(#[$doc:meta])* $cost:ident $name:ident $(($request:ident: $message:ty))? $(= $number:literal)?;)*) => {
+    ($($(#[$doc:meta])* $cost:ident $name:ident $(($request:ident: $message:ty))? ;)*) => {
         /// A read-only query to a shard.
         #[derive(Clone, PartialEq, Debug)]
         pub enum ShardQuery {
             $($(#[$doc])* $name $(($message))?,)*
         }
-
-        /// The query numbers of protocol 3.
-        const PROTOCOL_3_QUERY_NUMBERS: &[(u8, &str)] = &[$($(($number, stringify!($name)),)?)*];
 
         impl ShardQuery {
             /// Returns whether the query is slow on a large book.
@@ -150,98 +139,87 @@ macro_rules! queries {
 
 queries! {
     /// Returns [`wire::Accounts`].
-    Quick Accounts(ids: wire::Ids) = 64;
+    Quick Accounts(ids: wire::Ids);
     /// Returns [`wire::Transfers`].
-    Quick Transfers(ids: wire::Ids) = 65;
-    /// The same with the records that are not transfers, such as burned ids. Since behaviour version 6.
+    Quick Transfers(ids: wire::Ids);
+    /// The same with the records that are not transfers, such as burned ids.
     Quick RecordsById(ids: wire::Ids);
     /// Returns [`wire::Transfers`].
-    Quick AccountTransfers(filter: wire::AccountFilter) = 66;
+    Quick AccountTransfers(filter: wire::AccountFilter);
     /// Returns [`wire::BalanceHistory`].
-    Quick Balances(filter: wire::AccountFilter) = 67;
+    Quick Balances(filter: wire::AccountFilter);
     /// Returns each account with its reservations, as [`wire::AccountsWithPendingTransfers`].
-    Quick Positions(ids: wire::Ids) = 68;
+    Quick Positions(ids: wire::Ids);
     /// The amounts that this shard's customers have reserved for accounts on other shards. Returns
     /// [`wire::AccountsWithPendingTransfers`] with only those amounts set. A reservation that a split carried over is
     /// listed under its hold's id, which earlier releases need, and again at the end under its original id.
     Quick ReservedFor(ids: wire::Ids);
     /// Returns [`wire::Accounts`].
-    Slow QueryAccounts(filter: wire::QueryFilter) = 69;
+    Slow QueryAccounts(filter: wire::QueryFilter);
     /// Returns [`wire::Transfers`].
-    Slow QueryTransfers(filter: wire::QueryFilter) = 70;
+    Slow QueryTransfers(filter: wire::QueryFilter);
     /// Returns [`wire::FoundLoans`].
-    Quick Loans(ids: wire::Ids) = 71;
+    Quick Loans(ids: wire::Ids);
     /// Returns the report's results as [`wire::FoundLoans`].
     Slow Report(request: ShardReportRequest);
     /// The cross-shard payments that receivables are waiting for. Returns [`wire::Transfers`].
     Quick ReceivablePayments;
-    /// The position of the shard's day-end; see `shard/reads/day_end.rs`. Since behaviour version 6.
+    /// The position of the shard's day-end; see `shard/reads/day_end.rs`.
     Quick DayEndProgress;
     /// Previews the shard's replies to messages about loan security. Request and response are encoded agreement
-    /// commands. Since behaviour version 6.
+    /// commands.
     Quick SecurityReplies(command: Bytes);
-    /// A page of the undelivered messages about loan security, as an encoded agreement command. Since behaviour version 6.
+    /// A page of the undelivered messages about loan security, as an encoded agreement command.
     Quick SecurityOutbox(offset: u64);
     /// Returns [`wire::Ids`] with those of the given loans that this shard holds.
-    Quick LoansHere(ids: wire::Ids) = 72;
+    Quick LoansHere(ids: wire::Ids);
     /// Returns [`wire::Ids`] with the loan of each given event, or zero if this shard does not have the event.
     Quick LoansOfEvents(ids: wire::Ids);
-    /// Checks whether the given loan ids are unused on this shard. Returns one byte; see `shard/new_ids.rs`.
-    Quick LoanIdState(ids: wire::Ids);
-    /// The same check for receivable ids.
-    Quick ReceivableIdState(ids: wire::Ids);
-    /// The same check for credit decision ids.
-    Quick DecisionIdState(ids: wire::Ids);
-    /// This shard's objects and forwarding records for the given ids; see `shard/id_entries.rs`. Since behaviour
-    /// version 6.
+    /// This shard's objects and forwarding records for the given ids; see `shard/id_entries.rs`.
     Quick LocateIds(entries: Bytes);
-    /// One page of the objects that may predate forwarding records. Since behaviour version 6.
-    Quick UnrecordedIds(page: u64);
-    /// One page of all objects that this shard serves. Since behaviour version 6.
+    /// One page of all objects that this shard serves.
     Slow ObjectIds(page: u64);
-    /// One page of the security that other shards have acknowledged; see `shard/reads/security.rs`. Since behaviour version 6.
+    /// One page of the security that other shards have acknowledged; see `shard/reads/security.rs`.
     Slow SecurityLinks(page: u64);
-    /// Whether a split created this shard. Returns a protobuf `bool`. Since behaviour version 6.
+    /// Whether a split created this shard. Returns a protobuf `bool`.
     Quick HasParent;
     /// Returns [`wire::TrialBalance`].
-    BlocksStateMachine Totals = 73;
+    BlocksStateMachine Totals;
     /// Recomputes the ledger's totals. Returns [`wire::ReplicaVerification`].
-    Slow Audit = 75;
+    Slow Audit;
     /// Audits the state right after the given log entry, if that has not been applied yet, so that replicas
-    /// can be compared under load. Earlier releases treat it as [`ShardQuery::Audit`].
+    /// can be compared under load.
     Slow AuditBehind(index: u64);
     /// Sums sealed history in preparation for later audits. This is slow but blocks no commands. The response
     /// is empty.
     Slow AuditHistory;
     /// Replays the events of some loans, starting at a given position. Returns [`wire::VerifyLoansReply`].
-    Slow AuditLives(request: wire::VerifyLoansRequest) = 92;
+    Slow AuditLives(request: wire::VerifyLoansRequest);
     /// The loans and credit lines of the given accounts. Returns [`wire::Ids`].
     Slow LoansOf(ids: wire::Ids);
     /// This shard's decisions on the legs of the given transfers. Returns
     /// `fen_shard::cross_shard_transfer::steps::LegDecision`s.
-    Quick Verdicts(ids: wire::Ids) = 76;
+    Quick Verdicts(ids: wire::Ids);
     /// The amounts that the given events of a loan moved. Returns [`wire::LoanEventAmountsReply`].
-    Quick Moved(query: wire::LoanEventAmountsRequest) = 96;
+    Quick Moved(query: wire::LoanEventAmountsRequest);
     /// Returns the business date as a little-endian `i32`, or an empty response if there is none yet.
-    Quick BusinessDate = 74;
+    Quick BusinessDate;
     /// The first event of a loan command that would leave the shard with a business date; see
-    /// `shard/reads/first_date.rs`. Since behaviour version 6.
+    /// `shard/reads/first_date.rs`.
     Quick FirstDatingLoanEvent(command: Bytes);
     /// The same for the deposit openings of an agreement command.
     Quick FirstDatingDeposit(command: Bytes);
-    /// Returns the entry of its parent's log at which this shard was copied, as a little-endian `u64`. Since behaviour
-    /// version 6.
+    /// Returns the entry of its parent's log at which this shard was copied, as a little-endian `u64`.
     Quick CopiedAt;
-    /// Whether the ledger contains the release of slots to the given new shard. Returns a protobuf `bool`. Since behaviour
-    /// version 6.
+    /// Whether the ledger contains the release of slots to the given new shard. Returns a protobuf `bool`.
     Quick HasSlotRelease(new_shard: u32);
     /// The current version number of the product that the given command registers. Returns a protobuf `u32`; see
-    /// `shard/books/products.rs`. Since behaviour version 6.
+    /// `shard/books/products.rs`.
     Quick ProductVersion(command: Bytes);
     /// One page of this shard's part of a statement, with a shard-local cursor. Returns [`wire::Statement`].
-    Slow Statement(request: wire::StatementRequest) = 77;
+    Slow Statement(request: wire::StatementRequest);
     /// Returns [`wire::LoanStatement`].
-    Slow LoanStatement(request: wire::LoanStatementRequest) = 78;
+    Slow LoanStatement(request: wire::LoanStatementRequest);
     /// The callers that submitted the given transfers. Returns JSON with an optional name for each.
     Slow AskedBy(ids: wire::Ids);
     /// The callers that opened the given accounts, in the same format.
@@ -256,12 +234,11 @@ queries! {
     Quick Reservations(ids: wire::Ids);
     /// Whether the shard would authorise a command; see `shard/books/grants/preview.rs`.
     Quick Authorisation(preview: wire::PackedLoanCommand);
-    /// Whether the shard has used the id of every event of a command; see `shard/books/grants/preview.rs`. Since
-    /// behaviour version 6.
+    /// Whether the shard has used the id of every event of a command; see `shard/books/grants/preview.rs`.
     Quick IsDuplicate(preview: wire::PackedLoanCommand);
     /// Returns [`wire::ShardGeneralLedger`].
-    BlocksStateMachine GeneralLedger(request: wire::GeneralLedgerRequest) = 79;
-    /// The same for a past day, with the customers of the given slots. Since behaviour version 6.
+    BlocksStateMachine GeneralLedger(request: wire::GeneralLedgerRequest);
+    /// The same for a past day, with the customers of the given slots.
     BlocksStateMachine PastGeneralLedger(request: PastDayRequest);
     /// Accounts at a consistent cut. Returns a [`ShardStateAtCut`](super::cut::ShardStateAtCut).
     Slow AccountsAtCut(request: CutRequest);
@@ -272,43 +249,43 @@ queries! {
     /// The payees' side of transfers that were in flight at a cut. Returns [`InFlightTransfers`].
     Slow PayeeSides(request: InFlightTransfers);
     /// Runs another query, and has its cost and its response. Fails with `Busy` if the shard serves a different number
-    /// of slots. Since behaviour version 6.
+    /// of slots.
     Quick SlotChecked(request: SlotCheckedQuery);
     /// Returns [`wire::Portfolio`].
-    BlocksStateMachine Portfolio = 80;
+    BlocksStateMachine Portfolio;
     /// Returns [`wire::DayEndStatus`].
-    Quick DayEndStatus = 81;
+    Quick DayEndStatus;
     /// One page of this shard's change feed, with shard-local positions. With `follow`, it waits briefly if
     /// there are no new changes. Returns [`wire::FeedPage`].
-    Slow Feed(request: wire::FeedRequest) = 82;
+    Slow Feed(request: wire::FeedRequest);
     /// Sums the transfers to and from other shards. Returns [`wire::ShardClearingState`].
-    Slow Clearing = 83;
+    Slow Clearing;
     /// One page of this shard's matches. Returns [`wire::FoundTransfers`].
-    Slow SearchTransfers(search: wire::TransferSearch) = 84;
+    Slow SearchTransfers(search: wire::TransferSearch);
     /// Returns [`wire::ShardAccountSearchResult`].
-    Slow SearchAccounts(search: wire::AccountSearch) = 85;
+    Slow SearchAccounts(search: wire::AccountSearch);
     /// This shard's turnover. A cross-shard transfer is counted by its source shard. Returns
     /// [`wire::TurnoverReport`].
-    Slow Turnover(request: wire::TurnoverRequest) = 86;
+    Slow Turnover(request: wire::TurnoverRequest);
     /// Returns [`wire::ShardExportPage`].
-    Slow Export(request: wire::ShardExportRequest) = 87;
+    Slow Export(request: wire::ShardExportRequest);
     /// Returns [`wire::MerkleTreeHead`] without the cluster id, which the caller already knows.
-    Slow Head(request: wire::TreeHeadsRequest) = 88;
+    Slow Head(request: wire::TreeHeadsRequest);
     /// Returns [`wire::InclusionProofReply`].
-    Slow Inclusion(request: wire::InclusionProofRequest) = 89;
+    Slow Inclusion(request: wire::InclusionProofRequest);
     /// Returns [`wire::ConsistencyProofReply`].
-    Slow Consistency(request: wire::ConsistencyProofRequest) = 90;
+    Slow Consistency(request: wire::ConsistencyProofRequest);
     /// Moves old segments of this replica's journal to its archive, which affects no query result. Returns
     /// [`wire::ReplicaArchiveResult`] without the node id, which the caller already knows.
-    Slow Archive(request: wire::ArchiveJournalRequest) = 91;
+    Slow Archive(request: wire::ArchiveJournalRequest);
     /// Archives in the same way, and switches the archive to another directory from now on.
     Slow ArchiveTo(request: wire::ArchiveJournalToPathRequest);
     /// A chunk of one replica's snapshot; see `node/repair.rs`.
-    Slow StateSnapshotPiece(request: wire::SnapshotChunkRequest) = 112;
+    Slow StateSnapshotPiece(request: wire::SnapshotChunkRequest);
     /// A chunk of one replica's journal segment.
-    Slow SegmentPiece(request: wire::SegmentChunkRequest) = 113;
+    Slow SegmentPiece(request: wire::SegmentChunkRequest);
     /// A chunk of a backup's snapshot. Returns [`wire::BackupChunk`].
-    Slow BackupPiece(request: wire::BackupChunkRequest) = 114;
+    Slow BackupPiece(request: wire::BackupChunkRequest);
 }
 
 impl From<Report> for ShardQuery {
@@ -322,78 +299,37 @@ impl ShardQuery {
         if let Self::SlotChecked(checked) = self { &checked.query } else { self }
     }
 
-    /// Encodes the query for a node that uses `protocol`. A query that has no number in that protocol is sent
-    /// by name, and the node rejects it.
-    pub(super) fn encode(&self, protocol: u16, bytes: &mut BytesMut) {
-        let (name, is_old) = (self.name(), protocol < NAMED_QUERIES_SINCE_PROTOCOL);
-        if let Some((number, _)) = PROTOCOL_3_QUERY_NUMBERS.iter().find(|(_, known)| is_old && *known == name)
-        {
-            bytes.put_u8(*number);
-            self.put_message(bytes);
-        } else if let Self::AuditBehind(index) = self
-            && is_old
-        {
-            bytes.put_u8(AUDIT_TAG);
-            bytes.put_u64_le(*index);
-        } else {
-            bytes.put_u8(NAMED_QUERY_TAG);
-            bytes.put_u8(u8::try_from(name.len()).expect("query names fit in one length byte"));
-            bytes.put_slice(name.as_bytes());
-            self.put_message(bytes);
-        }
+    pub(super) fn encode(&self, bytes: &mut BytesMut) {
+        let name = self.name();
+        bytes.put_u8(u8::try_from(name.len()).expect("query names fit in one length byte"));
+        bytes.put_slice(name.as_bytes());
+        self.put_message(bytes);
     }
 
-    /// Decodes a query whose first byte has already been read.
-    pub(super) fn decode(tag: u8, mut bytes: Bytes) -> Result<Self, PeerRequestError> {
-        if tag == NAMED_QUERY_TAG && !bytes.is_empty() {
-            let length = usize::from(bytes.get_u8());
-            if bytes.len() < length {
-                return Err(PeerRequestError::TruncatedQuery);
-            }
-            let name = bytes.split_to(length);
-            return Self::by_name(&String::from_utf8_lossy(&name), bytes);
-        }
-        if let Some(index) = bytes.first_chunk().filter(|_| tag == AUDIT_TAG) {
-            return Ok(Self::AuditBehind(u64::from_le_bytes(*index)));
-        }
-        let name = PROTOCOL_3_QUERY_NUMBERS.iter().find(|(number, _)| *number == tag).map(|(_, name)| name);
-        Self::by_name(name.ok_or(PeerRequestError::UnknownQueryNumber(tag))?, bytes)
+    pub(super) fn decode(mut bytes: Bytes) -> Result<Self, PeerRequestError> {
+        let length = bytes.try_get_u8().ok().map(usize::from).filter(|length| *length <= bytes.len());
+        let name = bytes.split_to(length.ok_or(PeerRequestError::TruncatedQuery)?);
+        Self::by_name(&String::from_utf8_lossy(&name), bytes)
     }
 }
-
-/// The protocol 3 number of an audit. If a log index follows it, a node of this release audits at that index.
-const AUDIT_TAG: u8 = 75;
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
-    /// The expected bytes come from the query table of released nodes.
     #[test]
-    fn encoding_is_compatible_with_released_nodes() {
-        let ids = wire::Ids { ids: vec![wire::Uint128 { high: 1, low: 2 }] };
-        let encoded_ids = ids.encode_to_vec();
-        for (query, number, message) in [
-            (ShardQuery::Accounts(ids.clone()), 64_u8, encoded_ids.clone()),
-            (ShardQuery::Verdicts(ids), 76, encoded_ids),
-            (ShardQuery::Totals, 73, Vec::new()),
-            (ShardQuery::Archive(wire::ArchiveJournalRequest { before: 7 }), 91, vec![8, 14]),
-            (ShardQuery::AuditBehind(7), 75, vec![7, 0, 0, 0, 0, 0, 0, 0]),
-        ] {
-            let mut bytes = BytesMut::new();
-            query.encode(NAMED_QUERIES_SINCE_PROTOCOL - 1, &mut bytes);
-            assert_eq!((bytes[0], &bytes[1..]), (number, &message[..]), "{query:?}");
-            assert_eq!(ShardQuery::decode(number, Bytes::from(message)), Ok(query));
-        }
-        assert_eq!(PROTOCOL_3_QUERY_NUMBERS.len(), 33, "new queries must not be given a number");
+    fn query_is_identified_by_its_name() {
         let mut bytes = BytesMut::new();
-        ShardQuery::Portfolio.encode(NAMED_QUERIES_SINCE_PROTOCOL, &mut bytes);
-        assert_eq!(&bytes[..], b"\x24\x09Portfolio");
+        ShardQuery::Portfolio.encode(&mut bytes);
+        assert_eq!(&bytes[..], b"\x09Portfolio");
         assert_eq!(
-            ShardQuery::decode(NAMED_QUERY_TAG, Bytes::from_static(b"\x05Alien")),
+            ShardQuery::decode(Bytes::from_static(b"\x05Alien")),
             Err(PeerRequestError::UnknownQueryName("Alien".to_owned()))
         );
-        assert!(ShardQuery::decode(NAMED_QUERY_TAG, Bytes::from_static(b"\x09Port")).is_err());
+        assert_eq!(
+            ShardQuery::decode(Bytes::from_static(b"\x09Port")),
+            Err(PeerRequestError::TruncatedQuery)
+        );
     }
 
     #[test]
@@ -402,8 +338,8 @@ mod tests {
             |query| ShardQuery::SlotChecked(SlotCheckedQuery { slot_count: 7, query: Box::new(query) });
         let round_trip = |query: &ShardQuery| {
             let mut bytes = BytesMut::new();
-            query.encode(NAMED_QUERIES_SINCE_PROTOCOL, &mut bytes);
-            ShardQuery::decode(bytes.get_u8(), bytes.freeze())
+            query.encode(&mut bytes);
+            ShardQuery::decode(bytes.freeze())
         };
         for query in [ShardQuery::Portfolio, ShardQuery::AuditBehind(7), ShardQuery::BusinessDate] {
             let checked = check(query.clone());
@@ -415,7 +351,7 @@ mod tests {
     }
 
     #[test]
-    fn report_is_sent_as_the_line_that_released_nodes_expect() {
+    fn report_is_sent_as_its_request_line() {
         let named_query = |line: &str| {
             let message = wire::JsonCommandRequest { json: line.to_owned() }.encode_to_vec();
             Bytes::from([b"\x06Report", &message[..]].concat())
@@ -423,10 +359,10 @@ mod tests {
         let (query, expected) =
             (ShardQuery::from(Report::Models(())), named_query(r#"{"op":"lookup_models"}"#));
         let mut bytes = BytesMut::new();
-        query.encode(NAMED_QUERIES_SINCE_PROTOCOL, &mut bytes);
-        assert_eq!((bytes[0], &bytes[1..]), (NAMED_QUERY_TAG, &expected[..]));
-        assert_eq!(ShardQuery::decode(NAMED_QUERY_TAG, expected), Ok(query));
-        let unknown = ShardQuery::decode(NAMED_QUERY_TAG, named_query(r#"{"op":"lookup_aliens"}"#));
+        query.encode(&mut bytes);
+        assert_eq!(bytes, expected);
+        assert_eq!(ShardQuery::decode(expected), Ok(query));
+        let unknown = ShardQuery::decode(named_query(r#"{"op":"lookup_aliens"}"#));
         assert!(matches!(unknown, Err(PeerRequestError::InvalidReport { field, .. }) if field == "op"));
     }
 }

@@ -158,14 +158,9 @@ impl CrossShardStepSender {
     }
 
     /// Records responses in the source shard's log. The commands are submitted together, so that they share a
-    /// log entry. `uses_ranges` is whether the shard's behaviour version allows ranges.
-    pub(super) async fn record_responses(
-        &self,
-        responses: &TargetShardResponses,
-        uses_ranges: bool,
-    ) -> Result<(), ServeError> {
-        let accepted: Vec<_> =
-            responses.accepted_groups().map(|group| self.record_accepted(group, uses_ranges)).collect();
+    /// log entry.
+    pub(super) async fn record_responses(&self, responses: &TargetShardResponses) -> Result<(), ServeError> {
+        let accepted: Vec<_> = responses.accepted_groups().map(|group| self.record_accepted(group)).collect();
         let decided = responses
             .other_decisions
             .chunks(TRANSFERS_PER_STEP_MAX)
@@ -180,13 +175,9 @@ impl CrossShardStepSender {
 
     /// Records accepted payments as ranges. If that fails for any reason, falls back to individual decisions, which
     /// are retried and can isolate a payment that fails an assertion.
-    async fn record_accepted(
-        &self,
-        accepted: &[Vec<CrossShardTransfer>],
-        uses_ranges: bool,
-    ) -> Result<(), ServeError> {
+    async fn record_accepted(&self, accepted: &[Vec<CrossShardTransfer>]) -> Result<(), ServeError> {
         let payments = || accepted.iter().flatten().map(requested_transfer);
-        if uses_ranges && !self.router.directory().has_skipped_commands(GroupId(self.source_shard)) {
+        if !self.router.directory().has_skipped_commands(GroupId(self.source_shard)) {
             let ranges = ranges::merge_into_ranges(payments().map(|payment| payment.timestamp).collect());
             let command = encode_step_command(
                 StepDestination::SourceShard,

@@ -111,12 +111,14 @@ impl NodeContext {
     pub(super) async fn commit_records(
         self: &Arc<Self>,
         group: GroupId,
-        plan: CustomerWritePlan,
+        mut plan: CustomerWritePlan,
     ) -> Result<(), ServeError> {
         self.replicate_keys(group, &plan.keys_to_replicate).await?;
         if plan.command.is_empty() {
             return Ok(());
         }
+        // The mark keeps a shard whose records have all moved away from looking unused.
+        plan.command.completes_migration = true;
         let request = PeerRequest::SubmitCommand(PackedCommand {
             kind: kind::CUSTOMER_RECORDS,
             body: plan.command.encode(),

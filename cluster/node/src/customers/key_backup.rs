@@ -2,17 +2,18 @@
 //! either its key or a later erasure among them.
 //!
 //! **Invariants.** A restore installs no key that a known erasure covers. It leaves the erasures in the node's local file,
-//! and the running node logs them (`migration.rs`). The restored shards are therefore identical on all nodes, even if
+//! and the running node logs them (`upgrade/customer_file.rs`). The restored shards are therefore identical on all nodes, even if
 //! these have learned of different erasures.
 
 use super::key_archive::decode_key_rows;
 use super::key_ring::{KeyRef, KeyRing, StoredKey};
 use super::protocol::CustomerLeaderRequest;
-use super::{CUSTOMER_KEYS_DIR, LOCAL_FILE_DIR, replicates_customer_records};
+use super::{CUSTOMER_KEYS_DIR, LOCAL_FILE_DIR};
 use crate::NodeContext;
 use crate::directory::Directory;
 use data_encoding::BASE64;
 use fen_base::error::ServeError;
+use fen_book::Behaviour;
 use fen_customers::{CustomerStore, EntryKind, SealedEntry};
 use fen_raft::GroupId;
 use fen_shard::books::CustomerRecordsView;
@@ -31,8 +32,6 @@ pub(crate) const KEY_DIRECTORIES: [&str; 2] = [CUSTOMER_KEYS_DIR, LOCAL_FILE_DIR
 /// A position among all keys of a cluster. The default is the start.
 #[derive(Clone, Copy, Default, Serialize, Deserialize)]
 pub struct KeyCursor {
-    /// The position in the local file, before behaviour version 6.
-    bucket: usize,
     shard: u32,
     after: Option<CustomerRecordId>,
 }
@@ -42,8 +41,6 @@ pub struct KeyCursor {
 pub struct KeyPage {
     /// Keys and erasures as rows of the key file, in base64.
     pub(crate) rows: String,
-    /// Whole entries of the local file in base64, before behaviour version 6.
-    pub(crate) entries: String,
     /// The number of records whose key no node has.
     pub(crate) unreadable_count: u64,
     pub(crate) next: Option<KeyCursor>,
@@ -73,9 +70,7 @@ impl NodeContext {
         has_rows: bool,
     ) -> Result<KeyPage, ServeError> {
         // The file may have records, keys and erasures that the shard does not have yet.
-        if self.check_site_is_writable().is_ok()
-            && self.customer_record_state.local_customer_file.exists().await
-        {
+        if self.check_site_is_writable().is_ok() && self.has_local_customer_file().await {
             return Err(ServeError::Busy);
         }
         let records = records_after(&self.read_records_as_leader(group).await?, after);
@@ -102,23 +97,14 @@ impl NodeContext {
         let last = records.last().filter(|_| records.len() == RECORDS_PER_PAGE);
         Ok(KeyPage {
             rows: BASE64.encode(&rows),
-            entries: String::new(),
             unreadable_count: missing.len() as u64,
-            next: last.map(|(id, _)| KeyCursor { bucket: 0, shard: group.0, after: Some(*id) }),
+            next: last.map(|(id, _)| KeyCursor { shard: group.0, after: Some(*id) }),
         })
     }
 
     /// Returns a page of the cluster's keys, for a backup. The shards are read in order. A split moves customers only to a
     /// shard with a higher number, so none is missed.
     pub async fn export_keys(&self, cursor: KeyCursor, deadline: Instant) -> Result<KeyPage, ServeError> {
-        if !self.are_customers_stored_in_shards(deadline).await? {
-            if cursor.bucket == 0 {
-                self.merge_local_files().await;
-            }
-            let page = self.export_customers(cursor.bucket, deadline).await?;
-            let next = page.next.map(|bucket| KeyCursor { bucket, ..cursor });
-            return Ok(KeyPage { entries: page.entries, next, ..KeyPage::default() });
-        }
         let first_shard = |directory: &Directory, from: u32| {
             directory.shards.iter().map(|shard| shard.group).find(|group| *group >= from)
         };
@@ -130,8 +116,7 @@ impl NodeContext {
         if directory.active_split().is_some() {
             return Err(ServeError::not_ready("a shard is being created: retry when it is ready"));
         }
-        let next_shard =
-            first_shard(&directory, shard + 1).map(|shard| KeyCursor { shard, ..KeyCursor::default() });
+        let next_shard = first_shard(&directory, shard + 1).map(|shard| KeyCursor { shard, after: None });
         Ok(KeyPage { next: page.next.or(next_shard), ..page })
     }
 
@@ -141,9 +126,6 @@ impl NodeContext {
         group: GroupId,
         deadline: Instant,
     ) -> Result<u64, ServeError> {
-        if !replicates_customer_records(&self.shard_router.directory()) {
-            return Ok(0);
-        }
         let (mut count, mut after) = (0, None);
         loop {
             let request = CustomerLeaderRequest::Keys { after, has_rows: false };
@@ -225,7 +207,9 @@ impl<'a> KeyInstaller<'a> {
     pub(crate) fn finish(self, entries: impl Iterator<Item = io::Result<Vec<u8>>>) -> io::Result<()> {
         let store = CustomerStore::new(self.local_file_dir, self.node);
         // A standby receives the erasures in the primary's log.
-        if self.directory.standby.is_none() || !replicates_customer_records(self.directory) {
+        if self.directory.standby.is_none()
+            || !Behaviour::new(self.directory.behaviour_version).logs_customer_records()
+        {
             store.store_if_newer(self.erasures.0.values().cloned().collect())?;
         }
         for bytes in entries {

@@ -6,7 +6,7 @@
 
 use super::key_ring::{KeyRef, KeyRing, StoredKey};
 use super::protocol::{self, KeyRequest};
-use super::{key_archive, replicates_customer_records, run_blocking};
+use super::{key_archive, run_blocking};
 use crate::NodeContext;
 use crate::directory::Directory;
 use crate::router::ShardRouter;
@@ -73,13 +73,14 @@ impl NodeContext {
                 self.customer_record_state.run_with_key_ring(KeyRing::destroy_all_and_close).await?;
                 protocol::encode(&())
             }
+            KeyRequest::HasLocalFile => protocol::encode(&self.has_local_customer_file().await),
             KeyRequest::CountMissing(group) => {
                 protocol::encode(&self.count_missing_keys(GroupId(group)).await?)
             }
         })
     }
 
-    async fn send_key_request<T: DeserializeOwned>(
+    pub(super) async fn send_key_request<T: DeserializeOwned>(
         &self,
         node: u64,
         request: KeyRequest,
@@ -318,8 +319,7 @@ impl ShardRouter {
     /// Has a departing node that has handed over all its replicas destroy its keys, because no later erasure reaches it.
     /// A failure does not delay the removal, which must also work for a lost node.
     pub(crate) fn destroy_keys_of_departing_node(&self, node: u64) -> BoxFuture<'static, ()> {
-        let context =
-            self.recent_activity().node_context().filter(|_| replicates_customer_records(&self.directory()));
+        let context = self.recent_activity().node_context();
         async move {
             let Some(context) = context else { return };
             if let Err(error) = context.send_key_request::<()>(node, KeyRequest::DestroyAll).await {
@@ -335,8 +335,7 @@ impl ShardRouter {
         group: GroupId,
         voters: Vec<u64>,
     ) -> BoxFuture<'static, Result<(), ServeError>> {
-        let context =
-            self.recent_activity().node_context().filter(|_| replicates_customer_records(&self.directory()));
+        let context = self.recent_activity().node_context();
         async move {
             match context {
                 Some(context) => context.check_new_voters_have_keys(group, voters).await,

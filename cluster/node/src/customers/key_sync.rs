@@ -10,7 +10,7 @@ use super::key_archive_schedule::{KeyArchiveSchedule, KeyArchiveUpdate};
 use super::key_exchange::needs_keys_of_slot;
 use super::key_ring::{KeyRef, KeyRing, StoredKey, erasure_rows};
 use super::protocol::CustomerLeaderRequest;
-use super::{replicates_customer_records, run_blocking};
+use super::run_blocking;
 use crate::NodeContext;
 use crate::directory::Directory;
 use fen_base::error::ServeError;
@@ -249,7 +249,7 @@ async fn run_key_sync_round(
     replicas: &mut HashMap<GroupId, KeySyncBacklog>,
 ) -> Result<(), ServeError> {
     let directory = context.shard_router.directory();
-    if !replicates_customer_records(&directory) {
+    if !directory.is_initialised() {
         return Ok(());
     }
     if let Some(standby) = &directory.standby {

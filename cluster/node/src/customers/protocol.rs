@@ -1,4 +1,4 @@
-//! Requests about customer records between nodes of behaviour version 6. Each is a tag followed by JSON, and so
+//! Requests about customer records between nodes. Each is a tag followed by JSON, and so
 //! is each response.
 
 use super::key_ring::{KeyRef, StoredKey};
@@ -11,8 +11,8 @@ use fen_shard::customer_records::{CustomerRecordId, Rejection};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
-/// Distinguishes these messages from those about the local file, which have lower tags.
-pub(super) const CUSTOMER_MESSAGE_TAG: u8 = 5;
+/// The first byte of every message.
+const CUSTOMER_MESSAGE_TAG: u8 = 5;
 
 /// The approximate size of the records in one message.
 pub(super) const RECORD_BYTES_PER_MESSAGE: usize = 256 << 10;
@@ -78,6 +78,8 @@ pub(super) enum KeyRequest {
     CountMissing(u32),
     /// Destroys all keys of a node that is about to leave the cluster. Returns nothing.
     DestroyAll,
+    /// Returns whether the node has a local file that it has not imported yet.
+    HasLocalFile,
 }
 
 pub(super) fn encode(message: &impl Serialize) -> Bytes {

@@ -37,7 +37,7 @@ impl NodeContext {
                 protocol::encode(&self.query_records(group, request, slots).await?)
             }
             CustomerLeaderRequest::Change(part) => {
-                self.ensure_migrated(group).await?;
+                self.check_site_is_writable()?;
                 protocol::encode(&self.change_records(group, &part).await?)
             }
             CustomerLeaderRequest::Export { from, to } => {
@@ -47,10 +47,8 @@ impl NodeContext {
                 protocol::encode(&self.read_key_page(group, after, has_rows).await?)
             }
             CustomerLeaderRequest::Import(entries) => {
-                self.ensure_migrated(group).await?;
-                let state = self.customer_record_state.leader_state(group);
-                let _changing = state.record_change_lock.lock().await;
-                protocol::encode(&self.import_entries(group, &protocol::decode_entries(&entries)?).await?)
+                self.check_site_is_writable()?;
+                protocol::encode(&self.import_as_leader(group, &protocol::decode_entries(&entries)?).await?)
             }
             CustomerLeaderRequest::CheckKeyArchive => {
                 self.read_records_as_leader(group).await?;
@@ -67,16 +65,7 @@ impl NodeContext {
         request: CustomerRequest,
         expected_slots: u32,
     ) -> Result<CustomerReply, ServeError> {
-        let mut view = self.read_records_as_leader(group).await?;
-        if !view.records.is_migrated() {
-            let reply = self.query_unmigrated_shard(group, request.clone()).await?;
-            // The local file is removed after the migration, so the reply is valid only if the shard is still not
-            // migrated.
-            view = self.read_records_as_leader(group).await?;
-            if !view.records.is_migrated() && serves_expected_slots(&view, &request, expected_slots) {
-                return Ok(reply);
-            }
-        }
+        let view = self.read_records_as_leader(group).await?;
         if !serves_expected_slots(&view, &request, expected_slots) {
             return Err(ServeError::Busy);
         }
@@ -144,14 +133,7 @@ impl NodeContext {
         from: usize,
         to: usize,
     ) -> Result<EntryPage, ServeError> {
-        let mut view = self.read_records_as_leader(group).await?;
-        // A standby cannot migrate a shard, and need not if it has no local file.
-        let can_skip = self.check_site_is_writable().is_err()
-            && !self.customer_record_state.local_customer_file.exists().await;
-        if !view.records.is_migrated() && !can_skip {
-            self.ensure_migrated(group).await?;
-            view = self.read_records_as_leader(group).await?;
-        }
+        let view = self.read_records_as_leader(group).await?;
         let (mut ids, mut bytes, mut next) = (Vec::new(), 0, from);
         for slot in all_slots().get(from..to).ok_or_else(protocol::malformed_message_error)? {
             if !view.serves_slot(*slot) {

@@ -1,12 +1,10 @@
 //! Sends a client's request about customer records to the shards that it concerns, and merges their responses.
-//! Before behaviour version 6, this node's local file serves it.
 //!
 //! A search and a lookup of payment texts go to all shards and succeed without those that are unavailable. Every
 //! other request goes only to its customers' shards. A change of customers on several shards is not atomic.
 
 use super::changes::{ChangeCall, missing_name_error};
 use super::protocol::{self, CustomerLeaderRequest, RECORD_BYTES_PER_MESSAGE};
-use super::replicates_customer_records;
 use crate::NodeContext;
 use crate::directory::Directory;
 use crate::router::backoff::RetryBackoff;
@@ -17,8 +15,8 @@ use fen_base::error::{ErrorDetail, ServeError};
 use fen_base::peer_request::PeerRequest;
 use fen_book::home::Slot;
 use fen_customers::{
-    CustomerDetails, CustomerMatches, CustomerReply, CustomerRequest, CustomerStore, DetailField, EntryPage,
-    ErasureGuard, SearchIndex, TOTAL_BUCKET_COUNT, build_payment_purpose_entry,
+    CustomerDetails, CustomerMatches, CustomerReply, CustomerRequest, DetailField, EntryPage, ErasureGuard,
+    SearchIndex, build_payment_purpose_entry,
 };
 use fen_raft::GroupId;
 use fen_shard::caller::Caller;
@@ -38,8 +36,6 @@ const RETRY_DELAY_MIN: Duration = Duration::from_millis(20);
 const LOST_SHARD_NAMES_TIMEOUT: Duration = Duration::from_millis(20);
 /// How long a query of all shards waits for the others once one has responded.
 const STRAGGLER_TIMEOUT: Duration = Duration::from_secs(3);
-/// Export cursors from this value on count slots; lower ones count the buckets of a local file.
-const FIRST_SLOT_EXPORT_CURSOR: usize = 1 << 16;
 
 type CustomerDetailChanges = Vec<(u64, CustomerDetails)>;
 
@@ -98,16 +94,6 @@ fn check_fields(details: &CustomerDetails) -> Result<(), ServeError> {
     details.validation_error().map_or(Ok(()), |error| Err(ServeError::invalid_input(error)))
 }
 
-/// Returns the time from which a change to the local file takes its version, or `None` if the shards store the records.
-/// The clock is read before the check, so a change that stalls is older than every erasure that follows the upgrade.
-async fn local_file_time_us(
-    clock_ns: impl FnOnce() -> u64,
-    are_stored_in_shards: impl Future<Output = Result<bool, ServeError>>,
-) -> Result<Option<u64>, ServeError> {
-    let now_us = clock_ns() / 1_000;
-    Ok(if are_stored_in_shards.await? { None } else { Some(now_us) })
-}
-
 impl NodeContext {
     pub(super) async fn request_customer_shard<T: DeserializeOwned>(
         &self,
@@ -135,23 +121,13 @@ impl NodeContext {
         }
     }
 
-    /// Returns whether customer records are stored in the shards rather than in local files. A negative result is
-    /// confirmed with a linearizable read: a node that has just started may not know of the upgrade yet, and its
-    /// local file may still have customers who were erased since.
-    pub(super) async fn are_customers_stored_in_shards(&self, deadline: Instant) -> Result<bool, ServeError> {
-        if replicates_customer_records(&self.shard_router.directory()) {
-            return Ok(true);
-        }
-        Ok(replicates_customer_records(&*self.shard_router.read_latest_directory(deadline).await?))
-    }
-
     /// Returns a new id for a change to customer records.
     pub fn issue_request_id(&self) -> RequestId {
         RequestId { issued_at_ns: self.shard_router.clocks().now(), nonce: Uuid::new_v4().as_u64_pair().1 }
     }
 
     /// Executes a query or a change. A change uses the id of the current request, if it has one. `guard` applies only to a
-    /// change of details that the shards store.
+    /// change of details.
     pub async fn execute_customer_request(
         &self,
         request: CustomerRequest,
@@ -162,14 +138,6 @@ impl NodeContext {
             self.check_site_is_writable()?;
             // The client may have made later changes through another node.
             Caller::delay_current_after_pause().await;
-        }
-        let clock = || self.shard_router.clocks().now();
-        if let Some(now) = local_file_time_us(clock, self.are_customers_stored_in_shards(deadline)).await? {
-            if !request.is_update() {
-                return self.with_local_file(move |store| store.query(&request)).await;
-            }
-            let entries = self.with_local_file(move |store| store.prepare_entries(&request, now)).await?;
-            return Ok(CustomerReply::Done { missing: self.broadcast_entries(entries).await? });
         }
         let id = RequestId::current().unwrap_or_else(|| self.issue_request_id());
         let call = ChangeCall::new(id, &request, guard);
@@ -295,7 +263,6 @@ impl NodeContext {
         deadline: Instant,
     ) -> Result<Vec<Option<String>>, ServeError> {
         let directory = self.shard_router.directory();
-        let is_sharded = replicates_customer_records(&directory);
         let by_shard = group_customers_by_shard(&directory, customers)?;
         let mut requests = Vec::new();
         for (shard, part) in &by_shard {
@@ -305,7 +272,7 @@ impl NodeContext {
                 tokio::select! {
                     biased;
                     reply = read => Some(reply),
-                    () = self.shard_router.wait_until_shard_is_down(GroupId(*shard)), if is_sharded => None,
+                    () = self.shard_router.wait_until_shard_is_down(GroupId(*shard)) => None,
                 }
             });
         }
@@ -405,13 +372,6 @@ impl NodeContext {
         limit: usize,
         deadline: Instant,
     ) -> Result<CustomerMatches, ServeError> {
-        if !self.are_customers_stored_in_shards(deadline).await? {
-            let reply = self
-                .with_local_file(move |store| store.query(&CustomerRequest::Find { text, limit }))
-                .await?;
-            let CustomerReply::Found(found) = reply else { return Err(protocol::malformed_message_error()) };
-            return Ok(CustomerMatches { found, missing_shards: Vec::new() });
-        }
         let backoff = RetryBackoff::start_with_minimum(RETRY_DELAY_MIN);
         loop {
             let result = self.search_shards(&self.shard_router.directory(), (&text, limit), deadline).await;
@@ -520,18 +480,11 @@ impl NodeContext {
         Ok(changes)
     }
 
-    /// Returns one page of all records with their keys. The first cursor is 0.
-    pub async fn export_customers(&self, cursor: usize, deadline: Instant) -> Result<EntryPage, ServeError> {
-        if !self.are_customers_stored_in_shards(deadline).await? {
-            return self.with_local_file(move |store| export_buckets(store, cursor)).await;
+    /// Returns one page of all records with their keys, starting at a slot. Its cursor is the next slot.
+    pub async fn export_customers(&self, from: usize, deadline: Instant) -> Result<EntryPage, ServeError> {
+        if from >= all_slots().len() {
+            return Err(ServeError::invalid_field("cursor", "must come from the previous page"));
         }
-        let from = if cursor == 0 { Some(0) } else { cursor.checked_sub(FIRST_SLOT_EXPORT_CURSOR) };
-        let from = from.filter(|from| *from < all_slots().len()).ok_or_else(|| {
-            ServeError::invalid(
-                ErrorCause::ConcurrentChange,
-                "the cluster was upgraded during the backup: run it again",
-            )
-        })?;
         let backoff = RetryBackoff::start_with_minimum(RETRY_DELAY_MIN);
         loop {
             let directory = self.shard_router.directory();
@@ -544,34 +497,16 @@ impl NodeContext {
             let result = self.request_customer_shard::<EntryPage>(group, &request, deadline).await;
             if !wait_if_retryable(is_busy(&result), &backoff, deadline).await {
                 let page = result?;
-                let next = page
-                    .next
-                    .filter(|next| *next < all_slots().len())
-                    .map(|next| next + FIRST_SLOT_EXPORT_CURSOR);
+                let next = page.next.filter(|next| *next < all_slots().len());
                 return Ok(EntryPage { next, ..page });
             }
         }
     }
 }
 
-fn export_buckets(store: &CustomerStore, from: usize) -> std::io::Result<EntryPage> {
-    let (mut entries, mut bytes, mut next) = (Vec::new(), 0, from);
-    while next < TOTAL_BUCKET_COUNT && bytes < RECORD_BYTES_PER_MESSAGE {
-        let bucket = store.bucket_entries(next)?;
-        bytes += bucket.iter().map(|entry| entry.content().len()).sum::<usize>();
-        entries.extend(bucket);
-        next += 1;
-    }
-    Ok(EntryPage {
-        entries: protocol::encode_entries(&entries),
-        next: (next < TOTAL_BUCKET_COUNT).then_some(next),
-    })
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
-    use std::cell::Cell;
 
     #[test]
     fn unreadable_payment_text_fails_the_lookup() {
@@ -581,16 +516,6 @@ mod tests {
         assert!(can_omit_shard(&lookup, &ServeError::NotLeader(None)));
         let search = CustomerRequest::Find { text: "wang".to_owned(), limit: 1 };
         assert!(can_omit_shard(&search, &unreadable), "a search names the shards that it omits");
-    }
-
-    #[tokio::test]
-    async fn local_change_is_dated_before_the_check_for_the_upgrade() {
-        let clock_ns = Cell::new(1_000_u64);
-        let delayed_response = async {
-            clock_ns.set(9_000);
-            Ok(false)
-        };
-        assert!(matches!(local_file_time_us(|| clock_ns.get(), delayed_response).await, Ok(Some(1))));
     }
 
     #[tokio::test(start_paused = true)]

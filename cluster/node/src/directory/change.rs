@@ -9,6 +9,7 @@ use super::{
 use bytes::Bytes;
 use fen_access::AccessChange;
 use fen_api::request_id::RequestId;
+use fen_book::Behaviour;
 use fen_shard::request_table::StoredRequestId;
 use fen_shard::skipped::FailedCommand;
 use serde::{Deserialize, Serialize};
@@ -21,20 +22,19 @@ const PRODUCTS_MAX: usize = 4_096;
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize, Debug)]
 #[serde(rename_all = "snake_case", deny_unknown_fields)]
 pub enum DirectoryChange {
-    /// The first change: initialises the cluster with these nodes and this number of shards.
+    /// Initialises a cluster at the first behaviour version. Only replay reads it.
     Found {
         /// The nodes, by id.
         nodes: BTreeMap<u64, NodeEntry>,
         /// The number of shards, from 1 to [`SHARDS_MAX`](super::SHARDS_MAX).
         shards: u32,
         /// The number of replicas per shard, one of
-        /// [`SUPPORTED_REPLICA_COUNTS`](super::SUPPORTED_REPLICA_COUNTS). Earlier releases support only zero,
-        /// which means 3.
+        /// [`SUPPORTED_REPLICA_COUNTS`](super::SUPPORTED_REPLICA_COUNTS). Zero means 3.
         #[serde(default, skip_serializing_if = "is_default")]
         replicas: u32,
     },
-    /// Like [`Self::Found`], and activates a behaviour version and the balancer in the same entry. Available if
-    /// every node supports `Behaviour::balances_replicas`.
+    /// The first change: initialises the cluster with these nodes and shards, and activates a behaviour version and the
+    /// balancer.
     FoundAtVersion {
         /// The nodes, by id.
         nodes: BTreeMap<u64, NodeEntry>,
@@ -42,7 +42,7 @@ pub enum DirectoryChange {
         shards: u32,
         /// The number of replicas per shard. Zero means 3.
         replicas: u32,
-        /// The newest behaviour version that all nodes support.
+        /// The behaviour version.
         version: u16,
     },
     /// Adds a node. It becomes a desired replica of every shard that has fewer than
@@ -123,7 +123,7 @@ pub enum DirectoryChange {
         /// The shard.
         group: u32,
         /// The voters that the shard was found to have. The change has no effect if others are desired by now. Empty
-        /// before `Behaviour::balances_replicas`, because earlier releases cannot decode it.
+        /// in logs before `Behaviour::balances_replicas`.
         #[serde(default, skip_serializing_if = "Vec::is_empty")]
         voters: Vec<u64>,
     },
@@ -186,6 +186,11 @@ pub enum DirectoryChange {
         /// The version.
         version: u16,
     },
+    /// Records that the data has been converted for this behaviour version, so that clients are served.
+    UpgradeCompleted {
+        /// The version.
+        version: u16,
+    },
     /// Records the number of grant changes in a shard's log.
     #[serde(rename = "granted")]
     ShardGrantsVersionReached {
@@ -194,8 +199,7 @@ pub enum DirectoryChange {
         /// See [`fen_access::AccessControl::grants_version`].
         version: u32,
     },
-    /// Records that a command failed on one replica of a shard. Available from
-    /// `Behaviour::skips_failed_commands`.
+    /// Records that a command failed on one replica of a shard.
     CommandFailed {
         /// The shard.
         group: u32,
@@ -213,12 +217,11 @@ pub enum DirectoryChange {
     },
     /// A change to access control or to proposals awaiting maker-checker approval.
     Access(Box<AccessChange>),
-    /// A grant or revocation that is applied at most once. Available from behaviour version 6.
+    /// A grant or revocation that is applied at most once.
     GrantWithRequestId(Box<GrantRequest>),
     /// A change to the relationship between this site and another.
     Site(Box<SiteChange>),
-    /// Another change together with its caller. Available from
-    /// `grants::AUTHORIZATION_BEHAVIOUR_MIN`.
+    /// Another change together with its caller.
     #[serde(rename = "asked")]
     WithCaller {
         /// The caller as recorded in history, including the approver.
@@ -334,20 +337,16 @@ impl Directory {
                 Ok(())
             }
             DirectoryChange::RaiseBehaviour { version } => {
-                let nets_clearing = |version| fen_book::Behaviour::new(version).reads_consistent_cuts();
-                if nets_clearing(version) && !nets_clearing(self.behaviour_version) {
-                    self.last_gross_clearing_day = self.last_closed_day;
-                }
-                let separates_duties = |version| fen_book::Behaviour::new(version).separates_duties();
-                if separates_duties(version) && !separates_duties(self.behaviour_version) {
-                    self.access_control.convert_teller_services();
-                }
-                self.behaviour_version = self.behaviour_version.max(version);
+                self.raise_behaviour(version);
                 Ok(())
             }
             DirectoryChange::ShardBehaviourVersionReached { group, version } => {
                 let shard = self.shard_mut(group)?;
                 shard.behaviour_version = shard.behaviour_version.max(version);
+                Ok(())
+            }
+            DirectoryChange::UpgradeCompleted { version } => {
+                self.upgraded_version = self.upgraded_version.max(version);
                 Ok(())
             }
             DirectoryChange::ShardGrantsVersionReached { group, version } => {
@@ -372,6 +371,18 @@ impl Directory {
                 self.apply_change(*change)
             }
         }
+    }
+
+    /// Raises the behaviour version, and converts the state whose meaning the new rules change.
+    fn raise_behaviour(&mut self, version: u16) {
+        let (old, new) = (Behaviour::new(self.behaviour_version), Behaviour::new(version));
+        if new.reads_consistent_cuts() && !old.reads_consistent_cuts() {
+            self.last_gross_clearing_day = self.last_closed_day;
+        }
+        if new.separates_duties() && !old.separates_duties() {
+            self.access_control.convert_teller_services();
+        }
+        self.behaviour_version = self.behaviour_version.max(version);
     }
 
     pub(super) fn shard_mut(&mut self, group: u32) -> Result<&mut ShardEntry, ChangeError> {
@@ -408,6 +419,7 @@ impl DirectoryChange {
             | Self::ProductsRegistered { .. }
             | Self::RaiseBehaviour { .. }
             | Self::ShardBehaviourVersionReached { .. }
+            | Self::UpgradeCompleted { .. }
             | Self::ShardGrantsVersionReached { .. }
             | Self::CloseDay { .. }
             | Self::AddShard { .. }

@@ -37,7 +37,9 @@ impl DirectoryChange {
             | Self::RecordDataDirectoryId { .. }
             | Self::CommandFailed { .. } => Operation::ChangeMembers,
             Self::PutProduct(_) | Self::ProductsRegistered { .. } => Operation::PutProduct,
-            Self::RaiseBehaviour { .. } | Self::ShardBehaviourVersionReached { .. } => Operation::Upgrade,
+            Self::RaiseBehaviour { .. }
+            | Self::ShardBehaviourVersionReached { .. }
+            | Self::UpgradeCompleted { .. } => Operation::Upgrade,
             Self::CloseDay { .. } => Operation::CloseDay,
             Self::Access(_) | Self::GrantWithRequestId(_) | Self::ShardGrantsVersionReached { .. } => {
                 Operation::Grant

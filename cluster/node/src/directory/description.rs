@@ -40,6 +40,7 @@ impl DirectoryChange {
             | Self::ProductsRegistered { .. }
             | Self::RaiseBehaviour { .. }
             | Self::ShardBehaviourVersionReached { .. }
+            | Self::UpgradeCompleted { .. }
             | Self::CloseDay { .. }
             | Self::ShardGrantsVersionReached { .. }
             | Self::CommandFailed { .. }

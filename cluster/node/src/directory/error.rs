@@ -1,10 +1,12 @@
 //! Rejections of changes to the cluster directory. The directory's response to a rejected change is an encoded
-//! [`ErrorDetail`].
+//! [`ServeError`].
 
 use super::SHARDS_MAX;
 use fen_access::{AccessChangeError, AccessDenial, ProposalAuthorizationError, ProposalError};
 use fen_api::ErrorCause;
-use fen_base::error::ErrorDetail;
+use fen_base::error::ServeError;
+use fen_base::peer_request;
+use fen_raft::MachineResponse;
 use thiserror::Error;
 
 /// The reason why a change is rejected.
@@ -18,8 +20,7 @@ pub enum ChangeError {
     InvalidClusterSize,
     #[error("a cluster needs at least one node and an initialised cluster directory")]
     NothingToRestore,
-    /// The message starts with the denial's code, because the response has no field for it.
-    #[error("{}", encode_denial(.0))]
+    #[error(transparent)]
     Unauthorised(AccessDenial),
     /// Access control rejected a change to its own state.
     #[error(transparent)]
@@ -110,17 +111,19 @@ pub enum ChangeError {
 }
 
 impl ChangeError {
-    /// Returns the cause and the message for the directory's response.
-    pub(super) fn detail(&self) -> ErrorDetail {
+    /// Returns the error for the client.
+    pub(super) fn to_serve_error(&self) -> ServeError {
         let cause = match self {
-            Self::Unauthorised(denial)
-            | Self::PromotionDenied(denial)
-            | Self::AccessChangeRejected(AccessChangeError::DecisionNotPermitted(
-                ProposalAuthorizationError::Denied(denial),
-            )) => {
-                return ErrorDetail::from(denial).with_message(self.to_string());
+            Self::Unauthorised(denial) => return ServeError::from_denial(denial),
+            Self::PromotionDenied(denial) => return ServeError::InvalidRequest(denial.into()),
+            Self::AccessChangeRejected(AccessChangeError::DecisionNotPermitted(error)) => {
+                return if let ProposalAuthorizationError::Denied(denial) = error {
+                    ServeError::Forbidden(denial.into())
+                } else {
+                    ServeError::forbidden(ErrorCause::AccessRule, error)
+                };
             }
-            Self::UnusableRequestId => return ErrorDetail::unusable_request_id(self),
+            Self::UnusableRequestId => return ServeError::unusable_request_id(&self.to_string()),
             Self::AccessChangeRejected(error) => access_change_cause(error),
             Self::AnonymousPromotion => ErrorCause::AccessRule,
             Self::NotInitialised => ErrorCause::NotBootstrapped,
@@ -162,7 +165,7 @@ impl ChangeError {
             | Self::FenceOnStandby
             | Self::PromotionOfPrimary => ErrorCause::Conflict,
         };
-        ErrorDetail::new(cause, self)
+        ServeError::invalid(cause, self)
     }
 }
 
@@ -202,11 +205,9 @@ fn access_change_cause(error: &AccessChangeError) -> ErrorCause {
     }
 }
 
-fn encode_denial(denial: &AccessDenial) -> String {
-    fen_access::denial::encode_denial(
-        &denial.to_string(),
-        matches!(denial, AccessDenial::NeedsApproval { .. }),
-    )
+/// Returns the directory's response to a rejected change.
+pub(super) fn rejection_response(error: ServeError) -> MachineResponse {
+    MachineResponse(peer_request::encode_response(None, &Err(error)))
 }
 
 /// A change that this release cannot read.

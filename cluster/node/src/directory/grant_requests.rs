@@ -52,7 +52,6 @@ mod tests {
     use crate::directory::{DirectoryChange, NodeEntry};
     use fen_access::{Role, Scope};
     use fen_api::request_id::RequestId;
-    use fen_base::compat_0_2_0_3::decode_directory_rejection;
 
     const NOW_MS: u64 = 1_800_000_000_000;
     const DAY_MS: u64 = 86_400_000;
@@ -115,7 +114,10 @@ mod tests {
 
     #[test]
     fn gateway_recognises_a_rejected_request_id() {
-        let decode = |error: ChangeError| decode_directory_rejection(&error.detail().to_text(true));
+        let decode = |error: ChangeError| {
+            let response = crate::directory::error::rejection_response(error.to_serve_error());
+            fen_base::peer_request::decode_response(response.0).unwrap_err()
+        };
         let error = decode(ChangeError::UnusableRequestId);
         assert!(error.needs_new_request_id());
         assert_eq!(error.cause(), Some(&fen_api::ErrorCause::Conflict));

@@ -2,20 +2,20 @@
 //! rename.
 //!
 //! The machine also holds the payment file registry, which changes more often and is read only on the leader,
-//! so it is not published. A registry entry batch is [`FILE_REGISTRY_TAG`] followed by the book's own command
+//! so it is not published. A registry entry batch is a tag followed by the book's own command
 //! encoding, whereas a directory change is JSON.
 
 mod file;
 mod followed;
 
 use super::change::DirectoryChange;
-use super::error::ChangeError;
+use super::error::{ChangeError, rejection_response};
 use super::{DIRECTORY_FORMAT_VERSION, Directory, NodeEntry, Standby};
 use bytes::Bytes;
 use data_encoding::HEXLOWER;
 use fen_access::day_sums::DailyTotals;
 use fen_api::ErrorCause;
-use fen_base::error::ErrorDetail;
+use fen_base::error::ServeError;
 use fen_base::log_time::LogTime;
 use fen_book::Timestamp;
 use fen_book::behaviour::Behaviour;
@@ -40,30 +40,19 @@ use tokio::time::Instant;
 /// The subdirectory of a node's data directory that holds this state.
 pub const DIRECTORY_STATE_DIR: &str = "directory";
 
-/// The first byte of a registry entry batch. No JSON document starts with it.
+/// The tag of a bare registry command, which only replay reads. No JSON document starts with one of these tags.
 const FILE_REGISTRY_TAG: u8 = 0;
 
-/// Builds an entry batch from an encoded registry command, which must be valid.
-pub fn registry_entry_batch(timestamp: u64, command: &[u8]) -> EntryBatch {
-    let mut body = Vec::with_capacity(1 + command.len());
-    body.push(FILE_REGISTRY_TAG);
-    body.extend_from_slice(command);
-    EntryBatch { timestamp, body: Bytes::from(body) }
-}
-
-/// The tag of a registry command preceded by the entry's log time. Used since
-/// [`log_time::LOG_TIME_BEHAVIOUR_MIN`](fen_base::log_time::LOG_TIME_BEHAVIOUR_MIN).
+/// The tag of a registry command preceded by the entry's log time.
 const FILE_REGISTRY_TIMED_TAG: u8 = 1;
 
-/// The tag of a registry command preceded by the log time and the requester. Used since
-/// [`grants::AUTHORIZATION_BEHAVIOUR_MIN`](fen_shard::books::grants::AUTHORIZATION_BEHAVIOUR_MIN).
+/// The tag of a registry command preceded by the log time and the requester.
 const FILE_REGISTRY_REQUESTER_TAG: u8 = 3;
 
-/// The tag of an entry batch that only advances the log time, which follows the tag. Used since
-/// [`log_time::LOG_TIME_BEHAVIOUR_MIN`](fen_base::log_time::LOG_TIME_BEHAVIOUR_MIN).
+/// The tag of an entry batch that only advances the log time, which follows the tag.
 pub const IDLE_ENTRY_TAG: u8 = 2;
 
-/// Like [`registry_entry_batch`], with a log time.
+/// Builds an entry batch from an encoded registry command, which must be valid.
 pub fn registry_batch_with_log_time(log_time: u64, timestamp: u64, command: &[u8]) -> EntryBatch {
     EntryBatch {
         timestamp,
@@ -296,10 +285,7 @@ impl DirectoryMachine {
                 }
                 Ok(MachineResponse(Bytes::from(reply.encode())))
             }
-            Err(rejection) => Ok(MachineResponse(encode_forbidden_response(
-                &rejection,
-                Behaviour::new(self.cluster_directory.behaviour_version),
-            ))),
+            Err(rejection) => Ok(MachineResponse(encode_forbidden_response(&rejection))),
         }
     }
 
@@ -423,11 +409,11 @@ impl StateMachine for DirectoryMachine {
         }
         let rejected =
             self.cluster_directory.read_only_reason().filter(|_| change.is_replicated_to_standby());
-        let rejected = rejected.map(|reason| ErrorDetail::new(ErrorCause::ReadOnlySite, reason));
-        if let Some(reason) = rejected.or_else(|| Some(self.apply_change_atomically(change).err()?.detail()))
-        {
-            let behaviour = Behaviour::new(self.cluster_directory.behaviour_version);
-            return Ok(MachineResponse(Bytes::from(reason.to_text(behaviour.sends_error_causes()))));
+        if let Some(reason) = rejected {
+            return Ok(rejection_response(ServeError::invalid(ErrorCause::ReadOnlySite, reason)));
+        }
+        if let Err(error) = self.apply_change_atomically(change) {
+            return Ok(rejection_response(error.to_serve_error()));
         }
         self.directory_publisher.send_replace(Arc::new(self.cluster_directory.clone()));
         Ok(MachineResponse::default())
@@ -538,7 +524,11 @@ mod tests {
         let mut outcomes = Vec::new();
         for timestamp in [90, 20] {
             let response = machine
-                .apply(position, &registry_entry_batch(timestamp, &register), ResponseRecipient::Client)
+                .apply(
+                    position,
+                    &registry_batch_with_log_time(0, timestamp, &register),
+                    ResponseRecipient::Client,
+                )
                 .unwrap();
             outcomes.push(BatchReply::decode(&response.0).unwrap().outcome);
         }
@@ -547,9 +537,10 @@ mod tests {
             outcomes,
             [BatchStatus::Created, BatchStatus::Exists].map(|status| TimestampedStatus { timestamp, status })
         );
-        for unknown_entry in
-            [registry_entry_batch(1, b"?"), EntryBatch { timestamp: 1, body: Bytes::from_static(b"{}") }]
-        {
+        for unknown_entry in [
+            registry_batch_with_log_time(0, 1, b"?"),
+            EntryBatch { timestamp: 1, body: Bytes::from_static(b"{}") },
+        ] {
             let error =
                 machine.apply(position, &unknown_entry, ResponseRecipient::Client).unwrap_err().to_string();
             assert!(error.contains("newer release"), "{error}");

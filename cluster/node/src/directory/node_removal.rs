@@ -1,15 +1,10 @@
 //! Removes running nodes, changes node addresses, and records the data directory that identifies each node.
-//!
-//! These changes were introduced in [`NODE_REMOVAL_BEHAVIOUR_MIN`]. Earlier releases cannot read them, so they
-//! are proposed only once that version is active.
 
 use super::error::ChangeError;
 use super::{DIRECTORY_VOTERS, Directory, NodeEntry, ShardEntry};
 use fen_api::membership_status::{MembershipStatus, UnderReplicatedShard};
 use std::collections::BTreeMap;
 
-/// The first behaviour version in which the directory accepts these changes.
-pub const NODE_REMOVAL_BEHAVIOUR_MIN: u16 = 2;
 /// The first behaviour version in which a removal records that the cluster was fully replicated.
 const FULL_REPLICATION_RECORD_BEHAVIOUR_MIN: u16 = 6;
 

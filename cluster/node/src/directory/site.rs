@@ -202,7 +202,7 @@ pub struct SplitCopyOrigin {
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize, Debug)]
 #[serde(rename_all = "snake_case")]
 pub enum SiteChange {
-    /// The shards are about to receive the primary's entries up to a log time. Requires behaviour version 6.
+    /// The shards are about to receive the primary's entries up to a log time.
     StartRound {
         /// The log time.
         until_log_time: u64,
@@ -239,13 +239,13 @@ pub enum SiteChange {
         /// Whether to take over although data is known to be missing.
         #[serde(default, skip_serializing_if = "std::ops::Not::not")]
         accept_data_loss: bool,
-        /// Whether the takeover needs the primary's confirmation of the fence. Requires behaviour version 6.
+        /// Whether the takeover needs the primary's confirmation of the fence.
         #[serde(default, skip_serializing_if = "std::ops::Not::not")]
         is_switchover: bool,
     },
-    /// The primary kept writing long after the fence, without confirming it. Requires behaviour version 6.
+    /// The primary kept writing long after the fence, without confirming it.
     PrimaryMissedFence,
-    /// Fixes the cut at which all shards stop following. Requires behaviour version 6.
+    /// Fixes the cut at which all shards stop following.
     EndReplication {
         /// The cut, which must be the standby's current position. See [`Standby`].
         primary_log_indexes: BTreeMap<u32, u64>,
@@ -253,7 +253,7 @@ pub enum SiteChange {
         #[serde(default, skip_serializing_if = "Option::is_none")]
         abandoned_round_log_time: Option<u64>,
     },
-    /// Withdraws a cut because a shard has received the round that it abandoned. Requires behaviour version 6.
+    /// Withdraws a cut because a shard has received the round that it abandoned.
     ResumeReplication {
         /// The cut.
         primary_log_indexes: BTreeMap<u32, u64>,
@@ -299,8 +299,8 @@ impl Directory {
             && self.standby.as_ref().is_some_and(|standby| standby.promotion_started_at.is_some())
     }
 
-    /// Returns whether a standby records the start of each round and the final cut.
-    pub fn records_replication_cut(&self) -> bool {
+    /// Returns whether entries must follow the start of their round, and the takeover the final cut.
+    pub(super) fn records_replication_cut(&self) -> bool {
         Behaviour::new(self.behaviour_version).records_replication_cut()
     }
 

@@ -173,7 +173,7 @@ impl LogArchiver {
             tokio::time::sleep(ARCHIVE_ROUND_INTERVAL).await;
             let proposers = self.router.proposers();
             let directory = self.router.directory_group();
-            if !self.router.uses_log_time() {
+            if self.router.directory().behaviour_version < fen_base::log_time::LOG_TIME_BEHAVIOUR_MIN {
                 // Logs without log time cannot be used for point-in-time recovery, so retain nothing for the
                 // archive.
                 directory.iter().for_each(mark_applied_entries_archived);

@@ -281,12 +281,9 @@ impl ReconcilerRound<'_> {
         let is_transfer = planned.reason == MovePurpose::BalanceLeaderCounts;
         let is_in_cooldown = is_transfer && disk.is_in_leadership_cooldown();
         let is_fit = disk.can_replicate(planned.group) && !disk.is_nearly_full() && !is_in_cooldown;
-        let is_measured = disk.usage.is_some();
         // The report on which the move was planned can be a few seconds old.
         self.disk_reports.record(to.0, disk);
         is_fit
-            // Release 0.3.0 reports neither its disk's usage nor a full disk.
-            && (is_measured || self.router.has_disk_space(to).await)
             && (!is_transfer || self.router.is_caught_up(to, GroupId(planned.group)).await)
             // An operator may have acted during this round.
             && self.router.directory().balancer.revision == self.cluster_directory.balancer.revision

@@ -7,7 +7,6 @@ use crate::directory::{Directory, ShardEntry};
 use crate::router::ShardRouter;
 use fen_base::peer_request::PeerRequest;
 use fen_raft::GroupId;
-use fen_shard::books::grants::AUTHORIZATION_BEHAVIOUR_MIN as GRANTS_SINCE;
 use futures_util::future::BoxFuture;
 use std::time::Duration;
 use tokio::time::Instant;
@@ -47,9 +46,7 @@ pub(super) fn describe_blocked_change(directory: &Directory, shard: &ShardEntry)
         "activate the behaviour version"
     } else if shard.registered_product_count < directory.products.len() {
         "register the latest products"
-    } else if shard.behaviour_version >= GRANTS_SINCE
-        && directory.access_control.next_grants_update(shard.grants_version).is_some()
-    {
+    } else if directory.access_control.next_grants_update(shard.grants_version).is_some() {
         "apply the latest grants"
     } else {
         return None;

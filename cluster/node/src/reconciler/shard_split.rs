@@ -71,7 +71,7 @@ impl ReconcilerRound<'_> {
                 }
             }
             // An abort must know whether customers may be blocked, so the intent is recorded first.
-            if self.cluster_directory.has_balancer() && !shard_split.is_slot_release_requested {
+            if !shard_split.is_slot_release_requested {
                 self.try_change_directory(&DirectoryChange::Split {
                     group,
                     change: SplitChange::Release { parent },
@@ -95,17 +95,14 @@ impl ReconcilerRound<'_> {
             return Ok(format!("its replicas are catching up with shard {parent}"));
         }
         // Checked first because a split that is recorded as fully replicated cannot be aborted.
-        if self.cluster_directory.has_balancer()
-            && shard_split.copied_parent_log_index.is_none()
-            && !self.has_slot_release(child_id, group).await?
-        {
+        if shard_split.copied_parent_log_index.is_none() && !self.has_slot_release(child_id, group).await? {
             return self.discard_outdated_copy(shard_split).await;
         }
         if !shard_split.is_fully_replicated {
             self.try_change_directory(&DirectoryChange::NewShardReplicasReady { group }).await;
             return Ok("its replicas are complete".to_owned());
         }
-        if self.cluster_directory.has_balancer() && shard_split.copied_parent_log_index.is_none() {
+        if shard_split.copied_parent_log_index.is_none() {
             return self.record_new_shard_origin(group, parent).await;
         }
         self.submit_split_command(child_id, kind::SPLIT_TAKE_OVER, parent, shard_split).await?;
@@ -150,7 +147,7 @@ impl ReconcilerRound<'_> {
     /// If the split must restart, returns the node that has stalled it and the nodes of the next attempt.
     /// Without a spare node, it restarts only to unblock customers, and then waits for the node.
     fn plan_split_restart(&self, shard_split: &ShardSplit) -> Option<(u64, Vec<u64>)> {
-        if shard_split.is_fully_replicated || !self.cluster_directory.has_balancer() {
+        if shard_split.is_fully_replicated {
             return None;
         }
         let (directory, shard) = (self.cluster_directory, &shard_split.new_shard);

@@ -43,9 +43,6 @@ pub(super) fn find_reservation(books: &ShardLedger, pending_id: TransferId) -> O
 /// Returns the payee of each pending id that names a cross-shard reservation which can still be posted. The retry of a post
 /// therefore does not wait for the payee's shard here.
 fn remote_payees(books: &ShardLedger, pending_ids: &[TransferId]) -> BTreeMap<TransferId, AccountId> {
-    if !books.shard().book().behaviour().rejects_cross_shard_posts_to_closed_payees() {
-        return BTreeMap::new();
-    }
     let payee = |id: &TransferId| {
         let open = find_reservation(books, *id)?;
         let has_ended = matches!(open.stage(), CrossShardStage::Posting | CrossShardStage::Voiding);

@@ -3,7 +3,6 @@
 use super::ShardRouter;
 use crate::directory::{
     DirectoryChange, DirectoryMachine, registry_batch_with_log_time, registry_batch_with_requester,
-    registry_entry_batch,
 };
 use crate::disk_reports::DiskReport;
 use bytes::Bytes;
@@ -18,7 +17,6 @@ use fen_book::BusinessDate;
 use fen_book::payment_files::{BatchEntry, BatchOperation, Batches, InstructionFilter};
 use fen_net::NodeId;
 use fen_raft::{EntryBatch, GroupError, GroupId, ReplicationGroup};
-use fen_shard::books::grants::AUTHORIZATION_BEHAVIOUR_MIN as GRANTS_SINCE;
 use fen_shard::caller::Caller;
 use fen_shard::setting_order::{GROUP_SUBJECT, OrderingToken};
 use fen_shard::snapshot::CHUNK_BYTES_MAX;
@@ -61,7 +59,7 @@ impl From<DirectoryRequestError> for ServeError {
 /// that message, so each of the two decoders skips the other's fields.
 #[derive(Clone, PartialEq, Message)]
 pub(super) struct AdvertisedAddress {
-    /// Empty if the node advertises none, is still starting or runs release 0.3.0 or earlier.
+    /// Empty if the node advertises none or is still starting.
     #[prost(string, tag = "1000")]
     pub(super) client_address: String,
 }
@@ -76,7 +74,7 @@ impl ShardRouter {
     }
 
     fn node_release(&self) -> wire::NodeVersionInfo {
-        let versions = self.peer_connections.handshake_context().supported_versions();
+        let versions = self.supported_versions();
         wire::NodeVersionInfo {
             node: self.node.0,
             release: env!("CARGO_PKG_VERSION").to_owned(),
@@ -165,13 +163,9 @@ impl ShardRouter {
     fn build_registry_entry(&self, command: &[u8]) -> Result<EntryBatch, ServeError> {
         self.check_registry_is_writable()?;
         let (now, log_time) = (self.peer_clock_monitor.now(), self.peer_clock_monitor.next_log_time());
-        let caller = Caller::current().filter(|_| self.directory().behaviour_version >= GRANTS_SINCE);
-        Ok(if let Some(caller) = caller.and_then(|caller| caller.logged_identity()) {
-            registry_batch_with_requester(log_time, now, caller.name(), command)
-        } else if self.uses_log_time() {
-            registry_batch_with_log_time(log_time, now, command)
-        } else {
-            registry_entry_batch(now, command)
+        Ok(match Caller::current().and_then(|caller| caller.logged_identity()) {
+            Some(caller) => registry_batch_with_requester(log_time, now, caller.name(), command),
+            None => registry_batch_with_log_time(log_time, now, command),
         })
     }
 

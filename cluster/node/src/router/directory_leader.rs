@@ -2,6 +2,7 @@
 //! leader.
 
 use super::directory::DirectoryRequestError;
+use super::peers::late_commands::needs_ordering_token;
 use super::{PEER_TIMEOUT, ShardRouter};
 use crate::access::attach_caller;
 use bytes::Bytes;
@@ -62,7 +63,7 @@ impl ShardRouter {
         request: &PeerRequest,
     ) -> Result<Bytes, ServeError> {
         let mut encoded = self.encode_request(&attach_caller(request));
-        if self.needs_ordering_token(request) {
+        if needs_ordering_token(request) {
             let link = self.peer_connections.link_to(node, address, StreamKind::ForwardedRequests);
             encoded =
                 self.attach_ordering_token((node, &link), GroupId::DIRECTORY, encoded, PEER_TIMEOUT).await?;

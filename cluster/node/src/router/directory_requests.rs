@@ -9,7 +9,6 @@ use crate::directory::DirectoryChange;
 use crate::disk_reports::DiskReport;
 use bytes::Bytes;
 use fen_api::wire;
-use fen_base::compat_0_2_0_3::decode_directory_rejection;
 use fen_base::error::ServeError;
 use fen_base::peer_request::{self, PeerRequest};
 use fen_base::traces;
@@ -27,11 +26,9 @@ impl ShardRouter {
         change: &DirectoryChange,
         deadline: Instant,
     ) -> Result<(), ServeError> {
-        let request = PeerRequest::ChangeClusterDirectory(
-            attach_requester_to_change(change, &self.directory()).encode(),
-        );
-        let reason = self.request_from_directory_leader(&request, deadline).await?;
-        rejection_to_result(&reason)
+        let request = PeerRequest::ChangeClusterDirectory(attach_requester_to_change(change).encode());
+        let rejection = self.request_from_directory_leader(&request, deadline).await?;
+        if rejection.is_empty() { Ok(()) } else { peer_request::decode_response(rejection).map(drop) }
     }
 
     /// Sends a request to the directory leader, on whichever node it is.
@@ -176,11 +173,4 @@ impl ShardRouter {
         .await;
         peer_request::decode_response(result.map_err(ServeError::peer_unreachable)?)
     }
-}
-
-fn rejection_to_result(reason: &Bytes) -> Result<(), ServeError> {
-    if reason.is_empty() {
-        return Ok(());
-    }
-    Err(decode_directory_rejection(&String::from_utf8_lossy(reason)))
 }

@@ -32,14 +32,12 @@ use bytes::Bytes;
 use fen_base::entry_batch::PackedCommand;
 use fen_base::error::ServeError;
 use fen_base::peer_request::ShardQuery;
+use fen_book::BusinessDate;
 use fen_book::loan::command::LoanCommand;
-use fen_book::{Behaviour, BusinessDate};
 use fen_raft::GroupId;
 use fen_shard::books::ShardLedger;
 use fen_shard::conversion_ids::{ConversionIdStatus, DayEndWithLoanIds};
-use fen_shard::id_entries::{
-    self, BackfillStage, ForwardingRecordChange, IdEntry, IdPresence, IdQueryPurpose,
-};
+use fen_shard::id_entries::{self, ForwardingRecordChange, IdEntry, IdPresence, IdQueryPurpose};
 use fen_shard::kind;
 use fen_shard::new_ids::{self, IdWithOwner};
 use fen_shard::proposer::Proposer;
@@ -70,9 +68,6 @@ struct IdClaimPlan {
     new_ids: Vec<IdWithOwner>,
     /// Those of them that need a forwarding record.
     ids_needing_forwarding: Vec<IdWithOwner>,
-    writes_forwarding_records: bool,
-    /// Whether all other shards must be queried, because existing objects may have no records yet.
-    queries_all_shards: bool,
     routing_slot_count: u32,
     /// Whether the shard must still have that number of slots when it applies the command.
     needs_slot_check: bool,
@@ -82,28 +77,18 @@ impl IdClaimPlan {
     fn new(books: &ShardLedger, directory: &Directory, mut new_ids: Vec<IdWithOwner>) -> Self {
         let book = books.shard().book();
         new_ids.retain(|object| !object.kind.is_known_to_book(book, object.id));
-        let writes_forwarding_records =
-            directory.supports_forwarding_records() || book.behaviour().forwards_ids_from_home_slots();
         let is_local = |object: &IdWithOwner| {
             directory.home_shard_of(object.id).0 == books.number()
                 && books.can_create_without_id_claim(object)
         };
-        let ids_needing_forwarding =
-            new_ids.iter().filter(|object| writes_forwarding_records && !is_local(object)).copied().collect();
-        let queries_all_shards = !new_ids.is_empty()
-            && directory.shards.len() > 1
-            && Behaviour::new(directory.behaviour_version).keeps_ids_unique_across_shards()
-            && books.id_records().stage() != BackfillStage::AllShardsComplete;
+        let ids_needing_forwarding = new_ids.iter().filter(|object| !is_local(object)).copied().collect();
         let may_be_separated_from_home = |object: &IdWithOwner| {
             object.owner.slot() != Some(new_ids::home_slot_of_id(object.id)) && is_local(object)
         };
-        let needs_slot_check = book.behaviour().checks_slot_counts_of_commands()
-            && new_ids.iter().any(may_be_separated_from_home);
+        let needs_slot_check = new_ids.iter().any(may_be_separated_from_home);
         Self {
             new_ids,
             ids_needing_forwarding,
-            writes_forwarding_records,
-            queries_all_shards,
             routing_slot_count: books.routing_slot_count(),
             needs_slot_check,
         }
@@ -172,9 +157,7 @@ impl ShardRouter {
         if !initial.is_leader {
             return Err(ServeError::NotLeader(initial.leader));
         }
-        let unrecorded = (!directory.supports_forwarding_records())
-            .then(|| proposer.announced_ids().track_pre_upgrade_command());
-        // A new leader may not have applied an upgrade or a split yet.
+        // A new leader may not have applied a split yet.
         if initial.last_applied.is_none_or(|applied| applied.term < initial.term) {
             group.read_index().await?;
         }
@@ -189,18 +172,14 @@ impl ShardRouter {
             }
         });
         let (plan, conversions) = planning.await?;
-        let unrecorded = unrecorded.filter(|_| !plan.writes_forwarding_records);
-        let announcement = proposer.announced_ids().announce(&plan.new_ids, initial.term, unrecorded);
+        let announcement = proposer.announced_ids().announce(&plan.new_ids, initial.term);
         let mut claims = Vec::new();
         if let Some(conversions) = conversions {
-            // Before forwarding records, the upgrade records these loans like all others.
-            if plan.writes_forwarding_records {
-                let reserved;
-                (reserved, claims) = self.reserve_available_ids(group.id(), &plan).await;
-                command = with_conversion_ids(&command, conversions, &reserved);
-            }
-        } else if plan.queries_all_shards || !plan.ids_needing_forwarding.is_empty() {
-            let reserved = self.reserve_ids(group.id(), &plan).await;
+            let reserved;
+            (reserved, claims) = self.reserve_available_ids(group.id(), &plan).await;
+            command = with_conversion_ids(&command, conversions, &reserved);
+        } else if !plan.ids_needing_forwarding.is_empty() {
+            let reserved = self.reserve_ids(&plan).await;
             claims = reserved.map_err(|error| error.in_remote_step("cannot claim a new id"))?;
             // A split may have moved the home slot of an id that needed no record.
             if group.read_local(|machine| machine.books().routing_slot_count()).await?
@@ -226,14 +205,7 @@ impl ShardRouter {
     }
 
     /// Makes sure that no other shard has or will create the ids. Returns the records that were written.
-    async fn reserve_ids(
-        &self,
-        local: GroupId,
-        plan: &IdClaimPlan,
-    ) -> Result<Vec<IdEntry<IdPresence>>, ServeError> {
-        if plan.queries_all_shards {
-            self.wait_until_ids_are_free(local, &plan.new_ids).await?;
-        }
+    async fn reserve_ids(&self, plan: &IdClaimPlan) -> Result<Vec<IdEntry<IdPresence>>, ServeError> {
         let deadline = Instant::now() + ID_CLAIM_TIMEOUT;
         let wanted: BTreeMap<_, _> =
             plan.ids_needing_forwarding.iter().map(|object| ((object.kind, object.id), *object)).collect();
@@ -280,12 +252,6 @@ impl ShardRouter {
         plan: &IdClaimPlan,
     ) -> (BTreeSet<u128>, Vec<IdEntry<IdPresence>>) {
         let deadline = Instant::now() + CONVERSION_CLAIM_TIMEOUT;
-        if plan.queries_all_shards {
-            let check = tokio::time::timeout_at(deadline, self.wait_until_ids_are_free(local, &plan.new_ids));
-            if !matches!(check.await, Ok(Ok(()))) {
-                return Default::default();
-            }
-        }
         let mut reserved: BTreeSet<u128> = plan.new_ids.iter().map(|loan| loan.id).collect();
         let (directory, mut by_home) = (self.directory(), BTreeMap::<GroupId, Vec<IdWithOwner>>::new());
         for loan in &plan.ids_needing_forwarding {
@@ -395,7 +361,8 @@ mod tests {
     }
 
     /// Returns the ledger and the directory of a cluster with one shard.
-    fn single_shard(version: u16) -> (ShardLedger, Directory) {
+    fn single_shard() -> (ShardLedger, Directory) {
+        let version = fen_book::Behaviour::NEWEST.get();
         let disk: Arc<dyn Disk> = Arc::new(MemoryDisk::new());
         let (checkpoint, journal) = (Path::new("shard/checkpoint"), Path::new("shard/journal"));
         disk.create_dir(checkpoint).unwrap();
@@ -436,11 +403,8 @@ mod tests {
             |slots: &Slots| (1..100).map(customer_account_id).find(|id| slots.contains_account(*id)).unwrap();
         let borrower = customer_in(&kept);
         let (own_id, foreign_id) = (borrower.get(), customer_in(&moved).get());
-        // Replicas of earlier releases cannot decode a slot check.
-        for (version, loan_id, is_retried) in
-            [(6, foreign_id, true), (6, own_id, false), (5, foreign_id, false)]
-        {
-            let (mut books, directory) = single_shard(version);
+        for (loan_id, is_retried) in [(foreign_id, true), (own_id, false)] {
+            let (mut books, directory) = single_shard();
             assert!(is_applied(&mut books, kind::CREATE_ACCOUNTS, sample_account(borrower).as_bytes()));
             let command = disbursement(loan_id, borrower);
             let created = new_ids::ids_created_by_command(command.kind, &command.body);
@@ -455,7 +419,7 @@ mod tests {
                 assert!(is_applied(&mut books, step, split.as_bytes()));
             }
             let was_applied = is_applied(&mut books, command.kind, &command.body);
-            assert_eq!(was_applied, !is_retried, "loan {loan_id} at behaviour version {version}");
+            assert_eq!(was_applied, !is_retried, "loan {loan_id} ");
         }
     }
 }

@@ -6,7 +6,6 @@ use bytes::Bytes;
 use fen_base::entry_batch::PackedCommand;
 use fen_base::error::{ServeError, malformed_response};
 use fen_base::peer_request::{PeerRequest, ShardQuery};
-use fen_book::Behaviour;
 use fen_raft::GroupId;
 use fen_shard::caller::Caller;
 use fen_shard::id_entries::{self, ForwardingRecordChange, IdEntry, IdPresence, IdQueryResponse};
@@ -18,11 +17,6 @@ use std::sync::Arc;
 use tokio::time::Instant;
 
 impl Directory {
-    /// Returns whether all nodes support forwarding records.
-    pub fn supports_forwarding_records(&self) -> bool {
-        Behaviour::new(self.behaviour_version).forwards_ids_from_home_slots()
-    }
-
     /// Returns the shard that serves an owner's objects. The cluster must be initialised.
     pub fn shard_of_owner(&self, owner: OwningCustomer) -> GroupId {
         owner.slot().and_then(|slot| self.shard_of_slot(slot)).unwrap_or(GroupId(1))
@@ -43,7 +37,7 @@ impl Directory {
 impl ShardRouter {
     /// Applies changes on their home shards, with one command for each shard. Returns the resulting presence
     /// of each id, in any order.
-    pub(super) async fn change_forwarding_records(
+    pub(crate) async fn change_forwarding_records(
         &self,
         changes: Vec<IdEntry<ForwardingRecordChange>>,
         deadline: Instant,
@@ -70,7 +64,7 @@ impl ShardRouter {
     }
 
     /// Submits a command that is not recorded under the current caller's name.
-    pub(super) async fn submit_as_internal_caller(
+    pub(crate) async fn submit_as_internal_caller(
         &self,
         group: GroupId,
         kind: u16,
@@ -85,7 +79,7 @@ impl ShardRouter {
     }
 
     /// Sends a query about ids to a shard's leader.
-    pub(super) async fn query_ids(
+    pub(crate) async fn query_ids(
         &self,
         group: GroupId,
         query: ShardQuery,

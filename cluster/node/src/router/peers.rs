@@ -7,18 +7,15 @@ use super::ShardRouter;
 use super::credit_aggregation::CreditMessage;
 use super::read_authorisation::{AuthorisedRead, can_return_customer_data};
 use super::relay::RelayedRequest;
-use crate::access::reauthorise_peer_caller;
 use bytes::Bytes;
 use fen_api::node_reports::NodeReport;
 use fen_base::entry_batch::PackedCommand;
 use fen_base::error::ServeError;
-use fen_base::log_time;
-use fen_base::peer_request::{self, PeerRequest, PeerRequestError, ShardQuery};
-use fen_book::behaviour::Behaviour;
+use fen_base::peer_request::{self, PeerRequest, ShardQuery};
 use fen_net::{NodeId, PeerRejection, StreamKind};
 use fen_raft::{ForwardHandler, ForwardHandlerError, GroupId};
 use fen_shard::caller::{Caller, LoggedIdentity};
-use fen_shard::kind::{PULSE, is_from_another_shard};
+use fen_shard::kind::PULSE;
 use late_commands::{is_token_request, split_ordering_token};
 use std::future::Future;
 use std::pin::Pin;
@@ -30,9 +27,9 @@ use std::time::Duration;
 const REPORT_TIMEOUT: Duration = Duration::from_secs(2);
 
 impl ShardRouter {
-    /// Returns whether all nodes support log times.
-    pub(crate) fn uses_log_time(&self) -> bool {
-        self.cluster_directory.borrow().behaviour_version >= log_time::LOG_TIME_BEHAVIOUR_MIN
+    /// Returns the versions that this node's release supports.
+    pub(crate) fn supported_versions(&self) -> fen_net::ReleaseVersions {
+        self.peer_connections.handshake_context().supported_versions()
     }
 
     /// Returns the last connection error for a peer.
@@ -48,6 +45,11 @@ impl ShardRouter {
     /// Returns the peers that reject this node, with the reasons.
     pub(crate) fn rejections_by_peers(&self) -> Vec<(u64, String)> {
         self.peer_connections.handshake_context().rejections_by_peers()
+    }
+
+    /// Returns whether a peer rejects this node because it knows it by another data directory.
+    pub(crate) fn is_data_dir_rejected_by(&self, peer: u64) -> bool {
+        self.peer_connections.handshake_context().is_data_dir_rejected_by(NodeId(peer))
     }
 
     /// Returns an error if so many of a group's replicas reject this node that the rest cannot form a quorum,
@@ -118,13 +120,7 @@ impl ShardRouter {
 
     /// Encodes a request for a peer, with the latest log time known to this node.
     pub(crate) fn encode_request(&self, peer_request: &PeerRequest) -> Bytes {
-        self.encode_request_for_protocol(peer_request, 0)
-    }
-
-    /// Encodes a request in the same way for a peer that uses `protocol`.
-    pub(super) fn encode_request_for_protocol(&self, peer_request: &PeerRequest, protocol: u16) -> Bytes {
-        let log_time = self.uses_log_time().then(|| self.peer_clock_monitor.log_time().latest());
-        peer_request.encode_for_protocol(protocol, log_time)
+        peer_request.encode_with_log_time(Some(self.peer_clock_monitor.log_time().latest()))
     }
 
     async fn serve_peer_request(
@@ -156,8 +152,7 @@ impl ShardRouter {
         Ok(response)
     }
 
-    /// Fetches a node's report of its current and past status. Returns `None` if the node's release does not
-    /// support reports.
+    /// Fetches a node's report of its current and past status. Returns `None` if the node is still starting.
     pub async fn fetch_node_report(
         &self,
         node: NodeId,
@@ -181,13 +176,6 @@ impl ShardRouter {
         }
     }
 
-    /// Encodes a response for a peer, in the form that the cluster's behaviour version allows.
-    fn encode_response(&self, log_time: Option<u64>, response: &Result<Bytes, ServeError>) -> Bytes {
-        let includes_cause =
-            response.is_err() && Behaviour::new(self.directory().behaviour_version).sends_error_causes();
-        peer_request::encode_response_for_peer(log_time, includes_cause, response)
-    }
-
     /// Decodes a peer's response, and merges the log time that it carries into this node's.
     pub(super) fn decode_response(&self, response: Bytes) -> Result<Bytes, ServeError> {
         let (log_time, response) = peer_request::split_log_time(response);
@@ -203,14 +191,6 @@ fn no_quorum_message(replicas: &[u64], rejections: &[(u64, String)]) -> Option<S
     Some(format!("node {peer} rejects this node: {reason}"))
 }
 
-/// Returns whether a request submits a step that was caused by an entry in another shard's log.
-fn is_caused_by_another_shard(peer_request: &PeerRequest) -> bool {
-    if let PeerRequest::OnBehalfOf(_, peer_request) = peer_request {
-        return is_caused_by_another_shard(peer_request);
-    }
-    matches!(peer_request, PeerRequest::SubmitCommand(step) if is_from_another_shard(step.kind))
-}
-
 impl ForwardHandler for ShardRouter {
     /// Serves a peer's request locally, or relays it to the node that it names. It never follows a redirect, so that
     /// requests cannot loop.
@@ -223,10 +203,10 @@ impl ForwardHandler for ShardRouter {
         Box::pin(async move {
             if let Some(relayed) = RelayedRequest::decode(&request) {
                 let response = Box::pin(router.serve_as_relay(group, relayed)).await;
-                return Ok(response.unwrap_or_else(|error| router.encode_response(None, &Err(error))));
+                return Ok(response.unwrap_or_else(|error| peer_request::encode_response(None, &Err(error))));
             }
             if is_token_request(&request) {
-                return Ok(router.encode_response(None, &router.issue_ordering_token(group)));
+                return Ok(peer_request::encode_response(None, &router.issue_ordering_token(group)));
             }
             if let Some((token, request)) = split_ordering_token(&request) {
                 return Box::pin(router.run_with_ordering_token(group, token, router.serve(group, request)))
@@ -236,28 +216,13 @@ impl ForwardHandler for ShardRouter {
             router.peer_clock_monitor.log_time().observe(log_time.unwrap_or_default());
             if CreditMessage::has_tag(&request) {
                 let response = Box::pin(router.serve_credit_message(group, request, log_time)).await;
-                return Ok(
-                    router.encode_response(Some(router.peer_clock_monitor.log_time().latest()), &response)
-                );
+                return Ok(peer_request::encode_response(
+                    Some(router.peer_clock_monitor.log_time().latest()),
+                    &response,
+                ));
             }
-            let local_protocol =
-                router.peer_connections.handshake_context().supported_versions().protocol_version_max;
-            let peer_request = if peer_request::is_decodable_by(local_protocol, &request) {
-                PeerRequest::decode(request)
-            } else {
-                Err(PeerRequestError::NewerProtocol)
-            };
-            let response = match peer_request {
+            let response = match PeerRequest::decode(request) {
                 Err(error) => Err(ServeError::invalid_input(error)),
-                // The step depends on an entry of another log but carries no log time: the sender has not yet
-                // learned that all nodes support log times.
-                Ok(peer_request)
-                    if log_time.is_none()
-                        && is_caused_by_another_shard(&peer_request)
-                        && router.uses_log_time() =>
-                {
-                    Err(ServeError::Busy)
-                }
                 Ok(PeerRequest::RemittanceTexts(peer_request)) => {
                     Box::pin(router.serve_texts_request(peer_request)).await
                 }
@@ -278,26 +243,16 @@ impl ForwardHandler for ShardRouter {
                     ))
                     .await
                 }
-                Ok(PeerRequest::OnBehalfOf(caller_context, peer_request)) => {
-                    match reauthorise_peer_caller(&router.directory(), &caller_context, &peer_request) {
-                        Ok(()) => {
-                            let caller = Caller::from_peer(LoggedIdentity::new(
-                                caller_context.caller,
-                                caller_context.grants_version,
-                            ));
-                            Box::pin(
-                                Arc::new(caller)
-                                    .run_in_scope(router.serve_peer_request(group, *peer_request)),
-                            )
-                            .await
-                        }
-                        Err(error) => Err(error),
-                    }
+                Ok(PeerRequest::OnBehalfOf(context, peer_request)) => {
+                    let caller =
+                        Caller::from_peer(LoggedIdentity::new(context.caller, context.grants_version));
+                    Box::pin(Arc::new(caller).run_in_scope(router.serve_peer_request(group, *peer_request)))
+                        .await
                 }
                 Ok(peer_request) => router.serve_peer_request(group, peer_request).await,
             };
             let log_time = log_time.map(|_| router.peer_clock_monitor.log_time().latest());
-            Ok(router.encode_response(log_time, &response))
+            Ok(peer_request::encode_response(log_time, &response))
         })
     }
 }
@@ -312,19 +267,17 @@ mod tests {
     use tokio::sync::watch;
 
     /// Returns the router of node 1. It hosts no replica, and shard 1 is on nodes 1 to 3.
-    fn router_at_version(behaviour_version: u16) -> ShardRouter {
+    fn sample_router() -> ShardRouter {
         let mut directory = Directory::default();
         let shard = r#"{"group": 1, "founders": [1, 2, 3], "holders": [1, 2, 3]}"#;
         directory.shards.push(serde_json::from_str(shard).unwrap());
-        directory.behaviour_version = behaviour_version;
         let (_sender, receiver) = watch::channel(Arc::new(directory));
         let links = LinkPool::new(ClusterId(1), NodeId(1), SecurityMode::Plaintext);
         ShardRouter::new(NodeId(1), links, receiver, Arc::new(SystemClock))
     }
 
-    #[tokio::test]
-    async fn only_settings_need_a_token_and_only_once_all_nodes_issue_them() {
-        let (upgraded, upgrading) = (router_at_version(6), router_at_version(5));
+    #[test]
+    fn only_settings_need_a_token() {
         let command = |kind| PeerRequest::SubmitCommand(PackedCommand { kind, body: vec![1; 128].into() });
         for (request, is_setting) in [
             (command(kind::SET_LIMITS), true),
@@ -333,14 +286,13 @@ mod tests {
             (command(kind::CREATE_TRANSFERS), false),
             (PeerRequest::ReadIndex, false),
         ] {
-            assert_eq!(upgraded.needs_ordering_token(&request), is_setting, "{request:?}");
-            assert!(!upgrading.needs_ordering_token(&request), "{request:?}");
+            assert_eq!(late_commands::needs_ordering_token(&request), is_setting, "{request:?}");
         }
     }
 
     #[tokio::test(start_paused = true)]
     async fn node_is_isolated_only_while_no_peer_responds() {
-        let (router, shard) = (router_at_version(6), GroupId(1));
+        let (router, shard) = (sample_router(), GroupId(1));
         for replica in [2, 3] {
             while !router.clocks().is_unresponsive(replica) {
                 assert!(!router.is_isolated_from_shard(shard));

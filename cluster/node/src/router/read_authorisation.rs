@@ -15,7 +15,6 @@ use super::ShardRouter;
 use fen_access::{Operation, Permission, Principal, ShardGrants};
 use fen_base::error::ServeError;
 use fen_base::peer_request::{CallerContext, PeerRequest, ShardQuery};
-use fen_book::Behaviour;
 use fen_raft::GroupId;
 use fen_shard::caller::Caller;
 use std::sync::Arc;
@@ -111,9 +110,7 @@ impl ShardRouter {
         let Some(operation) = caller.lock_audit_details().operation else { return Ok(None) };
         let directory = self.directory();
         let access = &directory.access_control;
-        let is_checked = access.are_grants_enforced()
-            && Behaviour::new(directory.behaviour_version).authorises_reads_on_shards()
-            && is_checked_by_shard(operation, request);
+        let is_checked = access.are_grants_enforced() && is_checked_by_shard(operation, request);
         let Some(principal) = caller.principal.clone().filter(|_| is_checked) else { return Ok(None) };
         // The gateway's check holds for the current version only if the reader's grants are the same in both.
         if let Some(checked) = caller.logged_identity()

@@ -10,8 +10,8 @@
 //! ```
 //!
 //! **Invariants.** A relay is chosen only if the peer responds to a probe through it and misses a direct one that is sent at the
-//! same time. A peer that is down or slow therefore gets no relayed requests, and neither does a relay of an earlier release,
-//! which rejects the probe. A relay uses only its direct link, so requests cannot loop. A node uses no relay to a peer after
+//! same time. A peer that is down or slow therefore gets no relayed requests.
+//! A relay uses only its direct link, so requests cannot loop. A node uses no relay to a peer after
 //! either has rejected the other's identity or certificate.
 //!
 //! **Cost.** While all peers respond to their clock probes, nothing here sets a timer.
@@ -215,7 +215,7 @@ impl ShardRouter {
         let RelayedRequest { target, timeout, request } = relayed;
         match self.send_directly(target, group, request, timeout).await {
             Ok(response) => Ok(response),
-            Err(error) if error.is_overloaded() => Err(ServeError::Busy),
+            Err(NetError::Overloaded) => Err(ServeError::Busy),
             Err(error) => {
                 Err(ServeError::peer_unreachable(format!("{} cannot relay to {target}: {error}", self.node)))
             }
@@ -333,7 +333,7 @@ impl ShardRouter {
                 Ok(_) => return true,
                 Err(error) => matches!(error, ServeError::Busy),
             },
-            Err(error) => error.is_overloaded(),
+            Err(error) => matches!(error, NetError::Overloaded),
         };
         // An overloaded route works, and leaving it would resend every request in flight. It is not chosen as a new relay.
         is_overloaded && (relay.is_none() || relay == self.relay_to(target))
@@ -408,16 +408,13 @@ mod tests {
 
     #[test]
     fn relayed_requests_round_trip_and_differ_from_all_others() {
-        let request = PeerRequest::ReadIndex.encode_for_protocol(0, Some(77));
+        let request = PeerRequest::ReadIndex.encode_with_log_time(Some(77));
         assert_eq!(RelayedRequest::decode(&request), None);
         let relayed = RelayedRequest { target: NodeId(7), timeout: Duration::from_millis(1_500), request };
         let message = relayed.encode();
         assert_eq!(RelayedRequest::decode(&message), Some(relayed));
         assert_eq!(RelayedRequest::decode(&message.slice(..RELAY_HEADER_BYTES - 1)), None);
-        assert_eq!(
-            PeerRequest::decode(message),
-            Err(peer_request::PeerRequestError::UnknownQueryNumber(RELAY_TAG))
-        );
+        assert_eq!(PeerRequest::decode(message), Err(peer_request::PeerRequestError::UnknownTag(RELAY_TAG)));
     }
 
     #[tokio::test(start_paused = true)]

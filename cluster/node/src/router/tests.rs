@@ -68,7 +68,7 @@ impl Session for ScriptedSession {
     fn receive(&mut self, frame: Frame) -> BoxFuture<'_, ()> {
         Box::pin(async move {
             let Some(error) = self.errors.next() else { return };
-            let body = FrameBody::from(peer_request::encode_response_for_peer(None, true, &Err(error)));
+            let body = FrameBody::from(peer_request::encode_response(None, &Err(error)));
             assert!(self.responses.send(Frame { body, ..frame }).await);
         })
     }
@@ -93,7 +93,7 @@ impl Session for SlowSession {
         let (delay, responses) = (self.delay, self.responses.clone());
         tokio::spawn(async move {
             tokio::time::sleep(delay).await;
-            let body = FrameBody::from(peer_request::encode_response_for_peer(None, true, &Ok(Bytes::new())));
+            let body = FrameBody::from(peer_request::encode_response(None, &Ok(Bytes::new())));
             responses.send(Frame { body, ..frame }).await
         });
         Box::pin(std::future::ready(()))

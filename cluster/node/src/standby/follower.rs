@@ -224,7 +224,7 @@ impl StandbyReplicator {
         {
             self.primary_log_readers.clear();
             let round = read.ok().flatten().unwrap_or_default();
-            return self.start_copy(copy, &round, directory).await;
+            return self.start_copy(copy, &round).await;
         }
         // Fencing the primary is irreversible, so it is postponed while the takeover is known to lose data, unless
         // the operators have accepted the loss.
@@ -232,7 +232,7 @@ impl StandbyReplicator {
             self.fence_other_site(&disk, cluster, standby, term).await?;
         }
         let entered = if let Ok(Some(round)) = &read {
-            self.record_round_start(round, directory).await?;
+            self.record_round_start(round).await?;
             self.apply_round(round, standby).await?;
             self.last_progress_at = Instant::now();
             true
@@ -384,14 +384,7 @@ impl StandbyReplicator {
     }
 
     /// Records a round in the cluster directory. This must succeed before any shard receives the round's entries.
-    async fn record_round_start(
-        &self,
-        round: &ReplicationRound,
-        directory: &Directory,
-    ) -> Result<(), StandbyError> {
-        if !directory.records_replication_cut() {
-            return Ok(());
-        }
+    async fn record_round_start(&self, round: &ReplicationRound) -> Result<(), StandbyError> {
         self.submit_site_change(SiteChange::StartRound { until_log_time: round.until_log_time }).await
     }
 

@@ -9,8 +9,6 @@ use fen_book::home::{Slot, Slots};
 #[derive(Clone)]
 pub struct CustomerRecordsView {
     pub records: CustomerRecords,
-    /// Whether the shard's behaviour version allows commands on the records.
-    pub accepts_commands: bool,
     /// The slots that the shard serves, if it was ever part of a split.
     served_slots: Option<Box<Slots>>,
 }
@@ -36,8 +34,7 @@ impl ShardLedger {
         let served_slots = self.slot_ownership.as_ref().map(|ownership| {
             Box::new(if ownership.shard == self.shard_number { ownership.served_slots } else { Slots::NONE })
         });
-        let accepts_commands = self.storage.book().behaviour().logs_customer_records();
-        CustomerRecordsView { records: self.customer_records.clone(), accepts_commands, served_slots }
+        CustomerRecordsView { records: self.customer_records.clone(), served_slots }
     }
 
     pub(super) fn apply_customer_command(

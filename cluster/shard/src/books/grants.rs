@@ -21,7 +21,8 @@ use crate::kind;
 use bytes::Bytes;
 use fen_access::shard_grants::{GrantsUpdate, RequesterAndApprover};
 use fen_access::{AccessDenial, Operation, ShardGrants};
-use fen_base::error::{ErrorDetail, ServeError};
+use fen_base::error::ServeError;
+use fen_base::peer_request;
 use fen_book::agreement::command::{AgreementAction, AgreementCommand, AgreementOperation};
 use fen_book::agreement::lending::DecidedLoan;
 use fen_book::callers::CALLER_NAME_BYTES_MAX;
@@ -34,11 +35,11 @@ use std::io;
 use thiserror::Error;
 
 /// First behaviour version in which shards authorise commands.
-pub const AUTHORIZATION_BEHAVIOUR_MIN: u16 = 3;
+const AUTHORIZATION_BEHAVIOUR_MIN: u16 = 3;
 
 pub const NANOSECONDS_PER_DAY: u64 = 86_400_000_000_000;
 
-/// The first byte of the response to a command that was rejected as a whole; a message follows. No other
+/// The first byte of the response to a command that was rejected as a whole; the error follows. No other
 /// response starts with it and has a length of one more than a multiple of [`RESPONSE_ALIGNMENT`].
 const FORBIDDEN_RESPONSE_TAG: u8 = 0xfe;
 const RESPONSE_ALIGNMENT: usize = 16;
@@ -80,11 +81,10 @@ impl CallerEntry {
 }
 
 /// Encodes a rejection response.
-pub fn encode_forbidden_response(rejection: &AccessDenial, behaviour: Behaviour) -> Bytes {
-    let text = ErrorDetail::from(rejection).to_text(behaviour.sends_error_causes());
+pub fn encode_forbidden_response(rejection: &AccessDenial) -> Bytes {
     let mut response = vec![FORBIDDEN_RESPONSE_TAG];
-    let needs_approval = matches!(rejection, AccessDenial::NeedsApproval { .. });
-    response.extend_from_slice(fen_base::compat_0_2_0_3::encode_denial(&text, needs_approval).as_bytes());
+    response
+        .extend_from_slice(&peer_request::encode_response(None, &Err(ServeError::from_denial(rejection))));
     let padded = (response.len() - 1).next_multiple_of(RESPONSE_ALIGNMENT) + 1;
     response.resize(padded, b' ');
     response.into()
@@ -101,7 +101,8 @@ pub fn parse_denial(response: &[u8]) -> Option<ServeError> {
     let is_rejection = *first == FORBIDDEN_RESPONSE_TAG
         && !message.is_empty()
         && message.len().is_multiple_of(RESPONSE_ALIGNMENT);
-    is_rejection.then(|| fen_base::compat_0_2_0_3::decode_denial(String::from_utf8_lossy(message).trim_end()))
+    is_rejection
+        .then(|| peer_request::decode_response(Bytes::copy_from_slice(message.trim_ascii_end())).err())?
 }
 
 impl ShardLedger {
@@ -179,9 +180,7 @@ impl ShardLedger {
             Some(Err(_)) if grants_version > self.access_grants.version() => retry(),
             Some(Err(AccessDenial::NeedsApproval { .. })) if self.is_duplicate(number, body)? => None,
             Some(Err(_)) if self.is_approved_duplicate(callers, number, body)? => None,
-            Some(Err(rejection)) => {
-                Some(encode_forbidden_response(&rejection, self.storage.book().behaviour()))
-            }
+            Some(Err(rejection)) => Some(encode_forbidden_response(&rejection)),
         })
     }
 

@@ -1,14 +1,14 @@
 //! Checks each event of a command against a principal's permissions, scopes and limits.
 
+mod legacy;
+
 use super::agreements::{
     agreement_operation, existing_loan_of_agreement, future_transfer_operation_and_payee,
     ledger_of_agreement, loan_if_receivable_unpaid, moves_money_to_other_customer, product_of_agreement,
-    receivable_amount,
 };
 use super::facts::{AuthorisationFacts, BankAccount};
 use super::moved::{
-    POST_OR_VOID, SameCommandReservations, amount_of_loan_event, amounts_moved_by_chain_end,
-    legacy_transfer_amount, opening_balance,
+    POST_OR_VOID, SameCommandReservations, amount_of_loan_event, amounts_moved_by_chain_end, opening_balance,
 };
 use super::moved_sums::MovedAmountTotals;
 use super::{
@@ -25,9 +25,9 @@ use fen_book::agreement::command::{AgreementAction, AgreementOperation};
 use fen_book::command::kind;
 use fen_book::loan::order::LoanOperation;
 use fen_book::loan::product::Product;
-use fen_book::voucher::{is_general_ledger_account, is_voucher};
+use fen_book::voucher::is_general_ledger_account;
 use fen_book::{
-    Account, AccountFlags, AccountId, AccountOpening, Amount, Behaviour, ChainEnd, LimitChange, Transfer,
+    Account, AccountFlags, AccountId, AccountOpening, Behaviour, ChainEnd, LimitChange, Transfer,
     TransferFlags,
 };
 
@@ -43,10 +43,6 @@ pub struct CommandAuthoriser<'a> {
 }
 
 impl<'a> CommandAuthoriser<'a> {
-    fn checks_all_money_movements(&self) -> bool {
-        self.behaviour_version.authorises_all_money_movements()
-    }
-
     fn authorise(
         &self,
         operation: Operation,
@@ -59,7 +55,7 @@ impl<'a> CommandAuthoriser<'a> {
         let has_daily_limit = |principal: &&Principal| {
             self.permissions.get(principal).is_some_and(EffectivePermissions::has_daily_limit)
         };
-        let principal = self.principal.filter(has_daily_limit).filter(|_| self.checks_all_money_movements());
+        let principal = self.principal.filter(has_daily_limit);
         MovedAmountTotals::new(self.authorisation_facts, principal, kind)
     }
 
@@ -97,6 +93,9 @@ impl<'a> CommandAuthoriser<'a> {
     /// Checks that the principal may submit all these records. Records of an unrecognised kind are treated as
     /// transfers.
     pub fn authorise_records(&self, record_kind: u16, bytes: &[u8]) -> Result<(), AccessDenial> {
+        if !self.behaviour_version.authorises_all_money_movements() {
+            return self.authorise_records_before_v5(record_kind, bytes);
+        }
         let operation = if self.behaviour_version.separates_duties() {
             operation_for_records(record_kind, bytes)
         } else {
@@ -117,20 +116,15 @@ impl<'a> CommandAuthoriser<'a> {
                 }
                 let opened = iter_packed_records(bytes).filter_map(|account| BankAccount::of(&account));
                 let own = self.authorise_bank_accounts(operation, opened);
-                let unlimited = iter_packed_records::<Account>(bytes).filter(|account| {
-                    self.checks_all_money_movements() && self.needs_limit_approval(account)
-                });
+                let unlimited = iter_packed_records::<Account>(bytes)
+                    .filter(|account| self.needs_limit_approval(account));
                 let limits = self.authorise_limit_changes(unlimited.map(in_ledger));
                 combine_authorization_results([decision, limits, own].into_iter())
             }
             kind::OPEN_ACCOUNTS => self.authorise_account_openings(bytes),
             kind::SET_LIMITS => {
                 let touched = |change: LimitChange| EventAttributes {
-                    ledger: if self.checks_all_money_movements() {
-                        self.authorisation_facts.ledger_of(change.account_id).get()
-                    } else {
-                        0
-                    },
+                    ledger: self.authorisation_facts.ledger_of(change.account_id).get(),
                     amount: change.limit.get(),
                     ..EventAttributes::default()
                 };
@@ -142,9 +136,7 @@ impl<'a> CommandAuthoriser<'a> {
                 self.authorise_accounts(operation, iter_packed_records(bytes).flat_map(payers))?;
                 let mut sums = self.new_moved_amount_totals(DailyTotalKind::Paid);
                 let mut touched = Vec::new();
-                for end in
-                    iter_packed_records::<ChainEnd>(bytes).filter(|_| self.checks_all_money_movements())
-                {
+                for end in iter_packed_records::<ChainEnd>(bytes) {
                     let members = amounts_moved_by_chain_end(&end, self.authorisation_facts);
                     let count = members.len();
                     for (index, member) in (1..).zip(members) {
@@ -180,14 +172,6 @@ impl<'a> CommandAuthoriser<'a> {
             amount,
             ..EventAttributes::default()
         };
-        if !self.checks_all_money_movements() {
-            let all = openings().map(|opening| touched_by(&opening, opening_balance(&opening)));
-            self.authorise(Operation::CreateAccounts, all)?;
-            let limited = openings().filter(|opening| !opening.limit.is_zero());
-            return self.authorise_limit_changes(
-                limited.map(|opening| touched_by(&opening, opening_balance(&opening))),
-            );
-        }
         self.authorise(Operation::CreateAccounts, openings().map(|opening| touched_by(&opening, 0)))?;
         let opened = openings().filter_map(|opening| BankAccount::of(&opening.account));
         self.authorise_bank_accounts(Operation::CreateAccounts, opened)?;
@@ -214,14 +198,6 @@ impl<'a> CommandAuthoriser<'a> {
     }
 
     fn authorise_transfers(&self, operation: Operation, bytes: &[u8]) -> Result<(), AccessDenial> {
-        if !self.checks_all_money_movements() {
-            let touched = |event: Transfer| EventAttributes {
-                ledger: event.ledger.get(),
-                amount: legacy_transfer_amount(&event),
-                ..EventAttributes::default()
-            };
-            return self.authorise(operation, iter_packed_records::<Transfer>(bytes).map(touched));
-        }
         let accounts = |event: Transfer| {
             let payers = event
                 .flags
@@ -246,18 +222,6 @@ impl<'a> CommandAuthoriser<'a> {
         })
     }
 
-    /// Applies the rule of behaviour version 6, under which any two users who may pay can post a voucher.
-    fn require_approval_of_vouchers(&self, bytes: &[u8]) -> Result<(), AccessDenial> {
-        let applies = self.behaviour_version.requires_voucher_approval()
-            && !self.behaviour_version.separates_duties()
-            && self.approval_role == ApprovalRole::Maker;
-        if applies && iter_packed_records(bytes).any(|leg| is_voucher(&leg)) {
-            let reason = "it always needs maker-checker approval".to_owned();
-            return Err(AccessDenial::NeedsApproval { operation: Operation::PostVoucher, reason });
-        }
-        Ok(())
-    }
-
     /// Requires approval if a reversal takes held funds. `account` finds the account that it takes them from.
     fn check_held_funds(
         &self,
@@ -278,8 +242,8 @@ impl<'a> CommandAuthoriser<'a> {
 
     /// Checks that the principal may submit all these loan events.
     pub fn check_loan_events(&self, events: &[LoanOperation]) -> Result<(), AccessDenial> {
-        if !self.checks_all_money_movements() {
-            return self.check_loan_events_legacy(events);
+        if !self.behaviour_version.authorises_all_money_movements() {
+            return self.check_loan_events_before_v5(events);
         }
         let (mut paid, mut lent) = (
             self.new_moved_amount_totals(DailyTotalKind::Paid),
@@ -316,32 +280,6 @@ impl<'a> CommandAuthoriser<'a> {
         })
     }
 
-    /// Applies the original rules, in which repayments and reversals count as zero.
-    fn check_loan_events_legacy(&self, events: &[LoanOperation]) -> Result<(), AccessDenial> {
-        combine_authorization_results(events.iter().map(|order| {
-            let (operation, product_id, amount) = classify_loan_event(&order.act);
-            let counts = !matches!(
-                operation,
-                Operation::Repay | Operation::Prepay | Operation::Recover | Operation::Reverse
-            );
-            let amount = if counts { amount.get() } else { 0 };
-            let touched =
-                std::iter::once_with(|| self.authorisation_facts.loan_ledger_and_product(order, product_id))
-                    .flat_map(|ledger_and_product| {
-                        let (ledger, product) = ledger_and_product;
-                        let by_name = if product_id == 0 { 0 } else { ledger };
-                        let by_name = EventAttributes {
-                            ledger: by_name,
-                            product: product_id,
-                            amount,
-                            ..EventAttributes::default()
-                        };
-                        [by_name, EventAttributes { ledger, product, ..EventAttributes::default() }]
-                    });
-            self.authorise(operation, touched)
-        }))
-    }
-
     /// Checks the currency that each credit decision states, whose applicant need not have an account. It depends on no
     /// state of a shard, so only gateways check it.
     pub fn authorise_decision_currencies(&self, events: &[AgreementOperation]) -> Result<(), AccessDenial> {
@@ -354,19 +292,15 @@ impl<'a> CommandAuthoriser<'a> {
 
     /// Checks that the principal may submit all these account agreements.
     pub fn authorise_agreements(&self, events: &[AgreementOperation]) -> Result<(), AccessDenial> {
+        if !self.behaviour_version.authorises_all_money_movements() {
+            return self.authorise_agreements_before_v5(events);
+        }
         let mut sums = (
             self.new_moved_amount_totals(DailyTotalKind::Paid),
             self.new_moved_amount_totals(DailyTotalKind::Lent),
         );
         combine_authorization_results(events.iter().map(|order| {
             let mut operation = agreement_operation(&order.act);
-            if !self.checks_all_money_movements() {
-                let amount = receivable_amount(&order.act).map(Amount::get);
-                let amount = amount.map(|amount| EventAttributes { amount, ..EventAttributes::default() });
-                self.authorise(operation, amount.into_iter())?;
-                return loan_if_receivable_unpaid(&order.act, 0)
-                    .map_or(Ok(()), |touched| self.authorise(Operation::OpenLine, std::iter::once(touched)));
-            }
             if let AgreementAction::SetCustomer(record) = &order.act
                 && self.authorisation_facts.relaxes_restrictions(order.account_id, record)
             {

@@ -91,12 +91,6 @@ pub fn posted_reservation_ids(record_kind: u16, bytes: &[u8]) -> BTreeSet<Transf
     }
 }
 
-/// Returns a transfer's amount under the original rules, in which posting or voiding a reservation moves
-/// nothing.
-pub(super) fn legacy_transfer_amount(transfer: &Transfer) -> u128 {
-    if transfer.flags.intersects(POST_OR_VOID) { 0 } else { transfer.amount.get() }
-}
-
 /// Returns the amounts moved by posting or voiding a chain of reservations, one per currency.
 pub(super) fn amounts_moved_by_chain_end(
     end: &ChainEnd,

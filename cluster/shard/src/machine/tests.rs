@@ -31,18 +31,6 @@ fn waiter_is_notified_whichever_node_settles_the_payment() {
     assert_eq!(outcomes, [(0, CreateTransferStatus::Created.number())]);
 }
 
-/// Nodes of release 0.3.0 would misread a compressed command, and they run up to behaviour version 5.
-#[test]
-fn compression_is_allowed_only_from_behaviour_version_6() {
-    let mut machine = empty_test_machine();
-    let hints = machine.proposer_hints();
-    for (index, version) in [(1, 5_u16), (2, 6)] {
-        assert!(!hints.allows_compression());
-        apply(&mut machine, index, kind::ACTIVATE_BEHAVIOUR, &version.to_le_bytes());
-    }
-    assert!(hints.allows_compression());
-}
-
 /// Returns a snapshot of a shard that has one segment, and the shard's journal.
 fn snapshot_with_one_segment() -> (StateSnapshot, Arc<Journal>) {
     let (mut machine, customer) = (empty_test_machine(), customer_account_id(5));

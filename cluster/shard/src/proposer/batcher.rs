@@ -97,7 +97,7 @@ pub(super) async fn run_batcher(
             first.waiter.respond(Err(disk_full_error(node)));
             continue;
         }
-        let packer = EntryBatchPacker::default().with_compression(hints.allows_compression());
+        let packer = EntryBatchPacker::default().with_compression(true);
         let mut builder = BatchBuilder::from_first_command(first, packer);
         let mut small_permit = if builder.is_small() {
             let was_idle = small_slot.try_lock().is_ok();
@@ -512,7 +512,7 @@ mod tests {
         for (account, term) in (1..).map(customer_account_id).zip(terms) {
             let (mut queued, caller) = queued_command(kind::CREATE_ACCOUNTS, 0);
             queued.command.body = Bytes::copy_from_slice(sample_account(account).as_bytes());
-            queued.waiter.id_announcement = term.map(|term| announced.announce(&[], term, None));
+            queued.waiter.id_announcement = term.map(|term| announced.announce(&[], term));
             assert!(sender.try_send(queued).is_ok());
             callers.push((account, caller));
         }

@@ -2,7 +2,7 @@
 //! [`IdQueryResponse`](crate::id_entries::IdQueryResponse).
 
 use super::{ReadReplicaChoice, ShardReader};
-use crate::id_entries::{self, BackfillStage, IdEntry, IdPresence, IdQueryPurpose};
+use crate::id_entries::{self, IdEntry, IdPresence, IdQueryPurpose};
 use crate::new_ids::{IdKind, OwningCustomer};
 use crate::proposer::Proposer;
 use bytes::Bytes;
@@ -76,22 +76,5 @@ impl ShardReader<'_> {
         let page = usize::try_from(page).unwrap_or(usize::MAX);
         self.read_if_serving_accounts(Vec::new(), move |books, _| books.list_served_object_ids(page).encode())
             .await
-    }
-
-    /// Returns a page of the objects that may lack a forwarding record.
-    pub(super) async fn read_id_backfill_page(&self, page: u64) -> Result<Bytes, ServeError> {
-        // A command that was checked before the upgrade could create its objects after the scan.
-        let has_earlier_commands = self.proposer.announced_ids().has_pre_upgrade_commands();
-        let page = usize::try_from(page).unwrap_or(usize::MAX);
-        let listing = self.read_state(move |machine| {
-            let books = machine.books();
-            if books.id_records().stage() != BackfillStage::Pending {
-                return Some(books.build_id_query_response(Vec::new()));
-            }
-            let is_splitting =
-                books.slot_ownership().is_some_and(|ownership| ownership.departing_customers.is_some());
-            (!has_earlier_commands && !is_splitting).then(|| books.list_served_object_ids(page))
-        });
-        Ok(listing.await?.ok_or(ServeError::Busy)?.encode())
     }
 }

@@ -126,7 +126,6 @@ fn released_cluster_upgrades_with_open_cross_shard_transfers_and_loans() {
         let reservations = read_list(directory.path(), "reservations.ndjson", "events");
         let accounts: Vec<&Value> = loans.iter().map(|loan| &loan["account_id"]).collect();
         let _cluster = DevClusterProcess::start(directory.path(), PORT);
-        fen_json("cluster upgrade --json", "");
         let ids: Vec<&str> = accounts.iter().map(|id| id.as_str().unwrap()).collect();
         let located = fen_json(&format!("cluster locate --json {}", ids.join(" ")), "");
         let shards: BTreeSet<_> =

@@ -52,7 +52,6 @@ fn complete_work(release: &Path, fixture: &str) {
     let _cluster = DevClusterProcess::start_with(directory.path(), PORT, &["--nodes", "6", "--plaintext"]);
     let endpoint = format!("127.0.0.1:{PORT}");
     let client = FixtureClient { directory: directory.path(), target: &["--endpoint", &endpoint] };
-    client.run("cluster upgrade");
     await_payments_holds_and_call(&client);
     retry_requests(&client);
     retry_requests(&client);

@@ -35,16 +35,10 @@ fn upgrade_step_enforces_roles(directory: &Path) {
         assert!(output.contains(text), "{name}: fen {command}: {output}");
     };
     let nodes = "cluster/node-1.toml cluster/node-2.toml cluster/node-3.toml";
-    assert!(
-        !run(format!("cluster init {nodes}")).contains("administrator"),
-        "a repeated init changes nothing"
-    );
-    expect("payroll", "account 9000", "9000");
-    expect("cluster", "cluster upgrade", "fen cluster init --administrator");
-    expect("cluster", "access grant service/payroll teller", "now has the role");
-
     let output = run(format!("cluster init --administrator service/client {nodes}"));
     assert!(output.contains("service/client is its administrator"), "{output}");
+    expect("payroll", "account 9000", "has no role");
+    expect("cluster", "access grant service/payroll payment-service", "now has the role");
     expect("cluster", "access list", "payment-service");
     expect("payroll", "account open 9001 --currency CNY --bank --code 3100", "Opened");
     expect("payroll", "pay 9001 9000 1.00", "Paid");

@@ -21,7 +21,7 @@ pub(super) fn query(directory: &Path, command: &str, target: &[&str]) -> String 
 
 /// Runs the queries in the file `recording` and lists the differences from the recorded output. Added JSON
 /// fields are allowed.
-pub(super) fn mismatches(recording: &Path, directory: &Path, target: &[&str]) -> Vec<String> {
+fn mismatches(recording: &Path, directory: &Path, target: &[&str]) -> Vec<String> {
     let recorded = std::fs::read_to_string(recording).unwrap();
     let mut found = Vec::new();
     for entry in recorded.strip_prefix("$ ").unwrap().split("\n$ ") {

@@ -1,7 +1,7 @@
-//! A standby written by a release resumes following its archive and can be promoted. `compat/make/standby`
+//! A standby written by a release resumes following its archive and is upgraded by its promotion. `compat/make/standby`
 //! writes the fixture.
 
-use super::recorded::{assert_matches, mismatches, query, release_directories};
+use super::recorded::{assert_matches, query, release_directories};
 use super::unpack_fixture_to_temp_dir;
 use crate::nodes::fen;
 use serde_json::Value;
@@ -12,7 +12,7 @@ use std::time::{Duration, Instant};
 
 /// The standby's client addresses, which are stored in the fixture.
 const STANDBY_ADDRESSES: [&str; 2] = ["--endpoint", "127.0.0.1:21641,127.0.0.1:21642,127.0.0.1:21643"];
-const CATCH_UP_TIMEOUT: Duration = Duration::from_mins(1);
+const START_TIMEOUT: Duration = Duration::from_mins(1);
 const PAY_COMMAND: &str = "pay 9000 0x10000000000000001 1.00 --id 99 --json";
 
 /// A node process, killed on drop.
@@ -63,18 +63,15 @@ fn released_standby_resumes_following_and_is_promoted() {
         let (directory, balances) = (fixture.path(), release.join("standby.txt"));
         let _nodes = [1, 2, 3].map(|id| Node::start(directory, id));
 
-        // The recorded balances include payments that are only in the archive.
-        let deadline = Instant::now() + CATCH_UP_TIMEOUT;
-        loop {
-            let found = mismatches(&balances, directory, &STANDBY_ADDRESSES);
-            if found.is_empty() {
-                break;
-            }
-            assert!(Instant::now() < deadline, "the standby did not catch up: {found:#?}");
+        let deadline = Instant::now() + START_TIMEOUT;
+        while standby_status(directory)["site"] != "north" {
+            assert!(Instant::now() < deadline, "the standby did not start");
             std::thread::sleep(Duration::from_millis(200));
         }
-        assert_eq!(standby_status(directory)["site"], "north");
+        let early = super::unclean::http_get("127.0.0.1:21641", "/v1/accounts/9000");
+        assert!(early.contains("upgrade its primary"), "a standby must not serve old data: {early}");
 
+        // The recorded balances include payments that are only in the archive.
         run(directory, "cluster promote --confirm north --json");
         assert_eq!(standby_status(directory), Value::Null);
         assert_matches(&balances, directory, &STANDBY_ADDRESSES);

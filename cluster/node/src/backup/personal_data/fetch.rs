@@ -105,10 +105,8 @@ impl<S: SnapshotSource> PersonalDataFetcher<'_, S> {
         let (mut next, mut unreadable_count) = (Some(KeyCursor::default()), 0);
         while let Some(cursor) = next {
             let page: KeyPage = self.request_json(&PersonalDataRequest::Keys(cursor)).await?;
-            for (text, chunks) in [(&page.rows, &mut listing.keys), (&page.entries, &mut listing.entries)] {
-                if !text.is_empty() {
-                    chunks.push(self.store(&BASE64.decode(text.as_bytes()).map_err(malformed)?)?);
-                }
+            if !page.rows.is_empty() {
+                listing.keys.push(self.store(&BASE64.decode(page.rows.as_bytes()).map_err(malformed)?)?);
             }
             unreadable_count += page.unreadable_count;
             next = page.next;

@@ -4,10 +4,11 @@
 //! each entry is applied once. Nodes and replicas are not replicated.
 
 use super::{DirectoryMachine, newer_release_error};
-use crate::directory::error::ChangeError;
+use crate::directory::error::{ChangeError, rejection_response};
 use crate::directory::site::{PrimarySiteEntry, SiteChange};
 use crate::directory::{DirectoryChange, SplitEvent};
 use data_encoding::HEXLOWER;
+use fen_base::error::ServeError;
 use fen_raft::{EntryBatch, MachineResponse};
 use std::io;
 
@@ -30,16 +31,15 @@ impl DirectoryMachine {
         let applied_index =
             self.cluster_directory.standby.as_ref().and_then(|standby| standby.primary_log_indexes.get(&0));
         if applied_index != Some(after_log_index) {
-            return Ok(Some(MachineResponse(
-                format!("the standby's directory is not at entry {after_log_index} of the primary's log")
-                    .into(),
-            )));
+            return Ok(Some(rejection_response(ServeError::conflict(format!(
+                "the standby's directory is not at entry {after_log_index} of the primary's log"
+            )))));
         }
         let standby = self.cluster_directory.standby.as_ref();
         if self.cluster_directory.records_replication_cut()
             && standby.is_some_and(|standby| !standby.expects_progress_to(*replicated_log_time))
         {
-            return Ok(Some(MachineResponse(ChangeError::StaleReplicationState.to_string().into())));
+            return Ok(Some(rejection_response(ChangeError::StaleReplicationState.to_serve_error())));
         }
         for PrimarySiteEntry { timestamp, body_hex } in entries {
             let body_hex = HEXLOWER.decode(body_hex.as_bytes()).map_err(newer_release_error)?;

@@ -23,7 +23,7 @@ use crate::router::ShardRouter;
 use bytes::Bytes;
 use fen_base::error::ServeError;
 use fen_base::peer_request::PeerRequest;
-use fen_net::{Link, NodeId};
+use fen_net::{Link, NetError, NodeId};
 use fen_raft::GroupId;
 use fen_shard::caller::Caller;
 use fen_shard::setting_order::{OrderingToken, SettingOrder, is_customer_change, setting_subjects};
@@ -32,8 +32,6 @@ use std::future::Future;
 use std::sync::Arc;
 use std::time::Duration;
 
-/// The first behaviour version in which all nodes issue and check ordering tokens.
-const ORDERING_TOKENS_BEHAVIOUR_MIN: u16 = 6;
 /// The only byte of a request for an ordering token. No [`PeerRequest`] has this tag.
 const TOKEN_REQUEST_TAG: u8 = 201;
 /// The first byte of a request that carries an ordering token. No [`PeerRequest`] has this tag.
@@ -51,7 +49,18 @@ pub(in crate::router) fn can_undo_later_change(request: &PeerRequest) -> bool {
     matches!(request, PeerRequest::ChangeClusterDirectory(_) | PeerRequest::PaymentFileCommand(_))
 }
 
-/// Delays such a request if the client's call may have waited through a pause.
+/// Returns whether a request must be forwarded with an ordering token.
+pub(in crate::router) fn needs_ordering_token(request: &PeerRequest) -> bool {
+    if let PeerRequest::SubmitCommand(command) = request {
+        !setting_subjects(command).is_empty()
+    } else if let PeerRequest::CustomerRecords(message) = request {
+        is_customer_change(message)
+    } else {
+        can_undo_later_change(request)
+    }
+}
+
+/// Delays a request that can undo a later change if the client's call may have waited through a pause.
 pub(in crate::router) async fn delay_setting_after_pause(request: &PeerRequest) {
     if can_undo_later_change(request) {
         Caller::delay_current_after_pause().await;
@@ -74,18 +83,6 @@ fn prepend_token(token: &[u8], request: &[u8]) -> Bytes {
 }
 
 impl ShardRouter {
-    /// Returns whether a request must be forwarded with an ordering token.
-    pub(in crate::router) fn needs_ordering_token(&self, request: &PeerRequest) -> bool {
-        let is_setting = if let PeerRequest::SubmitCommand(command) = request {
-            !setting_subjects(command).is_empty()
-        } else if let PeerRequest::CustomerRecords(message) = request {
-            is_customer_change(message)
-        } else {
-            can_undo_later_change(request)
-        };
-        is_setting && self.directory().behaviour_version >= ORDERING_TOKENS_BEHAVIOUR_MIN
-    }
-
     /// Obtains an ordering token from a peer, and prefixes an encoded request for that peer with it.
     pub(in crate::router) async fn attach_ordering_token(
         &self,
@@ -96,7 +93,7 @@ impl ShardRouter {
     ) -> Result<Bytes, ServeError> {
         match self.forward_to_peer(peer, group, Bytes::from_static(&[TOKEN_REQUEST_TAG]), timeout).await {
             Ok(response) => Ok(prepend_token(&self.decode_response(response)?, &request)),
-            Err(error) if error.is_overloaded() => Err(ServeError::Busy),
+            Err(NetError::Overloaded) => Err(ServeError::Busy),
             Err(error) => Err(ServeError::peer_unreachable(error)),
         }
     }
@@ -156,14 +153,14 @@ mod tests {
     #[test]
     fn ordered_requests_round_trip_and_differ_from_all_others() {
         let token = SettingOrder::default().issue_token(Some(3));
-        let request = PeerRequest::ReadIndex.encode_for_protocol(0, Some(77));
+        let request = PeerRequest::ReadIndex.encode_with_log_time(Some(77));
         assert_eq!(split_ordering_token(&request), None);
         let message = prepend_token(&token.encode(), &request);
         assert_eq!(split_ordering_token(&message), Some((token, request)));
         assert_eq!(split_ordering_token(&message.slice(..9)), None);
         assert_eq!(split_ordering_token(&prepend_token(&token.encode(), &message)), None);
         for tag in [TOKEN_REQUEST_TAG, ORDERED_REQUEST_TAG] {
-            assert_eq!(PeerRequest::decode(vec![tag].into()), Err(PeerRequestError::UnknownQueryNumber(tag)));
+            assert_eq!(PeerRequest::decode(vec![tag].into()), Err(PeerRequestError::UnknownTag(tag)));
         }
     }
 }

@@ -5,7 +5,7 @@
 //! is essential. A node that makes no copy during the pause receives a snapshot later.
 
 use super::{ROUND_TIMEOUT, ReplicationRound, StandbyReplicator, split_into_chunks};
-use crate::directory::{Directory, DirectoryChange, SiteChange, SplitCopyOrigin};
+use crate::directory::{DirectoryChange, SiteChange, SplitCopyOrigin};
 use crate::standby::error::StandbyError;
 use fen_base::peer_request::PeerRequest;
 use fen_raft::GroupId;
@@ -18,7 +18,6 @@ impl StandbyReplicator {
         &self,
         copy: SplitCopyOrigin,
         round: &ReplicationRound,
-        directory: &Directory,
     ) -> Result<(), StandbyError> {
         let (SplitCopyOrigin { parent_shard, copied_parent_log_index, .. }, mut position) = (copy, 0);
         let part = round.entries_by_group.get(&parent_shard).map_or(&[][..], Vec::as_slice);
@@ -26,7 +25,7 @@ impl StandbyReplicator {
         // If the parent is already at that entry, the round may end later than the new shard's log does. Recording
         // it would then block a takeover.
         if !part.is_empty() {
-            self.record_round_start(round, directory).await?;
+            self.record_round_start(round).await?;
         }
         for chunk in split_into_chunks(part) {
             (position, _) = self.append(parent_shard, chunk).await?;

@@ -53,10 +53,7 @@ impl StandbyReplicator {
             time_since_standby_progress: self.last_progress_at.elapsed(),
         };
         // The timers restart on the next directory leader, which would take a failed link for a primary that is down.
-        if evidence.has_primary_missed_fence()
-            && !standby.has_primary_missed_fence
-            && directory.records_replication_cut()
-        {
+        if evidence.has_primary_missed_fence() && !standby.has_primary_missed_fence {
             self.submit_site_change(SiteChange::PrimaryMissedFence).await?;
         }
         let decision = evidence.decide_promotion(standby.is_data_loss_approved);
@@ -181,16 +178,14 @@ impl StandbyReplicator {
         directory: &Directory,
         stopped_at: Option<u64>,
     ) -> Result<(), StandbyError> {
-        let mut shard_positions = self.fetch_shard_positions_at_cut(standby, directory).await?;
-        if directory.records_replication_cut() {
-            self.submit_site_change(SiteChange::EndReplication {
-                primary_log_indexes: standby.primary_log_indexes.clone(),
-                abandoned_round_log_time: standby.incomplete_round_log_time(),
-            })
-            .await?;
-            // Entries of an abandoned round may have arrived since the first comparison.
-            shard_positions = self.fetch_shard_positions_at_cut(standby, directory).await?;
-        }
+        self.fetch_shard_positions_at_cut(standby, directory).await?;
+        self.submit_site_change(SiteChange::EndReplication {
+            primary_log_indexes: standby.primary_log_indexes.clone(),
+            abandoned_round_log_time: standby.incomplete_round_log_time(),
+        })
+        .await?;
+        // Entries of an abandoned round may have arrived since the first comparison.
+        let shard_positions = self.fetch_shard_positions_at_cut(standby, directory).await?;
         let end = || PrimarySiteEntries { entries: Vec::new(), is_end_of_log: true };
         try_join_all(directory.all_shard_entries().map(|shard| self.append(shard.group, end()))).await?;
         // Omit a shard that a split is still creating, because the primary's change feed may not include it.

@@ -624,7 +624,7 @@ fn role_for_one_currency_cannot_withdraw_a_consent() {
 #[test]
 fn rejection_is_distinguishable_from_other_responses() {
     let rejection = AccessDenial::Unauthenticated { operation: Operation::WriteOff };
-    let response = encode_forbidden_response(&rejection, Behaviour::V6);
+    let response = encode_forbidden_response(&rejection);
     assert_eq!(parse_rejection(&response), Some(rejection.to_string()));
     for other in [
         &b""[..],

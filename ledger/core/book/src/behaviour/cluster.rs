@@ -1,14 +1,10 @@
-//! Versioned rules for a cluster. They are public because the cluster crates check them.
+//! Versioned rules for replaying a cluster's logs. They are public because the cluster crates check them.
 
 use super::Behaviour;
 
 rules! {
     pub,
 
-    /// Takings loans, guarantees, collateral and groups are supported.
-    supports_microfinance since V6;
-    /// A shard responds to the query whether a split created it.
-    reports_whether_shard_has_parent since V6;
     /// A shard's authorisation counts every money movement, including posting a reservation, a linked chain
     /// as one, and the daily total; accounts without a limit and removing limits require permission to set
     /// limits.
@@ -17,25 +13,6 @@ rules! {
     authorises_file_commands_by_operation since V5;
     /// Grants can have a daily limit, which is checked across all shards and payment files.
     enforces_daily_limits since V5;
-    /// A grant can have a daily limit or the relay role.
-    supports_extended_grants since V5;
-    /// A proposal can carry the proposer's reason.
-    records_proposal_reasons since V5;
-    /// An approved proposal that the ledger rejects is recorded as rejected.
-    records_rejected_proposals since V5;
-    /// The cluster directory records commands that fail an assertion, so that a shard can skip them.
-    skips_failed_commands since V5;
-    /// A deposit product can have the terms for which `DepositTerms::has_extended_fields` is true.
-    supports_extended_deposit_terms since V5;
-    /// A lookup of the payee's account and its reservations lists a cross-shard reservation under the id that the
-    /// payer gave it.
-    shows_payer_ids_of_reservations since V5;
-    /// The gateway checks the customers of receivable holders on other shards.
-    checks_remote_receivable_holders since V5;
-    /// The gateway recognises the reversal of a sale whose receivable is on another shard.
-    reverses_sales_across_shards since V5;
-    /// A new id is checked against the other shards.
-    keeps_ids_unique_across_shards since V5;
     /// The legs of a cross-shard reversal are marked, so that limits and fees do not apply to them.
     marks_cross_shard_reversals since V5;
     /// A client cannot post or void the payee's leg of a cross-shard reservation.
@@ -52,12 +29,8 @@ rules! {
     counts_loan_changes_towards_limits since V6;
     /// A reversal that takes held funds needs approval.
     requires_approval_to_reverse_held_funds since V6;
-    /// A shard checks a read against its own grants if they are newer than the gateway's.
-    authorises_reads_on_shards since V6;
     /// A shard does not apply a grants update that is older than its grants.
     skips_outdated_grants since V6;
-    /// A product is registered on a shard only if the shard still has the version that the sender read.
-    registers_products_conditionally since V6;
     /// A receivable's payment to another shard carries its value date and is made before the next day is closed.
     pays_remote_holders_on_the_due_date since V6;
     /// A spending rule's remainder that is paid to another shard carries its value date.
@@ -76,8 +49,6 @@ rules! {
     /// Several shards can be read at one point in time, and the trial balance omits clearing accounts.
     reads_consistent_cuts since V6;
 
-    /// No part of a request is executed if any part needs approval.
-    authorises_requests_as_a_whole since V6;
     /// The id of a rejected post or void is never accepted later, on any shard.
     burns_ids_of_rejected_posts since V6;
     /// The shard that executes a command decides whether it is a retry, to which no daily limit applies. This includes
@@ -116,16 +87,8 @@ rules! {
     retires_closed_loans since V6;
     /// The journal's id index lists ascending ids as ranges, which earlier releases cannot read.
     indexes_ascending_ids_as_ranges since V6;
-    /// A shard's log entries omit the bytes that all records of a command share.
-    compresses_log_entries since V6;
-    /// One log record can accept a range of cross-shard payments, which it names by their timestamps.
-    accepts_payment_ranges since V6;
-    /// A node passes a request's bulk priority on to the shard's leader.
-    forwards_bulk_priority since V6;
     /// A transfer lookup can report the ids that rejections have consumed.
     reports_consumed_ids since V6;
-    /// Errors between nodes carry their cause, which earlier releases would show as part of the message.
-    sends_error_causes since V6;
     /// Checkpoints store the pages of accounts and loans packed by column, which earlier releases cannot read.
     packs_checkpoint_pages_by_column since V6;
 
@@ -134,12 +97,8 @@ rules! {
 
     /// The cluster directory's leader balances replicas and leaders, and a split can be cancelled.
     balances_replicas since V6;
-    /// A node frees the log segments that quiet or moved replicas pin. Earlier releases may fail to start from such a log.
-    frees_pinned_log_segments since V6;
     /// A ledger's first loan without a date opens the UTC day of the clock on every shard, not 1970-01-01.
     dates_first_loan_by_clock since V6;
-    /// A rejected loan or deposit does not set the cluster's first business date.
-    previews_first_business_date since V6;
     /// The withdrawal of a consent is copied to every shard.
     copies_consent_withdrawals since V6;
     /// A model's sandbox limits apply to the sum of all shards.
@@ -149,8 +108,6 @@ rules! {
     /// A standby's cluster directory records the start of each replication round and the final cut. It also records
     /// that a promotion is a planned switchover, and that the primary has missed the fence.
     records_replication_cut since V6;
-    /// A shard rejects a command whose sender saw another slot count.
-    checks_slot_counts_of_commands since V6;
 
     /// After a split, only the first shard posts the interest, charges and sweeps of the bank's own accounts.
     runs_bank_deposits_on_one_shard since V6;
