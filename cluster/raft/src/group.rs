@@ -1,9 +1,8 @@
 //! The public handle to one Raft group on this node: proposals, reads, membership changes and status.
 
-use crate::any_result::downcast_result;
 use crate::context::GroupContext;
 use crate::replica::{Replica, ReplicaFuture};
-use crate::state_machine::{ReadQuery, StateMachine};
+use crate::state_machine::StateMachine;
 use crate::status::{GroupError, GroupStatus};
 use crate::types::{CommittedEntry, EntryBatch, GroupId, MachineResponse, Members, Peer};
 use fen_net::NodeId;
@@ -75,11 +74,12 @@ impl<M: StateMachine> ReplicationGroup<M> {
 
     /// Runs a linearizable read on the state machine, after every write acknowledged before this call is
     /// applied. Leader only.
-    pub fn read<T: Send + 'static>(
+    pub async fn read<T: Send + 'static>(
         &self,
         query: impl FnOnce(&mut M) -> T + Send + 'static,
-    ) -> impl Future<Output = Result<T, GroupError>> + Send {
-        downcast_result(self.replica.read_linearizable(ReadQuery::new(query)))
+    ) -> Result<T, GroupError> {
+        self.replica.prepare_linearizable_read().await?;
+        self.read_local(query).await
     }
 
     /// Returns the log index that a read starting now must wait for, confirmed by a quorum. Leader only.
@@ -95,11 +95,11 @@ impl<M: StateMachine> ReplicationGroup<M> {
     }
 
     /// Runs a read on this node's state machine, which may be arbitrarily stale.
-    pub fn read_local<T: Send + 'static>(
+    pub async fn read_local<T: Send + 'static>(
         &self,
         query: impl FnOnce(&mut M) -> T + Send + 'static,
-    ) -> impl Future<Output = Result<T, GroupError>> + Send {
-        downcast_result(self.replica.read_local(ReadQuery::new(query)))
+    ) -> Result<T, GroupError> {
+        self.replica.read_local(query).await
     }
 
     /// Adds a learner, which receives the log but does not vote. Resolves once it has caught up.

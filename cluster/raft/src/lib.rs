@@ -24,7 +24,6 @@
 #![cfg_attr(test, allow(dead_code, unused_imports, reason = "only used by groups, which unit tests exclude"))]
 
 mod adapter;
-mod any_result;
 #[cfg(not(test))]
 mod clock;
 mod codec;

@@ -7,7 +7,6 @@ mod disk_stall;
 mod stop;
 
 use crate::adapter::StateMachineAdapter;
-use crate::any_result::AnyResult;
 use crate::clock::{self, HeartbeatTimer};
 use crate::codec::membership_limit_violation;
 use crate::context::{GroupContext, RaftTiming};
@@ -23,7 +22,7 @@ use crate::mutations::{self, InjectableBug};
 use crate::network::{MetricsSlot, PeerClientFactory};
 use crate::replay::ReplayBacklog;
 use crate::spare_follower::SpareFollower;
-use crate::state_machine::{ReadQuery, StateMachine, StateMachineHandle};
+use crate::state_machine::{StateMachine, StateMachineHandle};
 use crate::status::{GroupError, GroupStatus, no_quorum_error};
 use crate::types::{
     CommittedEntry, CommittedLeader, ENTRY_BATCH_BYTES_MAX, EntryBatch, GroupId, LogId, LogPosition,
@@ -252,19 +251,22 @@ impl Replica {
         Ok(confirmed.index())
     }
 
-    pub(crate) fn read_linearizable(&self, query: ReadQuery) -> ReplicaFuture<'_, AnyResult> {
+    /// Waits until a local read is linearizable.
+    pub(crate) fn prepare_linearizable_read(&self) -> ReplicaFuture<'_, ()> {
         Box::pin(async move {
             #[cfg(feature = "mutations")]
             if mutations::is_injected(InjectableBug::StaleRead) && self.status().is_leader {
-                return self.read_local(query).await;
+                return Ok(());
             }
-            self.confirm_leadership().await?;
-            self.read_local(query).await
+            self.confirm_leadership().await.map(drop)
         })
     }
 
-    pub(crate) fn read_local(&self, query: ReadQuery) -> ReplicaFuture<'_, AnyResult> {
-        Box::pin(async move { self.state_machine_handle.read(query).await.map_err(group_stopped_error) })
+    pub(crate) async fn read_local<M: StateMachine, T: Send + 'static>(
+        &self,
+        query: impl FnOnce(&mut M) -> T + Send + 'static,
+    ) -> Result<T, GroupError> {
+        self.state_machine_handle.read(query).await.map_err(group_stopped_error)
     }
 
     pub(crate) fn read_index(&self) -> ReplicaFuture<'_, u64> {

@@ -3,7 +3,6 @@
 //! The state machine never waits for the network or for consensus, and no caller holds a lock while waiting
 //! for it. Jobs reach its thread in log order through a bounded queue, and reads use the same queue.
 
-use crate::any_result::AnyResult;
 use crate::codec::BytesWriter;
 use crate::commit_notices::DeferCommitNotificationFn;
 use crate::executor::Executor;
@@ -154,23 +153,8 @@ pub trait StateMachine: Any + Send {
     fn install(&mut self, state_snapshot: StateSnapshot) -> io::Result<()>;
 }
 
-/// A type-erased read of a state machine. Only the caller knows the machine and result types, so the request
-/// path is compiled once for all reads.
-pub(crate) struct ReadQuery(ReadFn);
-
-type ReadFn = Box<dyn FnOnce(&mut dyn StateMachine) -> AnyResult + Send>;
-
-impl ReadQuery {
-    /// `M` must be the state machine type that the worker was started with.
-    pub(crate) fn new<M: StateMachine, T: Send + 'static>(
-        query: impl FnOnce(&mut M) -> T + Send + 'static,
-    ) -> Self {
-        Self(Box::new(move |machine| {
-            let machine: &mut dyn Any = machine;
-            Box::new(query(machine.downcast_mut().expect("a group has a single state machine type")))
-        }))
-    }
-}
+/// A read of the state machine, which sends its own result.
+type ReadJob = Box<dyn FnOnce(&mut dyn StateMachine) + Send>;
 
 /// A job for the state machine's worker.
 pub(crate) enum StateMachineJob {
@@ -185,7 +169,7 @@ pub(crate) enum StateMachineJob {
     Checkpoint(SnapshotMetadata, oneshot::Sender<io::Result<StateSnapshot>>),
     GetCurrentSnapshot(oneshot::Sender<io::Result<Option<StateSnapshot>>>),
     InstallSnapshot(StateSnapshot, oneshot::Sender<io::Result<()>>),
-    Read(ReadQuery, oneshot::Sender<AnyResult>),
+    Read(ReadJob),
 }
 
 /// A handle to the state machine's worker. It erases the machine's type, so the replication layer is compiled
@@ -231,10 +215,18 @@ impl StateMachineHandle {
         self.call(StateMachineJob::Barrier).await.err()
     }
 
-    /// Reads the state machine after all previously queued jobs.
-    pub(crate) async fn read(&self, query: ReadQuery) -> io::Result<AnyResult> {
+    /// Reads the state machine after all previously queued jobs. `M` must be the type that the worker was started with.
+    pub(crate) async fn read<M: StateMachine, T: Send + 'static>(
+        &self,
+        query: impl FnOnce(&mut M) -> T + Send + 'static,
+    ) -> io::Result<T> {
         let (sender, receiver) = oneshot::channel();
-        self.send(StateMachineJob::Read(query, sender)).await?;
+        let job: ReadJob = Box::new(move |machine| {
+            let machine: &mut dyn Any = machine;
+            let machine = machine.downcast_mut().expect("a group has a single state machine type");
+            drop(sender.send(query(machine)));
+        });
+        self.send(StateMachineJob::Read(job)).await?;
         receiver.await.map_err(|_| worker_stopped_error())
     }
 }
@@ -337,7 +329,7 @@ impl StateMachineWorker {
             // A read of an inconsistent state machine is dropped, so the caller sees that the worker has
             // stopped.
             StateMachineJob::Read(..) if !self.state_machine.is_state_safe_to_read() => {}
-            StateMachineJob::Read(query, done) => drop(done.send((query.0)(&mut *self.state_machine))),
+            StateMachineJob::Read(job) => job(&mut *self.state_machine),
         }
     }
 
@@ -399,7 +391,6 @@ impl StateMachineWorker {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::any_result::downcast_result;
     use crate::executor::LatencyModel;
 
     /// A state machine whose first checkpoint fails on a full disk.
@@ -485,8 +476,7 @@ mod tests {
         handle.send(StateMachineJob::Checkpoint(SnapshotMetadata::default(), done)).await.unwrap();
         tokio::time::sleep(Duration::from_secs(1)).await;
         let sent_at = tokio::time::Instant::now();
-        let query = ReadQuery::new(|machine: &mut StalledStateMachine| machine.polls);
-        let polls = downcast_result::<u64, _>(handle.read(query)).await.unwrap();
+        let polls = handle.read(|machine: &mut StalledStateMachine| machine.polls).await.unwrap();
         assert!((90..=110).contains(&polls), "{polls} polls");
         assert_eq!(sent_at.elapsed(), Duration::ZERO);
     }
@@ -509,13 +499,7 @@ mod tests {
             assert_eq!(handle.first_error().await.unwrap().to_string(), first);
             assert!(handle.call(StateMachineJob::Barrier).await.is_err(), "no further entries are applied");
             assert_eq!(
-                downcast_result::<u64, _>(
-                    handle.read(ReadQuery::new(
-                        |machine: &mut FailingStateMachine| machine.checkpoint_attempts
-                    ))
-                )
-                .await
-                .unwrap(),
+                handle.read(|machine: &mut FailingStateMachine| machine.checkpoint_attempts).await.unwrap(),
                 1,
                 "reads still succeed"
             );

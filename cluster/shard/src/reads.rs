@@ -49,7 +49,6 @@ use fen_ledger::{LedgerTotals, history};
 use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
 use prost::Message;
-use std::any::Any;
 
 use zerocopy::{FromBytes, IntoBytes};
 
@@ -80,9 +79,6 @@ struct ShardReader<'a> {
     proposer: &'a Proposer,
     replica_choice: ReadReplicaChoice,
 }
-
-/// A read whose result type only its caller knows.
-type ErasedRead = Box<dyn FnOnce(&ShardMachine) -> Box<dyn Any + Send> + Send>;
 
 impl Proposer {
     /// Serves one request. Commands and leader reads succeed only if this node leads the shard.
@@ -363,22 +359,14 @@ impl ShardReader<'_> {
         &self,
         read: impl FnOnce(&ShardMachine) -> T + Send + 'static,
     ) -> Result<T, ServeError> {
-        let result = self.read_state_erased(Box::new(move |machine| Box::new(read(machine)))).await?;
-        Ok(*result.downcast().expect("the result has the type of the read"))
-    }
-
-    /// Compiled once for all reads.
-    fn read_state_erased(&self, read: ErasedRead) -> BoxFuture<'_, Result<Box<dyn Any + Send>, ServeError>> {
-        Box::pin(async move {
-            let group = self.proposer.group();
-            let read = |machine: &mut ShardMachine| machine.read(read);
-            Ok(match self.replica_choice {
-                ReadReplicaChoice::Leader => {
-                    self.proposer.release_expired_reservations().await?;
-                    group.read(read).await?
-                }
-                ReadReplicaChoice::LocalReplica => group.read_local(read).await?,
-            })
+        let group = self.proposer.group();
+        let read = |machine: &mut ShardMachine| machine.read(read);
+        Ok(match self.replica_choice {
+            ReadReplicaChoice::Leader => {
+                self.proposer.release_expired_reservations().await?;
+                group.read(read).await?
+            }
+            ReadReplicaChoice::LocalReplica => group.read_local(read).await?,
         })
     }
 
