@@ -35,4 +35,5 @@ pub mod sites;
 pub mod stall;
 pub mod trace;
 pub mod traffic;
+pub mod upgrade;
 pub mod wire;

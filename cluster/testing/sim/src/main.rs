@@ -14,6 +14,7 @@
 //! fen-sim --outage             a shard has no quorum; fails if retries flood it or healthy shards are delayed
 //! fen-sim --partition          one link is cut; fails if payments stop or a working replica is replaced
 //! fen-sim --batch-rounds       large batches; fails if aggregators save few messages or lost ones keep delaying them
+//! fen-sim --upgrade compat/0.3.0/cross-shard.tar.xz    upgrades released data, with crashes after each log entry
 //! fen-sim --nodes 100 --shards 256    messages and bytes per transfer in a cluster of this size
 //! ```
 
@@ -21,8 +22,9 @@ use clap::Parser;
 use fen_sim::batch::{SeedBudget, SeedFilter};
 use fen_sim::{
     batch, batch_rounds, entropy, failures, growth, marks, outage, partition, run, scale, scripts, sites,
-    stall,
+    stall, upgrade,
 };
+use std::path::PathBuf;
 use std::process::ExitCode;
 use std::sync::PoisonError;
 use std::time::Duration;
@@ -75,6 +77,9 @@ struct SimOptions {
     /// All shards send large batches; fails if aggregators save few messages or lost nodes keep delaying healthy shards.
     #[arg(long, conflicts_with_all = ["seeds", "minutes", "sites", "scripts", "failures", "growth", "stall", "outage", "partition"])]
     batch_rounds: bool,
+    /// Upgrades the released cluster in this archive, with crashes after each log entry; fails if the books differ.
+    #[arg(long, value_name = "ARCHIVE", conflicts_with_all = ["seeds", "minutes", "sites", "scripts", "failures", "growth", "stall", "outage", "partition", "batch_rounds"])]
+    upgrade: Option<PathBuf>,
     /// Counts the messages and bytes per transfer in a cluster of this many nodes, without faults.
     #[arg(long, requires = "shards", value_parser = clap::value_parser!(u64).range(3..=256))]
     nodes: Option<u64>,
@@ -114,9 +119,10 @@ fn main() -> ExitCode {
         || options.outage
         || options.partition
         || options.batch_rounds
+        || options.upgrade.is_some()
         || size.is_some()
     {
-        let seed = options.seed.unwrap_or(0);
+        let (seed, released_cluster) = (options.seed.unwrap_or(0), options.upgrade.clone());
         let run = move || match size {
             Some((nodes, shards)) => scale::run(seed, nodes, shards),
             None if options.growth => growth::run(seed),
@@ -125,7 +131,9 @@ fn main() -> ExitCode {
             None if options.partition => partition::run(seed),
             None if options.batch_rounds => batch_rounds::run(seed),
             None if options.failures => failures::run(seed),
-            None => scripts::run(seed),
+            None => {
+                released_cluster.map_or_else(|| scripts::run(seed), |archive| upgrade::run(seed, &archive))
+            }
         };
         entropy::set_seed(seed);
         if options.log {

@@ -17,6 +17,7 @@ use fen_cluster::{
 use fen_net::ReleaseVersions;
 use fen_raft::{Executor, LatencyModel};
 use fen_store::disk::{Disk, MemoryDisk};
+use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicI64, AtomicU64, Ordering};
@@ -185,6 +186,8 @@ pub struct SimCluster {
     pub last_node_start_at: Instant,
     /// The cluster id, in hex.
     pub cluster_id: String,
+    /// The peer addresses that stored data dictates, by node id. Other nodes use [`node_peer_address`].
+    pub stored_peer_addresses: BTreeMap<u64, SocketAddr>,
     /// The log archives, in a two-site run.
     pub log_archives: SiteArchives,
     /// Whether this site is permanently lost.
@@ -250,6 +253,7 @@ impl SimCluster {
             has_split_shards: false,
             last_node_start_at: Instant::now(),
             cluster_id: "f0e1".to_owned(),
+            stored_peer_addresses: BTreeMap::new(),
             log_archives: SiteArchives::default(),
             is_site_lost: false,
             node_resource_limits,
@@ -330,12 +334,15 @@ impl SimCluster {
     pub fn node_config(&self, index: usize) -> Config {
         let archive =
             ArchiveConfig { interval_seconds: 1, ..ArchiveConfig::for_directory(Path::new("archive")) };
+        let node_id = self.hosts[index].node_id;
+        let address =
+            self.stored_peer_addresses.get(&node_id).copied().unwrap_or_else(|| node_peer_address(node_id));
         Config {
             cluster_id: self.cluster_id.clone(),
-            node_id: self.hosts[index].node_id,
+            node_id,
             data_dir: PathBuf::new(),
-            peer_address: node_peer_address(self.hosts[index].node_id),
-            client_address: node_peer_address(self.hosts[index].node_id),
+            peer_address: address,
+            client_address: address,
             monitoring_address: None,
             security: SecurityConfig { plaintext: true, ..SecurityConfig::default() },
             limits: self.node_resource_limits.clone(),

@@ -66,3 +66,10 @@ fn failover_and_restore_work_after_shard_splits() {
 fn lost_shard_is_reconciled_with_the_others() {
     simulate(&["--recovery", "27"]);
 }
+
+#[test]
+fn released_clusters_are_upgraded_despite_crashes_at_every_step() {
+    for data in ["0.1.0/cluster", "0.2.0/cluster", "0.3.0/cross-shard", "0.4.0/cross-shard"] {
+        simulate(&["--upgrade", &format!("{}/../../../compat/{data}.tar.xz", env!("CARGO_MANIFEST_DIR"))]);
+    }
+}
