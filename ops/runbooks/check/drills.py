@@ -402,7 +402,7 @@ def second_site(root: Path, _previous: Path | None) -> None:
 
 
 def upgrade(root: Path, previous: Path | None) -> None:
-    """Upgrade.md: installs the new release, rolls back, installs it again and raises the behaviour version."""
+    """Upgrade.md: stops the previous release, and starts the new one while one node stays down."""
     if previous is None:
         raise CheckFailed("the drill `upgrade` needs --previous")
     page, bank, installed = Runbook("Upgrade", root), Site(root, "bank", 1), Path(shutil.which("fen") or "")
@@ -418,16 +418,23 @@ def upgrade(root: Path, previous: Path | None) -> None:
     bank.pay(payments)
     Runbook("Backup", root).run(bank, "fen cluster backup /backup")
     before = bank.status()["behaviour"]
-    for program in (current, previous, current):
-        bank.await_health()
-        page.run(bank, "fen cluster status --endpoint")
-        install(program)
-        page.run(bank, "fen cluster restart")
-        payments += business()
-        bank.pay(payments)
+    page.run(bank, "fen cluster status --endpoint")
+    bank.stop()
+    bank.start(3)
+    install(current)
+    bank.start(1, 2)
+    log = bank.folder / "node-3.log"
+    until("the old node is told to upgrade", lambda: "install the newer release" in log.read_text())
+    bank.stop(3)
     # The previous release leaves a new cluster open.
-    page.run(bank, "fen cluster upgrade --endpoint", code=1)
     page.run(bank, "fen cluster init --administrator")
+    page.run(bank, "fen cluster upgrade --endpoint")
+    payments += business()
+    bank.pay(payments)
+    bank.start(3)
+    bank.await_health()
+    page.run(bank, "fen verify")
+    page.run(bank, "fen cluster restart")
     require(bank.status()["behaviour"] > before, "the behaviour version is raised")
     page.run(bank, "fen cluster rebalance --dry-run")
     page.run(bank, "fen cluster rebalance --resume")
