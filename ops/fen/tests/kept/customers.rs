@@ -5,6 +5,7 @@ use super::recorded::{assert_matches, query, release_directories};
 use super::{DevClusterProcess, unpack_fixture_to_temp_dir};
 use crate::nodes::fen;
 use std::path::Path;
+use std::time::{Duration, Instant};
 
 /// The first node's client port, which is stored in the fixture.
 const PORT: u16 = 21621;
@@ -89,13 +90,15 @@ fn every_node_of_a_released_cluster_returns_its_customer_records_after_the_upgra
     for release in release_directories() {
         let directory = unpack_fixture_to_temp_dir(&release, "customers");
         let _cluster = DevClusterProcess::start(directory.path(), &PORT.to_string());
-        for node in 1..=3 {
-            let file = directory.path().join(format!("cluster/node-{node}/customers"));
-            assert!(!file.exists(), "the customer file of node {node} was not imported");
-        }
         for port in PORT..PORT + 3 {
             let target = ["--endpoint", &format!("127.0.0.1:{port}")];
             assert_records(&release.join("customers-cluster.txt"), directory.path(), &target);
+        }
+        // The upgrade does not wait for a node that starts late.
+        let deadline = Instant::now() + Duration::from_mins(1);
+        while (1..=3).any(|node| directory.path().join(format!("cluster/node-{node}/customers")).exists()) {
+            assert!(Instant::now() < deadline, "the nodes' customer files were not imported");
+            std::thread::sleep(Duration::from_millis(100));
         }
     }
 }
