@@ -615,6 +615,11 @@ impl AccessControl {
         &self.persisted_state.proposals
     }
 
+    /// Returns what the roles of a caller permit, or `None` if the caller is anonymous or has no role.
+    pub fn effective_permissions(&self, principal: Option<&Principal>) -> Option<&EffectivePermissions> {
+        self.permission_table().get(principal?)
+    }
+
     /// Returns the effective permissions of all principals.
     pub fn permission_table(&self) -> &PermissionTable {
         &self.permission_table

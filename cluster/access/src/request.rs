@@ -1,9 +1,10 @@
 //! Access control requests and responses. The same JSON is used by `fen access`, gRPC and the console.
 
-use crate::access::{AccessCommand, Grant};
+use crate::access::{AccessCommand, AccessControl, Grant, Scope};
 use crate::audit::{AuditEntry, AuditQuery};
 use crate::principal::Principal;
 use crate::proposal::Proposal;
+use crate::role::Role;
 use serde::{Deserialize, Serialize};
 
 /// One change that a proposal would make, as text with amounts in major units.
@@ -164,4 +165,33 @@ pub enum AccessReply {
         /// The complete URL.
         url: String,
     },
+}
+
+impl AccessCommand {
+    /// Returns the principal's roles before and after this grant or revocation.
+    pub fn effect_on(&self, access: &AccessControl) -> ProposalEffect {
+        let (Self::Grant { principal, .. } | Self::Revoke { principal, .. }) = self;
+        let held = access
+            .grants()
+            .iter()
+            .filter(|grant| grant.revoked_at.is_none() && grant.principal == *principal);
+        let held: Vec<(Role, &Scope)> = held.map(|grant| (grant.role, &grant.scope)).collect();
+        let mut after = held.clone();
+        match self {
+            Self::Grant { role, scope, .. } => {
+                after.retain(|(known, _)| known != role);
+                after.push((*role, scope));
+            }
+            Self::Revoke { role, .. } => after.retain(|(known, _)| role.is_some_and(|role| role != *known)),
+        }
+        let describe = |roles: &[(Role, &Scope)]| {
+            let descriptions: Vec<String> = roles.iter().map(|(role, scope)| scope.describe(*role)).collect();
+            if descriptions.is_empty() { "no role".to_owned() } else { descriptions.join("; ") }
+        };
+        ProposalEffect {
+            subject: format!("roles of {principal}"),
+            value_before: describe(&held),
+            value_after: describe(&after),
+        }
+    }
 }

@@ -51,18 +51,45 @@ pub enum FieldError {
     },
 }
 
-/// Joins the 64-bit halves of a protobuf `Uint128` into a `u128`. An absent value is zero.
-pub fn u128_from_wire(value: Option<wire::Uint128>) -> u128 {
-    let value = value.unwrap_or_default();
-    u128::from(value.high) << 64 | u128::from(value.low)
+impl From<wire::Uint128> for u128 {
+    fn from(value: wire::Uint128) -> Self {
+        Self::from(value.high) << 64 | Self::from(value.low)
+    }
 }
 
-/// Splits a `u128` into the 64-bit halves of a protobuf `Uint128`. Returns `None` for zero.
+impl From<u128> for wire::Uint128 {
+    fn from(value: u128) -> Self {
+        let half = |half: u128| u64::try_from(half & u128::from(u64::MAX)).expect("the mask leaves 64 bits");
+        Self { high: half(value >> 64), low: half(value) }
+    }
+}
+
+/// Converts a protobuf field to a `u128`. An absent value is zero.
+pub fn u128_from_wire(value: Option<wire::Uint128>) -> u128 {
+    value.map_or(0, u128::from)
+}
+
+/// Converts a `u128` to a protobuf field, which is absent for zero.
 pub fn u128_to_wire(value: u128) -> Option<wire::Uint128> {
-    let bytes = value.to_le_bytes();
-    let (low, high) = bytes.split_at(8);
-    let half = |half: &[u8]| u64::from_le_bytes(half.try_into().expect("half of 16 bytes is 8"));
-    (value != 0).then(|| wire::Uint128 { high: half(high), low: half(low) })
+    (value != 0).then(|| value.into())
+}
+
+impl wire::Ids {
+    /// Creates a list of ids.
+    pub fn new(ids: impl IntoIterator<Item = u128>) -> Self {
+        Self { ids: ids.into_iter().map(wire::Uint128::from).collect() }
+    }
+
+    /// Returns the ids as numbers.
+    pub fn to_vec(&self) -> Vec<u128> {
+        self.ids.iter().copied().map(u128::from).collect()
+    }
+
+    /// Returns the ids at these indexes.
+    #[must_use]
+    pub fn select(&self, indexes: &[usize]) -> Self {
+        Self { ids: indexes.iter().map(|index| self.ids[*index]).collect() }
+    }
 }
 
 /// Conversion between a domain value and the protobuf field type `M`.

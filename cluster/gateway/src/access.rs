@@ -33,10 +33,7 @@ const MERGED_BATCH_REJECTION: &str =
 /// Whether a client may merge this caller's calls. A daily limit is charged per request, so a call that is
 /// sent first in a merged batch and then alone would be charged twice.
 pub(super) fn may_merge_calls(directory: &Directory, caller: &Caller) -> bool {
-    let permissions = caller
-        .principal
-        .as_ref()
-        .and_then(|principal| directory.access_control.permission_table().get(principal));
+    let permissions = directory.access_control.effective_permissions(caller.principal.as_ref());
     !permissions.is_some_and(EffectivePermissions::has_daily_limit)
 }
 
@@ -53,12 +50,9 @@ impl Gateway {
     /// Runs `work` on behalf of a principal, as if a certificate had authenticated them. For in-process
     /// callers.
     pub async fn run_as_principal<T>(&self, principal: &Principal, work: impl Future<Output = T>) -> T {
-        Arc::new(Caller::in_process(
-            principal,
-            known_grants_version(&self.node_context.shard_router.directory()),
-        ))
-        .run_in_scope(work)
-        .await
+        Arc::new(Caller::in_process(principal, known_grants_version(&self.directory())))
+            .run_in_scope(work)
+            .await
     }
 
     /// Authorises an operation whose permission does not depend on the request's content.
@@ -68,27 +62,20 @@ impl Gateway {
         operation: Operation,
     ) -> Result<(), ServeError> {
         caller.record_operation(operation, String::new);
-        let directory = self.node_context.shard_router.directory();
+        let directory = self.directory();
         if !directory.access_control.are_grants_enforced() || caller.has_second_user_approval {
             return Ok(());
         }
         let decision = directory.access_control.authorize(caller.principal.as_ref(), operation).and_then(
-            |permissions| {
-                let principal = caller
-                    .principal
-                    .as_ref()
-                    .filter(|_| !permissions.is_unrestricted(operation.permission()));
-                match (operation, principal) {
-                    (Operation::BackUp, Some(principal)) => {
-                        let scope = "all ledgers and products, which a backup contains".to_owned();
-                        Err(AccessDenial::OutOfScope {
-                            principal: principal.clone(),
-                            operation,
-                            subject: scope,
-                        })
-                    }
-                    _any => Ok(()),
+            |permissions| match &caller.principal {
+                Some(principal)
+                    if operation == Operation::BackUp
+                        && !permissions.is_unrestricted(operation.permission()) =>
+                {
+                    let subject = "all ledgers and products, which a backup contains".to_owned();
+                    Err(AccessDenial::OutOfScope { principal: principal.clone(), operation, subject })
                 }
+                Some(_) | None => Ok(()),
             },
         );
         caller.record_authorisation(directory.access_control.grants_version(), None);
@@ -103,7 +90,7 @@ impl Gateway {
     /// Authorises the current task's caller again, because this node may have received newer grants while it waited
     /// for a shard or the directory. A shard accepts a caller whose node has caught up.
     pub(super) fn reauthorize_current_caller(&self, operation: Operation) -> Result<(), ServeError> {
-        if self.node_context.shard_router.directory().access_control.are_grants_enforced() {
+        if self.directory().access_control.are_grants_enforced() {
             self.authorize_current_caller(operation)
         } else {
             Ok(())
@@ -120,7 +107,7 @@ impl Gateway {
         Box::pin(async move {
             let Some(caller) = Caller::current() else { return Ok(()) };
             let operation = content.access_operation();
-            let directory = self.node_context.shard_router.directory();
+            let directory = self.directory();
             if !directory.access_control.are_grants_enforced() || caller.has_second_user_approval {
                 caller.record_operation(operation, String::new);
                 return Ok(());
@@ -151,7 +138,8 @@ impl Gateway {
                     let check = Box::pin(self.authorise_daily_limit(
                         &directory,
                         &content,
-                        (principal, ApprovalRole::Maker),
+                        principal,
+                        ApprovalRole::Maker,
                         call,
                     ));
                     let (decision, allowed) = check.await?;
@@ -220,9 +208,9 @@ impl Gateway {
     ) -> BoxFuture<'a, Result<(), ServeError>> {
         Box::pin(async move {
             let approver = self.require_approval(content, reason, call).await?;
-            let directory = self.node_context.shard_router.directory();
+            let directory = self.directory();
             let (decision, allowed) = self
-                .authorise_daily_limit(&directory, content, (&approver, ApprovalRole::Checker), call)
+                .authorise_daily_limit(&directory, content, &approver, ApprovalRole::Checker, call)
                 .await?;
             caller.set_allowance(allowed);
             caller.record_authorisation(directory.access_control.grants_version(), Some(&approver));
@@ -249,7 +237,7 @@ impl Gateway {
             .as_ref()
             .and_then(|caller| caller.principal.clone())
             .ok_or_else(|| ServeError::Forbidden(reason.clone()))?;
-        let directory = self.node_context.shard_router.directory();
+        let directory = self.directory();
         if let Some(permissions) = directory.access_control.permission_table().get(&principal)
             && let Some(scope) = self.find_out_of_scope_object(content, permissions, call).await?
         {
@@ -263,7 +251,7 @@ impl Gateway {
             .map_err(|error| ServeError::forbidden(ErrorCause::Internal, error))?;
         let text = Box::pin(self.describe_proposal(content, call)).await;
         let proposal = Proposal::new(content.access_operation(), text, stored, principal, self.now_ms());
-        let directory = self.node_context.shard_router.directory();
+        let directory = self.directory();
         let approver = directory
             .access_control
             .proposals()
@@ -277,7 +265,7 @@ impl Gateway {
     }
 
     pub(super) fn now_ms(&self) -> u64 {
-        self.node_context.shard_router.clocks().now() / 1_000_000
+        self.router().clocks().now() / 1_000_000
     }
 
     pub(super) async fn change_access(
@@ -287,26 +275,25 @@ impl Gateway {
     ) -> Result<(), ServeError> {
         if !is_submitted_through_relay(&change) {
             // A relay would deliver the change, but this node could neither confirm nor enforce it.
-            self.node_context.shard_router.check_directory_link()?;
+            self.router().check_directory_link()?;
         }
         let change = DirectoryChange::for_access_change(change, RequestId::current());
-        let result = self.node_context.shard_router.submit_directory_change(&change, call.deadline).await;
+        let result = self.router().submit_directory_change(&change, call.deadline).await;
         if result.as_ref().is_err_and(ServeError::needs_new_request_id) {
             // An earlier copy may have been applied. Unless the response reports that, the client adds its own advice to retry.
             Caller::record_current_execution();
         }
         result?;
         // Refresh, so that the next call to this node is authorised against the change.
-        self.node_context.shard_router.read_latest_directory(call.deadline).await.map(|_| ())
+        self.latest_directory(call).await.map(|_| ())
     }
 
     /// Requires a retry if the grants have changed since the caller was authorised. Used for commands that
     /// neither a shard nor the directory authorises again in full. Needs the directory's quorum if grants are enforced.
     pub(super) async fn check_grants_unchanged(&self, call: &CallContext) -> Result<(), ServeError> {
-        let router = &self.node_context.shard_router;
+        let router = self.router();
         let recorded = Caller::current().and_then(|caller| caller.logged_identity());
-        let Some(recorded) = recorded
-            .filter(|_| self.node_context.shard_router.directory().access_control.are_grants_enforced())
+        let Some(recorded) = recorded.filter(|_| self.directory().access_control.are_grants_enforced())
         else {
             return Ok(());
         };
@@ -316,11 +303,11 @@ impl Gateway {
 
     /// Waits until every shard enforces the current grants, so that a revoked role is revoked everywhere.
     pub(super) async fn wait_for_grants_on_all_shards(&self, call: &CallContext) -> Result<(), ServeError> {
-        let directory = self.node_context.shard_router.read_latest_directory(call.deadline).await?;
+        let directory = self.latest_directory(call).await?;
         let version = directory.access_control.grants_version();
         let is_propagated =
             |directory: &Directory| directory.shards.iter().all(|shard| shard.grants_version >= version);
-        if self.node_context.shard_router.wait_for_directory(is_propagated, call.deadline).await {
+        if self.router().wait_for_directory(is_propagated, call.deadline).await {
             return Ok(());
         }
         Err(ServeError::incomplete(
@@ -343,7 +330,7 @@ impl Gateway {
             ServeError::limit_exceeded(fen_access::proposal::PROPOSAL_CONTENT_BYTES_MAX, error)
         })?;
         self.change_access(AccessChange::Propose(proposal.clone()), call).await?;
-        let directory = self.node_context.shard_router.read_latest_directory(call.deadline).await?;
+        let directory = self.latest_directory(call).await?;
         let id = directory
             .access_control
             .proposals()
@@ -366,7 +353,7 @@ impl Gateway {
     ) -> Result<BatchOperation, ServeError> {
         Self::set_audit_subject(|| describe_batch_command(&command));
         self.authorize_current_caller(payment_file_operation(&command))?;
-        let directory = self.node_context.shard_router.directory();
+        let directory = self.directory();
         let Some(caller) = Caller::current().filter(|_| directory.access_control.are_grants_enforced())
         else {
             return Ok(command);

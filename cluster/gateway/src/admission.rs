@@ -16,7 +16,7 @@
 use super::access::may_merge_calls;
 use super::call_operations::{self, CallAccess};
 use super::outcome::call_outcome_label;
-use super::{CallContext, Gateway, rest, sites};
+use super::{CallContext, Gateway, is_grpc, rest, sites};
 use axum::extract::{MatchedPath, Request, State};
 use axum::http::{HeaderMap, HeaderValue, StatusCode, header};
 use axum::middleware::Next;
@@ -153,10 +153,6 @@ fn parse_reason_header(headers: &HeaderMap) -> String {
 /// The HTTP authentication challenge sent to an unauthenticated caller.
 const AUTH_CHALLENGE: HeaderValue = HeaderValue::from_static("Bearer realm=\"fen\"");
 
-fn is_grpc(headers: &HeaderMap) -> bool {
-    headers.get(header::CONTENT_TYPE).is_some_and(|kind| kind.as_bytes().starts_with(b"application/grpc"))
-}
-
 /// Builds the response to a caller whose credentials are invalid, in the caller's protocol.
 fn unauthenticated_response(headers: &HeaderMap, reason: &str) -> Response {
     let mut response = if is_grpc(headers) {
@@ -166,15 +162,6 @@ fn unauthenticated_response(headers: &HeaderMap, reason: &str) -> Response {
     };
     response.headers_mut().insert(header::WWW_AUTHENTICATE, AUTH_CHALLENGE);
     response
-}
-
-/// Builds the response to a call that is not admitted, in the caller's protocol.
-fn denial_response(headers: &HeaderMap, error: ServeError) -> Response {
-    if is_grpc(headers) {
-        super::to_grpc_status(error).into_http()
-    } else {
-        rest::serve_error_response(&error)
-    }
 }
 
 /// Decides whether a node with certificates serves a caller at all.
@@ -297,7 +284,7 @@ pub(crate) async fn authorise_and_forward_call(
     let audit = control.audit_on_drop(&caller, is_enforced, call);
     let mut response = match decision {
         Ok(()) => caller.clone().run_in_scope(next.run(request)).await,
-        Err(error) => denial_response(headers, error),
+        Err(error) => rest::rejection_response(headers, error),
     };
     sites::add_standby_lag_to_staleness(&context, &mut response);
     if may_merge_calls(&directory, &caller) {

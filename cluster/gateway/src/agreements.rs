@@ -1,15 +1,14 @@
-//! Deposit products and account agreements. Like loan products, deposit products go through the cluster
-//! directory so that shards added later have them too. Everything else goes to the account's shard. Consent
-//! withdrawals are then copied to all shards; see `consents.rs`.
+//! Account agreements. Each goes to its account's shard. Consent withdrawals are then copied to all shards; see
+//! `consents.rs`.
 
 use super::consents::{check_withdrawal_accounts, split_after_withdrawals};
 use super::customer_closing::account_of_customer_closure;
 use super::loans::first_date::{lacks_business_date, opens_deposit};
 use super::locate::split_at_id_conflicts;
 use super::microfinance::{may_involve_other_shards, reject_security_messages};
-use super::receivables::{as_receivable_command, is_sale};
+use super::placement::{first_shard, shard_of_customer};
+use super::receivables::is_sale;
 use super::{CallContext, Gateway, malformed_response, not_bootstrapped_error};
-use data_encoding::HEXLOWER;
 use fen_api::request_id::RequestId;
 use fen_api::wire;
 use fen_base::error::ServeError;
@@ -17,15 +16,13 @@ use fen_book::AccountId;
 use fen_book::agreement::command::{AgreementAction, AgreementCommand, AgreementOperation};
 use fen_book::agreement::lending::DecidedLoan;
 use fen_book::agreement::status::AgreementStatus as Status;
-use fen_book::deposit::product::{DepositProduct, DepositRole, deposit_control_account};
 use fen_book::home::{Home, home};
 use fen_book::loan::order::LoanOperation;
 use fen_book::loan::status::LoanStatus;
 use fen_ledger::future_days::deposit_opening_dates;
+use fen_node::directory::Directory;
 use fen_node::directory::command_content::CommandContent;
-use fen_node::directory::{Directory, ProductEntry};
 use fen_raft::GroupId;
-use fen_shard::kind;
 use fen_shard::new_ids::{
     IdKind, confirmed_receivable_id, id_created_by_agreement, ids_created_by_decided_loan,
     recorded_decision_id,
@@ -33,11 +30,6 @@ use fen_shard::new_ids::{
 use fen_shard::setting_order::has_idempotency_key;
 use fen_shard::setting_requests::id_for_position;
 use std::collections::{BTreeMap, BTreeSet};
-
-/// Returns a deposit product's key in the cluster directory, which cannot collide with a loan product's id.
-fn deposit_product_key(id: u128) -> String {
-    format!("deposit/{id}")
-}
 
 fn status_to_wire_result(status: Status) -> wire::Result {
     wire::Result { timestamp: 0, status: u32::from(status.number()), name: status.name().to_owned() }
@@ -76,44 +68,13 @@ impl Gateway {
         }
     }
 
-    /// Registers a deposit product in every shard's catalog, through the cluster directory.
-    pub(super) async fn put_deposit_product(
-        &self,
-        product: &DepositProduct,
-        call: &CallContext,
-    ) -> Result<wire::Result, ServeError> {
-        if let Some(status) = product.first_validation_error() {
-            return Ok(status_to_wire_result(status));
-        }
-        let directory = self.directory_for_product_change(call).await?;
-        let command = AgreementCommand::PutProduct(Box::new(product.clone())).encode();
-        let (id, ledger) = (deposit_product_key(product.id), product.ledger.get());
-        let entry = ProductEntry { id, ledger, encoded_command_hex: HEXLOWER.encode(&command) };
-        let accounts =
-            DepositRole::ALL.map(|role| deposit_control_account(product.id, role).get()).into_iter();
-        let existing = directory.products.iter().rev().find(|existing| existing.id == entry.id);
-        let is_known = existing == Some(&entry);
-        match existing {
-            Some(existing) if existing.ledger != entry.ledger => {
-                return Ok(status_to_wire_result(Status::LedgerMustNotChange));
-            }
-            None if self.any_account_exists(accounts, call).await? => {
-                return Ok(status_to_wire_result(Status::ControlAccountExists));
-            }
-            Some(_) | None => {}
-        }
-        self.register_product(&entry, (!is_known).then_some(CommandContent::DepositProduct(product)), call)
-            .await?;
-        Ok(status_to_wire_result(if is_known { Status::Exists } else { Status::Created }))
-    }
-
     /// Applies agreement operations, each on its account's shard.
     pub(super) async fn apply_agreements(
         &self,
         operations: Vec<AgreementOperation>,
         call: &CallContext,
     ) -> Result<Vec<wire::Result>, ServeError> {
-        let directory = self.node_context.shard_router.directory();
+        let directory = self.directory();
         check_withdrawal_accounts(&operations)?;
         reject_security_messages(&operations)?;
         let operations = self.resolve_debtors_and_holders(&directory, operations, call).await?;
@@ -204,8 +165,7 @@ impl Gateway {
                 ));
             }
         }
-        let encode = |operations| AgreementCommand::Orders(operations).encode();
-        self.authorise_routed_commands(routed, kind::AGREEMENTS, encode, call).await
+        self.authorise_operations(routed, call).await
     }
 
     /// Applies an operation on loan security, such as a guarantee, whose parties may be on other shards.
@@ -278,7 +238,7 @@ impl Gateway {
         let sales = operations.iter().enumerate().filter(|(_, (_, operation))| is_sale(operation));
         let sales: Vec<_> =
             sales.map(|(index, (group, operation))| (index, *group, operation.clone())).collect();
-        let mut results = self.submit_agreement_operations(operations, request_id, call).await?;
+        let mut results = self.submit_operations(operations, request_id, call).await?;
         if opens_deposits {
             self.share_unexpected_first_date(directory, &results, call).await;
         }
@@ -298,7 +258,7 @@ impl Gateway {
         loans: Vec<DecidedLoan>,
         call: &CallContext,
     ) -> Result<Vec<wire::Result>, ServeError> {
-        let directory = self.node_context.shard_router.directory();
+        let directory = self.directory();
         let decisions: Vec<AgreementOperation> =
             loans.iter().map(DecidedLoan::to_decision_operation).collect();
         let operations: Vec<LoanOperation> = loans.iter().map(|loan| loan.order.clone()).collect();
@@ -348,8 +308,7 @@ impl Gateway {
                 }
             }
             let routed = without_rejected(&rejections, shards.into_iter().zip(run.iter().cloned()).collect());
-            let encode = |loans| AgreementCommand::Lend(loans).encode();
-            let applied = self.submit_routed_commands(routed, kind::AGREEMENTS, encode, call).await?;
+            let applied = self.submit_operations(routed, None, call).await?;
             results.extend(insert_rejections(rejections, applied));
         }
         self.share_unexpected_first_date(directory, &results, call).await;
@@ -398,7 +357,7 @@ impl Gateway {
         for operation in operations {
             let per_shard = directory.shards.iter().map(|shard| (GroupId(shard.group), operation.clone()));
             let id = id_for_position(request_id, results.len());
-            let shard_result = self.submit_agreement_operations(per_shard.collect(), id, call).await?;
+            let shard_result = self.submit_operations(per_shard.collect(), id, call).await?;
             // A rejection takes precedence over success, and `created` over `exists`.
             let worst =
                 shard_result.into_iter().max_by_key(|shard_result| match shard_result.name.as_str() {
@@ -419,7 +378,7 @@ impl Gateway {
 fn shards_assumed_unsplit(directory: &Directory, operations: &[AgreementOperation]) -> BTreeSet<GroupId> {
     if let [only] = &directory.shards[..] {
         let depends_on_single_shard = |operation: &AgreementOperation| {
-            as_receivable_command(operation).is_some()
+            operation.act.receivable().is_some()
                 || may_involve_other_shards(operation)
                 || account_of_customer_closure(operation).is_some()
                 || (home(operation.account_id) == Home::Everywhere && !operation.act.is_bank_wide())
@@ -431,9 +390,9 @@ fn shards_assumed_unsplit(directory: &Directory, operations: &[AgreementOperatio
             .into_iter()
             .collect();
     }
-    let shard = |account: AccountId| directory.shard_of_slot(home(account).slot()?);
+    let shard = |account: AccountId| shard_of_customer(directory, account);
     let shard_with_local_holder = |operation: &AgreementOperation| {
-        let (claim, group) = (as_receivable_command(operation)?, shard(operation.account_id)?);
+        let (claim, group) = (operation.act.receivable()?, shard(operation.account_id)?);
         claim.act.holders().into_iter().any(|holder| shard(holder) == Some(group)).then_some(group)
     };
     operations.iter().filter_map(shard_with_local_holder).collect()
@@ -454,7 +413,7 @@ fn shard_for_operation(
     account: AccountId,
 ) -> Result<GroupId, ServeError> {
     if matches!(operation.act, AgreementAction::Receivable(_)) && home(account) == Home::Everywhere {
-        return directory.shards.first().map(|shard| GroupId(shard.group)).ok_or_else(not_bootstrapped_error);
+        return first_shard(directory).ok_or_else(not_bootstrapped_error);
     }
     shard_for_agreement(directory, account)
 }
@@ -471,8 +430,7 @@ fn bank_account_error(account: AccountId, advice: &str) -> ServeError {
 }
 
 fn shard_for_agreement(directory: &Directory, account: AccountId) -> Result<GroupId, ServeError> {
-    let first =
-        directory.shards.first().map(|shard| GroupId(shard.group)).ok_or_else(not_bootstrapped_error)?;
+    let first = first_shard(directory).ok_or_else(not_bootstrapped_error)?;
     match home(account) {
         Home::Slot(slot) => directory.shard_of_slot(slot).ok_or_else(not_bootstrapped_error),
         Home::Everywhere if directory.shards.len() > 1 => Err(bank_account_error(

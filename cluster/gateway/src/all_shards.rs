@@ -1,6 +1,7 @@
 //! Lookups of accounts, transfers, loans and totals. Each merges the responses that `scatter` gathers from the shards.
 
-use super::new_shards::shards_of_home;
+use super::placement::shards_of_home;
+use super::scatter::decode_parts;
 use super::{CallContext, Gateway, LookupOption, malformed_response};
 use crate::cross_shard_transfers;
 use bytes::Bytes;
@@ -45,7 +46,7 @@ impl Gateway {
                 if requires_every_part && shard_result.account.is_none() {
                     incomplete.push(index);
                 }
-                add_account_part(&mut found[index], shard_result)?;
+                add_account_part(&mut found[index].account, shard_result.account)?;
             }
         }
         for index in incomplete {
@@ -78,10 +79,7 @@ impl Gateway {
                 let merged = &mut found[index];
                 merged.pendings.extend(shard_result.pendings);
                 merged.limit = merged.limit.or(shard_result.limit);
-                merged.account = match (merged.account.take(), shard_result.account) {
-                    (Some(one), Some(other)) => Some(sum_bank_account_parts(&one, &other)?),
-                    (one, other) => one.or(other),
-                };
+                add_account_part(&mut merged.account, shard_result.account)?;
             }
         }
         self.restore_payer_reservation_ids(ids, &mut found, call).await?;
@@ -105,7 +103,7 @@ impl Gateway {
         found: &mut [wire::AccountWithPendingTransfers],
         call: &CallContext,
     ) -> Result<(), ServeError> {
-        let directory = self.node_context.shard_router.directory();
+        let directory = self.directory();
         let mut open: Vec<(wire::Uint128, &mut wire::AccountWithPendingTransfers)> = ids
             .ids
             .iter()
@@ -124,8 +122,9 @@ impl Gateway {
             return Ok(());
         }
         let query = ShardQuery::ReservedFor(wire::Ids { ids: open.iter().map(|(id, _)| *id).collect() });
-        for (_group, response) in self.query_reachable_shards(&query, call).await? {
-            let part: wire::AccountsWithPendingTransfers = peer_request::decode_message(response)?;
+        for part in decode_parts::<wire::AccountsWithPendingTransfers>(
+            self.query_reachable_shards(&query, call).await?,
+        )? {
             for ((_, position), shard_result) in open.iter_mut().zip(part.found) {
                 let mut by_leg_id: BTreeMap<u128, &wire::OpenPendingTransfer> = BTreeMap::new();
                 for reserved in &shard_result.pendings {
@@ -155,13 +154,13 @@ impl Gateway {
         if position.account.is_none_or(|account| records::u128_from_wire(account.credits_pending) == 0) {
             return Ok(false);
         }
-        let shards = self.home_shards(records::u128_from_wire(Some(account)))?;
+        let shards = self.home_shards(u128::from(account))?;
         if shards.len() > 1 || position.pendings.len() > EVENTS_MAX {
             return Ok(true);
         }
         let ids = wire::Ids { ids: position.pendings.iter().filter_map(|pending| pending.id).collect() };
-        let response = self.read_shard(shards[0], &ShardQuery::Transfers(ids), call).await?;
-        let reservations: wire::Transfers = peer_request::decode_message(response)?;
+        let reservations: wire::Transfers =
+            self.read_message(shards[0], &ShardQuery::Transfers(ids), call).await?;
         let is_leg = |transfer: wire::Transfer| {
             is_clearing(AccountId::new(records::u128_from_wire(transfer.debit_account_id)))
         };
@@ -204,23 +203,17 @@ impl Gateway {
         ids: wire::Ids,
         call: &CallContext,
     ) -> Result<wire::Transfers, ServeError> {
-        let directory = self.node_context.shard_router.directory();
+        let directory = self.directory();
         let is_internal = call.lookup_option == Some(LookupOption::InternalTransfers);
         if !call.allows_replica_reads && !is_internal && directory.may_use_clearing_accounts() {
             let ids: Vec<TransferId> =
-                ids.ids.into_iter().map(|id| TransferId::new(records::u128_from_wire(Some(id)))).collect();
-            let found =
-                cross_shard_transfers::lookup_transfers(&self.node_context.shard_router, &ids, call.deadline)
-                    .await?;
-            let message = |record: Option<Transfer>| wire::FoundTransfer {
-                transfer: record.as_ref().map(records::encode_transfer),
-            };
-            return Ok(wire::Transfers { found: found.into_iter().map(message).collect() });
+                ids.ids.into_iter().map(|id| TransferId::new(u128::from(id))).collect();
+            let found = cross_shard_transfers::lookup_transfers(self.router(), &ids, call.deadline).await?;
+            return Ok(encode_found_transfers(&found));
         }
         let mut found = vec![wire::FoundTransfer { transfer: None }; ids.ids.len()];
         let internal_shard = |id: &wire::Uint128| {
-            let (id, bank) =
-                (TransferId::new(records::u128_from_wire(Some(*id))), AccountId::new(u128::MAX - 1));
+            let (id, bank) = (TransferId::new(u128::from(*id)), AccountId::new(u128::MAX - 1));
             let transfer =
                 Transfer { id, debit_account_id: bank, credit_account_id: bank, ..Transfer::default() };
             home::owning_slot(&transfer).and_then(|slot| directory.shard_of_slot(slot))
@@ -232,8 +225,7 @@ impl Gateway {
             Some(shards) => self.query_shards(shards.into_iter().collect(), &query, call).await?,
             None => self.query_shards_until_conclusive(&query, &has_all_transfers, call).await?,
         };
-        for (_group, response) in responses {
-            let part: wire::Transfers = peer_request::decode_message(response)?;
+        for part in decode_parts::<wire::Transfers>(responses)? {
             for (merged, shard_result) in found.iter_mut().zip(part.found) {
                 merged.transfer = merged
                     .transfer
@@ -244,22 +236,26 @@ impl Gateway {
         Ok(wire::Transfers { found })
     }
 
-    pub(super) async fn lookup_loans(
-        &self,
-        ids: wire::Ids,
-        call: &CallContext,
-    ) -> Result<wire::FoundLoans, ServeError> {
-        Ok(peer_request::to_wire_documents(self.read_visible_loans(&ids, call).await?))
-    }
-
     /// Returns each loan, or `None` if it does not exist or the caller may not read it.
     pub(super) async fn read_visible_loans(
         &self,
         ids: &wire::Ids,
         call: &CallContext,
     ) -> Result<ReportDocuments, ServeError> {
-        let ids = ids.ids.iter().map(|id| records::u128_from_wire(Some(*id))).collect();
-        self.run_report_filtered_by_grants(&Report::Loans(ids), call).await
+        self.run_report_filtered_by_grants(&Report::Loans(ids.to_vec()), call).await
+    }
+
+    /// Returns whether the caller's grants cover a loan. A scoped grant never covers a missing loan.
+    pub(super) async fn is_loan_in_scope(
+        &self,
+        loan: Option<wire::Uint128>,
+        call: &CallContext,
+    ) -> Result<bool, ServeError> {
+        if self.caller_reading_scope(Operation::ReadLoans).is_none() {
+            return Ok(true);
+        }
+        let ids = wire::Ids { ids: loan.into_iter().collect() };
+        Ok(self.read_visible_loans(&ids, call).await?.iter().any(Option::is_some))
     }
 
     /// Returns the loans and credit lines of the given accounts.
@@ -290,13 +286,9 @@ impl Gateway {
         if let Some(scope) = self.caller_reading_scope(Operation::ReadAccounts) {
             filter.ledger = scope.resolve_ledger_filter(Some(filter.ledger))?.unwrap_or_default();
         }
-        let mut accounts: Vec<wire::Account> = Vec::new();
-        for (_group, part) in self
-            .query_all_shards_and_decode::<wire::Accounts>(&ShardQuery::QueryAccounts(filter), call)
-            .await?
-        {
-            accounts.extend(part.found.into_iter().filter_map(|found| found.account));
-        }
+        let responses = self.query_all_shards(&ShardQuery::QueryAccounts(filter), call).await?;
+        let found = decode_parts::<wire::Accounts>(responses)?.into_iter().flat_map(|part| part.found);
+        let mut accounts: Vec<wire::Account> = found.filter_map(|found| found.account).collect();
         let id = |account: &wire::Account| records::u128_from_wire(account.id);
         accounts.sort_by_key(|account| (id(account), account.timestamp));
         let mut merged: Vec<wire::Account> = Vec::with_capacity(accounts.len());
@@ -321,13 +313,9 @@ impl Gateway {
         if let Some(scope) = self.caller_reading_scope(Operation::ReadTransfers) {
             filter.ledger = scope.resolve_ledger_filter(Some(filter.ledger))?.unwrap_or_default();
         }
-        let mut transfers: Vec<wire::Transfer> = Vec::new();
-        for (_group, part) in self
-            .query_all_shards_and_decode::<wire::Transfers>(&ShardQuery::QueryTransfers(filter), call)
-            .await?
-        {
-            transfers.extend(part.found.into_iter().filter_map(|found| found.transfer));
-        }
+        let responses = self.query_all_shards(&ShardQuery::QueryTransfers(filter), call).await?;
+        let found = decode_parts::<wire::Transfers>(responses)?.into_iter().flat_map(|part| part.found);
+        let mut transfers: Vec<wire::Transfer> = found.filter_map(|found| found.transfer).collect();
         if let Some(scope) = self.caller_reading_scope(Operation::ReadTransfers) {
             transfers.retain(|transfer| scope.allows_transfer(transfer));
         }
@@ -352,9 +340,13 @@ impl Gateway {
         Ok(wire::TrialBalance { ledgers: ledgers.collect::<Option<_>>().ok_or_else(malformed_response)? })
     }
 
+    pub(super) fn all_shards(&self) -> Result<Vec<GroupId>, ServeError> {
+        shards_of_home(&self.directory(), Home::Everywhere)
+    }
+
     /// Returns the shards that hold an account or a part of it.
     pub(super) fn home_shards(&self, account: u128) -> Result<Vec<GroupId>, ServeError> {
-        shards_of_home(&self.node_context.shard_router.directory(), home::home(AccountId::new(account)))
+        shards_of_home(&self.directory(), home::home(AccountId::new(account)))
     }
 
     /// Queries the shard of a customer account, or every part of one of the bank's own accounts.
@@ -384,10 +376,8 @@ impl Gateway {
             (records::u128_from_wire(filter.account_id), ShardQuery::AccountTransfers(filter));
         let responses = self.query_account_parts(account, &query, call).await?;
         let has_several_parts = responses.len() > 1;
-        let mut found: Vec<wire::FoundTransfer> = Vec::new();
-        for (_group, response) in responses {
-            found.extend(peer_request::decode_message::<wire::Transfers>(response)?.found);
-        }
+        let parts = decode_parts::<wire::Transfers>(responses)?;
+        let mut found: Vec<wire::FoundTransfer> = parts.into_iter().flat_map(|part| part.found).collect();
         if let Some(scope) = self.caller_reading_scope(Operation::ReadTransfers) {
             found.retain(|found| found.transfer.is_none_or(|transfer| scope.allows_transfer(&transfer)));
         }
@@ -407,7 +397,7 @@ impl Gateway {
         if self.caller_reading_scope(Operation::ReadAccounts).is_none() {
             return Ok(true);
         }
-        let ids = wire::Ids { ids: vec![records::u128_to_wire(account).unwrap_or_default()] };
+        let ids = wire::Ids::new([account]);
         Ok(self.lookup_accounts(&ids, call).await?.found.iter().any(|found| found.account.is_some()))
     }
 
@@ -446,6 +436,13 @@ impl Gateway {
     }
 }
 
+pub(super) fn encode_found_transfers(found: &[Option<Transfer>]) -> wire::Transfers {
+    let encode = |record: &Option<Transfer>| wire::FoundTransfer {
+        transfer: record.as_ref().map(records::encode_transfer),
+    };
+    wire::Transfers { found: found.iter().map(encode).collect() }
+}
+
 /// Returns whether the responses to a [`ShardQuery::Transfers`] have the payer's record of every id.
 fn has_all_transfers(responses: &ShardResponses) -> bool {
     let mut are_found: Vec<bool> = Vec::new();
@@ -466,7 +463,7 @@ pub(super) const AUDITED_IDS_MAX: usize = 100;
 
 /// Describes the ids of a query for the audit stream.
 pub(super) fn describe_wire_ids(kind: &str, ids: &wire::Ids) -> String {
-    describe_ids(kind, &ids.ids.iter().map(|id| records::u128_from_wire(Some(*id))).collect::<Vec<_>>())
+    describe_ids(kind, &ids.to_vec())
 }
 
 /// Describes a list of ids of any type for the audit stream.
@@ -526,12 +523,12 @@ fn sum_totals(parts: &[wire::LedgerTotals]) -> Option<wire::LedgerTotals> {
     })
 }
 
-/// Adds one shard's result for an account to that of the other shards.
+/// Adds one shard's part of an account, if it has one, to the sum of the other shards' parts.
 pub(super) fn add_account_part(
-    sum: &mut wire::FoundAccount,
-    part: wire::FoundAccount,
+    sum: &mut Option<wire::Account>,
+    part: Option<wire::Account>,
 ) -> Result<(), ServeError> {
-    sum.account = match (sum.account.take(), part.account) {
+    *sum = match (*sum, part) {
         (Some(one), Some(other)) => Some(sum_bank_account_parts(&one, &other)?),
         (one, other) => one.or(other),
     };

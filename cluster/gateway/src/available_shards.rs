@@ -8,14 +8,13 @@
 //!
 //! **Limits.** The balances of one of the bank's own accounts omit the parts on the shards that are down.
 
-use super::all_shards::{add_account_part, describe_accounts};
+use super::all_shards::{add_account_part, describe_accounts, encode_found_transfers};
 use super::cross_shard_transfers::to_client_views;
-use super::new_shards::shards_of_home;
-use super::scatter::home_of_wire_id;
-use super::transfer_search::is_payer_record;
-use super::{CallContext, Gateway, PartialLookup, malformed_response};
+use super::placement::{home_of_wire_id, indexes_by_shard, shards_of_home};
+use super::transfer_search::{decode_records, is_payer_record};
+use super::{CallContext, Gateway, PartialLookup};
 use fen_access::Operation;
-use fen_api::{records, wire};
+use fen_api::wire;
 use fen_base::error::ServeError;
 use fen_base::peer_request::{self, ShardQuery};
 use fen_book::Transfer;
@@ -24,13 +23,13 @@ use fen_node::directory::Directory;
 use futures_util::future::{BoxFuture, join_all};
 
 fn is_bank_account(id: wire::Uint128) -> bool {
-    home_of_wire_id(Some(id)) == Home::Everywhere
+    home_of_wire_id(id) == Home::Everywhere
 }
 
 impl Gateway {
     /// Returns the call's permission to omit shards, if the cluster has several.
     pub(super) fn supported_partial_lookup(&self, call: &CallContext) -> Option<PartialLookup> {
-        let directory = self.node_context.shard_router.directory();
+        let directory = self.directory();
         call.partial_lookup.filter(|_| directory.shards.len() > 1)
     }
 
@@ -45,17 +44,17 @@ impl Gateway {
         }
         Self::set_audit_subject(|| describe_accounts(ids));
         let mut lookups = Vec::new();
-        for (group, mut indexes) in self.indexes_by_shard(ids)? {
+        for (group, mut indexes) in indexes_by_shard(&self.directory(), ids)? {
             indexes.retain(|index| !is_bank_account(ids.ids[*index]));
             if indexes.is_empty() {
                 continue;
             }
             lookups.push(async move {
-                let part = wire::Ids { ids: indexes.iter().map(|index| ids.ids[*index]).collect() };
+                let part = ids.select(&indexes);
                 let accounts = tokio::select! {
                     biased;
                     accounts = Box::pin(self.lookup_accounts(&part, call)) => accounts,
-                    () = self.node_context.shard_router.wait_until_shard_is_down(group) => Ok(wire::Accounts::default()),
+                    () = self.router().wait_until_shard_is_down(group) => Ok(wire::Accounts::default()),
                 };
                 (indexes, accounts)
             });
@@ -93,12 +92,11 @@ impl Gateway {
         if indexes.is_empty() {
             return Ok(found);
         }
-        let query =
-            ShardQuery::Accounts(wire::Ids { ids: indexes.iter().map(|index| ids.ids[*index]).collect() });
+        let query = ShardQuery::Accounts(ids.select(&indexes));
         for (_, response) in self.query_reachable_shards(&query, call).await? {
             let part: wire::Accounts = peer_request::decode_message(response)?;
             for (index, part) in indexes.iter().zip(part.found) {
-                add_account_part(&mut found[*index], part)?;
+                add_account_part(&mut found[*index].account, part.account)?;
             }
         }
         Ok(found)
@@ -115,12 +113,8 @@ impl Gateway {
             let stored = self.repeat_if_shard_added(call, move |directory| async move {
                 self.read_available_records(&directory, ids, lookup, call).await
             });
-            let found =
-                to_client_views(&self.node_context.shard_router, stored.await?, call.deadline).await?;
-            let message = |record: Option<Transfer>| wire::FoundTransfer {
-                transfer: record.as_ref().map(records::encode_transfer),
-            };
-            Ok(wire::Transfers { found: found.into_iter().map(message).collect() })
+            let found = to_client_views(self.router(), stored.await?, call.deadline).await?;
+            Ok(encode_found_transfers(&found))
         })
     }
 
@@ -142,18 +136,13 @@ impl Gateway {
                 if Some(group) == required {
                     return Some(read.await);
                 }
-                self.node_context.shard_router.read_unless_shard_down((group, read)).await
+                self.router().read_unless_shard_down((group, read)).await
             });
         }
         let mut found = vec![None; ids.ids.len()];
         for response in join_all(reads).await.into_iter().flatten() {
-            let part: wire::Transfers = peer_request::decode_message(response?)?;
-            if part.found.len() != found.len() {
-                return Err(malformed_response());
-            }
-            for (merged, entry) in found.iter_mut().zip(part.found) {
-                let record = entry.transfer.as_ref().map(records::decode_transfer).transpose();
-                *merged = merged.or(record.map_err(ServeError::malformed)?.filter(is_payer_record));
+            for (merged, record) in found.iter_mut().zip(decode_records(response?, ids.ids.len())?) {
+                *merged = merged.or(record.filter(is_payer_record));
             }
         }
         Ok(found)

@@ -2,6 +2,7 @@
 //! returned, the shards' parts are cross-checked (`cut.rs`), and an inconsistent snapshot is retaken.
 
 use super::clearing_check::{self, ClearingImbalances, ConsistentCutsByShard, find_imbalances};
+use super::placement::shard_ids;
 use super::{CallContext, Gateway, malformed_response, not_bootstrapped_error};
 use fen_api::ErrorCause;
 use fen_api::wire::{self, BackupSnapshotStep, backup_piece_request::ChunkSelector};
@@ -56,7 +57,7 @@ impl Drop for ResumeGuard<'_> {
 impl Gateway {
     /// Takes a snapshot that can then be read in chunks.
     pub(super) async fn begin_backup(&self, call: &CallContext) -> Result<wire::BackupReply, ServeError> {
-        let directory = self.node_context.shard_router.directory();
+        let directory = self.directory();
         if !directory.is_initialised() {
             return Err(not_bootstrapped_error());
         }
@@ -65,7 +66,7 @@ impl Gateway {
             return Err(ServeError::invalid(ErrorCause::ReadOnlySite, reason));
         }
         // Fail fast if this node is rejected by its peers.
-        self.node_context.shard_router.read_latest_directory(call.deadline).await?;
+        self.latest_directory(call).await?;
         let (mut attempts, mut previous_imbalance) = (0, None);
         loop {
             attempts += 1;
@@ -93,14 +94,13 @@ impl Gateway {
         }
         let (node, group) = (NodeId(request.node), GroupId(request.group));
         let query = ShardQuery::BackupPiece(request);
-        let response =
-            match self.node_context.shard_router.query_replica(node, group, &query, call.deadline).await {
-                Err(ServeError::InvalidRequest(reason)) => {
-                    let message = format!("shard {} on {node}: {reason}", group.0);
-                    return Err(ServeError::InvalidRequest(reason.with_message(message)));
-                }
-                response => response?,
-            };
+        let response = match self.router().query_replica(node, group, &query, call.deadline).await {
+            Err(ServeError::InvalidRequest(reason)) => {
+                let message = format!("shard {} on {node}: {reason}", group.0);
+                return Err(ServeError::InvalidRequest(reason.with_message(message)));
+            }
+            response => response?,
+        };
         peer_request::decode_message(response)
     }
 
@@ -147,11 +147,11 @@ impl Gateway {
         &self,
         deadline: Instant,
     ) -> Result<(wire::BackupReply, ConsistentCutsByShard), ServeError> {
-        let cached_directory = self.node_context.shard_router.directory();
+        let cached_directory = self.directory();
         if !cached_directory.is_initialised() {
             return Err(not_bootstrapped_error());
         }
-        let shards: Vec<GroupId> = cached_directory.shards.iter().map(|shard| GroupId(shard.group)).collect();
+        let shards = shard_ids(&cached_directory);
         let snapshot = fen_node::identity::random_id();
         let run_step = |step, deadline| self.run_snapshot_step_on_shards(snapshot, step, deadline);
         run_step(BackupSnapshotStep::Prepare, deadline).await?;
@@ -215,11 +215,10 @@ impl Gateway {
             r#move: step.into(),
             offset: 0,
         });
-        let directory = self.node_context.shard_router.directory();
+        let directory = self.directory();
         let shards = directory.shards.iter().map(|shard| GroupId(shard.group));
         // Every shard gets the request even if another fails, so that none stays paused.
-        let requests =
-            shards.map(|shard| self.node_context.shard_router.request_from_leader(shard, &query, deadline));
+        let requests = shards.map(|shard| self.router().request_from_leader(shard, &query, deadline));
         join_all(requests).await.into_iter().collect()
     }
 
@@ -229,12 +228,8 @@ impl Gateway {
         loop {
             let request =
                 wire::BackupSnapshotRequest { offset: directory.len() as u64, ..Default::default() };
-            let response = self
-                .node_context
-                .shard_router
-                .request_from_directory_leader(&PeerRequest::BackupSnapshotStep(request), deadline)
-                .await?;
-            let chunk: wire::BackupChunk = peer_request::decode_message(response)?;
+            let chunk: wire::BackupChunk =
+                self.read_from_directory(PeerRequest::BackupSnapshotStep(request), deadline).await?;
             directory.extend_from_slice(&chunk.content);
             if chunk.content.is_empty() || directory.len() as u64 >= chunk.size {
                 return Ok(directory);

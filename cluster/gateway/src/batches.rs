@@ -1,39 +1,31 @@
 //! The `Batches` gRPC service: the payment file registry, which the cluster directory stores, and the payers'
 //! texts from those files, which are stored on every node.
 
+use super::grpc_service::{RpcReply, accept};
 use super::reading_scope::ReadingScope;
-use super::{CallContext, Gateway, malformed_response, not_bootstrapped_error, to_grpc_status};
+use super::scatter::decode_parts;
+use super::{
+    CallContext, Gateway, current_principal, malformed_response, not_bootstrapped_error, to_grpc_status,
+};
 use fen_access::Operation;
 use fen_api::payment_files::REGISTRY_ENTRIES_PER_PAGE_MAX;
 use fen_api::texts::UNREACHABLE_NODES_METADATA_KEY;
 use fen_api::wire::batches_server::Batches;
 use fen_api::{ErrorCause, payment_files, records, wire};
 use fen_base::error::ServeError;
-use fen_base::peer_request::{self, PeerRequest, RemittanceTextsRequest, ShardQuery};
+use fen_base::peer_request::{PeerRequest, RemittanceTextsRequest, ShardQuery};
 use fen_book::payment_files::{BatchOperation, BatchReply};
 use fen_book::{Amount, BusinessDate, LedgerCode};
 use fen_net::NodeId;
 use fen_node::access::record_rejection;
 use fen_shard::books::parse_denial;
-use fen_shard::caller::Caller;
 use fen_shard::command_subjects::{is_standing_instruction_file, needs_approval, payment_file_operation};
 use fen_shard::new_ids::IdKind;
 use tonic::metadata::MetadataValue;
-use tonic::{Request, Response, Status};
-
-type RpcReply<T> = Result<Response<T>, Status>;
+use tonic::{Request, Response};
 
 /// Describes a resource that no role limited to some ledgers may access.
 const STANDING_INSTRUCTIONS_LABEL: &str = "a day's standing instructions, which span all ledgers";
-
-/// Builds the response to a query for texts, naming the nodes that did not respond to it.
-fn with_unreachable_nodes<T>(message: T, nodes: &[NodeId]) -> Response<T> {
-    let mut response = Response::new(message);
-    for node in nodes {
-        response.metadata_mut().append(UNREACHABLE_NODES_METADATA_KEY, MetadataValue::from(node.0));
-    }
-    response
-}
 
 /// How much of the payment files a caller may see.
 enum FileVisibility {
@@ -72,112 +64,152 @@ impl FileVisibility {
     }
 }
 
-async_service! {
-    impl Batches for Gateway {
-        async fn order(&self, request: Request<wire::PaymentFileCommand>) -> RpcReply<wire::PaymentFileReply> {
-            let call = CallContext::from_metadata(request.metadata());
-            let command = payment_files::decode_payment_file_command(request.into_inner()).ok_or_else(|| {
-                to_grpc_status(ServeError::invalid_field("order", "missing, or not supported by this release"))
-            })?;
-            if !self.node_context.shard_router.directory().is_initialised() {
-                return Err(to_grpc_status(not_bootstrapped_error()));
-            }
-            if matches!(command, BatchOperation::Enter(_) | BatchOperation::Instruct(_)) {
-                // The registry checks the role and the daily limit again, but not the limit for a single amount.
-                self.check_grants_unchanged(&call).await.map_err(to_grpc_status)?;
-            }
-            let command = self
-                .authorize_batch_command(command)
-                .and_then(|command| self.apply_amount_limit(command))
-                .map_err(to_grpc_status)?;
-            self.check_ledger_scope(&command, &call).await.map_err(to_grpc_status)?;
-            let query = PeerRequest::PaymentFileCommand(command.encode().into());
-            let response =
-                self.node_context.shard_router.request_from_directory_leader(&query, call.deadline).await.map_err(to_grpc_status)?;
-            if let Some(error) = parse_denial(&response) {
-                record_rejection(&error);
-                return Err(to_grpc_status(error));
-            }
-            let reply = BatchReply::decode(&response).ok_or_else(|| to_grpc_status(malformed_response()))?;
-            Ok(Response::new(payment_files::encode_payment_file_reply(&reply)))
-        }
+/// Builds the response to a query for texts, naming the nodes that did not respond to it.
+fn with_unreachable_nodes<T>(result: Result<(T, Vec<NodeId>), ServeError>) -> RpcReply<T> {
+    let (message, nodes) = result.map_err(to_grpc_status)?;
+    let mut response = Response::new(message);
+    for node in nodes {
+        response.metadata_mut().append(UNREACHABLE_NODES_METADATA_KEY, MetadataValue::from(node.0));
+    }
+    Ok(response)
+}
 
-        async fn list(&self, request: Request<wire::PaymentFileQuery>) -> RpcReply<wire::PaymentFileList> {
-            let call = CallContext::from_metadata(request.metadata());
-            Ok(Response::new(self.list_files_with_business_date(request.into_inner(), &call).await.map_err(to_grpc_status)?))
-        }
+/// Returns the number of registry entries on a page. Zero requests the maximum.
+fn page_size(requested: u32) -> usize {
+    let limit = if requested == 0 { u32::MAX } else { requested };
+    limit.min(REGISTRY_ENTRIES_PER_PAGE_MAX) as usize
+}
 
-        async fn standing(&self, request: Request<wire::StandingInstructionQuery>) -> RpcReply<wire::StandingInstructionList> {
-            let call = CallContext::from_metadata(request.metadata());
-            Ok(Response::new(self.list_standing_instructions(request.into_inner(), &call).await.map_err(to_grpc_status)?))
-        }
+#[tonic::async_trait]
+impl Batches for Gateway {
+    async fn order(&self, request: Request<wire::PaymentFileCommand>) -> RpcReply<wire::PaymentFileReply> {
+        let (command, call) = accept(request);
+        call.respond(self.submit_payment_file_command(command, &call).await)
+    }
 
-        async fn moved(&self, request: Request<wire::LoanEventAmountsRequest>) -> RpcReply<wire::LoanEventAmountsReply> {
-            let call = CallContext::from_metadata(request.metadata());
-            Ok(Response::new(self.read_loan_event_amounts(request.into_inner(), &call).await.map_err(to_grpc_status)?))
-        }
+    async fn list(&self, request: Request<wire::PaymentFileQuery>) -> RpcReply<wire::PaymentFileList> {
+        let (query, call) = accept(request);
+        call.respond(self.list_files(query, &call).await)
+    }
 
-        async fn keep_texts(&self, request: Request<wire::RemittanceTextChunk>) -> RpcReply<wire::RemittanceTextWriteResult> {
-            let call = CallContext::from_metadata(request.metadata());
-            let chunk = request.into_inner();
-            self.check_grants_unchanged(&call).await.map_err(to_grpc_status)?;
-            self.check_file_scope(Operation::KeepTexts, chunk.key, &call).await.map_err(to_grpc_status)?;
-            let command = RemittanceTextsRequest::Store(chunk);
-            Ok(Response::new(self.node_context.shard_router.apply_texts_on_all_nodes(&command, call.deadline).await))
-        }
+    async fn standing(
+        &self,
+        request: Request<wire::StandingInstructionQuery>,
+    ) -> RpcReply<wire::StandingInstructionList> {
+        let (query, call) = accept(request);
+        call.respond(self.list_standing_instructions(query, &call).await)
+    }
 
-        async fn read_texts(&self, request: Request<wire::RemittanceTextQuery>) -> RpcReply<wire::RemittanceTextChunk> {
-            let call = CallContext::from_metadata(request.metadata());
-            let query = request.into_inner();
-            Self::set_audit_subject(|| format!("texts of payment file {:x}", records::u128_from_wire(query.key)));
-            if !self.is_file_visible(query.key, &call).await.map_err(to_grpc_status)? {
-                return Ok(Response::new(wire::RemittanceTextChunk::default()));
-            }
-            let read = self.node_context.shard_router.read_texts_chunk(query, call.deadline).await;
-            let (chunk, unreachable) = read.map_err(to_grpc_status)?;
-            Ok(with_unreachable_nodes(chunk, &unreachable))
-        }
+    async fn moved(
+        &self,
+        request: Request<wire::LoanEventAmountsRequest>,
+    ) -> RpcReply<wire::LoanEventAmountsReply> {
+        let (query, call) = accept(request);
+        call.respond(self.read_loan_event_amounts(query, &call).await)
+    }
 
-        async fn list_texts(&self, request: Request<wire::RemittanceTextQuery>) -> RpcReply<wire::Ids> {
-            let call = CallContext::from_metadata(request.metadata());
-            Self::set_audit_subject(|| "which payment files have texts".to_owned());
-            let (found, unreachable) = self.node_context.shard_router.list_cluster_text_keys(request.into_inner(), call.deadline).await;
-            if self.caller_reading_scope(Operation::ReadTransfers).is_none() {
-                return Ok(with_unreachable_nodes(found, &unreachable));
-            }
-            let mut visible = wire::Ids::default();
-            for key in found.ids {
-                if self.is_file_visible(Some(key), &call).await.map_err(to_grpc_status)? {
-                    visible.ids.push(key);
-                }
-            }
-            Ok(with_unreachable_nodes(visible, &unreachable))
-        }
+    async fn keep_texts(
+        &self,
+        request: Request<wire::RemittanceTextChunk>,
+    ) -> RpcReply<wire::RemittanceTextWriteResult> {
+        let (chunk, call) = accept(request);
+        let (key, change) = (chunk.key, RemittanceTextsRequest::Store(chunk));
+        call.respond(self.change_texts(Operation::KeepTexts, key, change, &call).await)
+    }
 
-        async fn erase_texts(&self, request: Request<wire::RemittanceTextQuery>) -> RpcReply<wire::RemittanceTextWriteResult> {
-            let call = CallContext::from_metadata(request.metadata());
-            let query = request.into_inner();
-            self.check_grants_unchanged(&call).await.map_err(to_grpc_status)?;
-            self.check_file_scope(Operation::EraseTexts, query.key, &call).await.map_err(to_grpc_status)?;
-            let command = RemittanceTextsRequest::Erase(query);
-            Ok(Response::new(self.node_context.shard_router.apply_texts_on_all_nodes(&command, call.deadline).await))
+    async fn erase_texts(
+        &self,
+        request: Request<wire::RemittanceTextQuery>,
+    ) -> RpcReply<wire::RemittanceTextWriteResult> {
+        let (query, call) = accept(request);
+        let change = RemittanceTextsRequest::Erase(query);
+        call.respond(self.change_texts(Operation::EraseTexts, query.key, change, &call).await)
+    }
+
+    async fn read_texts(
+        &self,
+        request: Request<wire::RemittanceTextQuery>,
+    ) -> RpcReply<wire::RemittanceTextChunk> {
+        let (query, call) = accept(request);
+        Self::set_audit_subject(|| format!("texts of payment file {:x}", records::u128_from_wire(query.key)));
+        if !self.is_file_visible(query.key, &call).await.map_err(to_grpc_status)? {
+            return Ok(Response::new(wire::RemittanceTextChunk::default()));
         }
+        with_unreachable_nodes(self.router().read_texts_chunk(query, call.deadline).await)
+    }
+
+    async fn list_texts(&self, request: Request<wire::RemittanceTextQuery>) -> RpcReply<wire::Ids> {
+        let (query, call) = accept(request);
+        with_unreachable_nodes(self.list_visible_text_keys(query, &call).await)
     }
 }
 
 impl Gateway {
+    async fn submit_payment_file_command(
+        &self,
+        command: wire::PaymentFileCommand,
+        call: &CallContext,
+    ) -> Result<wire::PaymentFileReply, ServeError> {
+        let command = payment_files::decode_payment_file_command(command)
+            .ok_or_else(|| ServeError::invalid_field("order", "missing, or not supported by this release"))?;
+        if !self.directory().is_initialised() {
+            return Err(not_bootstrapped_error());
+        }
+        if matches!(command, BatchOperation::Enter(_) | BatchOperation::Instruct(_)) {
+            // The registry checks the role and the daily limit again, but not the limit for a single amount.
+            self.check_grants_unchanged(call).await?;
+        }
+        let command = self.apply_amount_limit(self.authorize_batch_command(command)?)?;
+        self.check_ledger_scope(&command, call).await?;
+        let request = PeerRequest::PaymentFileCommand(command.encode().into());
+        let response = self.router().request_from_directory_leader(&request, call.deadline).await?;
+        if let Some(error) = parse_denial(&response) {
+            record_rejection(&error);
+            return Err(error);
+        }
+        Ok(payment_files::encode_payment_file_reply(
+            &BatchReply::decode(&response).ok_or_else(malformed_response)?,
+        ))
+    }
+
+    /// Stores or erases the texts of the file with this key, on all nodes.
+    async fn change_texts(
+        &self,
+        operation: Operation,
+        key: Option<wire::Uint128>,
+        change: RemittanceTextsRequest,
+        call: &CallContext,
+    ) -> Result<wire::RemittanceTextWriteResult, ServeError> {
+        self.check_grants_unchanged(call).await?;
+        self.check_file_scope(operation, key, call).await?;
+        Ok(self.router().apply_texts_on_all_nodes(&change, call.deadline).await)
+    }
+
+    /// Returns the keys of the files with texts that the caller may see, and the nodes that did not respond.
+    async fn list_visible_text_keys(
+        &self,
+        query: wire::RemittanceTextQuery,
+        call: &CallContext,
+    ) -> Result<(wire::Ids, Vec<NodeId>), ServeError> {
+        Self::set_audit_subject(|| "which payment files have texts".to_owned());
+        let (found, unreachable) = self.router().list_cluster_text_keys(query, call.deadline).await;
+        let mut visible = wire::Ids::default();
+        for key in found.ids {
+            if self.is_file_visible(Some(key), call).await? {
+                visible.ids.push(key);
+            }
+        }
+        Ok((visible, unreachable))
+    }
+
     /// Requires approval for a file above the submitter's limit, even if the client did not request approval. A
     /// standing instruction above the limit cannot wait for approval and is rejected.
     fn apply_amount_limit(&self, mut command: BatchOperation) -> Result<BatchOperation, ServeError> {
-        let (directory, caller) = (self.node_context.shard_router.directory(), Caller::current());
-        let principal = caller.as_ref().and_then(|caller| caller.principal.as_ref());
+        let (directory, principal) = (self.directory(), current_principal());
+        let access = &directory.access_control;
         let permissions =
-            principal.and_then(|principal| directory.access_control.permission_table().get(principal));
-        let (Some(principal), Some(permissions), true) =
-            (principal, permissions, directory.access_control.are_grants_enforced())
-        else {
-            return Ok(command);
-        };
+            access.effective_permissions(principal.as_ref()).filter(|_| access.are_grants_enforced());
+        let (Some(principal), Some(permissions)) = (principal, permissions) else { return Ok(command) };
         let exceeds_limit = |ledger: LedgerCode, amount: Amount| {
             // The registry checks the day's other submissions in its log, and rejects ledgers outside the
             // role's scope.
@@ -271,12 +303,8 @@ impl Gateway {
     ) -> Result<Option<wire::PaymentFileMetadata>, ServeError> {
         let after = records::u128_to_wire(records::u128_from_wire(key).saturating_sub(1));
         let query = wire::PaymentFileQuery { after, message_id: String::new(), limit: 1 };
-        let response = self
-            .node_context
-            .shard_router
-            .request_from_directory_leader(&PeerRequest::ListPaymentFiles(query), call.deadline)
-            .await?;
-        let list: wire::PaymentFileList = peer_request::decode_message(response)?;
+        let list: wire::PaymentFileList =
+            self.read_from_directory(PeerRequest::ListPaymentFiles(query), call.deadline).await?;
         let file = list.entries.into_iter().next().and_then(|entry| entry.file);
         Ok(file.filter(|file| file.key == key))
     }
@@ -293,8 +321,8 @@ impl Gateway {
     }
 
     fn has_role_for(&self, operation: Operation) -> bool {
-        let directory = self.node_context.shard_router.directory();
-        let principal = Caller::current().and_then(|caller| caller.principal.clone());
+        let directory = self.directory();
+        let principal = current_principal();
         !directory.access_control.are_grants_enforced()
             || directory.access_control.authorize(principal.as_ref(), operation).is_ok()
     }
@@ -312,7 +340,7 @@ impl Gateway {
             .map_or(FileVisibility::All, |scope| FileVisibility::RestrictedToLedgers(Box::new(scope))))
     }
 
-    /// Returns a page of files. Filtering does not shorten a page, so a short page is the last one.
+    /// Returns a page of files, and the business date. Filtering does not shorten a page, so a short page is the last one.
     async fn list_files(
         &self,
         mut query: wire::PaymentFileQuery,
@@ -321,25 +349,18 @@ impl Gateway {
         let visibility = self.file_visibility()?;
         // The console's search box sends its text as a message id, and that text may be a customer's name.
         Self::set_audit_subject(|| "payment files".to_owned());
-        let limit = if query.limit == 0 {
-            REGISTRY_ENTRIES_PER_PAGE_MAX
-        } else {
-            query.limit.min(REGISTRY_ENTRIES_PER_PAGE_MAX)
-        };
-        let limit = usize::try_from(limit).unwrap_or(usize::MAX);
+        let limit = page_size(query.limit);
         let mut list = wire::PaymentFileList::default();
         loop {
-            let response = self
-                .node_context
-                .shard_router
-                .request_from_directory_leader(&PeerRequest::ListPaymentFiles(query.clone()), call.deadline)
-                .await?;
-            let page: wire::PaymentFileList = peer_request::decode_message(response)?;
+            let page: wire::PaymentFileList =
+                self.read_from_directory(PeerRequest::ListPaymentFiles(query.clone()), call.deadline).await?;
             let is_last = page.entries.len() < limit;
             query.after = page.entries.last().and_then(|entry| entry.file.as_ref()?.key);
             list.entries.extend(page.entries.into_iter().filter_map(|entry| visibility.filter_entry(entry)));
             if is_last || list.entries.len() >= limit {
                 list.entries.truncate(limit);
+                // While a day is being closed, the shards that are still behind determine the business date.
+                list.business_date = self.business_date_of_live_shards(call).await?.map(BusinessDate::get);
                 return Ok(list);
             }
         }
@@ -362,21 +383,12 @@ impl Gateway {
             }
             visibility = FileVisibility::NamesOnly;
         }
-        let limit = if query.limit == 0 {
-            REGISTRY_ENTRIES_PER_PAGE_MAX
-        } else {
-            query.limit.min(REGISTRY_ENTRIES_PER_PAGE_MAX)
-        };
-        let limit = usize::try_from(limit).unwrap_or(usize::MAX);
+        let limit = page_size(query.limit);
         let mut list: Option<wire::StandingInstructionList> = None;
         loop {
-            let directory_query = PeerRequest::ListStandingInstructions(query.clone());
-            let response = self
-                .node_context
-                .shard_router
-                .request_from_directory_leader(&directory_query, call.deadline)
-                .await?;
-            let mut page: wire::StandingInstructionList = peer_request::decode_message(response)?;
+            let request = PeerRequest::ListStandingInstructions(query.clone());
+            let mut page: wire::StandingInstructionList =
+                self.read_from_directory(request, call.deadline).await?;
             let is_last = page.instructions.len() < limit;
             query.after = page.instructions.last().map(|last| last.name.clone()).unwrap_or_default();
             match &visibility {
@@ -405,17 +417,6 @@ impl Gateway {
         }
     }
 
-    async fn list_files_with_business_date(
-        &self,
-        query: wire::PaymentFileQuery,
-        call: &CallContext,
-    ) -> Result<wire::PaymentFileList, ServeError> {
-        let list = self.list_files(query, call).await?;
-        // While a day is being closed, the shards that are still behind determine the business date.
-        let business_date = self.business_date_of_live_shards(call).await?;
-        Ok(wire::PaymentFileList { business_date: business_date.map(BusinessDate::get), ..list })
-    }
-
     async fn read_loan_event_amounts(
         &self,
         query: wire::LoanEventAmountsRequest,
@@ -427,15 +428,13 @@ impl Gateway {
             amounts: vec![wire::LoanEventAmount::default(); query.events.len()],
             collects_in_full: false,
         };
-        if self.caller_reading_scope(Operation::ReadLoans).is_some() {
-            let loan_ids = wire::Ids { ids: query.loan.into_iter().collect() };
-            if self.read_visible_loans(&loan_ids, call).await?.iter().all(Option::is_none) {
-                return Ok(found);
-            }
+        if !self.is_loan_in_scope(query.loan, call).await? {
+            return Ok(found);
         }
         let shards = self.shards_of_object(IdKind::Loan, records::u128_from_wire(query.loan), call).await?;
-        for (_group, response) in self.query_shards(shards, &ShardQuery::Moved(query), call).await? {
-            let part: wire::LoanEventAmountsReply = peer_request::decode_message(response)?;
+        for part in decode_parts::<wire::LoanEventAmountsReply>(
+            self.query_shards(shards, &ShardQuery::Moved(query), call).await?,
+        )? {
             if part.account_id.is_some() && part.amounts.len() == found.amounts.len() {
                 found = part;
             }

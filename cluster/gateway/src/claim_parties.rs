@@ -5,13 +5,12 @@
 //! **Limits.** Changes between the query and the operation are not detected. A transfer with recourse is a
 //! promise to pay, but the limits and rules that apply to such a promise within one shard are not checked.
 
-use super::receivables::{as_receivable_command, new_receivable_holder};
+use super::placement::shard_of_customer;
 use super::{CallContext, Gateway, malformed_response};
 use fen_base::error::ServeError;
 use fen_book::agreement::command::AgreementOperation;
 use fen_book::agreement::status::AgreementStatus;
 use fen_book::customer::CustomerState;
-use fen_book::home::home;
 use fen_book::receivables::order::{ReceivableAction, ReceivableOperation};
 use fen_book::reversal::{REVERSAL_ATTEMPTS_MAX, reversal_id_after_rejections};
 use fen_book::{AccountId, CreateTransferStatus as Status, TransferId};
@@ -37,7 +36,7 @@ impl ReceivableParties {
 
     /// Returns the reason to reject an operation, checking in the same order as a single shard does.
     fn rejection_status(&self, operation: &ReceivableOperation) -> Option<Status> {
-        let recipient = new_receivable_holder(operation)?;
+        let recipient = operation.act.new_holder()?;
         if self.restricting_customer_state(recipient) == Some(CustomerState::Closed.name()) {
             return Some(Status::CustomerIsClosed);
         }
@@ -94,11 +93,11 @@ impl Gateway {
         if directory.shards.len() < 2 {
             return Ok(rejections);
         }
-        let shard = |account| directory.shard_of_slot(home(account).slot()?);
+        let shard = |account| shard_of_customer(directory, account);
         let claims = || {
             let claims = operations.iter().enumerate();
             claims.filter_map(|(index, operation)| {
-                Some((index, operation.account_id, as_receivable_command(operation)?))
+                Some((index, operation.account_id, operation.act.receivable()?))
             })
         };
         let remote_holders = claims().flat_map(|(_, debtor, operation)| {

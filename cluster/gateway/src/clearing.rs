@@ -6,6 +6,7 @@
 //! so the check does not slow down as history grows.
 
 use super::clearing_check::{AppliedCrossShardSteps, ConsistentCutsByShard};
+use super::scatter::decode_by_shard;
 use super::{CallContext, Gateway};
 use fen_api::findings::{Finding, FindingCode};
 use fen_api::wire::BackupSnapshotStep;
@@ -87,8 +88,7 @@ impl Gateway {
     ) -> Result<(ClearingTotalsByShard, AppliedCrossShardSteps), ServeError> {
         let cut_id = fen_node::identity::random_id();
         let cut_deadline = call.deadline.min(Instant::now() + CONSISTENT_CUT_TIMEOUT);
-        let cut_call =
-            CallContext::with_timeout(Some(cut_deadline.saturating_duration_since(Instant::now())), false);
+        let cut_call = CallContext::until(cut_deadline);
         let pause = self.resume_guard(cut_id);
         let result = async {
             self.run_snapshot_step_on_shards(cut_id, BackupSnapshotStep::StandStill, cut_deadline).await?;
@@ -111,10 +111,7 @@ impl Gateway {
     }
 
     async fn fetch_clearing_totals(&self, call: &CallContext) -> Result<ClearingTotalsByShard, ServeError> {
-        let responses = self.query_all_shards(&ShardQuery::Clearing, call).await?;
-        let part =
-            |(group, response): (GroupId, bytes::Bytes)| Ok((group, peer_request::decode_message(response)?));
-        responses.into_iter().map(part).collect()
+        decode_by_shard(self.query_all_shards(&ShardQuery::Clearing, call).await?)
     }
 
     /// Describes transfers of the given clearing accounts that exist on only one side, based on the most
@@ -288,7 +285,7 @@ fn reconcile_clearing_accounts(
                 sides.sent_checksum.add_transfer(leg, Amount::new(*amount));
             }
             (Some(posted), None) => {
-                let posted = records::u128_from_wire(Some(posted));
+                let posted = u128::from(posted);
                 sides.debits = sides.debits.wrapping_add(posted);
                 sides.received_checksum.add_transfer(leg, Amount::new(posted));
             }

@@ -5,12 +5,12 @@
 //! sources and targets have posted the same amounts, except for steps that one side has applied and the other
 //! has not yet learned of. Those are looked up on the other side, as of that side's cut.
 
+use super::transfer_search::read_records;
 use super::{CallContext, Gateway};
 use fen_api::{records, wire};
 use fen_base::error::ServeError;
-use fen_base::peer_request::{self, PeerRequest, ShardQuery};
+use fen_book::EVENTS_MAX;
 use fen_book::clearing::is_clearing;
-use fen_book::{AccountId, EVENTS_MAX};
 use fen_raft::GroupId;
 use fen_shard::tally::clearing_account_shards;
 use std::collections::BTreeMap;
@@ -37,21 +37,14 @@ impl Gateway {
         let mut applied_steps = AppliedCrossShardSteps::new();
         for (group, cut) in cuts {
             for ids in record_ids.chunks(EVENTS_MAX) {
-                let request = PeerRequest::Read(ShardQuery::Transfers(wire::Ids { ids: ids.to_vec() }));
-                let response = self
-                    .node_context
-                    .shard_router
-                    .request_from_leader(*group, &request, call.deadline)
-                    .await?;
-                let found: wire::Transfers = peer_request::decode_message(response.bytes)?;
+                let found =
+                    read_records(self.router(), *group, wire::Ids { ids: ids.to_vec() }, call.deadline)
+                        .await?;
                 // A payment has the same id on both sides. The payee's record is the applied step.
-                let is_leg = |record: &wire::Transfer| {
-                    is_clearing(AccountId::new(records::u128_from_wire(record.debit_account_id)))
-                };
-                let records = found.found.into_iter().filter_map(|found| found.transfer).filter(is_leg);
-                for record in records.filter(|record| record.timestamp <= cut.clock) {
-                    applied_steps
-                        .insert(records::u128_from_wire(record.id), records::u128_from_wire(record.amount));
+                for record in found.into_iter().flatten() {
+                    if is_clearing(record.debit_account_id) && record.timestamp.get() <= cut.clock {
+                        applied_steps.insert(record.id.get(), record.amount.get());
+                    }
                 }
             }
         }
@@ -82,7 +75,7 @@ pub(super) fn find_imbalances(
             // Arrived at the target, but not yet posted by the source.
             (None, Some(amount)) => add(step.account, amount, 0),
             // Posted by the source, but not yet by the target.
-            (Some(posted), None) => add(step.account, 0, records::u128_from_wire(Some(posted))),
+            (Some(posted), None) => add(step.account, 0, u128::from(posted)),
             (None, None) | (Some(_), Some(_)) => {}
         }
     }

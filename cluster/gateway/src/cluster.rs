@@ -1,12 +1,15 @@
 //! The `Cluster` gRPC service: cluster status and administration.
 
-use super::{CALL_TIMEOUT_MAX, CallContext, Gateway, to_grpc_status};
+use super::grpc_service::{RpcReply, accept};
+use super::{CALL_TIMEOUT_MAX, CallContext, Gateway, current_principal, to_grpc_status};
 use fen_access::Principal;
 use fen_access::principal::PrincipalKind;
 use fen_api::cluster_status::group_display_name;
+use fen_api::findings::response_with_findings;
 use fen_api::node_reports::EventKind;
 use fen_api::wire::cluster_server::Cluster;
 use fen_api::{ErrorCause, wire};
+use fen_base::config::Config;
 use fen_base::error::ServeError;
 use fen_base::peer_request::ShardQuery;
 use fen_net::NodeId;
@@ -14,253 +17,250 @@ use fen_node::directory::command_content::CommandContent;
 use fen_node::directory::{BalancerChange, DirectoryChange, NodeEntry, SplitChange};
 use fen_node::member_check::MemberCheckError;
 use fen_raft::GroupId;
-use fen_shard::caller::Caller;
-use futures_util::future::BoxFuture;
 use tonic::{Request, Response, Status};
 
-type RpcReply<T> = Result<Response<T>, Status>;
-
-async_service! {
-    impl Cluster for Gateway {
-        async fn status(&self, _request: Request<wire::StatusRequest>) -> RpcReply<wire::StatusReply> {
-            let membership = self.node_context.shard_router.directory().membership_status();
-            Ok(membership.response_with(self.node_context.status()))
-        }
-
-        async fn health(&self, _request: Request<wire::HealthRequest>) -> RpcReply<wire::HealthReply> {
-            let (reply, findings) = self.node_context.health_with_findings().await;
-            Ok(fen_api::findings::response_with_findings(reply, &findings))
-        }
-
-        async fn init(&self, request: Request<wire::InitClusterRequest>) -> RpcReply<wire::InitClusterReply> {
-            let call = CallContext::from_metadata(request.metadata());
-            let administrator = self.initialise(request.into_inner(), &call).await.map_err(to_grpc_status)?;
-            let administrator = administrator.map(|principal| principal.to_string()).unwrap_or_default();
-            Ok(Response::new(wire::InitClusterReply { administrator }))
-        }
-
-        async fn transfer_leader(
-            &self,
-            request: Request<wire::TransferLeadershipRequest>,
-        ) -> RpcReply<wire::TransferLeadershipReply> {
-            let call = CallContext::from_metadata(request.metadata());
-            let message = request.into_inner();
-            let (group, to) = (GroupId(message.group), NodeId(message.to));
-            // A transfer to an unresponsive node stops the group until the next election.
-            self.node_context.check_member_reachable(to.0, call.deadline).await.map_err(member_check_status)?;
-            self.node_context.transfer_leader(group, to, call.deadline).await.map_err(to_grpc_status)?;
-            self.record_operator_action(&format!("{}: leadership transfer to node {}", group_display_name(group.0), to.0));
-            Ok(Response::new(wire::TransferLeadershipReply {}))
-        }
-
-        async fn add_node(&self, request: Request<wire::Node>) -> RpcReply<wire::ClusterChangeReply> {
-            let call = CallContext::from_metadata(request.metadata());
-            let (node, entry) = node_entry_from_wire(request.into_inner());
-            self.change_directory(&DirectoryChange::Join { node, entry }, &call).await
-        }
-
-        async fn replace_node(
-            &self,
-            request: Request<wire::ReplaceNodeRequest>,
-        ) -> RpcReply<wire::ClusterChangeReply> {
-            let call = CallContext::from_metadata(request.metadata());
-            let message = request.into_inner();
-            let (node, entry) = node_entry_from_wire(message.node.unwrap_or_default());
-            self.change_directory(&DirectoryChange::Replace { lost: message.lost, node, entry }, &call).await
-        }
-
-        async fn remove_node(
-            &self,
-            request: Request<wire::RemoveNodeRequest>,
-        ) -> RpcReply<wire::ClusterChangeReply> {
-            let call = CallContext::from_metadata(request.metadata());
-            let node = request.into_inner().node;
-            self.change_directory(&DirectoryChange::Remove { node }, &call).await
-        }
-
-        async fn move_node(&self, request: Request<wire::Node>) -> RpcReply<wire::ClusterChangeReply> {
-            let call = CallContext::from_metadata(request.metadata());
-            let (node, entry) = node_entry_from_wire(request.into_inner());
-            self.change_directory(&DirectoryChange::Readdress { node, entry }, &call).await
-        }
-
-        async fn move_replica(
-            &self,
-            request: Request<wire::MoveReplicaRequest>,
-        ) -> RpcReply<wire::ClusterChangeReply> {
-            let call = CallContext::from_metadata(request.metadata());
-            let wire::MoveReplicaRequest { group, from, to } = request.into_inner();
-            self.change_directory(&DirectoryChange::Move { group, from, to }, &call).await
-        }
-
-        async fn add_shard(&self, request: Request<wire::AddShardRequest>) -> RpcReply<wire::ClusterChangeReply> {
-            let call = CallContext::from_metadata(request.metadata());
-            let wire::AddShardRequest { group, nodes, from } = request.into_inner();
-            self.change_directory(&DirectoryChange::AddShard { group, nodes, from }, &call).await
-        }
-
-        async fn cancel_split(
-            &self,
-            request: Request<wire::CancelShardSplitRequest>,
-        ) -> RpcReply<wire::ClusterChangeReply> {
-            let call = CallContext::from_metadata(request.metadata());
-            let group = request.into_inner().shard;
-            self.change_directory(&DirectoryChange::Split { group, change: SplitChange::Cancel }, &call).await
-        }
-
-        async fn rebalance(&self, request: Request<wire::RebalanceRequest>) -> RpcReply<wire::ClusterChangeReply> {
-            let call = CallContext::from_metadata(request.metadata());
-            let change = match request.into_inner().action() {
-                wire::RebalanceAction::Run => BalancerChange::Run,
-                wire::RebalanceAction::Pause => BalancerChange::Pause,
-                wire::RebalanceAction::Resume => BalancerChange::Resume,
-                wire::RebalanceAction::Unspecified => {
-                    return Err(to_grpc_status(ServeError::invalid_field("action", "must be run, pause or resume")));
-                }
-            };
-            self.change_directory(&DirectoryChange::Balancer(change), &call).await
-        }
-
-        async fn get_rebalance_plan(
-            &self,
-            request: Request<wire::RebalancePlanRequest>,
-        ) -> RpcReply<wire::RebalancePlan> {
-            let call = CallContext::from_metadata(request.metadata());
-            Ok(Response::new(self.node_context.rebalance_plan(call.deadline).await.map_err(to_grpc_status)?))
-        }
-
-        async fn get_plan(&self, request: Request<wire::PendingClusterChangesRequest>) -> RpcReply<wire::PendingClusterChanges> {
-            let call = CallContext::from_metadata(request.metadata());
-            Ok(Response::new(self.node_context.remaining_plan_steps(call.deadline).await.map_err(to_grpc_status)?))
-        }
-
-        async fn verify(&self, _request: Request<wire::VerifyLedgerRequest>) -> RpcReply<wire::VerifyLedgerReply> {
-            // Auditing a large book is slow, so ignore the caller's usual timeout.
-            let call = CallContext::with_timeout(Some(CALL_TIMEOUT_MAX), false);
-            let (reply, findings) = Self::verify(self, &call).await.map_err(to_grpc_status)?;
-            Ok(fen_api::findings::response_with_findings(reply, &findings))
-        }
-
-        async fn verify_loans(
-            &self,
-            request: Request<wire::VerifyLoansRequest>,
-        ) -> RpcReply<wire::VerifyLoansReply> {
-            let call = CallContext::from_metadata(request.metadata());
-            let reply = Self::verify_loans(self, request.into_inner(), &call).await;
-            Ok(Response::new(reply.map_err(to_grpc_status)?))
-        }
-
-        async fn verify_references(
-            &self,
-            request: Request<wire::VerifyReferencesRequest>,
-        ) -> RpcReply<wire::VerifyReferencesReply> {
-            let call = CallContext::from_metadata(request.metadata()).with_leader_only_reads();
-            let reply = Self::verify_references(self, request.into_inner(), &call).await;
-            Ok(Response::new(reply.map_err(to_grpc_status)?))
-        }
-
-        async fn archive(&self, request: Request<wire::ArchiveJournalRequest>) -> RpcReply<wire::ArchiveJournalReply> {
-            // Copying is slow. Work that does not finish within this call continues, and the next call reports
-            // it.
-            let call = CallContext::with_timeout(Some(CALL_TIMEOUT_MAX), false);
-            let query = ShardQuery::Archive(request.into_inner());
-            Ok(Response::new(Self::archive_old_segments(self, &query, &call).await))
-        }
-
-        async fn archive_to(&self, request: Request<wire::ArchiveJournalToPathRequest>) -> RpcReply<wire::ArchiveJournalReply> {
-            let call = CallContext::with_timeout(Some(CALL_TIMEOUT_MAX), false);
-            let query = ShardQuery::ArchiveTo(request.into_inner());
-            Ok(Response::new(Self::archive_old_segments(self, &query, &call).await))
-        }
-
-        async fn releases(&self, _request: Request<wire::NodeVersionsRequest>) -> RpcReply<wire::NodeVersionsReply> {
-            Ok(Response::new(wire::NodeVersionsReply { nodes: self.node_context.fetch_node_releases().await }))
-        }
-
-        async fn upgrade(&self, request: Request<wire::UpgradeRequest>) -> RpcReply<wire::ClusterChangeReply> {
-            let call = CallContext::from_metadata(request.metadata());
-            let to = u16::try_from(request.into_inner().behaviour).unwrap_or(u16::MAX);
-            self.node_context.activate_behaviour_version((to != 0).then_some(to), call.deadline).await.map_err(to_grpc_status)?;
-            self.record_operator_action("behaviour version upgrade activated");
-            Ok(Response::new(wire::ClusterChangeReply {}))
-        }
-
-        async fn restart(&self, request: Request<wire::RestartRequest>) -> RpcReply<wire::RestartReply> {
-            let node = request.into_inner().node;
-            if node != self.node_context.node_id.0 {
-                return Err(to_grpc_status(ServeError::invalid(ErrorCause::for_field_path("node"), format!(
-                    "this is {}, not node {node}",
-                    self.node_context.node_id
-                ))));
-            }
-            if let Some(Err(error)) = self.node_context.config_file.get().map(|file| fen_base::config::Config::read(file)) {
-                return Err(to_grpc_status(ServeError::conflict(format!(
-                    "node {node} was not restarted because its configuration cannot be read; if the \
-                     configuration requires a newer release, restart the node manually: {error}"
-                ))));
-            }
-            self.record_operator_action(&format!("node {node} is restarting"));
-            self.node_context.restart_requested.notify_one();
-            Ok(Response::new(wire::RestartReply {}))
-        }
-
-        async fn promote(&self, request: Request<wire::PromoteStandbyRequest>) -> RpcReply<wire::ClusterChangeReply> {
-            let call = CallContext::from_metadata(request.metadata());
-            let accept_data_loss = fen_api::accepts_data_loss(&request);
-            let is_switchover = fen_api::is_switchover(&request);
-            Self::promote_standby(self, request.into_inner(), accept_data_loss, is_switchover, &call).await?;
-            Ok(Response::new(wire::ClusterChangeReply {}))
-        }
-
-        async fn fence(&self, request: Request<wire::FenceSiteRequest>) -> RpcReply<wire::ClusterChangeReply> {
-            let call = CallContext::from_metadata(request.metadata());
-            Self::fence_site(self, request.into_inner(), &call).await?;
-            Ok(Response::new(wire::ClusterChangeReply {}))
-        }
-
-        async fn list_lost(&self, request: Request<wire::FailoverLossRequest>) -> RpcReply<wire::FailoverLossPage> {
-            let call = CallContext::from_metadata(request.metadata());
-            Ok(Response::new(self.list_changes_lost_in_failover(request.into_inner(), &call).await.map_err(to_grpc_status)?))
-        }
-
-        async fn access(&self, request: Request<wire::AccessCommandRequest>) -> RpcReply<wire::AccessCommandReply> {
-            let call = CallContext::from_metadata(request.metadata());
-            let json = request.into_inner().json;
-            if let Ok(request) = serde_json::from_slice(json.as_bytes()) {
-                let json = Box::pin(self.run_diagnostics(request)).await.map_err(to_grpc_status)?;
-                return Ok(Response::new(wire::AccessCommandReply { json }));
-            }
-            Box::pin(Self::execute_access_command(self, &json, &call)).await
-        }
-
-        async fn begin_backup(&self, _request: Request<wire::BackupRequest>) -> RpcReply<wire::BackupReply> {
-            // Checkpointing a large book is slow. A retry finds the checkpoints nearly finished.
-            let call = CallContext::with_timeout(Some(CALL_TIMEOUT_MAX), false);
-            Ok(Response::new(Self::begin_backup(self, &call).await.map_err(to_grpc_status)?))
-        }
-
-        async fn read_backup(
-            &self,
-            request: Request<wire::BackupChunkRequest>,
-        ) -> RpcReply<wire::BackupChunk> {
-            let call = CallContext::from_metadata(request.metadata());
-            Ok(Response::new(
-                Self::read_backup_chunk(self, request.into_inner(), &call).await.map_err(to_grpc_status)?,
-            ))
-        }
-
-        async fn note_backup(
-            &self,
-            request: Request<wire::BackupCompletedRequest>,
-        ) -> RpcReply<wire::BackupCompletedReply> {
-            let backup = request.into_inner();
-            self.node_context.health_probe.record_backup(backup).await.map_err(to_grpc_status)?;
-            if let Some(audit) = self.node_context.access_control.audit().filter(|_| backup.is_checked) {
-                audit.complete_backup();
-            }
-            Ok(Response::new(wire::BackupCompletedReply {}))
-        }
+#[tonic::async_trait]
+impl Cluster for Gateway {
+    async fn status(&self, _request: Request<wire::StatusRequest>) -> RpcReply<wire::StatusReply> {
+        Ok(self.directory().membership_status().response_with(self.node_context.status()))
     }
+
+    async fn health(&self, _request: Request<wire::HealthRequest>) -> RpcReply<wire::HealthReply> {
+        let (reply, findings) = self.node_context.health_with_findings().await;
+        Ok(response_with_findings(reply, &findings))
+    }
+
+    async fn init(&self, request: Request<wire::InitClusterRequest>) -> RpcReply<wire::InitClusterReply> {
+        let (message, call) = accept(request);
+        let administrator = self.initialise(message, &call).await.map_err(to_grpc_status)?;
+        let administrator = administrator.map(|principal| principal.to_string()).unwrap_or_default();
+        Ok(Response::new(wire::InitClusterReply { administrator }))
+    }
+
+    async fn transfer_leader(
+        &self,
+        request: Request<wire::TransferLeadershipRequest>,
+    ) -> RpcReply<wire::TransferLeadershipReply> {
+        let (wire::TransferLeadershipRequest { group, to }, call) = accept(request);
+        // A transfer to an unresponsive node stops the group until the next election.
+        self.node_context.check_member_reachable(to, call.deadline).await.map_err(member_check_status)?;
+        self.node_context
+            .transfer_leader(GroupId(group), NodeId(to), call.deadline)
+            .await
+            .map_err(to_grpc_status)?;
+        self.record_operator_action(&format!(
+            "{}: leadership transfer to node {to}",
+            group_display_name(group)
+        ));
+        Ok(Response::new(wire::TransferLeadershipReply {}))
+    }
+
+    async fn add_node(&self, request: Request<wire::Node>) -> RpcReply<wire::ClusterChangeReply> {
+        let (node, call) = accept(request);
+        let (node, entry) = node_entry_from_wire(node);
+        self.change_directory(DirectoryChange::Join { node, entry }, &call).await
+    }
+
+    async fn replace_node(
+        &self,
+        request: Request<wire::ReplaceNodeRequest>,
+    ) -> RpcReply<wire::ClusterChangeReply> {
+        let (wire::ReplaceNodeRequest { lost, node }, call) = accept(request);
+        let (node, entry) = node_entry_from_wire(node.unwrap_or_default());
+        self.change_directory(DirectoryChange::Replace { lost, node, entry }, &call).await
+    }
+
+    async fn remove_node(
+        &self,
+        request: Request<wire::RemoveNodeRequest>,
+    ) -> RpcReply<wire::ClusterChangeReply> {
+        let (wire::RemoveNodeRequest { node }, call) = accept(request);
+        self.change_directory(DirectoryChange::Remove { node }, &call).await
+    }
+
+    async fn move_node(&self, request: Request<wire::Node>) -> RpcReply<wire::ClusterChangeReply> {
+        let (node, call) = accept(request);
+        let (node, entry) = node_entry_from_wire(node);
+        self.change_directory(DirectoryChange::Readdress { node, entry }, &call).await
+    }
+
+    async fn move_replica(
+        &self,
+        request: Request<wire::MoveReplicaRequest>,
+    ) -> RpcReply<wire::ClusterChangeReply> {
+        let (wire::MoveReplicaRequest { group, from, to }, call) = accept(request);
+        self.change_directory(DirectoryChange::Move { group, from, to }, &call).await
+    }
+
+    async fn add_shard(&self, request: Request<wire::AddShardRequest>) -> RpcReply<wire::ClusterChangeReply> {
+        let (wire::AddShardRequest { group, nodes, from }, call) = accept(request);
+        self.change_directory(DirectoryChange::AddShard { group, nodes, from }, &call).await
+    }
+
+    async fn cancel_split(
+        &self,
+        request: Request<wire::CancelShardSplitRequest>,
+    ) -> RpcReply<wire::ClusterChangeReply> {
+        let (wire::CancelShardSplitRequest { shard: group }, call) = accept(request);
+        self.change_directory(DirectoryChange::Split { group, change: SplitChange::Cancel }, &call).await
+    }
+
+    async fn rebalance(
+        &self,
+        request: Request<wire::RebalanceRequest>,
+    ) -> RpcReply<wire::ClusterChangeReply> {
+        let (message, call) = accept(request);
+        let change = match message.action() {
+            wire::RebalanceAction::Run => BalancerChange::Run,
+            wire::RebalanceAction::Pause => BalancerChange::Pause,
+            wire::RebalanceAction::Resume => BalancerChange::Resume,
+            wire::RebalanceAction::Unspecified => {
+                return call
+                    .respond(Err(ServeError::invalid_field("action", "must be run, pause or resume")));
+            }
+        };
+        self.change_directory(DirectoryChange::Balancer(change), &call).await
+    }
+
+    async fn get_rebalance_plan(
+        &self,
+        request: Request<wire::RebalancePlanRequest>,
+    ) -> RpcReply<wire::RebalancePlan> {
+        let (_, call) = accept(request);
+        call.respond(self.node_context.rebalance_plan(call.deadline).await)
+    }
+
+    async fn get_plan(
+        &self,
+        request: Request<wire::PendingClusterChangesRequest>,
+    ) -> RpcReply<wire::PendingClusterChanges> {
+        let (_, call) = accept(request);
+        call.respond(self.node_context.remaining_plan_steps(call.deadline).await)
+    }
+
+    async fn verify(
+        &self,
+        _request: Request<wire::VerifyLedgerRequest>,
+    ) -> RpcReply<wire::VerifyLedgerReply> {
+        let (reply, findings) = self.verify(&slow_call()).await.map_err(to_grpc_status)?;
+        Ok(response_with_findings(reply, &findings))
+    }
+
+    async fn verify_loans(
+        &self,
+        request: Request<wire::VerifyLoansRequest>,
+    ) -> RpcReply<wire::VerifyLoansReply> {
+        let (message, call) = accept(request);
+        call.respond(self.verify_loans(message, &call).await)
+    }
+
+    async fn verify_references(
+        &self,
+        request: Request<wire::VerifyReferencesRequest>,
+    ) -> RpcReply<wire::VerifyReferencesReply> {
+        let (message, call) = accept(request);
+        call.respond(self.verify_references(message, &call.with_leader_only_reads()).await)
+    }
+
+    async fn archive(
+        &self,
+        request: Request<wire::ArchiveJournalRequest>,
+    ) -> RpcReply<wire::ArchiveJournalReply> {
+        let query = ShardQuery::Archive(request.into_inner());
+        Ok(Response::new(self.archive_old_segments(&query, &slow_call()).await))
+    }
+
+    async fn archive_to(
+        &self,
+        request: Request<wire::ArchiveJournalToPathRequest>,
+    ) -> RpcReply<wire::ArchiveJournalReply> {
+        let query = ShardQuery::ArchiveTo(request.into_inner());
+        Ok(Response::new(self.archive_old_segments(&query, &slow_call()).await))
+    }
+
+    async fn releases(
+        &self,
+        _request: Request<wire::NodeVersionsRequest>,
+    ) -> RpcReply<wire::NodeVersionsReply> {
+        Ok(Response::new(wire::NodeVersionsReply { nodes: self.node_context.fetch_node_releases().await }))
+    }
+
+    async fn upgrade(&self, request: Request<wire::UpgradeRequest>) -> RpcReply<wire::ClusterChangeReply> {
+        let (message, call) = accept(request);
+        let to = Some(u16::try_from(message.behaviour).unwrap_or(u16::MAX)).filter(|to| *to != 0);
+        self.node_context.activate_behaviour_version(to, call.deadline).await.map_err(to_grpc_status)?;
+        self.record_operator_action("behaviour version upgrade activated");
+        Ok(Response::new(wire::ClusterChangeReply {}))
+    }
+
+    async fn restart(&self, request: Request<wire::RestartRequest>) -> RpcReply<wire::RestartReply> {
+        let (message, call) = accept(request);
+        call.respond(self.request_restart(message.node).map(|()| wire::RestartReply {}))
+    }
+
+    async fn promote(
+        &self,
+        request: Request<wire::PromoteStandbyRequest>,
+    ) -> RpcReply<wire::ClusterChangeReply> {
+        let (accept_data_loss, is_switchover) =
+            (fen_api::accepts_data_loss(&request), fen_api::is_switchover(&request));
+        let (message, call) = accept(request);
+        let result = self.promote_standby(message, accept_data_loss, is_switchover, &call).await;
+        call.respond(result.map(|()| wire::ClusterChangeReply {}))
+    }
+
+    async fn fence(&self, request: Request<wire::FenceSiteRequest>) -> RpcReply<wire::ClusterChangeReply> {
+        let (message, call) = accept(request);
+        call.respond(self.fence_site(message, &call).await.map(|()| wire::ClusterChangeReply {}))
+    }
+
+    async fn list_lost(
+        &self,
+        request: Request<wire::FailoverLossRequest>,
+    ) -> RpcReply<wire::FailoverLossPage> {
+        let (message, call) = accept(request);
+        call.respond(self.list_changes_lost_in_failover(message, &call).await)
+    }
+
+    async fn access(
+        &self,
+        request: Request<wire::AccessCommandRequest>,
+    ) -> RpcReply<wire::AccessCommandReply> {
+        let (message, call) = accept(request);
+        let reply = match serde_json::from_str(&message.json) {
+            Ok(request) => self.run_diagnostics(request).await,
+            Err(_not_diagnostics) => self.execute_access_command(&message.json, &call).await,
+        };
+        call.respond(reply.map(|json| wire::AccessCommandReply { json }))
+    }
+
+    async fn begin_backup(&self, _request: Request<wire::BackupRequest>) -> RpcReply<wire::BackupReply> {
+        let call = slow_call();
+        call.respond(self.begin_backup(&call).await)
+    }
+
+    async fn read_backup(&self, request: Request<wire::BackupChunkRequest>) -> RpcReply<wire::BackupChunk> {
+        let (message, call) = accept(request);
+        call.respond(self.read_backup_chunk(message, &call).await)
+    }
+
+    async fn note_backup(
+        &self,
+        request: Request<wire::BackupCompletedRequest>,
+    ) -> RpcReply<wire::BackupCompletedReply> {
+        let backup = request.into_inner();
+        self.node_context.health_probe.record_backup(backup).await.map_err(to_grpc_status)?;
+        if let Some(audit) = self.node_context.access_control.audit().filter(|_| backup.is_checked) {
+            audit.complete_backup();
+        }
+        Ok(Response::new(wire::BackupCompletedReply {}))
+    }
+}
+
+/// Returns a call that ignores the caller's timeout, for auditing, copying or checkpointing a large book. Work that does
+/// not finish within it continues, and the retry reports it.
+fn slow_call() -> CallContext {
+    CallContext::with_timeout(Some(CALL_TIMEOUT_MAX), false)
 }
 
 fn member_check_status(error: MemberCheckError) -> Status {
@@ -312,32 +312,42 @@ impl Gateway {
         Ok(appointed)
     }
 
-    fn change_directory<'a>(
-        &'a self,
-        change: &'a DirectoryChange,
-        call: &'a CallContext,
-    ) -> BoxFuture<'a, RpcReply<wire::ClusterChangeReply>> {
-        Box::pin(async move {
-            self.check_involved_nodes_reachable(change, call).await.map_err(member_check_status)?;
-            let fitted = Box::pin(self.node_context.fit_to_disk_space(change, call.deadline))
-                .await
-                .map_err(to_grpc_status)?;
-            self.authorise_command(CommandContent::DirectoryChange(change), call)
-                .await
-                .map_err(to_grpc_status)?;
-            self.node_context
-                .commit_directory_change(&fitted, call.deadline)
-                .await
-                .map_err(to_grpc_status)?;
-            self.record_operator_action(&change.describe());
-            Ok(Response::new(wire::ClusterChangeReply {}))
-        })
+    fn request_restart(&self, node: u64) -> Result<(), ServeError> {
+        if node != self.node_context.node_id.0 {
+            let reason = format!("this is {}, not node {node}", self.node_context.node_id);
+            return Err(ServeError::invalid(ErrorCause::for_field_path("node"), reason));
+        }
+        if let Some(Err(error)) = self.node_context.config_file.get().map(|file| Config::read(file)) {
+            return Err(ServeError::conflict(format!(
+                "node {node} was not restarted because its configuration cannot be read; if the \
+                 configuration requires a newer release, restart the node manually: {error}"
+            )));
+        }
+        self.record_operator_action(&format!("node {node} is restarting"));
+        self.node_context.restart_requested.notify_one();
+        Ok(())
+    }
+
+    async fn change_directory(
+        &self,
+        change: DirectoryChange,
+        call: &CallContext,
+    ) -> RpcReply<wire::ClusterChangeReply> {
+        self.check_involved_nodes_reachable(&change, call).await.map_err(member_check_status)?;
+        let fitted =
+            self.node_context.fit_to_disk_space(&change, call.deadline).await.map_err(to_grpc_status)?;
+        self.authorise_command(CommandContent::DirectoryChange(&change), call)
+            .await
+            .map_err(to_grpc_status)?;
+        self.node_context.commit_directory_change(&fitted, call.deadline).await.map_err(to_grpc_status)?;
+        self.record_operator_action(&change.describe());
+        Ok(Response::new(wire::ClusterChangeReply {}))
     }
 
     /// Rejects a move from a node that never existed, which the cluster directory would accept as the retry of a completed
     /// move. A real retry can name a node that has been removed since.
     async fn check_move_source(&self, node: u64, call: &CallContext) -> Result<(), ServeError> {
-        let router = &self.node_context.shard_router;
+        let router = self.router();
         let directory = router.directory();
         if !directory.is_initialised()
             || directory.is_current_or_removed_node(node)
@@ -353,11 +363,9 @@ impl Gateway {
 
     /// Records an operator's action in the console's event list.
     pub(super) fn record_operator_action(&self, action: &str) {
-        let caller = Caller::current();
-        let principal = caller.as_ref().and_then(|caller| caller.principal.as_ref());
-        let text =
-            principal.map_or_else(|| action.to_owned(), |principal| format!("{action} (by {principal})"));
-        self.node_context.shard_router.recent_activity().record_event(EventKind::Order, text);
+        let text = current_principal()
+            .map_or_else(|| action.to_owned(), |principal| format!("{action} (by {principal})"));
+        self.router().recent_activity().record_event(EventKind::Order, text);
     }
 
     /// Checks that the nodes involved in a change are reachable.

@@ -10,14 +10,13 @@
 use super::{CallContext, Gateway};
 use fen_api::wire;
 use fen_base::error::ServeError;
-use fen_book::agreement::command::{AgreementAction, AgreementCommand, AgreementOperation};
+use fen_book::agreement::command::{AgreementAction, AgreementOperation};
 use fen_book::agreement::status::AgreementStatus as Status;
 use fen_book::other_shards::CONSENT_COPY_ACCOUNT;
 use fen_node::directory::Directory;
 use fen_raft::GroupId;
 use fen_shard::caller::Caller;
 use fen_shard::command_subjects::is_consent_copy;
-use fen_shard::kind;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
@@ -76,10 +75,9 @@ impl Gateway {
         if copies.is_empty() {
             return Ok(());
         }
-        let encode = |operations| AgreementCommand::Orders(operations).encode();
         // Only the account's shard can check the caller's scope, and it has done so.
         Arc::new(Caller::cluster_internal().with_fail_fast(Caller::current_fails_fast()))
-            .run_in_scope(self.submit_routed_commands(copies, kind::AGREEMENTS, encode, call))
+            .run_in_scope(self.submit_operations(copies, None, call))
             .await?;
         self.confirm_no_shard_added(directory, call).await
     }

@@ -4,6 +4,7 @@
 mod outage;
 mod payee_codes;
 
+use super::placement::shard_of_customer;
 use super::transfer_search::{TransferMatchesByShard, is_payer_record, search_transfers};
 use bytes::{Bytes, BytesMut};
 use fen_api::records::{self, PackedResult};
@@ -11,7 +12,6 @@ use fen_api::wire;
 use fen_base::error::{ServeError, malformed_response};
 use fen_base::peer_request::{PeerRequest, Priority, ShardQuery};
 use fen_book::clearing::{Step, is_clearing, step_id, to_submitted_transfer};
-use fen_book::home::{Home, home};
 use fen_book::{CreateTransferStatus as Status, Transfer, TransferFlags, TransferId};
 use fen_node::router::ShardRouter;
 use fen_raft::GroupId;
@@ -30,19 +30,6 @@ const POST_OR_VOID: TransferFlags =
 /// gives the same record each time.
 const DUPLICATE_ID_LOOKUP_WAIT: Duration = Duration::from_millis(100);
 
-/// Looks up records by id on all shards and returns them as stored.
-async fn lookup_records(
-    router: &ShardRouter,
-    ids: &[TransferId],
-    deadline: Instant,
-) -> Result<Vec<Option<Transfer>>, ServeError> {
-    let found = search_transfers(router, ids, is_payer_record, DUPLICATE_ID_LOOKUP_WAIT, deadline).await?;
-    Ok(found
-        .into_iter()
-        .map(|matches: TransferMatchesByShard| matches.into_values().find(is_payer_record))
-        .collect())
-}
-
 /// Looks up transfers by id. A cross-shard transfer is returned, from payer to payee, once the payee has
 /// received it. Rejected and undecided ones are not returned.
 pub(super) async fn lookup_transfers(
@@ -50,7 +37,8 @@ pub(super) async fn lookup_transfers(
     ids: &[TransferId],
     deadline: Instant,
 ) -> Result<Vec<Option<Transfer>>, ServeError> {
-    let found = lookup_records(router, ids, deadline).await?;
+    let matches = search_transfers(router, ids, is_payer_record, DUPLICATE_ID_LOOKUP_WAIT, deadline).await?;
+    let found = matches.into_iter().map(|matches| matches.into_values().find(is_payer_record)).collect();
     to_client_views(router, found, deadline).await
 }
 
@@ -67,10 +55,7 @@ pub(super) async fn lookup_requested_transfers(
     let mut found = Vec::with_capacity(requested.len());
     for (transfer, matches) in requested.iter().zip(matches) {
         let accounts = [transfer.debit_account_id, transfer.credit_account_id];
-        let shard = accounts.into_iter().find_map(|account| match home(account) {
-            Home::Slot(slot) => directory.shard_of_slot(slot),
-            Home::Everywhere | Home::Inherited => None,
-        });
+        let shard = accounts.into_iter().find_map(|account| shard_of_customer(&directory, account));
         let on_payer_shard = shard.and_then(|shard| matches.get(&shard).copied()).filter(is_payer_record);
         found.push(on_payer_shard.or_else(|| matches.into_values().find(is_payer_record)));
     }
@@ -194,7 +179,7 @@ async fn fetch_rejection_from_target(
     target: u32,
     deadline: Instant,
 ) -> Result<PackedResult, ServeError> {
-    let ids = wire::Ids { ids: vec![records::u128_to_wire(transfer.id.get()).unwrap_or_default()] };
+    let ids = wire::Ids::new([transfer.id.get()]);
     let response = router
         .request_from_leader(GroupId(target), &PeerRequest::Read(ShardQuery::Verdicts(ids)), deadline)
         .await?;

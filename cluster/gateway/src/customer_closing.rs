@@ -5,7 +5,7 @@
 //! payment on the due date is then rejected by the closed account, so the debtor still owes it. The query includes
 //! accounts that the customer's record does not list, which a single book does not check.
 
-use super::{CallContext, Gateway};
+use super::{CallContext, Gateway, as_cluster};
 use fen_api::{records, wire};
 use fen_base::error::ServeError;
 use fen_book::AccountId;
@@ -13,9 +13,7 @@ use fen_book::agreement::command::{AgreementAction, AgreementOperation};
 use fen_book::customer::CustomerState;
 use fen_json::report::report_query;
 use fen_node::directory::Directory;
-use fen_shard::caller::Caller;
 use fen_shard::new_ids::OwningCustomer;
-use std::sync::Arc;
 
 /// The page size of the search for a customer's accounts.
 const ACCOUNTS_PER_PAGE: u32 = 100;
@@ -90,7 +88,7 @@ impl Gateway {
                 ..wire::AccountSearch::default()
             };
             let search = Box::pin(self.search_accounts(search, call));
-            let page = Arc::new(Caller::cluster_internal()).run_in_scope(search).await?;
+            let page = as_cluster(search).await?;
             accounts
                 .extend(page.accounts.iter().map(|found| AccountId::new(records::u128_from_wire(found.id))));
             if page.next.is_empty() {

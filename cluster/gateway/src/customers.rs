@@ -10,7 +10,7 @@ use fen_access::request::AccessReply;
 use fen_access::{AccessDenial, Operation};
 use fen_api::wire;
 use fen_base::error::ServeError;
-use fen_base::peer_request::{self, ShardQuery};
+use fen_base::peer_request::ShardQuery;
 use fen_book::{Account, AccountOpening};
 use fen_customers::{ClusterCustomerRequest, CustomerMatches, CustomerReply, CustomerRequest, ErasureGuard};
 use fen_ledger::lookup::customer_of;
@@ -198,14 +198,7 @@ impl Gateway {
         };
         self.check_latest_grants(operation, &customer_ids, call).await?;
         if let Some(scope) = self.caller_reading_scope(operation) {
-            let lookup = CustomerRequest::Names(customer_ids.clone());
-            let CustomerReply::Names(names) =
-                self.node_context.execute_customer_request(lookup, None, call.deadline).await?
-            else {
-                return Err(super::malformed_response());
-            };
-            let named = customer_ids.iter().zip(names).filter_map(|(customer, name)| name.map(|_| *customer));
-            let named: HashSet<u64> = named.collect();
+            let named = self.named_customers(&customer_ids, call).await?;
             let accounts = self.account_visibility(&customer_ids, &scope, call).await?;
             // A customer with neither an account nor an entry is new, and any caller may create them.
             let is_in_scope = |customer: &u64| match accounts.get(customer) {
@@ -219,6 +212,14 @@ impl Gateway {
         self.node_context.execute_customer_request(request, guard, call.deadline).await
     }
 
+    /// Returns those of `customers` who have a name in the customer file, whatever the caller may read.
+    async fn named_customers(&self, customers: &[u64], call: &CallContext) -> Result<Vec<u64>, ServeError> {
+        let lookup = CustomerRequest::Names(customers.to_vec());
+        let reply = self.node_context.execute_customer_request(lookup, None, call.deadline).await?;
+        let CustomerReply::Names(names) = reply else { return Err(super::malformed_response()) };
+        Ok(customers.iter().zip(names).filter_map(|(customer, name)| name.map(|_| *customer)).collect())
+    }
+
     /// Checks that the caller still holds the role for a change, even if this node has missed a revocation. It needs
     /// only the customers' shards.
     async fn check_latest_grants(
@@ -227,10 +228,10 @@ impl Gateway {
         customers: &[u64],
         call: &CallContext,
     ) -> Result<(), ServeError> {
-        if !self.node_context.shard_router.directory().access_control.are_grants_enforced() {
+        if !self.directory().access_control.are_grants_enforced() {
             return Ok(());
         }
-        let router = &self.node_context.shard_router;
+        let router = self.router();
         let directory = router.directory();
         let mut shards = BTreeSet::new();
         for customer in customers {
@@ -256,14 +257,7 @@ impl Gateway {
         let Some(scope) = scope else { return Ok(None) };
         let customers: Vec<u64> = customers_of_new_accounts(content).into_iter().collect();
         for chunk in customers.chunks(LOOKUP_CUSTOMERS_MAX) {
-            let lookup = CustomerRequest::Names(chunk.to_vec());
-            let CustomerReply::Names(names) =
-                self.node_context.execute_customer_request(lookup, None, call.deadline).await?
-            else {
-                return Err(super::malformed_response());
-            };
-            let named: Vec<u64> =
-                chunk.iter().zip(names).filter_map(|(customer, name)| name.map(|_| *customer)).collect();
+            let named = self.named_customers(chunk, call).await?;
             let visibility = self.account_visibility(&named, &scope, call).await?;
             if let Some(hidden) = named.iter().find(|customer| visibility.get(*customer) == Some(&false)) {
                 let reason =
@@ -343,8 +337,7 @@ impl Gateway {
             let (query, mut found) = (ShardQuery::SearchAccounts(search), None);
             // All accounts of a customer are on one shard.
             for home in self.home_shards(u128::from(*customer) << 64)? {
-                let response = self.read_shard(home, &query, call).await?;
-                let part: wire::ShardAccountSearchResult = peer_request::decode_message(response)?;
+                let part: wire::ShardAccountSearchResult = self.read_message(home, &query, call).await?;
                 for account in part.accounts {
                     found =
                         Some(found.unwrap_or(false) || scope.allows_ledger_and_product(account.ledger, 0));

@@ -10,8 +10,9 @@
 //! **Invariant.** Two concurrent calls, on any nodes, never consume the same remaining allowance.
 
 use super::event_outcomes::{EventOutcome, EventOutcomes};
+use super::placement::first_shard;
 use super::shard_parts::encode_by_shard;
-use super::{CallContext, Gateway, cross_shard_transfers, malformed_response};
+use super::{CallContext, Gateway, as_cluster, cross_shard_transfers, malformed_response};
 use bytes::Bytes;
 use fen_access::allowed_sums::{self, DailyLimitCommand, DailyLimitOutcome, DailyLimitResponse};
 use fen_access::check::{ApprovalRole, EffectivePermissions};
@@ -36,7 +37,6 @@ use fen_shard::command_subjects::{self, LoanEventDetails, ReservationDetails};
 use fen_shard::kind;
 use futures_util::future::join_all;
 use std::collections::BTreeSet;
-use std::sync::Arc;
 use tokio::time::timeout_at;
 
 /// Builds the command that reserves an allowance, provided that the user's totals are still the expected ones.
@@ -87,7 +87,8 @@ impl Gateway {
         &self,
         directory: &Directory,
         content: &CommandContent<'_>,
-        (principal, approval): (&Principal, ApprovalRole),
+        principal: &Principal,
+        approval: ApprovalRole,
         call: &CallContext,
     ) -> Result<(Result<(), AccessDenial>, Option<CommandDailyLimitShare>), ServeError> {
         let mut facts = GatewayAuthorisationFacts::from_directory(directory);
@@ -97,7 +98,7 @@ impl Gateway {
             .permission_table()
             .get(principal)
             .is_some_and(EffectivePermissions::has_daily_limit);
-        let first = directory.shards.first().map(|shard| GroupId(shard.group));
+        let first = first_shard(directory);
         // A single shard enforces the limit by itself.
         let totals_shard = first.filter(|_| has_limit && directory.shards.len() > 1);
         if has_limit {
@@ -118,7 +119,7 @@ impl Gateway {
                 .await?;
             let decision = content.authorise(&facts.authoriser_for(Some(principal), approval));
             let is_retry = decision.is_err()
-                && self.was_already_applied(content, &facts, (principal, approval), call).await?;
+                && self.was_already_applied(content, &facts, principal, approval, call).await?;
             return Ok((if is_retry { Ok(()) } else { decision }, None));
         }
         let Some(totals_shard) = totals_shard else {
@@ -151,7 +152,7 @@ impl Gateway {
                     // The search may wait for an unavailable shard, which must not delay the user's other calls.
                     drop(cached_totals);
                     let is_retry =
-                        self.was_already_applied(content, &facts, (principal, approval), call).await?;
+                        self.was_already_applied(content, &facts, principal, approval, call).await?;
                     return Ok((if is_retry { Ok(()) } else { Err(rejection) }, None));
                 }
                 // This node's cached totals may be from yesterday, or include amounts that were never
@@ -182,7 +183,7 @@ impl Gateway {
     ) -> Result<(), ServeError> {
         let Some(caller) = Caller::current() else { return Ok(()) };
         let Some(mut allowed) = caller.take_allowance() else { return Ok(()) };
-        let has_date = self.node_context.shard_router.directory().last_closed_day.is_some();
+        let has_date = self.directory().last_closed_day.is_some();
         let mut result = Ok(());
         if allowed.precedes_first_business_date && has_date {
             allowed.precedes_first_business_date = false;
@@ -198,7 +199,7 @@ impl Gateway {
         allowed: &mut CommandDailyLimitShare,
         call: &CallContext,
     ) -> Result<(), ServeError> {
-        let Some(totals_shard) = self.daily_totals_shard() else { return Ok(()) };
+        let Some(totals_shard) = first_shard(&self.directory()) else { return Ok(()) };
         let mut totals = Vec::new();
         loop {
             let reserve = reserve_command(allowed, &totals);
@@ -217,10 +218,6 @@ impl Gateway {
                 }
             }
         }
-    }
-
-    fn daily_totals_shard(&self) -> Option<GroupId> {
-        self.node_context.shard_router.directory().shards.first().map(|shard| GroupId(shard.group))
     }
 
     /// Releases the amounts that were reserved for the caller's command but not moved, once its response
@@ -268,7 +265,9 @@ impl Gateway {
         call: &CallContext,
     ) {
         let amounts = unused_amounts(&allowed, outcomes, was_resent);
-        let Some(totals_shard) = self.daily_totals_shard().filter(|_| !amounts.is_empty()) else { return };
+        let Some(totals_shard) = first_shard(&self.directory()).filter(|_| !amounts.is_empty()) else {
+            return;
+        };
         let CommandDailyLimitShare { user: person, command_id: command, generation, .. } = allowed;
         let release = DailyLimitCommand::ReturnUnusedAmounts { person, command, amounts, generation };
         if let Err(error) = self.submit_daily_limit_command(totals_shard, &release, call).await {
@@ -285,9 +284,8 @@ impl Gateway {
         let body = Bytes::from(serde_json::to_vec(command).map_err(|_| malformed_response())?);
         let request = PeerRequest::SubmitCommand(PackedCommand { kind: kind::DAILY_ALLOWANCE, body });
         // The totals are updated as the cluster itself, which needs no role.
-        let submission =
-            self.node_context.shard_router.request_from_leader(totals_shard, &request, call.deadline);
-        let response = Arc::new(Caller::cluster_internal()).run_in_scope(submission).await?;
+        let submission = self.router().request_from_leader(totals_shard, &request, call.deadline);
+        let response = as_cluster(submission).await?;
         serde_json::from_slice(&response.bytes).map_err(|_| malformed_response())
     }
 
@@ -330,7 +328,7 @@ impl Gateway {
                 Ok(())
             }
             CommandContent::PackedRecords(record_kind, bytes) => {
-                self.look_up_reservations((*record_kind, bytes), facts, call).await
+                self.look_up_reservations(*record_kind, bytes, facts, call).await
             }
             CommandContent::LoanProduct(_)
             | CommandContent::DepositProduct(_)
@@ -342,7 +340,8 @@ impl Gateway {
     /// found is either created by the same command or rejected by the ledger.
     async fn look_up_reservations(
         &self,
-        (record_kind, bytes): (u16, &[u8]),
+        record_kind: u16,
+        bytes: &[u8],
         facts: &mut GatewayAuthorisationFacts<'_>,
         call: &CallContext,
     ) -> Result<(), ServeError> {
@@ -362,8 +361,7 @@ impl Gateway {
             if posted.is_empty() {
                 continue;
             }
-            let query =
-                ShardQuery::Reservations(super::execute::to_wire_ids(posted.iter().map(|id| id.get())));
+            let query = ShardQuery::Reservations(wire::Ids::new(posted.iter().map(|id| id.get())));
             let found: Vec<Vec<Option<ReservationDetails>>> =
                 collect_json_responses(self.query_shards(vec![group], &query, call)).await?;
             for (pending, details) in posted.into_iter().zip(found.into_iter().flatten()) {
@@ -409,7 +407,8 @@ impl Gateway {
         &self,
         content: &CommandContent<'_>,
         facts: &GatewayAuthorisationFacts<'_>,
-        (principal, approval): (&Principal, ApprovalRole),
+        principal: &Principal,
+        approval: ApprovalRole,
         call: &CallContext,
     ) -> Result<bool, ServeError> {
         let without_totals = GatewayAuthorisationFacts { daily_totals: Vec::new(), ..facts.clone() };
@@ -444,7 +443,7 @@ impl Gateway {
                 let shards = self.route_loan_events(directory, orders, call).await?;
                 let routed: Vec<(GroupId, LoanOperation)> =
                     shards.into_iter().zip(orders.iter().cloned()).collect();
-                let parts = encode_by_shard(routed, |orders| LoanCommand::Orders(orders).encode());
+                let parts = encode_by_shard(routed);
                 (book::LOANS, parts.into_iter().map(|part| (part.group, part.body)).collect())
             }
             CommandContent::PackedRecords(..)
@@ -482,7 +481,7 @@ impl Gateway {
             return Ok(false);
         }
         let ids: Vec<TransferId> = unrouted.iter().map(|transfers| transfers.first_transfer.id).collect();
-        let router = &self.node_context.shard_router;
+        let router = self.router();
         let found = cross_shard_transfers::lookup_transfers(router, &ids, call.deadline).await?;
         Ok(found.iter().all(Option::is_some))
     }

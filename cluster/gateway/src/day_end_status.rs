@@ -7,12 +7,11 @@
 //! **Invariant.** The cached status is valid for one version of the cluster directory, because a new or recovered
 //! shard may have an earlier date.
 
-use super::reports::decode_shard_response;
 use super::{CallContext, Gateway, malformed_response};
 use bytes::Bytes;
 use fen_api::reports;
 use fen_base::error::ServeError;
-use fen_base::peer_request::ShardQuery;
+use fen_base::peer_request::{ShardQuery, decode_message};
 use fen_book::BusinessDate;
 use fen_ledger::reports::DayEndStatus;
 use fen_node::directory::Directory;
@@ -76,7 +75,7 @@ impl Gateway {
         &self,
         call: &CallContext,
     ) -> Result<DayEndStatus, ServeError> {
-        let directory = self.node_context.shard_router.directory();
+        let directory = self.directory();
         if let Some(cached) = self.day_end_status_cache.get(&directory)
             && self.one_shard_confirms_date(cached.business_date, call).await?
         {
@@ -96,7 +95,7 @@ impl Gateway {
         &self,
         call: &CallContext,
     ) -> Result<Option<BusinessDate>, ServeError> {
-        let directory = self.node_context.shard_router.directory();
+        let directory = self.directory();
         // One shard cannot confirm that no other has received the first date.
         if let Some(cached) = self.day_end_status_cache.get(&directory)
             && cached.business_date.is_some()
@@ -116,7 +115,7 @@ impl Gateway {
         date: Option<BusinessDate>,
         call: &CallContext,
     ) -> Result<bool, ServeError> {
-        let router = &self.node_context.shard_router;
+        let router = self.router();
         let led = router.proposers().into_iter().find(|proposer| proposer.group().status().is_leader);
         let led = led.map(|proposer| proposer.group().id());
         // The new shard of a split has a leader before it serves customers.
@@ -130,7 +129,7 @@ impl Gateway {
 }
 
 fn decode_status(response: Bytes) -> Result<DayEndStatus, ServeError> {
-    Ok(reports::decode_day_end_status(&decode_shard_response(response)?))
+    Ok(reports::decode_day_end_status(&decode_message(response)?))
 }
 
 fn decode_statuses(responses: ShardResponses) -> Result<Vec<DayEndStatus>, ServeError> {

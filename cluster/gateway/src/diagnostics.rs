@@ -46,7 +46,7 @@ impl Gateway {
             }
             DiagnosticsRequest::CpuProfile { seconds } => Value::String(capture_cpu_profile(seconds).await?),
             DiagnosticsRequest::LocateAccounts { accounts } => {
-                let directory = self.node_context.shard_router.directory();
+                let directory = self.directory();
                 let locations = accounts.iter().map(|account| account_placement_json(&directory, account));
                 Value::Array(locations.collect::<Result<_, _>>()?)
             }

@@ -1,38 +1,29 @@
-//! Previews a command's effects for an approver: which balances change and by how much, which limit is
-//! raised, and how much of a loan is written off.
+//! Looks up the objects that a command affects, from which [`fen_json::effects`] describes it for an approver.
 //!
 //! Lookups use the reader's permissions, so nothing outside their grants is shown. A proposal's text
 //! names its first [`DESCRIBED_EVENTS_MAX`] events, and its effects cover all of them.
 
-mod agreements;
-mod payments;
 mod scope;
-mod terms;
 
-pub(super) use terms::effects_of_grant;
-
+use super::products::current_deposit_product;
 use super::routed_reports::into_values;
 use super::{CallContext, Gateway};
-use crate::receivables::{as_receivable_command, referenced_accounts};
+use crate::receivables::referenced_accounts;
 use fen_access::request::ProposalEffect;
 use fen_api::{records as packed, wire};
 use fen_base::error::ServeError;
 use fen_book::agreement::command::AgreementAction;
-use fen_book::customer::CustomerRecord;
-use fen_book::loan::order::{ALL_AMOUNTS_DUE, LoanAction, LoanOperation, Reschedule};
-use fen_book::operations::LoanPaymentDirection;
-use fen_book::{
-    Account, AccountFlags, AccountId, AccountOpening, BusinessDate, ChainEnd, LimitChange, Transfer,
+use fen_book::loan::order::{ALL_AMOUNTS_DUE, LoanOperation};
+use fen_book::{Account, AccountId, AccountOpening, Amount, ChainEnd, LimitChange, Transfer};
+use fen_json::effects::{
+    Effect, KnownState, account_opening_effect, describe_customer_change, describe_reservation,
+    format_unsigned_amount, product_effects,
 };
-use fen_json::agreement_reply::{AgreementsResponse, CustomerResponse};
 use fen_json::loan_reply::LoanResponse;
-use fen_json::receivables::ReceivableResponse;
 use fen_json::report::{TypedReportQuery, report_query};
 use fen_node::directory::command_content::{CommandContent, DESCRIBED_EVENTS_MAX, GatewayAuthorisationFacts};
 use fen_shard::command_subjects::{AuthorisationFacts as _, classify_loan_event, iter_packed_records};
 use fen_shard::kind;
-use fen_terms::Day;
-use fen_terms::shown::{currency, money, unsigned_money};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The objects that a command affects, used to decide whether a user may see it.
@@ -90,7 +81,7 @@ impl AffectedObjects {
             CommandContent::AgreementOperations(orders) => {
                 all.accounts.extend(orders.iter().flat_map(referenced_accounts).map(AccountId::get));
                 all.agreement_accounts.extend(orders.iter().map(|order| order.account_id.get()));
-                let receivable_orders = orders.iter().filter_map(as_receivable_command);
+                let receivable_orders = orders.iter().filter_map(|order| order.act.receivable());
                 all.receivables.extend(receivable_orders.map(|order| order.receivable_id));
             }
             CommandContent::LoanProduct(product) => {
@@ -108,238 +99,9 @@ impl AffectedObjects {
     }
 }
 
-/// The accounts and loans that are visible to a user.
-pub(super) struct VisibleAccountsAndLoans {
-    accounts: BTreeMap<u128, (wire::Account, u128)>,
-    loans: BTreeMap<u128, LoanResponse>,
-    /// The spending rules and holds of accounts.
-    spending_rules_and_holds: BTreeMap<u128, AgreementsResponse>,
-    receivables: BTreeMap<u128, ReceivableResponse>,
-    reservations: BTreeMap<u128, Transfer>,
-}
-
 /// Pairs ids with their results, and omits those that have none.
 fn found_by_id<T>(ids: &BTreeSet<u128>, results: Vec<Option<T>>) -> BTreeMap<u128, T> {
     ids.iter().zip(results).filter_map(|(id, result)| Some((*id, result?))).collect()
-}
-
-/// Returns the amount owed on a loan today, excluding future interest.
-fn owed_today(loan: &LoanResponse) -> i128 {
-    loan.owed_today.unwrap_or(loan.balances).total().0
-}
-
-/// Returns an account's balance from its owner's point of view.
-fn balance_from_owner_view(account: &wire::Account) -> i128 {
-    let signed = |amount| i128::try_from(packed::u128_from_wire(amount)).unwrap_or(i128::MAX);
-    signed(account.credits_posted).saturating_sub(signed(account.debits_posted))
-}
-
-fn format_amount(ledger: u32, amount: i128) -> String {
-    format!("{} {}", money(ledger, amount), currency(ledger))
-}
-
-/// Returns the effect of opening an account.
-fn account_opening_effect(account: &Account, limit: u128) -> ProposalEffect {
-    let ledger = account.ledger.get();
-    let is_limited = account.flags.contains(AccountFlags::DEBITS_MUST_NOT_EXCEED_CREDITS);
-    let limit = || format_amount(ledger, i128::try_from(limit).unwrap_or(i128::MAX));
-    ProposalEffect {
-        subject: format!("overdraft of {}", account_label(account.id.get())),
-        value_before: "no account".to_owned(),
-        value_after: if is_limited { limit() } else { "unlimited".to_owned() },
-    }
-}
-
-/// Describes the terms that a reschedule changes.
-fn describe_reschedule(change: &Reschedule) -> String {
-    let date =
-        |date: BusinessDate| Day::from_number(date.get()).map(|day| day.to_string()).unwrap_or_default();
-    let terms = [
-        change.shift.map(|(from, to)| format!("due date {} moved to {}", date(from), date(to))),
-        change.rate.map(|rate| format!("rate {rate} %")),
-        change.periods.map(|periods| format!("{periods} instalments")),
-        change.first_due_on.map(|day| format!("first due on {}", date(day))),
-        change.period.map(|_| "a new interval between due dates".to_owned()),
-        change.is_reamortisation.then(|| "arrears spread over the remaining instalments".to_owned()),
-    ];
-    terms.into_iter().flatten().collect::<Vec<_>>().join(", ")
-}
-
-fn account_label(account: u128) -> String {
-    format!("account {}", AccountId::new(account))
-}
-
-impl VisibleAccountsAndLoans {
-    fn ledger_of_account(&self, account: u128) -> u32 {
-        self.accounts.get(&account).map_or(0, |(account, _)| account.ledger)
-    }
-
-    pub(super) fn has_account(&self, account: u128) -> bool {
-        self.accounts.contains_key(&account)
-    }
-
-    pub(super) fn has_reservation(&self, reservation: u128) -> bool {
-        self.reservations.contains_key(&reservation)
-    }
-
-    pub(super) fn has_loan(&self, loan: u128) -> bool {
-        self.loans.contains_key(&loan)
-    }
-
-    /// Returns the account named by a loan operation, or else the loan's own repayment account.
-    fn loan_operation_account(&self, operation: &LoanOperation) -> u128 {
-        let specified = operation.act.account().map_or(0, AccountId::get);
-        let loan_account =
-            || self.loans.get(&operation.loan_id).and_then(|loan| loan.account_id.parse().ok());
-        if specified == 0 { loan_account().unwrap_or(0) } else { specified }
-    }
-
-    /// Returns an account's balance after these changes.
-    fn balance_after_changes(&self, account: u128, changes: &BTreeMap<u128, i128>) -> i128 {
-        let current = self.accounts.get(&account).map_or(0, |(account, _)| balance_from_owner_view(account));
-        current.saturating_add(changes.get(&account).copied().unwrap_or(0))
-    }
-
-    /// Returns the balances before and after these changes.
-    fn balance_effects(&self, changes: &BTreeMap<u128, i128>) -> Vec<ProposalEffect> {
-        let effect = |(id, change): (&u128, &i128)| {
-            let (account, _) = self.accounts.get(id)?;
-            let before = balance_from_owner_view(account);
-            Some(ProposalEffect {
-                subject: account_label(*id),
-                value_before: format_amount(account.ledger, before),
-                value_after: format_amount(account.ledger, before.saturating_add(*change)),
-            })
-        };
-        changes.iter().filter_map(effect).collect()
-    }
-
-    /// Returns the changes that a command would make to the current state.
-    pub(super) fn command_effects(&self, content: &CommandContent<'_>) -> Vec<ProposalEffect> {
-        match content {
-            CommandContent::PackedRecords(kind::SET_LIMITS, bytes) => {
-                let changes = iter_packed_records::<LimitChange>(bytes);
-                changes.filter_map(|change| self.limit_change_effect(&change)).collect()
-            }
-            CommandContent::PackedRecords(
-                kind::CREATE_TRANSFERS | kind::CREATE_TRANSFERS_WITH_BALANCES,
-                bytes,
-            ) => self.payment_effects(bytes),
-            CommandContent::LoanEvents(orders) => {
-                orders.iter().flat_map(|operation| self.loan_effects(operation)).collect()
-            }
-            CommandContent::AgreementOperations(orders) => {
-                orders.iter().flat_map(|operation| self.agreement_effects(operation)).collect()
-            }
-            CommandContent::PackedRecords(kind::CREATE_ACCOUNTS, bytes) => {
-                let opened = iter_packed_records::<Account>(bytes);
-                opened.map(|account| account_opening_effect(&account, 0)).collect()
-            }
-            CommandContent::PackedRecords(kind::OPEN_ACCOUNTS, bytes) => self.account_opening_effects(bytes),
-            CommandContent::PackedRecords(..)
-            | CommandContent::LoanProduct(_)
-            | CommandContent::DepositProduct(_)
-            | CommandContent::DirectoryChange(_) => Vec::new(),
-        }
-    }
-
-    /// Returns the effects of opening accounts, including those on the contra accounts that fund them.
-    fn account_opening_effects(&self, bytes: &[u8]) -> Vec<ProposalEffect> {
-        let (mut effects, mut changes) = (Vec::new(), BTreeMap::new());
-        for new in iter_packed_records::<AccountOpening>(bytes) {
-            effects.push(account_opening_effect(&new.account, new.limit.get()));
-            let amount = |amount: fen_book::Amount| i128::try_from(amount.get()).unwrap_or(i128::MAX);
-            let change = amount(new.opening_debit).saturating_sub(amount(new.opening_credit));
-            let sum = changes.entry(new.contra_account_id.get()).or_insert(0_i128);
-            *sum = sum.saturating_add(change);
-        }
-        effects.extend(self.balance_effects(&changes));
-        effects
-    }
-
-    fn limit_change_effect(&self, change: &LimitChange) -> Option<ProposalEffect> {
-        let (account, limit) = self.accounts.get(&change.account_id.get())?;
-        let format_limit =
-            |limit| format!("{} {}", unsigned_money(account.ledger, limit), currency(account.ledger));
-        Some(ProposalEffect {
-            subject: format!("overdraft of {}", account_label(change.account_id.get())),
-            value_before: format_limit(*limit),
-            value_after: format_limit(change.limit.get()),
-        })
-    }
-
-    fn loan_effects(&self, operation: &LoanOperation) -> Vec<ProposalEffect> {
-        let (loan, account) = (self.loans.get(&operation.loan_id), self.loan_operation_account(operation));
-        let amount = classify_loan_event(&operation.act).2;
-        if amount == ALL_AMOUNTS_DUE {
-            return Vec::new();
-        }
-        let amount = i128::try_from(amount.get()).unwrap_or(i128::MAX);
-        let ledger = self.ledger_of_account(account);
-        let owed = loan.map(owed_today);
-        if let Some(payment) = operation.act.operation().spec().payment {
-            let change =
-                if payment == LoanPaymentDirection::Collected { amount.saturating_neg() } else { amount };
-            let mut effects = self.balance_effects(&[(account, change)].into());
-            let settled = owed.filter(|_| matches!(operation.act, LoanAction::Settle { .. }));
-            effects.extend(settled.map(|owed| ProposalEffect {
-                subject: format!("amount waived on loan {}", operation.loan_id),
-                value_before: format_amount(ledger, 0),
-                value_after: format_amount(ledger, owed.saturating_sub(amount)),
-            }));
-            return effects;
-        }
-        #[allow(clippy::wildcard_enum_match_arm, reason = "the other events change no amount")]
-        match &operation.act {
-            LoanAction::Charge { .. } | LoanAction::Waive { .. } | LoanAction::WaiveDebt { .. } => {
-                let Some(owed) = owed else { return Vec::new() };
-                let change = if matches!(operation.act, LoanAction::Charge { .. }) {
-                    amount
-                } else {
-                    amount.saturating_neg()
-                };
-                let (subject, after) =
-                    (format!("amount owed on loan {}", operation.loan_id), owed.saturating_add(change));
-                vec![ProposalEffect {
-                    subject,
-                    value_before: format_amount(ledger, owed),
-                    value_after: format_amount(ledger, after),
-                }]
-            }
-            LoanAction::OpenLine(_) => {
-                let (subject, zero) =
-                    (format!("credit line of {}", account_label(account)), format_amount(ledger, 0));
-                vec![ProposalEffect {
-                    subject,
-                    value_before: zero,
-                    value_after: format_amount(ledger, amount),
-                }]
-            }
-            LoanAction::WriteOff
-            | LoanAction::ChargeOff
-            | LoanAction::Sell { .. }
-            | LoanAction::SellAt { .. } => {
-                let Some(owed) = owed else { return Vec::new() };
-                let (subject, zero) =
-                    (format!("amount owed on loan {}", operation.loan_id), format_amount(ledger, 0));
-                vec![ProposalEffect { subject, value_before: format_amount(ledger, owed), value_after: zero }]
-            }
-            LoanAction::Reverse { event_id, .. } => {
-                let subject = format!("event {event_id} of loan {}", operation.loan_id);
-                vec![ProposalEffect {
-                    subject,
-                    value_before: "booked".to_owned(),
-                    value_after: "reversed".to_owned(),
-                }]
-            }
-            LoanAction::Reschedule(change) => vec![ProposalEffect {
-                subject: format!("schedule of loan {}", operation.loan_id),
-                value_before: "as agreed".to_owned(),
-                value_after: describe_reschedule(change),
-            }],
-            _ => Vec::new(),
-        }
-    }
 }
 
 impl Gateway {
@@ -349,7 +111,7 @@ impl Gateway {
         &self,
         subjects: &[AffectedObjects],
         call: &CallContext,
-    ) -> VisibleAccountsAndLoans {
+    ) -> KnownState {
         let all = |ids: fn(&AffectedObjects) -> &BTreeSet<u128>| -> BTreeSet<u128> {
             subjects.iter().flat_map(|subjects| ids(subjects).iter().copied()).collect()
         };
@@ -359,7 +121,7 @@ impl Gateway {
         let found = if reservation_ids.is_empty() {
             Vec::new()
         } else {
-            let request = super::execute::to_wire_ids(reservation_ids.iter().copied());
+            let request = wire::Ids::new(reservation_ids.iter().copied());
             Box::pin(self.lookup_transfers(request, call)).await.map(|found| found.found).unwrap_or_default()
         };
         let reservations: BTreeMap<u128, Transfer> = reservation_ids
@@ -375,13 +137,13 @@ impl Gateway {
         let found = if account_ids.is_empty() {
             Vec::new()
         } else {
-            let request = super::execute::to_wire_ids(account_ids.iter().copied());
+            let request = wire::Ids::new(account_ids.iter().copied());
             self.lookup_positions(&request, call).await.map(|found| found.found).unwrap_or_default()
         };
-        let to_entry = |(id, position): (u128, wire::AccountWithPendingTransfers)| {
-            Some((id, (position.account?, packed::u128_from_wire(position.limit))))
-        };
-        let accounts: BTreeMap<u128, _> = account_ids.into_iter().zip(found).filter_map(to_entry).collect();
+        let accounts = found_by_id(
+            &account_ids,
+            found.iter().map(|found| packed::decode_account_position(found).ok()?).collect(),
+        );
         let mut agreement_accounts = all(|subjects| &subjects.agreement_accounts);
         agreement_accounts.retain(|account| accounts.contains_key(account));
         let rules = |ids: Vec<u128>| report_query::Rules(ids.into_iter().map(AccountId::new).collect());
@@ -390,7 +152,7 @@ impl Gateway {
         let receivables = all(|subjects| &subjects.receivables);
         let receivables =
             self.fetch_results_by_id(&receivables, report_query::Receivables, call).await.unwrap_or_default();
-        VisibleAccountsAndLoans { accounts, loans, spending_rules_and_holds, receivables, reservations }
+        KnownState { accounts, loans, spending_rules_and_holds, receivables, reservations }
     }
 
     /// Returns those of the loans that exist and that the caller may read.
@@ -402,7 +164,7 @@ impl Gateway {
         if ids.is_empty() {
             return Ok(BTreeMap::new());
         }
-        let found = self.read_visible_loans(&super::execute::to_wire_ids(ids.iter().copied()), call).await?;
+        let found = self.read_visible_loans(&wire::Ids::new(ids.iter().copied()), call).await?;
         Ok(found_by_id(ids, into_values::<report_query::Loans>(found)?))
     }
 
@@ -423,18 +185,45 @@ impl Gateway {
     pub(super) fn proposal_effects(
         &self,
         content: &CommandContent<'_>,
-        state: &VisibleAccountsAndLoans,
+        state: &KnownState,
     ) -> Vec<ProposalEffect> {
-        match content {
-            CommandContent::LoanProduct(product) => self.product_effects(product),
-            CommandContent::DepositProduct(product) => {
-                terms::deposit_product_effects(&self.node_context.shard_router.directory(), product)
+        let effects = match content {
+            CommandContent::PackedRecords(kind::SET_LIMITS, bytes) => {
+                iter_packed_records(bytes).filter_map(|change| state.limit_change_effect(&change)).collect()
             }
-            CommandContent::PackedRecords(..)
-            | CommandContent::LoanEvents(_)
-            | CommandContent::AgreementOperations(_)
-            | CommandContent::DirectoryChange(_) => state.command_effects(content),
-        }
+            CommandContent::PackedRecords(
+                kind::CREATE_TRANSFERS | kind::CREATE_TRANSFERS_WITH_BALANCES,
+                bytes,
+            ) => state.payment_effects(iter_packed_records(bytes), DESCRIBED_EVENTS_MAX),
+            CommandContent::PackedRecords(kind::CREATE_ACCOUNTS, bytes) => iter_packed_records(bytes)
+                .map(|account| account_opening_effect(&account, Amount::ZERO))
+                .collect(),
+            CommandContent::PackedRecords(kind::OPEN_ACCOUNTS, bytes) => {
+                state.account_opening_effects(iter_packed_records(bytes))
+            }
+            CommandContent::LoanEvents(orders) => {
+                orders.iter().flat_map(|order| state.loan_effects(order)).collect()
+            }
+            CommandContent::AgreementOperations(orders) => {
+                orders.iter().flat_map(|order| state.agreement_effects(order)).collect()
+            }
+            CommandContent::LoanProduct(product) => {
+                product_effects(self.lookup_products(&[product.id]).pop().flatten().as_ref(), product)
+            }
+            // A deposit product is shown as a whole rather than by term.
+            CommandContent::DepositProduct(product) => {
+                let current = current_deposit_product(&self.directory(), product.id);
+                let before = if current.is_some() { "the current version" } else { "no product" };
+                vec![Effect::new(format!("deposit product {}", product.id), before, "this version")]
+            }
+            CommandContent::PackedRecords(..) | CommandContent::DirectoryChange(_) => Vec::new(),
+        };
+        let convert = |Effect { subject, before, after }| ProposalEffect {
+            subject,
+            value_before: before,
+            value_after: after,
+        };
+        effects.into_iter().map(convert).collect()
     }
 
     /// Describes a command for the approver and for the audit stream, in major units and with before and
@@ -457,20 +246,25 @@ impl Gateway {
         let descriptions: Vec<String> = match content {
             CommandContent::PackedRecords(_limits, bytes) => {
                 let change = |change: LimitChange| {
-                    let ProposalEffect { subject, value_before, value_after } =
-                        state.limit_change_effect(&change)?;
-                    Some(format!("{subject} from {value_before} to {value_after}"))
+                    let Effect { subject, before, after } = state.limit_change_effect(&change)?;
+                    Some(format!("{subject} from {before} to {after}"))
                 };
                 iter_packed_records::<LimitChange>(bytes).filter_map(change).collect()
             }
             CommandContent::LoanEvents(orders) => {
-                orders.iter().map(|order| state.describe_loan_operation(order)).collect()
+                let describe = |order: &LoanOperation| {
+                    state.describe_loan_operation(classify_loan_event(&order.act).0.name(), order)
+                };
+                orders.iter().map(describe).collect()
             }
             CommandContent::AgreementOperations(orders) => {
                 let mut descriptions = Vec::new();
                 for order in *orders {
                     let AgreementAction::SetCustomer(record) = &order.act else { return content.describe() };
-                    descriptions.push(self.describe_customer_change(order.account_id, record, call).await);
+                    let current =
+                        self.run_unfiltered_report(report_query::Rules(vec![order.account_id]), call).await;
+                    let before = current.ok().and_then(|mut found| found.pop()??.customer);
+                    descriptions.push(describe_customer_change(order.account_id, before.as_ref(), record));
                 }
                 descriptions
             }
@@ -484,8 +278,7 @@ impl Gateway {
     /// Describes a command that awaits approval, including the amounts and accounts that it leaves to the ledger.
     pub(super) async fn describe_proposal(&self, content: &CommandContent<'_>, call: &CallContext) -> String {
         let mut parts = vec![Box::pin(self.describe_command(content, call)).await];
-        let (subjects, directory) =
-            (AffectedObjects::from_command(content), self.node_context.shard_router.directory());
+        let (subjects, directory) = (AffectedObjects::from_command(content), self.directory());
         let mut facts = GatewayAuthorisationFacts::from_directory(&directory);
         if matches!(
             content,
@@ -504,17 +297,14 @@ impl Gateway {
                     (facts.amount_moved_by(order), facts.loan_ledger_and_product(order, 0));
                 if !amount.is_zero() {
                     let name = classify_loan_event(&order.act).0.name();
-                    details.push(format!(
-                        "{name} concerns {}",
-                        payments::format_unsigned_amount(ledger, amount)
-                    ));
+                    details.push(format!("{name} concerns {}", format_unsigned_amount(ledger, amount)));
                 }
             }
         }
         if !subjects.reservations.is_empty() {
             let state = Box::pin(self.look_up_affected_objects(&[subjects], call)).await;
             for reservation in state.reservations.values() {
-                details.push(payments::describe_reservation(
+                details.push(describe_reservation(
                     reservation,
                     &facts.linked_reservation_totals(reservation.id),
                 ));
@@ -522,78 +312,5 @@ impl Gateway {
         }
         parts.extend(details.into_iter().take(DESCRIBED_EVENTS_MAX));
         parts.join("; ")
-    }
-
-    /// Describes the changes to a customer's state and limits.
-    async fn describe_customer_change(
-        &self,
-        account: AccountId,
-        record: &CustomerRecord,
-        call: &CallContext,
-    ) -> String {
-        let current = self.run_unfiltered_report(report_query::Rules(vec![account]), call).await;
-        let before = current.ok().and_then(|mut found| found.pop()??.customer);
-        let (before, ledger) = (before.as_ref(), record.ledger.get());
-        let format_limit = |amount: Option<u128>| {
-            amount.map_or("none".to_owned(), |amount| {
-                format!("{} {}", unsigned_money(ledger, amount), currency(ledger))
-            })
-        };
-        let old_limits =
-            before.map(|old: &CustomerResponse| [old.day_max, old.year_max, old.balance_max, old.owed_max]);
-        let new_limits = [
-            ("daily limit", record.day_max),
-            ("yearly limit", record.year_max),
-            ("maximum balance", record.balance_max),
-            ("maximum debt", record.owed_max),
-        ];
-        let mut changes: Vec<(&str, String, String)> = vec![(
-            "state",
-            before.map_or("active", |old| &old.state).to_owned(),
-            record.state.name().to_owned(),
-        )];
-        changes.extend(new_limits.into_iter().zip(old_limits.unwrap_or_default()).map(
-            |((label, new), old)| {
-                (label, format_limit(old.map(|old| old.0)), format_limit(new.map(fen_book::Amount::get)))
-            },
-        ));
-        changes.retain(|(_, before, after)| before != after);
-        let descriptions: Vec<String> = changes
-            .into_iter()
-            .map(|(subject, before, after)| format!("{subject} from {before} to {after}"))
-            .collect();
-        let descriptions =
-            if descriptions.is_empty() { "no limit changes".to_owned() } else { descriptions.join(", ") };
-        format!("customer of account {account}: {descriptions}")
-    }
-}
-
-impl VisibleAccountsAndLoans {
-    fn describe_loan_operation(&self, event: &LoanOperation) -> String {
-        let (operation, _, amount) = classify_loan_event(&event.act);
-        let account = self.loan_operation_account(event);
-        let name = operation.name().replace('_', " ");
-        let ledger = self.ledger_of_account(account);
-        let amount_text = if amount.is_zero() || amount == ALL_AMOUNTS_DUE {
-            String::new()
-        } else if ledger == 0 {
-            format!(" of {amount} in minor units")
-        } else {
-            format!(" of {} {}", unsigned_money(ledger, amount.get()), currency(ledger))
-        };
-        let owed = self.loans.get(&event.loan_id).map(owed_today);
-        let is_disposal = matches!(
-            event.act,
-            LoanAction::WriteOff
-                | LoanAction::ChargeOff
-                | LoanAction::Sell { .. }
-                | LoanAction::SellAt { .. }
-                | LoanAction::Settle { .. }
-        );
-        let owed = owed
-            .filter(|_| is_disposal)
-            .map(|owed| format!(", of which {} is owed", format_amount(ledger, owed)));
-        let account_text = if account == 0 { String::new() } else { format!(", {}", account_label(account)) };
-        format!("{name}{amount_text}, loan {}{}{account_text}", event.loan_id, owed.unwrap_or_default())
     }
 }

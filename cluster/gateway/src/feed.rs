@@ -18,7 +18,7 @@
 #[cfg(test)]
 mod tests;
 
-use super::{CallContext, Gateway, not_bootstrapped_error};
+use super::{CallContext, Gateway, as_current_caller, not_bootstrapped_error};
 use fen_access::Operation;
 use fen_api::{ErrorCause, wire};
 use fen_base::error::ServeError;
@@ -220,7 +220,7 @@ impl Gateway {
         }
         let cursor = FeedCursor::parse(&request.from)
             .map_err(|error| ServeError::invalid(ErrorCause::for_field_path("from"), error))?;
-        let changes = self.node_context.shard_router.subscribe_to_directory();
+        let changes = self.router().subscribe_to_directory();
         let directory: Arc<Directory> = changes.borrow().clone();
         let shards = shard_numbers(&directory);
         if shards.is_empty() {
@@ -239,10 +239,7 @@ impl Gateway {
             let request = wire::FeedRequest { from, ..request.clone() };
             let stream = self.clone().stream_shard_changes(*shard, request, outages, parts_tx.clone());
             // The shard checks each page against its own grants.
-            match Caller::current() {
-                Some(caller) => tokio::spawn(caller.run_in_scope(stream)),
-                None => tokio::spawn(stream),
-            };
+            tokio::spawn(as_current_caller(stream));
         }
         let checks = PageChecks {
             gateway: self.clone(),
@@ -250,11 +247,7 @@ impl Gateway {
             ledger: request.ledger,
             is_following: request.follow,
         };
-        let stream = merge(merged, parts, changes, pages, checks);
-        match Caller::current() {
-            Some(caller) => tokio::spawn(caller.run_in_scope(stream)),
-            None => tokio::spawn(stream),
-        };
+        tokio::spawn(as_current_caller(merge(merged, parts, changes, pages, checks)));
         Ok(feed)
     }
 
@@ -262,7 +255,7 @@ impl Gateway {
     /// directory lacks the shard too.
     async fn reject_unknown_shard(self, shard: u32, pages: mpsc::Sender<ShardFeedPage>) {
         let deadline = Instant::now() + SHARD_LIST_TIMEOUT;
-        let error = match self.node_context.shard_router.read_latest_directory(deadline).await {
+        let error = match self.router().read_latest_directory(deadline).await {
             Ok(latest) if shard_numbers(&latest).contains(&shard) => shards_changed_error(),
             Ok(_latest) => ServeError::invalid(
                 ErrorCause::for_field_path("from"),
@@ -281,14 +274,14 @@ impl Gateway {
         if self.confirm_no_shard_added(started_with, &call).await.is_err()
             && self.check_no_shard_added(started_with).is_ok()
         {
-            self.node_context.shard_router.read_latest_directory(Instant::now() + SHARD_LIST_TIMEOUT).await?;
+            self.router().read_latest_directory(Instant::now() + SHARD_LIST_TIMEOUT).await?;
         }
         self.check_no_shard_added(started_with).map_err(|_busy| shards_changed_error())
     }
 
     /// Checks that the current grants allow the caller to read the feed of a ledger, or of all ledgers.
     fn authorise_feed(&self, ledger: Option<u32>) -> Result<(), ServeError> {
-        let directory = self.node_context.shard_router.directory();
+        let directory = self.directory();
         let is_enforced = directory.access_control.are_grants_enforced();
         let Some(caller) = Caller::current().filter(|caller| is_enforced && !caller.has_second_user_approval)
         else {
@@ -338,7 +331,7 @@ impl Gateway {
         if is_first || request.follow {
             let outage = async {
                 if is_first {
-                    self.node_context.shard_router.wait_until_shard_is_down(GroupId(shard)).await;
+                    self.router().wait_until_shard_is_down(GroupId(shard)).await;
                 } else {
                     tokio::time::sleep(STALLED_READ_DELAY).await;
                 }
@@ -356,7 +349,7 @@ impl Gateway {
 
     /// Returns an error that names a shard once it has an outage, which a leader election does not cause.
     async fn wait_for_shard_outage(&self, group: GroupId) -> ServeError {
-        let router = &self.node_context.shard_router;
+        let router = self.router();
         loop {
             tokio::time::sleep(OUTAGE_CHECK_INTERVAL).await;
             let deadline = CallContext::with_timeout(None, false).deadline;

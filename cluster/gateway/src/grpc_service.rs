@@ -1,65 +1,42 @@
-//! Macros that implement the gateway's gRPC services.
+//! The two steps that every gRPC method shares. The methods themselves only convert messages.
 
-/// Implements a service trait that was declared with `async_trait`. Associated types come first.
-///
-/// That attribute adds lifetime bounds to each method. The compiler does not cache proofs that are made under
-/// such bounds, so every method would prove again that the whole node is `Send` and `Sync`, which takes a fifth
-/// of the time to check this crate. Here each body is compiled in a method without bounds.
-macro_rules! async_service {
-    (impl $service:ident for $server:ident {
-        $(type $name:ident = $type:ty;)*
-        $($(#[$attribute:meta])*
-        async fn $method:ident(&$this:ident, $request:ident: $request_type:ty $(,)?) -> $reply:ty $body:block)*
-    }) => {
-        impl $service for $server {
-            $(type $name = $type;)*
+use super::{CallContext, Gateway, to_grpc_status};
+use fen_api::{LEADER_ADDRESS_METADATA_KEY, RESPONSE_AGE_METADATA_KEY};
+use fen_base::error::ServeError;
+use tonic::{Request, Response, Status};
 
-            $($(#[$attribute])*
-            fn $method<'server, 'call>(
-                &'server self,
-                request: $request_type,
-            ) -> futures_util::future::BoxFuture<'call, $reply>
-            where
-                'server: 'call,
-                Self: 'call,
-            {
-                trait Handler: $service {
-                    fn handle(&self, request: $request_type) -> futures_util::future::BoxFuture<'_, $reply>;
-                }
-                impl Handler for $server {
-                    fn handle(&$this, $request: $request_type) -> futures_util::future::BoxFuture<'_, $reply> {
-                        Box::pin(async move {
-                            let reply: $reply = $body;
-                            reply
-                        })
-                    }
-                }
-                Handler::handle(self, request)
-            })*
-        }
-    };
+pub(super) type RpcReply<T> = Result<Response<T>, Status>;
+
+/// Splits a request into its message and the call that its metadata describes.
+pub(super) fn accept<M>(request: Request<M>) -> (M, CallContext) {
+    let call = CallContext::from_headers(request.metadata().as_ref());
+    (request.into_inner(), call)
 }
 
-/// Implements a gRPC service: first the calls that the gateway serves directly, one per line, then the other
-/// methods in full.
-macro_rules! service {
-    ($service:ident {$(
-        $method:ident($request_type:ident) -> $reply:ident:
-            |$gateway:ident, $message:ident, $call:ident| $response:expr $(, as $form:path)?;
-    )*} $($others:tt)*) => {
-        async_service! { impl $service for Gateway {
-            $($others)*
+impl CallContext {
+    /// Converts the call's result to its response, with the staleness if a replica may have served it.
+    pub(super) fn respond<T>(&self, result: Result<T, ServeError>) -> RpcReply<T> {
+        let mut response = Response::new(result.map_err(to_grpc_status)?);
+        if let Some(age) = self.staleness_ms() {
+            response.metadata_mut().insert(RESPONSE_AGE_METADATA_KEY, age.into());
+        }
+        Ok(response)
+    }
+}
 
-            $(async fn $method(
-                &self,
-                request: Request<wire::$request_type>,
-            ) -> Result<Response<wire::$reply>, Status> {
-                let ($gateway, $call) = (self, &CallContext::from_metadata(request.metadata()));
-                let $message = request.into_inner();
-                let response = $response.await.map_err(to_grpc_status)?;
-                $(let response = $form(&response);)?
-                Ok(Self::build_read_response(response, $call))
-            })*
-        } }
-    };
+impl Gateway {
+    /// Like [`CallContext::respond`], for a write. With a single shard, the response names the leader, so that the
+    /// client can save a hop next time.
+    pub(super) fn respond_to_write<T>(
+        &self,
+        result: Result<T, ServeError>,
+        call: &CallContext,
+    ) -> RpcReply<T> {
+        let mut response = call.respond(result)?;
+        let leader = call.last_write_leader().filter(|_| self.directory().shards.len() == 1);
+        if let Some(address) = self.remote_leader_address(leader).and_then(|address| address.parse().ok()) {
+            response.metadata_mut().insert(LEADER_ADDRESS_METADATA_KEY, address);
+        }
+        Ok(response)
+    }
 }

@@ -7,10 +7,13 @@
 //! **Invariants.** Consecutive pages return every record exactly once. Each shard's part of an export
 //! reflects a single point in time: when the first page was requested.
 
+use super::grpc_service::{RpcReply, accept};
+use super::new_shards::gather;
+use super::placement::home_of_wire_id;
+use super::scatter::decode_parts;
 use super::transfer_search::{is_payer_record, search_responding_shards};
-use super::{CallContext, Gateway, malformed_response, to_grpc_status};
+use super::{CallContext, Gateway, malformed_response};
 use crate::all_shards::sum_bank_account_parts;
-use crate::scatter::home_of_wire_id;
 use fen_access::Operation;
 use fen_api::wire::history_server::History;
 use fen_api::{ErrorCause, records, search, wire};
@@ -21,7 +24,7 @@ use fen_book::home::{Home, Slot, home};
 use fen_book::{AccountId, TransferId};
 use fen_ledger::search::Bounds;
 use fen_ledger::{Period, TransferSearch, Turnover, Turnovers};
-use fen_node::router::gather::{DUPLICATE_ID_SEARCH_WAIT, ShardResponses, require_all_shard_results};
+use fen_node::router::gather::{DUPLICATE_ID_SEARCH_WAIT, ShardResponses};
 use fen_raft::GroupId;
 use fen_shard::new_ids::OwningCustomer;
 use futures_util::future::{BoxFuture, join_all};
@@ -29,7 +32,7 @@ use sha2::{Digest, Sha256};
 use std::cmp::Ordering;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
-use tonic::{Request, Response, Status};
+use tonic::Request;
 
 /// Maximum and default number of results of one search.
 const SEARCH_RESULTS_MAX: u32 = fen_ledger::search::SEARCH_LIMIT_MAX;
@@ -163,7 +166,7 @@ impl ExportCursor {
 impl Gateway {
     pub(super) fn require_known_shard(&self, shard: u32) -> Result<GroupId, ServeError> {
         let group = GroupId(shard);
-        match self.context().shard_router.directory().shard_entry(group) {
+        match self.directory().shard_entry(group) {
             Some(_) => Ok(group),
             None => Err(ServeError::invalid(
                 ErrorCause::UnknownShard { shard },
@@ -179,7 +182,7 @@ impl Gateway {
         id: TransferId,
         call: &CallContext,
     ) -> Result<(Vec<(SearchCursor, wire::Transfer)>, Vec<String>), ServeError> {
-        let (router, ids) = (&self.node_context.shard_router, [id]);
+        let (router, ids) = (self.router(), [id]);
         let (matches, omitted) =
             search_responding_shards(router, &ids, is_payer_record, DUPLICATE_ID_SEARCH_WAIT, call.deadline)
                 .await?;
@@ -315,7 +318,7 @@ impl Gateway {
         if let Some(scope) = self.caller_reading_scope(Operation::ReadSums) {
             request.ledger = scope.resolve_ledger_filter(request.ledger)?;
         }
-        if let Some(account) = request.account_id.map(|id| records::u128_from_wire(Some(id))) {
+        if let Some(account) = request.account_id.map(|id| u128::from(id)) {
             Self::set_audit_subject(|| format!("account {account}"));
             // A customer's turnover is not a bank-level aggregate, so it needs the permission to read
             // transfers.
@@ -324,7 +327,7 @@ impl Gateway {
             }
         }
         let query = ShardQuery::Turnover(request);
-        let searched = request.account_id.map_or(Home::Everywhere, |id| home_of_wire_id(Some(id)));
+        let searched = request.account_id.map_or(Home::Everywhere, home_of_wire_id);
         let responses = self.query_shards_of_home(searched, &|_| query.clone(), call).await?;
         let mut lines: BTreeMap<_, Turnover> = BTreeMap::new();
         let mut total = Turnovers::default();
@@ -358,31 +361,24 @@ impl Gateway {
         call: &'a CallContext,
     ) -> BoxFuture<'a, Result<ShardResponses, ServeError>> {
         self.repeat_if_shard_added(call, move |directory| async move {
-            let slots: Option<Vec<Slot>> =
-                accounts.iter().map(|id| home_of_wire_id(Some(*id)).slot()).collect();
+            let slots: Option<Vec<Slot>> = accounts.iter().map(|id| home_of_wire_id(*id).slot()).collect();
             let Some(slots) = slots.filter(|slots| !slots.is_empty()) else {
                 return self.read_parts(&directory, Home::Everywhere, &|_| query.clone(), call).await;
             };
             let mut shards = BTreeSet::new();
             for slot in slots {
                 for group in directory.possible_past_shards_of_slot(slot) {
-                    if !shards.insert(group) || !self.has_parent(group, call).await? {
+                    if !shards.insert(group)
+                        || !self.read_message::<bool>(group, &ShardQuery::HasParent, call).await?
+                    {
                         break;
                     }
                 }
             }
-            let mut reads = Vec::with_capacity(shards.len());
-            for group in &shards {
-                reads.push(self.read_part(&directory, *group, query.clone(), call));
-            }
-            let responses = require_all_shard_results(join_all(reads).await)?;
-            Ok(shards.into_iter().zip(responses).collect())
+            let reads =
+                shards.iter().map(|group| (*group, self.read_part(&directory, *group, query.clone(), call)));
+            gather(reads.collect()).await
         })
-    }
-
-    /// Returns whether a split created a shard.
-    async fn has_parent(&self, group: GroupId, call: &CallContext) -> Result<bool, ServeError> {
-        peer_request::decode_message(self.read_shard(group, &ShardQuery::HasParent, call).await?)
     }
 
     pub(crate) async fn read_export_page(
@@ -421,8 +417,8 @@ impl Gateway {
         };
         let below = cursor.end_record_by_shard.get(&cursor.shard).copied();
         let group = self.require_known_shard(cursor.shard)?;
-        let response = self.read_shard(group, &part(cursor.next_record_number, below), call).await?;
-        let exported: wire::ShardExportPage = peer_request::decode_message(response)?;
+        let exported: wire::ShardExportPage =
+            self.read_message(group, &part(cursor.next_record_number, below), call).await?;
         if below.is_some_and(|below| exported.below_record < below) {
             return Err(invalid_cursor("it belongs to another cluster with a longer history"));
         }
@@ -464,8 +460,7 @@ impl Gateway {
             shard => self.query_shards(vec![self.require_known_shard(shard)?], &query, call).await?,
         };
         let (mut heads, scope) = (Vec::new(), self.caller_reading_scope(Operation::ReadHeads));
-        for (_group, response) in responses {
-            let mut head: wire::MerkleTreeHead = peer_request::decode_message(response)?;
+        for mut head in decode_parts::<wire::MerkleTreeHead>(responses)? {
             // A root hash reveals no customer data, but currency totals are returned only to callers who may
             // read them.
             head.ledgers.retain(|totals| {
@@ -496,7 +491,7 @@ impl Gateway {
                  can read all ledgers and products",
             ));
         }
-        peer_request::decode_message(self.read_shard(group, &ShardQuery::Inclusion(request), call).await?)
+        self.read_message(group, &ShardQuery::Inclusion(request), call).await
     }
 
     pub(crate) async fn prove_consistency(
@@ -505,7 +500,7 @@ impl Gateway {
         call: &CallContext,
     ) -> Result<wire::ConsistencyProofReply, ServeError> {
         let group = self.require_known_shard(request.shard)?;
-        peer_request::decode_message(self.read_shard(group, &ShardQuery::Consistency(request), call).await?)
+        self.read_message(group, &ShardQuery::Consistency(request), call).await
     }
 
     /// Has every replica of every shard archive its old segments.
@@ -514,12 +509,12 @@ impl Gateway {
         query: &ShardQuery,
         call: &CallContext,
     ) -> wire::ArchiveJournalReply {
-        let directory = self.context().shard_router.directory();
+        let directory = self.directory();
         let replicas = directory.shards.iter().flat_map(|shard| {
             shard.replica_nodes.iter().map(|node| (GroupId(shard.group), fen_net::NodeId(*node)))
         });
         let queries = replicas.map(|(group, node)| async move {
-            let response = self.context().shard_router.query_replica(node, group, query, call.deadline).await;
+            let response = self.router().query_replica(node, group, query, call.deadline).await;
             let archived = response.and_then(peer_request::decode_message::<wire::ReplicaArchiveResult>);
             let error = |error: ServeError| wire::ReplicaArchiveResult {
                 fault: error.to_string(),
@@ -531,15 +526,52 @@ impl Gateway {
     }
 }
 
-service! {
-    History {
-        search_transfers(TransferSearch) -> FoundTransfers: |gateway, request, call| gateway.search_transfers(request, call);
-        search_accounts(AccountSearch) -> FoundAccounts: |gateway, request, call| gateway.search_accounts(request, call);
-        get_turnover(TurnoverRequest) -> TurnoverReport: |gateway, request, call| gateway.read_turnover(request, call), as search::encode_turnover_totals;
-        export(ExportRequest) -> ExportPage: |gateway, request, call| gateway.read_export_page(request, call);
-        get_heads(TreeHeadsRequest) -> MerkleTreeHeads: |gateway, request, call| gateway.fetch_history_heads(request, call);
-        prove_inclusion(InclusionProofRequest) -> InclusionProofReply: |gateway, request, call| gateway.prove_inclusion(request, call);
-        prove_consistency(ConsistencyProofRequest) -> ConsistencyProofReply: |gateway, request, call| gateway.prove_consistency(request, call);
+#[tonic::async_trait]
+impl History for Gateway {
+    async fn search_transfers(
+        &self,
+        request: Request<wire::TransferSearch>,
+    ) -> RpcReply<wire::FoundTransfers> {
+        let (search, call) = accept(request);
+        call.respond(self.search_transfers(search, &call).await)
+    }
+
+    async fn search_accounts(&self, request: Request<wire::AccountSearch>) -> RpcReply<wire::FoundAccounts> {
+        let (search, call) = accept(request);
+        call.respond(self.search_accounts(search, &call).await)
+    }
+
+    async fn get_turnover(&self, request: Request<wire::TurnoverRequest>) -> RpcReply<wire::TurnoverReport> {
+        let (query, call) = accept(request);
+        call.respond(
+            self.read_turnover(query, &call).await.map(|totals| search::encode_turnover_totals(&totals)),
+        )
+    }
+
+    async fn export(&self, request: Request<wire::ExportRequest>) -> RpcReply<wire::ExportPage> {
+        let (query, call) = accept(request);
+        call.respond(self.read_export_page(query, &call).await)
+    }
+
+    async fn get_heads(&self, request: Request<wire::TreeHeadsRequest>) -> RpcReply<wire::MerkleTreeHeads> {
+        let (query, call) = accept(request);
+        call.respond(self.fetch_history_heads(query, &call).await)
+    }
+
+    async fn prove_inclusion(
+        &self,
+        request: Request<wire::InclusionProofRequest>,
+    ) -> RpcReply<wire::InclusionProofReply> {
+        let (query, call) = accept(request);
+        call.respond(self.prove_inclusion(query, &call).await)
+    }
+
+    async fn prove_consistency(
+        &self,
+        request: Request<wire::ConsistencyProofRequest>,
+    ) -> RpcReply<wire::ConsistencyProofReply> {
+        let (query, call) = accept(request);
+        call.respond(self.prove_consistency(query, &call).await)
     }
 }
 

@@ -14,12 +14,12 @@
 //! because a consumed id has no ledger to check against the scope.
 
 use super::all_shards::{describe_transfers, describe_wire_ids};
-use super::transfer_search::is_payer_record;
-use super::{CallContext, Gateway, LookupOption, malformed_response};
+use super::transfer_search::{decode_records, is_payer_record};
+use super::{CallContext, Gateway, LookupOption};
 use fen_access::Operation;
 use fen_api::{records, wire};
 use fen_base::error::ServeError;
-use fen_base::peer_request::{self, ShardQuery};
+use fen_base::peer_request::ShardQuery;
 use fen_book::clearing::to_submitted_transfer;
 use fen_book::{Transfer, TransferFlags};
 use fen_node::router::gather::ShardResponses;
@@ -76,16 +76,8 @@ fn has_all_transfers(id_count: usize, responses: &ShardResponses) -> bool {
 fn merge_records(id_count: usize, responses: &ShardResponses) -> Result<Vec<Transfer>, ServeError> {
     let mut entries = vec![Transfer::default(); id_count];
     for (_group, response) in responses {
-        let part: wire::Transfers = peer_request::decode_message(response.clone())?;
-        if part.found.len() != id_count {
-            return Err(malformed_response());
-        }
-        for (entry, found) in entries.iter_mut().zip(part.found) {
-            let Some(message) = found.transfer else { continue };
-            if is_transfer(entry) {
-                continue;
-            }
-            let record = records::decode_transfer(&message).map_err(ServeError::malformed)?;
+        for (entry, record) in entries.iter_mut().zip(decode_records(response.clone(), id_count)?) {
+            let Some(record) = record.filter(|_| !is_transfer(entry)) else { continue };
             if record.flags.contains(TransferFlags::BURNED) {
                 *entry = Transfer { id: record.id, flags: TransferFlags::BURNED, ..Transfer::default() };
             } else if record.is_money_transfer() && is_payer_record(&record) {

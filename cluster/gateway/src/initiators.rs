@@ -2,6 +2,7 @@
 //! callers.
 
 use super::all_shards::{AUDITED_IDS_MAX, describe_accounts};
+use super::placement::indexes_by_shard;
 use super::transfer_search::is_payer_record;
 use super::{CallContext, Gateway};
 use fen_access::Operation;
@@ -20,7 +21,7 @@ fn to_wire_ids_checked(ids: &[u128]) -> Result<wire::Ids, ServeError> {
         let reason = format!("{} ids; the maximum per call is {EVENTS_MAX}", ids.len());
         return Err(ServeError::limit_exceeded(EVENTS_MAX, reason));
     }
-    Ok(super::execute::to_wire_ids(ids.iter().copied()))
+    Ok(wire::Ids::new(ids.iter().copied()))
 }
 
 impl Gateway {
@@ -40,7 +41,7 @@ impl Gateway {
         })
         .await?;
         let mut names = merge_initiators(ids.ids.len(), responses);
-        if responding_shards.len() < self.node_context.shard_router.directory().shards.len() {
+        if responding_shards.len() < self.directory().shards.len() {
             // A complete lookup of the transfers would wait for the shard that is down.
             return self.audit_and_filter_initiators(&ids, names, &responding_shards, call).await;
         }
@@ -107,7 +108,7 @@ impl Gateway {
     ) -> Result<InitiatorNames, ServeError> {
         let ids = to_wire_ids_checked(ids)?;
         Self::set_audit_subject(|| describe_accounts(&ids));
-        let shards = self.indexes_by_shard(&ids)?.into_keys().collect();
+        let shards = indexes_by_shard(&self.directory(), &ids)?.into_keys().collect();
         let responses =
             collect_json_responses(self.query_shards(shards, &ShardQuery::OpenedBy(ids.clone()), call))
                 .await?;

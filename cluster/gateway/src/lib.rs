@@ -9,9 +9,6 @@
 // Proving that a call's future is `Send` descends through every layer of the node.
 #![recursion_limit = "256"]
 
-#[macro_use]
-mod grpc_service;
-
 mod access;
 mod admission;
 mod agreements;
@@ -38,6 +35,7 @@ mod event_outcomes;
 mod execute;
 mod feed;
 mod gauges;
+mod grpc_service;
 mod history;
 mod id_states;
 mod initiators;
@@ -53,6 +51,7 @@ mod microfinance;
 mod new_shards;
 mod outcome;
 mod pending_routes;
+mod placement;
 mod process_metrics;
 mod products;
 mod proposals;
@@ -73,11 +72,9 @@ mod verify_references;
 
 pub(crate) use execute::ExecuteError;
 
-use axum::http::HeaderMap;
-use fen_api::{
-    ErrorCause, LEADER_ADDRESS_METADATA_KEY, PRIORITY_METADATA_KEY, READ_CONSISTENCY_METADATA_KEY,
-    RESPONSE_AGE_METADATA_KEY, RETRY_DELAY_METADATA_KEY,
-};
+use axum::http::{HeaderMap, header};
+use fen_access::Principal;
+use fen_api::{ErrorCause, PRIORITY_METADATA_KEY, READ_CONSISTENCY_METADATA_KEY, RETRY_DELAY_METADATA_KEY};
 use fen_base::error::{ServeError, client_message, error_code_headers, malformed_response};
 use fen_base::pause_detector::PauseDetector;
 use fen_base::peer_request::Priority;
@@ -86,13 +83,16 @@ use fen_book::{AccountId, BusinessDate};
 use fen_ledger::future_days;
 use fen_net::NodeId;
 use fen_node::NodeContext;
+use fen_node::directory::Directory;
+use fen_node::router::ShardRouter;
 use fen_shard::caller::Caller;
+use futures_util::future::Either;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 use tokio::time::Instant;
+use tonic::Status;
 use tonic::metadata::MetadataMap;
-use tonic::{Response, Status};
 
 /// The timeout for a call that specifies no deadline.
 const DEFAULT_CALL_TIMEOUT: Duration = Duration::from_secs(10);
@@ -164,18 +164,21 @@ impl PartialLookup {
 impl CallContext {
     /// Creates a call with this timeout. Leaders serve its reads unless replica reads are allowed.
     pub fn with_timeout(requested_timeout: Option<Duration>, allows_replica_reads: bool) -> Self {
-        let deadline =
-            Instant::now() + requested_timeout.unwrap_or(DEFAULT_CALL_TIMEOUT).min(CALL_TIMEOUT_MAX);
-        let (replica_staleness_ms, last_write_leader_id) = Default::default();
+        let timeout = requested_timeout.unwrap_or(DEFAULT_CALL_TIMEOUT).min(CALL_TIMEOUT_MAX);
+        Self { allows_replica_reads, ..Self::until(Instant::now() + timeout) }
+    }
+
+    /// Creates a call without options, which leaders serve.
+    fn until(deadline: Instant) -> Self {
         Self {
             deadline,
-            allows_replica_reads,
+            allows_replica_reads: false,
             allows_future_days: false,
             partial_lookup: None,
             lookup_option: None,
             priority: Priority::Normal,
-            replica_staleness_ms,
-            last_write_leader_id,
+            replica_staleness_ms: AtomicU64::new(0),
+            last_write_leader_id: AtomicU64::new(0),
         }
     }
 
@@ -204,11 +207,6 @@ impl CallContext {
         }
     }
 
-    /// Creates a call from gRPC metadata.
-    fn from_metadata(metadata: &MetadataMap) -> Self {
-        Self::from_headers(metadata.as_ref())
-    }
-
     /// Creates a call from the headers of a request. Only `grpc-timeout` can extend the default timeout.
     fn from_headers(headers: &HeaderMap) -> Self {
         let text = |key: &str| headers.get(key).and_then(|value| value.to_str().ok());
@@ -220,16 +218,7 @@ impl CallContext {
 
     /// Returns a call with the same deadline that only leaders serve.
     fn with_leader_only_reads(&self) -> Self {
-        Self {
-            priority: self.priority,
-            deadline: self.deadline,
-            allows_replica_reads: false,
-            allows_future_days: false,
-            partial_lookup: None,
-            lookup_option: None,
-            replica_staleness_ms: AtomicU64::new(0),
-            last_write_leader_id: AtomicU64::new(0),
-        }
+        Self { priority: self.priority, ..Self::until(self.deadline) }
     }
 
     /// Rejects a day-end for a day after this node's today, unless the caller or the node's process allows it.
@@ -247,6 +236,10 @@ impl CallContext {
 
     fn record_leader(&self, leader: NodeId) {
         self.last_write_leader_id.store(leader.0, Ordering::Relaxed);
+    }
+
+    fn last_write_leader(&self) -> Option<NodeId> {
+        Some(self.last_write_leader_id.load(Ordering::Relaxed)).filter(|leader| *leader != 0).map(NodeId)
     }
 
     /// Returns the staleness of the response, if replica reads were allowed.
@@ -273,45 +266,47 @@ impl Gateway {
         self.node_context.clone()
     }
 
-    /// Builds the response to a write. With a single shard it names the leader, so that the client can save a
-    /// hop next time.
-    fn build_write_response<T>(&self, message: T, call: &CallContext) -> Response<T> {
-        let leader =
-            Some(call.last_write_leader_id.load(Ordering::Relaxed)).filter(|leader| *leader != 0).map(NodeId);
-        let mut response = Self::build_read_response(message, call);
-        let has_one_shard = self.node_context.shard_router.directory().shards.len() == 1;
-        self.add_leader_hint(&mut response, leader.filter(|_| has_one_shard));
-        response
+    fn router(&self) -> &ShardRouter {
+        &self.node_context.shard_router
     }
 
-    fn response_with_leader_hint<T>(&self, message: T, leader: Option<NodeId>) -> Response<T> {
-        let mut response = Response::new(message);
-        self.add_leader_hint(&mut response, leader);
-        response
+    /// Returns this node's copy of the cluster directory, which may be stale.
+    fn directory(&self) -> Arc<Directory> {
+        self.router().directory()
     }
 
-    /// Adds the leader's address to the response if the leader is another node.
-    fn add_leader_hint<T>(&self, response: &mut Response<T>, leader: Option<NodeId>) {
-        if let Some(address) = self.remote_leader_address(leader).and_then(|address| address.parse().ok()) {
-            response.metadata_mut().insert(LEADER_ADDRESS_METADATA_KEY, address);
-        }
+    /// Reads the cluster directory from its leader, and updates this node's copy.
+    async fn latest_directory(&self, call: &CallContext) -> Result<Arc<Directory>, ServeError> {
+        self.router().read_latest_directory(call.deadline).await
     }
 
     /// Returns the leader's client address if the leader is another node.
     fn remote_leader_address(&self, leader: Option<NodeId>) -> Option<String> {
         let leader = leader.filter(|leader| *leader != self.node_context.node_id)?;
-        let directory = self.node_context.shard_router.directory();
+        let directory = self.directory();
         directory.node_entry(leader).map(|entry| entry.client_address.clone())
     }
+}
 
-    /// Builds the response to a read, with its staleness if a replica served it.
-    fn build_read_response<T>(message: T, call: &CallContext) -> Response<T> {
-        let mut response = Response::new(message);
-        if let Some(age) = call.staleness_ms().and_then(|age| age.to_string().parse().ok()) {
-            response.metadata_mut().insert(RESPONSE_AGE_METADATA_KEY, age);
-        }
-        response
+/// Runs a step as the cluster itself, which needs no role and has no scope.
+fn as_cluster<T>(work: impl Future<Output = T>) -> impl Future<Output = T> {
+    Arc::new(Caller::cluster_internal()).run_in_scope(work)
+}
+
+/// Binds work to the current caller, so that it can run in another task.
+fn as_current_caller<T>(work: impl Future<Output = T>) -> impl Future<Output = T> {
+    match Caller::current() {
+        Some(caller) => Either::Left(caller.run_in_scope(work)),
+        None => Either::Right(work),
     }
+}
+
+fn current_principal() -> Option<Principal> {
+    Caller::current()?.principal.clone()
+}
+
+fn is_grpc(headers: &HeaderMap) -> bool {
+    headers.get(header::CONTENT_TYPE).is_some_and(|kind| kind.as_bytes().starts_with(b"application/grpc"))
 }
 
 /// The error for a node without a cluster. A node that lost its disk is in the same state and must not

@@ -129,7 +129,7 @@ impl GatewayListener {
         let retained_limiter = limiter.clone();
         let runtime = ClientRuntime::start()?;
         let mut tasks = vec![runtime.spawn(acceptor.serve(shutdown.clone()))];
-        let poll_tick = gateway.node_context.shard_router.clocks().poll_tick();
+        let poll_tick = gateway.router().clocks().poll_tick();
         tasks.push(tokio::spawn(detect_pauses(gateway.pause_detector.clone(), poll_tick, shutdown.clone())));
         let advertised = config.advertise.client.clone().unwrap_or_else(|| address.to_string());
         let mut console = format!("{}://{advertised}", if is_secure { "https" } else { "http" });
@@ -316,14 +316,14 @@ struct MonitoringEndpoints {
 
 impl MonitoringEndpoints {
     fn into_router(self) -> Router {
-        let (metrics, health, readiness) = (self.clone(), self.clone(), self);
+        let metrics = async |State(this): State<Self>| {
+            metrics_page::render_prometheus_metrics(&this.node_context).await
+        };
         Router::new()
-            .route(
-                "/metrics",
-                get(move || async move { metrics_page::render_prometheus_metrics(&metrics.node_context).await }),
-            )
-            .route("/healthz", get(move || async move { health.liveness_response() }))
-            .route("/readyz", get(move || async move { readiness.readiness_response().await }))
+            .route("/metrics", get(metrics))
+            .route("/healthz", get(async |State(this): State<Self>| this.liveness_response()))
+            .route("/readyz", get(async |State(this): State<Self>| this.readiness_response().await))
+            .with_state(self)
     }
 
     /// Reports liveness. A node that cannot write its log must be restarted.

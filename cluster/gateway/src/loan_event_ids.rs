@@ -4,9 +4,8 @@
 //! **Limit.** Once an event is found, a shard that does not respond in time is left out, so that an outage does not
 //! block other customers. An event with the same id on that shard goes unnoticed.
 
-use super::execute::to_wire_ids;
 use super::{CallContext, Gateway};
-use fen_api::{ErrorCause, records, wire};
+use fen_api::{ErrorCause, wire};
 use fen_base::error::ServeError;
 use fen_base::peer_request::{self, ShardQuery};
 use fen_node::router::gather::{DUPLICATE_ID_SEARCH_WAIT, ShardResponses};
@@ -14,15 +13,11 @@ use fen_raft::GroupId;
 use std::collections::{BTreeMap, BTreeSet};
 use tokio::time::Instant;
 
-fn ids_from_wire(message: wire::Ids) -> Vec<u128> {
-    message.ids.into_iter().map(|id| records::u128_from_wire(Some(id))).collect()
-}
-
 /// Decodes the responses to a [`ShardQuery::LoansHere`] into the shards that have each id.
 fn decode_shards_by_id(responses: &ShardResponses) -> Result<BTreeMap<u128, Vec<GroupId>>, ServeError> {
     let mut shards: BTreeMap<u128, Vec<GroupId>> = BTreeMap::new();
     for (group, response) in responses {
-        for id in ids_from_wire(peer_request::decode_message(response.clone())?) {
+        for id in peer_request::decode_message::<wire::Ids>(response.clone())?.to_vec() {
             shards.entry(id).or_default().push(*group);
         }
     }
@@ -46,7 +41,7 @@ impl Gateway {
         if ids.is_empty() {
             return Ok(located);
         }
-        let query = ShardQuery::LoansHere(to_wire_ids(ids.iter().copied()));
+        let query = ShardQuery::LoansHere(wire::Ids::new(ids.iter().copied()));
         let has_all = |responses: &ShardResponses| {
             decode_shards_by_id(responses).is_ok_and(|found| found.len() == ids.len())
         };
@@ -99,9 +94,9 @@ impl Gateway {
 
     /// Returns the loan of an event on a shard, zero if the shard has no such event, or `None` if the query fails.
     async fn loan_of_event(&self, group: GroupId, id: u128, call: &CallContext) -> Option<u128> {
-        let query = ShardQuery::LoansOfEvents(to_wire_ids(std::iter::once(id)));
+        let query = ShardQuery::LoansOfEvents(wire::Ids::new([id]));
         let read = (group, self.read_shard(group, &query, call));
-        let response = self.node_context.shard_router.read_unless_shard_down(read).await?.ok()?;
-        ids_from_wire(peer_request::decode_message(response).ok()?).pop()
+        let response = self.router().read_unless_shard_down(read).await?.ok()?;
+        peer_request::decode_message::<wire::Ids>(response).ok()?.to_vec().pop()
     }
 }

@@ -1,29 +1,22 @@
-//! Loans across all shards. Loan commands are routed to the loan's shard. Products go through the cluster
-//! directory, so that shards added later receive them too. Day-end is in `loans/day_end.rs`.
+//! Loans across all shards. Loan commands are routed to the loan's shard. Day-end is in `loans/day_end.rs`.
 
 mod day_end;
 pub(super) mod first_date;
 
 use super::locate::{IdWithShardHint, split_at_id_conflicts};
+use super::placement::shard_of_customer;
 use super::{CallContext, Gateway, not_bootstrapped_error};
-use data_encoding::HEXLOWER;
 use fen_access::Operation;
 use fen_api::wire;
 use fen_base::error::ServeError;
 use fen_base::peer_request::BATCH_JOB_OPERATIONS_MIN;
 use fen_book::agreement::command::AgreementCommand;
-use fen_book::home;
 use fen_book::loan::command::LoanCommand;
-use fen_book::loan::control::{Role, control_account};
 use fen_book::loan::order::LoanOperation;
-use fen_book::loan::product::{Product, ProductId};
-use fen_book::loan::product_status::ProductStatus;
 use fen_book::loan::status::LoanStatus;
-use fen_json::product_reply::ProductResponse;
+use fen_node::directory::Directory;
 use fen_node::directory::command_content::CommandContent;
-use fen_node::directory::{Directory, ProductEntry};
 use fen_raft::GroupId;
-use fen_shard::kind;
 use fen_shard::new_ids::{IdKind, OwningCustomer, id_created_by_loan_event, opened_loan_id};
 use first_date::lacks_business_date;
 use std::collections::{BTreeMap, BTreeSet};
@@ -57,58 +50,6 @@ impl Gateway {
         }
     }
 
-    /// Registers a product in every shard's catalog through the cluster directory.
-    pub(super) async fn put_product(
-        &self,
-        product: &Product,
-        call: &CallContext,
-    ) -> Result<wire::Result, ServeError> {
-        let result_of = |name: &str| wire::Result {
-            timestamp: 0,
-            status: u32::from(name != ProductStatus::Created.name()),
-            name: name.to_owned(),
-        };
-        let command = LoanCommand::PutProduct(Box::new(product.clone())).encode();
-        let entry = ProductEntry {
-            id: product.id.to_string(),
-            ledger: product.ledger.get(),
-            encoded_command_hex: HEXLOWER.encode(&command),
-        };
-        let mut directory = self.directory_for_product_change(call).await?;
-        if let Some(status) = product_rejection(&directory, product) {
-            return Ok(result_of(status.name()));
-        }
-        let accounts = Role::ALL.iter().map(|role| control_account(product.id, *role).get());
-        if directory.latest_product(product.id).is_none() && self.any_account_exists(accounts, call).await? {
-            // The accounts may be those of a version that another caller has just registered.
-            directory = self.node_context.shard_router.read_latest_directory(call.deadline).await?;
-            let is_new = directory.latest_product(product.id).is_none();
-            let collision = is_new.then_some(ProductStatus::ControlAccountExists);
-            if let Some(status) = collision.or_else(|| product_rejection(&directory, product)) {
-                return Ok(result_of(status.name()));
-            }
-        }
-        let is_known = directory.latest_product(product.id) == Some(&entry);
-        // Checked first so that no approval is requested for an invalid or already active product.
-        self.register_product(&entry, (!is_known).then_some(CommandContent::LoanProduct(product)), call)
-            .await?;
-        let status = if is_known { ProductStatus::Exists } else { ProductStatus::Created };
-        Ok(result_of(status.name()))
-    }
-
-    /// Returns the current version of each product, or `None` for an unknown one. It reads this node's copy of the
-    /// directory, which the caller brings up to date.
-    pub(super) fn lookup_products(&self, ids: &[ProductId]) -> Vec<Option<ProductResponse>> {
-        let directory = self.node_context.shard_router.directory();
-        let look_up = |id: &ProductId| {
-            let name = id.to_string();
-            let mut versions = directory.products.iter().filter(|entry| entry.id == name);
-            let version = u32::try_from(versions.clone().count()).ok()?;
-            decode_product_entry(versions.next_back()?).map(|product| ProductResponse { product, version })
-        };
-        ids.iter().map(look_up).collect()
-    }
-
     /// Routes each loan event to the shard that holds, or will hold, the loan.
     pub(super) async fn submit_loan_commands(
         &self,
@@ -124,19 +65,18 @@ impl Gateway {
         orders: &[LoanOperation],
         call: &CallContext,
     ) -> Result<Vec<wire::Result>, ServeError> {
-        let directory = self.node_context.shard_router.directory();
+        let directory = self.directory();
         self.check_first_date(&directory, orders.iter().map(|order| order.effective_on).collect(), call)
             .await?;
         let is_sharded = directory.shards.len() > 1;
         let runs =
             if is_sharded { split_at_id_conflicts(orders, id_created_by_loan_event) } else { vec![orders] };
-        let encode = |orders| LoanCommand::Orders(orders).encode();
         if (runs.len() > 1 || lacks_business_date(&directory))
             && directory.access_control.are_grants_enforced()
         {
             let shards = Box::pin(self.route_loan_events(&directory, orders, call)).await?;
             let routed = shards.into_iter().zip(orders.iter().cloned()).collect();
-            self.authorise_routed_commands(routed, kind::LOANS, encode, call).await?;
+            self.authorise_operations(routed, call).await?;
         }
         let mut results = Vec::with_capacity(orders.len());
         for run in runs {
@@ -146,7 +86,7 @@ impl Gateway {
                 .into_iter()
                 .zip(run.iter().cloned())
                 .collect();
-            results.extend(self.submit_routed_commands(routed, kind::LOANS, encode, call).await?);
+            results.extend(self.submit_operations(routed, None, call).await?);
         }
         if lacks_business_date(&directory) && orders.iter().any(|order| order.act.opening().is_some()) {
             self.share_unexpected_first_date(&directory, &results, call).await;
@@ -179,9 +119,9 @@ impl Gateway {
         orders: &[LoanOperation],
         call: &CallContext,
     ) -> Result<Vec<GroupId>, ServeError> {
-        let directory = self.node_context.shard_router.directory();
+        let directory = self.directory();
         let shards = self.route_loan_events(&directory, orders, call).await?;
-        self.set_first_date_from_loans(&directory, (orders, &shards), call).await?;
+        self.set_first_date_from_loans(&directory, orders, &shards, call).await?;
         if directory.shards.len() > 1 {
             let opening_shards: BTreeSet<GroupId> = shards
                 .iter()
@@ -209,8 +149,7 @@ impl Gateway {
             _several => {}
         }
         let call = &call.with_leader_only_reads();
-        let account_shard =
-            |order: &LoanOperation| directory.shard_of_slot(home::home(order.act.account()?).slot()?);
+        let account_shard = |order: &LoanOperation| shard_of_customer(directory, order.act.account()?);
         let with_loan = orders.iter().filter(|order| order.loan_id != 0);
         // A new loan is on no shard yet, so give no hint: only the id's home shard can confirm that it is unused.
         let wanted = |order: &LoanOperation| {
@@ -225,7 +164,7 @@ impl Gateway {
         };
         let wanted: Vec<IdWithShardHint> = with_loan.map(wanted).collect();
         let mut loan_shards = self
-            .locate_owning_shards_in_order(directory, IdKind::Loan, (&wanted, owners), call)
+            .locate_owning_shards_in_order(directory, IdKind::Loan, &wanted, owners, call)
             .await?
             .into_iter();
         let bare_event =
@@ -266,89 +205,4 @@ fn may_be_found_on_another_shard(result: &wire::Result) -> bool {
     ]
     .iter()
     .any(|status| status.name() == result.name)
-}
-
-/// Returns the status with which every shard would reject a product, in the book's order of checks. The
-/// cluster directory must not store such a product, because it would block all later products forever.
-fn product_rejection(directory: &Directory, product: &Product) -> Option<ProductStatus> {
-    use fen_book::loan::control::product_bits_from_product_id;
-    let existing = directory.latest_product(product.id);
-    let changes_ledger = existing.is_some_and(|existing| existing.ledger != product.ledger.get());
-    let contradiction = product.first_validation_error();
-    if changes_ledger && contradiction.is_none_or(|status| status > ProductStatus::LedgerMustNotChange) {
-        return Some(ProductStatus::LedgerMustNotChange);
-    }
-    if contradiction.is_some() {
-        return contradiction;
-    }
-    let product_id = product.id.to_string();
-    if directory
-        .products
-        .iter()
-        .any(|entry| entry.id == product_id && reassigns_funder_account(entry, product))
-    {
-        return Some(ProductStatus::FundersMustKeepTheirPlace);
-    }
-    let collides = |other: &ProductEntry| {
-        let id = other.id.parse::<u128>().ok();
-        id.is_some_and(|id| {
-            id != product.id && product_bits_from_product_id(id) == product_bits_from_product_id(product.id)
-        })
-    };
-    directory.products.iter().any(collides).then_some(ProductStatus::IdCollides)
-}
-
-/// Decodes the product in a cluster directory entry.
-fn decode_product_entry(entry: &ProductEntry) -> Option<Product> {
-    match LoanCommand::decode(&HEXLOWER.decode(entry.encoded_command_hex.as_bytes()).ok()?).ok()? {
-        LoanCommand::PutProduct(product) => Some(*product),
-        LoanCommand::Orders(_) | LoanCommand::DayEnd { .. } => None,
-    }
-}
-
-/// Returns whether a different funder would take the position, and so the account, of a funder in an earlier
-/// version.
-fn reassigns_funder_account(earlier: &ProductEntry, product: &Product) -> bool {
-    let Some(earlier) = decode_product_entry(earlier) else { return false };
-    earlier.funders.iter().zip(&product.funders).any(|(before, after)| before.id != after.id)
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use fen_book::LedgerCode;
-    use fen_book::loan::product::{Funder, SpecifiedTerms};
-    use fen_terms::Percent;
-
-    fn sample_product(ledger: u32, funders: &[u128], periods: u16) -> Product {
-        let funder = |id: &u128| Funder { id: *id, share: Percent::new(10, 1).unwrap() };
-        let terms = SpecifiedTerms { periods: Some(periods), ..SpecifiedTerms::default() };
-        let funders = funders.iter().map(funder).collect();
-        Product { id: 7, ledger: LedgerCode::new(ledger), terms, funders, ..Product::default() }
-    }
-
-    #[test]
-    fn invalid_products_are_rejected_before_the_directory() {
-        let mut directory = Directory::default();
-        let first = sample_product(156, &[1, 2], 5);
-        let encoded_command_hex = HEXLOWER.encode(&LoanCommand::PutProduct(Box::new(first.clone())).encode());
-        directory.products.push(ProductEntry { id: "7".to_owned(), ledger: 156, encoded_command_hex });
-        assert_eq!(product_rejection(&directory, &first), None);
-        assert_eq!(product_rejection(&directory, &sample_product(156, &[1, 2, 3], 5)), None);
-        let moved = product_rejection(&directory, &sample_product(156, &[2, 1], 5));
-        assert_eq!(moved, Some(ProductStatus::FundersMustKeepTheirPlace));
-        // The book's order of checks: a missing currency, then a changed currency, then other contradictions.
-        assert_eq!(
-            product_rejection(&directory, &sample_product(978, &[1], 0)),
-            Some(ProductStatus::LedgerMustNotChange)
-        );
-        assert_eq!(
-            product_rejection(&directory, &sample_product(0, &[1], 0)),
-            Some(ProductStatus::LedgerMustNotBeZero)
-        );
-        assert_eq!(
-            product_rejection(&directory, &sample_product(156, &[2], 0)),
-            Some(ProductStatus::PeriodsOutOfRange)
-        );
-    }
 }

@@ -49,15 +49,13 @@ struct IdLocationSearch<'a> {
 
 impl<'a> IdLocationSearch<'a> {
     fn new(cluster_directory: &'a Directory, wanted: Vec<IdWithShardHint>) -> Self {
-        let (unresolved_ids, located_ids, queried_shards_by_id, not_found_on_shards, unsent_ids_by_shard) =
-            Default::default();
         let mut search = Self {
             cluster_directory,
-            unresolved_ids,
-            located_ids,
-            queried_shards_by_id,
-            not_found_on_shards,
-            unsent_ids_by_shard,
+            unresolved_ids: BTreeMap::new(),
+            located_ids: Vec::new(),
+            queried_shards_by_id: BTreeSet::new(),
+            not_found_on_shards: BTreeSet::new(),
+            unsent_ids_by_shard: BTreeMap::new(),
         };
         for (id, likely) in wanted {
             search.unresolved_ids.insert(id, None);
@@ -135,7 +133,7 @@ impl Gateway {
         call: &CallContext,
     ) -> Result<BTreeMap<u128, GroupId>, ServeError> {
         let unknown = vec![None; wanted.len()];
-        let shards = self.locate_owning_shards_in_order(directory, kind, (&wanted, unknown), call).await?;
+        let shards = self.locate_owning_shards_in_order(directory, kind, &wanted, unknown, call).await?;
         Ok(wanted.into_iter().zip(shards).filter_map(|((id, _), shard)| Some((id, shard?))).collect())
     }
 
@@ -145,7 +143,8 @@ impl Gateway {
         &self,
         directory: &Directory,
         kind: IdKind,
-        (wanted, mut owners): (&[IdWithShardHint], Vec<Option<OwningCustomer>>),
+        wanted: &[IdWithShardHint],
+        mut owners: Vec<Option<OwningCustomer>>,
         call: &CallContext,
     ) -> Result<Vec<Option<GroupId>>, ServeError> {
         // Nothing else is done in this loop, so that the CPU cache misses of several ids overlap.
@@ -190,7 +189,7 @@ impl Gateway {
             positions_by_shard(shards.iter().copied()).into_iter().map(|(group, positions)| async move {
                 let mut ids = Vec::with_capacity(positions.len());
                 ids.extend(positions.iter().filter_map(|position| Some(wanted[*position]?.0)));
-                let replica = self.node_context.shard_router.proposer(group)?;
+                let replica = self.router().proposer(group)?;
                 let read = tokio::time::timeout(LOCAL_REPLICA_TIMEOUT, replica.find_local_owners(kind, ids));
                 Some(positions.into_iter().zip(read.await.ok()?.ok()?))
             });
@@ -207,7 +206,7 @@ impl Gateway {
         kind: IdKind,
         call: &CallContext,
     ) -> Result<Vec<IdWithOwner>, ServeError> {
-        let slow_shards = self.node_context.shard_router.slow_shards();
+        let slow_shards = self.router().slow_shards();
         let (mut pending, mut errors) = (FuturesUnordered::new(), BTreeMap::new());
         // The shard of each query in flight, and the end of its grace period.
         let mut waiting: Vec<(GroupId, Instant)> = Vec::new();
@@ -278,9 +277,9 @@ impl Gateway {
         id: u128,
         call: &CallContext,
     ) -> Result<Vec<GroupId>, ServeError> {
-        let directory = self.node_context.shard_router.directory();
+        let directory = self.directory();
         if directory.shards.len() < 2 {
-            return self.home_shards(u128::MAX);
+            return self.all_shards();
         }
         Ok(self.locate_owning_shards(&directory, kind, vec![(id, None)], call).await?.into_values().collect())
     }

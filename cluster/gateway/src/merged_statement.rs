@@ -9,6 +9,7 @@
 //! **Invariants.** Consecutive pages return every entry of every part exactly once. The balance after an
 //! entry equals the balance after the previous entry, changed by this entry alone.
 
+use super::all_shards::add_account_part;
 use fen_api::{statements, wire};
 use fen_base::error::ServeError;
 use fen_ledger::statement::LINES_MAX;
@@ -174,9 +175,8 @@ pub(super) fn merge_page(
 ) -> Result<wire::Statement, StatementError> {
     let newest_first = request.newest_first;
     let mut account: Option<wire::Account> = None;
-    for part in parts.iter().filter_map(|part| part.account) {
-        let sum = account.map_or(Ok(part), |total| super::all_shards::sum_bank_account_parts(&total, &part));
-        account = Some(sum.map_err(StatementError::CannotSumShardBalances)?);
+    for part in &parts {
+        add_account_part(&mut account, part.account).map_err(StatementError::CannotSumShardBalances)?;
     }
     let total_of = |of: fn(&ShardStatementPage) -> Option<wire::Balances>| {
         let present = parts.iter().filter(|part| part.account.is_some());

@@ -3,17 +3,14 @@
 
 use super::{CallContext, Gateway};
 use fen_base::error::ServeError;
+use fen_book::AccountId;
 use fen_book::agreement::command::{AgreementAction, AgreementOperation};
 use fen_book::agreement::status::AgreementStatus;
 use fen_book::loan::status::LoanStatus;
-use fen_book::microfinance::{
-    MicrofinanceAction as Action, MicrofinanceStatus, ProvisionCoverPolicy, SecurityMessage,
-};
-use fen_book::{AccountId, Amount};
+use fen_book::microfinance::{MicrofinanceAction as Action, MicrofinanceStatus, SecurityMessage};
 use fen_coordination::security_courier as courier;
 use fen_node::directory::Directory;
 use fen_shard::new_ids::{IdKind, OwningCustomer};
-use fen_terms::shown::{currency, unsigned_money};
 use std::collections::BTreeMap;
 use std::time::Duration;
 use tokio::time::Instant;
@@ -65,7 +62,7 @@ impl Gateway {
         operation: &AgreementOperation,
         call: &CallContext,
     ) -> Result<Option<MicrofinanceStatus>, ServeError> {
-        let router = &self.node_context.shard_router;
+        let router = self.router();
         let inquiries =
             courier::preview_loan_security_replies(router, vec![operation.clone()], call.deadline).await?;
         let replies = courier::preview_loan_security_replies(router, inquiries, call.deadline).await?;
@@ -95,7 +92,7 @@ impl Gateway {
         operation: &AgreementOperation,
         deadline: Instant,
     ) -> Result<(), ServeError> {
-        let router = &self.node_context.shard_router;
+        let router = self.router();
         let loan_id = operation.act.as_microfinance().and_then(Action::loan_id).unwrap_or(0);
         let act =
             AgreementAction::Microfinance(Action::Message(Box::new(SecurityMessage::outbox_query(loan_id))));
@@ -146,56 +143,4 @@ impl Gateway {
         }
         Ok(rejections)
     }
-}
-
-/// Returns the subject of an operation and its state before and after.
-pub(super) fn describe_microfinance_change(
-    action: &Action,
-    account: AccountId,
-    ledger: u32,
-) -> (String, &'static str, String) {
-    let money = |amount: &Amount| format!("{} {}", unsigned_money(ledger, amount.get()), currency(ledger));
-    let (before, after) = match action {
-        Action::Disburse { product_id, terms, .. } => {
-            let (amount, fee, share) = (money(&terms.amount), money(&terms.fee), terms.share);
-            let repaid = format!("repaid by {share} % of sales, the rest on {}", terms.final_due_date);
-            ("none", format!("{amount} of product {product_id} with a fee of {fee}, {repaid}"))
-        }
-        Action::Repay { amount, .. } => ("owed", format!("{} repaid", money(amount))),
-        Action::WriteOff { .. } => ("owed", "written off".to_owned()),
-        Action::AddGuarantee { guarantor, amount, .. } => {
-            ("owed", format!("guaranteed by account {guarantor} for {}", money(amount)))
-        }
-        Action::ReleaseGuarantee { guarantor, .. } => {
-            ("guaranteed", format!("account {guarantor} is released"))
-        }
-        Action::CallGuarantee { guarantor, .. } => {
-            ("overdue", format!("arrears are collected from the held savings of account {guarantor}"))
-        }
-        Action::PutCollateral { collateral_id, value, .. } => {
-            ("last valuation", format!("item {collateral_id} is valued at {}", money(value)))
-        }
-        Action::PledgeCollateral { owner, collateral_id, amount, .. } => {
-            ("owed", format!("secured by item {collateral_id} of account {owner} for {}", money(amount)))
-        }
-        Action::ReleaseCollateral { owner, collateral_id, .. } => {
-            ("secured", format!("item {collateral_id} of account {owner} is released"))
-        }
-        Action::SetGroup { members } => ("current group", format!("{} other members", members.len())),
-        Action::SecureByGroup { .. } => ("owed", "secured by the borrower's group".to_owned()),
-        Action::CallGroup { .. } => {
-            ("overdue", "arrears are collected from the group's other members".to_owned())
-        }
-        Action::Message(_) => ("none", "updated by another shard".to_owned()),
-        Action::SetCoverPolicy {
-            product_id,
-            policy: ProvisionCoverPolicy { guarantee_weight, collateral, group },
-        } => {
-            let weights =
-                format!("guarantees {guarantee_weight} %, collateral {collateral} %, groups {group} %");
-            return (format!("cover policy of product {product_id}"), "current weights", weights);
-        }
-    };
-    let loan = action.loan_id().map(|id| format!("loan {id} of ")).unwrap_or_default();
-    (format!("{loan}account {account}"), before, after)
 }

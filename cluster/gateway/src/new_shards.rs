@@ -22,6 +22,7 @@
 //! unless the user has a daily limit. The request's remaining commands carry the confirmed count, and the shard compares it
 //! again in log order (`shard/slot_check.rs`). That detects a split between the read and a command.
 
+use super::placement::shards_of_home;
 use super::{CallContext, Gateway};
 use bytes::Bytes;
 use fen_base::error::ServeError;
@@ -44,7 +45,7 @@ const DIRECTORY_REFRESH_TIMEOUT: Duration = Duration::from_millis(200);
 impl Gateway {
     /// Returns a retryable error if this node knows a shard that `routed_with` lacks. Call it after the shards have responded.
     pub(super) fn check_no_shard_added(&self, routed_with: &Directory) -> Result<(), ServeError> {
-        check_same_shards(routed_with, &self.node_context.shard_router.directory())
+        check_same_shards(routed_with, &self.directory())
     }
 
     /// Like [`Gateway::check_no_shard_added`], but also detects a split that this node has missed. It needs every shard, so
@@ -110,12 +111,9 @@ impl Gateway {
         call: &CallContext,
     ) -> Result<ShardResponses, ServeError> {
         let shards = shards_of_home(directory, home)?;
-        let mut reads = Vec::with_capacity(shards.len());
-        for group in &shards {
-            reads.push(self.read_part(directory, *group, query(group.0), call));
-        }
-        let responses = require_all_shard_results(join_all(reads).await)?;
-        Ok(shards.into_iter().zip(responses).collect())
+        let reads =
+            shards.iter().map(|group| (*group, self.read_part(directory, *group, query(group.0), call)));
+        gather(reads.collect()).await
     }
 
     /// Like [`Gateway::read_parts`], but repeats the read if a split has added a shard.
@@ -142,7 +140,7 @@ impl Gateway {
     {
         Box::pin(async move {
             loop {
-                let directory = self.node_context.shard_router.directory();
+                let directory = self.directory();
                 let result = read(Arc::clone(&directory)).await;
                 if let Some(value) = self.unless_shard_added(&directory, result, call).await? {
                     return Ok(value);
@@ -168,7 +166,7 @@ impl Gateway {
 
     /// Waits briefly for a shard that `routed_with` lacks. Returns `Busy` if there is none and no split is about to add one.
     async fn await_new_shard(&self, routed_with: &Directory, call: &CallContext) -> Result<(), ServeError> {
-        let (router, deadline) = (&self.node_context.shard_router, new_shard_deadline(call));
+        let (router, deadline) = (self.router(), new_shard_deadline(call));
         if self.check_no_shard_added(routed_with).is_ok() {
             self.try_refresh_directory(call).await;
         }
@@ -192,8 +190,17 @@ impl Gateway {
     /// Updates this node's copy of the directory, unless the directory has no quorum.
     pub(super) async fn try_refresh_directory(&self, call: &CallContext) {
         let deadline = new_shard_deadline(call).min(Instant::now() + DIRECTORY_REFRESH_TIMEOUT);
-        drop(self.node_context.shard_router.read_latest_directory(deadline).await);
+        drop(self.router().read_latest_directory(deadline).await);
     }
+}
+
+/// Runs one read for each shard concurrently. An error names every shard that is unavailable.
+pub(super) async fn gather<T>(
+    reads: Vec<(GroupId, impl Future<Output = Result<T, ServeError>>)>,
+) -> Result<Vec<(GroupId, T)>, ServeError> {
+    let (shards, reads): (Vec<GroupId>, Vec<_>) = reads.into_iter().unzip();
+    let results = require_all_shard_results(join_all(reads).await)?;
+    Ok(shards.into_iter().zip(results).collect())
 }
 
 /// Returns the split in progress, if its parent may have stopped serving the departing customers.
@@ -213,17 +220,6 @@ pub(super) fn with_slot_check(directory: &Directory, group: GroupId, query: Shar
         slot_count: directory.slot_count(group),
         query: Box::new(query),
     })
-}
-
-/// Returns the shards that hold the accounts of `home`, or parts of them.
-pub(super) fn shards_of_home(directory: &Directory, home: Home) -> Result<Vec<GroupId>, ServeError> {
-    let shards: Vec<GroupId> = match home {
-        Home::Slot(slot) => directory.shard_of_slot(slot).into_iter().collect(),
-        Home::Everywhere => directory.shards.iter().map(|shard| GroupId(shard.group)).collect(),
-        // No account has such an id, which any shard can confirm.
-        Home::Inherited => directory.shards.iter().take(1).map(|shard| GroupId(shard.group)).collect(),
-    };
-    if shards.is_empty() { Err(super::not_bootstrapped_error()) } else { Ok(shards) }
 }
 
 /// Returns a retryable error if the caller's daily limit was left to a single shard, but `routed_with` has several.

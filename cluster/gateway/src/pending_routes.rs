@@ -242,14 +242,7 @@ impl Gateway {
         ids: &[TransferId],
         call: &CallContext,
     ) -> Result<Vec<TransferMatchesByShard>, ServeError> {
-        search_transfers(
-            &self.node_context.shard_router,
-            ids,
-            is_reservation,
-            DUPLICATE_ID_SEARCH_WAIT,
-            call.deadline,
-        )
-        .await
+        search_transfers(self.router(), ids, is_reservation, DUPLICATE_ID_SEARCH_WAIT, call.deadline).await
     }
 
     /// Sends an event with several candidate shards to the one that has already applied it, if any.
@@ -263,13 +256,7 @@ impl Gateway {
         let ambiguous: Vec<usize> =
             shards.iter().filter(|(_, shards)| shards.len() > 1).map(|(index, _)| *index).collect();
         let ids: Vec<TransferId> = ambiguous.iter().map(|index| events[*index].id).collect();
-        let found = search_transfers(
-            &self.node_context.shard_router,
-            &ids,
-            |_| true,
-            DUPLICATE_ID_SEARCH_WAIT,
-            call.deadline,
-        );
+        let found = search_transfers(self.router(), &ids, |_| true, DUPLICATE_ID_SEARCH_WAIT, call.deadline);
         for (index, matches) in ambiguous.into_iter().zip(found.await?) {
             let applied = shards_serving_records(directory, &matches, |record| {
                 record.pending_id == events[index].pending_id
@@ -290,7 +277,7 @@ impl Gateway {
         statuses: impl FnOnce() -> Vec<u32>,
         call: &CallContext,
     ) -> Result<(), ServeError> {
-        let directory = self.node_context.shard_router.directory();
+        let directory = self.directory();
         if routes.unmatched_events.is_empty() {
             return Ok(());
         }

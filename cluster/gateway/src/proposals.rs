@@ -8,19 +8,20 @@
 //! A proposal whose execution was interrupted keeps the status `released` until an approver approves it again. A denial
 //! ends a proposal only if no part of it can have been executed, or if the proposal has expired.
 
-use super::effects::{AffectedObjects, VisibleAccountsAndLoans, effects_of_grant};
-use super::{CallContext, Gateway};
+use super::effects::AffectedObjects;
+use super::{CallContext, Gateway, current_principal};
 use bytes::Bytes;
 use fen_access::access::AccessCommand;
 use fen_access::check::ApprovalRole;
 use fen_access::proposal::{Proposal, ProposalState};
 use fen_access::request::{AccessReply, ProposalEffect, ProposalView};
 use fen_access::role::Permission;
-use fen_access::{AccessChange, Operation, Principal};
+use fen_access::{AccessChange, AccessControl, Operation, Principal};
 use fen_api::request_id::RequestId;
 use fen_api::{ErrorCause, records};
 use fen_base::error::ServeError;
 use fen_book::{CreateAccountStatus, CreateTransferStatus};
+use fen_json::effects::KnownState;
 use fen_node::access::known_grants_version;
 use fen_node::directory::command_content::{CommandContent, DecodedProposal, GatewayAuthorisationFacts};
 use fen_node::directory::{Directory, DirectoryChange};
@@ -31,6 +32,15 @@ use std::sync::Arc;
 
 /// The placeholder for content that the caller may not see.
 const HIDDEN_CONTENT_PLACEHOLDER: &str = "concerns customers that your role cannot view";
+
+/// A checker's request to approve a proposal.
+struct Approval<'a> {
+    approver: &'a Principal,
+    /// The hash of what the approver reviewed.
+    hash: &'a str,
+    /// The time that the approval is logged with, in milliseconds.
+    at: u64,
+}
 
 /// The outcome of an approved proposal.
 struct ProposalOutcome {
@@ -94,7 +104,7 @@ fn summarize_statuses(names: impl Iterator<Item = String>) -> ProposalOutcome {
 /// Returns the effects of a proposal that changes grants.
 fn grant_effects(directory: &Directory, proposal: &Proposal) -> Vec<ProposalEffect> {
     let order = serde_json::from_slice::<AccessCommand>(proposal.encoded_request.as_bytes());
-    order.map_or_else(|_| Vec::new(), |order| effects_of_grant(&directory.access_control, &order))
+    order.iter().map(|order| order.effect_on(&directory.access_control)).collect()
 }
 
 /// Returns a proposal as it is shown to a user who may not see its content.
@@ -109,12 +119,13 @@ fn redacted(proposal: &Proposal) -> Proposal {
 /// The user who is viewing proposals.
 struct ProposalViewer<'a> {
     cluster_directory: &'a Directory,
+    access: &'a AccessControl,
     principal: Option<&'a Principal>,
 }
 
 impl ProposalViewer<'_> {
     fn is_maker(&self, proposal: &Proposal) -> bool {
-        let person = |principal| self.cluster_directory.access_control.resolve_person_alias(principal);
+        let person = |principal| self.access.resolve_person_alias(principal);
         self.principal.is_some_and(|principal| person(principal) == person(&proposal.requester))
     }
 
@@ -123,19 +134,14 @@ impl ProposalViewer<'_> {
         &self,
         proposal: &Proposal,
         subjects: Option<&AffectedObjects>,
-        lookups: &VisibleAccountsAndLoans,
+        lookups: &KnownState,
     ) -> bool {
         let operation = Operation::from_name(&proposal.operation);
         let is_about_customers = operation.is_none_or(Operation::is_about_customers);
-        if !self.cluster_directory.access_control.are_grants_enforced()
-            || !is_about_customers
-            || self.is_maker(proposal)
-        {
+        if !self.access.are_grants_enforced() || !is_about_customers || self.is_maker(proposal) {
             return true;
         }
-        let permissions = self
-            .principal
-            .and_then(|principal| self.cluster_directory.access_control.permission_table().get(principal));
+        let permissions = self.access.effective_permissions(self.principal);
         let Some(permissions) =
             permissions.filter(|permissions| permissions.has_permission(Permission::ReadCustomers))
         else {
@@ -152,10 +158,13 @@ impl ProposalViewer<'_> {
             && subjects.loans.is_empty()
             && subjects.reservations.is_empty();
         !has_nothing
-            && subjects.reservations.iter().all(|reservation| lookups.has_reservation(*reservation))
+            && subjects.reservations.iter().all(|reservation| lookups.reservations.contains_key(reservation))
             && subjects.ledgers.iter().all(has_ledger)
-            && subjects.accounts.iter().all(|account| lookups.has_account(*account))
-            && subjects.loans.iter().all(|loan| lookups.has_loan(*loan) || subjects.products.len() == 1)
+            && subjects.accounts.iter().all(|account| lookups.accounts.contains_key(account))
+            && subjects
+                .loans
+                .iter()
+                .all(|loan| lookups.loans.contains_key(loan) || subjects.products.len() == 1)
     }
 
     /// Returns whether the user may approve the proposal.
@@ -163,17 +172,14 @@ impl ProposalViewer<'_> {
         if self.is_maker(proposal) {
             return false;
         }
-        let (Some(principal), true) =
-            (self.principal, self.cluster_directory.access_control.are_grants_enforced())
-        else {
-            return !self.cluster_directory.access_control.are_grants_enforced();
+        let (Some(principal), true) = (self.principal, self.access.are_grants_enforced()) else {
+            return !self.access.are_grants_enforced();
         };
         let facts = GatewayAuthorisationFacts::from_directory(self.cluster_directory);
         let is_authorized = content.is_none_or(|content| {
             content.authorise(&facts.authoriser_for(Some(principal), ApprovalRole::Checker)).is_ok()
         });
-        self.cluster_directory.access_control.check_may_decide_proposal(proposal, principal).is_ok()
-            && is_authorized
+        self.access.check_may_decide_proposal(proposal, principal).is_ok() && is_authorized
     }
 
     fn may_withdraw(&self, proposal: &Proposal, content: Option<&CommandContent<'_>>) -> bool {
@@ -183,8 +189,9 @@ impl ProposalViewer<'_> {
 
     fn build_proposal_view(
         &self,
-        (proposal, decoded): (&Proposal, Option<&DecodedProposal>),
-        lookups: &VisibleAccountsAndLoans,
+        proposal: &Proposal,
+        decoded: Option<&DecodedProposal>,
+        lookups: &KnownState,
         now: u64,
         effects: impl FnOnce() -> Vec<ProposalEffect>,
     ) -> ProposalView {
@@ -216,11 +223,12 @@ impl Gateway {
     /// Returns all proposals, redacted for the caller.
     pub(super) async fn list_proposals(&self, call: &CallContext) -> Result<AccessReply, ServeError> {
         self.authorize_current_caller(Operation::ReadProposals)?;
-        let directory = self.node_context.shard_router.read_latest_directory(call.deadline).await?;
-        let caller = Caller::current();
+        let directory = self.latest_directory(call).await?;
+        let principal = current_principal();
         let reader = ProposalViewer {
             cluster_directory: &directory,
-            principal: caller.as_ref().and_then(|one| one.principal.as_ref()),
+            access: &directory.access_control,
+            principal: principal.as_ref(),
         };
         let decoded: Vec<(&Proposal, Option<DecodedProposal>)> = directory
             .access_control
@@ -228,11 +236,10 @@ impl Gateway {
             .iter()
             .map(|proposal| (proposal, DecodedProposal::decode(&proposal.encoded_request).ok()))
             .collect();
-        let permissions =
-            reader.principal.and_then(|principal| directory.access_control.permission_table().get(principal));
-        let is_scoped = reader.cluster_directory.access_control.are_grants_enforced()
+        let permissions = reader.access.effective_permissions(reader.principal);
+        let is_scoped = reader.access.are_grants_enforced()
             && permissions.is_some_and(|permissions| !permissions.is_unrestricted(Permission::ReadCustomers));
-        let can_read = !reader.cluster_directory.access_control.are_grants_enforced()
+        let can_read = !reader.access.are_grants_enforced()
             || permissions.is_some_and(|permissions| permissions.has_permission(Permission::ReadCustomers));
         let now = self.now_ms();
         // The subjects of finished proposals need to be looked up only for callers with a limited customer
@@ -251,7 +258,7 @@ impl Gateway {
                 Some(content) => self.proposal_effects(&content, &lookups),
                 None => grant_effects(&directory, proposal),
             };
-            reader.build_proposal_view((proposal, decoded.as_ref()), &lookups, now, effects)
+            reader.build_proposal_view(proposal, decoded.as_ref(), &lookups, now, effects)
         });
         Ok(AccessReply::Proposals(views.collect()))
     }
@@ -263,7 +270,7 @@ impl Gateway {
         principal: &Principal,
         call: &CallContext,
     ) -> Result<(), ServeError> {
-        let directory = self.node_context.shard_router.read_latest_directory(call.deadline).await?;
+        let directory = self.latest_directory(call).await?;
         let Some(proposal) = directory.access_control.proposals().get(id) else { return Ok(()) };
         if !directory.access_control.are_grants_enforced() || proposal.requester == *principal {
             return Ok(());
@@ -306,7 +313,7 @@ impl Gateway {
         approver: Principal,
         call: &CallContext,
     ) -> Result<AccessReply, ServeError> {
-        let directory = self.node_context.shard_router.read_latest_directory(call.deadline).await?;
+        let directory = self.latest_directory(call).await?;
         let not_found = || {
             ServeError::invalid(
                 ErrorCause::UnknownProposal { proposal: id },
@@ -325,13 +332,8 @@ impl Gateway {
         };
         let allowed = match decoded.as_ref().and_then(DecodedProposal::command_content) {
             Some(content) if directory.access_control.are_grants_enforced() => {
-                Box::pin(self.authorise_approval(
-                    &directory,
-                    (&proposal, &content),
-                    (&approver, &hash, at),
-                    call,
-                ))
-                .await?
+                let approval = Approval { approver: &approver, hash: &hash, at };
+                Box::pin(self.authorise_approval(&directory, &proposal, &content, approval, call)).await?
             }
             Some(_) | None => None,
         };
@@ -344,7 +346,7 @@ impl Gateway {
             self.release_daily_allowance(allowed, call).await;
             return Err(error);
         }
-        let directory = self.node_context.shard_router.read_latest_directory(call.deadline).await?;
+        let directory = self.latest_directory(call).await?;
         if directory.access_control.proposals().is_done(id) {
             self.release_daily_allowance(allowed, call).await;
             self.wait_for_grants_on_all_shards(call).await?;
@@ -450,13 +452,13 @@ impl Gateway {
         Err(ServeError::invalid(ErrorCause::ProposalRejected { proposal: id }, message))
     }
 
-    /// Authorises the approver of a proposal, given the hash that they reviewed and the time that the approval is
-    /// logged with. Returns any reserved allowance.
+    /// Authorises the approver of a proposal. Returns any reserved allowance.
     async fn authorise_approval(
         &self,
         directory: &Directory,
-        (proposal, content): (&Proposal, &CommandContent<'_>),
-        (approver, hash, at): (&Principal, &str, u64),
+        proposal: &Proposal,
+        content: &CommandContent<'_>,
+        Approval { approver, hash, at }: Approval<'_>,
         call: &CallContext,
     ) -> Result<Option<CommandDailyLimitShare>, ServeError> {
         // Such a proposal is not executed again, and today's totals may already include it.
@@ -474,7 +476,7 @@ impl Gateway {
             return Err(ServeError::forbidden(ErrorCause::AccessRule, message));
         }
         let (decision, allowed) =
-            self.authorise_daily_limit(directory, content, (approver, ApprovalRole::Checker), call).await?;
+            self.authorise_daily_limit(directory, content, approver, ApprovalRole::Checker, call).await?;
         decision.map_err(ServeError::denied)?;
         Ok(allowed)
     }

@@ -11,7 +11,7 @@
 //! internally, apart from its response, is not checked against the scope, only against the caller's general
 //! read permission.
 
-use super::Gateway;
+use super::{Gateway, current_principal};
 use fen_access::check::{EffectivePermissions, EventAttributes, ScopeCheckResult};
 use fen_access::{AccessDenial, Operation, Principal};
 use fen_api::{records, wire};
@@ -42,8 +42,8 @@ fn product_of_control_account(account: Option<wire::Uint128>) -> Option<u64> {
 impl Gateway {
     /// Returns the caller's read scope, or `None` if it is unrestricted.
     pub(super) fn caller_reading_scope(&self, operation: Operation) -> Option<ReadingScope> {
-        let principal = Caller::current()?.principal.clone()?;
-        let cluster_directory = self.node_context.shard_router.directory();
+        let principal = current_principal()?;
+        let cluster_directory = self.directory();
         let permissions = cluster_directory.access_control.permission_table().get(&principal)?;
         let (permission, is_enforced) =
             (operation.permission(), cluster_directory.access_control.are_grants_enforced());
@@ -53,18 +53,12 @@ impl Gateway {
             return None;
         }
         let mut scope = ReadingScope { cluster_directory, principal, operation, visible_loan_products: None };
-        let all = scope
-            .cluster_directory
-            .products
-            .iter()
-            .filter_map(|entry| Some((entry.ledger, entry.id.parse().ok()?)));
-        let hidden = |(ledger, product): &(u32, u128)| {
-            scope.allows_ledger_and_product(*ledger, 0) && !scope.allows_ledger_and_product(*ledger, *product)
+        let is_hidden = |(ledger, product)| {
+            scope.allows_ledger_and_product(ledger, 0) && !scope.allows_ledger_and_product(ledger, product)
         };
-        if all.clone().any(|product| hidden(&product)) {
-            let visible = all.filter(|(ledger, product)| scope.allows_ledger_and_product(*ledger, *product));
-            scope.visible_loan_products =
-                Some(visible.map(|(_, product)| product_bits_from_product_id(product)).collect());
+        if scope.loan_products().any(is_hidden) {
+            let visible = scope.readable_loan_products().into_iter();
+            scope.visible_loan_products = Some(visible.map(product_bits_from_product_id).collect());
         }
         Some(scope)
     }
@@ -87,10 +81,20 @@ impl ReadingScope {
         self.cluster_directory.access_control.permission_table().get(&self.principal)
     }
 
+    /// Returns the ledgers that may be read, or `None` for all.
+    fn permitted_ledgers(&self) -> Option<Vec<u32>> {
+        self.permissions()?.permitted_ledgers(self.operation.permission())
+    }
+
     /// Returns whether some ledgers are hidden.
     pub(super) fn is_limited_by_ledger(&self) -> bool {
-        self.permissions()
-            .is_some_and(|permissions| permissions.permitted_ledgers(self.operation.permission()).is_some())
+        self.permitted_ledgers().is_some()
+    }
+
+    /// Returns the ledger and id of every version of every loan product.
+    fn loan_products(&self) -> impl Iterator<Item = (u32, u128)> {
+        let entries = self.cluster_directory.products.iter();
+        entries.filter_map(|entry| Some((entry.ledger, entry.id.parse().ok()?)))
     }
 
     /// Returns whether data of this ledger and product may be read. Zero means none.
@@ -103,12 +107,8 @@ impl ReadingScope {
 
     /// Returns the loan products that may be read.
     pub(super) fn readable_loan_products(&self) -> Vec<u128> {
-        let all = self
-            .cluster_directory
-            .products
-            .iter()
-            .filter_map(|entry| Some((entry.ledger, entry.id.parse().ok()?)));
-        let mut visible: Vec<u128> = all
+        let mut visible: Vec<u128> = self
+            .loan_products()
             .filter(|(ledger, product)| self.allows_ledger_and_product(*ledger, *product))
             .map(|(_, product)| product)
             .collect();
@@ -166,16 +166,8 @@ impl ReadingScope {
 
     /// Resolves the ledger to which a query over all customers is restricted.
     pub(super) fn resolve_ledger_filter(&self, requested: Option<u32>) -> Result<Option<u32>, ServeError> {
-        let scope_error = |target: String| {
-            ServeError::denied(AccessDenial::OutOfScope {
-                principal: self.principal.clone(),
-                operation: self.operation,
-                subject: target,
-            })
-        };
-        let granted_ledgers = self
-            .permissions()
-            .and_then(|permissions| permissions.permitted_ledgers(self.operation.permission()));
+        let scope_error = |target: String| self.out_of_scope_error(&target);
+        let granted_ledgers = self.permitted_ledgers();
         match (requested.filter(|ledger| *ledger != 0), granted_ledgers.as_deref()) {
             (Some(ledger), _) if self.allows_ledger_and_product(ledger, 0) => Ok(Some(ledger)),
             (Some(ledger), _) => Err(scope_error(format!("ledger {ledger}"))),
@@ -195,9 +187,7 @@ impl ReadingScope {
     ) -> Result<Option<wire::Uint64Range>, ServeError> {
         let one =
             requested.filter(|range| range.min == range.max).and_then(|range| u32::try_from(range.min).ok());
-        let granted_ledgers = self
-            .permissions()
-            .and_then(|permissions| permissions.permitted_ledgers(self.operation.permission()));
+        let granted_ledgers = self.permitted_ledgers();
         if one.is_none() && granted_ledgers.is_some_and(|ledgers| ledgers.len() > 1) {
             return Ok(requested);
         }

@@ -14,8 +14,8 @@ pub(super) mod lockstep;
 mod outage;
 mod resumption;
 
-use super::execute::to_wire_ids;
-use super::{CallContext, Gateway, cross_shard_transfers, malformed_response};
+use super::placement::shard_of_customer;
+use super::{CallContext, Gateway, as_cluster, cross_shard_transfers, malformed_response};
 use bytes::Bytes;
 use fen_api::{records, wire};
 use fen_base::error::ServeError;
@@ -33,38 +33,27 @@ use fen_json::receivables::{AssignmentResponse, ReceivableResponse};
 use fen_json::report::report_query;
 use fen_node::directory::{Directory, batch_split};
 use fen_raft::GroupId;
-use fen_shard::caller::Caller;
 use fen_shard::command_subjects;
 use fen_shard::kind;
 use fen_shard::new_ids::confirmed_receivable_id;
 use fen_shard::reads::{RECEIVABLE_PAYMENTS_MAX, is_day_end_payment};
 use fen_terms::Day;
-use outage::{is_remainder, remainder_payee_shards, shard_of_customer};
+use outage::{is_remainder, remainder_payee_shards};
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Arc;
 
 /// The status of each payment, by transfer id.
 pub(super) type PaymentStatusesById = BTreeMap<u128, CreateTransferStatus>;
 
-pub(super) fn as_receivable_command(order: &AgreementOperation) -> Option<&ReceivableOperation> {
-    order.act.receivable()
-}
-
 /// Returns the accounts that an agreement command refers to.
 pub(super) fn referenced_accounts(order: &AgreementOperation) -> Vec<AccountId> {
-    let assignment = as_receivable_command(order).and_then(|order| order.act.assignment());
+    let assignment = order.act.receivable().and_then(|order| order.act.assignment());
     let holders = assignment.into_iter().flat_map(|assignment| [assignment.from, assignment.to]);
     std::iter::once(order.account_id).chain(holders).collect()
 }
 
-/// Returns the account that will hold a part.
-pub(super) fn new_receivable_holder(order: &ReceivableOperation) -> Option<AccountId> {
-    order.act.new_holder()
-}
-
 /// Returns whether a command sells a part, which may require a cross-shard payment.
 pub(super) fn is_sale(order: &AgreementOperation) -> bool {
-    as_receivable_command(order).is_some_and(|order| order.act.sale_id().is_some())
+    order.act.receivable().is_some_and(|order| order.act.sale_id().is_some())
 }
 
 /// Returns whether the id that a command on this claim would create is already in use for the claim.
@@ -125,7 +114,7 @@ fn is_shard_local(directory: &Directory, group: GroupId, order: &AgreementOperat
         Home::Slot(slot) => directory.shard_of_slot(slot) == Some(group),
         Home::Everywhere | Home::Inherited => true,
     };
-    let assignment = as_receivable_command(order).and_then(|order| order.act.assignment());
+    let assignment = order.act.receivable().and_then(|order| order.act.assignment());
     assignment.is_none_or(|assignment| is_local(assignment.from) && is_local(assignment.to))
 }
 
@@ -138,7 +127,7 @@ impl Gateway {
         mut orders: Vec<AgreementOperation>,
         call: &CallContext,
     ) -> Result<Vec<AgreementOperation>, ServeError> {
-        let receivables = || orders.iter().filter_map(|order| Some((order, as_receivable_command(order)?)));
+        let receivables = || orders.iter().filter_map(|order| Some((order, order.act.receivable()?)));
         if receivables().any(|(_, order)| matches!(order.act, ReceivableAction::Settle { .. })) {
             return Err(ServeError::invalid_input(
                 "receivable payments can only be settled by the cluster itself",
@@ -163,23 +152,22 @@ impl Gateway {
         let unknown: BTreeSet<u128> = unknown.collect();
         let debtors = self.look_up_debtors(unknown.into_iter().collect(), call).await?;
         for order in &mut orders {
-            if let Some(debtor) =
-                as_receivable_command(order).and_then(|order| debtors.get(&order.receivable_id))
+            if let Some(debtor) = order.act.receivable().and_then(|order| debtors.get(&order.receivable_id))
                 && order.account_id.is_zero()
             {
                 order.account_id = *debtor;
             }
         }
-        let receivables = orders.iter().filter_map(|order| {
-            Some((order.account_id, new_receivable_holder(as_receivable_command(order)?)?))
-        });
+        let receivables = orders
+            .iter()
+            .filter_map(|order| Some((order.account_id, order.act.receivable()?.act.new_holder()?)));
         let accounts: BTreeSet<u128> =
             receivables.flat_map(|(debtor, holder)| [debtor.get(), holder.get()]).collect();
         let ledgers = self.fetch_account_currencies(accounts, call).await?;
         for order in &mut orders {
             let debtor = order.account_id;
             let AgreementAction::Receivable(order) = &mut order.act else { continue };
-            let Some(holder) = new_receivable_holder(order) else { continue };
+            let Some(holder) = order.act.new_holder() else { continue };
             let ledger = ledgers.get(&holder.get());
             order.act.mark_remote_holder(ledger.is_some() && ledger == ledgers.get(&debtor.get()));
         }
@@ -210,7 +198,7 @@ impl Gateway {
     ) -> Result<Option<AccountId>, ServeError> {
         let commands: Vec<(AccountId, &ReceivableOperation)> = orders
             .iter()
-            .filter_map(|order| Some((order.account_id, as_receivable_command(order)?)))
+            .filter_map(|order| Some((order.account_id, order.act.receivable()?)))
             .filter(|(debtor, _)| home(*debtor) == Home::Everywhere)
             .collect();
         if commands.is_empty() {
@@ -276,16 +264,14 @@ impl Gateway {
         let by_id = |ids: BTreeSet<u128>, found: Vec<wire::FoundAccount>| {
             ids.into_iter().zip(found).filter_map(|(id, found)| Some((id, found.account?)))
         };
-        let cluster = Arc::new(Caller::cluster_internal());
-        let wire_ids = to_wire_ids(ids.iter().copied());
+        let wire_ids = wire::Ids::new(ids.iter().copied());
         let bank_accounts = Box::pin(self.lookup_available_bank_accounts(&wire_ids, call));
-        let bank_accounts = cluster.clone().run_in_scope(bank_accounts).await?;
+        let bank_accounts = as_cluster(bank_accounts).await?;
         let mut accounts: BTreeMap<u128, wire::Account> = by_id(ids.clone(), bank_accounts).collect();
         ids.retain(|id| !accounts.contains_key(id));
         if !ids.is_empty() {
-            let wire_ids = to_wire_ids(ids.iter().copied());
-            accounts
-                .extend(by_id(ids, cluster.run_in_scope(self.lookup_accounts(&wire_ids, call)).await?.found));
+            let wire_ids = wire::Ids::new(ids.iter().copied());
+            accounts.extend(by_id(ids, as_cluster(self.lookup_accounts(&wire_ids, call)).await?.found));
         }
         Ok(accounts)
     }
@@ -303,7 +289,7 @@ impl Gateway {
         let mut unresolved = Vec::new();
         for (index, group, order) in sales {
             let Some(result) = results.get_mut(index) else { continue };
-            let payment = as_receivable_command(&order).and_then(|order| payments.get(&order.act.sale_id()?));
+            let payment = order.act.receivable().and_then(|order| payments.get(&order.act.sale_id()?));
             match payment {
                 Some(status) if is_paid(*status) => {}
                 Some(rejected) => set_status(result, AgreementStatus::Payment(*rejected)),
@@ -315,14 +301,13 @@ impl Gateway {
         }
         // Another gateway may have made the payment and received its outcome. Resubmitting the command gets
         // the outcome from the book.
-        let directory = self.node_context.shard_router.directory();
+        let directory = self.directory();
         unresolved.retain(|(_, (group, order))| !is_shard_local(&directory, *group, order));
         if unresolved.is_empty() {
             return Ok(());
         }
         let (indexes, orders): (Vec<usize>, Vec<_>) = unresolved.into_iter().unzip();
-        let encode = |orders| AgreementCommand::Orders(orders).encode();
-        let retried = self.submit_routed_commands(orders, kind::AGREEMENTS, encode, call).await?;
+        let retried = self.submit_operations(orders, None, call).await?;
         let failed = AgreementStatus::Receivable(ReceivableStatus::IdAlreadyFailed);
         for (index, retried) in indexes.into_iter().zip(retried) {
             if let Some(result) = results.get_mut(index).filter(|_| retried.name == failed.name()) {
@@ -353,7 +338,7 @@ impl Gateway {
         if reversals.is_empty() {
             return Ok(indexes);
         }
-        let router = &self.node_context.shard_router;
+        let router = self.router();
         let paid_ids: Vec<TransferId> = reversals.iter().map(|(_, _, paid)| *paid).collect();
         let payments = cross_shard_transfers::lookup_transfers(router, &paid_ids, call.deadline).await?;
         for ((index, reversal_id, _), paid) in reversals.into_iter().zip(payments) {
@@ -381,12 +366,8 @@ impl Gateway {
         // The reversal of a sale refers to that sale's payment, and the first payment refers to the claim.
         let mut first = *paid;
         while let Some(before) = reversed_payment_id(&first) {
-            let found = cross_shard_transfers::lookup_transfers(
-                &self.node_context.shard_router,
-                &[before],
-                call.deadline,
-            )
-            .await?;
+            let found =
+                cross_shard_transfers::lookup_transfers(self.router(), &[before], call.deadline).await?;
             let Some(sale) = found.into_iter().flatten().next() else { return Ok(false) };
             first = sale;
         }
@@ -428,13 +409,13 @@ impl Gateway {
         call: &CallContext,
     ) -> Result<PaymentStatusesById, ServeError> {
         let mut payments = PaymentStatusesById::new();
-        if self.node_context.shard_router.directory().shards.len() < 2 {
+        if self.directory().shards.len() < 2 {
             return Ok(payments);
         }
         let leader_call = call.with_leader_only_reads();
         loop {
             let mut count = 0_usize;
-            let shards = only.clone().map_or_else(|| self.home_shards(u128::MAX), Ok)?;
+            let shards = only.clone().map_or_else(|| self.all_shards(), Ok)?;
             for (group, due) in
                 self.query_shards(shards, &ShardQuery::ReceivablePayments, &leader_call).await?
             {
@@ -449,7 +430,7 @@ impl Gateway {
                 let (gateway, task_call) = (self.clone(), call.with_leader_only_reads());
                 let settlement = tokio::spawn(async move {
                     let work = gateway.pay_available_shards_first(group, due, &task_call);
-                    Arc::new(Caller::cluster_internal()).run_in_scope(work).await
+                    as_cluster(work).await
                 });
                 payments.extend(settlement.await.map_err(ServeError::internal)??);
             }
@@ -487,7 +468,7 @@ impl Gateway {
     /// interest need no value date, and the interest of a closed month does not change.
     async fn set_value_dates(&self, paid: Vec<&Transfer>, call: &CallContext) -> Result<(), ServeError> {
         let days = self.look_up_missing_value_dates(&paid, call).await?;
-        let directory = self.node_context.shard_router.directory();
+        let directory = self.directory();
         let mut orders = Vec::new();
         for payment in paid {
             let value_on = explicit_value_date(payment).or_else(|| days.get(&payment.id.get()).copied());
@@ -504,8 +485,7 @@ impl Gateway {
         if orders.is_empty() {
             return Ok(());
         }
-        let encode = |orders| AgreementCommand::Orders(orders).encode();
-        self.submit_routed_commands(orders, kind::AGREEMENTS, encode, call).await.map(drop)
+        self.submit_operations(orders, None, call).await.map(drop)
     }
 
     async fn pay_and_settle_due_receivables(
@@ -514,7 +494,7 @@ impl Gateway {
         due: &[Transfer],
         call: &CallContext,
     ) -> Result<PaymentStatusesById, ServeError> {
-        let router = &self.node_context.shard_router;
+        let router = self.router();
         let directory = router.directory();
         // A remainder that timed out in flight would arrive later without its value date, so it waits for a lost shard.
         router.require_available_shards(remainder_payee_shards(&directory, due), call.deadline).await?;

@@ -2,14 +2,14 @@
 
 use super::all_shards::{describe_ids, sum_bank_account_parts};
 use super::merged_statement::{self, ShardCursors, ShardStatementPage};
-use super::new_shards::shards_of_home;
+use super::placement::shards_of_home;
 use super::reading_scope::ReadingScope;
+use super::scatter::decode_parts;
 use super::{CallContext, Gateway, malformed_response};
-use bytes::Bytes;
 use fen_access::Operation;
 use fen_api::{records, reports, wire};
 use fen_base::error::ServeError;
-use fen_base::peer_request::{self, ShardQuery};
+use fen_base::peer_request::{ShardQuery, decode_message};
 use fen_book::AccountId;
 use fen_book::home::{Home, home};
 use fen_json::agreement_reply::AgreementsResponse;
@@ -22,7 +22,6 @@ use fen_node::directory::command_content::read_operation_for_report;
 use fen_raft::GroupId;
 use fen_shard::new_ids::IdKind;
 use futures_util::future::join_all;
-use prost::Message;
 use std::collections::BTreeMap;
 
 /// Describes a report's subject for the audit stream.
@@ -52,10 +51,6 @@ fn redact_customer_limits(scope: &ReadingScope, document: ReportDocument) -> Opt
         (customer.paid_today, customer.paid_this_year) = (MinorUnits(0), MinorUnits(0));
     }
     Some(ReportDocument::from_value(agreements))
-}
-
-pub(super) fn decode_shard_response<M: Message + Default>(response: Bytes) -> Result<M, ServeError> {
-    peer_request::decode_message(response)
 }
 
 impl Gateway {
@@ -129,9 +124,7 @@ impl Gateway {
         }
         if home(AccountId::new(account)) != Home::Everywhere {
             let shard = self.home_shards(account)?[0];
-            return decode_shard_response(
-                self.read_shard(shard, &ShardQuery::Statement(request), call).await?,
-            );
+            return self.read_message(shard, &ShardQuery::Statement(request), call).await;
         }
         let request = &request;
         self.repeat_if_shard_added(call, move |directory| async move {
@@ -148,7 +141,7 @@ impl Gateway {
     ) -> Result<wire::Statement, ServeError> {
         let shards = shards_of_home(directory, Home::Everywhere)?;
         if let [only] = shards[..] {
-            return decode_shard_response(
+            return decode_message(
                 self.read_part(directory, only, ShardQuery::Statement(request), call).await?,
             );
         }
@@ -184,17 +177,15 @@ impl Gateway {
             let after = cursors.cursor_of_shard(shard.0);
             let query =
                 wire::StatementRequest { after: after.clone().unwrap_or_default(), ..request.clone() };
-            let page: wire::Statement = decode_shard_response(
-                self.read_part(directory, *shard, ShardQuery::Statement(query), call).await?,
-            )?;
+            let page: wire::Statement =
+                decode_message(self.read_part(directory, *shard, ShardQuery::Statement(query), call).await?)?;
             // The shard's balance at the start of its page is the closing balance of what was already
             // returned.
             let before = match cursors.prior_balances_request(shard.0, request) {
                 None => page.opening,
                 Some(query) => {
-                    let previous_page: wire::Statement = decode_shard_response(
-                        self.read_shard(*shard, &ShardQuery::Statement(query), call).await?,
-                    )?;
+                    let previous_page: wire::Statement =
+                        self.read_message(*shard, &ShardQuery::Statement(query), call).await?;
                     previous_page.closing
                 }
             };
@@ -211,19 +202,14 @@ impl Gateway {
     ) -> Result<Option<wire::LoanStatement>, ServeError> {
         Self::set_audit_subject(|| format!("loan {}", records::u128_from_wire(request.loan_id)));
         let ids = wire::Ids { ids: request.loan_id.into_iter().collect() };
-        if self.caller_reading_scope(Operation::ReadLoans).is_some()
-            && self.read_visible_loans(&ids, call).await?.iter().all(Option::is_none)
-        {
+        if !self.is_loan_in_scope(request.loan_id, call).await? {
             return Ok(None);
         }
         let shards =
             self.shards_of_object(IdKind::Loan, records::u128_from_wire(request.loan_id), call).await?;
         for (group, response) in self.query_shards(shards, &ShardQuery::LoansHere(ids), call).await? {
-            if !decode_shard_response::<wire::Ids>(response)?.ids.is_empty() {
-                return decode_shard_response(
-                    self.read_shard(group, &ShardQuery::LoanStatement(request), call).await?,
-                )
-                .map(Some);
+            if !decode_message::<wire::Ids>(response)?.ids.is_empty() {
+                return self.read_message(group, &ShardQuery::LoanStatement(request), call).await.map(Some);
             }
         }
         Ok(None)
@@ -264,8 +250,8 @@ impl Gateway {
     pub(crate) async fn read_loan_portfolio(&self, call: &CallContext) -> Result<Portfolio, ServeError> {
         let mut total: Option<Portfolio> = None;
         let scope = self.caller_reading_scope(Operation::ReadSums);
-        for (_group, mut part) in
-            self.query_all_shards_and_decode::<wire::Portfolio>(&ShardQuery::Portfolio, call).await?
+        for mut part in
+            decode_parts::<wire::Portfolio>(self.query_all_shards(&ShardQuery::Portfolio, call).await?)?
         {
             if let Some(scope) = &scope {
                 part.products.retain(|product| scope.allows_product(product.product_id, product.ledger));

@@ -12,7 +12,7 @@
 //! `Fen-Numbers: text` encodes integers that can exceed 2^53 as strings.
 
 mod access;
-mod body;
+pub(super) mod body;
 mod commands;
 mod customers;
 mod feed;
@@ -27,17 +27,18 @@ pub(super) mod routes;
 mod schemas;
 mod workflows;
 
-use crate::{CallContext, ExecuteError, Gateway, OVERLOAD_RETRY_DELAY_MS};
+use crate::{CallContext, ExecuteError, Gateway, OVERLOAD_RETRY_DELAY_MS, is_grpc, to_grpc_status};
 use axum::Router;
 use axum::body::{Body, Bytes, to_bytes};
 use axum::extract::{DefaultBodyLimit, Path, RawPathParams, RawQuery, Request, State};
+use axum::http::request::Parts;
 use axum::http::{HeaderMap, HeaderValue, StatusCode, header};
 use axum::middleware::{Next, from_fn};
 use axum::response::{IntoResponse, Response};
-use axum::routing::{MethodRouter, get, post};
+use axum::routing::{MethodFilter, MethodRouter, get, on, post};
 use body::FullBody;
 use commands::ParsedCommand;
-use fen_api::{ErrorCause, ErrorCode, RESPONSE_AGE_METADATA_KEY, TIMEOUT_METADATA_KEY};
+use fen_api::{ErrorCause, ErrorCode, RESPONSE_AGE_METADATA_KEY, TIMEOUT_METADATA_KEY, wire};
 use fen_base::config::REQUEST_MB_MAX;
 use fen_base::error::{ServeError, client_message, error_code_headers};
 use fen_book::operations::{OperationArea, WriteOperation};
@@ -312,8 +313,7 @@ fn error_response_with_code(
 
 /// Handles an unknown path. gRPC calls get a gRPC status instead of JSON.
 pub(crate) async fn handle_unknown_path(headers: HeaderMap) -> Response {
-    let kind = headers.get(header::CONTENT_TYPE);
-    if kind.is_some_and(|kind| kind.as_bytes().starts_with(b"application/grpc")) {
+    if is_grpc(&headers) {
         return tonic::Status::unimplemented("unknown method").into_http();
     }
     error_response_for_status(StatusCode::NOT_FOUND, "", "unknown path; /v1/openapi.json lists all paths")
@@ -324,9 +324,9 @@ pub(crate) async fn handle_unknown_path(headers: HeaderMap) -> Response {
 #[derive(Clone, Copy)]
 pub(super) struct OverloadMarker;
 
-/// Builds the response to a request that was shed.
-pub(super) fn overloaded_response() -> Response {
-    error_response(&ExecuteError::Serve(ServeError::Busy))
+/// Builds the response to a call that is not admitted, in the caller's protocol.
+pub(super) fn rejection_response(headers: &HeaderMap, error: ServeError) -> Response {
+    if is_grpc(headers) { to_grpc_status(error).into_http() } else { serve_error_response(&error) }
 }
 
 fn error_response(failure: &ExecuteError) -> Response {
@@ -441,59 +441,41 @@ struct JsonEndpointRequest<'a> {
     /// The id in the path, if there is one.
     path_id: &'a str,
     query: &'a ParsedQueryString<'a>,
-    /// Empty for a GET request.
     body: &'a [u8],
 }
 
 /// A JSON response body, or `None` if the id does not exist.
 type JsonEndpointResponse<'a> = BoxFuture<'a, Result<Option<String>, ExecuteError>>;
 
+type JsonEndpoint = fn(JsonEndpointRequest<'_>) -> JsonEndpointResponse<'_>;
+
 /// Creates a GET handler that returns JSON and accepts the given query parameters.
-fn json_get_route(
-    parameters: &'static [RestQueryParameter],
-    handler: fn(JsonEndpointRequest<'_>) -> JsonEndpointResponse<'_>,
-) -> MethodRouter<Gateway> {
-    get(
-        async move |State(gateway): State<Gateway>,
-                    path: RawPathParams,
-                    RawQuery(query): RawQuery,
-                    headers: HeaderMap| {
-            let call_context = &call_from_headers(&headers);
-            let path_id = path.iter().next().map_or("", |(_, path_id)| path_id);
-            let result = match ParsedQueryString::from_query_string(query.as_deref(), parameters) {
-                Ok(query) => {
-                    handler(JsonEndpointRequest {
-                        gateway: &gateway,
-                        call_context,
-                        path_id,
-                        query: &query,
-                        body: &[],
-                    })
-                    .await
-                }
-                Err(invalid) => Err(invalid),
-            };
-            reports::json_response(result, call_context)
-        },
-    )
+fn json_get_route(parameters: &'static [RestQueryParameter], handler: JsonEndpoint) -> MethodRouter<Gateway> {
+    json_route(MethodFilter::GET, parameters, handler)
 }
 
 /// Creates a POST handler that returns JSON and accepts no query parameters.
-fn json_post_route(
-    handler: fn(JsonEndpointRequest<'_>) -> JsonEndpointResponse<'_>,
+fn json_post_route(handler: JsonEndpoint) -> MethodRouter<Gateway> {
+    json_route(MethodFilter::POST, &[], handler)
+}
+
+fn json_route(
+    method: MethodFilter,
+    parameters: &'static [RestQueryParameter],
+    handler: JsonEndpoint,
 ) -> MethodRouter<Gateway> {
-    post(
+    on(
+        method,
         async move |State(gateway): State<Gateway>,
                     path: RawPathParams,
-                    RawQuery(query): RawQuery,
-                    headers: HeaderMap,
+                    parts: Parts,
                     FullBody(body): FullBody| {
-            let call_context = &call_from_headers(&headers);
+            let (gateway, call_context) = (&gateway, &call_from_headers(&parts.headers));
             let path_id = path.iter().next().map_or("", |(_, path_id)| path_id);
-            let result = match ParsedQueryString::from_query_string(query.as_deref(), &[]) {
+            let result = match ParsedQueryString::from_query_string(parts.uri.query(), parameters) {
                 Ok(query) => {
                     handler(JsonEndpointRequest {
-                        gateway: &gateway,
+                        gateway,
                         call_context,
                         path_id,
                         query: &query,
@@ -517,7 +499,7 @@ async fn list_account_records(
 ) -> Result<Option<String>, ExecuteError> {
     let reply = execute_to_reply_line(gateway, command, call).await?;
     if reply.ends_with("\"results\":[]}") {
-        let ids = super::execute::to_wire_ids(std::iter::once(account));
+        let ids = wire::Ids::new([account]);
         if gateway.lookup_accounts(&ids, call).await?.found.iter().all(|found| found.account.is_none()) {
             return Ok(None);
         }

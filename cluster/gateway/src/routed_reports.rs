@@ -1,5 +1,6 @@
 //! Sends each report only to the shards that own its subjects.
 
+use super::placement::indexes_by_shard;
 use super::{CallContext, Gateway, malformed_response};
 use bytes::Bytes;
 use fen_api::wire;
@@ -21,7 +22,7 @@ type ReportForIds<'a> = dyn Fn(Vec<u128>) -> Report + Sync + 'a;
 fn report_to_shard_query(report: &Report) -> ShardQuery {
     if let Report::Loans(ids) = report {
         // Unlike other reports, this form of the query has the short timeout of a lookup.
-        ShardQuery::Loans(super::execute::to_wire_ids(ids.iter().copied()))
+        ShardQuery::Loans(wire::Ids::new(ids.iter().copied()))
     } else {
         ShardQuery::from(report.clone())
     }
@@ -73,7 +74,7 @@ impl Gateway {
         report: &Report,
         call: &CallContext,
     ) -> Result<Vec<ReportDocuments>, ServeError> {
-        let is_sharded = self.node_context.shard_router.directory().shards.len() > 1;
+        let is_sharded = self.directory().shards.len() > 1;
         let responses = match report {
             Report::Deposits(ids) if is_sharded => {
                 return self
@@ -157,7 +158,7 @@ impl Gateway {
         call: &CallContext,
     ) -> Result<Vec<ReportDocuments>, ServeError> {
         let ids: Vec<u128> = accounts.iter().map(|account| account.get()).collect();
-        let indexes = self.indexes_by_shard(&super::execute::to_wire_ids(ids.iter().copied()))?;
+        let indexes = indexes_by_shard(&self.directory(), &wire::Ids::new(ids.iter().copied()))?;
         Ok(vec![self.fetch_documents(&ids, indexes, report_of, call).await?])
     }
 
@@ -168,7 +169,7 @@ impl Gateway {
         report_of: &ReportForIds<'_>,
         call: &CallContext,
     ) -> Result<Vec<ReportDocuments>, ServeError> {
-        let directory = self.node_context.shard_router.directory();
+        let directory = self.directory();
         let wanted = ids.iter().map(|id| (*id, None)).collect();
         let shards = self.locate_owning_shards(&directory, kind, wanted, call).await?;
         let mut indexes: BTreeMap<GroupId, Vec<usize>> = BTreeMap::new();

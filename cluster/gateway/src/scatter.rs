@@ -1,13 +1,13 @@
 //! Scatter-gather reads: each shard is queried for the data that it may hold, and the responses are merged.
 
-use super::new_shards::{shards_of_home, with_slot_check};
-use super::{CallContext, Gateway, not_bootstrapped_error};
+use super::new_shards::{gather, with_slot_check};
+use super::placement::{home_of_wire_id, indexes_by_shard, shards_of_home};
+use super::{CallContext, Gateway};
 use bytes::Bytes;
-use fen_api::{records, wire};
+use fen_api::wire;
 use fen_base::error::ServeError;
-use fen_base::peer_request::{self, PeerRequest, ShardQuery};
-use fen_book::AccountId;
-use fen_book::home::{self, Home};
+use fen_base::peer_request::{PeerRequest, ShardQuery, decode_message};
+use fen_book::home::Home;
 use fen_node::directory::Directory;
 use fen_node::router::gather::{
     IsResultDetermined, PendingShardRead, ShardResponses, require_all_shard_results,
@@ -16,7 +16,7 @@ use fen_raft::GroupId;
 use futures_util::FutureExt;
 use futures_util::future::{BoxFuture, join_all};
 use prost::Message;
-use std::collections::BTreeMap;
+use tokio::time::Instant;
 
 /// The staleness up to which a replica's own grants authorise a read.
 const GRANTS_AGE_MS_MAX: u64 = 5_000;
@@ -31,19 +31,13 @@ impl Gateway {
     ) -> BoxFuture<'a, Result<Bytes, ServeError>> {
         Box::pin(async move {
             if !call.allows_replica_reads && query.blocks_commands() {
-                return self.node_context.shard_router.read_from_follower(group, query, call.deadline).await;
+                return self.router().read_from_follower(group, query, call.deadline).await;
             }
             if !call.allows_replica_reads {
                 let query = PeerRequest::Read(query.clone());
-                return Ok(self
-                    .node_context
-                    .shard_router
-                    .request_from_leader(group, &query, call.deadline)
-                    .await?
-                    .bytes);
+                return Ok(self.router().request_from_leader(group, &query, call.deadline).await?.bytes);
             }
-            let (bytes, age_ms) =
-                self.node_context.shard_router.stale_read(group, query, call.deadline).await?;
+            let (bytes, age_ms) = self.router().stale_read(group, query, call.deadline).await?;
             if age_ms > GRANTS_AGE_MS_MAX {
                 // The replica is cut off from its leader, and may have missed a revocation.
                 self.check_grants_unchanged(call).await?;
@@ -53,6 +47,25 @@ impl Gateway {
         })
     }
 
+    /// Like [`Gateway::read_shard`], and decodes the response.
+    pub(super) async fn read_message<M: Message + Default>(
+        &self,
+        group: GroupId,
+        query: &ShardQuery,
+        call: &CallContext,
+    ) -> Result<M, ServeError> {
+        decode_message(self.read_shard(group, query, call).await?)
+    }
+
+    /// Sends a request to the cluster directory's leader, and decodes the response.
+    pub(super) async fn read_from_directory<M: Message + Default>(
+        &self,
+        request: PeerRequest,
+        deadline: Instant,
+    ) -> Result<M, ServeError> {
+        decode_message(self.router().request_from_directory_leader(&request, deadline).await?)
+    }
+
     /// Prepares the same read for each of the shards.
     fn prepare_shard_reads<'a>(
         &'a self,
@@ -60,10 +73,7 @@ impl Gateway {
         query: &'a ShardQuery,
         call: &'a CallContext,
     ) -> Vec<PendingShardRead<'a>> {
-        let read = |group: &GroupId| -> PendingShardRead<'a> {
-            (*group, self.read_shard(*group, query, call).boxed())
-        };
-        shards.iter().map(read).collect()
+        shards.iter().map(|group| (*group, self.read_shard(*group, query, call))).collect()
     }
 
     /// Sends the same query to some shards concurrently. An error names each one that is unavailable.
@@ -73,10 +83,7 @@ impl Gateway {
         query: &ShardQuery,
         call: &CallContext,
     ) -> Result<ShardResponses, ServeError> {
-        let (shards, reads): (Vec<GroupId>, Vec<_>) =
-            self.prepare_shard_reads(&shards, query, call).into_iter().unzip();
-        let responses = require_all_shard_results(join_all(reads).await)?;
-        Ok(shards.into_iter().zip(responses).collect())
+        gather(self.prepare_shard_reads(&shards, query, call)).await
     }
 
     /// Sends the same query to all shards concurrently. The responses cover every customer, even during a split.
@@ -108,13 +115,11 @@ impl Gateway {
         is_certain: IsResultDetermined<'_>,
         call: &CallContext,
     ) -> Result<ShardResponses, ServeError> {
-        let router = &self.node_context.shard_router;
+        let router = self.router();
         let shards = shards_of_home(directory, Home::Everywhere)?;
-        let mut reads: Vec<PendingShardRead<'_>> = Vec::with_capacity(shards.len());
-        for group in &shards {
-            reads.push((*group, self.read_part(directory, *group, query.clone(), call)));
-        }
-        let result = router.gather_shard_reads(reads, is_certain).await;
+        let reads =
+            shards.iter().map(|group| (*group, self.read_part(directory, *group, query.clone(), call)));
+        let result = router.gather_shard_reads(reads.collect(), is_certain).await;
         if matches!(result, Err(ServeError::Busy)) {
             // A result that is certain without the new shard must not wait for a split.
             let reads = self.prepare_shard_reads(&shards, query, call);
@@ -134,7 +139,7 @@ impl Gateway {
         call: &'a CallContext,
     ) -> BoxFuture<'a, Result<ShardResponses, ServeError>> {
         Box::pin(async move {
-            let router = &self.node_context.shard_router;
+            let router = self.router();
             let directory = router.directory();
             let checked = |group: GroupId| with_slot_check(&directory, group, query.clone());
             let result = self.read_reachable_parts(&directory, &checked, call).await;
@@ -162,7 +167,7 @@ impl Gateway {
             let mut reads = Vec::with_capacity(shards.len());
             for (index, group) in shards.iter().enumerate() {
                 let read = self.read_shard(*group, &queries[index], call);
-                reads.push(self.node_context.shard_router.read_unless_shard_down((*group, read)));
+                reads.push(self.router().read_unless_shard_down((*group, read)));
             }
             let results = join_all(reads).await;
             for (group, result) in shards.iter().zip(results) {
@@ -172,30 +177,9 @@ impl Gateway {
         if !responses.is_empty() {
             return Ok(responses);
         }
-        let mut reads = Vec::with_capacity(shards.len());
-        for (index, group) in shards.iter().enumerate() {
-            reads.push(self.read_shard(*group, &queries[index], call));
-        }
-        let responses = require_all_shard_results(join_all(reads).await)?;
-        Ok(shards.into_iter().zip(responses).collect())
-    }
-
-    /// Sends a query to all shards and decodes each response as `M`.
-    pub(super) async fn query_all_shards_and_decode<M: Message + Default>(
-        &self,
-        query: &ShardQuery,
-        call: &CallContext,
-    ) -> Result<Vec<(GroupId, M)>, ServeError> {
-        let responses = self.query_all_shards(query, call).await?.into_iter();
-        responses.map(|(group, response)| Ok((group, peer_request::decode_message(response)?))).collect()
-    }
-
-    /// Groups the indexes of the ids by the shards that may hold them.
-    pub(super) fn indexes_by_shard(
-        &self,
-        ids: &wire::Ids,
-    ) -> Result<BTreeMap<GroupId, Vec<usize>>, ServeError> {
-        indexes_by_shard(&self.node_context.shard_router.directory(), ids)
+        let reads =
+            shards.iter().zip(&queries).map(|(group, query)| (*group, self.read_shard(*group, query, call)));
+        gather(reads.collect()).await
     }
 
     /// Queries each shard for the accounts that it may hold.
@@ -206,9 +190,9 @@ impl Gateway {
         call: &CallContext,
     ) -> Result<Vec<(Vec<usize>, M)>, ServeError> {
         // A shard rejects a query for a customer who has moved, but cannot detect that a bank account has another part.
-        let has_bank_account = ids.ids.iter().any(|id| home_of_wire_id(Some(*id)) == Home::Everywhere);
+        let has_bank_account = ids.ids.iter().any(|id| home_of_wire_id(*id) == Home::Everywhere);
         if !has_bank_account {
-            let directory = self.node_context.shard_router.directory();
+            let directory = self.directory();
             return self.read_home_parts(&directory, ids, make_query, false, call).await;
         }
         self.repeat_if_shard_added(call, move |directory| async move {
@@ -226,41 +210,26 @@ impl Gateway {
         call: &CallContext,
     ) -> Result<Vec<(Vec<usize>, M)>, ServeError> {
         let requests = indexes_by_shard(directory, ids)?.into_iter().map(|(group, indexes)| async move {
-            let query = make_query(wire::Ids { ids: indexes.iter().map(|index| ids.ids[*index]).collect() });
+            let query = make_query(ids.select(&indexes));
             let response = if checks_slots {
                 self.read_part(directory, group, query, call).await?
             } else {
                 self.read_shard(group, &query, call).await?
             };
-            Ok((indexes, peer_request::decode_message(response)?))
+            Ok((indexes, decode_message(response)?))
         });
         require_all_shard_results(join_all(requests).await)
     }
 }
 
-pub(super) fn home_of_wire_id(account: Option<wire::Uint128>) -> Home {
-    home::home(AccountId::new(records::u128_from_wire(account)))
+/// Decodes each shard's response.
+pub(super) fn decode_by_shard<M: Message + Default>(
+    responses: ShardResponses,
+) -> Result<Vec<(GroupId, M)>, ServeError> {
+    responses.into_iter().map(|(group, response)| Ok((group, decode_message(response)?))).collect()
 }
 
-/// Groups the indexes of the ids by the shards that may hold them.
-fn indexes_by_shard(
-    directory: &Directory,
-    ids: &wire::Ids,
-) -> Result<BTreeMap<GroupId, Vec<usize>>, ServeError> {
-    let mut indexes: BTreeMap<GroupId, Vec<usize>> = BTreeMap::new();
-    for (index, id) in ids.ids.iter().enumerate() {
-        match home_of_wire_id(Some(*id)) {
-            Home::Slot(slot) => {
-                let group = directory.shard_of_slot(slot).ok_or_else(not_bootstrapped_error)?;
-                indexes.entry(group).or_default().push(index);
-            }
-            Home::Everywhere => {
-                for shard in &directory.shards {
-                    indexes.entry(GroupId(shard.group)).or_default().push(index);
-                }
-            }
-            Home::Inherited => {}
-        }
-    }
-    Ok(indexes)
+/// Like [`decode_by_shard`], if the shards do not matter.
+pub(super) fn decode_parts<M: Message + Default>(responses: ShardResponses) -> Result<Vec<M>, ServeError> {
+    responses.into_iter().map(|(_group, response)| decode_message(response)).collect()
 }

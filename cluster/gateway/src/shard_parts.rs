@@ -3,7 +3,44 @@
 //! Every list is allocated once with its final size. Growing one list per shard would make a request's cost depend on the
 //! number of shards.
 
+use fen_book::agreement::command::{AgreementCommand, AgreementOperation};
+use fen_book::agreement::lending::DecidedLoan;
+use fen_book::loan::command::LoanCommand;
+use fen_book::loan::order::LoanOperation;
 use fen_raft::GroupId;
+use fen_shard::kind;
+
+/// An operation that the gateway routes by itself, and sends to its shard in one command with others of its type.
+pub(super) trait RoutedOperation: Sized {
+    /// The kind number of the command.
+    const KIND: u16;
+
+    fn encode_command(operations: Vec<Self>) -> Vec<u8>;
+}
+
+impl RoutedOperation for LoanOperation {
+    const KIND: u16 = kind::LOANS;
+
+    fn encode_command(operations: Vec<Self>) -> Vec<u8> {
+        LoanCommand::Orders(operations).encode()
+    }
+}
+
+impl RoutedOperation for AgreementOperation {
+    const KIND: u16 = kind::AGREEMENTS;
+
+    fn encode_command(operations: Vec<Self>) -> Vec<u8> {
+        AgreementCommand::Orders(operations).encode()
+    }
+}
+
+impl RoutedOperation for DecidedLoan {
+    const KIND: u16 = kind::AGREEMENTS;
+
+    fn encode_command(loans: Vec<Self>) -> Vec<u8> {
+        AgreementCommand::Lend(loans).encode()
+    }
+}
 
 /// One shard's part of a request.
 pub(super) struct ShardPart {
@@ -39,17 +76,14 @@ pub(super) fn positions_by_shard(
 }
 
 /// Encodes the operations of each shard as one command, and keeps their order.
-pub(super) fn encode_by_shard<T>(
-    operations: Vec<(GroupId, T)>,
-    encode: impl Fn(Vec<T>) -> Vec<u8>,
-) -> Vec<ShardPart> {
+pub(super) fn encode_by_shard<T: RoutedOperation>(operations: Vec<(GroupId, T)>) -> Vec<ShardPart> {
     let parts = positions_by_shard(operations.iter().map(|(group, _)| Some(*group)));
     let mut operations: Vec<Option<T>> =
         operations.into_iter().map(|(_, operation)| Some(operation)).collect();
     let encode_part = |(group, positions): (GroupId, Vec<usize>)| {
         let mut part = Vec::with_capacity(positions.len());
         part.extend(positions.iter().filter_map(|position| operations[*position].take()));
-        ShardPart { group, positions, body: encode(part) }
+        ShardPart { group, positions, body: T::encode_command(part) }
     };
     parts.into_iter().map(encode_part).collect()
 }
@@ -58,11 +92,18 @@ pub(super) fn encode_by_shard<T>(
 mod tests {
     use super::*;
 
+    impl RoutedOperation for u8 {
+        const KIND: u16 = 0;
+
+        fn encode_command(bytes: Vec<Self>) -> Vec<u8> {
+            bytes
+        }
+    }
+
     #[test]
     fn parts_keep_the_order_of_their_operations() {
         let operations = [(3, b'a'), (1, b'b'), (3, b'c'), (7, b'd'), (1, b'e')];
-        let parts =
-            encode_by_shard(operations.map(|(group, byte)| (GroupId(group), byte)).to_vec(), |body| body);
+        let parts = encode_by_shard(operations.map(|(group, byte)| (GroupId(group), byte)).to_vec());
         let parts: Vec<_> =
             parts.iter().map(|part| (part.group.0, &part.positions[..], &part.body[..])).collect();
         assert_eq!(parts, [(1, &[1, 4][..], &b"be"[..]), (3, &[0, 2], b"ac"), (7, &[3], b"d")]);

@@ -4,7 +4,7 @@
 use super::call_operations::{is_operator_call, operates_cluster};
 use super::feed::OutagePolicy;
 use super::gauges::{GaugeWriter, format_extra_label, format_ms_as_seconds};
-use super::{CallContext, Gateway, cross_shard_transfers, to_grpc_status};
+use super::{CallContext, Gateway, cross_shard_transfers, current_principal};
 use axum::http::HeaderValue;
 use axum::response::Response;
 use fen_api::wire::change::ChangePayload;
@@ -15,9 +15,7 @@ use fen_book::non_money::CALLER_RECORD_CODE;
 use fen_book::{AccountId, Transfer, TransferId};
 use fen_node::directory::{DirectoryChange, SiteChange, SiteFence};
 use fen_node::{NodeContext, readiness};
-use fen_shard::caller::Caller;
 use std::collections::BTreeMap;
-use tonic::Status;
 
 /// Maximum number of payments and accounts in one response, except that a started feed page is completed.
 const LOST_CHANGES_PER_PAGE_MAX: usize = 2_048;
@@ -72,8 +70,8 @@ pub(super) fn add_standby_gauges(context: &NodeContext, gauges: &mut GaugeWriter
 impl Gateway {
     async fn change_site(&self, change: SiteChange, call: &CallContext) -> Result<(), ServeError> {
         let change = DirectoryChange::Site(Box::new(change));
-        self.node_context.shard_router.submit_directory_change(&change, call.deadline).await?;
-        self.node_context.shard_router.read_latest_directory(call.deadline).await.map(drop)
+        self.router().submit_directory_change(&change, call.deadline).await?;
+        self.latest_directory(call).await.map(drop)
     }
 
     /// Promotes the standby site, or records the request until a second operator approves it.
@@ -83,13 +81,8 @@ impl Gateway {
         accept_data_loss: bool,
         is_switchover: bool,
         call: &CallContext,
-    ) -> Result<(), Status> {
-        let directory = self
-            .node_context
-            .shard_router
-            .read_latest_directory(call.deadline)
-            .await
-            .map_err(to_grpc_status)?;
+    ) -> Result<(), ServeError> {
+        let directory = self.latest_directory(call).await?;
         if directory.standby.is_none()
             && directory
                 .site_takeover
@@ -99,27 +92,26 @@ impl Gateway {
             return Ok(());
         }
         let standby = directory.standby.as_ref();
-        let standby = standby.ok_or_else(|| {
-            to_grpc_status(ServeError::conflict("this site is not a standby, so it cannot be promoted"))
-        })?;
+        let standby = standby
+            .ok_or_else(|| ServeError::conflict("this site is not a standby, so it cannot be promoted"))?;
         if standby.site_name != request.site {
             let reason =
                 format!("this is site {}, not {}: nothing was changed", standby.site_name, request.site);
-            return Err(to_grpc_status(ServeError::invalid(ErrorCause::for_field_path("site"), reason)));
+            return Err(ServeError::invalid(ErrorCause::for_field_path("site"), reason));
         }
-        let by = Caller::current().and_then(|caller| caller.principal.clone());
+        let by = current_principal();
         let change = SiteChange::Promote { by, at: self.now_ms(), accept_data_loss, is_switchover };
-        self.change_site(change, call).await.map_err(to_grpc_status)?;
-        let directory = self.node_context.shard_router.directory();
+        self.change_site(change, call).await?;
+        let directory = self.directory();
         let awaits_approval = directory
             .standby
             .as_ref()
             .is_some_and(|standby| !standby.is_promotion_approved(accept_data_loss, is_switchover));
         if awaits_approval && directory.access_control.are_grants_enforced() {
-            return Err(to_grpc_status(ServeError::forbidden(
+            return Err(ServeError::forbidden(
                 ErrorCause::AccessRule,
                 "awaiting approval: a second operator must run the same command within an hour",
-            )));
+            ));
         }
         self.record_operator_action(&format!("site {} promoted", request.site));
         Ok(())
@@ -130,19 +122,19 @@ impl Gateway {
         &self,
         request: wire::FenceSiteRequest,
         call: &CallContext,
-    ) -> Result<(), Status> {
+    ) -> Result<(), ServeError> {
         let cluster_id = self.node_context.cluster_id();
         let is_own =
             u128::from_str_radix(&request.cluster, 16).ok() == u128::from_str_radix(cluster_id, 16).ok();
         if !is_own {
             let reason =
                 format!("this is cluster {cluster_id}, not {}: nothing was changed", request.cluster);
-            return Err(to_grpc_status(ServeError::invalid(ErrorCause::for_field_path("cluster"), reason)));
+            return Err(ServeError::invalid(ErrorCause::for_field_path("cluster"), reason));
         }
         // Unlike a promotion, a fence is logged without its caller.
-        self.check_grants_unchanged(call).await.map_err(to_grpc_status)?;
+        self.check_grants_unchanged(call).await?;
         let fence = SiteFence { new_primary_site: request.site, site_failover_count: request.term };
-        self.change_site(SiteChange::Fence(fence), call).await.map_err(to_grpc_status)?;
+        self.change_site(SiteChange::Fence(fence), call).await?;
         self.record_operator_action("site fenced: it no longer serves clients");
         Ok(())
     }
@@ -153,7 +145,7 @@ impl Gateway {
         request: wire::FailoverLossRequest,
         call: &CallContext,
     ) -> Result<wire::FailoverLossPage, ServeError> {
-        if self.node_context.shard_router.site_fence().is_none() {
+        if self.router().site_fence().is_none() {
             let reason = "this site is not fenced, so no changes were lost with it (see fen cluster fence)";
             return Err(ServeError::conflict(reason));
         }
@@ -189,7 +181,7 @@ impl Gateway {
         }
         let requested: Vec<Transfer> =
             records.iter().map(|((id, _, _), record)| Transfer { id: *id, ..*record }).collect();
-        let router = &self.node_context.shard_router;
+        let router = self.router();
         let resolved =
             cross_shard_transfers::lookup_requested_transfers(router, &requested, call.deadline).await?;
         for (record, resolved) in records.into_values().zip(resolved) {

@@ -21,6 +21,9 @@
 //!
 //! **Limits.** A cut needs shards that accept writes. Tested in `tests/cross_shard.rs`.
 
+use super::new_shards::gather;
+use super::placement::{indexes_by_shard, shard_of_customer, shards_of_home};
+use super::scatter::decode_by_shard;
 use super::{CallContext, Gateway, LookupOption, malformed_response};
 use bytes::Bytes;
 use fen_api::records::{self, u128_from_wire, u128_to_wire};
@@ -33,16 +36,14 @@ use fen_base::peer_request::cut::{
 };
 use fen_base::peer_request::{self, PeerRequest, ShardQuery};
 use fen_book::clearing::is_clearing;
-use fen_book::home::{Home, SLOTS, Slot, Slots, home};
+use fen_book::home::{Home, SLOTS, Slot, Slots};
 use fen_book::{AccountId, Amount, EVENTS_MAX};
 use fen_ledger::reports::TrialBalanceLine;
 use fen_node::directory::Directory;
-use fen_node::router::gather::require_all_shard_results;
 use fen_raft::GroupId;
 use fen_shard::books::cut::sum_by_ledger;
 use fen_shard::kind;
-use futures_util::future::{BoxFuture, join_all, try_join_all};
-use prost::Message;
+use futures_util::future::{BoxFuture, try_join_all};
 use std::collections::BTreeMap;
 use std::time::Duration;
 use tokio::time::Instant;
@@ -80,7 +81,7 @@ impl Gateway {
         call: &CallContext,
     ) -> Result<Option<AccountsPerShard>, ServeError> {
         if call.lookup_option != Some(LookupOption::Snapshot)
-            || accounts_by_shard(&self.node_context.shard_router.directory(), ids).len() < 2
+            || indexes_by_shard(&self.directory(), ids)?.len() < 2
         {
             return Ok(None);
         }
@@ -90,7 +91,7 @@ impl Gateway {
                 format!("a snapshot read takes at most {EVENTS_MAX} accounts"),
             ));
         }
-        if let Some(reason) = self.node_context.shard_router.read_only_reason() {
+        if let Some(reason) = self.router().read_only_reason() {
             let message = format!("a snapshot read is not available: {reason}");
             return Err(ServeError::invalid(ErrorCause::ReadOnlySite, message));
         }
@@ -99,10 +100,7 @@ impl Gateway {
             let accounts: BTreeMap<u128, wire::Account> =
                 part.accounts.into_iter().map(|account| (u128_from_wire(account.id), account)).collect();
             let found = ids.ids.iter().enumerate().filter_map(|(index, id)| {
-                Some((
-                    index,
-                    wire::FoundAccount { account: Some(*accounts.get(&u128_from_wire(Some(*id)))?) },
-                ))
+                Some((index, wire::FoundAccount { account: Some(*accounts.get(&u128::from(*id))?) }))
             });
             let (indexes, found): (Vec<usize>, Vec<wire::FoundAccount>) = found.unzip();
             (indexes, wire::Accounts { found })
@@ -136,7 +134,9 @@ impl Gateway {
         let Some(cut) = cut else {
             let mut parts = match request.as_of {
                 Some(day) => self.past_general_ledger_parts(directory, day, call).await?,
-                None => self.read_totals_without_cut(directory, &query, call).await?,
+                None => decode_by_shard(
+                    self.read_parts(directory, Home::Everywhere, &|_| query.clone(), call).await?,
+                )?,
             };
             // A day that was closed before clearing accounts were netted keeps its original amounts.
             let is_final = request.as_of.is_some_and(|day| Some(day) <= directory.last_gross_clearing_day);
@@ -158,8 +158,8 @@ impl Gateway {
         call: &CallContext,
     ) -> Result<Vec<(GroupId, wire::ShardGeneralLedger)>, ServeError> {
         let mut reads = Vec::with_capacity(directory.shards.len());
-        for shard in &directory.shards {
-            let (group, mut slots) = (GroupId(shard.group), Slots::NONE);
+        for group in shards_of_home(directory, Home::Everywhere)? {
+            let mut slots = Slots::NONE;
             for slot in (0..SLOTS).filter_map(Slot::from_number) {
                 if directory.shard_of_slot(slot) == Some(group) {
                     slots.add(slot.number());
@@ -167,15 +167,9 @@ impl Gateway {
             }
             let query =
                 ShardQuery::PastGeneralLedger(PastDayRequest { day, slots: slots.as_bytes().to_vec() });
-            reads.push(async move {
-                self.read_part(directory, group, query, call).await.map(|part| (group, part))
-            });
+            reads.push((group, self.read_part(directory, group, query, call)));
         }
-        if reads.is_empty() {
-            return Err(super::not_bootstrapped_error());
-        }
-        let responses = require_all_shard_results(join_all(reads).await)?.into_iter();
-        responses.map(|(group, response)| Ok((group, peer_request::decode_message(response)?))).collect()
+        decode_by_shard(gather(reads).await?)
     }
 
     /// Returns each shard's part of the totals by ledger.
@@ -189,25 +183,16 @@ impl Gateway {
         .await
     }
 
-    /// Reads each shard separately. Returns `Busy` after a split, because the next attempt may need a cut.
-    async fn read_totals_without_cut<M: Message + Default>(
-        &self,
-        directory: &Directory,
-        query: &ShardQuery,
-        call: &CallContext,
-    ) -> Result<Vec<(GroupId, M)>, ServeError> {
-        let responses =
-            self.read_parts(directory, Home::Everywhere, &|_| query.clone(), call).await?.into_iter();
-        responses.map(|(group, response)| Ok((group, peer_request::decode_message(response)?))).collect()
-    }
-
     async fn try_ledger_totals_by_shard(
         &self,
         directory: &Directory,
         call: &CallContext,
     ) -> Result<Vec<(GroupId, wire::TrialBalance)>, ServeError> {
         let Some(cut) = self.totals_at_consistent_cut(ShardQuery::TotalsAtCut, call).await? else {
-            return self.read_totals_without_cut(directory, &ShardQuery::Totals, call).await;
+            // After a split, this returns `Busy`, because the next attempt may need a cut.
+            return decode_by_shard(
+                self.read_parts(directory, Home::Everywhere, &|_| ShardQuery::Totals, call).await?,
+            );
         };
         let part = |(group, part): (GroupId, ShardStateAtCut)| {
             let accounts: Result<Vec<_>, _> = part.accounts.iter().map(records::decode_account).collect();
@@ -225,10 +210,10 @@ impl Gateway {
         call: &CallContext,
     ) -> Result<Option<ShardStatesAtCut>, ServeError> {
         // This node's copy of the directory suffices, so that the report does not need the directory's leader.
-        let directory = self.node_context.shard_router.directory();
+        let directory = self.directory();
         if call.allows_replica_reads
             || directory.shards.len() < 2
-            || self.node_context.shard_router.read_only_reason().is_some()
+            || self.router().read_only_reason().is_some()
         {
             return Ok(None);
         }
@@ -250,7 +235,7 @@ impl Gateway {
             let mut lead =
                 if read.accounts.is_some() { ACCOUNT_CUT_LEAD_TIME } else { TRIAL_BALANCE_CUT_LEAD_TIME };
             loop {
-                let (directory, started) = (self.node_context.shard_router.directory(), Instant::now());
+                let (directory, started) = (self.directory(), Instant::now());
                 match self.try_read_consistent_cut(read, &directory, lead, call).await {
                     Ok(mut cut) => {
                         self.align_in_flight_transfer_sides(&mut cut, &directory, call).await?;
@@ -277,19 +262,25 @@ impl Gateway {
         call: &CallContext,
     ) -> Result<ShardStatesAtCut, ServeError> {
         let lead_ns = u64::try_from(lead.as_nanos()).unwrap_or(u64::MAX);
-        let log_time = self.node_context.shard_router.clocks().next_log_time().saturating_add(lead_ns);
+        let log_time = self.router().clocks().next_log_time().saturating_add(lead_ns);
         let due = Instant::now() + lead;
         let shards: BTreeMap<GroupId, Vec<wire::Uint128>> = match read.accounts {
-            Some(ids) => accounts_by_shard(directory, ids),
+            Some(ids) => {
+                let indexes = indexes_by_shard(directory, ids)?.into_iter();
+                indexes.map(|(group, indexes)| (group, ids.select(&indexes).ids)).collect()
+            }
             None => directory.shards.iter().map(|shard| (GroupId(shard.group), Vec::new())).collect(),
         };
         let reads = shards.into_iter().map(|(group, accounts)| async move {
-            let query =
-                (read.build_shard_query)(CutRequest { log_time, slot_count: directory.slot_count(group), accounts });
+            let query = (read.build_shard_query)(CutRequest {
+                log_time,
+                slot_count: directory.slot_count(group),
+                accounts,
+            });
             let response = tokio::select! {
                 biased;
                 response = self.read_shard(group, &query, call) => response?,
-                Err(error) = self.advance_log_time_past_cut(group, (log_time, due), call) => return Err(error),
+                Err(error) = self.advance_log_time_past_cut(group, log_time, due, call) => return Err(error),
             };
             let part: ShardStateAtCut = peer_request::decode_message(response)?;
             if part.is_missed { Err(ServeError::Busy) } else { Ok((group, part)) }
@@ -301,14 +292,15 @@ impl Gateway {
     async fn advance_log_time_past_cut(
         &self,
         group: GroupId,
-        (log_time, due): (u64, Instant),
+        log_time: u64,
+        due: Instant,
         call: &CallContext,
     ) -> Result<(), ServeError> {
         tokio::time::sleep_until(due).await;
         // The request carries this node's log time to the shard's leader.
-        self.node_context.shard_router.clocks().log_time().observe(log_time);
+        self.router().clocks().log_time().observe(log_time);
         let pulse = PeerRequest::SubmitCommand(PackedCommand { kind: kind::PULSE, body: Bytes::new() });
-        self.node_context.shard_router.request_from_leader(group, &pulse, call.deadline).await.map(drop)
+        self.router().request_from_leader(group, &pulse, call.deadline).await.map(drop)
     }
 
     /// Replaces the payer's side of each transfer in flight with the payee's side. A transfer to a shard
@@ -321,8 +313,7 @@ impl Gateway {
     ) -> Result<(), ServeError> {
         let mut by_target: BTreeMap<GroupId, Vec<InFlightTransfer>> = BTreeMap::new();
         for transfer in cut.values().flat_map(|part| &part.in_flight) {
-            if let Home::Slot(slot) = home(AccountId::new(u128_from_wire(transfer.payee)))
-                && let Some(target) = directory.shard_of_slot(slot)
+            if let Some(target) = shard_of_customer(directory, AccountId::new(u128_from_wire(transfer.payee)))
             {
                 by_target.entry(target).or_default().push(*transfer);
             }
@@ -358,8 +349,7 @@ impl Gateway {
         let mut sides = Vec::with_capacity(transfers.len());
         for chunk in transfers.chunks(EVENTS_MAX) {
             let query = ShardQuery::PayeeSides(InFlightTransfers { clock, transfers: chunk.to_vec() });
-            let response = self.read_shard(target, &query, call).await?;
-            let found: InFlightTransfers = peer_request::decode_message(response)?;
+            let found: InFlightTransfers = self.read_message(target, &query, call).await?;
             if found.transfers.len() != chunk.len() {
                 return Err(malformed_response());
             }
@@ -367,22 +357,6 @@ impl Gateway {
         }
         Ok(sides)
     }
-}
-
-/// Groups account ids by the shards that hold them or a part of them.
-fn accounts_by_shard(directory: &Directory, ids: &wire::Ids) -> BTreeMap<GroupId, Vec<wire::Uint128>> {
-    let mut accounts: BTreeMap<GroupId, Vec<wire::Uint128>> = BTreeMap::new();
-    for id in &ids.ids {
-        let shards: Vec<GroupId> = match home(AccountId::new(u128_from_wire(Some(*id)))) {
-            Home::Slot(slot) => directory.shard_of_slot(slot).into_iter().collect(),
-            Home::Everywhere => directory.shards.iter().map(|shard| GroupId(shard.group)).collect(),
-            Home::Inherited => Vec::new(),
-        };
-        for shard in shards {
-            accounts.entry(shard).or_default().push(*id);
-        }
-    }
-    accounts
 }
 
 /// Replaces one part of a balance with another amount.

@@ -8,7 +8,7 @@
 //! **Limit.** Each shard authorises its part again in log order. If the grants or the facts change in between,
 //! one shard can reject its part after another has executed its own.
 
-use super::shard_parts::encode_by_shard;
+use super::shard_parts::{RoutedOperation, encode_by_shard};
 use super::{CallContext, Gateway};
 use fen_access::Permission;
 use fen_access::check::EffectivePermissions;
@@ -62,16 +62,14 @@ fn needs_shard_authorization(permissions: &EffectivePermissions, kind_number: u1
 impl Gateway {
     /// Authorises operations, each on the shard given with it, before the gateway executes them in several steps or
     /// prepares them.
-    pub(super) async fn authorise_routed_commands<T>(
+    pub(super) async fn authorise_operations<T: RoutedOperation>(
         &self,
-        orders: Vec<(GroupId, T)>,
-        kind_number: u16,
-        encode: impl Fn(Vec<T>) -> Vec<u8>,
+        operations: Vec<(GroupId, T)>,
         call: &CallContext,
     ) -> Result<(), ServeError> {
-        let parts = encode_by_shard(orders, encode);
+        let parts = encode_by_shard(operations);
         let parts = parts.iter().map(|part| (part.group, &part.body[..])).collect();
-        Box::pin(self.authorise_on_shards(kind_number, parts, call)).await
+        Box::pin(self.authorise_on_shards(T::KIND, parts, call)).await
     }
 
     /// Authorises a request that is about to be submitted in these parts. A single part is left to its shard.
@@ -94,16 +92,13 @@ impl Gateway {
         parts: Vec<(GroupId, &[u8])>,
         call: &CallContext,
     ) -> Result<(), ServeError> {
-        let directory = self.node_context.shard_router.directory();
+        let directory = self.directory();
         let Some(caller) = Caller::current().filter(|_| directory.access_control.are_grants_enforced())
         else {
             return Ok(());
         };
         let Some(identity) = caller.logged_identity() else { return Ok(()) };
-        let permissions = caller
-            .principal
-            .as_ref()
-            .and_then(|principal| directory.access_control.permission_table().get(principal));
+        let permissions = directory.access_control.effective_permissions(caller.principal.as_ref());
         let is_decided = permissions.is_some_and(|permissions| {
             !parts.iter().any(|(_, body)| needs_shard_authorization(permissions, kind_number, body))
         });

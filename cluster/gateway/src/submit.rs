@@ -10,8 +10,8 @@ pub(super) use merging::TransferMerger;
 pub(super) use rounds::BatchRounds;
 
 use super::new_shards::check_daily_limit_covers_shards;
-use super::shard_parts::{ShardPart, encode_by_shard};
-use super::{CallContext, Gateway, malformed_response, not_bootstrapped_error};
+use super::shard_parts::{RoutedOperation, ShardPart, encode_by_shard};
+use super::{CallContext, Gateway, as_current_caller, malformed_response, not_bootstrapped_error};
 use crate::cross_shard_transfers;
 use bytes::Bytes;
 use fen_api::records::{self, RECORD_BYTES};
@@ -20,7 +20,6 @@ use fen_api::wire;
 use fen_base::entry_batch::PackedCommand;
 use fen_base::error::ServeError;
 use fen_base::peer_request::{self, BATCH_JOB_OPERATIONS_MIN};
-use fen_book::agreement::command::{AgreementCommand, AgreementOperation};
 use fen_book::clearing::is_clearing;
 use fen_book::home::{Home, SlotRoute, home, slot_route};
 use fen_book::reversal::reversed_payment_id;
@@ -36,9 +35,9 @@ use fen_shard::command_subjects::iter_packed_records;
 use fen_shard::kind;
 use fen_shard::setting_requests::{attach_request_id, check_id_was_accepted};
 use fen_shard::slot_check::wrap_command;
-use futures_util::future::{BoxFuture, join_all};
+use futures_util::future::{BoxFuture, Either, join_all};
 use prost::Message;
-use tokio::task::AbortHandle;
+use tokio_util::task::AbortOnDropHandle;
 
 /// A response's bytes and the node that produced it.
 type SubmitReply = Result<(Bytes, Option<NodeId>), ServeError>;
@@ -81,7 +80,7 @@ impl Gateway {
         call: &CallContext,
     ) -> SubmitReply {
         let events = records.len() / RECORD_BYTES;
-        let directory = self.node_context.shard_router.directory();
+        let directory = self.directory();
         check_daily_limit_covers_shards(&directory)?;
         let creates_bank_account = kind_number == kind::CREATE_ACCOUNTS
             && iter_packed_records::<Account>(&records).any(|account| home(account.id) == Home::Everywhere);
@@ -149,8 +148,7 @@ impl Gateway {
     ) -> Result<(Bytes, NodeId), ServeError> {
         let slot_count = Caller::current_assumed_slot_count(group);
         let command = wrap_command(PackedCommand { kind: kind_number, body }, slot_count);
-        let response =
-            self.transfer_merger.submit(&self.node_context.shard_router, group, command, call.deadline).await;
+        let response = self.transfer_merger.submit(self.router(), group, command, call.deadline).await;
         record_possible_execution(&response);
         let response = response.inspect_err(record_rejection)?;
         call.record_leader(response.leader);
@@ -166,15 +164,15 @@ impl Gateway {
         let bodies = parts.iter().map(|(group, part)| (*group, &part.records[..])).collect();
         self.authorise_sub_batches(kind_number, bodies, call).await?;
         let request_id = RequestId::current().filter(|_| kind_number == kind::SET_LIMITS);
-        let (mut tasks, mut abort_guards) = (Vec::new(), Vec::new());
+        let mut tasks = Vec::new();
         for (group, part) in parts {
             let (router, merger, deadline) =
-                (self.node_context.shard_router.clone(), self.transfer_merger.clone(), call.deadline);
+                (self.router().clone(), self.transfer_merger.clone(), call.deadline);
             let command = attach_request_id(
                 PackedCommand { kind: kind_number, body: part.records.freeze() },
                 request_id,
             );
-            let (caller, priority) = (Caller::current(), call.priority);
+            let priority = call.priority;
             let work = async move {
                 if part.is_cross_shard && kind_number == kind::CREATE_TRANSFERS {
                     return cross_shard_transfers::submit_cross_shard(
@@ -190,16 +188,13 @@ impl Gateway {
                 let command = wrap_command(command, slot_count);
                 Ok(merger.submit(&router, group, command, deadline).await?.bytes)
             };
-            let task = tokio::spawn(async move {
-                match caller {
-                    Some(caller) => caller.run_in_scope(work).await,
-                    None => work.await,
-                }
-            });
+            let task = tokio::spawn(as_current_caller(work));
             // A limit change may have no id. If it were retried after its client has left, it could undo a later one.
-            if kind_number == kind::SET_LIMITS {
-                abort_guards.push(AbortOnDrop(task.abort_handle()));
-            }
+            let task = if kind_number == kind::SET_LIMITS {
+                Either::Left(AbortOnDropHandle::new(task))
+            } else {
+                Either::Right(task)
+            };
             tasks.push((part.original_event_indexes, task));
         }
         let mut responses = Vec::new();
@@ -208,7 +203,6 @@ impl Gateway {
             record_possible_execution(&response);
             responses.push(response.map(|response| (events, response)));
         }
-        drop(abort_guards);
         responses.into_iter().collect::<Result<Vec<_>, _>>().inspect_err(record_rejection)
     }
 
@@ -227,7 +221,7 @@ impl Gateway {
         records: &Bytes,
         call: &CallContext,
     ) -> Result<wire::TransferReceipts, ServeError> {
-        let directory = self.node_context.shard_router.directory();
+        let directory = self.directory();
         check_daily_limit_covers_shards(&directory)?;
         let events = records.len() / RECORD_BYTES;
         let needs = SingleShardChecks::for_transfers(&directory, records);
@@ -292,7 +286,7 @@ impl Gateway {
         records: &Bytes,
         call: &CallContext,
     ) -> Result<wire::AccountOpeningResults, ServeError> {
-        let directory = self.node_context.shard_router.directory();
+        let directory = self.directory();
         check_daily_limit_covers_shards(&directory)?;
         let events = records.len() / size_of::<AccountOpening>();
         let opens_bank_account = iter_packed_records::<AccountOpening>(records)
@@ -324,7 +318,7 @@ impl Gateway {
         records: &Bytes,
         call: &CallContext,
     ) -> Result<wire::Results, ServeError> {
-        let directory = self.node_context.shard_router.directory();
+        let directory = self.directory();
         let (events, parts) = batch_split::split_limit_changes_by_shard(&directory, records)?;
         let limits_bank_account = iter_packed_records::<LimitChange>(records)
             .any(|change| home(change.account_id) == Home::Everywhere);
@@ -346,7 +340,7 @@ impl Gateway {
         call: &CallContext,
     ) -> Result<wire::PendingChainResults, ServeError> {
         let content = CommandContent::PackedRecords(kind::END_CHAINS, &records);
-        let directory = self.node_context.shard_router.directory();
+        let directory = self.directory();
         let chains = self
             .authorize_and_run(content, call, || self.submit_authorized_chain_ends(&records, call))
             .await?;
@@ -355,44 +349,18 @@ impl Gateway {
         }
         Ok(chains)
     }
-}
 
-impl Gateway {
-    /// Sends each command to its shard and returns the results in the original order.
-    pub(super) async fn submit_routed_commands<T>(
+    /// Sends each operation to its shard and returns the results in the original order. With a request id, each shard
+    /// applies its operations at most once.
+    pub(super) async fn submit_operations<T: RoutedOperation>(
         &self,
-        orders: Vec<(GroupId, T)>,
-        kind_number: u16,
-        encode: impl Fn(Vec<T>) -> Vec<u8>,
-        call: &CallContext,
-    ) -> Result<Vec<wire::Result>, ServeError> {
-        let count = orders.len();
-        self.submit_shard_parts(encode_by_shard(orders, encode), count, kind_number, None, call).await
-    }
-
-    /// Like [`Self::submit_routed_commands`], for a client's agreement operations. With an id, each shard applies them at most once.
-    pub(super) async fn submit_agreement_operations(
-        &self,
-        operations: Vec<(GroupId, AgreementOperation)>,
+        operations: Vec<(GroupId, T)>,
         request_id: Option<RequestId>,
         call: &CallContext,
     ) -> Result<Vec<wire::Result>, ServeError> {
-        let count = operations.len();
-        let parts = encode_by_shard(operations, |operations| AgreementCommand::Orders(operations).encode());
-        self.submit_shard_parts(parts, count, kind::AGREEMENTS, request_id, call).await
-    }
-
-    /// Submits the encoded parts of a batch of `count` commands.
-    async fn submit_shard_parts(
-        &self,
-        parts: Vec<ShardPart>,
-        count: usize,
-        kind_number: u16,
-        request_id: Option<RequestId>,
-        call: &CallContext,
-    ) -> Result<Vec<wire::Result>, ServeError> {
+        let (count, parts) = (operations.len(), encode_by_shard(operations));
         let previews = parts.iter().map(|part| (part.group, &part.body[..])).collect();
-        self.authorise_sub_batches(kind_number, previews, call).await?;
+        self.authorise_sub_batches(T::KIND, previews, call).await?;
         let _round = if parts.len() > 1 && count >= BATCH_JOB_OPERATIONS_MIN {
             let bytes: usize = parts.iter().map(|part| part.body.len()).sum();
             Some(self.batching_rounds.join(bytes / parts.len()).await)
@@ -400,8 +368,7 @@ impl Gateway {
             None
         };
         let tasks = parts.into_iter().map(|ShardPart { group, positions, body }| async move {
-            let command =
-                attach_request_id(PackedCommand { kind: kind_number, body: body.into() }, request_id);
+            let command = attach_request_id(PackedCommand { kind: T::KIND, body: body.into() }, request_id);
             let (response, _leader) = self.submit_to_shard(group, command.kind, command.body, call).await?;
             check_id_was_accepted(&response)?;
             Ok((positions, response))
@@ -409,15 +376,6 @@ impl Gateway {
         let responses: Vec<(Vec<usize>, Bytes)> =
             join_all(tasks).await.into_iter().collect::<Result<_, ServeError>>()?;
         merge_loan_results(count, &responses)
-    }
-}
-
-/// Cancels a task when the call that started it is cancelled.
-struct AbortOnDrop(AbortHandle);
-
-impl Drop for AbortOnDrop {
-    fn drop(&mut self) {
-        self.0.abort();
     }
 }
 

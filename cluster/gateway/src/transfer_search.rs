@@ -5,6 +5,7 @@
 
 use super::new_shards::with_slot_check;
 use super::{malformed_response, not_bootstrapped_error};
+use bytes::Bytes;
 use fen_api::{records, wire};
 use fen_base::error::ServeError;
 use fen_base::peer_request::{self, PeerRequest, ShardQuery};
@@ -25,6 +26,28 @@ pub(super) type TransferMatchesByShard = BTreeMap<GroupId, Transfer>;
 /// acknowledged it.
 pub(super) fn is_payer_record(record: &Transfer) -> bool {
     !record.flags.contains(TransferFlags::FROM_OTHER_SHARD)
+}
+
+/// Reads records by id from one shard's leader, as they are stored.
+pub(super) async fn read_records(
+    router: &ShardRouter,
+    group: GroupId,
+    ids: wire::Ids,
+    deadline: Instant,
+) -> Result<Vec<Option<Transfer>>, ServeError> {
+    let (count, request) = (ids.ids.len(), PeerRequest::Read(ShardQuery::Transfers(ids)));
+    decode_records(router.request_from_leader(group, &request, deadline).await?.bytes, count)
+}
+
+/// Decodes a shard's response to a lookup of `count` transfer ids.
+pub(super) fn decode_records(response: Bytes, count: usize) -> Result<Vec<Option<Transfer>>, ServeError> {
+    let part: wire::Transfers = peer_request::decode_message(response)?;
+    if part.found.len() != count {
+        return Err(malformed_response());
+    }
+    let decode =
+        |found: &wire::FoundTransfer| found.transfer.as_ref().map(records::decode_transfer).transpose();
+    part.found.iter().map(decode).collect::<Result<_, _>>().map_err(ServeError::malformed)
 }
 
 /// Returns the matches of each id. Once every id has a record that `is_wanted` accepts, the remaining shards
@@ -56,8 +79,7 @@ pub(super) async fn search_responding_shards(
     if !directory.is_initialised() {
         return Err(not_bootstrapped_error());
     }
-    let wire_ids = ids.iter().map(|id| records::u128_to_wire(id.get()).unwrap_or_default()).collect();
-    let query = ShardQuery::Transfers(wire::Ids { ids: wire_ids });
+    let query = ShardQuery::Transfers(wire::Ids::new(ids.iter().map(|id| id.get())));
     let request = PeerRequest::Read(query.clone());
     let mut responses = FuturesUnordered::new();
     for shard in &directory.shards {
@@ -94,8 +116,9 @@ pub(super) async fn search_responding_shards(
             Some((_, Err(error), _)) => first_error = first_error.or(Some(error)),
             Some((group, Ok(response), may_be_split)) => {
                 may_lack_shard |= may_be_split;
-                let part = peer_request::decode_message(response.bytes)?;
-                add_matches(&mut found, group, part)?;
+                for (matches, record) in found.iter_mut().zip(decode_records(response.bytes, ids.len())?) {
+                    matches.extend(record.map(|record| (group, record)));
+                }
                 omitted.remove(&group);
                 outage_checks.get(&group).inspect(|check| check.abort());
             }
@@ -117,20 +140,4 @@ pub(super) async fn search_responding_shards(
         None if may_lack_shard && grace_end.is_none() => Err(ServeError::Busy),
         Some(_) | None => Ok((found, omitted)),
     }
-}
-
-fn add_matches(
-    found: &mut [TransferMatchesByShard],
-    group: GroupId,
-    part: wire::Transfers,
-) -> Result<(), ServeError> {
-    if part.found.len() != found.len() {
-        return Err(malformed_response());
-    }
-    for (matches, entry) in found.iter_mut().zip(part.found) {
-        if let Some(message) = entry.transfer {
-            matches.insert(group, records::decode_transfer(&message).map_err(ServeError::malformed)?);
-        }
-    }
-    Ok(())
 }

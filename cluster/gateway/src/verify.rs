@@ -43,12 +43,12 @@ impl Gateway {
         &self,
         call: &CallContext,
     ) -> Result<(wire::VerifyLedgerReply, Vec<Finding>), ServeError> {
-        let directory = self.node_context.shard_router.directory();
+        let directory = self.directory();
         if !directory.is_initialised() {
             return Err(not_bootstrapped_error());
         }
         // Fail immediately if this node's peers reject it.
-        let directory = self.node_context.shard_router.read_latest_directory(call.deadline).await?;
+        let directory = self.latest_directory(call).await?;
         // Start with the slow part, which blocks no other work. On a long history it outlasts a call's
         // deadline, so the client retries.
         let replicas = directory
@@ -56,7 +56,8 @@ impl Gateway {
             .iter()
             .flat_map(|shard| shard.replica_nodes.iter().map(|node| (NodeId(*node), GroupId(shard.group))));
         let until = call.deadline.checked_sub(COMPARISON_TIME_RESERVE).unwrap_or(call.deadline);
-        let recalculated = join_all(replicas.map(|replica| self.recalculate_history(replica, until))).await;
+        let recalculated =
+            join_all(replicas.map(|(node, group)| self.recalculate_history(node, group, until))).await;
         if recalculated.contains(&false) {
             return Err(ServeError::not_ready("replicas are still recalculating their history"));
         }
@@ -115,8 +116,7 @@ impl Gateway {
     ) -> Result<wire::VerifyLoansReply, ServeError> {
         let (node, group) = (NodeId(request.node), GroupId(request.group));
         let shard_query = ShardQuery::AuditLives(request);
-        let response =
-            self.node_context.shard_router.query_replica(node, group, &shard_query, call.deadline).await?;
+        let response = self.router().query_replica(node, group, &shard_query, call.deadline).await?;
         peer_request::decode_message(response)
     }
 
@@ -131,12 +131,8 @@ impl Gateway {
                 limit: REGISTRY_ENTRIES_PER_PAGE_MAX,
                 ..wire::PaymentFileQuery::default()
             };
-            let response = self
-                .node_context
-                .shard_router
-                .request_from_directory_leader(&PeerRequest::ListPaymentFiles(query), deadline)
-                .await?;
-            let list: wire::PaymentFileList = peer_request::decode_message(response)?;
+            let list: wire::PaymentFileList =
+                self.read_from_directory(PeerRequest::ListPaymentFiles(query), deadline).await?;
             if list.entries.is_empty() {
                 break;
             }
@@ -156,12 +152,8 @@ impl Gateway {
                 of_day: false,
                 limit: REGISTRY_ENTRIES_PER_PAGE_MAX,
             };
-            let response = self
-                .node_context
-                .shard_router
-                .request_from_directory_leader(&PeerRequest::ListStandingInstructions(query), deadline)
-                .await?;
-            let list: wire::StandingInstructionList = peer_request::decode_message(response)?;
+            let list: wire::StandingInstructionList =
+                self.read_from_directory(PeerRequest::ListStandingInstructions(query), deadline).await?;
             let Some(last) = list.instructions.last() else { return Ok(errors) };
             after.clone_from(&last.name);
             for message in list.instructions {
@@ -183,12 +175,8 @@ impl Gateway {
         deadline: Instant,
     ) -> Option<u64> {
         let index = async || {
-            let response = self
-                .node_context
-                .shard_router
-                .request_from_leader(group, &PeerRequest::ReadIndex, deadline)
-                .await
-                .ok()?;
+            let response =
+                self.router().request_from_leader(group, &PeerRequest::ReadIndex, deadline).await.ok()?;
             <[u8; 8]>::try_from(&response.bytes[..]).ok().map(u64::from_le_bytes)
         };
         let before = index().await?;
@@ -200,23 +188,15 @@ impl Gateway {
     }
 
     /// Makes a replica recalculate its sealed history, and returns `false` while that is still running.
-    async fn recalculate_history(&self, (node, group): (NodeId, GroupId), deadline: Instant) -> bool {
+    async fn recalculate_history(&self, node: NodeId, group: GroupId, deadline: Instant) -> bool {
         let started_at = Instant::now();
-        let result = self
-            .node_context
-            .shard_router
-            .query_replica(node, group, &ShardQuery::AuditHistory, deadline)
-            .await;
+        let result = self.router().query_replica(node, group, &ShardQuery::AuditHistory, deadline).await;
         if result.is_ok() || started_at.elapsed() < REPLICA_BUSY_THRESHOLD {
             return true;
         }
         // A hung replica fails this query too, and is reported when the replicas are compared.
         let probe_deadline = Instant::now() + PROBE_TIMEOUT;
-        self.node_context
-            .shard_router
-            .query_replica(node, group, &ShardQuery::BusinessDate, probe_deadline)
-            .await
-            .is_err()
+        self.router().query_replica(node, group, &ShardQuery::BusinessDate, probe_deadline).await.is_err()
     }
 
     /// Returns a replica's audit of its own ledger, retrying failed requests until `until`.
@@ -227,8 +207,7 @@ impl Gateway {
         (until, deadline): (Instant, Instant),
     ) -> Result<Bytes, ServeError> {
         loop {
-            let result =
-                self.node_context.shard_router.query_replica(node, group, shard_query, deadline).await;
+            let result = self.router().query_replica(node, group, shard_query, deadline).await;
             if result.is_ok() || Instant::now() + VERIFY_RETRY_DELAY >= until {
                 return result;
             }

@@ -35,13 +35,13 @@ impl Gateway {
         request: wire::VerifyReferencesRequest,
         call: &CallContext,
     ) -> Result<wire::VerifyReferencesReply, ServeError> {
-        let directory = self.node_context.shard_router.read_latest_directory(call.deadline).await?;
+        let directory = self.latest_directory(call).await?;
         let mut reply = wire::VerifyReferencesReply::default();
         // The shards of a standby are not at the same point in time.
         if directory.standby.is_none() {
-            let page = (self.require_known_shard(request.shard)?, request.page);
-            self.verify_ids(&directory, page, &mut reply, call).await?;
-            self.verify_security(page, &mut reply, call).await?;
+            let group = self.require_known_shard(request.shard)?;
+            self.verify_ids(&directory, group, request.page, &mut reply, call).await?;
+            self.verify_security(group, request.page, &mut reply, call).await?;
         }
         Ok(reply)
     }
@@ -49,7 +49,8 @@ impl Gateway {
     async fn verify_ids(
         &self,
         directory: &Directory,
-        (group, page): (GroupId, u64),
+        group: GroupId,
+        page: u64,
         reply: &mut wire::VerifyReferencesReply,
         call: &CallContext,
     ) -> Result<(), ServeError> {
@@ -108,7 +109,8 @@ impl Gateway {
 
     async fn verify_security(
         &self,
-        (group, page): (GroupId, u64),
+        group: GroupId,
+        page: u64,
         reply: &mut wire::VerifyReferencesReply,
         call: &CallContext,
     ) -> Result<(), ServeError> {
@@ -118,7 +120,7 @@ impl Gateway {
             return Err(malformed_response());
         };
         reply.has_more |= *has_more != 0;
-        let router = &self.node_context.shard_router;
+        let router = self.router();
         let reports = preview_loan_security_replies(router, requests.clone(), call.deadline).await?;
         for SecurityDifference { loan_id, party, kind } in find_security_differences(&requests, &reports) {
             let loan = format!("shard {}: loan {loan_id}", group.0);

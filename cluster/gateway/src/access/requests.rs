@@ -1,18 +1,17 @@
 //! Serves the access control API: grants, proposals, the audit trail, login links and certificate revocation.
 
-use crate::{CallContext, Gateway, to_grpc_status};
+use crate::{CallContext, Gateway, current_principal};
 use fen_access::access::AccessCommand;
 use fen_access::audit::{AuditEntry, AuditQuery};
 use fen_access::proposal::Proposal;
 use fen_access::request::{AccessControlRequest as AccessRequest, AccessReply};
 use fen_access::role::Permission;
 use fen_access::{AccessChange, AccessDenial, Operation, Principal};
-use fen_api::{ErrorCause, wire};
+use fen_api::ErrorCause;
 use fen_base::error::ServeError;
 use fen_net::{CertificateId, newest_crls, revoked_certificates};
 use fen_shard::caller::Caller;
 use futures_util::future::BoxFuture;
-use tonic::{Response, Status};
 
 /// The maximum number of certificates from one revocation list that the audit stream names.
 const AUDITED_REVOCATIONS_MAX: usize = 20;
@@ -46,15 +45,14 @@ fn record_failure_for_audit(error: &ServeError, is_personal: bool) {
 }
 
 impl Gateway {
-    /// Executes an access control command given as JSON.
+    /// Executes an access control command given as JSON, and returns its reply as JSON.
     pub(crate) async fn execute_access_command(
         &self,
         json: &str,
         call: &CallContext,
-    ) -> Result<Response<wire::AccessCommandReply>, Status> {
-        let request: AccessRequest = serde_json::from_slice(json.as_bytes()).map_err(|error| {
-            to_grpc_status(ServeError::invalid_input(format!("invalid access command: {error}")))
-        })?;
+    ) -> Result<String, ServeError> {
+        let request: AccessRequest = serde_json::from_str(json)
+            .map_err(|error| ServeError::invalid_input(format!("invalid access command: {error}")))?;
         // Admission does not wait for this gRPC method, because an operator also needs it to diagnose an upgrade that is stuck.
         if !matches!(
             request,
@@ -62,11 +60,10 @@ impl Gateway {
                 | AccessRequest::QueryNodeAuditLog(_)
                 | AccessRequest::QueryAllAuditLogs(_)
         ) {
-            self.node_context.wait_until_upgraded(call.deadline).await.map_err(to_grpc_status)?;
+            self.node_context.wait_until_upgraded(call.deadline).await?;
         }
-        let reply = self.execute_access_request(request, call).await.map_err(to_grpc_status)?;
-        let json = serde_json::to_string(&reply).map_err(|error| Status::internal(error.to_string()))?;
-        Ok(Response::new(wire::AccessCommandReply { json }))
+        serde_json::to_string(&self.execute_access_request(request, call).await?)
+            .map_err(ServeError::internal)
     }
 
     /// Executes an access control request, and records the reason for a failure in the audit stream.
@@ -103,7 +100,7 @@ impl Gateway {
         match request {
             AccessRequest::ListGrants => {
                 self.authorize_current_caller(Operation::ReadAccess)?;
-                let directory = self.node_context.shard_router.read_latest_directory(call.deadline).await?;
+                let directory = self.latest_directory(call).await?;
                 let (mode, grants) =
                     (directory.access_control.mode_name(), directory.access_control.grants().to_vec());
                 Ok(AccessReply::GrantList { mode: mode.to_owned(), caller: principal, grants })
@@ -147,7 +144,7 @@ impl Gateway {
             AccessRequest::GetRevocationLists => {
                 Self::set_audit_subject(|| "which certificates are revoked".to_owned());
                 self.authorize_current_caller(Operation::RevokeCertificates)?;
-                let directory = self.node_context.shard_router.read_latest_directory(call.deadline).await?;
+                let directory = self.latest_directory(call).await?;
                 Ok(AccessReply::RevocationLists {
                     lists: directory.access_control.revocation_lists_pem().to_owned(),
                 })
@@ -186,11 +183,8 @@ impl Gateway {
     /// Redacts customers and amounts for callers who may not read customer data, such as security officers.
     /// They still see who did what. If the query names a customer, they see who accessed that customer.
     fn redact_customers(&self, lines: &mut [AuditEntry], query: &AuditQuery) {
-        let directory = self.node_context.shard_router.directory();
-        let caller = Caller::current();
-        let principal = caller.as_ref().and_then(|caller| caller.principal.as_ref());
-        let permissions =
-            principal.and_then(|principal| directory.access_control.permission_table().get(principal));
+        let directory = self.directory();
+        let permissions = directory.access_control.effective_permissions(current_principal().as_ref());
         let may_read_customers =
             permissions.is_some_and(|permissions| permissions.is_unrestricted(Permission::ReadCustomers));
         if !directory.access_control.are_grants_enforced() || may_read_customers {
@@ -246,7 +240,7 @@ impl Gateway {
         }
         self.authorize_current_caller(Operation::Grant)?;
         let (by, at) = (caller.and_then(|caller| caller.principal.clone()), self.now_ms());
-        let directory = self.node_context.shard_router.read_latest_directory(call.deadline).await?;
+        let directory = self.latest_directory(call).await?;
         let access = &directory.access_control;
         let needs_approval =
             access.are_grants_enforced() && !access.permission_table().acts_alone(by.as_ref());
@@ -293,7 +287,7 @@ impl Gateway {
                  revoke --authority` on the machine that has the CA directory",
             ));
         }
-        let directory = self.node_context.shard_router.read_latest_directory(call.deadline).await?;
+        let directory = self.latest_directory(call).await?;
         let (before, given) = (
             directory.access_control.revocation_lists_pem().to_owned(),
             newest_crls(lists).map_err(to_rejection)?,

@@ -14,10 +14,12 @@
 //! batch is submitted, so that its other events take effect, and can then fail fast on the payers' leader.
 
 use super::POST_OR_VOID;
+use crate::placement::shard_ids;
+use crate::transfer_search::read_records;
 use bytes::Bytes;
 use fen_api::{records, wire};
 use fen_base::error::ServeError;
-use fen_base::peer_request::{self, CrossShardBatch, PeerRequest, Priority, ShardQuery};
+use fen_base::peer_request::{CrossShardBatch, PeerRequest, Priority};
 use fen_book::clearing::{Step, step_id, target_of_clearing_account};
 use fen_book::{EVENTS_MAX, Transfer, TransferFlags};
 use fen_node::router::ShardRouter;
@@ -131,13 +133,8 @@ async fn probe_targets(
         return Some(error);
     }
     let oldest = *reservation_targets.first()?;
-    let newer_shards: BTreeSet<GroupId> = router
-        .directory()
-        .shards
-        .iter()
-        .map(|shard| GroupId(shard.group))
-        .filter(|shard| *shard > oldest)
-        .collect();
+    let newer_shards: BTreeSet<GroupId> =
+        shard_ids(&router.directory()).into_iter().filter(|shard| *shard > oldest).collect();
     find_unavailable_targets(router, source, newer_shards, deadline).await
 }
 
@@ -173,12 +170,12 @@ async fn look_up_reservation_targets(
     }
     let mut targets = BTreeSet::new();
     for chunk in ids.chunks(EVENTS_MAX) {
-        let request = PeerRequest::Read(ShardQuery::Transfers(wire::Ids { ids: chunk.to_vec() }));
-        let Ok(response) = router.request_from_leader(source, &request, deadline).await else { break };
-        let Ok(part) = peer_request::decode_message::<wire::Transfers>(response.bytes) else { break };
-        let found =
-            part.found.into_iter().filter_map(|entry| records::decode_transfer(&entry.transfer?).ok());
-        let reservations = found.filter(|record| record.flags.contains(TransferFlags::PENDING));
+        let Ok(found) = read_records(router, source, wire::Ids { ids: chunk.to_vec() }, deadline).await
+        else {
+            break;
+        };
+        let reservations =
+            found.into_iter().flatten().filter(|record| record.flags.contains(TransferFlags::PENDING));
         let shards = reservations.filter_map(|record| target_of_clearing_account(record.credit_account_id));
         targets.extend(shards.map(GroupId));
     }

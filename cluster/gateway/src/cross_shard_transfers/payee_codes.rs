@@ -8,6 +8,8 @@
 
 use super::POST_OR_VOID;
 use super::outage::submit_to_source;
+use crate::placement::shard_of_customer;
+use crate::transfer_search::read_records;
 use bytes::Bytes;
 use fen_api::records::{self, PackedResult};
 use fen_api::wire;
@@ -146,12 +148,8 @@ async fn fetch_reservations(
         .filter_map(|event| records::u128_to_wire(event.pending_id.get()))
         .collect();
     if !ids.is_empty() {
-        let request = PeerRequest::Read(ShardQuery::Transfers(wire::Ids { ids }));
-        let response = router.request_from_leader(source, &request, deadline).await?;
-        let part: wire::Transfers = peer_request::decode_message(response.bytes)?;
-        let found =
-            part.found.into_iter().filter_map(|entry| records::decode_transfer(&entry.transfer?).ok());
-        reservations.extend(found.map(|record| (record.id, record)));
+        let found = read_records(router, source, wire::Ids { ids }, deadline).await?;
+        reservations.extend(found.into_iter().flatten().map(|record| (record.id, record)));
     }
     Ok(reservations)
 }
@@ -167,18 +165,13 @@ async fn fetch_account_codes(
     let mut indices: BTreeMap<GroupId, Vec<usize>> = BTreeMap::new();
     let directory = router.directory();
     for (index, account) in accounts.iter().enumerate() {
-        if let Home::Slot(slot) = home(*account)
-            && let Some(group) = directory.shard_of_slot(slot)
-        {
+        if let Some(group) = shard_of_customer(&directory, *account) {
             indices.entry(group).or_default().push(index);
         }
     }
     for (group, indices) in indices {
-        let ids = indices
-            .iter()
-            .map(|index| records::u128_to_wire(accounts[*index].get()).unwrap_or_default())
-            .collect();
-        let request = PeerRequest::Read(ShardQuery::Accounts(wire::Ids { ids }));
+        let ids = wire::Ids::new(indices.iter().map(|index| accounts[*index].get()));
+        let request = PeerRequest::Read(ShardQuery::Accounts(ids));
         let part: wire::Accounts =
             peer_request::decode_message(router.request_from_leader(group, &request, deadline).await?.bytes)?;
         for (index, entry) in indices.into_iter().zip(part.found) {

@@ -1,19 +1,18 @@
 //! Checks the objects that a command names against the caller's scope where the gateway responds before any shard
 //! has authorised it: when it stores a proposal, or rejects an operation itself.
 
-use super::{AffectedObjects, account_label};
-use crate::execute::to_wire_ids;
-use crate::receivables::{as_receivable_command, referenced_accounts};
-use crate::{CallContext, Gateway};
+use super::AffectedObjects;
+use crate::receivables::referenced_accounts;
+use crate::{CallContext, Gateway, current_principal};
 use fen_access::AccessDenial;
 use fen_access::check::{EffectivePermissions, EventAttributes, ScopeCheckResult};
 use fen_api::wire;
 use fen_base::error::ServeError;
 use fen_book::agreement::command::AgreementOperation;
+use fen_json::effects::account_label;
 use fen_json::loan_reply::LoanResponse;
 use fen_json::report::report_query;
 use fen_node::directory::command_content::CommandContent;
-use fen_shard::caller::Caller;
 use fen_shard::command_subjects::{agreement_operation, classify_loan_event, existing_loan_of_agreement};
 use fen_shard::kind;
 use fen_terms::shown::currency;
@@ -48,7 +47,7 @@ impl Gateway {
             return Ok(None);
         }
         // A different role may make the loan visible, so check the scope explicitly.
-        let directory = self.node_context.shard_router.directory();
+        let directory = self.directory();
         let is_product_out_of_scope = |product: u128| {
             let ledger = directory.latest_product(product).map_or(0, |product| product.ledger);
             let coverage = permissions
@@ -72,7 +71,7 @@ impl Gateway {
         if subjects.accounts.is_empty() {
             return Ok(None);
         }
-        let request = to_wire_ids(subjects.accounts.iter().copied());
+        let request = wire::Ids::new(subjects.accounts.iter().copied());
         let found = self.lookup_positions(&request, call).await?;
         let is_out_of_scope = |account: &wire::Account| {
             let touched = EventAttributes { ledger: account.ledger, ..EventAttributes::default() };
@@ -83,7 +82,7 @@ impl Gateway {
         Ok(out_of_scope.map(|(account, _)| {
             // The gateway may have filled in a receivable's debtor, which the caller must not learn.
             let mut orders = agreements.iter().filter(|order| order.account_id.get() == *account);
-            match orders.find_map(as_receivable_command) {
+            match orders.find_map(|order| order.act.receivable()) {
                 Some(order) => format!("receivable {}", order.receivable_id),
                 None => account_label(*account),
             }
@@ -114,10 +113,10 @@ impl Gateway {
         orders: &[AgreementOperation],
         call: &CallContext,
     ) -> Result<(), ServeError> {
-        let Some(principal) = Caller::current().and_then(|caller| caller.principal.clone()) else {
+        let Some(principal) = current_principal() else {
             return Ok(());
         };
-        let directory = self.node_context.shard_router.directory();
+        let directory = self.directory();
         let is_enforced = directory.access_control.are_grants_enforced();
         let permissions = directory.access_control.permission_table().get(&principal).filter(|_| is_enforced);
         let Some(permissions) = permissions else { return Ok(()) };

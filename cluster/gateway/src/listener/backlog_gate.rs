@@ -78,7 +78,7 @@ impl BacklogGate {
 
     fn leader_shard_backlogs(&self) -> Vec<LeaderShardBacklog> {
         let mut shards = Vec::new();
-        for proposer in self.gateway.node_context.shard_router.proposers() {
+        for proposer in self.gateway.router().proposers() {
             let status = proposer.group().status();
             if status.is_leader {
                 let group = proposer.group().id();

@@ -17,15 +17,14 @@ use hyper_util::rt::{TokioExecutor, TokioIo, TokioTimer};
 use hyper_util::server::conn::auto;
 use std::io;
 use std::net::IpAddr;
-use std::pin::{Pin, pin};
+use std::pin::pin;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
-use std::task::{Context, Poll};
 use std::time::Duration;
-use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::watch;
 use tokio::task::JoinSet;
+use tokio_util::io::InspectReader;
 use tonic::codegen::Service as _;
 
 /// Maximum number of concurrent connections. Further ones are closed without being read.
@@ -170,7 +169,10 @@ impl ConnectionHandler {
         });
         let peer = ClientPeer { remote_ip, credential };
         let bytes_read = Arc::new(AtomicUsize::new(0));
-        let io = TokioIo::new(CountingStream { transport, bytes_read: bytes_read.clone() });
+        let counter = bytes_read.clone();
+        let io = TokioIo::new(InspectReader::new(transport, move |bytes| {
+            counter.fetch_add(bytes.len(), Ordering::Relaxed);
+        }));
         let (router, overload) = (self.http_router, self.overload_control);
         // Attach the peer's identity to every request.
         let service = service_fn(move |mut request: hyper::Request<Incoming>| {
@@ -233,55 +235,6 @@ fn classify_connection_error(
         Some(error) if error.is_timeout() => timeouts.handshake_timeout_error(),
         Some(error) if error.is_parse() => NetError::MalformedFrame("no HTTP"),
         Some(_) | None => NetError::Io(io::Error::other(error.to_string())),
-    }
-}
-
-/// A stream that counts the bytes read from it.
-struct CountingStream {
-    transport: BoxedStream,
-    bytes_read: Arc<AtomicUsize>,
-}
-
-impl AsyncRead for CountingStream {
-    fn poll_read(
-        mut self: Pin<&mut Self>,
-        context: &mut Context<'_>,
-        buffer: &mut ReadBuf<'_>,
-    ) -> Poll<io::Result<()>> {
-        let before = buffer.filled().len();
-        let read = Pin::new(&mut self.transport).poll_read(context, buffer);
-        self.bytes_read.fetch_add(buffer.filled().len() - before, Ordering::Relaxed);
-        read
-    }
-}
-
-impl AsyncWrite for CountingStream {
-    fn poll_write(
-        mut self: Pin<&mut Self>,
-        context: &mut Context<'_>,
-        bytes: &[u8],
-    ) -> Poll<io::Result<usize>> {
-        Pin::new(&mut self.transport).poll_write(context, bytes)
-    }
-
-    fn poll_write_vectored(
-        mut self: Pin<&mut Self>,
-        context: &mut Context<'_>,
-        buffers: &[io::IoSlice<'_>],
-    ) -> Poll<io::Result<usize>> {
-        Pin::new(&mut self.transport).poll_write_vectored(context, buffers)
-    }
-
-    fn is_write_vectored(&self) -> bool {
-        self.transport.is_write_vectored()
-    }
-
-    fn poll_flush(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<io::Result<()>> {
-        Pin::new(&mut self.transport).poll_flush(context)
-    }
-
-    fn poll_shutdown(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<io::Result<()>> {
-        Pin::new(&mut self.transport).poll_shutdown(context)
     }
 }
 

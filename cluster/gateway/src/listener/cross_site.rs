@@ -51,7 +51,8 @@ impl HostNames {
     /// Returns the status and reason if the request must be rejected.
     fn rejection_for(
         &self,
-        (method, path): (&Method, &str),
+        method: &Method,
+        path: &str,
         request_host: &str,
         headers: &HeaderMap,
     ) -> Option<(StatusCode, String)> {
@@ -118,7 +119,7 @@ pub(super) async fn reject_cross_site_requests(
     let request_host = request.uri().authority().map(axum::http::uri::Authority::as_str);
     let host = || request.headers().get(header::HOST).and_then(|host| host.to_str().ok());
     let request_host = request_host.or_else(host).unwrap_or_default();
-    match names.rejection_for((request.method(), request.uri().path()), request_host, request.headers()) {
+    match names.rejection_for(request.method(), request.uri().path(), request_host, request.headers()) {
         Some((status, reason)) => rest::error_response_for_status(status, "", &reason),
         None => next.run(request).await,
     }
@@ -134,7 +135,7 @@ mod tests {
         let headers =
             headers.iter().map(|(name, value)| (name.parse::<HeaderName>().unwrap(), value.parse().unwrap()));
         names
-            .rejection_for((method, "/v1/transfers"), host, &headers.collect())
+            .rejection_for(method, "/v1/transfers", host, &headers.collect())
             .map_or(200, |(status, _)| status.as_u16())
     }
 
@@ -146,7 +147,7 @@ mod tests {
             let headers =
                 headers.map(|(name, value)| (name.parse::<HeaderName>().unwrap(), value.parse().unwrap()));
             let rejected =
-                names.rejection_for((&Method::POST, path), "127.0.0.1:7001", &headers.into_iter().collect());
+                names.rejection_for(&Method::POST, path, "127.0.0.1:7001", &headers.into_iter().collect());
             rejected.map_or(200, |(status, _)| status.as_u16())
         };
         assert_eq!(status("/console/pay", "http://127.0.0.1:7001"), 200);

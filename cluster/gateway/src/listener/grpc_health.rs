@@ -31,42 +31,41 @@ async fn serving_status(context: &NodeContext) -> i32 {
     (if is_ready { ServingStatus::Serving } else { ServingStatus::NotServing }).into()
 }
 
-async_service! {
-    impl Health for HealthService {
-        type WatchStream = BoxStream<'static, Result<HealthCheckResponse, Status>>;
+#[tonic::async_trait]
+impl Health for HealthService {
+    type WatchStream = BoxStream<'static, Result<HealthCheckResponse, Status>>;
 
-        async fn check(
-            &self,
-            request: Request<HealthCheckRequest>,
-        ) -> Result<Response<HealthCheckResponse>, Status> {
-            let service = request.into_inner().service;
-            if !HEALTH_CHECK_SERVICE_NAMES.contains(&service.as_str()) {
-                return Err(Status::not_found(format!("unknown service '{service}'")));
-            }
-            Ok(Response::new(HealthCheckResponse { status: serving_status(&self.0).await }))
+    async fn check(
+        &self,
+        request: Request<HealthCheckRequest>,
+    ) -> Result<Response<HealthCheckResponse>, Status> {
+        let service = request.into_inner().service;
+        if !HEALTH_CHECK_SERVICE_NAMES.contains(&service.as_str()) {
+            return Err(Status::not_found(format!("unknown service '{service}'")));
         }
+        Ok(Response::new(HealthCheckResponse { status: serving_status(&self.0).await }))
+    }
 
-        async fn watch(
-            &self,
-            request: Request<HealthCheckRequest>,
-        ) -> Result<Response<Self::WatchStream>, Status> {
-            let service = request.into_inner().service;
-            if !HEALTH_CHECK_SERVICE_NAMES.contains(&service.as_str()) {
-                // The protocol requires the stream to stay open, since the service may be added later.
-                let unknown = HealthCheckResponse { status: ServingStatus::ServiceUnknown.into() };
-                let waiting = stream::once(std::future::ready(Ok(unknown))).chain(stream::pending());
-                return Ok(Response::new(waiting.boxed()));
-            }
-            let changes = stream::unfold((self.0.clone(), None), |(context, last_sent)| async move {
-                loop {
-                    let status = serving_status(&context).await;
-                    if last_sent != Some(status) {
-                        return Some((Ok(HealthCheckResponse { status }), (context, Some(status))));
-                    }
-                    tokio::time::sleep(HEALTH_WATCH_POLL_INTERVAL).await;
+    async fn watch(
+        &self,
+        request: Request<HealthCheckRequest>,
+    ) -> Result<Response<Self::WatchStream>, Status> {
+        let service = request.into_inner().service;
+        if !HEALTH_CHECK_SERVICE_NAMES.contains(&service.as_str()) {
+            // The protocol requires the stream to stay open, since the service may be added later.
+            let unknown = HealthCheckResponse { status: ServingStatus::ServiceUnknown.into() };
+            let waiting = stream::once(std::future::ready(Ok(unknown))).chain(stream::pending());
+            return Ok(Response::new(waiting.boxed()));
+        }
+        let changes = stream::unfold((self.0.clone(), None), |(context, last_sent)| async move {
+            loop {
+                let status = serving_status(&context).await;
+                if last_sent != Some(status) {
+                    return Some((Ok(HealthCheckResponse { status }), (context, Some(status))));
                 }
-            });
-            Ok(Response::new(changes.boxed()))
-        }
+                tokio::time::sleep(HEALTH_WATCH_POLL_INTERVAL).await;
+            }
+        });
+        Ok(Response::new(changes.boxed()))
     }
 }

@@ -6,14 +6,12 @@
 
 use super::backlog_gate::BacklogGate;
 use super::load_shedding::{InFlightCallGuard, LoadShedder};
-use crate::{Gateway, rest, to_grpc_status};
+use crate::rest::body::discard_body;
+use crate::{Gateway, rest};
 use axum::extract::Request;
-use axum::http::{Method, header};
+use axum::http::Method;
 use axum::response::Response;
 use fen_base::error::ServeError;
-use hyper::body::Body as _;
-use std::future::poll_fn;
-use std::pin::Pin;
 
 /// The path prefixes of the calls that can be rejected.
 const SHEDDABLE_PATH_PREFIXES: [&str; 3] = ["/fen.v1.Ledger/", "/fen.v1.History/", "/v1/"];
@@ -75,19 +73,16 @@ impl OverloadControl {
 
 /// Rejects a call with the code `overloaded`.
 async fn reject_as_overloaded(request: Request) -> Response {
-    let content_type = request.headers().get(header::CONTENT_TYPE);
-    let is_grpc = content_type.is_some_and(|value| value.as_bytes().starts_with(b"application/grpc"));
-    // An unread body would reset the stream, or with HTTP/1.1 the connection, and the client could miss the
-    // retry delay.
-    let mut body = request.into_body();
-    while let Some(Ok(_frame)) = poll_fn(|context| Pin::new(&mut body).poll_frame(context)).await {}
-    if is_grpc { to_grpc_status(ServeError::Busy).into_http() } else { rest::overloaded_response() }
+    let (parts, body) = request.into_parts();
+    discard_body(body).await;
+    rest::rejection_response(&parts.headers, ServeError::Busy)
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
     use axum::body::Body;
+    use axum::http::header;
 
     #[tokio::test]
     async fn rejection_is_retryable_in_both_protocols() {

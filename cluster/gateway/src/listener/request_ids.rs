@@ -7,17 +7,15 @@
 //! ```
 //! Issuing an id stores nothing and reveals only the time, so it is neither authorised nor audited.
 
-use crate::{Gateway, admission, rest, to_grpc_status};
-use axum::body::Body;
+use crate::rest::body::discard_body;
+use crate::{Gateway, admission, is_grpc, rest, to_grpc_status};
 use axum::extract::{Request, State};
 use axum::http::{HeaderValue, StatusCode};
 use axum::middleware::Next;
 use axum::response::Response;
 use fen_api::REQUEST_ID_METADATA_KEY;
 use fen_api::request_id::{NEW_REQUEST_ID, RequestId};
-use fen_base::config::REQUEST_MB_MAX;
 use fen_base::error::ServeError;
-use futures_util::StreamExt as _;
 
 /// Marks a response that only issues an id.
 #[derive(Clone, Copy)]
@@ -30,7 +28,7 @@ pub(super) async fn serve_call_with_id(gateway: State<Gateway>, request: Request
     if let Some(id) = id {
         return id.run_in_scope(admission::authorise_and_forward_call(gateway, request, next)).await;
     }
-    let is_grpc = request.uri().path().starts_with("/fen.v1.");
+    let is_grpc = is_grpc(request.headers());
     discard_body(request.into_body()).await;
     if !wants_id {
         let reason = "the request id must be `new`, or an id that a node has issued";
@@ -50,14 +48,5 @@ fn rejection_response(is_grpc: bool, status: StatusCode, reason: &str) -> Respon
         to_grpc_status(ServeError::invalid_input(reason)).into_http()
     } else {
         rest::error_response_for_status(status, "Fen-Request-Id", reason)
-    }
-}
-
-/// Reads a body up to the size limit of requests. An HTTP/1.1 connection with an unread body would be closed.
-async fn discard_body(body: Body) {
-    let (mut chunks, mut bytes) = (body.into_data_stream(), 0);
-    while bytes <= REQUEST_MB_MAX << 20 {
-        let Some(Ok(chunk)) = chunks.next().await else { return };
-        bytes += chunk.len();
     }
 }

@@ -28,20 +28,19 @@ impl Gateway {
         loans_max: u32,
         call: &CallContext,
     ) -> Result<wire::DayEndStepResult, ServeError> {
-        let mut directory = self.node_context.shard_router.directory();
+        let mut directory = self.directory();
         if !directory.is_initialised() {
             return Err(not_bootstrapped_error());
         }
         if day_end_needs_latest_directory(&directory, through) {
-            directory = self.node_context.shard_router.read_latest_directory(call.deadline).await?;
+            directory = self.latest_directory(call).await?;
         }
         let is_new = is_day_open(&directory, through);
         if is_new {
             if let Some(rejection) = Box::pin(self.reject_invalid_day_end(through, call)).await? {
                 return Ok(rejection);
             }
-            self.node_context
-                .shard_router
+            self.router()
                 .submit_directory_change(&DirectoryChange::CloseDay { through: through.get() }, call.deadline)
                 .await?;
         }
@@ -60,7 +59,7 @@ impl Gateway {
             let outcome: Result<Vec<wire::DayEndStepResult>, ServeError> =
                 join_all(requests).await.into_iter().collect();
             steps.extend(outcome?);
-            directory = self.node_context.shard_router.read_latest_directory(call.deadline).await?;
+            directory = self.latest_directory(call).await?;
         }
         let is_done = round_through == through && steps.iter().all(|step| step.is_done);
         // A shard ends its chunk after ordering payments, because the next day must see their effect.
@@ -100,7 +99,7 @@ impl Gateway {
         let business_date = self.earliest_business_date(&call.with_leader_only_reads()).await?;
         Ok(day_end_rejection(business_date, through).map(|status| wire::DayEndStepResult {
             result: Some(wire::Result {
-                timestamp: self.node_context.shard_router.clocks().now(),
+                timestamp: self.router().clocks().now(),
                 status: u32::from(status.number()),
                 name: status.name().to_owned(),
             }),

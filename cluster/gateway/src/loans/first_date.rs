@@ -6,14 +6,14 @@
 //!
 //! The date cannot be undone, so the shards first preview the operations, and a rejected one sets no date.
 
-use crate::shard_parts::{ShardPart, encode_by_shard};
-use crate::{CallContext, Gateway};
+use crate::shard_parts::{RoutedOperation, ShardPart, encode_by_shard};
+use crate::{CallContext, Gateway, as_cluster};
 use bytes::Bytes;
 use fen_api::{ErrorCause, wire};
 use fen_base::clock::ProposalClock as _;
 use fen_base::error::{ServeError, malformed_response};
-use fen_base::peer_request::{ShardQuery, decode_message};
-use fen_book::agreement::command::{AgreementAction, AgreementCommand, AgreementOperation};
+use fen_base::peer_request::ShardQuery;
+use fen_book::agreement::command::{AgreementAction, AgreementOperation};
 use fen_book::loan::bank_days::calendar_day;
 use fen_book::loan::command::LoanCommand;
 use fen_book::loan::order::LoanOperation;
@@ -24,12 +24,10 @@ use fen_node::directory::closed_day::day_end_rejection;
 use fen_node::directory::{Directory, DirectoryChange};
 use fen_node::router::gather::require_all_shard_results;
 use fen_raft::GroupId;
-use fen_shard::caller::Caller;
 use fen_shard::kind;
 use fen_shard::reads::{FirstDatingOperation, decode_business_date};
 use futures_util::future::join_all;
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Arc;
 
 /// An operation that may set the first business date, and the shard that will execute it.
 struct DatedOperation<T> {
@@ -74,13 +72,14 @@ impl Gateway {
     pub(super) async fn set_first_date_from_loans(
         &self,
         directory: &Directory,
-        (events, shards): (&[LoanOperation], &[GroupId]),
+        events: &[LoanOperation],
+        shards: &[GroupId],
         call: &CallContext,
     ) -> Result<(), ServeError> {
         let mut candidates = Vec::new();
         if lacks_business_date(directory) {
             // Each shard would derive the same date from its clock, but would set it only for itself.
-            let now = Timestamp::new(self.node_context.shard_router.clocks().now());
+            let now = Timestamp::new(self.router().clocks().now());
             let clock_date = BusinessDate::new(calendar_day(now).number());
             for (event, shard) in events.iter().zip(shards) {
                 let default_date = event.act.opening().map(|_| clock_date);
@@ -90,8 +89,7 @@ impl Gateway {
                 }
             }
         }
-        let encode = |events| LoanCommand::Orders(events).encode();
-        self.set_first_date(candidates, (encode, ShardQuery::FirstDatingLoanEvent), call).await
+        self.set_first_date(candidates, ShardQuery::FirstDatingLoanEvent, call).await
     }
 
     /// Sets the first business date from the first deposit opening among these operations that its shard would accept.
@@ -109,14 +107,13 @@ impl Gateway {
                 Some(DatedOperation { shard: *shard, date, operation: operation.clone() })
             })
             .collect();
-        let encode = |openings| AgreementCommand::Orders(openings).encode();
-        self.set_first_date(candidates, (encode, ShardQuery::FirstDatingDeposit), call).await
+        self.set_first_date(candidates, ShardQuery::FirstDatingDeposit, call).await
     }
 
-    async fn set_first_date<T>(
+    async fn set_first_date<T: RoutedOperation>(
         &self,
         candidates: Vec<DatedOperation<T>>,
-        preview: (impl Fn(Vec<T>) -> Vec<u8>, fn(Bytes) -> ShardQuery),
+        preview: fn(Bytes) -> ShardQuery,
         call: &CallContext,
     ) -> Result<(), ServeError> {
         if !candidates.is_empty()
@@ -128,20 +125,20 @@ impl Gateway {
     }
 
     /// Returns the date of the first operation that its shard would accept.
-    async fn date_of_first_acceptable<T>(
+    async fn date_of_first_acceptable<T: RoutedOperation>(
         &self,
         candidates: Vec<DatedOperation<T>>,
-        (encode, query): (impl Fn(Vec<T>) -> Vec<u8>, fn(Bytes) -> ShardQuery),
+        preview: fn(Bytes) -> ShardQuery,
         call: &CallContext,
     ) -> Result<Option<BusinessDate>, ServeError> {
         let dates: Vec<BusinessDate> = candidates.iter().map(|candidate| candidate.date).collect();
         let routed = candidates.into_iter().map(|candidate| (candidate.shard, candidate.operation)).collect();
         let call = &call.with_leader_only_reads();
         let mut previews = Vec::new();
-        for ShardPart { group, positions, body } in encode_by_shard(routed, encode) {
+        for ShardPart { group, positions, body } in encode_by_shard(routed) {
             previews.push(async move {
-                let response = self.read_shard(group, &query(body.into()), call).await?;
-                let FirstDatingOperation { index } = decode_message(response)?;
+                let FirstDatingOperation { index } =
+                    self.read_message(group, &preview(body.into()), call).await?;
                 let position = |index| positions.get(index as usize).copied().ok_or_else(malformed_response);
                 index.map(position).transpose()
             });
@@ -159,7 +156,7 @@ impl Gateway {
         call: &CallContext,
     ) {
         if lacks_business_date(directory)
-            && lacks_business_date(&self.node_context.shard_router.directory())
+            && lacks_business_date(&self.directory())
             && results.iter().any(|result| result.name == LoanStatus::Created.name())
             && let Err(error) = Box::pin(self.open_first_day(None, call)).await
         {
@@ -175,7 +172,7 @@ impl Gateway {
         first: Option<BusinessDate>,
         call: &CallContext,
     ) -> Result<(), ServeError> {
-        let router = &self.node_context.shard_router;
+        let router = self.router();
         let directory = router.read_latest_directory(call.deadline).await?;
         // If this node has missed the first date, a day-end would close every day up to this effective date.
         if directory.last_closed_day.is_some() {
@@ -189,13 +186,12 @@ impl Gateway {
             return Ok(());
         }
         // The steps run as the cluster itself, so the caller needs no permission to close days.
-        let cluster = Arc::new(Caller::cluster_internal());
         if dates.len() >= directory.shards.len() {
-            cluster.run_in_scope(Box::pin(self.run_day_end(BusinessDate::new(through), call))).await?;
+            as_cluster(Box::pin(self.run_day_end(BusinessDate::new(through), call))).await?;
             return Ok(());
         }
         let change = DirectoryChange::CloseDay { through };
-        cluster.run_in_scope(Box::pin(router.submit_directory_change(&change, call.deadline))).await?;
+        as_cluster(Box::pin(router.submit_directory_change(&change, call.deadline))).await?;
         router.read_latest_directory(call.deadline).await?;
         let available: BTreeSet<GroupId> = dates.into_keys().collect();
         self.ensure_business_date(available, call).await
@@ -212,7 +208,7 @@ impl Gateway {
         if shards.is_empty() {
             return Ok(());
         }
-        let directory = self.node_context.shard_router.directory();
+        let directory = self.directory();
         let (Some(through), true) = (directory.last_closed_day, directory.shards.len() > 1) else {
             return Ok(());
         };
@@ -238,7 +234,7 @@ impl Gateway {
         // A shard without a date has no loans or deposits to process. The reconciler resumes an unfinished day-end.
         let body = Bytes::from(LoanCommand::DayEnd { through, loans_max: 0 }.encode());
         let day_end = Box::pin(self.submit_to_shard(group, kind::LOANS, body, call));
-        Arc::new(Caller::cluster_internal()).run_in_scope(day_end).await.map(drop)
+        as_cluster(day_end).await.map(drop)
     }
 
     /// Returns the earliest business date of the available shards, or `None` if none has one. A date from before the first

@@ -12,6 +12,7 @@
 //!
 //! **Limits.** The search needs every shard. It does not find an attempt that another shard rejected.
 
+use crate::placement::shard_ids;
 use crate::transfer_search::{TransferMatchesByShard, search_transfers};
 use crate::{CallContext, Gateway};
 use fen_base::error::{ServeError, malformed_response};
@@ -145,13 +146,12 @@ impl Gateway {
         call: &CallContext,
     ) -> Result<BTreeMap<TransferId, PaymentHistory>, ServeError> {
         let mut histories = BTreeMap::new();
-        let router = &self.node_context.shard_router;
+        let router = self.router();
         for chunk in payments.chunks(PAYMENTS_PER_SEARCH_MAX) {
             let ids: Vec<TransferId> = chunk.iter().copied().flat_map(payment_and_attempt_ids).collect();
             // No record ends the search early, so every shard must respond.
             let found = search_transfers(router, &ids, |_| false, Duration::ZERO, call.deadline).await?;
-            let shards: Vec<GroupId> =
-                router.directory().shards.iter().map(|shard| GroupId(shard.group)).collect();
+            let shards = shard_ids(&router.directory());
             let mut found = found.into_iter();
             for payment in chunk {
                 let matches = found.next().ok_or_else(malformed_response)?;

@@ -24,10 +24,11 @@
 
 use super::outage::{customer_shards, is_remainder};
 use super::{decode_payments, retain_day_end_payments, retain_ordered_through};
+use crate::scatter::decode_by_shard;
 use crate::{CallContext, Gateway};
 use bytes::Bytes;
 use fen_base::error::ServeError;
-use fen_base::peer_request::{self, ShardQuery};
+use fen_base::peer_request::ShardQuery;
 use fen_book::loan::command::LoanCommand;
 use fen_book::{BusinessDate, Transfer};
 use fen_coordination::security_courier::drain_outboxes;
@@ -92,11 +93,7 @@ impl DayEndRound {
 }
 
 fn decode_progress(responses: ShardResponses) -> Result<ProgressByShard, ServeError> {
-    let mut shards = ProgressByShard::new();
-    for (group, response) in responses {
-        shards.insert(group, peer_request::decode_message(response)?);
-    }
-    Ok(shards)
+    Ok(decode_by_shard(responses)?.into_iter().collect())
 }
 
 /// Returns whether a shard with these outstanding payments may defer a chunk: it does so for a receivable that is due, but
@@ -129,7 +126,7 @@ impl Gateway {
         through: BusinessDate,
         call: &CallContext,
     ) -> Result<Vec<Result<Option<BusinessDate>, ServeError>>, ServeError> {
-        let directory = self.node_context.shard_router.directory();
+        let directory = self.directory();
         let Some(shards) = self.read_lockstep_progress(&directory, through, call).await? else {
             // A shard whose payments are blocked must not use up the others' time.
             let mut payments = Vec::new();
@@ -189,7 +186,7 @@ impl Gateway {
         through: BusinessDate,
         call: &CallContext,
     ) -> Result<DayEndRound, ServeError> {
-        let router = &self.node_context.shard_router;
+        let router = self.router();
         let senders: Vec<GroupId> =
             shards.iter().filter(|(_, shard)| shard.has_security_messages).map(|(group, _)| *group).collect();
         Box::pin(drain_outboxes(router, senders, call.deadline)).await;

@@ -3,11 +3,11 @@
 //! A batch that times out is neither value-dated nor settled, so payments that need a lost shard form later batches.
 
 use super::PaymentStatusesById;
+use crate::placement::shard_of_customer;
 use crate::{CallContext, Gateway};
 use fen_base::error::ServeError;
-use fen_book::home::home;
+use fen_book::Transfer;
 use fen_book::purpose::RULE_REMAINDER_TRANSFER_CODE;
-use fen_book::{AccountId, Transfer};
 use fen_node::directory::Directory;
 use fen_raft::GroupId;
 use futures_util::future::join_all;
@@ -17,11 +17,6 @@ use tokio::time::Instant;
 /// Returns whether a payment is the remainder of a spending rule.
 pub(super) fn is_remainder(payment: &Transfer) -> bool {
     payment.code.get() == RULE_REMAINDER_TRANSFER_CODE
-}
-
-/// Returns the shard of a customer's account, or `None` for an account without a slot, such as the bank's.
-pub(super) fn shard_of_customer(directory: &Directory, account: AccountId) -> Option<GroupId> {
-    directory.shard_of_slot(home(account).slot()?)
 }
 
 /// Returns the shards of a payment's customers.
@@ -55,7 +50,7 @@ impl Gateway {
         due: Vec<Transfer>,
         call: &CallContext,
     ) -> Result<PaymentStatusesById, ServeError> {
-        let directory = self.node_context.shard_router.directory();
+        let directory = self.directory();
         let mut shards = BTreeSet::new();
         if due.len() > 1 {
             for payment in &due {
@@ -82,7 +77,7 @@ impl Gateway {
         shards: BTreeSet<GroupId>,
         call: &CallContext,
     ) -> BTreeSet<GroupId> {
-        let router = &self.node_context.shard_router;
+        let router = self.router();
         let deadline = call.deadline - call.deadline.saturating_duration_since(Instant::now()) / 2;
         let mut checks = Vec::new();
         for shard in shards {
@@ -98,6 +93,7 @@ impl Gateway {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use fen_book::AccountId;
     use fen_book::Code;
     use fen_book::receivables::CLAIM_DUE_PAYMENT_CODE;
 

@@ -60,7 +60,7 @@ fn has_closed_day(response: &[u8], day: i32) -> bool {
 impl Gateway {
     /// Makes abandoned payments while this node leads the cluster directory. Runs until the node stops.
     pub async fn resume_day_end_payments(self) {
-        let router = &self.node_context.shard_router;
+        let router = self.router();
         let (mut completed_day, mut timer) = (None, AbandonmentTimer::default());
         loop {
             let interval = PAYMENT_POLL_INTERVAL.for_shards(router.directory().shards.len());
@@ -104,7 +104,7 @@ impl Gateway {
         if self.read_day_end_payments(vec![group], call).await?.is_empty() {
             return Ok(());
         }
-        let Some(day) = self.node_context.shard_router.directory().last_closed_day else { return Ok(()) };
+        let Some(day) = self.directory().last_closed_day else { return Ok(()) };
         if self.have_closed_day(vec![group], day, call).await? {
             return Ok(());
         }
@@ -114,14 +114,14 @@ impl Gateway {
     /// Reads the state of the day-end through `day` on all shards.
     async fn read_day_end_state(&self, day: i32) -> Result<DayEndState, ServeError> {
         let call = CallContext::with_timeout(None, false);
-        let shards = self.home_shards(u128::MAX)?;
+        let shards = self.all_shards()?;
         let shard_count = shards.len();
         if !self.have_closed_day(shards.clone(), day, &call).await? {
             return Ok(DayEndState::Open);
         }
         let payments = self.read_day_end_payments(shards, &call).await?;
         // The next day-end may have ordered these payments, or a split may have moved others.
-        let latest = self.node_context.shard_router.read_latest_directory(call.deadline).await?;
+        let latest = self.latest_directory(&call).await?;
         let is_current = latest.last_closed_day == Some(day) && latest.shards.len() == shard_count;
         Ok(if is_current { DayEndState::Closed(payments) } else { DayEndState::Open })
     }

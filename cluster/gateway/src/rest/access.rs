@@ -82,9 +82,7 @@ async fn approve_or_withdraw_proposal(
 ) -> Result<Option<String>, ExecuteError> {
     let result = execute(page, request).await;
     let is_rejected = matches!(result, Err(ExecuteError::Serve(ServeError::InvalidRequest(_))));
-    if is_rejected
-        && page.gateway.node_context.shard_router.directory().access_control.proposals().get(id).is_none()
-    {
+    if is_rejected && page.gateway.directory().access_control.proposals().get(id).is_none() {
         return Ok(None);
     }
     result

@@ -1,7 +1,7 @@
 //! Extracts and parses a request body, reporting failures in the API's standard error format.
 
 use super::error_response_for_status;
-use axum::body::Bytes;
+use axum::body::{Body, Bytes};
 use axum::extract::{FromRequest, Request};
 use axum::http::StatusCode;
 use axum::response::Response;
@@ -9,6 +9,7 @@ use fen_base::config::REQUEST_MB_MAX;
 use fen_base::error::ServeError;
 use fen_json::terms::ObjectFields;
 use fen_json::{FieldError, FieldPath, Json, parse_request};
+use futures_util::StreamExt as _;
 use tonic::{Code, Status};
 
 /// Parses a body as JSON.
@@ -28,6 +29,16 @@ pub(super) fn parse_body_fields<T>(
     let (json, root) = (parse_body(body)?, FieldPath::Root);
     let fields = ObjectFields::from_json(&json, &root, known)?;
     read(&fields)
+}
+
+/// Reads the body of a rejected request, up to the size limit. An unread body would reset the stream, or with HTTP/1.1 the
+/// connection, and the client could miss the response.
+pub(crate) async fn discard_body(body: Body) {
+    let (mut chunks, mut bytes) = (body.into_data_stream(), 0);
+    while bytes <= REQUEST_MB_MAX << 20 {
+        let Some(Ok(chunk)) = chunks.next().await else { return };
+        bytes += chunk.len();
+    }
 }
 
 /// A completely received request body.

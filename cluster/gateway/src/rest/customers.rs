@@ -7,11 +7,13 @@ use super::body::parse_body_fields;
 use super::reports::{invalid_field, parse_id};
 use super::{JsonEndpointRequest, JsonEndpointResponse};
 use crate::{ExecuteError, Gateway, malformed_response};
+use fen_book::AccountId;
 use fen_customers::{
     ContactNote, CustomerDetails, CustomerReply, CustomerRequest, DetailField, payment_purpose_key,
 };
 use fen_json::terms::{ObjectFields, parse_date};
 use fen_json::{FieldError, FieldPath, Json, id, parse_integer, parse_string};
+use fen_ledger::lookup::customer_of;
 use serde_json::{Value, json};
 
 /// The maximum length of a field or a description, in bytes.
@@ -21,8 +23,7 @@ const SEARCH_MATCHES_MAX: u16 = 200;
 
 /// Returns the customer number for an id, which is either that number or one of the customer's account ids.
 pub(super) fn customer_number(id: u128) -> u64 {
-    let upper = id >> 64;
-    u64::try_from(if upper == 0 { id } else { upper }).unwrap_or(u64::MAX)
+    customer_of(AccountId::new(id)).unwrap_or(u64::MAX)
 }
 
 fn parse_personal_text(json: &Json, path: &FieldPath) -> Result<String, FieldError> {

@@ -43,7 +43,7 @@ impl Gateway {
         body: &Bytes,
         call: &CallContext,
     ) -> Result<wire::PendingChainResults, ServeError> {
-        let directory = self.node_context.shard_router.directory();
+        let directory = self.directory();
         let routes = self.route_chain_ends(&directory, body, call).await?;
         let (mut chains, mut cross_shard) = (Vec::new(), BTreeMap::new());
         for (index, end) in command_subjects::iter_packed_records::<ChainEnd>(body).enumerate() {

@@ -6,8 +6,7 @@
 //! the batch is rejected because it spans shards.
 
 use crate::cross_shard_transfers::{lookup_requested_transfers, lookup_transfers};
-use crate::execute::to_wire_ids;
-use crate::{CallContext, Gateway};
+use crate::{CallContext, Gateway, as_cluster};
 use bytes::{Bytes, BytesMut};
 use fen_api::records::{self, PackedResult};
 use fen_api::wire;
@@ -20,13 +19,11 @@ use fen_node::directory::Directory;
 use fen_node::directory::batch_split::{
     self, BatchError, SplitTransferBatch, SubBatchesByShard, UnroutedTransfers,
 };
-use fen_shard::caller::Caller;
 use fen_shard::command_subjects::iter_packed_records;
 use fen_shard::kind;
 use prost::Message;
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
-use std::sync::Arc;
 use zerocopy::IntoBytes;
 
 /// The results of the accounts that were created before a split, by event index.
@@ -93,7 +90,7 @@ impl Gateway {
         }
         let first_events: Vec<Transfer> =
             split.unrouted_transfers.iter().map(|unrouted| unrouted.first_transfer).collect();
-        lookup_requested_transfers(&self.node_context.shard_router, &first_events, call.deadline).await
+        lookup_requested_transfers(self.router(), &first_events, call.deadline).await
     }
 
     /// Splits a batch of accounts or account openings by shard. Events that span shards are accepted only as retries:
@@ -132,14 +129,13 @@ impl Gateway {
         chains: Vec<(Range<usize>, AccountOpening)>,
         call: &CallContext,
     ) -> Result<AppliedAccounts, ServeError> {
-        let account_ids = to_wire_ids(chains.iter().map(|(_, first)| first.account.id.get()));
+        let account_ids = wire::Ids::new(chains.iter().map(|(_, first)| first.account.id.get()));
         let with_balance = chains.iter().filter(|(_, first)| first.has_balance());
         let transfer_ids: Vec<TransferId> = with_balance.map(|(_, first)| first.transfer_id).collect();
         let call = call.with_leader_only_reads();
         let lookup = self.lookup_positions(&account_ids, &call);
-        let positions = Arc::new(Caller::cluster_internal()).run_in_scope(lookup).await?.found;
-        let transfers =
-            lookup_transfers(&self.node_context.shard_router, &transfer_ids, call.deadline).await?;
+        let positions = as_cluster(lookup).await?.found;
+        let transfers = lookup_transfers(self.router(), &transfer_ids, call.deadline).await?;
         let transfers: BTreeMap<TransferId, Transfer> =
             transfers.into_iter().flatten().map(|transfer| (transfer.id, transfer)).collect();
         let mut applied = AppliedAccounts::new();

@@ -7,11 +7,11 @@
 //! **Limit.** A reversal that is submitted before the post is acknowledged may find no post. Its debited account is then
 //! checked as for an ordinary payment.
 
+use crate::transfer_search::read_records;
 use crate::{CallContext, Gateway};
-use fen_api::records::{self, RECORD_BYTES};
+use fen_api::records::RECORD_BYTES;
 use fen_api::wire;
-use fen_base::error::{ServeError, malformed_response};
-use fen_base::peer_request::{self, PeerRequest, ShardQuery};
+use fen_base::error::ServeError;
 use fen_book::Transfer;
 use fen_book::reversal::reversed_payment_id;
 use fen_node::directory::batch_split::SubBatchesByShard;
@@ -53,22 +53,13 @@ impl Gateway {
         reversals: Vec<(usize, Transfer)>,
         call: &CallContext,
     ) -> Result<Vec<(usize, Transfer)>, ServeError> {
-        let ids = reversals
-            .iter()
-            .map(|(_, reversal)| records::u128_to_wire(reversal.user_data_128).unwrap_or_default())
-            .collect();
-        let request = PeerRequest::Read(ShardQuery::Transfers(wire::Ids { ids }));
-        let response =
-            self.node_context.shard_router.request_from_leader(target, &request, call.deadline).await?;
-        let payments: wire::Transfers = peer_request::decode_message(response.bytes)?;
-        if payments.found.len() != reversals.len() {
-            return Err(malformed_response());
-        }
+        let ids = wire::Ids::new(reversals.iter().map(|(_, reversal)| reversal.user_data_128));
+        let payments = read_records(self.router(), target, ids, call.deadline).await?;
         let mut marked = Vec::new();
-        for ((index, reversal), entry) in reversals.into_iter().zip(payments.found) {
-            let Some(message) = entry.transfer else { continue };
-            let payment = records::decode_transfer(&message).map_err(ServeError::malformed)?;
-            if steps::reverses_cross_shard_post(&reversal, &payment) {
+        for ((index, reversal), payment) in reversals.into_iter().zip(payments) {
+            if let Some(payment) = payment
+                && steps::reverses_cross_shard_post(&reversal, &payment)
+            {
                 marked.push((index, steps::with_reversed_reservation(&reversal, &payment)));
             }
         }

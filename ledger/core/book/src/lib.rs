@@ -39,6 +39,7 @@ pub mod accounts;
 pub mod agreement;
 mod apply;
 mod book;
+pub mod catalog;
 pub mod collections;
 pub mod command;
 mod cow;

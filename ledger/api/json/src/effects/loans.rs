@@ -1,0 +1,131 @@
+//! Effects of loan events.
+
+use super::{Effect, KnownState, account_label, format_amount, format_unsigned_amount, saturating_to_i128};
+use crate::loan_reply::LoanResponse;
+use fen_book::loan::order::{ALL_AMOUNTS_DUE, LoanAction, LoanOperation, Reschedule};
+use fen_book::operations::LoanPaymentDirection;
+use fen_book::{AccountId, Amount, BusinessDate};
+use fen_terms::Day;
+
+/// Returns the amount owed on a loan today, excluding future interest.
+fn owed_today(loan: &LoanResponse) -> i128 {
+    loan.owed_today.unwrap_or(loan.balances).total().0
+}
+
+/// Describes the terms that a reschedule changes.
+fn describe_reschedule(change: &Reschedule) -> String {
+    let date =
+        |date: BusinessDate| Day::from_number(date.get()).map(|day| day.to_string()).unwrap_or_default();
+    let terms = [
+        change.shift.map(|(from, to)| format!("due date {} moved to {}", date(from), date(to))),
+        change.rate.map(|rate| format!("rate {rate} %")),
+        change.periods.map(|periods| format!("{periods} instalments")),
+        change.first_due_on.map(|day| format!("first due on {}", date(day))),
+        change.period.map(|_| "a new interval between due dates".to_owned()),
+        change.is_reamortisation.then(|| "arrears spread over the remaining instalments".to_owned()),
+    ];
+    terms.into_iter().flatten().collect::<Vec<_>>().join(", ")
+}
+
+impl KnownState {
+    /// Returns the account named by a loan operation, or else the loan's own repayment account.
+    fn loan_operation_account(&self, operation: &LoanOperation) -> u128 {
+        let specified = operation.act.account().map_or(0, AccountId::get);
+        let loan_account =
+            || self.loans.get(&operation.loan_id).and_then(|loan| loan.account_id.parse().ok());
+        if specified == 0 { loan_account().unwrap_or(0) } else { specified }
+    }
+
+    /// Returns the effects of one loan event.
+    pub fn loan_effects(&self, operation: &LoanOperation) -> Vec<Effect> {
+        let (loan, account) = (self.loans.get(&operation.loan_id), self.loan_operation_account(operation));
+        let amount = Amount::new(operation.act.amount_towards_limits());
+        if amount == ALL_AMOUNTS_DUE {
+            return Vec::new();
+        }
+        let amount = saturating_to_i128(amount);
+        let ledger = self.ledger_of_account(account);
+        let owed = loan.map(owed_today);
+        if let Some(payment) = operation.act.operation().spec().payment {
+            let change =
+                if payment == LoanPaymentDirection::Collected { amount.saturating_neg() } else { amount };
+            let mut effects = self.balance_effects(&[(account, change)].into());
+            let settled = owed.filter(|_| matches!(operation.act, LoanAction::Settle { .. }));
+            effects.extend(settled.map(|owed| {
+                Effect::new(
+                    format!("amount waived on loan {}", operation.loan_id),
+                    format_amount(ledger, 0),
+                    format_amount(ledger, owed.saturating_sub(amount)),
+                )
+            }));
+            return effects;
+        }
+        #[allow(clippy::wildcard_enum_match_arm, reason = "the other events change no amount")]
+        match &operation.act {
+            LoanAction::Charge { .. } | LoanAction::Waive { .. } | LoanAction::WaiveDebt { .. } => {
+                let Some(owed) = owed else { return Vec::new() };
+                let change = if matches!(operation.act, LoanAction::Charge { .. }) {
+                    amount
+                } else {
+                    amount.saturating_neg()
+                };
+                let (subject, after) =
+                    (format!("amount owed on loan {}", operation.loan_id), owed.saturating_add(change));
+                vec![Effect::new(subject, format_amount(ledger, owed), format_amount(ledger, after))]
+            }
+            LoanAction::OpenLine(_) => {
+                let (subject, zero) =
+                    (format!("credit line of {}", account_label(account)), format_amount(ledger, 0));
+                vec![Effect::new(subject, zero, format_amount(ledger, amount))]
+            }
+            LoanAction::WriteOff
+            | LoanAction::ChargeOff
+            | LoanAction::Sell { .. }
+            | LoanAction::SellAt { .. } => {
+                let Some(owed) = owed else { return Vec::new() };
+                let (subject, zero) =
+                    (format!("amount owed on loan {}", operation.loan_id), format_amount(ledger, 0));
+                vec![Effect::new(subject, format_amount(ledger, owed), zero)]
+            }
+            LoanAction::Reverse { event_id, .. } => {
+                let subject = format!("event {event_id} of loan {}", operation.loan_id);
+                vec![Effect::new(subject, "booked", "reversed")]
+            }
+            LoanAction::Reschedule(change) => vec![Effect::new(
+                format!("schedule of loan {}", operation.loan_id),
+                "as agreed",
+                describe_reschedule(change),
+            )],
+            _ => Vec::new(),
+        }
+    }
+
+    /// Describes a loan event in one line, which starts with the name of its operation.
+    pub fn describe_loan_operation(&self, name: &str, event: &LoanOperation) -> String {
+        let amount = Amount::new(event.act.amount_towards_limits());
+        let account = self.loan_operation_account(event);
+        let name = name.replace('_', " ");
+        let ledger = self.ledger_of_account(account);
+        let amount_text = if amount.is_zero() || amount == ALL_AMOUNTS_DUE {
+            String::new()
+        } else if ledger == 0 {
+            format!(" of {amount} in minor units")
+        } else {
+            format!(" of {}", format_unsigned_amount(ledger, amount))
+        };
+        let owed = self.loans.get(&event.loan_id).map(owed_today);
+        let is_disposal = matches!(
+            event.act,
+            LoanAction::WriteOff
+                | LoanAction::ChargeOff
+                | LoanAction::Sell { .. }
+                | LoanAction::SellAt { .. }
+                | LoanAction::Settle { .. }
+        );
+        let owed = owed
+            .filter(|_| is_disposal)
+            .map(|owed| format!(", of which {} is owed", format_amount(ledger, owed)));
+        let account_text = if account == 0 { String::new() } else { format!(", {}", account_label(account)) };
+        format!("{name}{amount_text}, loan {}{}{account_text}", event.loan_id, owed.unwrap_or_default())
+    }
+}
