@@ -63,7 +63,7 @@ pub(crate) async fn access_request(
 ) -> Result<AccessReply, String> {
     match client.send_access_command(&serde_json::to_string(&request).unwrap()).await {
         Ok(reply) => Ok(serde_json::from_str(&reply).unwrap()),
-        Err(ClientError::Refused(reason)) => Err(reason),
+        Err(ClientError::Refused(rejected)) => Err(rejected.message),
         Err(error) => panic!("{error}"),
     }
 }
@@ -79,7 +79,7 @@ pub(crate) fn grant(name: &str, role: Role, scope: Scope) -> AccessControlReques
 
 async fn expect_rejection<T: std::fmt::Debug>(call: impl Future<Output = Result<T, ClientError>>) -> String {
     match call.await {
-        Err(ClientError::Refused(reason)) => reason,
+        Err(ClientError::Refused(rejected)) => rejected.message,
         other => panic!("expected a rejection, got {other:?}"),
     }
 }

@@ -168,7 +168,9 @@ async fn pending_transfer_expires_and_invalid_requests_are_rejected() {
     };
     tokio::time::timeout(TIMEOUT, expired).await.unwrap();
     let malformed = test_cluster.client.submit(wire::PackedRecordKind::Transfers, vec![0; 127].into()).await;
-    assert!(matches!(malformed, Err(ClientError::Refused(reason)) if reason.contains("127 bytes")));
+    assert!(
+        matches!(malformed, Err(ClientError::Refused(rejected)) if rejected.message.contains("127 bytes"))
+    );
     let unknown_supplier = format!(
         r#"{{"op":"confirm_receivable","id":1,"debtor_account_id":"{anna}","supplier_account_id":77,"amount":1,"due_on":"2090-01-01"}}"#
     );
@@ -271,7 +273,10 @@ async fn full_disk_rejects_writes_serves_reads_and_recovers() {
             full += 1;
             return false;
         };
-        assert!(matches!(&error, ClientError::NoRoom(reason) if reason.contains("is full")), "{error}");
+        assert!(
+            matches!(&error, ClientError::NoRoom(rejected) if rejected.message.contains("is full")),
+            "{error}"
+        );
         test_cluster.nodes.iter().flatten().all(has_full_disk)
     })
     .await;

@@ -134,7 +134,9 @@ async fn cross_shard_transfer_behaves_like_a_local_one() {
     assert!(chain.iter().all(|outcome| outcome.status == Status::LinkedEventsCrossShards));
     let clearing = clearing_account(1, 2, CNY).unwrap();
     let to_clearing = client.create_transfers(&[pay(6_004, anna, clearing, 1)]).await;
-    assert!(matches!(to_clearing, Err(ClientError::Refused(reason)) if reason.contains("event 0")));
+    assert!(
+        matches!(to_clearing, Err(ClientError::Refused(rejected)) if rejected.message.contains("event 0"))
+    );
     wait_for_clearing(client).await;
     let sums = client.turnover(&TurnoverQuery::default()).await.unwrap();
     assert_eq!(

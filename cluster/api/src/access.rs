@@ -1,9 +1,10 @@
 //! Client calls for access control: permissions, and the principals (users or programs) that made past requests.
 
-use crate::client::{Client, ClientFuture};
+use crate::client::{Client, call};
 use crate::error::ClientError;
+use crate::request_id::RequestId;
 use crate::services::new_cluster_client;
-use crate::{MESSAGE_BYTES_MAX, wire};
+use crate::wire;
 use fen_book::{AccountId, TransferId};
 
 /// Returns whether a command grants or revokes a role. It reads only the command's name, which is its single key.
@@ -13,21 +14,23 @@ fn changes_roles(command: &str) -> bool {
 
 impl Client {
     /// Sends an access-control command in the JSON format of `fen_access::request` and returns the JSON response.
-    pub fn send_access_command<'a>(&'a self, command: &'a str) -> ClientFuture<'a, String> {
-        let message = wire::AccessCommandRequest { json: command.to_owned() };
+    pub async fn send_access_command(&self, command: &str) -> Result<String, ClientError> {
         if changes_roles(command) {
-            let reply = self.submit_with_request_id(message, None, |channel, request| async move {
-                new_cluster_client(channel).access(request).await
-            });
-            return Box::pin(async move { Ok(reply.await?.json) });
+            return self.send_access_command_once(command, None).await;
         }
-        let call = move |channel| {
-            let message = message.clone();
-            async move {
-                new_cluster_client(channel).max_decoding_message_size(MESSAGE_BYTES_MAX).access(message).await
-            }
-        };
-        Box::pin(async move { Ok(self.submit_with_retry(call).await?.json) })
+        let message = wire::AccessCommandRequest { json: command.to_owned() };
+        Ok(call!(self.submit_with_retry, new_cluster_client.access(message)).await?.json)
+    }
+
+    /// Like [`Self::send_access_command`], but all attempts have the same id: this one, or one from a node.
+    pub(crate) async fn send_access_command_once(
+        &self,
+        command: &str,
+        id: Option<RequestId>,
+    ) -> Result<String, ClientError> {
+        let message = wire::AccessCommandRequest { json: command.to_owned() };
+        let send = |channel, request| async move { new_cluster_client(channel).access(request).await };
+        Ok(self.submit_with_request_id(message, id, send).await?.json)
     }
 
     /// Returns the requester and approver of each transfer, as recorded in history. An entry is empty if no

@@ -28,12 +28,6 @@ use tonic::transport::Channel;
 
 /// Calls a service method, retrying until a node responds.
 macro_rules! call {
-    (move $client:ident.$ask:ident, $service:ident.$method:ident($message:expr)) => {
-        $client.$ask(move |channel| {
-            let message = Clone::clone(&$message);
-            async move { $service(channel).$method(message).await }
-        })
-    };
     ($client:ident.$ask:ident, $service:ident.$method:ident($message:expr)) => {
         $client.$ask(|channel| {
             let message = Clone::clone(&$message);
@@ -43,8 +37,7 @@ macro_rules! call {
 }
 pub(crate) use call;
 
-/// A boxed response future, used for infrequent calls. Boxing saves build time: the code of an unboxed future is
-/// compiled again in each crate that awaits it.
+/// A boxed response future.
 pub type ClientFuture<'a, T> = BoxFuture<'a, Result<T, ClientError>>;
 
 /// The client's timeouts and credentials.
@@ -141,21 +134,18 @@ impl Client {
         token: Option<Token>,
         follows_leader_hints: bool,
     ) -> Self {
-        let (nodes, batcher, first_contact_timeout) =
-            (Mutex::new(nodes), Batcher::default(), FirstContactTimeout::default());
-        let (approval_reason, on_stale_response) = (None, None);
         let shared = SharedClientState {
             options,
             token,
-            approval_reason,
+            approval_reason: None,
             uses_snapshot_reads: false,
             has_bulk_priority: false,
             follows_leader_hints,
-            nodes,
-            batcher,
-            first_contact_timeout,
+            nodes: Mutex::new(nodes),
+            batcher: Batcher::default(),
+            first_contact_timeout: FirstContactTimeout::default(),
             unavailable_shard_timeout: None,
-            on_stale_response,
+            on_stale_response: None,
         };
         Self { shared: Arc::new(shared) }
     }

@@ -4,10 +4,10 @@
 //! Unresponsive nodes are listed, and do not prevent reporting on the other nodes.
 
 use crate::membership_status::MembershipStatus;
-use crate::{compat_0_2_0_3, wire};
+use crate::wire;
 use std::collections::{BTreeMap, BTreeSet};
 
-/// One node's response to a status query: its status and, if its release supports health checks, its health.
+/// One node's response to a status query: its status and, if it reported that, its health.
 pub type NodeStatusResponse = (wire::StatusReply, Option<wire::HealthReply>);
 
 /// The cluster-wide status: each Raft group as its leader reports it, and the unresponsive nodes.
@@ -40,12 +40,26 @@ pub fn group_display_name(group: u32) -> String {
 
 /// Returns the prefix of the message with which a node reports that its replica of a Raft group has stopped.
 pub fn replica_stopped_prefix(group: u32) -> String {
-    compat_0_2_0_3::stopped_replica_message_prefix(group)
+    format!("{} has stopped there", group_display_name(group))
 }
 
 /// Returns the message in a node's health reply that says why its replica of a Raft group has stopped, if any.
 pub fn replica_stop_reason(health: &wire::HealthReply, group: u32) -> Option<&String> {
-    health.refusals.iter().find(|entry| compat_0_2_0_3::is_stopped_replica_message(entry, group))
+    health.refusals.iter().find(|entry| entry.starts_with(&replica_stopped_prefix(group)))
+}
+
+/// Formats an entry of `HealthReply::refused` so that it starts with `node` and the rejected node's id, whatever the
+/// wording of `reason`. The message has no field for the id.
+pub fn encode_rejected_node(node: u64, reason: String) -> String {
+    if decode_rejected_node(&reason) == Some(node) {
+        reason
+    } else {
+        format!("node {node} is rejected: {reason}")
+    }
+}
+
+pub(crate) fn decode_rejected_node(entry: &str) -> Option<u64> {
+    entry.strip_prefix("node ")?.split(' ').next()?.parse().ok()
 }
 
 impl ClusterStatus {
@@ -125,7 +139,7 @@ impl ClusterStatus {
     }
 
     /// Returns whether a Raft group can commit writes, which is true if any node's latest probe of the group succeeded.
-    /// Nodes of earlier releases do not probe; without probes, returns whether the group has a leader.
+    /// Without probes, returns whether the group has a leader.
     pub fn can_commit(&self, group: &wire::RaftGroupStatus) -> bool {
         let probes = self.healths.iter().flat_map(|health| &health.groups);
         let mut probes = probes.filter(|probes| probes.group == group.group).peekable();
@@ -144,7 +158,7 @@ impl ClusterStatus {
     /// Returns the nodes that are unresponsive or rejected by their peers.
     pub(crate) fn unresponsive_or_rejected_nodes(&self) -> BTreeSet<u64> {
         let rejected = self.healths.iter().flat_map(|health| &health.refused);
-        let rejected = rejected.filter_map(|entry| compat_0_2_0_3::parse_rejected_node_id(entry));
+        let rejected = rejected.filter_map(|entry| decode_rejected_node(entry));
         self.silent.iter().map(|(node, _)| *node).chain(rejected).collect()
     }
 
@@ -201,6 +215,14 @@ impl ClusterStatus {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn id_of_a_rejected_peer_is_decoded_whatever_the_message() {
+        for reason in ["", "any wording", "node 4 has seen a later start", "node 3 was replaced"] {
+            assert_eq!(decode_rejected_node(&encode_rejected_node(3, reason.to_owned())), Some(3));
+        }
+        assert_eq!(encode_rejected_node(3, "node 3 was replaced".to_owned()), "node 3 was replaced");
+    }
 
     #[test]
     fn tolerated_node_failures_follow_the_weakest_raft_group_as_its_leader_reports_it() {

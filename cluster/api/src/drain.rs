@@ -1,6 +1,6 @@
 //! Transfers Raft leadership away from a node before the node is stopped. Used by `fen cluster drain` and the console.
 
-use crate::client::{ClientFuture, call};
+use crate::client::call;
 use crate::cluster_status::group_display_name;
 use crate::services::new_cluster_client;
 use crate::{Client, ClientError, wire};
@@ -18,23 +18,18 @@ impl Client {
     ///
     /// # Errors
     /// Returns an error if a call fails or no other replica can lead a group.
-    pub fn drain_leadership<'a>(&'a self, node_status: &'a wire::StatusReply) -> ClientFuture<'a, Vec<u32>> {
-        Box::pin(async move {
-            let mut groups = Vec::new();
-            for group in node_status.groups.iter().filter(|group| group.leader == node_status.node) {
-                self.transfer_leadership_and_wait(group, node_status.node).await?;
-                groups.push(group.group);
-            }
-            Ok(groups)
-        })
+    pub async fn drain_leadership(&self, node_status: &wire::StatusReply) -> Result<Vec<u32>, ClientError> {
+        let mut groups = Vec::new();
+        for group in node_status.groups.iter().filter(|group| group.leader == node_status.node) {
+            self.transfer_leadership_and_wait(group, node_status.node).await?;
+            groups.push(group.group);
+        }
+        Ok(groups)
     }
 
     /// Restarts a node. The request must be sent to that node.
-    pub fn restart(&self, node: u64) -> ClientFuture<'_, ()> {
-        let message = wire::RestartRequest { node };
-        Box::pin(
-            async move { call!(self.call_with_retry, new_cluster_client.restart(message)).await.map(|_| ()) },
-        )
+    pub async fn restart(&self, node: u64) -> Result<(), ClientError> {
+        call!(self.call_with_retry, new_cluster_client.restart(wire::RestartRequest { node })).await.map(drop)
     }
 
     /// Starts to transfer a Raft group's leadership to the responsive voter with the least lag, and returns that voter.
@@ -47,7 +42,7 @@ impl Client {
         candidates.retain(|lag| group.voters.contains(&lag.node) && !lag.is_unheard);
         candidates.sort_by_key(|lag| (lag.is_silent, lag.entries));
         let name = group_display_name(group.group);
-        let mut result = Err(ClientError::Refused(format!(
+        let mut result = Err(ClientError::invalid_request(format!(
             "{name}: no other replica can become leader, so it will be unavailable once node {node} stops"
         )));
         // In an idle group, a replica that has just failed has no lag either. The cluster rejects it as a target.
@@ -76,7 +71,7 @@ impl Client {
                 return Ok(());
             }
             if Instant::now() > deadline {
-                return Err(ClientError::Refused(format!(
+                return Err(ClientError::invalid_request(format!(
                     "{} has not changed its leader: retry the command",
                     group_display_name(group_id)
                 )));

@@ -164,8 +164,7 @@ impl Feed {
     /// Returns the shards that the feed is waiting for, as of the last call to [`Feed::next_page`]. Their changes are
     /// delayed, not lost. Requires [`Feed::track_unavailable_shards`].
     ///
-    /// A shard is listed after it has been unavailable for 10 to 20 s, and until its feed has resumed. Nodes of release
-    /// 0.3.0 and earlier report no shards.
+    /// A shard is listed after it has been unavailable for 10 to 20 s, and until its feed has resumed.
     pub fn unavailable_shards(&self) -> &BTreeSet<u32> {
         &self.unavailable_shards.0
     }
@@ -216,7 +215,7 @@ impl Feed {
                         tokio::time::sleep(REOPEN_DELAY).await;
                     }
                 }
-                Err(status) => return Err(ClientError::from_non_retryable_status(&status)),
+                Err(status) => return Err(ClientError::from_rejection(&status)),
             }
         }
     }

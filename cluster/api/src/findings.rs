@@ -1,11 +1,9 @@
 //! Findings: the problems that health and verification replies list, with stable codes and fields.
 //!
-//! The replies describe each problem in text, which releases 0.2.0 and 0.3.0 match on. A node sends the codes in the
-//! response metadata, as it does for errors: one item for each problem, in the same order, such as
-//! `replica_stopped;node=3;shard=1`. If a problem has no item, its code is inferred from the fixed phrases of those
-//! releases.
+//! The replies describe each problem in text. A node sends the codes in the response metadata, as it does for errors:
+//! one item for each problem, in the same order, such as `replica_stopped;node=3;shard=1`.
 
-use crate::{compat_0_2_0_3, wire};
+use crate::wire;
 use tonic::metadata::MetadataMap;
 use tonic::{Response, Status};
 
@@ -178,41 +176,20 @@ pub(crate) fn pair_reply_with_finding_codes<T>(response: Response<T>) -> Respons
     response.map(|reply| (reply, items))
 }
 
-/// Replaces the code, node and shard inferred from each problem's text with those that the node sent in `items`.
-fn override_findings_from_metadata(from_text: impl Iterator<Item = Finding>, items: &str) -> Vec<Finding> {
-    let mut findings: Vec<Finding> = from_text.collect();
-    for (finding, item) in findings.iter_mut().zip(items.split_terminator(',')) {
-        *finding = Finding::from_metadata_item(item, &finding.message);
-    }
-    findings
+/// Pairs each message with its item. A message beyond [`METADATA_FINDINGS_MAX`] has none.
+fn findings_from_items<'a>(messages: impl Iterator<Item = &'a String>, items: &str) -> Vec<Finding> {
+    let items = items.split(',').chain(std::iter::repeat(""));
+    messages.zip(items).map(|(message, item)| Finding::from_metadata_item(item, message)).collect()
 }
 
 /// Returns the problems in a health reply: those in its `refusals` field, followed by those in `refused`.
 pub(crate) fn findings_from_health_reply(reply: &wire::HealthReply, items: &str) -> Vec<Finding> {
-    let refusals = reply.refusals.iter().map(|entry| {
-        let mut groups = reply.groups.iter().map(|group| group.group);
-        match groups.find(|group| compat_0_2_0_3::is_stopped_replica_message(entry, *group)) {
-            Some(group) => {
-                Finding::new(FindingCode::ReplicaStopped, entry.clone()).on_node(reply.node).in_shard(group)
-            }
-            None => Finding::new(FindingCode::Other, entry.clone()),
-        }
-    });
-    let refused = reply.refused.iter().map(|entry| Finding {
-        node: compat_0_2_0_3::parse_rejected_node_id(entry),
-        ..Finding::new(FindingCode::PeerRejectedByThisNode, entry.clone())
-    });
-    override_findings_from_metadata(refusals.chain(refused), items)
+    findings_from_items(reply.refusals.iter().chain(&reply.refused), items)
 }
 
 /// Returns the problems in a verification reply: those in its `faults` field, followed by those of each replica.
 pub(crate) fn findings_from_verify_reply(reply: &wire::VerifyLedgerReply, items: &str) -> Vec<Finding> {
-    let shared = reply.faults.iter().map(|entry| {
-        let is_clearing = compat_0_2_0_3::is_clearing_error(entry);
-        let code = if is_clearing { FindingCode::ClearingUnbalanced } else { FindingCode::Other };
-        Finding::new(code, entry.clone())
-    });
-    let mut findings = override_findings_from_metadata(shared, items);
+    let mut findings = findings_from_items(reply.faults.iter(), items);
     for replica in &reply.members {
         findings.extend(replica.faults.iter().map(|entry| {
             let finding = Finding::new(FindingCode::LedgerInconsistent, entry.clone());
@@ -251,18 +228,16 @@ mod tests {
     }
 
     #[test]
-    fn findings_of_earlier_releases_are_decoded_from_text() {
+    fn problem_with_an_unknown_code_or_none_is_kept() {
         let reply = wire::HealthReply {
-            node: 2,
-            groups: vec![wire::RaftGroupHealth { group: 1, ..Default::default() }],
-            refusals: vec!["shard 1 has stopped there: why".to_owned(), "anything".to_owned()],
-            refused: vec!["node 3 was replaced".to_owned()],
+            refusals: vec!["first".to_owned()],
+            refused: vec!["second".to_owned()],
             ..Default::default()
         };
-        let items = |sent: &str| {
-            findings_from_health_reply(&reply, sent).iter().map(Finding::to_metadata_item).collect::<Vec<_>>()
-        };
-        assert_eq!(items(""), ["replica_stopped;node=2;shard=1", "other", "peer_rejected;node=3"]);
-        assert_eq!(items("of_a_later_release;node=x;zone=a")[0], "other");
+        let findings = findings_from_health_reply(&reply, "of_a_later_release;node=x;zone=a");
+        assert_eq!(
+            findings,
+            ["first", "second"].map(|message| Finding::new(FindingCode::Other, message.to_owned()))
+        );
     }
 }

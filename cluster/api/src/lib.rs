@@ -5,13 +5,11 @@
 //! `fen_book`. All programs in this workspace use [`Client`].
 
 mod access;
-mod backup;
 pub mod batching;
 mod batching_delay;
 mod calls;
 mod client;
 pub mod cluster_status;
-pub mod compat_0_2_0_3;
 mod connection;
 mod customer_accounts;
 mod customers;
@@ -30,7 +28,6 @@ mod nodes;
 pub mod payment_files;
 pub mod problems;
 pub mod proofs;
-mod rebalance;
 pub mod records;
 pub mod replies;
 pub mod reports;
@@ -119,16 +116,16 @@ pub const TIMEOUT_METADATA_KEY: &str = "fen-timeout-ms";
 
 /// The request metadata key with which a caller prefers an error to waiting for a lost shard. With `true`, a node rejects
 /// the request at once if the shard has had no leader for longer than a failover takes and many requests already wait for
-/// it. The caller must wait before it retries. Earlier releases ignore the key.
+/// it. The caller must wait before it retries.
 pub const FAIL_FAST_METADATA_KEY: &str = "fen-fail-fast";
 
 /// The request metadata key whose value `true` permits a day-end or a first business date after today, for tests and
 /// simulations. The client sends it after [`allow_future_days`].
 pub const ALLOW_FUTURE_METADATA_KEY: &str = "fen-allow-future";
 
-/// The metadata key with which a setting or a change to customer records is applied at most once, from behaviour version 6. A node
+/// The metadata key with which a setting or a change to customer records is applied at most once. A node
 /// does not execute a request with the value `new`. It returns an error with an id under this key, which the client sends with every
-/// further attempt of that call. Earlier releases ignore the key and execute the request.
+/// further attempt of that call.
 pub const REQUEST_ID_METADATA_KEY: &str = "fen-request-id";
 
 /// The request metadata key that marks a batch merged from independent calls. A node never turns such a batch into an
@@ -155,11 +152,10 @@ pub const OUTCOME_UNKNOWN_METADATA_KEY: &str = "fen-outcome-unknown";
 ///   accounts, and needs only the shards that store those.
 /// - `complete`: an account lookup finds one of the bank's own accounts only if every shard has its part.
 /// - `id-states`: a transfer lookup returns a record with flag bit 14 for an id that a rejection has consumed, and an
-///   empty record for an unused id. It needs behaviour version 6 and permission to read all transfers, and is otherwise
+///   empty record for an unused id. It needs permission to read all transfers, and is otherwise
 ///   an ordinary lookup.
 /// - `available`: a lookup of transfers or of customers' accounts omits the shards that are down.
-/// - `available=ACCOUNT`: a transfer lookup does the same, but always needs the shard of this account. Both forms need
-///   behaviour version 6, and are otherwise ordinary lookups.
+/// - `available=ACCOUNT`: a transfer lookup does the same, but always needs the shard of this account.
 pub const READ_CONSISTENCY_METADATA_KEY: &str = "fen-read";
 
 /// The metadata key with which a caller selects a priority. With `bulk`, cross-shard transfers may wait about a second

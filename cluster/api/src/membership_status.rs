@@ -1,6 +1,6 @@
 //! The departing nodes and under-replicated shards, which a node sends in the metadata of its status response.
 //!
-//! Each list is a JSON array under its own key. Releases up to 0.3.0 send neither, so both are then empty.
+//! Each list is a JSON array under its own key.
 
 use tonic::Response;
 
@@ -75,7 +75,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn membership_status_round_trips_and_is_empty_for_earlier_releases() {
+    fn membership_status_round_trips() {
         let shard = UnderReplicatedShard { shard: 2, replicas: 1, expected_replicas: 3 };
         let status =
             MembershipStatus { departing_nodes: vec![4, u64::MAX], under_replicated_shards: vec![shard] };

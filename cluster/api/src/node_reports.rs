@@ -1,7 +1,6 @@
 //! Reports that nodes exchange for the console: current status, the last hour's metrics, and events.
 //!
-//! These messages are internal to the cluster and not part of the client protocol. If a node does not support them, the
-//! console shows that node without a report.
+//! These messages are internal to the cluster and not part of the client protocol.
 
 use crate::cluster_status::ClusterStatus;
 use crate::wire;
@@ -101,6 +100,6 @@ impl EventKind {
 pub struct ClusterReport {
     /// The cluster-wide status, combined from the status of each node.
     pub standing: ClusterStatus,
-    /// Each node's own report, by node id, if its release provides one.
+    /// Each node's own report, by node id.
     pub reports: Vec<(u64, NodeReport)>,
 }

@@ -52,14 +52,13 @@ impl NodePool {
     }
 
     fn new(addresses: Vec<String>, channels: Vec<Channel>) -> Self {
-        let (responsive_nodes, nodes_accepting_merged, last_unreachable_at) = Default::default();
         Self {
             addresses,
             channels,
             preferred_node_index: 0,
-            responsive_nodes,
-            nodes_accepting_merged,
-            last_unreachable_at,
+            responsive_nodes: BTreeSet::new(),
+            nodes_accepting_merged: BTreeMap::new(),
+            last_unreachable_at: BTreeMap::new(),
         }
     }
 
@@ -122,8 +121,7 @@ impl NodePool {
         }
     }
 
-    /// Records a timeout or a connection error. Clears the node's support for merged batches, because the node may
-    /// restart with a different release.
+    /// Records a timeout or a connection error. Batches are not merged for the node until it responds again.
     pub(crate) fn mark_unreachable(&mut self, index: usize) {
         self.nodes_accepting_merged.remove(&index);
         self.last_unreachable_at.insert(index, Instant::now());

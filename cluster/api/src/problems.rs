@@ -10,10 +10,7 @@ mod key_archive;
 pub use diagnosis::{Diagnosis, Problem};
 pub use key_archive::{key_archive_failure, log_archives};
 
-use crate::cluster_status::group_display_name;
-
-use crate::cluster_status::ClusterStatus;
-use crate::compat_0_2_0_3::parse_rejected_node_id;
+use crate::cluster_status::{ClusterStatus, decode_rejected_node, group_display_name};
 use crate::membership_status::UnderReplicatedShard;
 use crate::wire;
 use fen_terms::shown::count;
@@ -71,8 +68,7 @@ fn collect_problems(status: &ClusterStatus) -> Vec<Diagnosis> {
     let rejected = node_rejection_reasons(status);
     // A node that its peers reject is not also reported as unresponsive: the peers' reason explains why it does not
     // respond, and that starting it will not help.
-    let is_rejected =
-        |node: &u64| rejected.iter().any(|reason| parse_rejected_node_id(reason) == Some(*node));
+    let is_rejected = |node: &u64| rejected.iter().any(|reason| decode_rejected_node(reason) == Some(*node));
     let rejection_problems = rejected.iter().map(|reason| {
         Diagnosis::new(
             "node_rejected",
@@ -185,7 +181,7 @@ fn fenced_or_lagging_site_problem(status: &ClusterStatus) -> Option<Diagnosis> {
 fn node_rejection_reasons(status: &ClusterStatus) -> Vec<&String> {
     let mut reasons: BTreeMap<Result<u64, &String>, &String> = BTreeMap::new();
     for reason in status.healths.iter().flat_map(|health| &health.refused) {
-        let existing = reasons.entry(parse_rejected_node_id(reason).ok_or(reason)).or_insert(reason);
+        let existing = reasons.entry(decode_rejected_node(reason).ok_or(reason)).or_insert(reason);
         if reason.len() > existing.len() {
             *existing = reason;
         }
@@ -255,7 +251,7 @@ fn cannot_commit_problem(status: &ClusterStatus, group: &wire::RaftGroupStatus) 
     let reason = match probes.first() {
         Some(_) if probes.iter().any(|probes| probes.fault.is_empty()) => return None,
         Some(first) => first.fault.clone(),
-        // Nodes of earlier releases do not report whether a group can commit, so check for a leader instead.
+        // Nodes do not probe a group that their directory lacks, so check for a leader instead.
         None if group.leader == 0 => "it has no leader".to_owned(),
         None => return None,
     };

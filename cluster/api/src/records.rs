@@ -181,14 +181,6 @@ pub fn pack_transfers(transfers: &[Transfer]) -> Bytes {
     Bytes::copy_from_slice(transfers.as_bytes())
 }
 
-/// Unpacks accounts. Returns `None` if the length is not a multiple of the record size.
-pub fn unpack_accounts(bytes: &[u8]) -> Option<Vec<Account>> {
-    if !bytes.len().is_multiple_of(RECORD_BYTES) {
-        return None;
-    }
-    bytes.chunks_exact(RECORD_BYTES).map(|record| Account::read_from_bytes(record).ok()).collect()
-}
-
 /// Unpacks transfers. Returns `None` if the length is not a multiple of the record size.
 pub fn unpack_transfers(bytes: &[u8]) -> Option<Vec<Transfer>> {
     if !bytes.len().is_multiple_of(RECORD_BYTES) {

@@ -220,10 +220,10 @@ impl Client {
 
     /// Returns the current business date, and the last date that day-end processing has closed.
     pub async fn day_end_status(&self) -> Result<DayEndStatus, ClientError> {
-        let request = |channel| async move {
-            new_ledger_client(channel).get_day_end_status(wire::DayEndStatusRequest {}).await
-        };
-        Ok(decode_day_end_status(&self.call_with_retry(request).await?))
+        let message = wire::DayEndStatusRequest {};
+        Ok(decode_day_end_status(
+            &call!(self.call_with_retry, new_ledger_client.get_day_end_status(message)).await?,
+        ))
     }
 }
 

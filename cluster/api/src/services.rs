@@ -15,5 +15,5 @@ pub(crate) fn new_history_client(channel: AuthChannel) -> HistoryClient<AuthChan
 }
 
 pub(crate) fn new_cluster_client(channel: AuthChannel) -> ClusterClient<AuthChannel> {
-    ClusterClient::new(channel)
+    ClusterClient::new(channel).max_decoding_message_size(MESSAGE_BYTES_MAX)
 }

@@ -1,13 +1,12 @@
 //! Client calls for failover between two sites: a primary cluster and its standby.
 
-use crate::client::ClientFuture;
+use crate::client::call;
 use crate::services::new_cluster_client;
-use crate::{Client, ClientError, MESSAGE_BYTES_MAX, wire};
+use crate::{Client, ClientError, wire};
 use tonic::Request;
 use tonic::metadata::MetadataValue;
 
-/// The metadata key that lets a standby site be promoted despite data loss. It is not a field of
-/// [`wire::PromoteStandbyRequest`], because nodes of earlier releases read it from the metadata.
+/// The metadata key that lets a standby site be promoted despite data loss.
 const ACCEPT_DATA_LOSS_METADATA_KEY: &str = "fen-accept-data-loss";
 /// The metadata key that marks a promotion as a planned switchover.
 const SWITCHOVER_METADATA_KEY: &str = "fen-switchover";
@@ -41,58 +40,45 @@ pub fn is_switchover(request: &Request<wire::PromoteStandbyRequest>) -> bool {
 impl Client {
     /// Promotes the standby site with this name, so that it takes over from the site that it follows. If access grants
     /// are enforced, the call is rejected until a second user requests the same promotion.
-    pub fn promote(&self, site: &str) -> ClientFuture<'_, ()> {
-        self.send_promote_request(site, None)
+    pub async fn promote(&self, site: &str) -> Result<(), ClientError> {
+        self.send_promote_request(site, None).await
     }
 
     /// Like [`Client::promote`], but the standby takes over even if it has detected that it lacks data: see
     /// `StandbyStatus::data_loss`.
-    pub fn promote_accepting_data_loss(&self, site: &str) -> ClientFuture<'_, ()> {
-        self.send_promote_request(site, Some(ACCEPT_DATA_LOSS_METADATA_KEY))
+    pub async fn promote_accepting_data_loss(&self, site: &str) -> Result<(), ClientError> {
+        self.send_promote_request(site, Some(ACCEPT_DATA_LOSS_METADATA_KEY)).await
     }
 
     /// Like [`Client::promote`], but the standby takes over only after the primary has confirmed the fence, so nothing
     /// is lost. A later [`Client::promote`] turns the promotion into a failover.
-    pub fn promote_for_switchover(&self, site: &str) -> ClientFuture<'_, ()> {
-        self.send_promote_request(site, Some(SWITCHOVER_METADATA_KEY))
+    pub async fn promote_for_switchover(&self, site: &str) -> Result<(), ClientError> {
+        self.send_promote_request(site, Some(SWITCHOVER_METADATA_KEY)).await
     }
 
-    fn send_promote_request(&self, site: &str, metadata_key: Option<&'static str>) -> ClientFuture<'_, ()> {
-        let site = site.to_owned();
-        Box::pin(async move {
-            let request = |channel| {
-                let message = promote_request_with_flag(&site, metadata_key);
-                async move { new_cluster_client(channel).promote(message).await }
-            };
-            self.call_with_retry(request).await.map(drop)
-        })
+    async fn send_promote_request(
+        &self,
+        site: &str,
+        metadata_key: Option<&'static str>,
+    ) -> Result<(), ClientError> {
+        let request = |channel| {
+            let message = promote_request_with_flag(site, metadata_key);
+            async move { new_cluster_client(channel).promote(message).await }
+        };
+        self.call_with_retry(request).await.map(drop)
     }
 
     /// Fences the cluster with this id so that it stops serving clients. `site` and `term` identify the site that
     /// replaces the cluster, if known.
-    pub fn fence(&self, id: &str, site: &str, term: u64) -> ClientFuture<'_, ()> {
+    pub async fn fence(&self, id: &str, site: &str, term: u64) -> Result<(), ClientError> {
         let message = wire::FenceSiteRequest { cluster: id.to_owned(), site: site.to_owned(), term };
-        Box::pin(async move {
-            let request = |channel| {
-                let message = message.clone();
-                async move { new_cluster_client(channel).fence(message).await }
-            };
-            self.call_with_retry(request).await.map(drop)
-        })
+        call!(self.call_with_retry, new_cluster_client.fence(message)).await.map(drop)
     }
 
     /// Returns a page of the records that a fenced cluster committed after the change feed position `from`. These
     /// identify the payments lost in a failover.
     pub async fn list_lost_records(&self, from: &str) -> Result<wire::FailoverLossPage, ClientError> {
-        let request = |channel| {
-            let message = wire::FailoverLossRequest { from: from.to_owned() };
-            async move {
-                new_cluster_client(channel)
-                    .max_decoding_message_size(MESSAGE_BYTES_MAX)
-                    .list_lost(message)
-                    .await
-            }
-        };
-        self.call_with_retry(request).await
+        let message = wire::FailoverLossRequest { from: from.to_owned() };
+        call!(self.call_with_retry, new_cluster_client.list_lost(message)).await
     }
 }

@@ -143,37 +143,26 @@ impl RemittanceNodes for BlockingRemittanceTextClient {
             content,
             size,
         };
-        Ok(self.runtime.block_on(crate::with_error_code(self.client.store_remittance_texts(&chunk)))?.missing)
+        Ok(self.runtime.block_on(self.client.store_remittance_texts(&chunk))?.missing)
     }
 
     fn read(&self, key: u128, offset: u64, length: u64) -> Result<(Vec<u8>, u64), ConnectionError> {
-        Ok(self
-            .runtime
-            .block_on(crate::with_error_code(self.client.read_remittance_texts(key, offset, length)))?)
+        Ok(self.runtime.block_on(self.client.read_remittance_texts(key, offset, length))?)
     }
 
     fn list_file_keys(&self, loans_only: bool) -> Result<Vec<u128>, ConnectionError> {
-        Ok(self.runtime.block_on(crate::with_error_code(self.client.list_remittance_texts(loans_only)))?)
+        Ok(self.runtime.block_on(self.client.list_remittance_texts(loans_only))?)
     }
 
     fn size_for_erasure(&self, key: u128) -> Result<(u64, Vec<String>), ConnectionError> {
-        Ok(self
-            .runtime
-            .block_on(crate::with_error_code(self.client.texts_size_and_unconfirmed_nodes(key)))?)
+        Ok(self.runtime.block_on(self.client.texts_size_and_unconfirmed_nodes(key))?)
     }
 
     fn list_file_keys_for_erasure(&self) -> Result<(Vec<u128>, Vec<String>), ConnectionError> {
-        Ok(self
-            .runtime
-            .block_on(crate::with_error_code(self.client.list_texts_and_unconfirmed_nodes(false)))?)
+        Ok(self.runtime.block_on(self.client.list_texts_and_unconfirmed_nodes(false))?)
     }
 
     fn erase(&self, key: u128, part: Option<(u64, u64)>) -> Result<Vec<String>, ConnectionError> {
-        Ok(self
-            .runtime
-            .block_on(crate::with_error_code(
-                self.client.erase_remittance_texts(key, part.unwrap_or_default()),
-            ))?
-            .missing)
+        Ok(self.runtime.block_on(self.client.erase_remittance_texts(key, part.unwrap_or_default()))?.missing)
     }
 }

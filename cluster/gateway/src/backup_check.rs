@@ -74,7 +74,7 @@ pub async fn open_snapshot_in_memory(
 impl SnapshotSource for Gateway {
     async fn begin_backup(&self) -> Result<wire::BackupReply, ClientError> {
         let response = Cluster::begin_backup(self, Request::new(wire::BackupRequest {})).await;
-        response.map(tonic::Response::into_inner).map_err(|status| ClientError::Refused(status.to_string()))
+        response.map(tonic::Response::into_inner).map_err(|status| ClientError::from_rejection(&status))
     }
 
     async fn read_backup(
@@ -82,7 +82,7 @@ impl SnapshotSource for Gateway {
         request: &wire::BackupChunkRequest,
     ) -> Result<wire::BackupChunk, ClientError> {
         let response = Cluster::read_backup(self, Request::new(request.clone())).await;
-        response.map(tonic::Response::into_inner).map_err(|status| ClientError::Refused(status.to_string()))
+        response.map(tonic::Response::into_inner).map_err(|status| ClientError::from_rejection(&status))
     }
 }
 

@@ -39,7 +39,7 @@ fn repayment(id: u64, amount: u64) -> String {
 async fn reply_text(client: &Client, line: &str) -> String {
     match client.execute(line).await {
         Ok(reply) => reply,
-        Err(ClientError::Refused(reason)) => reason,
+        Err(ClientError::Refused(rejected)) => rejected.message,
         Err(error) => panic!("{error}"),
     }
 }

@@ -143,7 +143,8 @@ type Reply = (ObservedOutcome, String);
 fn to_classified_reply(result: Result<String, CodedError>) -> Reply {
     match result {
         Ok(text) => (classify(false, &text), text),
-        Err(CodedError { error: ClientError::Refused(reason), cause, .. }) => {
+        Err(CodedError { error: ClientError::Refused(rejected), cause, .. }) => {
+            let reason = rejected.message;
             let outcome = classify(true, &reason);
             assert_cause_matches(outcome, cause.as_deref(), &reason);
             (outcome, reason)

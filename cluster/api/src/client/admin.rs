@@ -1,23 +1,24 @@
-//! Client calls for operators: the cluster's status, changes to its nodes and shards, verification and
+//! Client calls for operators: the cluster's status, changes to its nodes and shards, backups, verification and
 //! archiving.
 
 use super::retry::SLOW_CALL_ATTEMPT_TIMEOUT;
-use super::{Client, ClientFuture, call};
+use super::{Client, call};
 use crate::error::ClientError;
 use crate::findings::{self, Finding, FindingCode};
 use crate::membership_status::MembershipStatus;
 use crate::services::new_cluster_client;
-use crate::token::AuthChannel;
-use crate::{MESSAGE_BYTES_MAX, wire};
+use crate::wire;
 use fen_book::BusinessDate;
 use futures_util::future::join_all;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
-use tonic::{Code, Response, Status};
 
 /// Timeout for verifying the cluster's ledgers. Replicas read their entire history, which takes a few minutes for a few
 /// hundred million transfers, regardless of retries.
 const VERIFY_TIMEOUT: Duration = Duration::from_hours(2);
+/// Size limit of the response that begins a backup. That single message holds the cluster directory (the cluster's
+/// metadata), including the registry of payment files.
+const BEGIN_BACKUP_REPLY_BYTES_MAX: usize = 1 << 30;
 
 impl Client {
     /// Returns the cluster status as seen by the first node that responds.
@@ -25,13 +26,12 @@ impl Client {
         call!(self.call_with_retry, new_cluster_client.status(wire::StatusRequest {})).await
     }
 
-    /// Like [`Self::status`], and also returns the departing nodes and under-replicated shards.
-    pub async fn status_with_membership(&self) -> Result<(wire::StatusReply, MembershipStatus), ClientError> {
+    /// Returns the departing nodes and under-replicated shards.
+    pub async fn membership(&self) -> Result<MembershipStatus, ClientError> {
         let call = |channel| async move {
-            new_cluster_client(channel).status(wire::StatusRequest {}).await.map(|response| {
-                let membership = MembershipStatus::from_response(&response);
-                response.map(|reply| (reply, membership))
-            })
+            let response = new_cluster_client(channel).status(wire::StatusRequest {}).await?;
+            let membership = MembershipStatus::from_response(&response);
+            Ok(response.map(|_| membership))
         };
         self.call_with_retry(call).await
     }
@@ -55,62 +55,103 @@ impl Client {
         Ok((reply, findings))
     }
 
+    /// Takes a point-in-time snapshot of all shards, which stays readable for a limited time.
+    pub async fn begin_backup(&self) -> Result<wire::BackupReply, ClientError> {
+        let call = |channel| async move {
+            let mut cluster =
+                new_cluster_client(channel).max_decoding_message_size(BEGIN_BACKUP_REPLY_BYTES_MAX);
+            cluster.begin_backup(wire::BackupRequest {}).await
+        };
+        self.call_with_long_timeout(call).await
+    }
+
+    /// Reads a chunk of a shard's backup snapshot. The call is rejected if the snapshot has expired; in that case begin
+    /// the backup again. The chunks already read remain valid.
+    pub async fn read_backup(
+        &self,
+        request: &wire::BackupChunkRequest,
+    ) -> Result<wire::BackupChunk, ClientError> {
+        call!(self.call_with_retry, new_cluster_client.read_backup(*request)).await
+    }
+
     /// Reports a completed backup to the first node that responds, so that the node's metrics show the backup's age.
-    pub fn report_backup(&self, at_ms: u64, is_checked: bool) -> ClientFuture<'_, ()> {
+    pub async fn report_backup(&self, at_ms: u64, is_checked: bool) -> Result<(), ClientError> {
         let message = wire::BackupCompletedRequest { at_ms, is_checked };
-        call!(move self.send_admin_command, new_cluster_client.note_backup(message))
+        call!(self.call_with_retry, new_cluster_client.note_backup(message)).await.map(drop)
     }
 
     /// Initialises the cluster.
-    pub fn init(&self, nodes: Vec<wire::Node>, shards: u32) -> ClientFuture<'_, ()> {
+    pub async fn init(&self, nodes: Vec<wire::Node>, shards: u32) -> Result<(), ClientError> {
         let message = wire::InitClusterRequest { nodes, shards, ..wire::InitClusterRequest::default() };
-        call!(move self.send_admin_command, new_cluster_client.init(message))
+        call!(self.call_with_retry, new_cluster_client.init(message)).await.map(drop)
     }
 
     /// Like [`Self::init`], with a choice of the number of replicas and of the first administrator.
-    pub fn init_with(&self, message: wire::InitClusterRequest) -> ClientFuture<'_, wire::InitClusterReply> {
-        Box::pin(async move { call!(self.call_with_retry, new_cluster_client.init(message)).await })
+    pub async fn init_with(
+        &self,
+        message: wire::InitClusterRequest,
+    ) -> Result<wire::InitClusterReply, ClientError> {
+        call!(self.call_with_retry, new_cluster_client.init(message)).await
     }
 
     /// Transfers the leadership of a Raft group to the node `to`.
-    pub fn transfer_leader(&self, group: u32, to: u64) -> ClientFuture<'_, ()> {
+    pub async fn transfer_leader(&self, group: u32, to: u64) -> Result<(), ClientError> {
         let message = wire::TransferLeadershipRequest { group, to };
-        call!(move self.send_admin_command, new_cluster_client.transfer_leader(message))
+        call!(self.call_with_retry, new_cluster_client.transfer_leader(message)).await.map(drop)
     }
 
     /// Adds a node to the cluster.
-    pub fn add_node(&self, node: wire::Node) -> ClientFuture<'_, ()> {
-        call!(move self.send_admin_command, new_cluster_client.add_node(node))
+    pub async fn add_node(&self, node: wire::Node) -> Result<(), ClientError> {
+        call!(self.call_with_retry, new_cluster_client.add_node(node)).await.map(drop)
     }
 
     /// Replaces a lost node with a new one.
-    pub fn replace_node(&self, lost: u64, node: wire::Node) -> ClientFuture<'_, ()> {
+    pub async fn replace_node(&self, lost: u64, node: wire::Node) -> Result<(), ClientError> {
         let message = wire::ReplaceNodeRequest { lost, node: Some(node) };
-        call!(move self.send_admin_command, new_cluster_client.replace_node(message))
+        call!(self.call_with_retry, new_cluster_client.replace_node(message)).await.map(drop)
     }
 
     /// Moves a running node's replicas to other nodes and permanently removes the node from the cluster.
-    pub fn remove_node(&self, node: u64) -> ClientFuture<'_, ()> {
+    pub async fn remove_node(&self, node: u64) -> Result<(), ClientError> {
         let message = wire::RemoveNodeRequest { node };
-        call!(move self.send_admin_command, new_cluster_client.remove_node(message))
+        call!(self.call_with_retry, new_cluster_client.remove_node(message)).await.map(drop)
     }
 
     /// Changes a node's addresses.
-    pub fn change_node_addresses(&self, node: wire::Node) -> ClientFuture<'_, ()> {
-        call!(move self.send_admin_command, new_cluster_client.move_node(node))
+    pub async fn change_node_addresses(&self, node: wire::Node) -> Result<(), ClientError> {
+        call!(self.call_with_retry, new_cluster_client.move_node(node)).await.map(drop)
     }
 
     /// Moves a Raft group's replica from the node `from` to the node `to`.
-    pub fn move_replica(&self, group: u32, from: u64, to: u64) -> ClientFuture<'_, ()> {
+    pub async fn move_replica(&self, group: u32, from: u64, to: u64) -> Result<(), ClientError> {
         let message = wire::MoveReplicaRequest { group, from, to };
-        call!(move self.send_admin_command, new_cluster_client.move_replica(message))
+        call!(self.call_with_retry, new_cluster_client.move_replica(message)).await.map(drop)
     }
 
     /// Adds a shard on `nodes`; `group` is the next shard number. The new shard takes over half of the customers of the
     /// shard `from` or, if `from` is 0, of the shard with the most customers.
-    pub fn add_shard(&self, group: u32, nodes: Vec<u64>, from: u32) -> ClientFuture<'_, ()> {
+    pub async fn add_shard(&self, group: u32, nodes: Vec<u64>, from: u32) -> Result<(), ClientError> {
         let message = wire::AddShardRequest { group, nodes, from };
-        call!(move self.send_admin_command, new_cluster_client.add_shard(message))
+        call!(self.call_with_retry, new_cluster_client.add_shard(message)).await.map(drop)
+    }
+
+    /// Cancels the shard split that is creating `shard`. The call is rejected once the split has taken effect.
+    pub async fn cancel_split(&self, shard: u32) -> Result<(), ClientError> {
+        let message = wire::CancelShardSplitRequest { shard };
+        call!(self.call_with_retry, new_cluster_client.cancel_split(message)).await.map(drop)
+    }
+
+    /// Returns the placement of replicas and leaders, and the moves that would balance it.
+    pub async fn rebalance_plan(&self) -> Result<wire::RebalancePlan, ClientError> {
+        call!(self.call_with_retry, new_cluster_client.get_rebalance_plan(wire::RebalancePlanRequest {}))
+            .await
+    }
+
+    /// Runs, pauses or resumes the balancing of replicas and leaders across nodes. [`Client::pending_cluster_changes`]
+    /// reports the progress of a run.
+    pub async fn rebalance(&self, action: wire::RebalanceAction) -> Result<(), ClientError> {
+        let message = wire::RebalanceRequest { action: action.into() };
+        call!(self.call_with_retry, new_cluster_client.rebalance(message)).await.map(drop)
     }
 
     /// Returns the steps that remain until the cluster reaches its desired configuration; empty if there are none.
@@ -129,9 +170,9 @@ impl Client {
 
     /// Raises the cluster's behaviour version (the version of the rules that it applies) to `behaviour` or, if `None`,
     /// to the newest that its nodes support.
-    pub fn upgrade(&self, behaviour: Option<u16>) -> ClientFuture<'_, ()> {
+    pub async fn upgrade(&self, behaviour: Option<u16>) -> Result<(), ClientError> {
         let message = wire::UpgradeRequest { behaviour: behaviour.map_or(0, u32::from) };
-        call!(move self.send_admin_command, new_cluster_client.upgrade(message))
+        call!(self.call_with_retry, new_cluster_client.upgrade(message)).await.map(drop)
     }
 
     /// Makes every replica of every shard recalculate its totals and check every loan. Loans are checked in chunks, and
@@ -140,26 +181,19 @@ impl Client {
         &self,
         on_progress: &(dyn Fn(u64) + Sync),
     ) -> Result<wire::VerifyLedgerReply, ClientError> {
-        Ok(self.verify_with_notes(on_progress).await?.0)
+        Ok(self.verify_with_findings(on_progress).await?.0)
     }
 
-    /// Like [`Self::verify`], and also returns one note for each loan that needs review.
-    pub async fn verify_with_notes(
-        &self,
-        on_progress: &(dyn Fn(u64) + Sync),
-    ) -> Result<(wire::VerifyLedgerReply, Vec<String>), ClientError> {
-        let (reply, notes, _) = self.verify_with_findings(on_progress).await?;
-        Ok((reply, notes))
-    }
-
-    /// Like [`Self::verify_with_notes`], and also returns every discrepancy with its code.
+    /// Like [`Self::verify`], and also returns one note for each loan that needs review, and every discrepancy with its code.
     pub async fn verify_with_findings(
         &self,
         on_progress: &(dyn Fn(u64) + Sync),
     ) -> Result<(wire::VerifyLedgerReply, Vec<String>, Vec<Finding>), ClientError> {
         let call = |channel| async move {
-            let mut node = new_cluster_client(channel).max_decoding_message_size(MESSAGE_BYTES_MAX);
-            node.verify(wire::VerifyLedgerRequest {}).await.map(findings::pair_reply_with_finding_codes)
+            new_cluster_client(channel)
+                .verify(wire::VerifyLedgerRequest {})
+                .await
+                .map(findings::pair_reply_with_finding_codes)
         };
         let (mut reply, items): (wire::VerifyLedgerReply, String) =
             self.call_with_timeouts(VERIFY_TIMEOUT, SLOW_CALL_ATTEMPT_TIMEOUT, call).await?;
@@ -170,10 +204,8 @@ impl Client {
             match found {
                 Ok(found) => {
                     replica.faults.extend(found.faults);
-                    // The replicas of a shard have the same loans, but those of release 0.3.0 send no notes.
-                    if !found.notes.is_empty() {
-                        shard_notes.insert(replica.group, found.notes);
-                    }
+                    // The replicas of a shard have the same loans.
+                    shard_notes.insert(replica.group, found.notes);
                 }
                 Err(error) => {
                     let message = format!("not all of its loans were checked: {error}");
@@ -209,19 +241,9 @@ impl Client {
         let finding = |code, message| Finding::new(code, message).in_shard(shard);
         let (mut findings, mut notes) = (Vec::new(), Vec::new());
         for page in 0.. {
-            let call = |channel| async move {
-                match new_cluster_client(channel)
-                    .verify_references(wire::VerifyReferencesRequest { shard, page })
-                    .await
-                {
-                    // A cluster with a node of release 0.3.0 has no such references.
-                    Err(status) if status.code() == Code::Unimplemented => {
-                        Ok(Response::new(wire::VerifyReferencesReply::default()))
-                    }
-                    result => result,
-                }
-            };
-            let reply = self.call_with_retry(call).await.unwrap_or_else(|error| {
+            let message = wire::VerifyReferencesRequest { shard, page };
+            let reply = call!(self.call_with_retry, new_cluster_client.verify_references(message)).await;
+            let reply = reply.unwrap_or_else(|error| {
                 let message =
                     format!("shard {shard}: not all references to other shards were checked: {error}");
                 findings.push(finding(FindingCode::ComparisonIncomplete, message));
@@ -248,8 +270,8 @@ impl Client {
             let message = wire::VerifyLoansRequest { group: replica.group, node: replica.node, first };
             let reply = call!(self.call_with_retry, new_cluster_client.verify_loans(message)).await?;
             if reply.next <= first {
-                return Err(ClientError::Refused(
-                    "the replica has fewer loans than it first reported".to_owned(),
+                return Err(ClientError::invalid_request(
+                    "the replica has fewer loans than it first reported",
                 ));
             }
             on_progress(u64::from(reply.next - first));
@@ -267,15 +289,5 @@ impl Client {
     ) -> Result<Vec<wire::ReplicaArchiveResult>, ClientError> {
         let message = wire::ArchiveJournalRequest { before: before.get() };
         Ok(call!(self.call_with_long_timeout, new_cluster_client.archive(message)).await?.members)
-    }
-
-    /// Sends an administrative command with retries, and discards the reply.
-    fn send_admin_command<'a, T, F, A>(&'a self, call: F) -> ClientFuture<'a, ()>
-    where
-        T: Send + 'static,
-        F: FnMut(AuthChannel) -> A + Send + 'a,
-        A: Future<Output = Result<Response<T>, Status>> + Send + 'a,
-    {
-        Box::pin(async move { self.call_with_retry(call).await.map(|_| ()) })
     }
 }

@@ -41,8 +41,24 @@ const MERGE_PAUSE_AFTER_UNAVAILABLE_SHARD: Duration = Duration::from_secs(15);
 /// A type-erased reply, which lets the retry loop be compiled once for all reply types.
 type AnyReply = Box<dyn Any + Send>;
 type AttemptFuture<'a> = BoxFuture<'a, Result<Response<AnyReply>, Status>>;
-/// The code, the cause and the message of a failed attempt.
-type AttemptError = (ErrorCode, Option<Box<ErrorCause>>, String);
+
+/// The reason why an attempt failed.
+#[derive(Clone)]
+struct AttemptError {
+    code: ErrorCode,
+    cause: Option<Box<ErrorCause>>,
+    message: String,
+}
+
+impl AttemptError {
+    fn from_status(status: &Status) -> Self {
+        Self {
+            code: error_code_from_status(status),
+            cause: error_cause_from_status(status),
+            message: format_status_with_causes(status),
+        }
+    }
+}
 
 /// When and where one call makes its next attempt.
 struct RetrySchedule {
@@ -178,12 +194,8 @@ impl Client {
             return Ok(());
         }
         let endpoints = self.with_node_pool(|nodes| nodes.addresses().join(", "));
-        let error = ClientError::Unreachable {
-            endpoints,
-            seconds: elapsed.as_secs(),
-            last: format_status_with_causes(status),
-        };
-        Err(error.record_error_code(error_code_from_status(status), error_cause_from_status(status), true))
+        let AttemptError { code, cause, message } = AttemptError::from_status(status);
+        Err(ClientError::Unreachable { endpoints, seconds: elapsed.as_secs(), last: message, code, cause })
     }
 
     /// Runs the retry loop as a boxed future, which keeps callers' futures small and quick to compile.
@@ -218,7 +230,7 @@ impl Client {
             };
             self.shared.first_contact_timeout.record_if_node_responded(result.as_ref());
             let is_first_node = schedule.own_next_node.is_none();
-            let (code, cause, last_error) = match result {
+            let AttemptError { code, cause, message } = match result {
                 Some(Ok(response)) => {
                     if !is_first_node {
                         // The preferred node may be partitioned from the shard.
@@ -229,19 +241,15 @@ impl Client {
                     return Ok(response.into_inner());
                 }
                 Some(Err(status)) if !is_retryable(status.code()) => {
-                    return Err(non_retryable_error(&status));
+                    return Err(ClientError::from_rejection(&status));
                 }
                 Some(Err(status)) => {
                     self.record_retryable_status(index, &status, &mut schedule);
-                    let error = (
-                        error_code_from_status(&status),
-                        error_cause_from_status(&status),
-                        format_status_with_causes(&status),
-                    );
+                    let error = AttemptError::from_status(&status);
                     if is_transport_error(&status) {
                         error_without_response(error, last_node_error.as_ref())
                     } else {
-                        unavailable_shard = error.0.shard();
+                        unavailable_shard = error.code.shard();
                         last_node_error = Some(error.clone());
                         error
                     }
@@ -254,7 +262,11 @@ impl Client {
                     }
                     (attempt_timeout, probe_timeout) =
                         (attempt_timeout * 2, (probe_timeout * 2).min(PROBE_TIMEOUT_MAX));
-                    let error = (ErrorCode::Unavailable, None, "timed out".to_owned());
+                    let error = AttemptError {
+                        code: ErrorCode::Unavailable,
+                        cause: None,
+                        message: "timed out".to_owned(),
+                    };
                     error_without_response(error, last_node_error.as_ref())
                 }
             };
@@ -270,11 +282,10 @@ impl Client {
                     // Otherwise calls that make only one attempt would never leave a partitioned node.
                     self.with_node_pool(|nodes| nodes.mark_failed_and_prefer_next(index));
                 }
-                let last_error = self.diagnose_certificate_error().await.unwrap_or(last_error);
+                let last = self.diagnose_certificate_error().await.unwrap_or(message);
                 let endpoints = self.with_node_pool(|nodes| nodes.addresses().join(", "));
                 let seconds = (started.elapsed() + Duration::from_millis(500)).as_secs();
-                return Err(ClientError::Unreachable { endpoints, seconds, last: last_error }
-                    .record_error_code(code, cause, true));
+                return Err(ClientError::Unreachable { endpoints, seconds, last, code, cause });
             }
             tokio::time::sleep(delay).await;
         }
@@ -407,14 +418,15 @@ impl Client {
 
 /// Returns the error to report for an attempt that received no response. It keeps the last reason that a node gave.
 fn error_without_response(error: AttemptError, last_node_error: Option<&AttemptError>) -> AttemptError {
-    let Some((code, cause, reason)) = last_node_error else { return error };
-    if code.shard().is_some() {
+    let Some(last) = last_node_error else { return error };
+    if last.code.shard().is_some() {
         // An unreachable node says nothing about a shard that another node reported as unavailable.
-        return (*code, cause.clone(), reason.clone());
+        return last.clone();
     }
     // This attempt may have been executed, so the code and cause of a definite rejection do not apply.
-    let cause = cause.clone().filter(|_| *code == ErrorCode::Unavailable);
-    (ErrorCode::Unavailable, cause, format!("{reason} (a later attempt failed: {})", error.2))
+    let cause = last.cause.clone().filter(|_| last.code == ErrorCode::Unavailable);
+    let message = format!("{} (a later attempt failed: {})", last.message, error.message);
+    AttemptError { code: ErrorCode::Unavailable, cause, message }
 }
 
 /// Returns the timeout that the node should apply: slightly less than the client has left, so that the node's error,
@@ -445,8 +457,8 @@ fn is_connect_error(status: &Status) -> bool {
     false
 }
 
-/// Returns whether a merged request that failed with this status applied no transfer. Nodes that send no error codes do
-/// not report partial execution, and an overloaded shard may have applied a part of a cross-shard batch.
+/// Returns whether a merged request that failed with this status applied no transfer. A status without an error code is not a
+/// node's, and an overloaded shard may have applied a part of a cross-shard batch.
 pub(super) fn is_definite_failure(status: &Status) -> bool {
     let is_rejection =
         status.metadata().contains_key(ERROR_CODE_METADATA_KEY) && !is_retryable(status.code());
@@ -462,23 +474,8 @@ fn with_unknown_outcome(status: Status) -> Status {
         return status;
     }
     let mut metadata = status.metadata().clone();
-    // The code of an earlier release is derived from the original message.
-    metadata.insert(ERROR_CODE_METADATA_KEY, MetadataValue::from_static(code.name()));
     metadata.insert(OUTCOME_UNKNOWN_METADATA_KEY, MetadataValue::from_static("true"));
     Status::with_metadata(status.code(), unknown_outcome_message(status.message()), metadata)
-}
-
-/// Converts a status that a retry cannot change to the call's error.
-fn non_retryable_error(status: &Status) -> ClientError {
-    if status.code() == Code::FailedPrecondition {
-        ClientError::NoRoom(status.message().to_owned()).record_error_code(
-            ErrorCode::DiskFull,
-            error_cause_from_status(status),
-            reports_unknown_outcome(status),
-        )
-    } else {
-        ClientError::from_non_retryable_status(status)
-    }
 }
 
 /// Returns whether a retry, on another node or later on the same one, may give a different result.
@@ -649,7 +646,7 @@ mod tests {
             let rejection = || Status::new(code, "reason");
             let definite = error_of_command(false, vec![Status::resource_exhausted(""), rejection()]).await;
             assert!(!definite.is_outcome_unknown);
-            assert_eq!(definite.to_string(), non_retryable_error(&rejection()).to_string());
+            assert_eq!(definite.to_string(), ClientError::from_rejection(&rejection()).to_string());
             for (was_sent, statuses) in [
                 (false, vec![shard_unavailable(), Status::resource_exhausted(""), rejection()]),
                 (false, vec![partly_executed(Code::ResourceExhausted), rejection()]),

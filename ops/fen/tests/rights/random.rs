@@ -16,8 +16,6 @@ use crate::bank::{Bank, CNY, USD};
 use fen_access::access::{AccessCommand, Scope};
 use fen_access::request::{AccessControlRequest, AccessReply};
 use fen_access::{Operation, Role};
-use fen_api::ErrorCode;
-use fen_api::compat_0_2_0_3::infer_error_code_from_message;
 use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
 
@@ -250,13 +248,9 @@ impl Bank {
         let mut commands = vec![AccessCommand::Revoke { principal: principal(), role: None }];
         commands.extend(roles.iter().map(grant));
         for command in commands {
-            let pending = self
-                .access_request("sun", &AccessControlRequest::GrantOrRevokeRole(command))
-                .await
-                .unwrap_err();
-            let id = infer_error_code_from_message(&pending, ErrorCode::InvalidRequest)
-                .pending_proposal_id()
-                .unwrap_or_else(|| panic!("{pending}"));
+            let request = serde_json::to_string(&AccessControlRequest::GrantOrRevokeRole(command)).unwrap();
+            let pending = self.client_for_user("sun").send_access_command(&request).await.unwrap_err();
+            let id = pending.code().pending_proposal_id().unwrap_or_else(|| panic!("{pending}"));
             let Ok(AccessReply::Proposals(all)) =
                 self.access_request("wu", &AccessControlRequest::ListProposals).await
             else {
