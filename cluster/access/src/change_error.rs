@@ -1,7 +1,6 @@
 //! The reasons why a change to the access control state is rejected.
 
 use crate::check::AccessDenial;
-use crate::denial;
 use crate::principal::Principal;
 use crate::proposal::ProposalError;
 use thiserror::Error;
@@ -23,8 +22,8 @@ pub enum AccessChangeError {
     /// The proposal cannot be added or changed.
     #[error(transparent)]
     InvalidProposalChange(#[from] ProposalError),
-    /// The caller may not decide on the proposal. The message starts with the [denial code](crate::denial).
-    #[error("{}", denial::encode_denial(&.0.to_string(), false))]
+    /// The caller may not decide on the proposal.
+    #[error(transparent)]
     DecisionNotPermitted(#[from] ProposalAuthorizationError),
     /// The approver and the requester are the same person.
     #[error("proposal {id} was made by {requester}: a different person must approve it")]

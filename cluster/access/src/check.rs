@@ -366,9 +366,6 @@ impl PermissionTable {
     }
 }
 
-/// The suffix by which releases 0.2.0 and 0.3.0 recognise a rejection that approval can overcome.
-pub const NEEDS_APPROVAL_SUFFIX: &str = ": a second person has to release it";
-
 /// The reason why a request is denied, and what would allow it.
 #[derive(Clone, PartialEq, Eq, Debug, Error)]
 pub enum AccessDenial {
@@ -409,7 +406,7 @@ pub enum AccessDenial {
         subject: String,
     },
     /// The operation needs maker-checker approval.
-    #[error("{}: {reason}{NEEDS_APPROVAL_SUFFIX}", .operation.name())]
+    #[error("{}: {reason}: a second person has to release it", .operation.name())]
     NeedsApproval {
         /// The requested operation.
         operation: Operation,

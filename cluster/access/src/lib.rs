@@ -17,7 +17,6 @@ pub mod audit;
 mod change_error;
 pub mod check;
 pub mod day_sums;
-pub mod denial;
 mod grant;
 pub mod issue;
 pub mod operation;

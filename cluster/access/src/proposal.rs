@@ -24,12 +24,8 @@ pub const PROPOSAL_LIFETIME_MS: u64 = 3 * 24 * 3_600 * 1_000;
 
 /// Formats the message reporting that a request is awaiting approval as a proposal.
 pub fn pending_message(reason: &str, id: u64) -> String {
-    format!("{reason}{PENDING_APPROVAL_PHRASE}{id}: fen approve {id}")
+    format!("{reason}; it waits as proposal {id}: fen approve {id}")
 }
-
-/// The phrase by which clients of releases 0.2.0 and 0.3.0 recognise the message that a request is awaiting
-/// approval.
-const PENDING_APPROVAL_PHRASE: &str = "; it waits as proposal ";
 
 /// The reason why a proposal cannot be added or changed.
 #[derive(Clone, PartialEq, Eq, Debug, Error)]
