@@ -149,7 +149,7 @@ async def feed_shard_status(driver: Driver) -> None:
     streams = [
         missing() + change("a", "1:1.0.1") + " " + missing(2, 12) + change("b", "1:2.0.2") + " " + error,
         " " + missing(2, 12) + missing(2, 3),
-        # A node of release 0.3.0 sends only changes.
+        # A stream without a report leaves the known outages unchanged.
         change("c", "1:10.0.10"),
         missing() + change("last", "1:11.0.11"),
     ]

@@ -156,7 +156,7 @@ async def error_causes(driver: Driver) -> None:
     malformed += [{"name": "unknown_shard", "shard": shard} for shard in ("four", 1.5, True)]
     denied: dict[str, object] = {"field": "", "reason": "denied", "code": "permission_denied"}
     cases: list[tuple[dict[str, object], list[str]]] = [
-        # Releases 0.2.0 and 0.3.0 send neither a code nor a cause.
+        # A proxy sends neither a code nor a cause.
         ({"field": "", "reason": "denied"}, ["", "denied"]),
         (denied, ["permission_denied", "denied"]),
         *[({**denied, "cause": cause}, ["permission_denied", "denied", *values]) for cause, values in valid],

@@ -219,6 +219,9 @@ class Api:
         required, fields = schema.get("required", []), []
         for name in required + sorted(schema["properties"].keys() - required):
             source = schema["properties"][name]
+            if "x-fen-envelope" in source:
+                # A typed method returns only the results, so a preview would look like a write that took effect.
+                continue
             of, is_nullable = self._type(source), "null" in source.get("type", "") or "anyOf" in source or "oneOf" in source
             if of.kind == "uint64" and name != "user_data_64":
                 of = Type("timestamp")

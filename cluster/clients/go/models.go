@@ -164,9 +164,9 @@ type ApproveProposalRequest struct {
 	Hash string `json:"hash"`
 }
 
-// The fields of `assign_loan`.
+// The fields of `assign_loan`. An omitted field keeps its value, and an empty one removes it.
 type AssignLoanRequest struct {
-	// The account.
+	// The borrower's account.
 	AccountID Uint128 `json:"account_id"`
 
 	// The loan.
@@ -373,6 +373,7 @@ type ChargeRequest struct {
 
 	Amount Uint128 `json:"amount"`
 
+	// Defaults to `effective_on`.
 	DueOn *Date `json:"due_on,omitempty"`
 
 	// Defaults to the business date.
@@ -389,7 +390,7 @@ type ChargebackRequest struct {
 
 	Amount Uint128 `json:"amount"`
 
-	// The account.
+	// The receiving account; defaults to the borrower's.
 	AccountID *Uint128 `json:"account_id,omitempty"`
 
 	// Defaults to the business date.
@@ -429,7 +430,7 @@ type ClosePeriodRequest struct {
 	// The last day of the period.
 	Through Date `json:"through"`
 
-	// The account.
+	// Ignored.
 	AccountID *Uint128 `json:"account_id,omitempty"`
 
 	// Defaults to the business date.
@@ -820,7 +821,7 @@ type Deposit struct {
 type DepositCharges struct {
 	FreePayments *int32 `json:"free_payments,omitempty"`
 
-	// Whether charges may be paid from the overdraft.
+	// Whether charges may be paid from the overdraft; by default, if there is one.
 	MayOverdraw *bool `json:"may_overdraw,omitempty"`
 
 	Monthly *Uint128 `json:"monthly,omitempty"`
@@ -1460,7 +1461,7 @@ type Hold struct {
 	WaitsFor []Uint128 `json:"waits_for,omitempty"`
 }
 
-// The fields of `hold`.
+// The fields of `hold`. Without an amount, the entire balance is held.
 type HoldRequest struct {
 	// The account.
 	AccountID Uint128 `json:"account_id"`
@@ -2144,7 +2145,7 @@ type MonthReport struct {
 	Scores map[string]int64 `json:"scores"`
 }
 
-// The fields of `open_deposit`.
+// The fields of `open_deposit`. `effective_on` is the business date, or sets the first one if the bank has none yet.
 type OpenDepositRequest struct {
 	// The account.
 	AccountID Uint128 `json:"account_id"`
@@ -2170,7 +2171,7 @@ type OpenLineRequest struct {
 	// The product.
 	ProductID Uint128 `json:"product_id"`
 
-	// The account.
+	// The borrower's account.
 	AccountID Uint128 `json:"account_id"`
 
 	// The credit limit.
@@ -2421,7 +2422,7 @@ type Position struct {
 	Pendings []Reservation `json:"pendings"`
 }
 
-// Chains of pending transfers to post.
+// Chains of pending transfers to post or void.
 type PostPendingChainsRequest struct {
 	Events []ChainEnd `json:"events"`
 }
@@ -2468,7 +2469,7 @@ type PrepayRequest struct {
 
 	Amount Uint128 `json:"amount"`
 
-	// The account.
+	// The paying account; defaults to the borrower's.
 	AccountID *Uint128 `json:"account_id,omitempty"`
 
 	// Defaults to the business date.
@@ -2580,7 +2581,7 @@ type ProductPortfolio struct {
 
 // The fields of `promise_to_pay`.
 type PromiseToPayRequest struct {
-	// The account.
+	// The borrower's account.
 	AccountID Uint128 `json:"account_id"`
 
 	// The loan.
@@ -2982,7 +2983,8 @@ type Receivable struct {
 	PenaltyRate Decimal `json:"penalty_rate,omitempty"`
 }
 
-// The fields of `record_decision`.
+// The fields of `record_decision`. A hash has 64 hexadecimal digits. `shared` is `[{consent, record}]`, and `sandbox` is
+// `{approvals, amount, last_day}`.
 type RecordDecisionRequest struct {
 	// The decision's id.
 	ID Uint128 `json:"id"`
@@ -3043,7 +3045,7 @@ type RecoverRequest struct {
 
 	Amount Uint128 `json:"amount"`
 
-	// The account.
+	// The paying account; defaults to the borrower's.
 	AccountID *Uint128 `json:"account_id,omitempty"`
 
 	// Defaults to the business date.
@@ -3060,7 +3062,7 @@ type RefundRequest struct {
 
 	Amount Uint128 `json:"amount"`
 
-	// The account.
+	// The receiving account; defaults to the borrower's.
 	AccountID *Uint128 `json:"account_id,omitempty"`
 
 	// Defaults to the business date.
@@ -3118,9 +3120,9 @@ type ReleaseRequest struct {
 	Left *Uint128 `json:"left,omitempty"`
 }
 
-// The fields of `remind`.
+// The fields of `remind`. At most once per loan and business day.
 type RemindRequest struct {
-	// The account.
+	// The borrower's account.
 	AccountID Uint128 `json:"account_id"`
 
 	// The loan.
@@ -3132,14 +3134,14 @@ type ReopenPeriodRequest struct {
 	// The first day to reopen.
 	From Date `json:"from"`
 
-	// The account.
+	// Ignored.
 	AccountID *Uint128 `json:"account_id,omitempty"`
 
 	// Defaults to the business date.
 	EffectiveOn *Date `json:"effective_on,omitempty"`
 }
 
-// The fields of `repay`.
+// The fields of `repay`. The amount `due` collects what is due that day, up to the available balance.
 type RepayRequest struct {
 	// The idempotency key: a retry with the same id is never applied twice.
 	ID Uint128 `json:"id"`
@@ -3189,7 +3191,8 @@ type Repricing struct {
 	DailyRate Decimal `json:"daily_rate,omitempty"`
 }
 
-// The fields of `reschedule`.
+// The fields of `reschedule`. Either `from` and `to`; or `rate`; or `periods`; or `first_due_on` and `periods`, which
+// restructures the debt.
 type RescheduleRequest struct {
 	// The idempotency key: a retry with the same id is never applied twice.
 	ID Uint128 `json:"id"`
@@ -3242,7 +3245,7 @@ type ReverseRequest struct {
 	// The idempotency key; derived from `event_id` if omitted.
 	ID *Uint128 `json:"id,omitempty"`
 
-	// The loan.
+	// The loan; defaults to that of `event_id`.
 	LoanID *Uint128 `json:"loan_id,omitempty"`
 }
 
@@ -3443,7 +3446,7 @@ type SecureByGroupRequest struct {
 	EffectiveOn *Date `json:"effective_on,omitempty"`
 }
 
-// The fields of `sell`.
+// The fields of `sell`. Without a price, the loan is sold at its carrying amount.
 type SellLoanRequest struct {
 	// The idempotency key: a retry with the same id is never applied twice.
 	ID Uint128 `json:"id"`
@@ -3492,7 +3495,7 @@ type SetCoverPolicyRequest struct {
 	// The product.
 	ProductID Uint128 `json:"product_id"`
 
-	// The account.
+	// Ignored.
 	AccountID *Uint128 `json:"account_id,omitempty"`
 
 	// The percentage of pledged collateral that counts.
@@ -3508,7 +3511,7 @@ type SetCoverPolicyRequest struct {
 	GuaranteeWeight Decimal `json:"guarantee_weight,omitempty"`
 }
 
-// The fields of `set_customer`.
+// The fields of `set_customer`. Send it once for each account of the customer.
 type SetCustomerRequest struct {
 	// The account.
 	AccountID Uint128 `json:"account_id"`
@@ -3906,7 +3909,7 @@ type ValueDate struct {
 	ValueOn Date `json:"value_on"`
 }
 
-// The fields of `value_transfer`.
+// The fields of `value_transfer`. `value_on` is the new value date; see docs/deposits.md for `interest` and `tax`.
 type ValueTransferRequest struct {
 	// The account.
 	AccountID Uint128 `json:"account_id"`
@@ -3988,7 +3991,7 @@ type VintagePoint struct {
 	Bad90Percent Decimal `json:"bad_90_percent,omitempty"`
 }
 
-// Chains of pending transfers to void.
+// Chains of pending transfers to post or void.
 type VoidPendingChainsRequest struct {
 	Events []ChainEnd `json:"events"`
 }
@@ -4017,7 +4020,7 @@ type VoucherOutcome struct {
 	Status string `json:"status"`
 }
 
-// The fields of `waive_debt`.
+// The fields of `waive_debt`. The kind is `interest` or `principal`.
 type WaiveDebtRequest struct {
 	// The idempotency key: a retry with the same id is never applied twice.
 	ID Uint128 `json:"id"`
@@ -4034,22 +4037,22 @@ type WaiveDebtRequest struct {
 	EffectiveOn *Date `json:"effective_on,omitempty"`
 }
 
-// The fields of `waive`.
+// The fields of `waive`. Either `event_id`, or `id`, `loan_id`, `kind` and `amount`.
 type WaiveRequest struct {
 	Amount *Uint128 `json:"amount,omitempty"`
 
 	// Defaults to the business date.
 	EffectiveOn *Date `json:"effective_on,omitempty"`
 
-	// The charge to waive; alternatively specify `loan_id`, `kind` and `amount`.
+	// The charge to waive.
 	EventID *Uint128 `json:"event_id,omitempty"`
 
-	// The idempotency key; derived from `event_id` if omitted, and required with `kind`.
+	// The idempotency key; derived from `event_id` if omitted.
 	ID *Uint128 `json:"id,omitempty"`
 
 	Kind ChargeKind `json:"kind,omitempty"`
 
-	// The loan.
+	// The loan; defaults to that of `event_id`.
 	LoanID *Uint128 `json:"loan_id,omitempty"`
 }
 

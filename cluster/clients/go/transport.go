@@ -50,7 +50,7 @@ const (
 	lineBytesMax          = 1 << 20
 	// The first byte of a TLS alert record.
 	tlsAlert = 0x15
-	// A node responds to this Fen-Request-Id with status 428 and an id. One of release 0.3.0 executes the request instead.
+	// A node responds to this Fen-Request-Id with status 428 and an id.
 	newRequestID = "new"
 )
 
@@ -633,7 +633,7 @@ func isRetryable(status int) bool {
 	return false
 }
 
-// isDefiniteRejection reports whether a failed attempt applied nothing. Nodes that send no error codes do not report partial execution.
+// isDefiniteRejection reports whether a failed attempt applied nothing. An error without a code is a proxy's, which cannot tell.
 func isDefiniteRejection(err error) bool {
 	var rejection *RequestError
 	return errors.As(err, &rejection) && rejection.Code != "" && !isRetryable(rejection.Status) && !rejection.OutcomeUnknown

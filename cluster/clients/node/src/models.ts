@@ -1285,9 +1285,9 @@ export interface ApproveProposalRequest {
   hash: string;
 }
 
-/** The fields of `assign_loan`. */
+/** The fields of `assign_loan`. An omitted field keeps its value, and an empty one removes it. */
 export interface AssignLoanRequest {
-  /** The account. */
+  /** The borrower's account. */
   account_id: bigint;
   /** The loan. */
   loan_id: bigint;
@@ -1441,6 +1441,7 @@ export interface ChargeRequest {
   loan_id: bigint;
   kind: ChargeKind;
   amount: bigint;
+  /** Defaults to `effective_on`. */
   due_on?: IsoDate;
   /** Defaults to the business date. */
   effective_on?: IsoDate;
@@ -1453,7 +1454,7 @@ export interface ChargebackRequest {
   /** The loan. */
   loan_id: bigint;
   amount: bigint;
-  /** The account. */
+  /** The receiving account; defaults to the borrower's. */
   account_id?: bigint;
   /** Defaults to the business date. */
   effective_on?: IsoDate;
@@ -1486,7 +1487,7 @@ export interface CloseDepositRequest {
 export interface ClosePeriodRequest {
   /** The last day of the period. */
   through: IsoDate;
-  /** The account. */
+  /** Ignored. */
   account_id?: bigint;
   /** Defaults to the business date. */
   effective_on?: IsoDate;
@@ -1766,7 +1767,7 @@ export interface Deposit {
 /** An account's charges. */
 export interface DepositCharges {
   free_payments?: number;
-  /** Whether charges may be paid from the overdraft. */
+  /** Whether charges may be paid from the overdraft; by default, if there is one. */
   may_overdraw?: boolean;
   monthly?: bigint;
   opening?: bigint;
@@ -2257,7 +2258,7 @@ export interface Hold {
   waits_for?: bigint[];
 }
 
-/** The fields of `hold`. */
+/** The fields of `hold`. Without an amount, the entire balance is held. */
 export interface HoldRequest {
   /** The account. */
   account_id: bigint;
@@ -2732,7 +2733,7 @@ export interface MonthReport {
   scores: Record<string, number>;
 }
 
-/** The fields of `open_deposit`. */
+/** The fields of `open_deposit`. `effective_on` is the business date, or sets the first one if the bank has none yet. */
 export interface OpenDepositRequest {
   /** The account. */
   account_id: bigint;
@@ -2752,7 +2753,7 @@ export interface OpenLineRequest {
   loan_id: bigint;
   /** The product. */
   product_id: bigint;
-  /** The account. */
+  /** The borrower's account. */
   account_id: bigint;
   /** The credit limit. */
   amount: bigint;
@@ -2931,7 +2932,7 @@ export interface Position {
   pendings: Reservation[];
 }
 
-/** Chains of pending transfers to post. */
+/** Chains of pending transfers to post or void. */
 export interface PostPendingChainsRequest {
   events: ChainEnd[];
 }
@@ -2967,7 +2968,7 @@ export interface PrepayRequest {
   /** The loan. */
   loan_id: bigint;
   amount: bigint;
-  /** The account. */
+  /** The paying account; defaults to the borrower's. */
   account_id?: bigint;
   /** Defaults to the business date. */
   effective_on?: IsoDate;
@@ -3042,7 +3043,7 @@ export interface ProductPortfolio {
 
 /** The fields of `promise_to_pay`. */
 export interface PromiseToPayRequest {
-  /** The account. */
+  /** The borrower's account. */
   account_id: bigint;
   /** The loan. */
   loan_id: bigint;
@@ -3307,7 +3308,10 @@ export interface Receivable {
   penalty_rate?: Decimal | null;
 }
 
-/** The fields of `record_decision`. */
+/**
+ * The fields of `record_decision`. A hash has 64 hexadecimal digits. `shared` is `[{consent, record}]`, and `sandbox` is
+ * `{approvals, amount, last_day}`.
+ */
 export interface RecordDecisionRequest {
   /** The decision's id. */
   id: bigint;
@@ -3348,7 +3352,7 @@ export interface RecoverRequest {
   /** The loan. */
   loan_id: bigint;
   amount: bigint;
-  /** The account. */
+  /** The paying account; defaults to the borrower's. */
   account_id?: bigint;
   /** Defaults to the business date. */
   effective_on?: IsoDate;
@@ -3361,7 +3365,7 @@ export interface RefundRequest {
   /** The loan. */
   loan_id: bigint;
   amount: bigint;
-  /** The account. */
+  /** The receiving account; defaults to the borrower's. */
   account_id?: bigint;
   /** Defaults to the business date. */
   effective_on?: IsoDate;
@@ -3407,9 +3411,9 @@ export interface ReleaseRequest {
   left?: bigint;
 }
 
-/** The fields of `remind`. */
+/** The fields of `remind`. At most once per loan and business day. */
 export interface RemindRequest {
-  /** The account. */
+  /** The borrower's account. */
   account_id: bigint;
   /** The loan. */
   loan_id: bigint;
@@ -3419,13 +3423,13 @@ export interface RemindRequest {
 export interface ReopenPeriodRequest {
   /** The first day to reopen. */
   from: IsoDate;
-  /** The account. */
+  /** Ignored. */
   account_id?: bigint;
   /** Defaults to the business date. */
   effective_on?: IsoDate;
 }
 
-/** The fields of `repay`. */
+/** The fields of `repay`. The amount `due` collects what is due that day, up to the available balance. */
 export interface RepayRequest {
   /** The idempotency key: a retry with the same id is never applied twice. */
   id: bigint;
@@ -3464,7 +3468,10 @@ export interface Repricing {
   daily_rate?: Decimal;
 }
 
-/** The fields of `reschedule`. */
+/**
+ * The fields of `reschedule`. Either `from` and `to`; or `rate`; or `periods`; or `first_due_on` and `periods`, which
+ * restructures the debt.
+ */
 export interface RescheduleRequest {
   /** The idempotency key: a retry with the same id is never applied twice. */
   id: bigint;
@@ -3503,7 +3510,7 @@ export interface ReverseRequest {
   effective_on?: IsoDate;
   /** The idempotency key; derived from `event_id` if omitted. */
   id?: bigint;
-  /** The loan. */
+  /** The loan; defaults to that of `event_id`. */
   loan_id?: bigint;
 }
 
@@ -3653,7 +3660,7 @@ export interface SecureByGroupRequest {
   effective_on?: IsoDate;
 }
 
-/** The fields of `sell`. */
+/** The fields of `sell`. Without a price, the loan is sold at its carrying amount. */
 export interface SellLoanRequest {
   /** The idempotency key: a retry with the same id is never applied twice. */
   id: bigint;
@@ -3690,7 +3697,7 @@ export interface SellReceivableRequest {
 export interface SetCoverPolicyRequest {
   /** The product. */
   product_id: bigint;
-  /** The account. */
+  /** Ignored. */
   account_id?: bigint;
   /** The percentage of pledged collateral that counts. */
   collateral_weight?: Decimal;
@@ -3702,7 +3709,7 @@ export interface SetCoverPolicyRequest {
   guarantee_weight?: Decimal;
 }
 
-/** The fields of `set_customer`. */
+/** The fields of `set_customer`. Send it once for each account of the customer. */
 export interface SetCustomerRequest {
   /** The account. */
   account_id: bigint;
@@ -3993,7 +4000,7 @@ export interface ValueDate {
   value_on: IsoDate;
 }
 
-/** The fields of `value_transfer`. */
+/** The fields of `value_transfer`. `value_on` is the new value date; see docs/deposits.md for `interest` and `tax`. */
 export interface ValueTransferRequest {
   /** The account. */
   account_id: bigint;
@@ -4051,7 +4058,7 @@ export interface VintagePoint {
   bad_90_percent: Decimal | null;
 }
 
-/** Chains of pending transfers to void. */
+/** Chains of pending transfers to post or void. */
 export interface VoidPendingChainsRequest {
   events: ChainEnd[];
 }
@@ -4077,7 +4084,7 @@ export interface VoucherOutcome {
   status: string;
 }
 
-/** The fields of `waive_debt`. */
+/** The fields of `waive_debt`. The kind is `interest` or `principal`. */
 export interface WaiveDebtRequest {
   /** The idempotency key: a retry with the same id is never applied twice. */
   id: bigint;
@@ -4090,17 +4097,17 @@ export interface WaiveDebtRequest {
   effective_on?: IsoDate;
 }
 
-/** The fields of `waive`. */
+/** The fields of `waive`. Either `event_id`, or `id`, `loan_id`, `kind` and `amount`. */
 export interface WaiveRequest {
   amount?: bigint;
   /** Defaults to the business date. */
   effective_on?: IsoDate;
-  /** The charge to waive; alternatively specify `loan_id`, `kind` and `amount`. */
+  /** The charge to waive. */
   event_id?: bigint;
-  /** The idempotency key; derived from `event_id` if omitted, and required with `kind`. */
+  /** The idempotency key; derived from `event_id` if omitted. */
   id?: bigint;
   kind?: ChargeKind;
-  /** The loan. */
+  /** The loan; defaults to that of `event_id`. */
   loan_id?: bigint;
 }
 

@@ -51,7 +51,7 @@ export const RETRYABLE_STATUSES = [429, 500, 502, 503, 504];
 /** A POST to these paths needs an id from a node to be applied only once. */
 const CUSTOMER_CHANGE_PATH = /^\/v1\/(customers\/(?!search$).+|transfers\/[^/]+\/description)$/;
 export const NEW_REQUEST_ID = "new";
-/** The response to `NEW_REQUEST_ID`, which has an id. A node of release 0.3.0 executes the request instead. */
+/** The response to `NEW_REQUEST_ID`, which has an id. */
 const REQUEST_ID_STATUS = 428;
 const LOOPBACK_ADDRESS = /^(localhost|\[::1\]|127(\.(25[0-5]|2[0-4][0-9]|1[0-9][0-9]|[1-9]?[0-9])){3}):[0-9]+$/;
 
@@ -596,7 +596,7 @@ async function readAll(response: http.IncomingMessage): Promise<Buffer> {
   return Buffer.concat(chunks);
 }
 
-/** Whether a failed attempt applied nothing. Nodes that send no error codes do not report partial execution. */
+/** Whether a failed attempt applied nothing. An error without a code is a proxy's, which cannot tell. */
 export function isDefiniteRejection(error: unknown): boolean {
   return error instanceof RequestError && Boolean(error.code) && !RETRYABLE_STATUSES.includes(error.status) && !error.outcomeUnknown;
 }

@@ -8,7 +8,7 @@
 
 use super::parameters::RestQueryParameter;
 use super::routes::{GeneratedClientUsage, ROUTES, RestRoute, RouteBody, RouteResponse};
-use super::schemas::{self, SchemasByName};
+use super::schemas::{self, field_type_schema};
 use super::{error_response_for_status, json_response_with_status, operations};
 use axum::extract::RawQuery;
 use axum::http::StatusCode;
@@ -17,7 +17,7 @@ use fen_book::operations::{OperationArea, WriteOperation};
 use fen_json::loans::LOAN_OPS;
 use fen_json::may_exceed_f64;
 use fen_json::report::{Report, ReportParameters, ReportRoute};
-use fen_json::responses::{HasSchema, schema_reference};
+use fen_json::schema::{Schemas, schema_reference};
 use serde_json::{Map, Value, json as value};
 use std::sync::LazyLock;
 
@@ -118,6 +118,11 @@ fn build_openapi_document() -> Value {
     for &operation in WriteOperation::ALL {
         paths[operations::path(operation)]["post"] = describe_write_operation(operation, &mut schemas);
     }
+    for (_, methods) in paths.as_object().into_iter().flatten().filter(|(path, _)| *path != "/v1/day-ends") {
+        if methods["post"].get("x-fen-result").is_some() {
+            describe_preview(&methods["post"], &mut schemas);
+        }
+    }
     paths[LOAN_EVENTS_PATH]["post"]["deprecated"] = value!(true);
     value!({
         "openapi": "3.1.0",
@@ -133,6 +138,20 @@ fn build_openapi_document() -> Value {
     })
 }
 
+/// Adds `preview` to the request and the response of a ledger command.
+fn describe_preview(operation: &Value, schemas: &mut Schemas) {
+    let flag = value!({"type": "boolean", "x-fen-envelope": true,
+        "description": "Returns what the request would do, and changes nothing"});
+    for (message, field) in
+        [(&operation["requestBody"], flag), (&operation["responses"]["200"], schema_reference("Preview"))]
+    {
+        let reference = message["content"][JSON_MEDIA_TYPE]["schema"]["$ref"].as_str().unwrap_or_default();
+        if let Some(schema) = reference.rsplit('/').next().and_then(|name| schemas.get_mut(name)) {
+            schema["properties"]["preview"] = field;
+        }
+    }
+}
+
 fn security_schemes() -> Value {
     value!({
         "clientCertificate": {"type": "mutualTLS", "description": "A certificate from `fen access issue`. A \
@@ -144,7 +163,7 @@ fn security_schemes() -> Value {
 
 fn header_parameters() -> Value {
     value!({
-        "TimeoutMs": {"name": "Fen-Timeout-Ms", "in": "header", "schema": u64::schema(),
+        "TimeoutMs": {"name": "Fen-Timeout-Ms", "in": "header", "schema": field_type_schema("u64"),
             "description": "The request timeout; defaults to 10 s, at most one minute"},
         "FailFast": {"name": "Fen-Fail-Fast", "in": "header", "schema": {"type": "string", "enum": ["true"]},
             "description": "`true`: fail at once with `shard_unavailable` if the request's shard is down and many \
@@ -163,7 +182,7 @@ fn header_parameters() -> Value {
         "FeedErrors": {"name": "Fen-Feed-Errors", "in": "header", "schema": {"type": "string", "enum": ["true"]},
             "description": "`true`: a feed that fails ends with an error object as its last line, and a feed with \
                 `follow` lists the unavailable shards in `{missing_shards}` lines"},
-        "Reason": {"name": "Fen-Reason", "in": "header", "schema": String::schema(),
+        "Reason": {"name": "Fen-Reason", "in": "header", "schema": field_type_schema("text"),
             "description": "The justification that the approver reads if the request needs approval: at most \
                 500 bytes of UTF-8, which may be percent-encoded after the prefix `UTF-8''` (RFC 8187)"},
     })
@@ -174,14 +193,14 @@ fn error_responses() -> Value {
     for (name, _, _, summary) in ERROR_RESPONSES {
         responses[name] = value!({"description": summary, "content": {JSON_MEDIA_TYPE: {"schema": schema_reference("Error")}},
             "headers": {"Fen-Error-Code": {"schema": schema_reference("ErrorCode")},
-                "Fen-Error-Cause": {"schema": String::schema(), "description": "The body's `cause`, as JSON text"}}});
+                "Fen-Error-Cause": {"schema": field_type_schema("text"), "description": "The body's `cause`, as JSON text"}}});
     }
     for (response, header, schema) in [
-        ("NotNow", "Retry-After", u64::schema()),
-        ("NotNow", "Fen-Retry-Ms", u64::schema()),
-        ("NotNow", "Fen-Shard", u32::schema()),
-        ("Unknown", "WWW-Authenticate", String::schema()),
-        ("ForbiddenOrPending", "Fen-Proposal", u64::schema()),
+        ("NotNow", "Retry-After", field_type_schema("u64")),
+        ("NotNow", "Fen-Retry-Ms", field_type_schema("u64")),
+        ("NotNow", "Fen-Shard", field_type_schema("u32")),
+        ("Unknown", "WWW-Authenticate", field_type_schema("text")),
+        ("ForbiddenOrPending", "Fen-Proposal", field_type_schema("u64")),
     ] {
         responses[response]["headers"][header] = value!({ "schema": schema });
     }
@@ -243,15 +262,15 @@ fn describe_path_parameter(path: &str, is_post: bool) -> Option<Value> {
     let (schema, description) = if is_post && path == LOAN_EVENTS_PATH {
         (value!({"type": "string", "enum": LOAN_OPS.to_vec()}), "The operation")
     } else if path.starts_with("/v1/proposals/") {
-        (u64::schema(), "The proposal's id")
+        (field_type_schema("u64"), "The proposal's id")
     } else {
-        (schemas::field_type_schema("id"), "Decimal, 0x hexadecimal or a UUID")
+        (field_type_schema("id"), "Decimal, 0x hexadecimal or a UUID")
     };
     Some(value!({"name": name, "in": "path", "required": true, "schema": schema, "description": description}))
 }
 
 fn describe_query_parameter(parameter: &RestQueryParameter) -> Value {
-    let mut schema = schemas::field_type_schema(parameter.schema_type);
+    let mut schema = field_type_schema(parameter.schema_type);
     if may_exceed_f64(parameter.name) && schema["format"] == "int64" {
         schema["x-fen-uint64"] = value!(true);
     }
@@ -268,7 +287,7 @@ fn set_json_response(operation: &mut Value, schema: &str) {
 }
 
 /// Describes a `fen exec` response, of which a typed method returns the `first` result or the whole `list`.
-fn set_results_response(operation: &mut Value, result: &str, selection: &str, schemas: &mut SchemasByName) {
+fn set_results_response(operation: &mut Value, result: &str, selection: &str, schemas: &mut Schemas) {
     let released = [("Transfer", "Transfers"), ("BalanceLine", "BalanceLines")];
     let released = released.into_iter().find(|(item, _)| *item == result).map(|(_, name)| name.to_owned());
     set_json_response(operation, &released.unwrap_or_else(|| schemas::add_results_schema(result, schemas)));
@@ -279,7 +298,7 @@ fn describe_json_request_body(schema: &str, example: &Value) -> Value {
     value!({"required": true, "content": {JSON_MEDIA_TYPE: {"schema": schema_reference(schema), "example": example}}})
 }
 
-fn describe_route_operation(route: &RestRoute, schemas: &mut SchemasByName) -> Value {
+fn describe_route_operation(route: &RestRoute, schemas: &mut Schemas) -> Value {
     let mut operation = describe_base_operation(route.method, route.path, route.generated_client_usage);
     operation["operationId"] = value!(route.client_method_name);
     operation["summary"] = value!(route.summary);
@@ -315,7 +334,8 @@ fn describe_route_operation(route: &RestRoute, schemas: &mut SchemasByName) -> V
             operation["responses"]["200"]["content"] = Value::Object(content);
         }
         RouteResponse::Stream(content_type) => {
-            operation["responses"]["200"]["content"] = value!({content_type: {"schema": String::schema()}});
+            operation["responses"]["200"]["content"] =
+                value!({content_type: {"schema": field_type_schema("text")}});
         }
         RouteResponse::PlainPage => {
             operation["parameters"] = route.parameters.iter().map(describe_query_parameter).collect();
@@ -327,13 +347,12 @@ fn describe_route_operation(route: &RestRoute, schemas: &mut SchemasByName) -> V
     operation
 }
 
-fn describe_report_operation(report: &ReportRoute, schemas: &mut SchemasByName) -> Value {
+fn describe_report_operation(report: &ReportRoute, schemas: &mut Schemas) -> Value {
     let mut operation = describe_base_operation("get", report.path, GeneratedClientUsage::Read);
     operation["operationId"] = value!(report_operation_id(report));
     operation["summary"] = value!(report.description.trim());
     operation["x-fen-op"] = value!(report.op);
-    let schema = (report.result_schema)();
-    let result = schema["title"].as_str().unwrap_or_default();
+    let result = &report.result_schema_name();
     match report.parameters {
         ReportParameters::Ids => set_json_response(&mut operation, result),
         ReportParameters::Query(_) => {
@@ -366,10 +385,13 @@ fn report_operation_id(report: &ReportRoute) -> String {
     name.strip_suffix('s').filter(|_| is_single).map_or(name.clone(), str::to_owned)
 }
 
-fn describe_write_operation(write: WriteOperation, schemas: &mut SchemasByName) -> Value {
-    let request = schemas::request_schema_name(write);
-    let schema = schemas.get(&request).cloned().unwrap_or_default();
-    let usage = if schema["properties"].get("id").is_some() {
+fn describe_write_operation(write: WriteOperation, schemas: &mut Schemas) -> Value {
+    let request = fen_json::command::request_schema_name(write);
+    let mut schema = schemas.get(&request).cloned().unwrap_or_default();
+    let remark = schema["description"].as_str().unwrap_or_default();
+    schema["description"] = value!(format!("The fields of `{}`. {remark}", write.name()).trim_end());
+    schemas.insert(request.clone(), schema.clone());
+    let usage = if write.has_id() {
         GeneratedClientUsage::IdempotentWrite
     } else {
         GeneratedClientUsage::NonIdempotentWrite

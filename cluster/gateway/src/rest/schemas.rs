@@ -1,8 +1,7 @@
 //! The named schemas of the REST API.
 //!
-//! Responses that `fen-json` declares as structs bring their own schemas, and enumerations come from the
-//! Rust enums. The request of a write operation is declared by its row in the operation table. Everything
-//! else, including the usual types of its fields, is declared in the files of `schemas/`:
+//! The requests of ledger commands and the responses that `fen-json` declares as structs bring their own schemas,
+//! and enumerations come from the Rust enums. Everything else is declared in the files of `schemas/`:
 //!
 //! ```text
 //! Side = debit credit                      an enumeration
@@ -18,58 +17,30 @@
 //! `ops/fen/tests/rest_schemas.rs` compares the schemas with what a running node accepts and returns.
 
 use fen_access::Role;
-use fen_book::operations::WriteOperation;
-use fen_json::enums;
-use fen_json::may_exceed_f64;
-use fen_json::reply::{BalanceLineResponse, PositionResponse};
-use fen_json::report::{
-    AccountPageResponse, DayEndResponse, LoanStatementResponse, PortfolioResponse, Report, StatementResponse,
-    TransferPageResponse, TrialBalanceResponse, TurnoversResponse,
-};
-use fen_json::responses::{HasSchema, MinorUnits, nullable_schema, schema_reference, string_schema};
-use serde_json::{Map, Value, json};
+use fen_json::schema::{Schemas, integer_schema, nullable_schema, schema_reference, string_schema};
+use fen_json::{command, enums, may_exceed_f64, report};
+use serde_json::{Value, json};
 
-/// Schemas by name.
-pub(super) type SchemasByName = Map<String, Value>;
-
-const SCHEMA_DECLARATION_FILES: [&str; 3] = [
-    include_str!("schemas/ledger.txt"),
-    include_str!("schemas/products.txt"),
-    include_str!("schemas/bank.txt"),
-];
-const OPERATION_FIELDS: &str = include_str!("schemas/operations.txt");
+const SCHEMA_DECLARATION_FILES: [&str; 2] =
+    [include_str!("schemas/ledger.txt"), include_str!("schemas/bank.txt")];
 
 /// The statuses with which an event has taken effect.
 const SUCCESS_STATUSES: [&str; 3] = ["created", "exists", "set"];
 
 /// Returns all named schemas.
-pub(super) fn all_named_schemas() -> SchemasByName {
-    let mut schemas = SchemasByName::new();
+pub(super) fn all_named_schemas() -> Schemas {
+    let mut schemas = command::request_schemas();
+    schemas.extend(report::response_schemas());
     for text in SCHEMA_DECLARATION_FILES {
         add_declared_schemas(text, &mut schemas);
     }
-    add_operation_requests(&mut schemas);
     add_enumerations(&mut schemas);
-    let responses = [
-        PositionResponse::schema(),
-        BalanceLineResponse::schema(),
-        StatementResponse::schema(),
-        LoanStatementResponse::schema(),
-        DayEndResponse::schema(),
-        TrialBalanceResponse::schema(),
-        PortfolioResponse::schema(),
-        TransferPageResponse::schema(),
-        AccountPageResponse::schema(),
-        TurnoversResponse::schema(),
-    ];
-    for mut response in
-        responses.into_iter().chain(Report::REST_ROUTES.iter().map(|report| (report.result_schema)()))
-    {
-        extract_titled_schemas(&mut response, &mut schemas);
-    }
     for (name, schema) in &mut schemas {
         if name.ends_with("Request") {
             schema["additionalProperties"] = json!(false);
+        }
+        if schema.get("properties").is_some() && schema.get("required").is_none() {
+            schema["required"] = json!([]);
         }
         for (field, schema) in
             schema.get_mut("properties").and_then(Value::as_object_mut).into_iter().flatten()
@@ -83,50 +54,18 @@ pub(super) fn all_named_schemas() -> SchemasByName {
 }
 
 /// Returns the name of the schema of a `fen exec` response that lists `result`, and adds that schema.
-pub(super) fn add_results_schema(result: &str, schemas: &mut SchemasByName) -> String {
+pub(super) fn add_results_schema(result: &str, schemas: &mut Schemas) -> String {
     let name = format!("{result}Results");
     let properties =
-        json!({"op": String::schema(), "results": {"type": "array", "items": schema_reference(result)}});
+        json!({"op": string_schema("text"), "results": {"type": "array", "items": schema_reference(result)}});
     let schema = json!({"type": "object", "required": ["op", "results"], "properties": properties});
     schemas.insert(name.clone(), schema);
     name
 }
 
-/// Returns the name of a write operation's request schema.
-pub(super) fn request_schema_name(operation: WriteOperation) -> String {
-    format!("{operation:?}Request")
-}
-
-fn add_operation_requests(schemas: &mut SchemasByName) {
-    let mut declared = SchemasByName::new();
-    add_declared_schemas(OPERATION_FIELDS, &mut declared);
-    let declared = Value::Object(declared);
-    let usual = &declared["fields"];
-    let loan_terms = schemas.get("LoanTerms").and_then(|terms| terms["properties"].as_object()).cloned();
-    for &operation in WriteOperation::ALL {
-        let spec = operation.spec();
-        let mut own = json!({"required": [], "properties": {}});
-        for declaration in spec.field_types {
-            add_field(&mut own, declaration);
-        }
-        let has_terms = matches!(operation, WriteOperation::OpenLine | WriteOperation::Disburse);
-        let mut properties = loan_terms.clone().filter(|_| has_terms).unwrap_or_default();
-        for &field in spec.area.common_fields().iter().chain(spec.fields) {
-            if let Some(schema) = own["properties"].get(field).or_else(|| usual["properties"].get(field)) {
-                properties.insert(field.to_owned(), schema.clone());
-            }
-        }
-        let description = format!("The fields of `{}`.", spec.name);
-        schemas.insert(
-            request_schema_name(operation),
-            json!({"type": "object", "description": description, "required": spec.required, "properties": properties}),
-        );
-    }
-}
-
-fn add_enumerations(schemas: &mut SchemasByName) {
+fn add_enumerations(schemas: &mut Schemas) {
     for (name, values) in
-        enums::non_status_enumerations().into_iter().chain([("Role", Role::ALL.map(Role::name).to_vec())])
+        enums::response_enumerations().into_iter().chain([("Role", Role::ALL.map(Role::name).to_vec())])
     {
         schemas.insert(name.to_owned(), json!({"type": "string", "enum": values}));
     }
@@ -137,29 +76,8 @@ fn add_enumerations(schemas: &mut SchemasByName) {
     }
 }
 
-/// Moves every schema that has a title into `schemas`, and leaves a reference in its place.
-fn extract_titled_schemas(node: &mut Value, schemas: &mut SchemasByName) {
-    let Some(fields) = node.as_object_mut() else { return };
-    for child in fields.values_mut() {
-        extract_titled_schemas(child, schemas);
-    }
-    let Some(name) = fields.get("title").and_then(Value::as_str).map(str::to_owned) else { return };
-    fields.remove("title");
-    let field_description = fields.remove("description");
-    if let Some(description) = fields.remove("$comment") {
-        fields.insert("description".to_owned(), description);
-    }
-    let is_nullable = fields.insert("type".to_owned(), json!("object")).is_some_and(|kind| kind.is_array());
-    let mut replacement =
-        if is_nullable { nullable_schema(schema_reference(&name)) } else { schema_reference(&name) };
-    if let Some(description) = field_description {
-        replacement["description"] = description;
-    }
-    schemas.insert(name, std::mem::replace(node, replacement));
-}
-
 /// Adds the schemas that a file declares.
-fn add_declared_schemas(text: &str, schemas: &mut SchemasByName) {
+fn add_declared_schemas(text: &str, schemas: &mut Schemas) {
     let mut current = "";
     for line in text.lines().filter(|line| !line.is_empty() && !line.starts_with('#')) {
         if let Some(field) = line.strip_prefix("  ") {
@@ -228,17 +146,11 @@ pub(super) fn field_type_schema(text: &str) -> Value {
     }
     match text {
         "any" => json!({}),
-        "text" => String::schema(),
-        "bool" => bool::schema(),
-        "u8" => u8::schema(),
-        "u16" => u16::schema(),
-        "u32" => u32::schema(),
-        "u64" => u64::schema(),
-        "uint128" => json!({"type": "string", "format": "id", "pattern": "^[0-9]+$"}),
-        "signed_money" => MinorUnits::<i128>::schema(),
-        "sum" => MinorUnits::<fen_ledger::Total>::schema(),
-        "time" => json!({"type": "string", "format": "date-time"}),
-        "hash" => json!({"type": "string", "pattern": "^[0-9a-fA-F]{64}$"}),
-        other => string_schema(other),
+        "bool" => json!({"type": "boolean"}),
+        "u8" => integer_schema::<u8>(),
+        "u16" => integer_schema::<u16>(),
+        "u32" => integer_schema::<u32>(),
+        "u64" => integer_schema::<u64>(),
+        other => string_schema(other).to_value(),
     }
 }

@@ -48,7 +48,7 @@ responses! {
         /// Whether the sweep moves no money, because a shard split has separated its two accounts.
         sweep_suspended: bool [default, skip_serializing_if = "std::ops::Not::not"] = false,
         /// The interest terms, with the field names of `fen interest`.
-        terms: Value [default] = deposit_terms_json(deposit.ledger, &deposit.terms),
+        terms: Value as object [default] = deposit_terms_json(deposit.ledger, &deposit.terms),
         value_dates: Vec<ValueDateView> [default],
         next_posting_on: Option<String> as date,
     }
@@ -60,7 +60,7 @@ responses! {
         /// The currency, as an ISO 4217 numeric code.
         ledger: u32 = versioned.1.ledger.get(),
         /// The interest terms of its accounts, with the field names of `fen interest`.
-        terms: Value = deposit_terms_json(versioned.1.ledger, &versioned.1.terms),
+        terms: Value as object = deposit_terms_json(versioned.1.ledger, &versioned.1.terms),
     }
 
     /// An account's spending rule, and the amount spent under it.

@@ -1,8 +1,7 @@
-//! Collections and portfolio reports in JSON: the operations, the parameters of the queries, and their
+//! Collections and portfolio reports in JSON: the parameters of the queries, and their
 //! responses with the rules for merging those of several shards.
 
 pub(crate) mod lists;
-pub(crate) mod operations;
 pub(crate) mod portfolio;
 mod queries;
 

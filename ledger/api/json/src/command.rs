@@ -1,30 +1,29 @@
 //! Parses a line's JSON into an [`ExecCommand`]. An unknown field or a wrong type rejects the entire line.
 
-use super::agreements::{parse_agreement_events, parse_deposit_products};
-use super::customer_accounts::{parse_add_account, parse_create_customer};
-use super::filters::{parse_account_filter, parse_query_filter};
-use super::line::{
-    JsonField, field_values, parse_batch_field, parse_batch_records, parse_lookup_ids, sole_operation_field,
-};
-use super::loans::{LoanEventRequest, business_date, parse_loan_events};
-use super::products;
-use super::records::{
-    CreateAccountEvent, parse_account_event, parse_chain_resolution, parse_limit_change, parse_transfer,
-};
+use crate::agreements::{PutDepositProduct, read_put_deposit_product};
+use crate::customer_accounts::{AddAccount, CreateCustomer};
+use crate::filters::{read_account_filter, read_query_filter};
+use crate::line::{open_line, read_ids};
+use crate::loans::LoanEventRequest;
+use crate::products::{PutProduct, read_loan_product};
+use crate::read::{Fields, Object};
+use crate::records::{AccountEvent, CreateAccounts, CreateTransfers, EndChains, SetLimits};
 use crate::report::Report;
-use crate::terms::parse_booking_date;
-use crate::{
-    FieldError, FieldPath, Json, expect_object, parse_boolean, parse_integer, parse_string, require_field,
-};
-use fen_book::agreement::command::AgreementOperation;
+use crate::requests::{self, Operation};
+use crate::schema::{Schemas, describe_requests};
+use crate::values::BookingDate;
+use crate::{FieldError, Json};
+use fen_book::agreement::command::{AGREEMENT_OPERATIONS_MAX, AgreementOperation};
 use fen_book::deposit::product::DepositProduct;
 use fen_book::loan::product::{Product, ProductId};
 use fen_book::operations::{OperationArea, WriteOperation};
 use fen_book::{
-    Account, AccountFilter, AccountId, AccountOpening, BusinessDate, CHAIN_ENDS_MAX, ChainEnd, EVENTS_MAX,
-    LimitChange, QueryFilter, TIMESTAMP_MAX, Transfer, TransferFlags, TransferId,
+    Account, AccountFilter, AccountId, AccountOpening, BusinessDate, ChainEnd, EVENTS_MAX, LimitChange,
+    QueryFilter, TIMESTAMP_MAX, Transfer, TransferFlags, TransferId,
 };
 use fen_ledger::NewAccount;
+use schemars::JsonSchema;
+use serde::Deserialize;
 
 /// A command accepted by `exec`.
 #[derive(Clone, PartialEq, Debug)]
@@ -131,125 +130,129 @@ impl ExecCommand {
 
 /// Parses the command in a line.
 pub fn parse_command(json: &Json) -> Result<ExecCommand, FieldError> {
-    let root = FieldPath::Root;
-    let fields = expect_object(json, &root)?;
-    let op = require_field(fields.iter().find(|(name, _)| name == "op"), &root, "op")?;
-    let op_path = root.field("op");
-    match parse_string(&op.1, &op_path)? {
-        "create_customer" => Ok(ExecCommand::OpenCustomerAccount(None, parse_create_customer(fields)?)),
+    let (envelope, line) = open_line(json)?;
+    Ok(match envelope.op.as_str() {
+        "create_customer" => ExecCommand::OpenCustomerAccount(None, line.read::<CreateCustomer>()?.account()),
         "add_account" => {
-            let (customer, account) = parse_add_account(fields)?;
-            Ok(ExecCommand::OpenCustomerAccount(Some(customer), account))
+            let request: AddAccount = line.read()?;
+            ExecCommand::OpenCustomerAccount(Some(request.customer_number()?), request.account())
         }
-        "create_accounts" => parse_create_accounts(fields),
-        "create_transfers" => parse_create_transfers(fields),
-        "set_limits" => {
-            Ok(ExecCommand::SetLimits(parse_batch_field(fields, "events", EVENTS_MAX, parse_limit_change)?))
-        }
-        "post_pending_chains" => parse_chain_resolutions(fields, TransferFlags::POST_PENDING_TRANSFER)
-            .map(ExecCommand::PostPendingChains),
-        "void_pending_chains" => parse_chain_resolutions(fields, TransferFlags::VOID_PENDING_TRANSFER)
-            .map(ExecCommand::VoidPendingChains),
-        "lookup_accounts" => Ok(ExecCommand::LookupAccounts(parse_lookup_ids(fields, AccountId::new)?)),
-        "lookup_transfers" => Ok(ExecCommand::LookupTransfers(parse_lookup_ids(fields, TransferId::new)?)),
-        "lookup_positions" => Ok(ExecCommand::LookupPositions(parse_lookup_ids(fields, AccountId::new)?)),
-        "get_account_transfers" => {
-            Ok(ExecCommand::AccountTransfers(parse_account_filter(sole_operation_field(fields, "filter")?)?))
-        }
-        "get_account_balances" => {
-            Ok(ExecCommand::AccountBalances(parse_account_filter(sole_operation_field(fields, "filter")?)?))
-        }
-        "query_accounts" => {
-            Ok(ExecCommand::QueryAccounts(parse_query_filter(sole_operation_field(fields, "filter")?)?))
-        }
-        "query_transfers" => {
-            Ok(ExecCommand::QueryTransfers(parse_query_filter(sole_operation_field(fields, "filter")?)?))
-        }
-        "tick" => parse_clock_advance(fields),
-        "put_product" => products::parse_products(json, fields).map(ExecCommand::PutProducts),
-        "day_end" => parse_day_end(fields),
-        "lookup_products" => Ok(ExecCommand::LookupProducts(parse_lookup_ids(fields, ProductId::from)?)),
-        "put_deposit_product" => parse_deposit_products(json, fields).map(ExecCommand::PutDepositProducts),
-        op => {
-            if let Some(report) = Report::parse_request_fields(op, fields) {
-                return report.map(ExecCommand::Report);
+        "create_accounts" => create_accounts(&line.read::<CreateAccounts>()?.events.0)?,
+        "create_transfers" => match line.read::<CreateTransfers>()? {
+            request if request.balances => ExecCommand::CreateTransfersWithBalances(request.transfers()?),
+            request => ExecCommand::CreateTransfers(request.transfers()?),
+        },
+        "set_limits" => ExecCommand::SetLimits(line.read::<SetLimits>()?.events.into_vec()),
+        "post_pending_chains" => ExecCommand::PostPendingChains(
+            line.read::<EndChains>()?.ends(TransferFlags::POST_PENDING_TRANSFER),
+        ),
+        "void_pending_chains" => ExecCommand::VoidPendingChains(
+            line.read::<EndChains>()?.ends(TransferFlags::VOID_PENDING_TRANSFER),
+        ),
+        "lookup_accounts" => ExecCommand::LookupAccounts(read_ids(line)?),
+        "lookup_transfers" => ExecCommand::LookupTransfers(read_ids(line)?),
+        "lookup_positions" => ExecCommand::LookupPositions(read_ids(line)?),
+        "lookup_products" => ExecCommand::LookupProducts(read_ids(line)?),
+        "get_account_transfers" => ExecCommand::AccountTransfers(read_account_filter(line)?),
+        "get_account_balances" => ExecCommand::AccountBalances(read_account_filter(line)?),
+        "query_accounts" => ExecCommand::QueryAccounts(read_query_filter(line)?),
+        "query_transfers" => ExecCommand::QueryTransfers(read_query_filter(line)?),
+        "tick" => match line.read::<Tick>()?.nanoseconds {
+            nanoseconds if nanoseconds <= TIMESTAMP_MAX.get() => ExecCommand::AdvanceClock(nanoseconds),
+            _ => {
+                return Err(FieldError::new(
+                    "nanoseconds",
+                    format!("exceeds the maximum of {TIMESTAMP_MAX}"),
+                ));
             }
-            if let Some(operation) = WriteOperation::from_name(op) {
-                return if operation.spec().area == OperationArea::Loans {
-                    Ok(ExecCommand::LoanEvents(operation.name(), parse_loan_events(op, json, fields)?))
-                } else {
-                    Ok(ExecCommand::Agreements(
-                        operation.name(),
-                        parse_agreement_events(operation, json, fields)?,
-                    ))
-                };
-            }
-            let writes = WriteOperation::ALL.iter().map(|operation| operation.name());
-            let known: Vec<&str> = OPERATION_NAMES
-                .into_iter()
-                .chain(writes)
-                .chain(Report::OPERATION_NAMES.iter().copied())
-                .collect();
-            Err(op_path.field_error(format!("is an unknown op; expected one of {}", known.join(", "))))
+        },
+        "day_end" => ExecCommand::DayEnd(line.read::<CloseDays>()?.through.0),
+        "put_product" => ExecCommand::PutProducts(line.read_events(usize::MAX, read_loan_product)?),
+        "put_deposit_product" => {
+            ExecCommand::PutDepositProducts(line.read_events(usize::MAX, read_put_deposit_product)?)
         }
-    }
-}
-
-fn parse_day_end(fields: &[JsonField]) -> Result<ExecCommand, FieldError> {
-    let through =
-        parse_booking_date(sole_operation_field(fields, "through")?, &FieldPath::Root.field("through"))?;
-    Ok(ExecCommand::DayEnd(business_date(through)))
-}
-
-/// Parses `create_accounts`. If any account in the batch has a limit or an opening balance, every account
-/// takes two timestamps, so the maximum batch size is halved.
-fn parse_create_accounts(fields: &[JsonField]) -> Result<ExecCommand, FieldError> {
-    let events = parse_batch_field(fields, "events", EVENTS_MAX, parse_account_event)?;
-    let plain = |event: &CreateAccountEvent| match event {
-        CreateAccountEvent::Plain(account) => Some(*account),
-        CreateAccountEvent::WithLimitOrBalance(_) => None,
-    };
-    if let Some(accounts) = events.iter().map(plain).collect() {
-        return Ok(ExecCommand::CreateAccounts(accounts));
-    }
-    let count_max = EVENTS_MAX / 2;
-    if events.len() > count_max {
-        let reason = format!(
-            "{} elements; at most {count_max} are allowed with limits or opening balances",
-            events.len()
-        );
-        return Err(FieldPath::Root.field("events").field_error(reason));
-    }
-    Ok(ExecCommand::CreateAccountsWithOpening(
-        events.into_iter().map(CreateAccountEvent::into_opening).collect(),
-    ))
-}
-
-fn parse_create_transfers(fields: &[JsonField]) -> Result<ExecCommand, FieldError> {
-    let [events, balances] = field_values(fields, ["events", "balances"])?;
-    let events = require_field(events, &FieldPath::Root, "events")?;
-    let with_balances =
-        balances.map(|json| parse_boolean(json, &FieldPath::Root.field("balances"))).transpose()?;
-    let transfers = parse_batch_records(events, "events", EVENTS_MAX, parse_transfer)?;
-    Ok(match with_balances {
-        Some(true) => ExecCommand::CreateTransfersWithBalances(transfers),
-        Some(false) | None => ExecCommand::CreateTransfers(transfers),
+        op => match WriteOperation::from_name(op) {
+            Some(operation) => read_operations(operation, line)?,
+            None => ExecCommand::Report(Report::read(op, line).ok_or_else(unknown_op)??),
+        },
     })
 }
 
-fn parse_chain_resolutions(fields: &[JsonField], flags: TransferFlags) -> Result<Vec<ChainEnd>, FieldError> {
-    parse_batch_field(fields, "events", CHAIN_ENDS_MAX, |json, path| {
-        parse_chain_resolution(json, path, flags)
+#[derive(Deserialize, JsonSchema)]
+struct Tick {
+    nanoseconds: u64,
+}
+
+/// The business days to close.
+#[derive(Deserialize, JsonSchema)]
+struct CloseDays {
+    /// The last day to close; not after today in the node's time zone.
+    through: BookingDate,
+}
+
+fn unknown_op() -> FieldError {
+    let writes: Vec<&str> = WriteOperation::ALL.iter().map(|operation| operation.name()).collect();
+    let known = [&OPERATION_NAMES[..], &writes, Report::OPERATION_NAMES].concat();
+    FieldError::new("op", format!("is an unknown op; expected one of {}", known.join(", ")))
+}
+
+fn read_operations(operation: WriteOperation, line: Object) -> Result<ExecCommand, FieldError> {
+    let is_loan_event = operation.spec().area == OperationArea::Loans;
+    let count_max = if is_loan_event { EVENTS_MAX } else { AGREEMENT_OPERATIONS_MAX };
+    let (mut loans, mut agreements) = (Vec::new(), Vec::new());
+    for event in line.read_events(count_max, |event| requests::read_operation(operation, event))? {
+        match event {
+            Operation::Loan(event) => loans.push(event),
+            Operation::Agreement(event) => agreements.push(event),
+        }
+    }
+    let op = operation.name();
+    Ok(if is_loan_event {
+        ExecCommand::LoanEvents(op, loans)
+    } else {
+        ExecCommand::Agreements(op, agreements)
     })
 }
 
-fn parse_clock_advance(fields: &[JsonField]) -> Result<ExecCommand, FieldError> {
-    let path = FieldPath::Root.field("nanoseconds");
-    let nanoseconds: u64 = parse_integer(sole_operation_field(fields, "nanoseconds")?, &path)?;
-    if nanoseconds > TIMESTAMP_MAX.get() {
-        return Err(path.field_error(format!("exceeds the maximum of {TIMESTAMP_MAX}")));
+/// If any account in the batch has a limit or an opening balance, every account takes two timestamps, so the
+/// maximum batch size is halved.
+fn create_accounts(events: &[AccountEvent]) -> Result<ExecCommand, FieldError> {
+    if !events.iter().any(AccountEvent::has_limit_or_balance) {
+        return Ok(ExecCommand::CreateAccounts(events.iter().map(AccountEvent::account).collect()));
     }
-    Ok(ExecCommand::AdvanceClock(nanoseconds))
+    let (count, count_max) = (events.len(), EVENTS_MAX / 2);
+    if count > count_max {
+        let reason =
+            format!("{count} elements; at most {count_max} are allowed with limits or opening balances");
+        return Err(FieldError::new("events", reason));
+    }
+    Ok(ExecCommand::CreateAccountsWithOpening(events.iter().map(AccountEvent::opening).collect()))
+}
+
+/// Returns the name of a write operation's schema in [`request_schemas`].
+pub fn request_schema_name(operation: WriteOperation) -> String {
+    format!("{operation:?}Request")
+}
+
+/// Returns the schema of every write command's request, and those of the objects and enumerations within them.
+pub fn request_schemas() -> Schemas {
+    describe_requests(|generator| {
+        let commands = [
+            ("CreateCustomerRequest", CreateCustomer::schema(generator)),
+            ("AddAccountRequest", AddAccount::schema(generator)),
+            ("CreateAccountsRequest", CreateAccounts::schema(generator)),
+            ("CreateTransfersRequest", CreateTransfers::schema(generator)),
+            ("SetLimitsRequest", SetLimits::schema(generator)),
+            ("PostPendingChainsRequest", EndChains::schema(generator)),
+            ("VoidPendingChainsRequest", EndChains::schema(generator)),
+            ("CloseDaysRequest", CloseDays::schema(generator)),
+            ("PutProductRequest", PutProduct::schema(generator)),
+            ("PutDepositProductRequest", PutDepositProduct::schema(generator)),
+        ];
+        let describe = |&operation| (request_schema_name(operation), requests::schema(operation, generator));
+        let operations = WriteOperation::ALL.iter().map(describe);
+        commands.into_iter().map(|(name, schema)| (name.to_owned(), schema)).chain(operations).collect()
+    })
 }
 
 #[cfg(test)]
@@ -393,15 +396,56 @@ mod tests {
 
     #[test]
     fn every_write_operation_rejects_an_omitted_amount() {
-        for operation in WriteOperation::ALL {
-            let OperationSpec { name, example, required, .. } = *operation.spec();
-            for field in
-                ["amount", "price", "fee", "value"].into_iter().filter(|field| required.contains(field))
+        let schemas = request_schemas();
+        for &operation in WriteOperation::ALL {
+            let OperationSpec { name, example, .. } = *operation.spec();
+            let required = schemas[&request_schema_name(operation)]["required"].as_array().unwrap();
+            for field in ["amount", "price", "fee", "value"]
+                .into_iter()
+                .filter(|&field| required.contains(&field.into()))
             {
                 let mut line: serde_json::Value = serde_json::from_str(example).unwrap();
                 line.as_object_mut().unwrap().remove(field);
                 assert_eq!(field_of_parse_error(&line.to_string()), field, "{name}");
             }
+        }
+    }
+
+    #[test]
+    fn table_says_which_requests_have_an_id() {
+        let schemas = request_schemas();
+        for &operation in WriteOperation::ALL {
+            let fields = &schemas[&request_schema_name(operation)]["properties"];
+            assert_eq!(operation.has_id(), fields.get("id").is_some(), "{operation:?}");
+        }
+    }
+
+    #[test]
+    fn errors_say_what_is_wrong() {
+        for (fields, field, reason) in [
+            (r#""op":"repay","amount":1,"amount":1"#, "amount", "is given twice"),
+            (r#""op":"create_transfers","events":[{"id":1,"id":1}]"#, "events[0].id", "is given twice"),
+            (r#""op":"repay","amount":1.0"#, "amount", "must be a decimal integer, not '1.0'"),
+            (
+                r#""op":"repay","events":[{"amount":[]}]"#,
+                "events[0].amount",
+                "must be an integer, not a list",
+            ),
+            (r#""op":"charge","kind":"tax""#, "kind", "must be one of fee, penalty"),
+            (r#""op":"reschedule","period":{}"#, "period.unit", "is missing"),
+            (r#""op":"reschedule","periods":"65536""#, "periods", "exceeds the maximum of 65535"),
+            (
+                r#""op":"prepay","amont":1"#,
+                "amont",
+                "is an unknown field; expected one of op, id, loan_id, effective_on, account_id, amount",
+            ),
+            (
+                r#""op":"create_transfers","events":[{"flags":["post_pending_transfer"],"amount":null}]"#,
+                "events[0].amount",
+                "must be an integer, not null",
+            ),
+        ] {
+            assert_eq!(parse_test_line(&format!("{{{fields}}}")), Err((field.into(), reason.into())));
         }
     }
 

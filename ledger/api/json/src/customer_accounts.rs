@@ -1,38 +1,57 @@
 //! The JSON form of `create_customer` and `add_account`.
 
-use crate::line::{JsonField, field_values};
+use crate::FieldError;
 use crate::reply::JsonResponse;
+use crate::values::Id;
 use crate::write::append;
-use crate::{FieldError, FieldPath, Json, id, parse_integer, require_field};
-use fen_book::{Code, CreateAccountStatus, LedgerCode, TimestampedStatus};
+use fen_book::{CreateAccountStatus, TimestampedStatus};
 use fen_ledger::{NewAccount, OpenedAccount};
+use schemars::JsonSchema;
+use serde::Deserialize;
 use std::fmt::Write as _;
 
-/// Parses `create_customer`.
-pub(crate) fn parse_create_customer(fields: &[JsonField]) -> Result<NewAccount, FieldError> {
-    parse_new_account(field_values(fields, ["id", "ledger", "code"])?)
+/// The first account of a new customer.
+#[derive(Deserialize, JsonSchema)]
+pub(crate) struct CreateCustomer {
+    /// The idempotency key: a retry with the same id returns the same account.
+    id: Id,
+    /// The currency, as an ISO 4217 numeric code.
+    ledger: u32,
+    /// The bank's code for the kind of account; defaults to 1.
+    code: Option<u16>,
 }
 
-/// Parses `add_account` into the customer's number and the account.
-pub(crate) fn parse_add_account(fields: &[JsonField]) -> Result<(u64, NewAccount), FieldError> {
-    let [customer, account @ ..] = field_values(fields, ["customer_id", "id", "ledger", "code"])?;
-    let path = FieldPath::Root.field("customer_id");
-    let customer = id(require_field(customer, &FieldPath::Root, "customer_id")?, &path)?;
-    // The highest number is the bank's.
-    let customer = u64::try_from(customer).ok().filter(|number| (1..u64::MAX).contains(number));
-    Ok((customer.ok_or_else(|| path.field_error("is not a customer number"))?, parse_new_account(account)?))
-}
-
-fn parse_new_account([key, ledger, code]: [Option<&Json>; 3]) -> Result<NewAccount, FieldError> {
-    let root = FieldPath::Root;
-    let mut account = NewAccount::new(
-        id(require_field(key, &root, "id")?, &root.field("id"))?,
-        LedgerCode::new(parse_integer(require_field(ledger, &root, "ledger")?, &root.field("ledger"))?),
-    );
-    if let Some(code) = code {
-        account.code = Code::new(parse_integer(code, &root.field("code"))?);
+impl CreateCustomer {
+    pub(crate) fn account(&self) -> NewAccount {
+        let mut account = NewAccount::new(self.id.0, self.ledger.into());
+        account.code = self.code.map_or(account.code, Into::into);
+        account
     }
-    Ok(account)
+}
+
+/// A further account of a customer.
+#[derive(Deserialize, JsonSchema)]
+pub(crate) struct AddAccount {
+    /// The idempotency key: a retry with the same id returns the same account.
+    id: Id,
+    /// The customer's number.
+    customer_id: Id,
+    /// The currency, as an ISO 4217 numeric code.
+    ledger: u32,
+    /// The bank's code for the kind of account; defaults to 1.
+    code: Option<u16>,
+}
+
+impl AddAccount {
+    pub(crate) fn customer_number(&self) -> Result<u64, FieldError> {
+        // The highest number is the bank's.
+        let number = u64::try_from(self.customer_id.0).ok().filter(|number| (1..u64::MAX).contains(number));
+        number.ok_or_else(|| FieldError::new("customer_id", "is not a customer number"))
+    }
+
+    pub(crate) fn account(&self) -> NewAccount {
+        CreateCustomer { id: self.id, ledger: self.ledger, code: self.code }.account()
+    }
 }
 
 impl JsonResponse for (TimestampedStatus<CreateAccountStatus>, OpenedAccount) {

@@ -3,11 +3,11 @@
 //!
 //! **Invariant.** Serializing terms and parsing the result yields the same terms. The tests here check this.
 
-use crate::deposits::{DEPOSIT_FIELDS, parse_deposit_terms};
+use crate::FieldError;
+use crate::deposits::InterestTerms;
 use crate::fields::object_without_absent_fields;
 use crate::product_values::read_value;
-use crate::terms::ObjectFields;
-use crate::{FieldError, FieldPath};
+use crate::read::{Object, Units};
 use fen_deposits::{
     ChargedOverdraft, DepositTerms, IntroductoryRates, MinimumBy, Overdraft, RoundingUnit, Term, Tier,
     TierRule, Withholding,
@@ -24,7 +24,9 @@ const ROUNDING_UNIT_DECIMALS_MAX: u8 = 9;
 /// Returns an error that names the invalid field.
 pub fn parse_terms(terms: &Value, currency: Currency) -> Result<DepositTerms, FieldError> {
     read_value(terms, |json| {
-        parse_deposit_terms(&ObjectFields::from_json(json, &FieldPath::Root, &DEPOSIT_FIELDS)?, currency)
+        let mut terms = Object::new(json)?;
+        terms.units = Units::Major(currency);
+        terms.read::<InterestTerms>()?.into_terms(Units::Major(currency))
     })
 }
 

@@ -1,155 +1,171 @@
-//! JSON parsing of deposits: their terms, with the field names of a deposit product, and their movements.
+//! The terms of deposits and deposit products, and the file of a deposit with its movements.
 //!
-//! Money is in major units and may be negative for a withdrawal. Rates are percentages. Both are strings or
-//! JSON numbers, parsed exactly as written.
+//! In such a file, money is in major units and may be negative for a withdrawal. Rates are percentages.
 
-use crate::fields::parse_each;
-use crate::terms::{
-    ObjectFields, choices, parse_currency, parse_date, parse_decimal_digits, parse_money, parse_percent,
-    rounding_mode,
-};
-use crate::{FieldError, FieldPath, Json, parse_integer, parse_string};
+use crate::read::{And, Units, convert_each};
+use crate::terms::read_in_currency;
+use crate::values::{Date, Named, Percentage, TermsMoney, text_field};
+use crate::{FieldError, Json};
 use fen_deposits::{
-    AfterMaturity, AnnualRate, Backdated, BalanceRule, Booked, ChangeRule, ChargedOverdraft, Compounding,
+    self as deposits, AnnualRate, Backdated, BalanceRule, Booked, ChangeRule, ChargedOverdraft, Compounding,
     Deposit, DepositDayCount, DepositTerms, EarlyWay, EarlyWithdrawalTerms, HoldingPeriodRate,
-    InterestPostingSchedule, InterestRounding, IntroductoryRates, MaturedOn, MinimumBalance, MinimumBy,
-    Movement, Overdraft, PostingEvery, RateChange, RoundedEach, RoundingUnit, Term, Tier, TierRule,
-    Withholding,
+    InterestPostingSchedule, MaturedOn, MinimumBy, PostingEvery, RoundedEach, RoundingUnit, Term, TierRule,
 };
 use fen_terms::{Currency, DayCount, Money, RoundingMode};
+use schemars::JsonSchema;
+use serde::Deserialize;
+use std::convert::Infallible;
 
-/// All fields of a deposit.
-pub(crate) const DEPOSIT_FIELDS: [&str; 24] = [
-    "currency",
-    "opened_on",
-    "through",
-    "closed_on",
-    "movements",
-    "annual_rate",
-    "tiers",
-    "tier_rule",
-    "changes",
-    "change_rule",
-    "balance",
-    "minimum",
-    "day_count",
-    "compounding",
-    "posting",
-    "rounding",
-    "whole_units",
-    "overdraft",
-    "withholding",
-    "term",
-    "early",
-    "after_maturity",
-    "backdated",
-    "introductory",
-];
+/// What the file of a deposit has besides its terms.
+#[derive(Deserialize, JsonSchema)]
+struct History {
+    opened_on: Date,
+    through: Option<Date>,
+    closed_on: Option<Date>,
+    movements: Vec<Movement>,
+}
 
-choices! {
-    tier_rule(TierRule);
-    change_rule(ChangeRule);
-    balance_rule(BalanceRule);
-    minimum_by(MinimumBy);
-    compounding(Compounding);
-    posting_every(PostingEvery);
-    booked(Booked);
-    rounded_each(RoundedEach);
-    early_way(EarlyWay);
-    matured_on(MaturedOn);
-    charged_overdraft(ChargedOverdraft);
-    backdated(Backdated);
+#[derive(Deserialize, JsonSchema)]
+struct Movement {
+    on: Date,
+    amount: Digits,
+    booked_on: Option<Date>,
 }
 
 /// Parses a deposit and its currency.
 pub fn parse_deposit(json: &Json) -> Result<(Deposit, Currency), FieldError> {
-    let fields = ObjectFields::from_json(json, &FieldPath::Root, &DEPOSIT_FIELDS)?;
-    let currency = fields.parse_required("currency", parse_currency)?;
-    let opened_on = fields.parse_required("opened_on", parse_date)?;
-    let terms = parse_deposit_terms(&fields, currency)?;
-    let closed_on = fields.parse_optional("closed_on", parse_date)?;
-    let mut deposit = Deposit {
-        opened_on,
-        through: opened_on,
-        closed_on,
-        movements: fields
-            .parse_required("movements", |json, path| parse_balance_movements(json, path, currency))?,
-        terms,
-    };
+    let (And(history, terms), currency) = read_in_currency::<And<History, InterestTerms>>(json)?;
+    let (opened_on, closed_on) = (history.opened_on.0, history.closed_on.map(|day| day.0));
+    let movements = convert_each("movements", history.movements, |movement| {
+        let amount = parse_signed_money(&movement.amount.0, currency)?;
+        Ok(deposits::Movement { on: movement.on.0, amount, booked_on: movement.booked_on.map(|day| day.0) })
+    })?;
+    let terms = terms.into_terms(Units::Major(currency))?;
+    let mut deposit = Deposit { opened_on, through: opened_on, closed_on, movements, terms };
     // The closing or maturity date determines how long the deposit earns interest.
     let is_partial = deposit.terms.early.is_some_and(|early| early.part.is_some());
     let closed_on = closed_on.filter(|_| !is_partial);
-    let through =
-        fields.parse_optional("through", parse_date)?.or(closed_on).or_else(|| deposit.matures_on());
-    let ends_too_early = |day: &fen_terms::Day| deposit.terms.term.is_some() && *day <= opened_on;
-    if deposit.terms.term.is_some() && deposit.matures_on().as_ref().is_none_or(ends_too_early) {
-        return Err(FieldPath::Root.field("term").field_error("must end after opened_on, and by 2200-12-31"));
+    let through = history.through.map(|day| day.0).or(closed_on).or_else(|| deposit.matures_on());
+    if deposit.terms.term.is_some() && deposit.matures_on().is_none_or(|day| day <= opened_on) {
+        return Err(FieldError::new("term", "must end after opened_on, and by 2200-12-31"));
     }
-    deposit.through = through.ok_or_else(|| FieldPath::Root.field("through").field_error("is missing"))?;
+    deposit.through = through.ok_or_else(|| FieldError::new("through", "is missing"))?;
     Ok((deposit, currency))
 }
 
-/// Parses the terms of a deposit or a product.
-pub(crate) fn parse_deposit_terms(
-    fields: &ObjectFields,
-    currency: Currency,
-) -> Result<DepositTerms, FieldError> {
-    let balance = fields.parse_optional("balance", balance_rule)?.unwrap_or(BalanceRule::EndOfDay);
-    let rounding = fields
-        .parse_optional("rounding", |json, path| parse_rounding(json, path, currency, RoundingMode::HalfUp))?
-        .unwrap_or(InterestRounding {
-            mode: RoundingMode::HalfUp,
-            to: RoundingUnit::MINOR,
-            each: RoundedEach::Posting,
-        });
-    let posting = fields.parse_optional("posting", parse_posting_schedule)?;
-    let (posting, year_ends_in) = posting.unzip();
-    let overdraft = fields.parse_optional("overdraft", |json, path| parse_overdraft(json, path, currency))?;
-    let (overdraft, charged_overdraft) = overdraft.unzip();
-    let (early, held_rates) =
-        fields.parse_optional("early", |json, path| parse_early_withdrawal(json, path, currency))?.unzip();
-    let taxes = fields
-        .parse_optional("withholding", |json, path| parse_withholdings(json, path, currency, rounding))?;
-    let mut taxes = taxes.unwrap_or_default().into_iter();
-    let rates = parse_rates(fields, currency)?;
-    // An account may earn no interest and still be charged for an overdraft.
-    let zero_rate = || overdraft.map(|_| vec![Tier { above: Money::ZERO, annual_rate: AnnualRate::ZERO }]);
-    Ok(DepositTerms {
-        tiers: rates
-            .or_else(zero_rate)
-            .ok_or_else(|| fields.path_of("annual_rate").field_error("is missing; specify it or tiers"))?,
-        tier_rule: fields.parse_optional("tier_rule", tier_rule)?.unwrap_or(TierRule::WholeBalance),
-        changes: fields
-            .parse_optional("changes", |json, path| parse_rate_changes(json, path, currency))?
-            .unwrap_or_default(),
-        change_rule: fields.parse_optional("change_rule", change_rule)?.unwrap_or(ChangeRule::ByDays),
-        balance,
-        minimum: fields
-            .parse_optional("minimum", |json, path| parse_minimum_balance(json, path, currency))?,
-        day_count: fields.parse_optional("day_count", parse_day_count)?.unwrap_or(default_day_count(balance)),
-        compounding: fields.parse_optional("compounding", compounding)?.unwrap_or(Compounding::WhenPosted),
-        posting: posting.unwrap_or(InterestPostingSchedule {
-            every: PostingEvery::End,
-            last_day: None,
-            booked: None,
-        }),
-        rounding,
-        whole_units: fields
-            .parse_optional("whole_units", |json, path| parse_interest_bearing_unit(json, path, currency))?
-            .flatten(),
-        overdraft,
-        withholding: taxes.next(),
-        term: fields.parse_optional("term", parse_deposit_duration)?,
-        early,
-        after_maturity: fields.parse_optional("after_maturity", parse_post_maturity_terms)?,
-        backdated: fields.parse_optional("backdated", backdated)?.unwrap_or(Backdated::Rebook),
-        further_taxes: taxes.collect(),
-        charged_overdraft: charged_overdraft.unwrap_or(ChargedOverdraft::BeyondFree),
-        year_ends_in: year_ends_in.flatten(),
-        held_rates: held_rates.unwrap_or_default(),
-        introductory: fields
-            .parse_optional("introductory", |json, path| parse_introductory_rates(json, path, currency))?,
+fn parse_signed_money(digits: &str, currency: Currency) -> Result<i128, FieldError> {
+    let decimals = currency.decimals();
+    let (amount, sign) = digits.strip_prefix('-').map_or((digits, 1), |amount| (amount, -1));
+    let minor = Money::parse(amount, decimals).and_then(|money| i128::try_from(money.get()).ok());
+    minor.map(|minor| sign * minor).ok_or_else(|| {
+        let example = Money::new(1_000_000).display(decimals);
+        let reason = format!(
+            "'{digits}' is not a valid {currency} amount; write it like \"{example}\", or \
+             \"-{example}\" for a withdrawal, with at most {decimals} decimals"
+        );
+        FieldError::new("amount", reason)
     })
+}
+
+/// A decimal whose meaning depends on the currency.
+struct Digits(String);
+text_field!(Digits, "text", "a string such as \"0.01\"", |text| Ok::<_, Infallible>(text.to_owned()));
+
+/// A rate in percent per year, which may be negative.
+#[derive(Clone, Copy)]
+struct Rate(AnnualRate);
+text_field!(Rate, "decimal", "a string such as \"2.5\"", |text| {
+    AnnualRate::parse(text).ok_or_else(|| {
+        format!("'{text}' is not a rate; write it like \"2.5\" or \"-0.5\", from -100 to 10000")
+    })
+});
+
+/// The terms of a deposit or a deposit product.
+#[derive(Deserialize, JsonSchema)]
+pub(crate) struct InterestTerms {
+    /// In percent; excludes `tiers`.
+    annual_rate: Option<Rate>,
+    tiers: Option<Vec<Tier>>,
+    tier_rule: Option<Named<TierRule>>,
+    changes: Option<Vec<RateChange>>,
+    change_rule: Option<Named<ChangeRule>>,
+    balance: Option<Named<BalanceRule>>,
+    minimum: Option<MinimumBalance>,
+    day_count: Option<Named<DepositDayCount>>,
+    compounding: Option<Named<Compounding>>,
+    posting: Option<InterestPosting>,
+    #[schemars(with = "Option<InterestRounding>")]
+    rounding: Option<ModeOrRounding>,
+    /// Only whole multiples of this amount earn interest.
+    #[schemars(with = "Option<TermsMoney>")]
+    whole_units: Option<WholeUnits>,
+    overdraft: Option<Overdraft>,
+    #[schemars(with = "Option<Vec<Withholding>>")]
+    withholding: Option<Withholdings>,
+    term: Option<DepositTerm>,
+    early: Option<EarlyWithdrawal>,
+    after_maturity: Option<AfterMaturity>,
+    backdated: Option<Named<Backdated>>,
+    introductory: Option<IntroductoryRates>,
+}
+
+impl InterestTerms {
+    /// Applies the defaults. `units` are those in which the terms were read.
+    pub(crate) fn into_terms(self, units: Units) -> Result<DepositTerms, FieldError> {
+        let balance = self.balance.map_or(BalanceRule::EndOfDay, |rule| rule.0);
+        let rounding = interest_rounding(self.rounding, RoundingMode::HalfUp, units)?;
+        let taxes = self.withholding.map(|taxes| taxes.into_taxes(rounding.mode, units)).transpose()?;
+        let mut taxes = taxes.into_iter().flatten();
+        // An account may earn no interest and still be charged for an overdraft.
+        let only_overdraft = self.overdraft.is_some() && self.tiers.is_none();
+        let annual_rate = self.annual_rate.or(only_overdraft.then_some(Rate(AnnualRate::ZERO)));
+        let mut changes = convert_each("changes", self.changes.unwrap_or_default(), |change| {
+            Ok(deposits::RateChange { on: change.on.0, tiers: rate_tiers(change.annual_rate, change.tiers)? })
+        })?;
+        changes.sort_by_key(|change| change.on);
+        let posting = self.posting.as_ref();
+        Ok(DepositTerms {
+            tiers: rate_tiers(annual_rate, self.tiers)?,
+            tier_rule: self.tier_rule.map_or(TierRule::WholeBalance, |rule| rule.0),
+            changes,
+            change_rule: self.change_rule.map_or(ChangeRule::ByDays, |rule| rule.0),
+            balance,
+            minimum: self.minimum.map(|minimum| deposits::MinimumBalance {
+                amount: minimum.amount.into(),
+                by: minimum.by.map_or(MinimumBy::Day, |by| by.0),
+            }),
+            day_count: self.day_count.map_or(default_day_count(balance), |count| count.0),
+            compounding: self.compounding.map_or(Compounding::WhenPosted, |rule| rule.0),
+            posting: InterestPostingSchedule {
+                every: posting.map_or(PostingEvery::End, |posting| posting.every.0),
+                last_day: posting.and_then(|posting| posting.last_day),
+                booked: posting.and_then(|posting| posting.booked).map(|day| day.0),
+            },
+            year_ends_in: posting.and_then(|posting| posting.year_ends_in),
+            rounding,
+            whole_units: self.whole_units.and_then(|unit| match unit {
+                WholeUnits::Boolean(is_set) => Money::parse("1", units.decimals()).filter(|_| is_set),
+                WholeUnits::Amount(amount) => Some(amount.into()),
+            }),
+            charged_overdraft: (self.overdraft.as_ref().and_then(|overdraft| overdraft.charged))
+                .map_or(ChargedOverdraft::BeyondFree, |charged| charged.0),
+            overdraft: self.overdraft.map(|overdraft| deposits::Overdraft {
+                annual_rate: overdraft.annual_rate.0,
+                free: overdraft.free.unwrap_or_default().into(),
+            }),
+            withholding: taxes.next(),
+            further_taxes: taxes.collect(),
+            term: self.term.map(TryInto::try_into).transpose()?,
+            held_rates: self.early.as_ref().map(EarlyWithdrawal::sorted_held_rates).unwrap_or_default(),
+            early: self.early.map(Into::into),
+            after_maturity: self.after_maturity.map(|after| deposits::AfterMaturity {
+                annual_rate: after.annual_rate.0,
+                on: after.on.map_or(MaturedOn::Deposit, |on| on.0),
+            }),
+            backdated: self.backdated.map_or(Backdated::Rebook, |rule| rule.0),
+            introductory: self.introductory.map(TryInto::try_into).transpose()?,
+        })
+    }
 }
 
 /// Returns the default day count. Interest on a month's lowest balance is one twelfth of the annual interest.
@@ -160,294 +176,237 @@ fn default_day_count(balance: BalanceRule) -> DepositDayCount {
     }
 }
 
-fn parse_balance_movements(
-    json: &Json,
-    path: &FieldPath,
-    currency: Currency,
-) -> Result<Vec<Movement>, FieldError> {
-    parse_each(json, path, |json, path| {
-        let fields = ObjectFields::from_json(json, path, &["on", "amount", "booked_on"])?;
-        Ok(Movement {
-            on: fields.parse_required("on", parse_date)?,
-            amount: fields.parse_required("amount", |json, path| parse_signed_money(json, path, currency))?,
-            booked_on: fields.parse_optional("booked_on", parse_date)?,
-        })
-    })
+/// The rate for balances above an amount.
+#[derive(Deserialize, JsonSchema)]
+struct Tier {
+    above: Option<TermsMoney>,
+    annual_rate: Rate,
 }
 
-/// Parses a signed amount of money.
-fn parse_signed_money(json: &Json, path: &FieldPath, currency: Currency) -> Result<i128, FieldError> {
-    let example = Money::new(1_000_000).display(currency.decimals()).to_string();
-    let digits = parse_decimal_digits(json, path, &format!("\"{example}\" or \"-{example}\""))?;
-    let (amount, sign) = digits.strip_prefix('-').map_or((digits, 1), |amount| (amount, -1));
-    let minor = Money::parse(amount, currency.decimals()).and_then(|money| i128::try_from(money.get()).ok());
-    minor.map(|minor| sign * minor).ok_or_else(|| {
-        path.field_error(format!(
-            "'{digits}' is not a valid {currency} amount; write it like \"{example}\", or \
-             \"-{example}\" for a withdrawal, with at most {} decimals",
-            currency.decimals()
-        ))
-    })
-}
-
-fn parse_annual_rate(json: &Json, path: &FieldPath) -> Result<AnnualRate, FieldError> {
-    let digits = parse_decimal_digits(json, path, "\"2.5\"")?;
-    AnnualRate::parse(digits).ok_or_else(|| {
-        path.field_error(format!(
-            "'{digits}' is not a rate; write it like \"2.5\" or \"-0.5\", from -100 to 10000"
-        ))
-    })
-}
-
-/// Parses either `annual_rate` or `tiers`.
-fn parse_rates(fields: &ObjectFields, currency: Currency) -> Result<Option<Vec<Tier>>, FieldError> {
-    let tiers = fields.parse_optional("tiers", |json, path| parse_tiers(json, path, currency))?;
-    match (fields.parse_optional("annual_rate", parse_annual_rate)?, tiers) {
-        (Some(annual_rate), None) => Ok(Some(vec![Tier { above: Money::ZERO, annual_rate }])),
-        (None, tiers) => Ok(tiers),
+/// Returns the rates in the fields `annual_rate` and `tiers`, of which exactly one must be given.
+fn rate_tiers(
+    annual_rate: Option<Rate>,
+    tiers: Option<Vec<Tier>>,
+) -> Result<Vec<deposits::Tier>, FieldError> {
+    let tiers = match (annual_rate, tiers) {
+        (Some(annual_rate), None) => vec![Tier { above: None, annual_rate }],
+        (None, Some(tiers)) => tiers,
+        (None, None) => return Err(FieldError::new("annual_rate", "is missing; specify it or tiers")),
         (Some(_), Some(_)) => {
-            Err(fields.path_of("tiers").field_error("cannot be combined with annual_rate; specify only one"))
+            return Err(FieldError::new("tiers", "cannot be combined with annual_rate; specify only one"));
         }
-    }
-}
-
-fn parse_tiers(json: &Json, path: &FieldPath, currency: Currency) -> Result<Vec<Tier>, FieldError> {
-    let mut tiers = parse_each(json, path, |json, path| {
-        let fields = ObjectFields::from_json(json, path, &["above", "annual_rate"])?;
-        Ok(Tier {
-            above: fields
-                .parse_optional("above", |json, path| parse_money(json, path, currency))?
-                .unwrap_or(Money::ZERO),
-            annual_rate: fields.parse_required("annual_rate", parse_annual_rate)?,
-        })
-    })?;
+    };
+    let convert = |tier: Tier| deposits::Tier {
+        above: tier.above.unwrap_or_default().into(),
+        annual_rate: tier.annual_rate.0,
+    };
+    let mut tiers: Vec<_> = tiers.into_iter().map(convert).collect();
     tiers.sort_by_key(|tier| tier.above);
     Ok(tiers)
 }
 
-fn parse_rate_changes(
-    json: &Json,
-    path: &FieldPath,
-    currency: Currency,
-) -> Result<Vec<RateChange>, FieldError> {
-    let mut changes = parse_each(json, path, |json, path| {
-        let fields = ObjectFields::from_json(json, path, &["on", "annual_rate", "tiers"])?;
-        let tiers = parse_rates(&fields, currency)?;
-        Ok(RateChange {
-            on: fields.parse_required("on", parse_date)?,
-            tiers: tiers
-                .ok_or_else(|| path.field("annual_rate").field_error("is missing; specify it or tiers"))?,
-        })
-    })?;
-    changes.sort_by_key(|change| change.on);
-    Ok(changes)
+/// New rates from a date: `annual_rate` or `tiers`.
+#[derive(Deserialize, JsonSchema)]
+struct RateChange {
+    on: Date,
+    annual_rate: Option<Rate>,
+    tiers: Option<Vec<Tier>>,
 }
 
-fn parse_minimum_balance(
-    json: &Json,
-    path: &FieldPath,
-    currency: Currency,
-) -> Result<MinimumBalance, FieldError> {
-    let fields = ObjectFields::from_json(json, path, &["amount", "by"])?;
-    Ok(MinimumBalance {
-        amount: fields.parse_required("amount", |json, path| parse_money(json, path, currency))?,
-        by: fields.parse_optional("by", minimum_by)?.unwrap_or(MinimumBy::Day),
-    })
+/// The rates for the first months: `annual_rate` or `tiers`.
+#[derive(Deserialize, JsonSchema)]
+struct IntroductoryRates {
+    months: u16,
+    annual_rate: Option<Rate>,
+    tiers: Option<Vec<Tier>>,
 }
 
-/// Parses a day count convention by its name or a common alias, or `months`.
-fn parse_day_count(json: &Json, path: &FieldPath) -> Result<DepositDayCount, FieldError> {
-    DepositDayCount::from_name(parse_string(json, path)?).ok_or_else(|| {
-        let known: Vec<&str> = DayCount::ALL.iter().map(|choice| choice.name()).collect();
-        path.field_error(format!("must be one of {}, months", known.join(", ")))
-    })
-}
+impl TryFrom<IntroductoryRates> for deposits::IntroductoryRates {
+    type Error = FieldError;
 
-/// Parses the interest posting schedule and the month in which the posting year ends.
-fn parse_posting_schedule(
-    json: &Json,
-    path: &FieldPath,
-) -> Result<(InterestPostingSchedule, Option<u8>), FieldError> {
-    let fields = ObjectFields::from_json(json, path, &["every", "last_day", "booked", "year_ends_in"])?;
-    let parse_u8 = |name: &str, message: &str| {
-        fields.parse_optional(name, |json, path| {
-            let number: u16 = parse_integer(json, path)?;
-            u8::try_from(number).map_err(|_| path.field_error(message))
-        })
-    };
-    let posting = InterestPostingSchedule {
-        every: fields.parse_required("every", posting_every)?,
-        last_day: parse_u8("last_day", "must be a day of the month, from 1 to 31")?,
-        booked: fields.parse_optional("booked", booked)?,
-    };
-    Ok((posting, parse_u8("year_ends_in", "must be a month, from 1 to 12")?))
-}
-
-/// Parses a rounding unit, which may be finer than the currency's minor unit.
-fn parse_rounding_unit(
-    json: &Json,
-    path: &FieldPath,
-    currency: Currency,
-) -> Result<RoundingUnit, FieldError> {
-    let digits = parse_decimal_digits(json, path, "\"0.01\"")?;
-    RoundingUnit::parse(digits, currency.decimals()).ok_or_else(|| {
-        path.field_error(format!(
-            "'{digits}' is not a valid rounding unit; write it like \"0.01\", with at most 9 decimals"
-        ))
-    })
-}
-
-/// Parses the rounding of interest or tax: either a mode, or an object with a mode, a unit and the step at
-/// which to round.
-fn parse_rounding(
-    json: &Json,
-    path: &FieldPath,
-    currency: Currency,
-    fallback: RoundingMode,
-) -> Result<InterestRounding, FieldError> {
-    if let Json::Text(_) = json {
-        return Ok(InterestRounding {
-            mode: rounding_mode(json, path)?,
-            to: RoundingUnit::MINOR,
-            each: RoundedEach::Posting,
-        });
+    fn try_from(rates: IntroductoryRates) -> Result<Self, FieldError> {
+        let tiers =
+            rate_tiers(rates.annual_rate, rates.tiers).map_err(|error| error.under("introductory"))?;
+        Ok(Self { months: rates.months, tiers })
     }
-    let fields = ObjectFields::from_json(json, path, &["mode", "to", "each"])?;
-    Ok(InterestRounding {
-        mode: fields.parse_optional("mode", rounding_mode)?.unwrap_or(fallback),
-        to: fields
-            .parse_optional("to", |json, path| parse_rounding_unit(json, path, currency))?
-            .unwrap_or(RoundingUnit::MINOR),
-        each: fields.parse_optional("each", rounded_each)?.unwrap_or(RoundedEach::Posting),
+}
+
+/// The balance below which no interest is earned.
+#[derive(Deserialize, JsonSchema)]
+struct MinimumBalance {
+    amount: TermsMoney,
+    by: Option<Named<MinimumBy>>,
+}
+
+/// When interest is posted.
+#[derive(Deserialize, JsonSchema)]
+struct InterestPosting {
+    every: Named<PostingEvery>,
+    /// The day of the month on which a period ends.
+    last_day: Option<u8>,
+    booked: Option<Named<Booked>>,
+    /// The month in which the posting year ends.
+    year_ends_in: Option<u8>,
+}
+
+/// The rounding of deposit interest or tax.
+#[derive(Default, Deserialize, JsonSchema)]
+struct InterestRounding {
+    mode: Option<Named<RoundingMode>>,
+    /// The rounding unit in major units, with a decimal point, such as 0.01.
+    to: Option<Digits>,
+    each: Option<Named<RoundedEach>>,
+}
+
+#[derive(Deserialize)]
+enum ModeOrRounding {
+    Text(Named<RoundingMode>),
+    Object(InterestRounding),
+}
+
+/// Returns the rounding in the field `rounding`. Its unit may be finer than the currency's minor unit.
+fn interest_rounding(
+    given: Option<ModeOrRounding>,
+    default_mode: RoundingMode,
+    units: Units,
+) -> Result<deposits::InterestRounding, FieldError> {
+    let InterestRounding { mode, to, each } = match given {
+        Some(ModeOrRounding::Object(rounding)) => rounding,
+        Some(ModeOrRounding::Text(mode)) => InterestRounding { mode: Some(mode), to: None, each: None },
+        None => InterestRounding::default(),
+    };
+    let parse_unit = |Digits(digits)| {
+        let major = match (units, digits.parse()) {
+            (Units::Minor(_), Ok(minor)) => Money::new(minor).display(units.decimals()).to_string(),
+            (Units::Major(_), _) | (_, Err(_)) => digits,
+        };
+        RoundingUnit::parse(&major, units.decimals()).ok_or_else(|| {
+            let reason = format!(
+                "'{major}' is not a valid rounding unit; write it like \"0.01\", with at most 9 decimals"
+            );
+            FieldError::new("rounding.to", reason)
+        })
+    };
+    Ok(deposits::InterestRounding {
+        mode: mode.map_or(default_mode, |mode| mode.0),
+        to: to.map_or(Ok(RoundingUnit::MINOR), parse_unit)?,
+        each: each.map_or(RoundedEach::Posting, |each| each.0),
     })
 }
 
-/// Parses the unit whose whole multiples earn interest: an amount, or `true` for one major unit.
-fn parse_interest_bearing_unit(
-    json: &Json,
-    path: &FieldPath,
-    currency: Currency,
-) -> Result<Option<Money>, FieldError> {
-    match json {
-        Json::Boolean(false) => Ok(None),
-        Json::Boolean(true) => Ok(Money::parse("1", currency.decimals())),
-        Json::Null | Json::Number(_) | Json::Text(_) | Json::List(_) | Json::Object(_) => {
-            parse_money(json, path, currency).map(Some)
+/// An amount, or `true` for one major unit.
+#[derive(Deserialize)]
+enum WholeUnits {
+    Boolean(bool),
+    Amount(TermsMoney),
+}
+
+/// The interest on a negative balance.
+#[derive(Deserialize, JsonSchema)]
+struct Overdraft {
+    annual_rate: Rate,
+    /// The interest-free amount.
+    free: Option<TermsMoney>,
+    charged: Option<Named<ChargedOverdraft>>,
+}
+
+/// A tax that is withheld from interest.
+#[derive(Deserialize, JsonSchema)]
+struct Withholding {
+    percent: Percentage,
+    #[schemars(with = "Option<InterestRounding>")]
+    rounding: Option<ModeOrRounding>,
+}
+
+#[derive(Deserialize)]
+enum Withholdings {
+    List(Vec<Withholding>),
+    One(Withholding),
+}
+
+impl Withholdings {
+    /// Each tax is rounded separately, by the mode of the interest unless it has its own.
+    fn into_taxes(self, mode: RoundingMode, units: Units) -> Result<Vec<deposits::Withholding>, FieldError> {
+        let convert = |tax: Withholding| {
+            let rounding = interest_rounding(tax.rounding, mode, units)?;
+            Ok(deposits::Withholding { percent: tax.percent.0, mode: rounding.mode, to: rounding.to })
+        };
+        match self {
+            Self::List(taxes) => convert_each("withholding", taxes, convert),
+            Self::One(tax) => convert(tax).map(|tax| vec![tax]).map_err(|error| error.under("withholding")),
         }
     }
 }
 
-/// Parses the overdraft rate and the part of a negative balance that it applies to.
-fn parse_overdraft(
-    json: &Json,
-    path: &FieldPath,
-    currency: Currency,
-) -> Result<(Overdraft, ChargedOverdraft), FieldError> {
-    let fields = ObjectFields::from_json(json, path, &["annual_rate", "free", "charged"])?;
-    let overdraft = Overdraft {
-        annual_rate: fields.parse_required("annual_rate", parse_annual_rate)?,
-        free: fields
-            .parse_optional("free", |json, path| parse_money(json, path, currency))?
-            .unwrap_or(Money::ZERO),
-    };
-    let charged = fields.parse_optional("charged", charged_overdraft)?;
-    Ok((overdraft, charged.unwrap_or(ChargedOverdraft::BeyondFree)))
+/// The term of a deposit: `months` or `matures_on`.
+#[derive(Deserialize, JsonSchema)]
+struct DepositTerm {
+    months: Option<u16>,
+    matures_on: Option<Date>,
 }
 
-/// Parses the introductory rates for the first months.
-fn parse_introductory_rates(
-    json: &Json,
-    path: &FieldPath,
-    currency: Currency,
-) -> Result<IntroductoryRates, FieldError> {
-    let fields = ObjectFields::from_json(json, path, &["months", "annual_rate", "tiers"])?;
-    let tiers = parse_rates(&fields, currency)?;
-    Ok(IntroductoryRates {
-        months: fields.parse_required("months", parse_integer)?,
-        tiers: tiers
-            .ok_or_else(|| path.field("annual_rate").field_error("is missing; specify it or tiers"))?,
-    })
-}
+impl TryFrom<DepositTerm> for Term {
+    type Error = FieldError;
 
-/// Parses one withholding tax or a list of them. Each tax is rounded separately.
-fn parse_withholdings(
-    json: &Json,
-    path: &FieldPath,
-    currency: Currency,
-    fallback: InterestRounding,
-) -> Result<Vec<Withholding>, FieldError> {
-    if !matches!(json, Json::List(_)) {
-        return Ok(vec![parse_withholding(json, path, currency, fallback)?]);
-    }
-    parse_each(json, path, |json, path| parse_withholding(json, path, currency, fallback))
-}
-
-/// Parses a withholding tax. It is rounded like interest unless it specifies its own rounding: a mode, or a
-/// mode and a unit.
-fn parse_withholding(
-    json: &Json,
-    path: &FieldPath,
-    currency: Currency,
-    fallback: InterestRounding,
-) -> Result<Withholding, FieldError> {
-    let fields = ObjectFields::from_json(json, path, &["percent", "rounding"])?;
-    let specified = fields
-        .parse_optional("rounding", |json, path| parse_rounding(json, path, currency, fallback.mode))?;
-    let (mode, to) =
-        specified.map_or((fallback.mode, RoundingUnit::MINOR), |specified| (specified.mode, specified.to));
-    Ok(Withholding { percent: fields.parse_required("percent", parse_percent)?, mode, to })
-}
-
-fn parse_deposit_duration(json: &Json, path: &FieldPath) -> Result<Term, FieldError> {
-    let fields = ObjectFields::from_json(json, path, &["months", "matures_on"])?;
-    match (fields.parse_optional("months", parse_integer)?, fields.parse_optional("matures_on", parse_date)?)
-    {
-        (Some(months), None) => Ok(Term::Months(months)),
-        (None, Some(day)) => Ok(Term::MaturesOn(day)),
-        (None, None) => Err(path.field("months").field_error("is missing; specify it or matures_on")),
-        (Some(_), Some(_)) => {
-            Err(path.field("matures_on").field_error("cannot be combined with months; specify only one"))
+    fn try_from(term: DepositTerm) -> Result<Self, FieldError> {
+        match (term.months, term.matures_on) {
+            (Some(months), None) => Ok(Self::Months(months)),
+            (None, Some(day)) => Ok(Self::MaturesOn(day.0)),
+            (None, None) => Err(FieldError::new("term.months", "is missing; specify it or matures_on")),
+            (Some(_), Some(_)) => {
+                Err(FieldError::new("term.matures_on", "cannot be combined with months; specify only one"))
+            }
         }
     }
 }
 
-/// Parses rates that depend on how long the deposit was held.
-fn parse_holding_period_rates(json: &Json, path: &FieldPath) -> Result<Vec<HoldingPeriodRate>, FieldError> {
-    parse_each(json, path, |json, path| {
-        let fields = ObjectFields::from_json(json, path, &["months", "annual_rate"])?;
-        Ok(HoldingPeriodRate {
-            months: fields.parse_required("months", parse_integer)?,
-            annual_rate: fields.parse_required("annual_rate", parse_annual_rate)?,
-        })
-    })
+/// The interest on a term deposit that is withdrawn early.
+#[derive(Deserialize, JsonSchema)]
+struct EarlyWithdrawal {
+    way: Named<EarlyWay>,
+    annual_rate: Option<Rate>,
+    /// Percentage points deducted from the rate.
+    less: Option<Rate>,
+    /// Days of interest that are forfeited.
+    days: Option<u16>,
+    part: Option<TermsMoney>,
+    held_rates: Option<Vec<HeldRate>>,
 }
 
-/// Parses the early withdrawal terms and the rates by holding period.
-fn parse_early_withdrawal(
-    json: &Json,
-    path: &FieldPath,
-    currency: Currency,
-) -> Result<(EarlyWithdrawalTerms, Vec<HoldingPeriodRate>), FieldError> {
-    let fields =
-        ObjectFields::from_json(json, path, &["way", "annual_rate", "less", "days", "part", "held_rates"])?;
-    let mut held_rates = fields.parse_optional("held_rates", parse_holding_period_rates)?.unwrap_or_default();
-    held_rates.sort_by_key(|held| held.months);
-    let early = EarlyWithdrawalTerms {
-        way: fields.parse_required("way", early_way)?,
-        annual_rate: fields.parse_optional("annual_rate", parse_annual_rate)?,
-        less: fields.parse_optional("less", parse_annual_rate)?.unwrap_or(AnnualRate::ZERO),
-        days: fields.parse_optional("days", parse_integer)?.unwrap_or(0),
-        part: fields.parse_optional("part", |json, path| parse_money(json, path, currency))?,
-    };
-    Ok((early, held_rates))
+impl EarlyWithdrawal {
+    fn sorted_held_rates(&self) -> Vec<HoldingPeriodRate> {
+        let convert =
+            |held: &HeldRate| HoldingPeriodRate { months: held.months, annual_rate: held.annual_rate.0 };
+        let mut rates: Vec<_> = self.held_rates.iter().flatten().map(convert).collect();
+        rates.sort_by_key(|held| held.months);
+        rates
+    }
 }
 
-fn parse_post_maturity_terms(json: &Json, path: &FieldPath) -> Result<AfterMaturity, FieldError> {
-    let fields = ObjectFields::from_json(json, path, &["annual_rate", "on"])?;
-    Ok(AfterMaturity {
-        annual_rate: fields.parse_required("annual_rate", parse_annual_rate)?,
-        on: fields.parse_optional("on", matured_on)?.unwrap_or(MaturedOn::Deposit),
-    })
+impl From<EarlyWithdrawal> for EarlyWithdrawalTerms {
+    fn from(early: EarlyWithdrawal) -> Self {
+        Self {
+            way: early.way.0,
+            annual_rate: early.annual_rate.map(|rate| rate.0),
+            less: early.less.map_or(AnnualRate::ZERO, |rate| rate.0),
+            days: early.days.unwrap_or_default(),
+            part: early.part.map(Into::into),
+        }
+    }
+}
+
+/// The rate for a deposit that was held for a number of months.
+#[derive(Deserialize, JsonSchema)]
+struct HeldRate {
+    months: u16,
+    annual_rate: Rate,
+}
+
+/// The interest after maturity.
+#[derive(Deserialize, JsonSchema)]
+struct AfterMaturity {
+    annual_rate: Rate,
+    on: Option<Named<MaturedOn>>,
 }
 
 #[cfg(test)]

@@ -1,7 +1,9 @@
 //! The enumerations that appear in JSON, each with the values that the readers accept and the writers
 //! produce. The REST API description lists them under these names.
 
+use crate::values::Choice;
 use fen_book::agreement::status::AgreementStatus;
+use fen_book::collections::{GroupBy, WorkListSortOrder};
 use fen_book::customer::CustomerState;
 use fen_book::decision::{DecisionCause, DecisionOutcome, ScoreScale};
 use fen_book::loan::allocation::{AllocationTarget, Direction, InAdvance};
@@ -18,11 +20,11 @@ use fen_book::microfinance::CollateralKind;
 use fen_book::payment_files::BatchState;
 use fen_book::{AccountFlags, CreateAccountStatus, CreateTransferStatus, SetLimitStatus, TransferFlags};
 use fen_deposits::{
-    Backdated, BalanceRule, Booked, ChangeRule, ChargedOverdraft, Compounding, EarlyWay, MaturedOn,
-    MinimumBy, PostingEvery, RoundedEach, TierRule,
+    Backdated, BalanceRule, Booked, ChangeRule, ChargedOverdraft, Compounding, DepositDayCount, EarlyWay,
+    MaturedOn, MinimumBy, PostingEvery, RoundedEach, TierRule,
 };
 use fen_terms::{
-    Accrual, Amortisation, DayCount, FlatBase, InterestMethod, LaterDraws, PeriodUnit, RoundingMode,
+    Accrual, Amortisation, DayCount, FlatBase, InterestMethod, LaterDraws, PeriodUnit, RoundingMode, Weekday,
 };
 
 /// The name of an enumeration and its values.
@@ -33,6 +35,114 @@ macro_rules! enumerations {
     ($($name:literal $type:ident,)*) => {
         vec![$(($name, $type::ALL.iter().map(|value| value.name()).collect::<Vec<&'static str>>()),)*]
     };
+}
+
+/// Lets requests name the values of enums that have `ALL` and `name`.
+macro_rules! choices {
+    ($($name:literal $type:ident,)*) => {$(
+        impl Choice for $type {
+            const NAME: &'static str = $name;
+
+            fn choices() -> impl Iterator<Item = (&'static str, Self)> {
+                Self::ALL.iter().map(|value| (value.name(), *value))
+            }
+        }
+    )*};
+}
+
+choices! {
+    "AllocationDirection" Direction,
+    "Amortisation" Amortisation,
+    "BackdatedRule" Backdated,
+    "BalanceRule" BalanceRule,
+    "ChangeRule" ChangeRule,
+    "ChargeKind" ChargeKind,
+    "ChargedOverdraft" ChargedOverdraft,
+    "CollateralKind" CollateralKind,
+    "Compounding" Compounding,
+    "CustomerState" CustomerState,
+    "DebtKind" WaivedDebtKind,
+    "DecisionCause" DecisionCause,
+    "DecisionOutcome" DecisionOutcome,
+    "DownPaymentFrom" DownPaymentFrom,
+    "EarlyWithdrawalMethod" EarlyWay,
+    "FlatBase" FlatBase,
+    "HolidayRoll" Roll,
+    "InAdvance" InAdvance,
+    "InterestAccrual" Accrual,
+    "InterestMethod" InterestMethod,
+    "InterestOn" InterestOn,
+    "LaterDraws" LaterDraws,
+    "LineKind" LineKind,
+    "LoanClass" Class,
+    "MaturedOn" MaturedOn,
+    "MinimumBy" MinimumBy,
+    "PeriodUnit" PeriodUnit,
+    "PostingDay" Booked,
+    "PostingEvery" PostingEvery,
+    "Prepayment" Prepayment,
+    "RoundedEach" RoundedEach,
+    "RoundingMode" RoundingMode,
+    "ScoreScale" ScoreScale,
+    "TierRule" TierRule,
+    "GroupBy" GroupBy,
+    "WorkListSortOrder" WorkListSortOrder,
+}
+
+impl Choice for AccountFlags {
+    const NAME: &'static str = "AccountFlag";
+
+    fn choices() -> impl Iterator<Item = (&'static str, Self)> {
+        Self::NAMES.into_iter()
+    }
+}
+
+impl Choice for TransferFlags {
+    const NAME: &'static str = "TransferFlag";
+
+    fn choices() -> impl Iterator<Item = (&'static str, Self)> {
+        Self::NAMES.into_iter()
+    }
+}
+
+impl Choice for AllocationTarget {
+    const NAME: &'static str = "AllocationTarget";
+
+    fn choices() -> impl Iterator<Item = (&'static str, Self)> {
+        Self::all().map(|target| (target.name(), target))
+    }
+}
+
+impl Choice for Weekday {
+    const NAME: &'static str = "Weekday";
+
+    fn choices() -> impl Iterator<Item = (&'static str, Self)> {
+        WEEKDAYS.into_iter().map(|(day, name)| (name, day))
+    }
+}
+
+impl Choice for DayCount {
+    const NAME: &'static str = "DayCount";
+
+    fn choices() -> impl Iterator<Item = (&'static str, Self)> {
+        Self::ALL.iter().map(|count| (count.name(), *count))
+    }
+
+    fn from_choice_name(name: &str) -> Option<Self> {
+        Self::from_common_name(name)
+    }
+}
+
+impl Choice for DepositDayCount {
+    const NAME: &'static str = "DepositDayCount";
+
+    fn choices() -> impl Iterator<Item = (&'static str, Self)> {
+        DayCount::ALL.iter().copied().map(Self::Days).chain([Self::Months]).map(|count| (count.name(), count))
+    }
+
+    fn from_choice_name(name: &str) -> Option<Self> {
+        Self::from_name(name)
+    }
 }
 
 /// Returns the statuses of write operations.
@@ -64,46 +174,9 @@ fn distinct_status_names(name_of: fn(u16) -> Option<&'static str>) -> Vec<&'stat
     names
 }
 
-/// Returns the enumerations other than statuses.
-pub fn non_status_enumerations() -> Vec<EnumNameAndValues> {
-    let mut choices = enumerations![
-        "AllocationDirection" Direction,
-        "Amortisation" Amortisation,
-        "BackdatedRule" Backdated,
-        "BalanceRule" BalanceRule,
-        "ChangeRule" ChangeRule,
-        "ChargeKind" ChargeKind,
-        "ChargedOverdraft" ChargedOverdraft,
-        "CollateralKind" CollateralKind,
-        "Compounding" Compounding,
-        "CustomerState" CustomerState,
-        "DebtKind" WaivedDebtKind,
-        "DayCount" DayCount,
-        "DecisionCause" DecisionCause,
-        "DecisionOutcome" DecisionOutcome,
-        "DownPaymentFrom" DownPaymentFrom,
-        "EarlyWithdrawalMethod" EarlyWay,
-        "FlatBase" FlatBase,
-        "HolidayRoll" Roll,
-        "InAdvance" InAdvance,
-        "InterestAccrual" Accrual,
-        "InterestMethod" InterestMethod,
-        "InterestOn" InterestOn,
-        "LaterDraws" LaterDraws,
-        "LineKind" LineKind,
-        "LoanClass" Class,
-        "MaturedOn" MaturedOn,
-        "MinimumBy" MinimumBy,
-        "PaymentFileState" BatchState,
-        "PeriodUnit" PeriodUnit,
-        "PostingDay" Booked,
-        "PostingEvery" PostingEvery,
-        "Prepayment" Prepayment,
-        "RoundedEach" RoundedEach,
-        "RoundingMode" RoundingMode,
-        "ScoreScale" ScoreScale,
-        "TierRule" TierRule,
-    ];
+/// Returns the enumerations that only responses have, other than statuses.
+pub fn response_enumerations() -> Vec<EnumNameAndValues> {
+    let mut choices = enumerations!["PaymentFileState" BatchState,];
     let loan_states = [
         LoanState::Approved,
         LoanState::Cancelled,
@@ -123,13 +196,8 @@ pub fn non_status_enumerations() -> Vec<EnumNameAndValues> {
         RowKind::Extra,
     ];
     choices.extend([
-        ("AccountFlag", AccountFlags::NAMES.iter().map(|(name, _)| *name).collect()),
-        ("AllocationTarget", AllocationTarget::all().map(AllocationTarget::name).collect()),
-        ("DepositDayCount", DayCount::ALL.iter().map(|count| count.name()).chain(["months"]).collect()),
         ("InstalmentKind", row_kinds.map(RowKind::name).to_vec()),
         ("LoanState", loan_states.map(LoanState::name).to_vec()),
-        ("TransferFlag", TransferFlags::NAMES.iter().map(|(name, _)| *name).collect()),
-        ("Weekday", WEEKDAYS.iter().map(|(_, name)| *name).collect()),
     ]);
     choices
 }

@@ -2,7 +2,6 @@
 
 use super::Json;
 use crate::abbreviate::abbreviate;
-use fen_book::{AccountId, Amount, Code, LedgerCode, TimeoutSeconds, Timestamp, TransferId};
 use std::fmt;
 
 /// Maximum number of fields in one object. Far above what any record needs, it keeps the duplicate check
@@ -49,12 +48,26 @@ impl fmt::Display for FieldPath<'_> {
 }
 
 /// A validation error and the field that caused it.
-#[derive(Clone, PartialEq, Eq, Debug)]
+#[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
+#[error("{field}: {reason}")]
 pub struct FieldError {
     /// The path of the field; empty if the error concerns the entire line.
     pub field: String,
     /// A human-readable message, including the remedy if there is one.
     pub reason: String,
+}
+
+impl FieldError {
+    /// Creates the error of the field with this path.
+    pub fn new(field: &str, reason: impl Into<String>) -> Self {
+        FieldPath::Root.field(field).field_error(reason)
+    }
+
+    /// Prefixes the path with that of the enclosing value.
+    pub(crate) fn under(self, parent: &str) -> Self {
+        let dot = if self.field.is_empty() || self.field.starts_with('[') { "" } else { "." };
+        Self { field: format!("{parent}{dot}{}", self.field), ..self }
+    }
 }
 
 /// A text that is not a valid integer or id. The message omits its subject, which the caller names.
@@ -115,20 +128,6 @@ pub fn expect_list<'j, 'a>(json: &'j Json<'a>, path: &FieldPath) -> Result<&'j [
             Err(path.field_error(format!("must be a list, not {}", json.type_name())))
         }
     }
-}
-
-/// Parses each element of a list with `read`.
-pub(crate) fn parse_each<T>(
-    json: &Json,
-    path: &FieldPath,
-    read: impl Fn(&Json, &FieldPath) -> Result<T, FieldError>,
-) -> Result<Vec<T>, FieldError> {
-    let elements = expect_list(json, path)?;
-    let mut values = Vec::with_capacity(elements.len());
-    for (index, json) in elements.iter().enumerate() {
-        values.push(read(json, &path.element(index))?);
-    }
-    Ok(values)
 }
 
 /// Builds an object from the fields that have a value.
@@ -204,60 +203,6 @@ pub fn parse_id(text: &str) -> Result<u128, IntegerError> {
     parse_decimal_integer(text, u128::MAX)
 }
 
-/// A type that can be parsed from a JSON field.
-pub(crate) trait FieldValue: Sized {
-    fn parse_field_value(json: &Json, path: &FieldPath) -> Result<Self, FieldError>;
-}
-
-macro_rules! field_values {
-    ($($type:ty: |$json:ident, $path:ident| $read:expr;)*) => {$(
-        impl FieldValue for $type {
-            fn parse_field_value($json: &Json, $path: &FieldPath) -> Result<Self, FieldError> {
-                $read
-            }
-        }
-    )*};
-}
-
-field_values! {
-    bool: |json, path| parse_boolean(json, path);
-    u16: |json, path| parse_integer(json, path);
-    u32: |json, path| parse_integer(json, path);
-    u64: |json, path| parse_integer(json, path);
-    u128: |json, path| parse_integer(json, path);
-    AccountId: |json, path| id(json, path).map(Self::new);
-    TransferId: |json, path| id(json, path).map(Self::new);
-    Amount: |json, path| parse_integer(json, path).map(Self::new);
-    Timestamp: |json, path| parse_integer(json, path).map(Self::new);
-    LedgerCode: |json, path| parse_integer(json, path).map(Self::new);
-    Code: |json, path| parse_integer(json, path).map(Self::new);
-    TimeoutSeconds: |json, path| parse_integer(json, path).map(Self::new);
-}
-
-/// Parses an object, assigning each named field to its target, with the custom parser after `by` if there is
-/// one. Unknown fields are rejected.
-macro_rules! read_fields {
-    (@place $json:ident, $path:ident, $($place:tt).+) => {
-        $($place).+ = $crate::fields::FieldValue::parse_field_value($json, &$path)?
-    };
-    (@place $json:ident, $path:ident, $($place:tt).+, |$value:ident, $at:ident| $read:expr) => {{
-        let ($value, $at) = ($json, &$path);
-        $($place).+ = $read;
-    }};
-    ($json:expr, $path:expr, {
-        $($name:literal => $($place:tt).+ $(by |$value:ident, $at:ident| $read:expr)?,)*
-    }) => {
-        for (name, json) in $crate::expect_object($json, $path)? {
-            let path = $path.field(name);
-            match name.as_ref() {
-                $($name => $crate::fields::read_fields!(@place json, path, $($place).+ $(, |$value, $at| $read)?),)*
-                _ => return Err($crate::unknown_field(&path, &[$($name),*])),
-            }
-        }
-    };
-}
-pub(crate) use read_fields;
-
 /// An integer type that a field can have, with its maximum value.
 pub trait BoundedInteger {
     /// The maximum value.
@@ -288,7 +233,7 @@ fn number_text<'j>(json: &'j Json<'_>, path: &FieldPath) -> Result<&'j str, Fiel
     }
 }
 
-fn parse_decimal_integer(digits: &str, max: u128) -> Result<u128, IntegerError> {
+pub(crate) fn parse_decimal_integer(digits: &str, max: u128) -> Result<u128, IntegerError> {
     if let Some(value) = decimal_digits_to_u128(digits).filter(|value| *value <= max) {
         return Ok(value);
     }

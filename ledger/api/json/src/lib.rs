@@ -2,7 +2,8 @@
 //! strict, exact and bounded.
 //!
 //! [`command`] parses a command and [`reply`] writes its response. [`terms`] parses loan terms, and
-//! [`deposits`] parses deposits.
+//! [`deposits`] parses deposits. Every request is a struct that serde reads from a [`Json`] document, and that
+//! schemars describes for the REST API.
 //!
 //! Numbers keep their source text, so a 39-digit amount arrives without loss and `1.0` is never read as `1`.
 //! Objects keep their fields in order, including duplicates, so that a duplicate field can be reported
@@ -27,25 +28,28 @@ pub mod effects;
 pub mod enums;
 mod exact_numbers;
 mod fields;
-pub mod filters;
+mod filters;
 mod line;
 pub mod loan_queries;
 pub mod loan_reply;
 pub mod loans;
 pub mod microfinance;
 mod parse;
-mod pricing;
 pub mod product_reply;
 pub mod product_values;
 pub mod products;
 pub mod ranges;
+mod read;
 pub mod receivables;
-pub mod records;
+mod records;
 pub mod reply;
 pub mod report;
 mod report_request;
+mod requests;
 pub mod responses;
+pub mod schema;
 pub mod terms;
+mod values;
 mod write;
 
 pub use abbreviate::abbreviate;

@@ -1,18 +1,20 @@
 //! The payoff quote and the preview of a rescheduling: requests and responses.
 
+use crate::FieldError;
 use crate::command_fields::CommandFields;
-use crate::line::JsonField;
 use crate::loan_reply::{ComponentAmounts, LoanResponse};
-use crate::loans::{parse_reschedule, write_reschedule};
+use crate::loans::write_reschedule;
+use crate::read::{And, Object};
 use crate::report_request::{QueryParameter, ReportParameters, ReportRequest};
+use crate::requests;
 use crate::responses::{MinorUnits, ToResponse as _, responses};
-use crate::terms::{ObjectFields, parse_date};
-use crate::{FieldError, FieldPath, Json, id};
+use crate::values::{Date, Id};
 use fen_book::Book;
 use fen_book::loan::order::{LoanId, Reschedule};
 use fen_book::loan::status::LoanStatus;
-use fen_book::operations::WriteOperation;
 use fen_terms::Day;
+use schemars::JsonSchema;
+use serde::Deserialize;
 
 /// A request for the amount that settles a loan.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -78,6 +80,12 @@ fn format_optional_date_field(name: &str, date: Option<Day>) -> String {
     date.map(|date| format!(",\"{name}\":\"{date}\"")).unwrap_or_default()
 }
 
+#[derive(Deserialize, JsonSchema)]
+struct Quote {
+    loan_id: Id,
+    on: Option<Date>,
+}
+
 impl ReportRequest for PayoffQuoteRequest {
     const PARAMETERS: ReportParameters = ReportParameters::Query(&[QueryParameter::new(
         "on",
@@ -85,13 +93,9 @@ impl ReportRequest for PayoffQuoteRequest {
         "The settlement date; defaults to the business date",
     )]);
 
-    fn parse_request_fields(fields: &[JsonField]) -> Result<Self, FieldError> {
-        let json = Json::Object(fields.to_vec());
-        let fields = ObjectFields::from_json(&json, &FieldPath::Root, &["op", "loan_id", "on"])?;
-        Ok(Self {
-            loan_id: fields.parse_required("loan_id", id)?,
-            settlement_date: fields.parse_optional("on", parse_date)?,
-        })
+    fn read(line: Object) -> Result<Self, FieldError> {
+        let Quote { loan_id, on } = line.read()?;
+        Ok(Self { loan_id: loan_id.0, settlement_date: on.map(|day| day.0) })
     }
 
     fn to_json_fields(&self) -> String {
@@ -126,6 +130,12 @@ impl PayoffQuoteRequest {
     }
 }
 
+#[derive(Deserialize, JsonSchema)]
+struct Preview {
+    loan_id: Id,
+    effective_on: Option<Date>,
+}
+
 impl ReportRequest for ReschedulePreviewRequest {
     const PARAMETERS: ReportParameters = ReportParameters::Query(&[
         QueryParameter::new("effective_on", "date", "The effective date; defaults to the business date"),
@@ -141,16 +151,10 @@ impl ReportRequest for ReschedulePreviewRequest {
         QueryParameter::new("reamortise", "bool", "Spreads the arrears over the remaining instalments"),
     ]);
 
-    fn parse_request_fields(fields: &[JsonField]) -> Result<Self, FieldError> {
-        let json = Json::Object(fields.to_vec());
-        let common: &[&str] = &["op", "loan_id", "effective_on"];
-        let known = [common, WriteOperation::Reschedule.spec().fields].concat();
-        let fields = ObjectFields::from_json(&json, &FieldPath::Root, &known)?;
-        Ok(Self {
-            loan_id: fields.parse_required("loan_id", id)?,
-            effective_on: fields.parse_optional("effective_on", parse_date)?,
-            change: parse_reschedule(&fields)?,
-        })
+    fn read(line: Object) -> Result<Self, FieldError> {
+        let And(Preview { loan_id, effective_on }, change) = line.read()?;
+        let change = requests::loans::Reschedule::into_change(change)?;
+        Ok(Self { loan_id: loan_id.0, effective_on: effective_on.map(|day| day.0), change })
     }
 
     fn to_json_fields(&self) -> String {

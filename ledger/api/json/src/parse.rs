@@ -1,7 +1,7 @@
 //! A recursive descent parser from text to [`Json`]. It stops at the first syntax error and reports its
 //! column.
 //!
-//! Requests are not read with `serde`, for these reasons:
+//! Requests are not parsed by `serde_json`, for these reasons:
 //!
 //! - **Exact numbers.** `serde_json::Value` rounds integers above 64 bits and decimals to `f64`. So do flattened
 //!   and tagged types, which buffer their input. [`Json`] keeps the digits. The `arbitrary_precision` feature

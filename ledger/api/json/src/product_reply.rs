@@ -13,6 +13,7 @@ use fen_book::loan::contract::SettlementDay;
 use fen_book::loan::fees::{FeeRule, Fees};
 use fen_book::loan::holidays::{Holidays, WEEKDAYS};
 use fen_book::loan::money::Money;
+use fen_book::loan::pricing::{FloatingRate, ProductPricingRules, Repricing};
 use fen_book::loan::product::{LendingLimits, Product, SpecifiedTerms};
 use fen_terms::{
     Accrual, Amortisation, DayCount, FlatBase, InterestMethod, LaterDraws, Percent, RateBasis, Rounding,
@@ -185,7 +186,7 @@ fn product_rule_fields(product: &Product) -> Vec<(&'static str, Option<Value>)> 
     ];
     rules.extend(classification_rule_fields(&product.classes));
     rules.extend(funder_and_subsidy_fields(product));
-    rules.extend(crate::pricing::pricing_rule_fields(&product.pricing));
+    rules.extend(pricing_rule_fields(&product.pricing));
     rules
 }
 
@@ -238,6 +239,24 @@ fn funder_and_subsidy_fields(product: &Product) -> [(&'static str, Option<Value>
         ("subsidy", subsidy),
         ("compensation", compensation),
     ]
+}
+
+/// Returns the pricing rules under their names in `put_product`. An unset rule is `None`.
+fn pricing_rule_fields(pricing: &ProductPricingRules) -> [(&'static str, Option<Value>); 3] {
+    let floating = pricing.floating_rate.map(|FloatingRate { reference, from, margin }| {
+        let mut value = json!({"reference": reference.to_string(), "from": from.to_string()});
+        if let Some(margin) = margin {
+            value["margin"] = json!(margin.to_string());
+        }
+        value
+    });
+    let repricing = pricing.repricing.map(|Repricing { rate, from }| {
+        let mut value = json!({"from": from.to_string()});
+        value[rate.basis.name()] = json!(rate.percent.to_string());
+        value
+    });
+    let amortises_fee = pricing.amortises_fee.then_some(Value::Bool(true));
+    [("floating", floating), ("repricing", repricing), ("amortise_disbursement_fee", amortises_fee)]
 }
 
 fn observation_period_json(watch: ProbationPolicy) -> Value {

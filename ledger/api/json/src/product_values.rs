@@ -1,27 +1,31 @@
 //! Reads products and terms from values that another parser has produced, such as the contents of a TOML file.
 
-use crate::agreements::parse_deposit_products;
-use crate::products::parse_products;
-use crate::{FieldError, FieldPath, Json};
+use crate::agreements::read_put_deposit_product;
+use crate::line::Envelope;
+use crate::products::read_loan_product;
+use crate::read::Object;
+use crate::{FieldError, Json};
 use fen_book::deposit::product::DepositProduct;
 use fen_book::loan::product::Product;
 use serde_json::Value;
 
 /// Reads a loan product from the fields of `put_product`.
 pub fn read_product(fields: &Value) -> Result<Product, FieldError> {
-    read_single_product(fields, |json| parse_products(json, &[]))
+    read_single_product(fields, read_loan_product)
 }
 
 /// Reads a deposit product from the fields of `put_deposit_product`.
 pub fn read_deposit_product(fields: &Value) -> Result<DepositProduct, FieldError> {
-    read_single_product(fields, |json| parse_deposit_products(json, &[]))
+    read_single_product(fields, read_put_deposit_product)
 }
 
-fn read_single_product<T>(
-    value: &Value,
-    read: impl FnOnce(&Json) -> Result<Vec<T>, FieldError>,
-) -> Result<T, FieldError> {
-    read_value(value, read)?.pop().ok_or_else(|| FieldPath::Root.field_error("must be an object"))
+fn read_single_product<T>(value: &Value, read: fn(Object) -> Result<T, FieldError>) -> Result<T, FieldError> {
+    read_value(value, |json| {
+        let product = Object::new(json)?;
+        // A product may be a whole line of `fen exec`.
+        let _optional = product.read_part::<Envelope>();
+        read(product)
+    })
 }
 
 /// Passes a value to one of the field readers.

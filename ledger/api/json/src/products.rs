@@ -1,171 +1,205 @@
-//! Parses `put_product` from JSON: the terms and rules shared by a product's loans.
+//! The request of `put_product`: the terms and rules shared by a product's loans.
 
-use super::loans::parse_advance_allocation;
-use crate::fields::parse_each;
-use crate::line::{JsonField, parse_events};
-use crate::terms::{
-    ObjectFields, PRODUCT_TERM_FIELDS, choices, parse_date, parse_date_list, parse_minor_units,
-    parse_percent, parse_specified_terms,
-};
-use crate::{FieldError, FieldPath, Json, id, parse_boolean, parse_integer, parse_string};
+use crate::FieldError;
+use crate::read::{And, Object, Units};
+use crate::schema::string_type;
+use crate::terms::{LoanTerms, annual_or_daily_rate};
+use crate::values::{Choice, Date, Id, Named, Percentage, TermsMoney};
 use fen_book::LedgerCode;
-use fen_book::loan::allocation::{ALLOCATION_TARGET_COUNT, Allocation, AllocationTarget, Direction};
+use fen_book::loan::allocation::{self, ALLOCATION_TARGET_COUNT, AllocationTarget, Direction, InAdvance};
 use fen_book::loan::classes::{Class, Classes, ProbationPolicy};
 use fen_book::loan::contract::{DownPaymentFrom, InterestOn, Prepayment, SettlementDay};
-use fen_book::loan::fees::{FeeRule, Fees, LateFee};
-use fen_book::loan::holidays::{Holidays, Roll, WEEKDAYS};
+use fen_book::loan::fees::{self, FeeRule};
+use fen_book::loan::holidays::{self, Roll};
 use fen_book::loan::money::{MONEY_MAX, Money};
+use fen_book::loan::pricing::{self, ProductPricingRules};
 use fen_book::loan::product::{Band, Funder, LendingLimits, LineKind, Product};
-use fen_book::loan::subsidy::{Compensation, Subsidy};
-use fen_terms::{Currency, Percent, RateBasis};
+use fen_book::loan::subsidy;
+use fen_terms::{Currency, Percent, RateBasis, Weekday};
+use schemars::JsonSchema;
+use serde::Deserialize;
 use std::sync::Arc;
-
-/// The fields of a product other than its terms.
-const PRODUCT_NON_TERM_FIELDS: [&str; 37] = [
-    "op",
-    "id",
-    "ledger",
-    "amount_min",
-    "amount_max",
-    "periods_min",
-    "periods_max",
-    "rate_min",
-    "rate_max",
-    "rate_per",
-    "allocation",
-    "in_advance",
-    "prepayment",
-    "interest_on",
-    "settlement_day_bears_interest",
-    "settlement_bears_interest_to",
-    "down_payment_from",
-    "penalty_multiple",
-    "auto_debit",
-    "partial_collection",
-    "classification",
-    "provisioning",
-    "limits",
-    "funders",
-    "stopped",
-    "stages",
-    "fees",
-    "holidays",
-    "draws_max",
-    "line",
-    "write_off_after_days",
-    "subsidy",
-    "compensation",
-    "watch",
-    "floating",
-    "repricing",
-    "amortise_disbursement_fee",
-];
 
 /// The default penalty interest multiple: 1.5 times the loan's rate.
 pub(crate) const DEFAULT_PENALTY_MULTIPLE: Option<Percent> = Percent::new(3, 2);
 
-/// Parses the products of a line: each element of `events`, or the line itself as a single product.
-pub fn parse_products(json: &Json, fields: &[JsonField]) -> Result<Vec<Product>, FieldError> {
-    parse_events(json, fields, usize::MAX, parse_loan_product)
+/// The fields of `put_product`.
+pub(crate) type PutProduct = And<Identity, And<LoanTerms, Rules>>;
+
+#[derive(Deserialize, JsonSchema)]
+pub(crate) struct Identity {
+    #[schemars(required)]
+    id: Option<Id>,
+    /// The currency, as an ISO 4217 numeric code.
+    #[schemars(required)]
+    ledger: Option<u32>,
 }
 
-fn parse_loan_product(json: &Json, path: &FieldPath) -> Result<Product, FieldError> {
-    let known: Vec<&str> = PRODUCT_NON_TERM_FIELDS.into_iter().chain(PRODUCT_TERM_FIELDS).collect();
-    let fields = ObjectFields::from_json(json, path, &known)?;
-    let ledger = fields.parse_optional("ledger", parse_integer)?.unwrap_or_default();
-    let currency = Currency::from_number(ledger);
-    let band = |min: &str, max: &str| {
-        Ok(Band { min: parse_amount(&fields, min, currency)?, max: parse_amount(&fields, max, currency)? })
-    };
+/// A new loan product, or a new version of one.
+#[derive(Deserialize, JsonSchema)]
+pub(crate) struct Rules {
+    amount_min: Option<LoanAmount>,
+    amount_max: Option<LoanAmount>,
+    periods_min: Option<u16>,
+    periods_max: Option<u16>,
+    rate_min: Option<Percentage>,
+    rate_max: Option<Percentage>,
+    /// The period of `rate_min` and `rate_max`.
+    rate_per: Option<Named<RateBasis>>,
+    allocation: Option<Allocation>,
+    in_advance: Option<Named<InAdvance>>,
+    prepayment: Option<Named<Prepayment>>,
+    interest_on: Option<Named<InterestOn>>,
+    settlement_day_bears_interest: Option<bool>,
+    settlement_bears_interest_to: Option<Named<SettlementInterestEnd>>,
+    down_payment_from: Option<Named<DownPaymentFrom>>,
+    /// The penalty rate as a multiple of the loan's rate; defaults to 1.5.
+    penalty_multiple: Option<Percentage>,
+    /// Whether the day-end collects what is due.
+    auto_debit: Option<bool>,
+    /// Whether it collects a part if funds are insufficient; defaults to true.
+    partial_collection: Option<bool>,
+    classification: Option<Classification>,
+    provisioning: Option<Provisioning>,
+    limits: Option<ProductLimits>,
+    /// At most 8.
+    funders: Option<Vec<FunderShare>>,
+    /// Whether new loans are rejected.
+    stopped: Option<bool>,
+    stages: Option<Stages>,
+    fees: Option<Fees>,
+    holidays: Option<Holidays>,
+    draws_max: Option<u16>,
+    line: Option<Named<LineKind>>,
+    write_off_after_days: Option<u16>,
+    subsidy: Option<Subsidy>,
+    compensation: Option<Compensation>,
+    watch: Option<Watch>,
+    floating: Option<FloatingRate>,
+    repricing: Option<Repricing>,
+    /// Whether the disbursement fee is earned over the loan's term.
+    amortise_disbursement_fee: Option<bool>,
+}
+
+/// Reads one product.
+pub(crate) fn read_loan_product(mut object: Object) -> Result<Product, FieldError> {
+    let ledger = object.read_part().ok().and_then(|identity: Identity| identity.ledger);
+    object.units = Units::Minor(ledger.and_then(Currency::from_number));
+    let And(identity, And(terms, rules)): PutProduct = object.read()?;
     Ok(Product {
-        id: fields.parse_optional("id", id)?.unwrap_or_default(),
-        ledger: LedgerCode::new(ledger),
-        terms: parse_specified_terms(&fields, currency)?,
-        amount: band("amount_min", "amount_max")?,
-        periods: Band {
-            min: fields.parse_optional("periods_min", parse_integer)?,
-            max: fields.parse_optional("periods_max", parse_integer)?,
-        },
-        rate: Band {
-            min: fields.parse_optional("rate_min", parse_percent)?,
-            max: fields.parse_optional("rate_max", parse_percent)?,
-        },
-        rate_per: fields.parse_optional("rate_per", parse_rate_basis)?,
-        allocation: fields.parse_optional("allocation", parse_allocation)?.unwrap_or_default(),
-        in_advance: fields.parse_optional("in_advance", parse_advance_allocation)?.unwrap_or_default(),
-        prepayment: fields.parse_optional("prepayment", prepayment)?.unwrap_or_default(),
-        interest_on: fields.parse_optional("interest_on", parse_interest_basis)?.unwrap_or_default(),
-        settlement_day: parse_settlement_day(&fields)?,
-        down_payment_from: fields
-            .parse_optional("down_payment_from", parse_down_payment_source)?
-            .unwrap_or_default(),
-        penalty_multiple: fields
-            .parse_optional("penalty_multiple", parse_percent)?
-            .map_or(DEFAULT_PENALTY_MULTIPLE, Some),
-        collects: fields.parse_optional("auto_debit", parse_boolean)?.unwrap_or_default(),
-        collects_in_full: !fields.parse_optional("partial_collection", parse_boolean)?.unwrap_or(true),
-        classes: parse_classification_rules(&fields)?,
-        limits: fields
-            .parse_optional("limits", |json, path| parse_limits(json, path, currency))?
-            .unwrap_or_default(),
-        funders: fields.parse_optional("funders", parse_funders)?.unwrap_or_default(),
-        is_stopped: fields.parse_optional("stopped", parse_boolean)?.unwrap_or_default(),
-        fees: fields
-            .parse_optional("fees", |json, path| parse_fees(json, path, currency))?
-            .unwrap_or_default(),
-        holidays: fields.parse_optional("holidays", parse_holidays)?.map(Arc::new),
-        draws_max: fields.parse_optional("draws_max", parse_integer)?,
-        line: fields.parse_optional("line", parse_credit_line_kind)?.unwrap_or_default(),
-        write_off_days: fields.parse_optional("write_off_after_days", parse_integer)?,
-        subsidy: fields
-            .parse_optional("subsidy", |json, path| parse_interest_subsidy(json, path, currency))?,
-        compensation: fields
-            .parse_optional("compensation", |json, path| parse_loss_compensation(json, path, currency))?,
+        id: identity.id.unwrap_or_default().0,
+        ledger: LedgerCode::new(ledger.unwrap_or_default()),
+        terms: terms.try_into()?,
+        amount: Band { min: rules.amount_min.map(|min| min.0), max: rules.amount_max.map(|max| max.0) },
+        periods: Band { min: rules.periods_min, max: rules.periods_max },
+        rate: Band { min: rules.rate_min.map(|min| min.0), max: rules.rate_max.map(|max| max.0) },
+        rate_per: rules.rate_per.map(|basis| basis.0),
+        settlement_day: rules.settlement_day(),
+        classes: rules.classes(),
+        allocation: rules.allocation.map(TryInto::try_into).transpose()?.unwrap_or_default(),
+        in_advance: rules.in_advance.unwrap_or_default().0,
+        prepayment: rules.prepayment.unwrap_or_default().0,
+        interest_on: rules.interest_on.unwrap_or_default().0,
+        down_payment_from: rules.down_payment_from.unwrap_or_default().0,
+        penalty_multiple: rules.penalty_multiple.map(|multiple| multiple.0).or(DEFAULT_PENALTY_MULTIPLE),
+        collects: rules.auto_debit.unwrap_or_default(),
+        collects_in_full: !rules.partial_collection.unwrap_or(true),
+        limits: rules.limits.map(Into::into).unwrap_or_default(),
+        funders: rules
+            .funders
+            .into_iter()
+            .flatten()
+            .map(|one| Funder { id: one.id.0, share: one.share.0 })
+            .collect(),
+        is_stopped: rules.stopped.unwrap_or_default(),
+        fees: rules.fees.map(Into::into).unwrap_or_default(),
+        holidays: rules.holidays.map(|holidays| Arc::new(holidays.into())),
+        draws_max: rules.draws_max,
+        line: rules.line.unwrap_or_default().0,
+        write_off_days: rules.write_off_after_days,
+        subsidy: rules.subsidy.map(|subsidy| subsidy::Subsidy {
+            party: subsidy.party.0,
+            points: subsidy.points.0,
+            share_max: subsidy.share_max.0,
+            borrower_max: subsidy.per_borrower.map(|max| max.0),
+        }),
+        compensation: rules.compensation.map(|compensation| subsidy::Compensation {
+            party: compensation.party.0,
+            share: compensation.share.0,
+            loan_max: compensation.per_loan.map(|max| max.0),
+        }),
         // An explicit default is normalised to `None`, so that a product returned term by term parses to the
         // same product.
-        watch: fields
-            .parse_optional("watch", parse_observation_period)?
+        watch: rules
+            .watch
+            .map(TryInto::try_into)
+            .transpose()?
             .filter(|watch| *watch != ProbationPolicy::default()),
-        pricing: crate::pricing::parse_pricing(&fields)?,
+        pricing: ProductPricingRules {
+            floating_rate: rules.floating.map(|rate| pricing::FloatingRate {
+                reference: rate.reference.0,
+                from: rate.from.0,
+                margin: rate.margin.map(|margin| margin.0),
+            }),
+            repricing: rules.repricing.map(TryInto::try_into).transpose()?,
+            amortises_fee: rules.amortise_disbursement_fee.unwrap_or_default(),
+        },
     })
 }
 
-/// Parses the classification that applies to a re-amortised loan.
-fn parse_observation_period(json: &Json, path: &FieldPath) -> Result<ProbationPolicy, FieldError> {
-    let fields = ObjectFields::from_json(json, path, &["months", "class", "stage"])?;
-    let defaults = ProbationPolicy::default();
-    let class = |json: &Json, path: &FieldPath| {
-        let name = parse_string(json, path)?;
-        let class = Class::ALL.into_iter().find(|class| class.name() == name);
-        class.ok_or_else(|| {
-            path.field_error(format!("must be one of {}", Class::ALL.map(Class::name).join(", ")))
-        })
-    };
-    let stage = |json: &Json, path: &FieldPath| {
-        let stage: u16 = parse_integer(json, path)?;
-        let stage = u8::try_from(stage).ok().filter(|stage| (1..=3).contains(stage));
-        stage.ok_or_else(|| path.field_error("must be 1, 2 or 3"))
-    };
-    Ok(ProbationPolicy {
-        months: fields.parse_optional("months", parse_integer)?.unwrap_or(defaults.months),
-        class: fields.parse_optional("class", class)?.unwrap_or(defaults.class),
-        stage: fields.parse_optional("stage", stage)?.unwrap_or(defaults.stage),
-    })
-}
-
-/// Parses the day up to which interest accrues on a loan that is settled early.
-fn parse_settlement_day(fields: &ObjectFields) -> Result<SettlementDay, FieldError> {
-    let accrues_interest =
-        fields.parse_optional("settlement_day_bears_interest", parse_boolean)?.unwrap_or_default();
-    let same_day_rule = if accrues_interest { SettlementDay::BearsInterest } else { SettlementDay::Free };
-    let accrues_until = fields.parse_optional("settlement_bears_interest_to", |json, path| {
-        match parse_string(json, path)? {
-            "settlement_day" => Ok(same_day_rule),
-            "next_due_day" => Ok(SettlementDay::BearsToNextDueDay),
-            _ => Err(path.field_error("must be settlement_day or next_due_day")),
+impl Rules {
+    /// Returns the day up to which interest accrues on a loan that is settled early.
+    fn settlement_day(&self) -> SettlementDay {
+        match (self.settlement_bears_interest_to, self.settlement_day_bears_interest) {
+            (Some(Named(SettlementInterestEnd::NextDueDay)), _) => SettlementDay::BearsToNextDueDay,
+            (_, Some(true)) => SettlementDay::BearsInterest,
+            (_, Some(false) | None) => SettlementDay::Free,
         }
-    })?;
-    Ok(accrues_until.unwrap_or(same_day_rule))
+    }
+
+    /// Returns the classification rules. Omitted values keep the regulatory defaults.
+    fn classes(&self) -> Classes {
+        // IFRS 9 presumes a significant increase in credit risk when a loan is more than 30 days past due.
+        let mut classes = Classes { stage_days: [31, 90], ..Classes::default() };
+        if let Some(given) = &self.classification {
+            let thresholds = [given.special_mention, given.substandard, given.doubtful, given.loss];
+            for (days, given) in classes.more_days_than.iter_mut().zip(thresholds) {
+                *days = given.unwrap_or(*days);
+            }
+            classes.non_accrual_days = given.non_accrual.unwrap_or(classes.non_accrual_days);
+        }
+        if let Some(given) = &self.stages {
+            let stage_3 = given.stage_3.unwrap_or(classes.stage_days[1]);
+            // If only stage 3 is specified, for example from day 31, stage 2 must start earlier.
+            let default_stage_2 = classes.stage_days[0].min(stage_3.saturating_sub(1));
+            classes.stage_days = [given.stage_2.unwrap_or(default_stage_2), stage_3];
+        }
+        if let Some(given) = &self.provisioning {
+            let rates = [given.normal, given.special_mention, given.substandard, given.doubtful, given.loss];
+            for (rate, given) in classes.provision.iter_mut().zip(rates) {
+                *rate = given.map_or(*rate, |given| given.0);
+            }
+        }
+        classes
+    }
+}
+
+/// An amount up to the maximum for loans.
+#[derive(Clone, Copy, Default, Deserialize)]
+#[serde(try_from = "TermsMoney")]
+struct LoanAmount(Money);
+string_type!(LoanAmount, "money");
+
+impl TryFrom<TermsMoney> for LoanAmount {
+    type Error = String;
+
+    fn try_from(amount: TermsMoney) -> Result<Self, String> {
+        let amount = fen_terms::Money::from(amount).get();
+        let bounded = i128::try_from(amount).ok().filter(|_| amount <= MONEY_MAX);
+        bounded
+            .map(|amount| Self(Money::new(amount)))
+            .ok_or_else(|| format!("exceeds the maximum of {MONEY_MAX}"))
+    }
 }
 
 /// Returns the period of a rate, as named in products and loans.
@@ -176,214 +210,249 @@ pub const fn rate_period_name(basis: RateBasis) -> &'static str {
     }
 }
 
-/// Parses the period that `rate_min` and `rate_max` refer to.
-fn parse_rate_basis(json: &Json, path: &FieldPath) -> Result<RateBasis, FieldError> {
-    let name = parse_string(json, path)?;
-    let known = RateBasis::ALL.iter().copied().find(|basis| rate_period_name(*basis) == name);
-    known.ok_or_else(|| path.field_error("must be year or day"))
+impl Choice for RateBasis {
+    const NAME: &'static str = "RatePer";
+
+    fn choices() -> impl Iterator<Item = (&'static str, Self)> {
+        Self::ALL.iter().map(|basis| (rate_period_name(*basis), *basis))
+    }
 }
 
-fn parse_down_payment_source(json: &Json, path: &FieldPath) -> Result<DownPaymentFrom, FieldError> {
-    DownPaymentFrom::from_name(parse_string(json, path)?)
-        .ok_or_else(|| path.field_error("must be repayment or draw"))
+#[derive(Clone, Copy)]
+enum SettlementInterestEnd {
+    SettlementDay,
+    NextDueDay,
 }
 
-/// Parses the automatic fees: at disbursement, with each instalment, and for a late instalment.
-fn parse_fees(json: &Json, path: &FieldPath, currency: Option<Currency>) -> Result<Fees, FieldError> {
-    let fields = ObjectFields::from_json(json, path, &["disbursement", "instalment", "late"])?;
-    let simple_fee = |json: &Json, path: &FieldPath| {
-        parse_fee_rule(&ObjectFields::from_json(json, path, &["amount", "percent"])?, currency)
-    };
-    Ok(Fees {
-        disbursement: fields.parse_optional("disbursement", simple_fee)?,
-        instalment: fields.parse_optional("instalment", simple_fee)?,
-        late: fields.parse_optional("late", |json, path| {
-            let fields = ObjectFields::from_json(json, path, &["amount", "percent", "after_days"])?;
-            let after_days = fields.parse_optional("after_days", parse_integer)?.unwrap_or(1);
-            Ok(LateFee { rule: parse_fee_rule(&fields, currency)?, after_days })
-        })?,
-    })
+impl Choice for SettlementInterestEnd {
+    const NAME: &'static str = "SettlementInterestEnd";
+
+    fn choices() -> impl Iterator<Item = (&'static str, Self)> {
+        [("settlement_day", Self::SettlementDay), ("next_due_day", Self::NextDueDay)].into_iter()
+    }
 }
 
-fn parse_fee_rule(fields: &ObjectFields, currency: Option<Currency>) -> Result<FeeRule, FieldError> {
-    Ok(FeeRule {
-        amount: parse_amount(fields, "amount", currency)?.unwrap_or_default(),
-        percent: fields.parse_optional("percent", parse_percent)?.unwrap_or(Percent::ZERO),
-    })
+/// The order in which a repayment is allocated.
+#[derive(Deserialize, JsonSchema)]
+struct Allocation {
+    /// Each of the 12 values once.
+    order: Option<Vec<Named<AllocationTarget>>>,
+    direction: Option<Named<Direction>>,
 }
 
-fn parse_holidays(json: &Json, path: &FieldPath) -> Result<Holidays, FieldError> {
-    let fields = ObjectFields::from_json(json, path, &["roll", "weekend", "days", "working_days"])?;
-    let weekday = |json: &Json, path: &FieldPath| {
-        let name = parse_string(json, path)?;
-        let known = WEEKDAYS.iter().find(|(_, known)| *known == name);
-        known
-            .map(|(day, _)| *day)
-            .ok_or_else(|| path.field_error("must be a day of the week, such as sunday"))
-    };
-    Ok(Holidays {
-        roll: fields.parse_optional("roll", roll)?.unwrap_or_default(),
-        weekend: fields
-            .parse_optional("weekend", |json, path| parse_each(json, path, weekday))?
-            .unwrap_or_default(),
-        days_off: fields.parse_optional("days", parse_date_list)?.unwrap_or_default(),
-        working_days: fields.parse_optional("working_days", parse_date_list)?.unwrap_or_default(),
-    })
-}
+impl TryFrom<Allocation> for allocation::Allocation {
+    type Error = FieldError;
 
-fn parse_credit_line_kind(json: &Json, path: &FieldPath) -> Result<LineKind, FieldError> {
-    LineKind::from_name(parse_string(json, path)?)
-        .ok_or_else(|| path.field_error("must be revolving or closed_end"))
-}
-
-/// Parses an interest subsidy: the paying party, percentage points per year, the maximum share of the
-/// interest, and the cap per borrower.
-fn parse_interest_subsidy(
-    json: &Json,
-    path: &FieldPath,
-    currency: Option<Currency>,
-) -> Result<Subsidy, FieldError> {
-    let fields = ObjectFields::from_json(json, path, &["party", "points", "share_max", "per_borrower"])?;
-    Ok(Subsidy {
-        party: fields.parse_required("party", id)?,
-        points: fields.parse_required("points", parse_percent)?,
-        share_max: fields.parse_required("share_max", parse_percent)?,
-        borrower_max: parse_amount(&fields, "per_borrower", currency)?,
-    })
-}
-
-/// Parses loss compensation: the paying party, its share of the loss, and the cap per loan.
-fn parse_loss_compensation(
-    json: &Json,
-    path: &FieldPath,
-    currency: Option<Currency>,
-) -> Result<Compensation, FieldError> {
-    let fields = ObjectFields::from_json(json, path, &["party", "share", "per_loan"])?;
-    Ok(Compensation {
-        party: fields.parse_required("party", id)?,
-        share: fields.parse_required("share", parse_percent)?,
-        loan_max: parse_amount(&fields, "per_loan", currency)?,
-    })
-}
-
-/// Parses an optional amount, up to the maximum for loans. It is in minor units unless it has a decimal point.
-fn parse_amount(
-    fields: &ObjectFields,
-    name: &str,
-    currency: Option<Currency>,
-) -> Result<Option<Money>, FieldError> {
-    fields.parse_optional(name, |json, path| {
-        let amount = parse_minor_units(json, path, currency)?.get();
-        let bounded = if amount > MONEY_MAX { None } else { i128::try_from(amount).ok() };
-        bounded.map(Money::new).ok_or_else(|| path.field_error(format!("exceeds the maximum of {MONEY_MAX}")))
-    })
-}
-
-fn parse_allocation(json: &Json, path: &FieldPath) -> Result<Allocation, FieldError> {
-    let fields = ObjectFields::from_json(json, path, &["order", "direction"])?;
-    let direction = fields.parse_optional("direction", parse_allocation_direction)?.unwrap_or_default();
-    let Some(order) = fields.parse_optional("order", parse_allocation_targets)? else {
-        let mut allocation = Allocation::default();
-        allocation.direction = direction;
-        return Ok(allocation);
-    };
-    Allocation::new(&order, direction).ok_or_else(|| {
-        path.field("order")
-            .field_error(format!("must list each of the {ALLOCATION_TARGET_COUNT} entries exactly once"))
-    })
-}
-
-fn parse_allocation_targets(json: &Json, path: &FieldPath) -> Result<Vec<AllocationTarget>, FieldError> {
-    parse_each(json, path, |json, path| {
-        AllocationTarget::from_name(parse_string(json, path)?).ok_or_else(|| {
-            path.field_error(
-                "must be past_due, due or in_advance, followed by a dot and penalty, fee, interest or \
-                 principal",
-            )
+    fn try_from(given: Allocation) -> Result<Self, FieldError> {
+        let order: Vec<AllocationTarget> = match given.order {
+            Some(order) => order.into_iter().map(|target| target.0).collect(),
+            None => Self::default().order().to_vec(),
+        };
+        Self::new(&order, given.direction.unwrap_or_default().0).ok_or_else(|| {
+            let reason = format!("must list each of the {ALLOCATION_TARGET_COUNT} entries exactly once");
+            FieldError::new("allocation.order", reason)
         })
-    })
+    }
 }
 
-fn parse_allocation_direction(json: &Json, path: &FieldPath) -> Result<Direction, FieldError> {
-    Direction::from_name(parse_string(json, path)?)
-        .ok_or_else(|| path.field_error("must be horizontal or vertical"))
+/// The days past due after which a loan enters each class.
+#[derive(Deserialize, JsonSchema)]
+struct Classification {
+    special_mention: Option<u16>,
+    substandard: Option<u16>,
+    doubtful: Option<u16>,
+    loss: Option<u16>,
+    non_accrual: Option<u16>,
 }
 
-choices! {
-    prepayment(Prepayment);
-    roll(Roll);
+/// The provision rate of each class, in percent.
+#[derive(Deserialize, JsonSchema)]
+struct Provisioning {
+    normal: Option<Percentage>,
+    special_mention: Option<Percentage>,
+    substandard: Option<Percentage>,
+    doubtful: Option<Percentage>,
+    loss: Option<Percentage>,
 }
 
-fn parse_interest_basis(json: &Json, path: &FieldPath) -> Result<InterestOn, FieldError> {
-    InterestOn::from_name(parse_string(json, path)?)
-        .ok_or_else(|| path.field_error("must be schedule or balance"))
+/// The days past due from which a loan is in each IFRS 9 stage.
+#[derive(Deserialize, JsonSchema)]
+struct Stages {
+    stage_2: Option<u16>,
+    stage_3: Option<u16>,
 }
 
-/// Parses the classification rules. Omitted values keep the regulatory defaults.
-fn parse_classification_rules(fields: &ObjectFields) -> Result<Classes, FieldError> {
-    // IFRS 9 presumes a significant increase in credit risk when a loan is more than 30 days past due.
-    let mut classes = Classes { stage_days: [31, 90], ..Classes::default() };
-    let thresholds = ["special_mention", "substandard", "doubtful", "loss"];
-    fields.parse_optional("classification", |json, path| {
-        let known: Vec<&str> = thresholds.into_iter().chain(["non_accrual"]).collect();
-        let fields = ObjectFields::from_json(json, path, &known)?;
-        for (days, name) in classes.more_days_than.iter_mut().zip(thresholds) {
-            *days = fields.parse_optional(name, parse_integer)?.unwrap_or(*days);
+/// Limits on a product's loans.
+#[derive(Deserialize, JsonSchema)]
+struct ProductLimits {
+    borrowers: Option<u32>,
+    exposure: Option<LoanAmount>,
+    exposure_per_borrower: Option<LoanAmount>,
+    regions: Option<Vec<u32>>,
+    ends_on: Option<Date>,
+}
+
+impl From<ProductLimits> for LendingLimits {
+    fn from(limits: ProductLimits) -> Self {
+        Self {
+            borrowers: limits.borrowers,
+            exposure: limits.exposure.map(|max| max.0),
+            exposure_per_borrower: limits.exposure_per_borrower.map(|max| max.0),
+            regions: limits.regions.unwrap_or_default(),
+            ends_on: limits.ends_on.map(|day| day.0),
         }
-        classes.non_accrual_days =
-            fields.parse_optional("non_accrual", parse_integer)?.unwrap_or(classes.non_accrual_days);
-        Ok(())
-    })?;
-    fields.parse_optional("stages", |json, path| {
-        let fields = ObjectFields::from_json(json, path, &["stage_2", "stage_3"])?;
-        let [stage_2, stage_3] =
-            ["stage_2", "stage_3"].map(|name| fields.parse_optional(name, parse_integer));
-        let stage_3_days = stage_3?.unwrap_or(classes.stage_days[1]);
-        // If only stage 3 is specified, for example from day 31, stage 2 must start earlier.
-        let default_stage_2_days = classes.stage_days[0].min(stage_3_days.saturating_sub(1));
-        classes.stage_days = [stage_2?.unwrap_or(default_stage_2_days), stage_3_days];
-        Ok(())
-    })?;
-    fields.parse_optional("provisioning", |json, path| {
-        let names = ["normal", "special_mention", "substandard", "doubtful", "loss"];
-        let fields = ObjectFields::from_json(json, path, &names)?;
-        for (rate, name) in classes.provision.iter_mut().zip(names) {
-            *rate = fields.parse_optional(name, parse_percent)?.unwrap_or(*rate);
+    }
+}
+
+/// A party that funds a share of each loan.
+#[derive(Deserialize, JsonSchema)]
+struct FunderShare {
+    id: Id,
+    /// In percent.
+    share: Percentage,
+}
+
+/// Fees that are charged automatically.
+#[derive(Deserialize, JsonSchema)]
+struct Fees {
+    disbursement: Option<Fee>,
+    instalment: Option<Fee>,
+    late: Option<LateFee>,
+}
+
+/// A fixed amount plus a percentage.
+#[derive(Deserialize, JsonSchema)]
+struct Fee {
+    amount: Option<LoanAmount>,
+    percent: Option<Percentage>,
+}
+
+/// The fee for a late instalment.
+#[derive(Deserialize, JsonSchema)]
+struct LateFee {
+    amount: Option<LoanAmount>,
+    percent: Option<Percentage>,
+    /// Defaults to 1.
+    after_days: Option<u16>,
+}
+
+impl From<Fees> for fees::Fees {
+    fn from(given: Fees) -> Self {
+        let rule = |Fee { amount, percent }| FeeRule {
+            amount: amount.unwrap_or_default().0,
+            percent: percent.map_or(Percent::ZERO, |percent| percent.0),
+        };
+        let late = |LateFee { amount, percent, after_days }| fees::LateFee {
+            rule: rule(Fee { amount, percent }),
+            after_days: after_days.unwrap_or(1),
+        };
+        Self {
+            disbursement: given.disbursement.map(rule),
+            instalment: given.instalment.map(rule),
+            late: given.late.map(late),
         }
-        Ok(())
-    })?;
-    Ok(classes)
+    }
 }
 
-fn parse_limits(
-    json: &Json,
-    path: &FieldPath,
-    currency: Option<Currency>,
-) -> Result<LendingLimits, FieldError> {
-    let fields = ObjectFields::from_json(
-        json,
-        path,
-        &["borrowers", "exposure", "exposure_per_borrower", "regions", "ends_on"],
-    )?;
-    Ok(LendingLimits {
-        borrowers: fields.parse_optional("borrowers", parse_integer)?,
-        exposure: parse_amount(&fields, "exposure", currency)?,
-        exposure_per_borrower: parse_amount(&fields, "exposure_per_borrower", currency)?,
-        regions: fields
-            .parse_optional("regions", |json, path| parse_each(json, path, parse_integer))?
-            .unwrap_or_default(),
-        ends_on: fields.parse_optional("ends_on", parse_date)?,
-    })
+/// The days on which no instalment falls due.
+#[derive(Deserialize, JsonSchema)]
+struct Holidays {
+    roll: Option<Named<Roll>>,
+    weekend: Option<Vec<Named<Weekday>>>,
+    days: Option<Vec<Date>>,
+    /// Weekend days that are business days.
+    working_days: Option<Vec<Date>>,
 }
 
-fn parse_funders(json: &Json, path: &FieldPath) -> Result<Vec<Funder>, FieldError> {
-    parse_each(json, path, |json, path| {
-        let fields = ObjectFields::from_json(json, path, &["id", "share"])?;
-        Ok(Funder {
-            id: fields.parse_required("id", id)?,
-            share: fields.parse_required("share", parse_percent)?,
+impl From<Holidays> for holidays::Holidays {
+    fn from(given: Holidays) -> Self {
+        Self {
+            roll: given.roll.unwrap_or_default().0,
+            weekend: given.weekend.into_iter().flatten().map(|day| day.0).collect(),
+            days_off: given.days.into_iter().flatten().map(|day| day.0).collect(),
+            working_days: given.working_days.into_iter().flatten().map(|day| day.0).collect(),
+        }
+    }
+}
+
+/// Interest that a third party pays.
+#[derive(Deserialize, JsonSchema)]
+struct Subsidy {
+    party: Id,
+    /// Percentage points per year.
+    points: Percentage,
+    /// The maximum share of the interest, in percent.
+    share_max: Percentage,
+    /// The maximum per borrower.
+    per_borrower: Option<LoanAmount>,
+}
+
+/// A third party's share of losses.
+#[derive(Deserialize, JsonSchema)]
+struct Compensation {
+    party: Id,
+    /// In percent.
+    share: Percentage,
+    /// The maximum per loan.
+    per_loan: Option<LoanAmount>,
+}
+
+/// The classification of a re-amortised loan while it is under observation.
+#[derive(Deserialize, JsonSchema)]
+struct Watch {
+    months: Option<u16>,
+    class: Option<Named<Class>>,
+    #[schemars(range(min = 1, max = 3))]
+    stage: Option<u8>,
+}
+
+impl TryFrom<Watch> for ProbationPolicy {
+    type Error = FieldError;
+
+    fn try_from(watch: Watch) -> Result<Self, FieldError> {
+        if watch.stage.is_some_and(|stage| !(1..=3).contains(&stage)) {
+            return Err(FieldError::new("watch.stage", "must be 1, 2 or 3"));
+        }
+        let defaults = Self::default();
+        Ok(Self {
+            months: watch.months.unwrap_or(defaults.months),
+            class: watch.class.map_or(defaults.class, |class| class.0),
+            stage: watch.stage.unwrap_or(defaults.stage),
         })
-    })
+    }
+}
+
+/// A rate that follows a reference rate. Each loan keeps its margin.
+#[derive(Deserialize, JsonSchema)]
+struct FloatingRate {
+    /// In percent a year.
+    reference: Percentage,
+    /// The day from which the reference applies to the loans of earlier versions.
+    from: Date,
+    /// The margin of a loan for which no rate is specified, in percentage points.
+    margin: Option<Percentage>,
+}
+
+/// A new rate for the open fixed-rate loans of earlier versions. Specify one of the two rates.
+#[derive(Deserialize, JsonSchema)]
+struct Repricing {
+    /// In percent.
+    annual_rate: Option<Percentage>,
+    /// In percent.
+    daily_rate: Option<Percentage>,
+    /// The first day at that rate.
+    from: Date,
+}
+
+impl TryFrom<Repricing> for pricing::Repricing {
+    type Error = FieldError;
+
+    fn try_from(given: Repricing) -> Result<Self, FieldError> {
+        let rate = annual_or_daily_rate(given.annual_rate, given.daily_rate).and_then(|rate| {
+            rate.ok_or_else(|| FieldError::new("annual_rate", "is required without daily_rate"))
+        });
+        Ok(Self { rate: rate.map_err(|error| error.under("repricing"))?, from: given.from.0 })
+    }
 }
 
 #[cfg(test)]
@@ -392,13 +461,13 @@ mod tests {
     use crate::parse;
 
     fn parse_test_product(text: &str) -> Result<Product, String> {
-        parse_loan_product(&parse(text).unwrap(), &FieldPath::Root).map_err(|error| error.field)
+        read_loan_product(Object::new(&parse(text).unwrap()).unwrap()).map_err(|error| error.field)
     }
 
     #[test]
     fn product_terms_and_rules_are_parsed() {
         let read = parse_test_product(
-            r#"{"op":"put_product","id":"5","ledger":156,"daily_rate":"0.05","period":{"unit":"month","every":1},
+            r#"{"id":"5","ledger":156,"daily_rate":"0.05","period":{"unit":"month","every":1},
             "day_count":"act/360","rounding":{"mode":"half_even","to":"1","instalment_to":"100"},
             "allocation":{"direction":"vertical"},"prepayment":"shorten_term","interest_on":"balance",
             "penalty_multiple":"1.5","amount_min":"50000","amount_max":"30000000","periods_min":5,

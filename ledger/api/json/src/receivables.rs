@@ -1,74 +1,14 @@
-//! JSON encoding of receivables: their commands and their current state.
+//! JSON encoding of receivables: their commands in the change feed and their current state.
 
 use crate::command_fields::CommandFields;
 use crate::responses::{MinorUnits, responses};
-use crate::terms::{ObjectFields, parse_date, parse_percent};
-use crate::{FieldError, FieldPath, Json, id, parse_boolean, parse_minor_units};
-use fen_book::agreement::command::{AgreementAction, AgreementOperation};
+use fen_book::AccountId;
 use fen_book::operations::WriteOperation;
 use fen_book::receivables::order::{
     LatePaymentTerms, ReceivableAction, ReceivableAssignment, ReceivableOperation,
 };
 use fen_book::receivables::view::{AssignmentView, ReceivableHolding, ReceivableView};
-use fen_book::{AccountId, Amount, BusinessDate};
 use fen_terms::Percent;
-
-/// Parses one command.
-pub(crate) fn parse_receivable_command(
-    op: WriteOperation,
-    fields: &ObjectFields,
-) -> Result<AgreementOperation, FieldError> {
-    let account = |name: &str| fields.parse_required(name, id).map(AccountId::new);
-    let amount = |name: &str| fields.parse_required(name, parse_minor_units).map(Amount::new);
-    let command_id = fields.parse_required("id", id)?;
-    let (debtor, receivable_id, action) = if op == WriteOperation::ConfirmReceivable {
-        let action = ReceivableAction::Confirm {
-            supplier: account("supplier_account_id")?,
-            amount: amount("amount")?,
-            due_on: fields.parse_required("due_on", parse_date)?,
-            is_elsewhere: false,
-            late: LatePaymentTerms {
-                penalty_rate: fields.parse_optional("penalty_rate", parse_penalty_rate)?.unwrap_or_default(),
-                product_id: fields.parse_optional("overdue_product_id", id)?.unwrap_or_default(),
-            },
-        };
-        (account("debtor_account_id")?, command_id, action)
-    } else {
-        let assignment = ReceivableAssignment {
-            id: command_id,
-            from: account("from_account_id")?,
-            to: account("to_account_id")?,
-            amount: amount("amount")?,
-            with_recourse: fields.parse_optional("recourse", parse_boolean)?.unwrap_or_default(),
-            is_elsewhere: false,
-        };
-        let action = if op == WriteOperation::SellReceivable {
-            ReceivableAction::Sell { passing: assignment, price: amount("price")? }
-        } else if op == WriteOperation::PassReceivable {
-            ReceivableAction::Pass(assignment)
-        } else {
-            return Err(fields.path_of("op").field_error("is not an operation on a receivable"));
-        };
-        let debtor = fields.parse_optional("debtor_account_id", id)?.map_or(AccountId::ZERO, AccountId::new);
-        (debtor, fields.parse_required("receivable_id", id)?, action)
-    };
-    Ok(AgreementOperation {
-        account_id: debtor,
-        effective_on: BusinessDate::default(),
-        act: AgreementAction::Receivable(ReceivableOperation { receivable_id, act: action }),
-    })
-}
-
-/// Parses a penalty rate in percent per year and returns it in millionths.
-fn parse_penalty_rate(json: &Json, path: &FieldPath) -> Result<u32, FieldError> {
-    let rate = parse_percent(json, path)?;
-    let millionths = u128::from(rate.numerator()) * 10_000;
-    let quotient = millionths.checked_div(u128::from(rate.denominator()));
-    let exact = quotient.filter(|quotient| quotient * u128::from(rate.denominator()) == millionths);
-    exact.and_then(|quotient| u32::try_from(quotient).ok()).ok_or_else(|| {
-        path.field_error(format!("{rate} is too precise: a penalty rate has at most four decimal places"))
-    })
-}
 
 /// Returns the annual penalty rate, if one was agreed.
 fn annual_penalty_rate(late: LatePaymentTerms) -> Option<Percent> {

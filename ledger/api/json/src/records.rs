@@ -1,155 +1,235 @@
-//! Parsers for the records in commands: accounts, transfers, limit changes, and the posting or voiding of
-//! pending chains.
+//! The requests of commands on accounts and transfers.
+//!
+//! An omitted field of an event is zero, which the ledger rejects with a status where it needs a value. `null` is
+//! an error, so that an amount which a caller failed to compute never posts a pending transfer in full.
 
-use crate::fields::read_fields;
-use crate::{
-    FieldError, FieldPath, Json, expect_list, parse_integer, parse_minor_units, parse_string, require_field,
-};
-use fen_book::{
-    Account, AccountFlags, AccountOpening, Amount, ChainEnd, LimitChange, Transfer, TransferFlags,
-};
+use crate::FieldError;
+use crate::read::convert_each;
+use crate::schema::string_schema;
+use crate::values::{Batch, Choice, ExactMoney, Id, Money, Named, UserData};
+use fen_book::{Account, AccountFlags, AccountOpening, CHAIN_ENDS_MAX, EVENTS_MAX, Transfer, TransferFlags};
 use fen_ledger::amounts::omitted_amount;
+use schemars::JsonSchema;
+use serde::{Deserialize, Deserializer};
 
-/// An event of `create_accounts`.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum CreateAccountEvent {
-    /// An account without a limit or an opening balance.
-    Plain(Account),
-    /// An account with a limit, an opening balance, or both.
-    WithLimitOrBalance(AccountOpening),
+/// Reads an optional field that must not be `null`.
+fn not_null<'de, D: Deserializer<'de>, T: Deserialize<'de>>(deserializer: D) -> Result<Option<T>, D::Error> {
+    T::deserialize(deserializer).map(Some)
 }
 
-impl CreateAccountEvent {
-    /// Converts the event to an opening, for a batch in which other events have a limit or an opening
-    /// balance.
-    pub fn into_opening(self) -> AccountOpening {
-        match self {
-            Self::Plain(account) => AccountOpening { account, ..AccountOpening::default() },
-            Self::WithLimitOrBalance(opening) => opening,
+/// Accounts to open. If any has a limit or an opening balance, at most 4,094.
+#[derive(Deserialize, JsonSchema)]
+pub(crate) struct CreateAccounts {
+    pub(crate) events: Batch<AccountEvent, EVENTS_MAX>,
+}
+
+/// A new account.
+#[derive(Default, Deserialize, JsonSchema)]
+#[serde(default)]
+#[schemars(extend("required" = ["id", "ledger", "code"]))]
+pub(crate) struct AccountEvent {
+    /// The upper 64 bits are the customer number.
+    id: Id,
+    /// The currency, as an ISO 4217 numeric code, or another asset.
+    ledger: u32,
+    /// The bank's code for the kind of account; not 0.
+    code: u16,
+    flags: Vec<Named<AccountFlags>>,
+    /// How far the balance may exceed what the flags allow.
+    #[serde(deserialize_with = "not_null")]
+    limit: Option<ExactMoney>,
+    #[serde(deserialize_with = "not_null")]
+    opening_balance: Option<OpeningBalance>,
+    user_data_128: UserData,
+    user_data_64: u64,
+    user_data_32: u32,
+    /// Nanoseconds since 1970; only for an imported account.
+    timestamp: u64,
+    /// Must be 0.
+    debits_pending: ExactMoney,
+    /// Must be 0.
+    debits_posted: ExactMoney,
+    /// Must be 0.
+    credits_pending: ExactMoney,
+    /// Must be 0.
+    credits_posted: ExactMoney,
+}
+
+/// A transfer that is posted together with a new account.
+#[derive(Deserialize, JsonSchema)]
+struct OpeningBalance {
+    side: Named<Side>,
+    amount: ExactMoney,
+    #[serde(default)]
+    contra_account_id: Id,
+    #[serde(default)]
+    transfer_id: Id,
+}
+
+#[derive(Clone, Copy)]
+enum Side {
+    Debit,
+    Credit,
+}
+
+impl Choice for Side {
+    const NAME: &'static str = "Side";
+
+    fn choices() -> impl Iterator<Item = (&'static str, Self)> {
+        [("debit", Self::Debit), ("credit", Self::Credit)].into_iter()
+    }
+}
+
+impl AccountEvent {
+    pub(crate) fn has_limit_or_balance(&self) -> bool {
+        self.limit.is_some() || self.opening_balance.is_some()
+    }
+
+    pub(crate) fn account(&self) -> Account {
+        Account {
+            id: self.id.into(),
+            debits_pending: self.debits_pending.0,
+            debits_posted: self.debits_posted.0,
+            credits_pending: self.credits_pending.0,
+            credits_posted: self.credits_posted.0,
+            user_data_128: self.user_data_128.0,
+            user_data_64: self.user_data_64,
+            user_data_32: self.user_data_32,
+            ledger: self.ledger.into(),
+            code: self.code.into(),
+            flags: self.flags.iter().fold(AccountFlags::NONE, |flags, flag| flags.with(flag.0)),
+            timestamp: self.timestamp.into(),
+            ..Account::default()
         }
     }
-}
 
-/// Parses an event of `create_accounts`.
-pub fn parse_account_event(json: &Json, path: &FieldPath) -> Result<CreateAccountEvent, FieldError> {
-    let (mut opening, mut is_plain) = (AccountOpening::default(), true);
-    read_fields!(json, path, {
-        "id" => opening.account.id,
-        "debits_pending" => opening.account.debits_pending,
-        "debits_posted" => opening.account.debits_posted,
-        "credits_pending" => opening.account.credits_pending,
-        "credits_posted" => opening.account.credits_posted,
-        "user_data_128" => opening.account.user_data_128,
-        "user_data_64" => opening.account.user_data_64,
-        "user_data_32" => opening.account.user_data_32,
-        "ledger" => opening.account.ledger,
-        "code" => opening.account.code,
-        "flags" => opening.account.flags by |json, at| {
-            parse_flags(json, at, AccountFlags::NONE, &AccountFlags::NAMES, AccountFlags::with)?
-        },
-        "timestamp" => opening.account.timestamp,
-        "limit" => opening.limit by |json, at| {
-            is_plain = false;
-            Amount::new(parse_integer(json, at)?)
-        },
-        "opening_balance" => opening by |json, at| {
-            is_plain = false;
-            parse_opening_balance(json, at, opening)?
-        },
-    });
-    Ok(if is_plain {
-        CreateAccountEvent::Plain(opening.account)
-    } else {
-        CreateAccountEvent::WithLimitOrBalance(opening)
-    })
-}
-
-fn parse_opening_balance(
-    json: &Json,
-    path: &FieldPath,
-    mut opening: AccountOpening,
-) -> Result<AccountOpening, FieldError> {
-    let (mut side, mut amount) = (None, None);
-    read_fields!(json, path, {
-        "side" => side by |json, at| Some(parse_string(json, at)?),
-        "amount" => amount by |json, at| Some(Amount::new(parse_integer(json, at)?)),
-        "contra_account_id" => opening.contra_account_id,
-        "transfer_id" => opening.transfer_id,
-    });
-    let balance = match require_field(side, path, "side")? {
-        "debit" => &mut opening.opening_debit,
-        "credit" => &mut opening.opening_credit,
-        _ => return Err(path.field("side").field_error("must be debit or credit")),
-    };
-    *balance = require_field(amount, path, "amount")?;
-    Ok(opening)
-}
-
-/// Parses an event of `create_transfers`.
-pub fn parse_transfer(json: &Json, path: &FieldPath) -> Result<Transfer, FieldError> {
-    let (mut transfer, mut amount) = (Transfer::default(), None);
-    read_fields!(json, path, {
-        "id" => transfer.id,
-        "debit_account_id" => transfer.debit_account_id,
-        "credit_account_id" => transfer.credit_account_id,
-        "amount" => amount by |json, at| Some(Amount::new(parse_minor_units(json, at)?)),
-        "pending_id" => transfer.pending_id,
-        "user_data_128" => transfer.user_data_128,
-        "user_data_64" => transfer.user_data_64,
-        "user_data_32" => transfer.user_data_32,
-        "timeout" => transfer.timeout,
-        "ledger" => transfer.ledger,
-        "code" => transfer.code,
-        "flags" => transfer.flags by |json, at| {
-            parse_flags(json, at, TransferFlags::NONE, &TransferFlags::NAMES, TransferFlags::with)?
-        },
-        "timestamp" => transfer.timestamp,
-    });
-    transfer.amount = require_field(amount.or_else(|| omitted_amount(transfer.flags)), path, "amount")?;
-    Ok(transfer)
-}
-
-/// Parses an event of `set_limits`.
-pub fn parse_limit_change(json: &Json, path: &FieldPath) -> Result<LimitChange, FieldError> {
-    let (mut change, mut limit) = (LimitChange::default(), None);
-    read_fields!(json, path, {
-        "account_id" => change.account_id,
-        "limit" => limit by |json, at| Some(Amount::new(parse_integer(json, at)?)),
-    });
-    change.limit = require_field(limit, path, "limit")?;
-    Ok(change)
-}
-
-/// Parses an event of `post_pending_chains` or `void_pending_chains`.
-pub fn parse_chain_resolution(
-    json: &Json,
-    path: &FieldPath,
-    flags: TransferFlags,
-) -> Result<ChainEnd, FieldError> {
-    let mut end = ChainEnd { flags, ..ChainEnd::default() };
-    read_fields!(json, path, { "id" => end.id, "pending_id" => end.pending_id, });
-    Ok(end)
-}
-
-/// Parses a list of flag names into a bit set. Duplicate names are allowed.
-fn parse_flags<F: Copy>(
-    json: &Json,
-    path: &FieldPath,
-    none: F,
-    names: &[(&'static str, F)],
-    with: impl Fn(F, F) -> F,
-) -> Result<F, FieldError> {
-    let mut bits = none;
-    for (index, value) in expect_list(json, path)?.iter().enumerate() {
-        let at = path.element(index);
-        let name = parse_string(value, &at)?;
-        let Some((_, flag)) = names.iter().find(|(known, _)| *known == name) else {
-            let known: Vec<&str> = names.iter().map(|(known, _)| *known).collect();
-            return Err(
-                at.field_error(format!("is not a valid flag here; expected one of {}", known.join(", ")))
-            );
-        };
-        bits = with(bits, *flag);
+    pub(crate) fn opening(&self) -> AccountOpening {
+        let limit = self.limit.unwrap_or_default().0;
+        let mut opening = AccountOpening { account: self.account(), limit, ..AccountOpening::default() };
+        if let Some(balance) = &self.opening_balance {
+            match balance.side.0 {
+                Side::Debit => opening.opening_debit = balance.amount.0,
+                Side::Credit => opening.opening_credit = balance.amount.0,
+            }
+            opening.contra_account_id = balance.contra_account_id.into();
+            opening.transfer_id = balance.transfer_id.into();
+        }
+        opening
     }
-    Ok(bits)
+}
+
+/// Transfers to post.
+#[derive(Deserialize, JsonSchema)]
+pub(crate) struct CreateTransfers {
+    events: Batch<TransferEvent, EVENTS_MAX>,
+    /// Whether each result includes the balances of both accounts.
+    #[serde(default)]
+    pub(crate) balances: bool,
+}
+
+/// A new transfer.
+#[derive(Default, Deserialize, JsonSchema)]
+#[serde(default)]
+#[schemars(extend("required" = ["id"]))]
+struct TransferEvent {
+    /// The idempotency key.
+    id: Id,
+    debit_account_id: Id,
+    credit_account_id: Id,
+    /// Required, except that a post pays in full without it and a void needs none. `max` moves all that a balancing
+    /// transfer can.
+    #[serde(deserialize_with = "not_null")]
+    #[schemars(schema_with = "money_or_max")]
+    amount: Option<Money>,
+    /// The pending transfer to post or void.
+    pending_id: Id,
+    /// Seconds until a pending transfer expires; 0 for never.
+    timeout: u32,
+    ledger: u32,
+    code: u16,
+    flags: Vec<Named<TransferFlags>>,
+    user_data_128: UserData,
+    user_data_64: u64,
+    user_data_32: u32,
+    /// Nanoseconds since 1970; only for an imported transfer.
+    timestamp: u64,
+}
+
+fn money_or_max(_: &mut schemars::SchemaGenerator) -> schemars::Schema {
+    string_schema("money_or_max")
+}
+
+impl CreateTransfers {
+    pub(crate) fn transfers(&self) -> Result<Vec<Transfer>, FieldError> {
+        convert_each("events", &self.events.0, |event| {
+            let flags = event.flags.iter().fold(TransferFlags::NONE, |flags, flag| flags.with(flag.0));
+            let amount = event.amount.map(|amount| amount.0).or_else(|| omitted_amount(flags));
+            Ok(Transfer {
+                id: event.id.into(),
+                debit_account_id: event.debit_account_id.into(),
+                credit_account_id: event.credit_account_id.into(),
+                amount: amount.ok_or_else(|| FieldError::new("amount", "is missing"))?,
+                pending_id: event.pending_id.into(),
+                user_data_128: event.user_data_128.0,
+                user_data_64: event.user_data_64,
+                user_data_32: event.user_data_32,
+                timeout: event.timeout.into(),
+                ledger: event.ledger.into(),
+                code: event.code.into(),
+                flags,
+                timestamp: event.timestamp.into(),
+            })
+        })
+    }
+}
+
+/// Limits to change.
+#[derive(Deserialize, JsonSchema)]
+pub(crate) struct SetLimits {
+    pub(crate) events: Batch<LimitChange, EVENTS_MAX>,
+}
+
+/// A new limit for an account.
+#[derive(Deserialize, JsonSchema)]
+#[schemars(extend("required" = ["account_id", "limit"]))]
+pub(crate) struct LimitChange {
+    #[serde(default)]
+    account_id: Id,
+    limit: ExactMoney,
+}
+
+impl From<LimitChange> for fen_book::LimitChange {
+    fn from(change: LimitChange) -> Self {
+        Self { account_id: change.account_id.into(), limit: change.limit.0 }
+    }
+}
+
+/// Chains of pending transfers to post or void.
+#[derive(Deserialize, JsonSchema)]
+pub(crate) struct EndChains {
+    events: Batch<ChainEnd, CHAIN_ENDS_MAX>,
+}
+
+/// The resolution of a chain of pending transfers.
+#[derive(Default, Deserialize, JsonSchema)]
+#[serde(default)]
+#[schemars(extend("required" = ["id", "pending_id"]))]
+struct ChainEnd {
+    /// The idempotency key.
+    id: Id,
+    /// Any transfer of the chain.
+    pending_id: Id,
+}
+
+impl EndChains {
+    /// `flags` says whether the chains are posted or voided.
+    pub(crate) fn ends(&self, flags: TransferFlags) -> Vec<fen_book::ChainEnd> {
+        let convert = |end: &ChainEnd| fen_book::ChainEnd {
+            id: end.id.into(),
+            pending_id: end.pending_id.into(),
+            flags,
+            ..fen_book::ChainEnd::default()
+        };
+        self.events.0.iter().map(convert).collect()
+    }
 }

@@ -27,12 +27,31 @@ pub use statement::{
     loan_postings_with_requesters, statement_with_requesters,
 };
 
-use crate::reply::to_json;
+use crate::reply::{BalanceLineResponse, PositionResponse, to_json};
 use crate::responses::{Date, MinorUnits, responses};
+use crate::schema::{DescribeResponse, Schemas, describe_responses};
 use fen_book::BusinessDate;
 use fen_ledger::Total;
 use fen_ledger::reports::{DayEndStatus, TrialBalanceLine};
 use fen_terms::Day;
+use schemars::SchemaGenerator;
+
+/// Returns the schemas of the responses that are declared as structs.
+pub fn response_schemas() -> Schemas {
+    let others: [DescribeResponse; _] = [
+        SchemaGenerator::subschema_for::<PositionResponse>,
+        SchemaGenerator::subschema_for::<BalanceLineResponse>,
+        SchemaGenerator::subschema_for::<StatementResponse>,
+        SchemaGenerator::subschema_for::<LoanStatementResponse>,
+        SchemaGenerator::subschema_for::<DayEndResponse>,
+        SchemaGenerator::subschema_for::<TrialBalanceResponse>,
+        SchemaGenerator::subschema_for::<PortfolioResponse>,
+        SchemaGenerator::subschema_for::<TransferPageResponse>,
+        SchemaGenerator::subschema_for::<AccountPageResponse>,
+        SchemaGenerator::subschema_for::<TurnoversResponse>,
+    ];
+    describe_responses(Report::REST_ROUTES.iter().map(|report| report.describe_result).chain(others))
+}
 
 /// Formats a business date.
 pub fn format_business_date(date: BusinessDate) -> String {

@@ -1,7 +1,7 @@
 //! The parameters of reports.
 
 use crate::FieldError;
-use crate::line::JsonField;
+use crate::read::Object;
 use fen_book::AccountId;
 
 /// The parameters of a report.
@@ -43,7 +43,7 @@ impl QueryParameter {
 pub(crate) trait ReportRequest: Sized {
     const PARAMETERS: ReportParameters;
 
-    fn parse_request_fields(fields: &[JsonField]) -> Result<Self, FieldError>;
+    fn read(line: Object) -> Result<Self, FieldError>;
 
     /// Formats the parameters as JSON fields to append after another field of a request line.
     fn to_json_fields(&self) -> String;

@@ -5,13 +5,12 @@
 //! order and the book type it is built from. The macro derives JSON serialization and deserialization, the
 //! REST API schema, and the conversion from that type.
 
+use crate::schema::string_type;
+pub use crate::values::{Date, Id};
 use fen_book::loan::money::Money;
 use fen_book::{AccountId, Amount, BusinessDate, Code, LedgerCode, TimeoutSeconds, Timestamp, TransferId};
 use fen_ledger::Total;
-use fen_terms::Day;
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de};
-use serde_json::{Map, Value, json};
-use std::collections::BTreeMap;
 use std::fmt::{self, Display};
 use std::str::FromStr;
 
@@ -37,51 +36,9 @@ impl<'de, T: FromStr<Err: Display>> Deserialize<'de> for MinorUnits<T> {
     }
 }
 
-/// A 128-bit id, serialized as a decimal string.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub struct Id(pub u128);
-
-impl Serialize for Id {
-    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        serializer.collect_str(&self.0)
-    }
-}
-
-impl<'de> Deserialize<'de> for Id {
-    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        MinorUnits::deserialize(deserializer).map(|digits| Self(digits.0))
-    }
-}
-
-/// A date, such as 2026-03-02.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub struct Date(pub Day);
-
-impl Date {
-    /// Converts a business date. Returns `None` if it precedes the supported calendar range.
-    pub fn from_business_date(date: BusinessDate) -> Option<Self> {
-        Day::from_number(date.get()).map(Self)
-    }
-}
-
-impl From<BusinessDate> for Date {
-    fn from(date: BusinessDate) -> Self {
-        Self::from_business_date(date).unwrap_or(Self(Day::MIN))
-    }
-}
-
-impl Serialize for Date {
-    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        serializer.collect_str(&self.0)
-    }
-}
-
-impl<'de> Deserialize<'de> for Date {
-    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        let text = String::deserialize(deserializer)?;
-        Day::parse(&text).map(Self).ok_or_else(|| de::Error::custom(format!("'{text}' is not a valid date")))
-    }
-}
+string_type!(MinorUnits<i128>, "signed_money");
+string_type!(MinorUnits<u128>, "money");
+string_type!(MinorUnits<Total>, "sum");
 
 /// Converts a ledger value to its representation in a response.
 pub(crate) trait ToResponse<A> {
@@ -141,143 +98,7 @@ impl<T: ToResponse<A>, A> ToResponse<Vec<A>> for Vec<T> {
     }
 }
 
-/// A type that appears in the REST API specification.
-pub trait HasSchema {
-    /// Returns the type's JSON schema in `OpenAPI` 3.1 form.
-    fn schema() -> Value;
-}
-
-macro_rules! impl_schema {
-    ($($type:ty => $schema:tt,)*) => {$(
-        impl HasSchema for $type {
-            fn schema() -> Value {
-                json!($schema)
-            }
-        }
-    )*};
-}
-
-impl_schema! {
-    String => {"type": "string"},
-    bool => {"type": "boolean"},
-    u8 => {"type": "integer", "format": "int32", "minimum": 0, "maximum": u8::MAX},
-    u16 => {"type": "integer", "format": "int32", "minimum": 0, "maximum": u16::MAX},
-    u32 => {"type": "integer", "format": "int64", "minimum": 0, "maximum": u32::MAX},
-    u64 => {"type": "integer", "format": "int64", "minimum": 0},
-    i64 => {"type": "integer", "format": "int64"},
-    Value => {"type": "object"},
-    Id => {"type": "string", "format": "id"},
-    Date => {"type": "string", "format": "date"},
-    MinorUnits<i128> => {"type": "string", "format": "minor-units", "pattern": "^-?[0-9]+$"},
-    MinorUnits<u128> => {"type": "string", "format": "minor-units", "pattern": "^[0-9]+$"},
-    MinorUnits<Total> => {"type": "string", "format": "minor-units", "pattern": "^[0-9]+$", "x-fen-wide": true},
-}
-
-impl<T: HasSchema> HasSchema for Option<T> {
-    fn schema() -> Value {
-        nullable_schema(T::schema())
-    }
-}
-
-impl<T: HasSchema> HasSchema for Vec<T> {
-    fn schema() -> Value {
-        json!({"type": "array", "items": T::schema()})
-    }
-}
-
-impl<K, T: HasSchema> HasSchema for BTreeMap<K, T> {
-    fn schema() -> Value {
-        json!({"type": "object", "additionalProperties": T::schema()})
-    }
-}
-
-/// Returns a reference to a named schema of the API description.
-pub fn schema_reference(name: &str) -> Value {
-    json!({"$ref": format!("#/components/schemas/{name}")})
-}
-
-/// Returns a schema that also allows `null`.
-pub fn nullable_schema(mut schema: Value) -> Value {
-    if schema.get("$ref").is_some() {
-        return json!({"oneOf": [schema, {"type": "null"}]});
-    }
-    if schema["type"].is_string() {
-        schema["type"] = json!([schema["type"], "null"]);
-    }
-    schema
-}
-
-/// Returns the schema of a string: `id`, `date`, `decimal`, `money`, `money_or_max`, `money_or_due`, or the
-/// name of a schema such as an [enumeration](crate::enums).
-pub fn string_schema(kind: &str) -> Value {
-    match kind {
-        "id" => Id::schema(),
-        "date" => Date::schema(),
-        "decimal" => json!({"type": "string", "format": "decimal"}),
-        "money" => MinorUnits::<u128>::schema(),
-        other => match other.strip_prefix("money_or_") {
-            Some(keyword) => json!({"type": "string", "format": "minor-units",
-                "pattern": format!("^([0-9]+|{keyword})$"), "x-fen-keywords": [keyword]}),
-            None => schema_reference(other),
-        },
-    }
-}
-
-/// Replaces the strings of a field's schema with those of the given kind, if one is given.
-pub(crate) fn override_string_schema(mut schema: Value, kind: &str) -> Value {
-    if kind.is_empty() {
-        schema
-    } else if let Some(items) = schema.get_mut("items") {
-        *items = string_schema(kind);
-        schema
-    } else if schema["type"].is_array() {
-        nullable_schema(string_schema(kind))
-    } else {
-        string_schema(kind)
-    }
-}
-
-/// Gives a struct's schema its public name in `title`, and its documentation in `$comment`, where the
-/// description of a field of this type does not overwrite it.
-pub(crate) fn with_title_and_docs(mut schema: Value, struct_name: &str, documentation: &str) -> Value {
-    let name = match struct_name {
-        "CustomerResponse" => "CustomerLimits",
-        "DayEndResponse" => "DayEndStatus",
-        other => other.trim_end_matches("Response").trim_end_matches("View"),
-    };
-    schema["title"] = json!(name);
-    schema["$comment"] = json!(documentation.trim());
-    schema
-}
-
-/// A response field: its name, description, schema and `serde` attributes.
-pub type SchemaField = (&'static str, &'static str, Value, &'static str);
-
-/// Builds the schema of an object. Fields that may be omitted are not required, and the fields of a flattened
-/// field are inlined.
-pub fn object_schema(fields: impl IntoIterator<Item = SchemaField>) -> Value {
-    let (mut properties, mut required) = (Map::new(), Vec::new());
-    for (name, description, mut schema, serde_attributes) in fields {
-        if serde_attributes.contains("flatten") {
-            // An optional flattened field contributes no required fields.
-            if schema["type"].is_string() {
-                required.extend(schema["required"].as_array_mut().map(std::mem::take).unwrap_or_default());
-            }
-            properties.extend(schema["properties"].as_object_mut().map(std::mem::take).unwrap_or_default());
-            continue;
-        }
-        if !description.is_empty() {
-            schema["description"] = json!(description.trim());
-        }
-        if !serde_attributes.contains("skip_serializing_if") {
-            required.push(json!(name));
-        }
-        properties.insert(name.to_owned(), schema);
-    }
-    json!({"type": "object", "required": required, "properties": properties})
-}
-
-/// Declares response structs. A string field's type may be followed by `as` and a kind of [`string_schema`],
+/// Declares response structs. A string field's type may be followed by `as` and a kind of [string](crate::schema::string_schema),
 /// and any type by `serde` attributes in brackets.
 /// `of |value: &Type|` names the source type: each field is converted from the source field of the same name,
 /// or from the expression after its `=`.
@@ -298,25 +119,15 @@ macro_rules! responses {
         $($(#[doc = $words:literal])* $field:ident: $type:ty $(as $kind:ident)? $([$($how:tt)+])? $(= $made:expr)?,)*
     }) => {
         $(#[doc = $about])+
-        #[derive(Clone, PartialEq, Eq, Debug, serde::Serialize, serde::Deserialize, $($more),*)]
+        #[derive(Clone, PartialEq, Eq, Debug, serde::Serialize, serde::Deserialize, schemars::JsonSchema, $($more),*)]
         #[allow(missing_docs, clippy::option_option, reason = "fields are named as in JSON, where they may be null or absent")]
         pub struct $name {
-            $($(#[doc = $words])* $(#[serde($($how)+)])? pub $field: $type,)*
-        }
-
-        impl $crate::responses::HasSchema for $name {
-            fn schema() -> serde_json::Value {
-                let schema = $crate::responses::object_schema([$((
-                    stringify!($field),
-                    concat!($($words),*),
-                    $crate::responses::override_string_schema(
-                        <$type as $crate::responses::HasSchema>::schema(),
-                        concat!($(stringify!($kind))?),
-                    ),
-                    concat!($(stringify!($($how)+))?),
-                ),)*]);
-                $crate::responses::with_title_and_docs(schema, stringify!($name), concat!($($about),+))
-            }
+            $(
+                $(#[doc = $words])*
+                $(#[serde($($how)+)])?
+                $(#[schemars(transform = $crate::schema::StringKind(stringify!($kind)))])?
+                pub $field: $type,
+            )*
         }
     };
     (@made_of $name:ident |$one:ident: $value:ty| {
@@ -344,6 +155,7 @@ mod tests {
     #![allow(unreachable_pub, reason = "response structs are public")]
 
     use super::*;
+    use serde_json::json;
 
     responses! {
         /// A struct to flatten into another.
@@ -388,7 +200,9 @@ mod tests {
         assert_eq!(serde_json::from_str::<Outer>(&text).unwrap(), full);
         let minimal = serde_json::from_str::<Outer>(r#"{"id":"8"}"#).unwrap();
         assert_eq!(serde_json::to_string(&minimal).unwrap(), r#"{"id":"8","codes":[]}"#);
-        let schema = Outer::schema();
+        let schemas =
+            crate::schema::describe_responses([schemars::SchemaGenerator::subschema_for::<Outer> as _]);
+        let schema = &schemas["Outer"];
         assert_eq!(schema["required"], json!(["id", "codes"]));
         assert_eq!(schema["properties"]["id"], json!({"type": "string", "description": "What it is."}));
         assert_eq!(schema["properties"]["amount"]["type"], "string");

@@ -1,136 +1,196 @@
 //! Loan terms in JSON: converts the names that users write to the types used in calculations.
 //!
-//! Money is in major units with the currency's decimal places, and rates are in percent. Both are strings, so
-//! that no intermediate parser converts them to floats. A JSON number is also accepted and is parsed from its
-//! literal digits.
+//! Money is in major units in a file of terms, and in minor units in a product or a loan. Rates are in percent.
 
-use crate::fields::parse_each;
-use crate::{FieldError, FieldPath, Json, expect_object, parse_integer, parse_string, unknown_field};
+use crate::read::{And, Object, Units};
+use crate::values::{self, CurrencyCode, Date, Named, Percentage, TermsMoney};
+use crate::{FieldError, FieldPath, Json, expect_object, parse_string, unknown_field};
 use fen_book::loan::product::SpecifiedTerms;
 use fen_terms::{
-    Accrual, Amortisation, Currency, Day, DayCount, Draw, Fee, FlatBase, Grace, InterestMethod, LaterDraws,
-    Money, Percent, Period, PeriodUnit, Rate, Rounding, RoundingMode, Terms, Timing,
+    Accrual, Amortisation, Currency, Day, DayCount, Draw, Fee, FlatBase, InterestMethod, LaterDraws, Percent,
+    PeriodUnit, Rate, RoundingMode, Terms, Timing,
 };
+use schemars::JsonSchema;
+use serde::Deserialize;
 use std::borrow::Cow;
 
-/// All fields of loan terms.
-const LOAN_TERM_FIELDS: [&str; 20] = [
-    "principal",
-    "currency",
-    "annual_rate",
-    "daily_rate",
-    "periods",
-    "period",
-    "due_dates",
-    "first_due_on",
-    "amortisation",
-    "interest",
-    "interest_accrual",
-    "day_count",
-    "disbursed_on",
-    "rounding",
-    "down_payment_percent",
-    "flat_base",
-    "grace",
-    "disbursements",
-    "later_draws",
-    "fees",
-];
+/// The terms that a product specifies or leaves to each loan.
+#[derive(Deserialize, JsonSchema)]
+pub(crate) struct LoanTerms {
+    /// In percent per year; excludes `daily_rate`.
+    annual_rate: Option<Percentage>,
+    /// In percent per day.
+    daily_rate: Option<Percentage>,
+    /// The number of instalments.
+    periods: Option<u16>,
+    period: Option<Period>,
+    first_due_on: Option<Date>,
+    /// The due dates, instead of `periods`.
+    due_dates: Option<Vec<Date>>,
+    amortisation: Option<Named<Amortisation>>,
+    interest: Option<Named<InterestMethod>>,
+    interest_accrual: Option<Named<Accrual>>,
+    day_count: Option<Named<DayCount>>,
+    rounding: Option<Rounding>,
+    down_payment_percent: Option<Percentage>,
+    flat_base: Option<Named<FlatBase>>,
+    grace: Option<Grace>,
+    later_draws: Option<Named<LaterDraws>>,
+}
+
+/// The interval between instalments.
+#[derive(Deserialize, JsonSchema)]
+pub(crate) struct Period {
+    unit: Named<PeriodUnit>,
+    /// Defaults to 1.
+    every: Option<u16>,
+}
+
+impl From<Period> for fen_terms::Period {
+    fn from(period: Period) -> Self {
+        Self { unit: period.unit.0, every: period.every.unwrap_or(1) }
+    }
+}
+
+/// The rounding of a loan's amounts.
+#[derive(Deserialize, JsonSchema)]
+struct Rounding {
+    mode: Named<RoundingMode>,
+    /// The rounding unit.
+    to: TermsMoney,
+    /// The rounding unit of the regular instalment.
+    instalment_to: Option<TermsMoney>,
+}
+
+/// Grace periods, in instalments.
+#[derive(Deserialize, JsonSchema)]
+struct Grace {
+    principal: Option<u16>,
+    interest: Option<u16>,
+    interest_free: Option<u16>,
+}
+
+impl TryFrom<LoanTerms> for SpecifiedTerms {
+    type Error = FieldError;
+
+    fn try_from(terms: LoanTerms) -> Result<Self, FieldError> {
+        Ok(Self {
+            rate: annual_or_daily_rate(terms.annual_rate, terms.daily_rate)?,
+            periods: terms.periods,
+            period: terms.period.map(Into::into),
+            first_due_on: terms.first_due_on.map(|day| day.0),
+            due_dates: terms.due_dates.map(|days| days.into_iter().map(|day| day.0).collect()),
+            amortisation: terms.amortisation.map(|choice| choice.0),
+            interest: terms.interest.map(|choice| choice.0),
+            accrual: terms.interest_accrual.map(|choice| choice.0),
+            day_count: terms.day_count.map(|choice| choice.0),
+            rounding: terms.rounding.map(|rounding| fen_terms::Rounding {
+                mode: rounding.mode.0,
+                to: rounding.to.into(),
+                instalment_to: rounding.instalment_to.map(Into::into),
+            }),
+            down_payment: terms.down_payment_percent.map(|share| share.0),
+            flat_base: terms.flat_base.map(|choice| choice.0),
+            grace: terms.grace.map(|grace| fen_terms::Grace {
+                principal: grace.principal.unwrap_or_default(),
+                interest: grace.interest.unwrap_or_default(),
+                interest_free: grace.interest_free.unwrap_or_default(),
+            }),
+            later_draws: terms.later_draws.map(|choice| choice.0),
+        })
+    }
+}
+
+/// Returns the rate in the fields `annual_rate` and `daily_rate`, of which at most one may be given.
+pub(crate) fn annual_or_daily_rate(
+    annual: Option<Percentage>,
+    daily: Option<Percentage>,
+) -> Result<Option<Rate>, FieldError> {
+    if annual.is_some() && daily.is_some() {
+        return Err(FieldError::new("daily_rate", "conflicts with annual_rate; specify only one"));
+    }
+    Ok(annual.map(|rate| Rate::annual(rate.0)).or(daily.map(|rate| Rate::daily(rate.0))))
+}
+
+/// The currency of a file whose amounts are in major units.
+#[derive(Deserialize, JsonSchema)]
+struct InCurrency {
+    currency: CurrencyCode,
+}
+
+/// Reads a file that has a `currency`, and amounts in its major units.
+pub(crate) fn read_in_currency<T: crate::read::Fields>(json: &Json) -> Result<(T, Currency), FieldError> {
+    let mut file = Object::new(json)?;
+    if let Ok(InCurrency { currency }) = file.read_part() {
+        file.units = Units::Major(currency.0);
+    }
+    file.read().map(|And(InCurrency { currency }, fields)| (fields, currency.0))
+}
+
+/// What a file of terms has besides the [`LoanTerms`].
+#[derive(Deserialize, JsonSchema)]
+struct LoanAmounts {
+    principal: TermsMoney,
+    disbursed_on: Date,
+    disbursements: Option<Vec<DatedAmount>>,
+    fees: Option<Vec<DatedAmount>>,
+}
+
+#[derive(Deserialize, JsonSchema)]
+struct DatedAmount {
+    on: Date,
+    amount: TermsMoney,
+}
 
 /// Parses loan terms from an object. Also returns the currency of their amounts.
 pub fn parse_loan_terms(json: &Json) -> Result<(Terms, Currency), FieldError> {
-    let fields = ObjectFields::from_json(json, &FieldPath::Root, &LOAN_TERM_FIELDS)?;
-    let currency = fields.parse_required("currency", parse_currency)?;
+    let (And(loan, terms), currency) = read_in_currency::<And<LoanAmounts, LoanTerms>>(json)?;
+    let terms = SpecifiedTerms::try_from(terms)?;
+    let missing = |name| move || FieldError::new(name, "is missing");
+    let dated =
+        |list: Option<Vec<DatedAmount>>| list.into_iter().flatten().map(|one| (one.on.0, one.amount.into()));
     let terms = Terms {
-        principal: fields.parse_required("principal", |json, at| parse_money(json, at, currency))?,
-        rate: parse_rate(&fields)?,
-        timing: parse_instalment_timing(&fields)?,
-        amortisation: fields.parse_required("amortisation", amortisation)?,
-        interest: fields.parse_required("interest", interest)?,
-        accrual: fields.parse_required("interest_accrual", accrual)?,
-        day_count: fields.parse_required("day_count", parse_day_count_convention)?,
-        disbursed_on: fields.parse_required("disbursed_on", parse_date)?,
-        rounding: fields.parse_required("rounding", |json, at| {
-            parse_rounding(json, at, |json, at| parse_money(json, at, currency))
-        })?,
-        down_payment: fields.parse_optional("down_payment_percent", parse_percent)?,
-        flat_base: fields.parse_optional("flat_base", flat_base)?.unwrap_or(FlatBase::Financed),
-        grace: fields.parse_optional("grace", parse_grace_periods)?.unwrap_or_default(),
-        disbursements: fields
-            .parse_optional("disbursements", |json, at| {
-                parse_dated_amounts(json, at, currency, |on, amount| Draw { on, amount })
-            })?
-            .unwrap_or_default(),
-        later_draws: fields.parse_optional("later_draws", later_draws)?.unwrap_or(LaterDraws::RemainingTerm),
-        fees: fields
-            .parse_optional("fees", |json, at| {
-                parse_dated_amounts(json, at, currency, |on, amount| Fee { on, amount })
-            })?
-            .unwrap_or_default(),
+        principal: loan.principal.into(),
+        rate: terms
+            .rate
+            .ok_or_else(|| FieldError::new("annual_rate", "is missing; specify it or daily_rate"))?,
+        timing: instalment_timing(&terms)?,
+        amortisation: terms.amortisation.ok_or_else(missing("amortisation"))?,
+        interest: terms.interest.ok_or_else(missing("interest"))?,
+        accrual: terms.accrual.ok_or_else(missing("interest_accrual"))?,
+        day_count: terms.day_count.ok_or_else(missing("day_count"))?,
+        disbursed_on: loan.disbursed_on.0,
+        rounding: terms.rounding.ok_or_else(missing("rounding"))?,
+        down_payment: terms.down_payment,
+        flat_base: terms.flat_base.unwrap_or(FlatBase::Financed),
+        grace: terms.grace.unwrap_or_default(),
+        disbursements: dated(loan.disbursements).map(|(on, amount)| Draw { on, amount }).collect(),
+        later_draws: terms.later_draws.unwrap_or(LaterDraws::RemainingTerm),
+        fees: dated(loan.fees).map(|(on, amount)| Fee { on, amount }).collect(),
     };
     Ok((terms, currency))
 }
 
-/// The terms that a product or one of its loans may specify, under the same field names.
-pub const PRODUCT_TERM_FIELDS: [&str; 15] = [
-    "annual_rate",
-    "daily_rate",
-    "periods",
-    "period",
-    "first_due_on",
-    "due_dates",
-    "amortisation",
-    "interest",
-    "interest_accrual",
-    "day_count",
-    "rounding",
-    "down_payment_percent",
-    "flat_base",
-    "grace",
-    "later_draws",
-];
-
-/// Parses the fields of [`PRODUCT_TERM_FIELDS`] that an object specifies. Money is in minor units here. An
-/// amount with a decimal point can only mean major units, and is parsed that way if the currency is known.
-pub fn parse_specified_terms(
-    fields: &ObjectFields,
-    currency: Option<Currency>,
-) -> Result<SpecifiedTerms, FieldError> {
-    let rate = if fields.has_field("annual_rate") || fields.has_field("daily_rate") {
-        Some(parse_rate(fields)?)
-    } else {
-        None
+fn instalment_timing(terms: &SpecifiedTerms) -> Result<Timing, FieldError> {
+    let SpecifiedTerms { periods, period, first_due_on, .. } = *terms;
+    let Some(due_dates) = terms.due_dates.clone() else {
+        return Ok(Timing::Regular {
+            periods: periods.ok_or_else(|| FieldError::new("periods", "is missing"))?,
+            period: period.ok_or_else(|| FieldError::new("period", "is missing"))?,
+            first_due_on,
+        });
     };
-    Ok(SpecifiedTerms {
-        rate,
-        periods: fields.parse_optional("periods", parse_integer)?,
-        period: fields.parse_optional("period", parse_period)?,
-        first_due_on: fields.parse_optional("first_due_on", parse_date)?,
-        due_dates: fields.parse_optional("due_dates", parse_date_list)?,
-        amortisation: fields.parse_optional("amortisation", amortisation)?,
-        interest: fields.parse_optional("interest", interest)?,
-        accrual: fields.parse_optional("interest_accrual", accrual)?,
-        day_count: fields.parse_optional("day_count", parse_day_count_convention)?,
-        rounding: fields.parse_optional("rounding", |json, at| {
-            parse_rounding(json, at, |json, at| parse_minor_units(json, at, currency))
-        })?,
-        down_payment: fields.parse_optional("down_payment_percent", parse_percent)?,
-        flat_base: fields.parse_optional("flat_base", flat_base)?,
-        grace: fields.parse_optional("grace", parse_grace_periods)?,
-        later_draws: fields.parse_optional("later_draws", later_draws)?,
-    })
-}
-
-pub(crate) fn parse_minor_units(
-    json: &Json,
-    at: &FieldPath,
-    currency: Option<Currency>,
-) -> Result<Money, FieldError> {
-    match (json, currency) {
-        (Json::Text(text), Some(currency)) if text.contains('.') => parse_money(json, at, currency),
-        (Json::Number(digits), Some(currency)) if digits.contains('.') => parse_money(json, at, currency),
-        _ => parse_integer(json, at).map(Money::new),
+    // `due_dates` implies `periods` and `first_due_on`. Both may still be specified if they agree with it.
+    if periods.is_some_and(|periods| usize::from(periods) != due_dates.len()) {
+        return Err(FieldError::new(
+            "periods",
+            format!("must be {}, the number of due_dates", due_dates.len()),
+        ));
     }
+    if first_due_on.is_some() && first_due_on != due_dates.first().copied() {
+        return Err(FieldError::new("first_due_on", "must be the first of due_dates"));
+    }
+    Ok(Timing::Dates { due_dates, period })
 }
 
 /// The fields of one object, checked to contain no unknown name.
@@ -151,11 +211,6 @@ impl<'j, 'a> ObjectFields<'j, 'a> {
             Some((name, _)) => Err(unknown_field(&path.field(name), known)),
             None => Ok(Self { fields, path }),
         }
-    }
-
-    /// Returns whether a field is present. `null` counts as absent.
-    pub fn has_field(&self, name: &str) -> bool {
-        self.fields.iter().any(|(field, json)| field == name && *json != Json::Null)
     }
 
     /// Returns the path of a field, whether or not it is present.
@@ -183,194 +238,21 @@ impl<'j, 'a> ObjectFields<'j, 'a> {
     }
 }
 
-/// Defines a parser for each enum whose variants are selected by name.
-macro_rules! choices {
-    ($($function:ident($choice:ty);)*) => {
-        $(pub(crate) fn $function(json: &Json, at: &FieldPath) -> Result<$choice, FieldError> {
-            <$choice>::from_name(parse_string(json, at)?).ok_or_else(|| {
-                let known: Vec<&str> = <$choice>::ALL.iter().map(|choice| choice.name()).collect();
-                at.field_error(format!("must be one of {}", known.join(", ")))
-            })
-        })*
-    };
-}
-
-pub(crate) use choices;
-
-choices! {
-    amortisation(Amortisation);
-    interest(InterestMethod);
-    accrual(Accrual);
-    period_unit(PeriodUnit);
-    rounding_mode(RoundingMode);
-    flat_base(FlatBase);
-    later_draws(LaterDraws);
-}
-
-/// Parses a day count convention from its canonical name or a common alias.
-fn parse_day_count_convention(json: &Json, at: &FieldPath) -> Result<DayCount, FieldError> {
-    DayCount::from_common_name(parse_string(json, at)?).ok_or_else(|| {
-        let known: Vec<&str> = DayCount::ALL.iter().map(|choice| choice.name()).collect();
-        at.field_error(format!("must be one of {}", known.join(", ")))
-    })
-}
-
-/// Returns the digits of a decimal value, given as either a string or a number.
-pub(crate) fn parse_decimal_digits<'j>(
-    json: &'j Json<'_>,
-    at: &FieldPath,
-    example: &str,
-) -> Result<&'j str, FieldError> {
-    match json {
-        Json::Text(text) => Ok(text),
-        Json::Number(digits) => Ok(digits),
-        Json::Null | Json::Boolean(_) | Json::List(_) | Json::Object(_) => {
-            Err(at.field_error(format!("must be a string such as {example}, not {}", json.type_name())))
-        }
-    }
-}
-
-pub(crate) fn parse_currency(json: &Json, at: &FieldPath) -> Result<Currency, FieldError> {
-    let code = parse_string(json, at)?;
-    Currency::from_code(code)
-        .ok_or_else(|| at.field_error(format!("'{code}' is not an ISO 4217 code such as CNY")))
-}
-
-pub(crate) fn parse_money(json: &Json, at: &FieldPath, currency: Currency) -> Result<Money, FieldError> {
-    let decimals = currency.decimals();
-    let example = format!("\"{}\"", Money::new(1_000_000).display(decimals));
-    let digits = parse_decimal_digits(json, at, &example)?;
-    Money::parse(digits, decimals).ok_or_else(|| {
-        at.field_error(format!(
-            "'{digits}' is not an amount of {currency}; write it like {example}, with at most \
-             {decimals} decimal places"
-        ))
-    })
-}
-
-/// Parses a percentage.
+/// Parses a percentage that is given as a string.
 pub fn parse_percent(json: &Json, at: &FieldPath) -> Result<Percent, FieldError> {
-    let digits = parse_decimal_digits(json, at, "\"7.2\"")?;
-    Percent::parse(digits).ok_or_else(|| {
-        at.field_error(format!("'{digits}' is not a percentage; write it like \"7.2\", from 0 to 10000"))
-    })
+    values::parse_percent(parse_string(json, at)?).map_err(|reason| at.field_error(reason))
 }
 
 /// Parses a date.
 pub fn parse_date(json: &Json, at: &FieldPath) -> Result<Day, FieldError> {
-    let date = parse_string(json, at)?;
-    Day::parse(date).ok_or_else(|| {
-        at.field_error(format!("'{date}' is not a date from {} to {} like 2026-03-02", Day::MIN, Day::MAX))
-    })
-}
-
-/// Parses a booking date. Business dates start at the same epoch as timestamps.
-pub fn parse_booking_date(json: &Json, at: &FieldPath) -> Result<Day, FieldError> {
-    let day = parse_date(json, at)?;
-    if day.number() > 0 {
-        Ok(day)
-    } else {
-        Err(at.field_error(format!("{day} is before 1970-01-02: check the year")))
-    }
-}
-
-fn parse_rate(fields: &ObjectFields) -> Result<Rate, FieldError> {
-    match (
-        fields.parse_optional("annual_rate", parse_percent)?,
-        fields.parse_optional("daily_rate", parse_percent)?,
-    ) {
-        (Some(annual), None) => Ok(Rate::annual(annual)),
-        (None, Some(daily)) => Ok(Rate::daily(daily)),
-        (None, None) => {
-            Err(fields.path.field("annual_rate").field_error("is missing; specify it or daily_rate"))
-        }
-        (Some(_), Some(_)) => {
-            Err(fields.path.field("daily_rate").field_error("conflicts with annual_rate; specify only one"))
-        }
-    }
-}
-
-fn parse_instalment_timing(fields: &ObjectFields) -> Result<Timing, FieldError> {
-    let period = fields.parse_optional("period", parse_period)?;
-    let Some(due_dates) = fields.parse_optional("due_dates", parse_date_list)? else {
-        let periods = fields.parse_required("periods", parse_integer)?;
-        let period = period.ok_or_else(|| fields.path.field("period").field_error("is missing"))?;
-        return Ok(Timing::Regular {
-            periods,
-            period,
-            first_due_on: fields.parse_optional("first_due_on", parse_date)?,
-        });
-    };
-    // `due_dates` implies `periods` and `first_due_on`. Both may still be specified if they agree with it.
-    let matches_due_dates = |periods: u16| usize::from(periods) == due_dates.len();
-    if !fields.parse_optional("periods", parse_integer)?.is_none_or(matches_due_dates) {
-        return Err(fields
-            .path
-            .field("periods")
-            .field_error(format!("must be {}, the number of due_dates", due_dates.len())));
-    }
-    let first_due_on = fields.parse_optional("first_due_on", parse_date)?;
-    if first_due_on.is_some() && first_due_on != due_dates.first().copied() {
-        return Err(fields.path.field("first_due_on").field_error("must be the first of due_dates"));
-    }
-    Ok(Timing::Dates { due_dates, period })
-}
-
-pub(crate) fn parse_date_list(json: &Json, at: &FieldPath) -> Result<Vec<Day>, FieldError> {
-    parse_each(json, at, parse_date)
-}
-
-pub(crate) fn parse_period(json: &Json, at: &FieldPath) -> Result<Period, FieldError> {
-    let fields = ObjectFields::from_json(json, at, &["unit", "every"])?;
-    Ok(Period {
-        unit: fields.parse_required("unit", period_unit)?,
-        every: fields.parse_optional("every", parse_integer)?.unwrap_or(1),
-    })
-}
-
-fn parse_rounding(
-    json: &Json,
-    at: &FieldPath,
-    unit: impl Fn(&Json, &FieldPath) -> Result<Money, FieldError>,
-) -> Result<Rounding, FieldError> {
-    let fields = ObjectFields::from_json(json, at, &["mode", "to", "instalment_to"])?;
-    Ok(Rounding {
-        mode: fields.parse_required("mode", rounding_mode)?,
-        to: fields.parse_required("to", &unit)?,
-        instalment_to: fields.parse_optional("instalment_to", &unit)?,
-    })
-}
-
-fn parse_grace_periods(json: &Json, at: &FieldPath) -> Result<Grace, FieldError> {
-    let fields = ObjectFields::from_json(json, at, &["principal", "interest", "interest_free"])?;
-    let count = |name| fields.parse_optional(name, parse_integer).map(Option::unwrap_or_default);
-    Ok(Grace {
-        principal: count("principal")?,
-        interest: count("interest")?,
-        interest_free: count("interest_free")?,
-    })
-}
-
-/// Parses a list of dated amounts.
-fn parse_dated_amounts<T>(
-    json: &Json,
-    at: &FieldPath,
-    currency: Currency,
-    make: impl Fn(Day, Money) -> T,
-) -> Result<Vec<T>, FieldError> {
-    parse_each(json, at, |json, at| {
-        let fields = ObjectFields::from_json(json, at, &["on", "amount"])?;
-        Ok(make(
-            fields.parse_required("on", parse_date)?,
-            fields.parse_required("amount", |json, at| parse_money(json, at, currency))?,
-        ))
-    })
+    values::parse_date(parse_string(json, at)?).map_err(|reason| at.field_error(reason))
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
     use crate::parse;
+    use fen_terms::Money;
 
     const BASIC_LOAN_JSON: &str = r#"{"principal":"10000.00","currency":"CNY","annual_rate":"7.2","periods":12,
         "period":{"unit":"month","every":1},"amortisation":"equal_instalment","interest":"declining",

@@ -1,6 +1,16 @@
-//! The help of `fen exec`. The lines for write operations come from the table in [`fen_book::operations`].
+//! The help of `fen exec`. The lines for write operations come from the schemas of their requests.
 
-use fen_book::operations::{OperationArea, OperationSpec, RoutingKey, WriteOperation};
+use fen_book::operations::{OperationArea, WriteOperation};
+use fen_json::command::{request_schema_name, request_schemas};
+use fen_json::schema::Schemas;
+use serde_json::Value;
+use std::sync::LazyLock;
+
+pub(super) static SCHEMAS: LazyLock<Schemas> = LazyLock::new(request_schemas);
+
+pub(super) fn request_schema(operation: WriteOperation) -> &'static Value {
+    &SCHEMAS[&request_schema_name(operation)]
+}
 
 /// The placeholders in [`HELP_TEMPLATE`], each with the area whose operations replace it.
 const SECTION_PLACEHOLDERS: [(&str, OperationArea); 8] = [
@@ -14,31 +24,36 @@ const SECTION_PLACEHOLDERS: [(&str, OperationArea); 8] = [
     ("<receivables>", OperationArea::Receivables),
 ];
 
-/// The width above which a note goes on a line of its own.
+/// The width at which an operation's line is wrapped.
 const LINE_WIDTH_MAX: usize = 150;
 
 /// Returns the text that follows the options.
 pub(super) fn render_help_text() -> String {
     SECTION_PLACEHOLDERS.into_iter().fold(HELP_TEMPLATE.to_owned(), |text, (placeholder, area)| {
-        let specs = WriteOperation::ALL.iter().map(|operation| operation.spec());
-        let lines: Vec<String> = specs.filter(|spec| spec.area == area).map(format_operation_line).collect();
+        let operations = WriteOperation::ALL.iter().filter(|operation| operation.spec().area == area);
+        let lines: Vec<String> = operations
+            .map(|&operation| format_operation(operation.name(), request_schema(operation)))
+            .collect();
         text.replace(placeholder, &lines.join("\n"))
     })
 }
 
-/// Formats an operation's name, fields and note.
-fn format_operation_line(spec: &OperationSpec) -> String {
-    // The heading for loans lists their common fields, and a bank-wide operation ignores them.
-    let has_key = spec.area != OperationArea::Loans && spec.routing != RoutingKey::AllShards;
-    let key = spec.area.common_fields().first().filter(|_| has_key);
-    let fields: Vec<&str> = key.into_iter().chain(spec.fields).copied().collect();
-    let fields = if fields.is_empty() { "no further fields".to_owned() } else { fields.join(", ") };
-    let line = format!("  {}: {fields}", spec.name);
-    match spec.note {
-        "" => line,
-        note if line.len() + note.len() > LINE_WIDTH_MAX => format!("{line}\n    ({note})"),
-        note => format!("{line} ({note})"),
+/// Formats an operation's name, its required fields, its optional fields in parentheses, and its description.
+fn format_operation(name: &str, schema: &Value) -> String {
+    let required: Vec<&str> =
+        schema["required"].as_array().into_iter().flatten().filter_map(Value::as_str).collect();
+    let fields = schema["properties"].as_object().into_iter().flatten().map(|(field, _)| field.as_str());
+    let optional: Vec<&str> = fields.filter(|field| !required.contains(field)).collect();
+    let optional = if optional.is_empty() { String::new() } else { format!(" ({})", optional.join(", ")) };
+    let description = schema["description"].as_str().map(|text| format!(". {}", text.replace('`', "")));
+    let mut lines = vec![format!("  {name}:")];
+    for word in (required.join(", ") + &optional + &description.unwrap_or_default()).split_whitespace() {
+        match lines.last_mut() {
+            Some(line) if line.len() + word.len() < LINE_WIDTH_MAX => *line = format!("{line} {word}"),
+            Some(_) | None => lines.push(format!("    {word}")),
+        }
     }
+    lines.join("\n")
 }
 
 const HELP_TEMPLATE: &str = r#"Example:
@@ -47,6 +62,7 @@ const HELP_TEMPLATE: &str = r#"Example:
   {"op": "create_transfers", "events": [{"id": 9, "debit_account_id": 1, "credit_account_id": 2, "amount": "100", "ledger": 156, "code": 1}]}
   {"op": "lookup_accounts", "ids": ["1", "2"]}
   END
+  fen exec --data ./books repay --id 103 --loan-id 100 --amount 1000
 
 Ids, amounts, balances and user_data_128 are printed as strings, other integers as numbers; both forms are accepted everywhere. With --numbers text
 stamps and user_data_64 are strings, too, for languages whose numbers are doubles. Ids can also be 0x hexadecimal or UUIDs. Amounts are in minor units; "max" is 2^128 - 1. Dates are like 2026-03-02.
@@ -68,7 +84,7 @@ Accounts and transfers:
   lookup_positions: ids. Account, limit and open pending transfers, all at one point in time
   tick: nanoseconds. Advances the clock; only in memory
 
-Loans (fields in the line, or several events in "events"; every event has id, loan_id and effective_on):
+Loans (fields in the line, or several events in "events"; optional fields are in parentheses):
   put_product: id, ledger, terms as in `fen schedule`, allocation {order, direction}, in_advance, prepayment,
     interest_on, settlement_day_bears_interest, penalty_multiple, amount_min, amount_max, periods_min, periods_max,
     rate_min, rate_max, rate_per year|day, auto_debit, partial_collection, classification {special_mention, substandard, doubtful,
@@ -139,7 +155,7 @@ mod tests {
         for operation in WriteOperation::ALL {
             assert!(text.contains(&format!("\n  {}: ", operation.name())), "{}", operation.name());
         }
-        assert!(text.contains("\n  set_sweep: account_id, to, ceiling, floor\n"));
-        assert!(text.contains("\n  close_period: through\n"));
+        assert!(text.contains("\n  set_sweep: account_id, to (ceiling, effective_on, floor)\n"));
+        assert!(text.contains("\n  remind: account_id, loan_id. At most once per loan and business day.\n"));
     }
 }

@@ -1,4 +1,5 @@
-//! Compares request schemas with the code that reads the requests, which is not derived from them.
+//! Compares request schemas with what the node accepts. Some requests are declared by hand, and the others have
+//! checks that their structs do not express.
 
 use super::validator::ApiDescription;
 use fen_json::FieldError;
@@ -38,6 +39,12 @@ impl RequestField<'_> {
     }
 }
 
+/// Returns the fields of an object, except those that the node takes off a request before it reads the command.
+fn own_properties(schema: &Value) -> impl Iterator<Item = (&String, &Value)> {
+    let properties = schema["properties"].as_object().into_iter().flatten();
+    properties.filter(|(_, schema)| schema.get("x-fen-envelope").is_none())
+}
+
 /// Returns every place that an operation's request schema declares, at any depth.
 fn request_fields<'a>(description: &'a ApiDescription, operation: &'a Value) -> Vec<RequestField<'a>> {
     let body = &operation["requestBody"]["content"]["application/json"];
@@ -45,7 +52,7 @@ fn request_fields<'a>(description: &'a ApiDescription, operation: &'a Value) -> 
     let mut pending = vec![RequestField { pointer: String::new(), schema, request: body["example"].clone() }];
     let mut places = Vec::new();
     while let Some(place) = pending.pop() {
-        for (name, schema) in place.schema["properties"].as_object().into_iter().flatten() {
+        for (name, schema) in own_properties(place.schema) {
             let mut request = place.request.clone();
             request.pointer_mut(&place.pointer).unwrap()[name.as_str()] = description.sample(schema);
             let pointer = format!("{}/{name}", place.pointer);
@@ -68,13 +75,19 @@ pub(super) fn assert_same_fields(
     send: &dyn Fn(&Value) -> Value,
 ) {
     for place in request_fields(description, operation) {
-        let Some(properties) = place.schema["properties"].as_object() else { continue };
+        if place.schema.get("properties").is_none() {
+            continue;
+        }
         let response = send(&place.request_with(json!({"probe": 1})));
         let location = format!("{} {}: {response}", operation["operationId"], place.pointer);
         let reason = response["error"]["reason"].as_str().expect(&location);
         let (_, known) = reason.split_once("expected one of ").expect(&location);
         let accepted: BTreeSet<&str> = known.split(", ").filter(|name| *name != "op").collect();
-        assert_eq!(accepted, properties.keys().map(String::as_str).collect::<BTreeSet<&str>>(), "{location}");
+        assert_eq!(
+            accepted,
+            own_properties(place.schema).map(|(name, _)| name.as_str()).collect(),
+            "{location}"
+        );
     }
 }
 

@@ -420,7 +420,7 @@ class AsyncOperations(ABC):
     ) -> WriteResult[models.AgreementOutcome]:
         """Assigns a loan to an officer and a branch.
 
-        account_id: The account.
+        account_id: The borrower's account.
         loan_id: The loan.
         branch: The branch, at most 64 bytes; empty for none.
         officer: The loan officer, at most 64 bytes; empty for none.
@@ -518,7 +518,7 @@ class AsyncOperations(ABC):
     ) -> WriteResult[models.AgreementOutcome]:
         """Records a borrower's promise to pay.
 
-        account_id: The account.
+        account_id: The borrower's account.
         loan_id: The loan.
         id: The idempotency key: a retry with the same id is never applied twice.
         due_on: The last day for the payment.
@@ -541,7 +541,7 @@ class AsyncOperations(ABC):
     ) -> WriteResult[models.AgreementOutcome]:
         """Records a reminder to a borrower, and publishes it in the change feed.
 
-        account_id: The account.
+        account_id: The borrower's account.
         loan_id: The loan.
         """
         invocation = Invocation(
@@ -1146,6 +1146,7 @@ class AsyncOperations(ABC):
 
         id: The idempotency key: a retry with the same id is never applied twice.
         loan_id: The loan.
+        due_on: Defaults to `effective_on`.
         effective_on: Defaults to the business date.
         """
         invocation = Invocation(
@@ -1194,7 +1195,7 @@ class AsyncOperations(ABC):
 
         id: The idempotency key: a retry with the same id is never applied twice.
         loan_id: The loan.
-        account_id: The account.
+        account_id: The receiving account; defaults to the borrower's.
         effective_on: Defaults to the business date.
         """
         invocation = Invocation(
@@ -1383,7 +1384,7 @@ class AsyncOperations(ABC):
         id: The idempotency key: a retry with the same id is never applied twice.
         loan_id: The loan.
         product_id: The product.
-        account_id: The account.
+        account_id: The borrower's account.
         amount: The credit limit.
         annual_rate: In percent per year; excludes `daily_rate`.
         collateral: The bank's reference to the collateral.
@@ -1425,7 +1426,7 @@ class AsyncOperations(ABC):
 
         id: The idempotency key: a retry with the same id is never applied twice.
         loan_id: The loan.
-        account_id: The account.
+        account_id: The paying account; defaults to the borrower's.
         effective_on: Defaults to the business date.
         """
         invocation = Invocation(
@@ -1502,7 +1503,7 @@ class AsyncOperations(ABC):
 
         id: The idempotency key: a retry with the same id is never applied twice.
         loan_id: The loan.
-        account_id: The account.
+        account_id: The paying account; defaults to the borrower's.
         effective_on: Defaults to the business date.
         """
         invocation = Invocation(
@@ -1528,7 +1529,7 @@ class AsyncOperations(ABC):
 
         id: The idempotency key: a retry with the same id is never applied twice.
         loan_id: The loan.
-        account_id: The account.
+        account_id: The receiving account; defaults to the borrower's.
         effective_on: Defaults to the business date.
         """
         invocation = Invocation(
@@ -1621,7 +1622,7 @@ class AsyncOperations(ABC):
         event_id: An earlier event of the loan.
         effective_on: Defaults to the business date.
         id: The idempotency key; derived from `event_id` if omitted.
-        loan_id: The loan.
+        loan_id: The loan; defaults to that of `event_id`.
         """
         invocation = Invocation(
             Route("POST", "/v1/loans/reverse", "first", ("status",), ("created", "exists",)),
@@ -1700,9 +1701,9 @@ class AsyncOperations(ABC):
         """Waives fees or penalties.
 
         effective_on: Defaults to the business date.
-        event_id: The charge to waive; alternatively specify `loan_id`, `kind` and `amount`.
-        id: The idempotency key; derived from `event_id` if omitted, and required with `kind`.
-        loan_id: The loan.
+        event_id: The charge to waive.
+        id: The idempotency key; derived from `event_id` if omitted.
+        loan_id: The loan; defaults to that of `event_id`.
         """
         invocation = Invocation(
             Route("POST", "/v1/loans/waive", "first", ("status",), ("created", "exists",)),
@@ -2070,7 +2071,7 @@ class AsyncOperations(ABC):
         """Sets how cover lowers the provisions of a loan product.
 
         product_id: The product.
-        account_id: The account.
+        account_id: Ignored.
         collateral_weight: The percentage of pledged collateral that counts.
         effective_on: Defaults to the business date.
         group_weight: The percentage of the principal that a liable group covers.
@@ -2258,7 +2259,7 @@ class AsyncOperations(ABC):
         """Closes a month or quarter to further value dates.
 
         through: The last day of the period.
-        account_id: The account.
+        account_id: Ignored.
         effective_on: Defaults to the business date.
         """
         invocation = Invocation(
@@ -2281,7 +2282,7 @@ class AsyncOperations(ABC):
         """Reopens a closed period.
 
         from_: The first day to reopen.
-        account_id: The account.
+        account_id: Ignored.
         effective_on: Defaults to the business date.
         """
         invocation = Invocation(

@@ -1250,9 +1250,9 @@ class ApproveProposalRequest:
 
 @dataclass(kw_only=True)
 class AssignLoanRequest:
-    """The fields of `assign_loan`."""
+    """The fields of `assign_loan`. An omitted field keeps its value, and an empty one removes it."""
     account_id: Id
-    """The account."""
+    """The borrower's account."""
     loan_id: Id
     """The loan."""
     branch: str | None = None
@@ -1418,6 +1418,7 @@ class ChargeRequest:
     kind: ChargeKind
     amount: Amount
     due_on: datetime.date | None = None
+    """Defaults to `effective_on`."""
     effective_on: datetime.date | None = None
     """Defaults to the business date."""
 
@@ -1431,7 +1432,7 @@ class ChargebackRequest:
     """The loan."""
     amount: Amount
     account_id: Id | None = None
-    """The account."""
+    """The receiving account; defaults to the borrower's."""
     effective_on: datetime.date | None = None
     """Defaults to the business date."""
 
@@ -1468,7 +1469,7 @@ class ClosePeriodRequest:
     through: datetime.date
     """The last day of the period."""
     account_id: Id | None = None
-    """The account."""
+    """Ignored."""
     effective_on: datetime.date | None = None
     """Defaults to the business date."""
 
@@ -1768,7 +1769,7 @@ class DepositCharges:
     """An account's charges."""
     free_payments: int | None = None
     may_overdraw: bool | None = None
-    """Whether charges may be paid from the overdraft."""
+    """Whether charges may be paid from the overdraft; by default, if there is one."""
     monthly: Amount | None = None
     opening: Amount | None = None
     overdraft_day: Amount | None = None
@@ -2302,7 +2303,7 @@ class Hold:
 
 @dataclass(kw_only=True)
 class HoldRequest:
-    """The fields of `hold`."""
+    """The fields of `hold`. Without an amount, the entire balance is held."""
     account_id: Id
     """The account."""
     reference: Id
@@ -2808,7 +2809,7 @@ class MonthReport:
 
 @dataclass(kw_only=True)
 class OpenDepositRequest:
-    """The fields of `open_deposit`."""
+    """The fields of `open_deposit`. `effective_on` is the business date, or sets the first one if the bank has none yet."""
     account_id: Id
     """The account."""
     product_id: Id
@@ -2829,7 +2830,7 @@ class OpenLineRequest:
     product_id: Id
     """The product."""
     account_id: Id
-    """The account."""
+    """The borrower's account."""
     amount: Amount
     """The credit limit."""
     amortisation: Amortisation | None = None
@@ -3023,7 +3024,7 @@ class Position:
 
 @dataclass(kw_only=True)
 class PostPendingChainsRequest:
-    """Chains of pending transfers to post."""
+    """Chains of pending transfers to post or void."""
     events: list[ChainEnd]
 
 
@@ -3062,7 +3063,7 @@ class PrepayRequest:
     """The loan."""
     amount: Amount
     account_id: Id | None = None
-    """The account."""
+    """The paying account; defaults to the borrower's."""
     effective_on: datetime.date | None = None
     """Defaults to the business date."""
 
@@ -3142,7 +3143,7 @@ class ProductPortfolio:
 class PromiseToPayRequest:
     """The fields of `promise_to_pay`."""
     account_id: Id
-    """The account."""
+    """The borrower's account."""
     loan_id: Id
     """The loan."""
     id: Id
@@ -3422,7 +3423,9 @@ class Receivable:
 
 @dataclass(kw_only=True)
 class RecordDecisionRequest:
-    """The fields of `record_decision`."""
+    """The fields of `record_decision`. A hash has 64 hexadecimal digits. `shared` is `[{consent, record}]`, and `sandbox` is
+    `{approvals, amount, last_day}`.
+    """
     id: Id
     """The decision's id."""
     decision: DecisionOutcome
@@ -3464,7 +3467,7 @@ class RecoverRequest:
     """The loan."""
     amount: Amount
     account_id: Id | None = None
-    """The account."""
+    """The paying account; defaults to the borrower's."""
     effective_on: datetime.date | None = None
     """Defaults to the business date."""
 
@@ -3478,7 +3481,7 @@ class RefundRequest:
     """The loan."""
     amount: Amount
     account_id: Id | None = None
-    """The account."""
+    """The receiving account; defaults to the borrower's."""
     effective_on: datetime.date | None = None
     """Defaults to the business date."""
 
@@ -3528,9 +3531,9 @@ class ReleaseRequest:
 
 @dataclass(kw_only=True)
 class RemindRequest:
-    """The fields of `remind`."""
+    """The fields of `remind`. At most once per loan and business day."""
     account_id: Id
-    """The account."""
+    """The borrower's account."""
     loan_id: Id
     """The loan."""
 
@@ -3541,14 +3544,14 @@ class ReopenPeriodRequest:
     from_: datetime.date
     """The first day to reopen."""
     account_id: Id | None = None
-    """The account."""
+    """Ignored."""
     effective_on: datetime.date | None = None
     """Defaults to the business date."""
 
 
 @dataclass(kw_only=True)
 class RepayRequest:
-    """The fields of `repay`."""
+    """The fields of `repay`. The amount `due` collects what is due that day, up to the available balance."""
     id: Id
     """The idempotency key: a retry with the same id is never applied twice."""
     loan_id: Id
@@ -3590,7 +3593,9 @@ class Repricing:
 
 @dataclass(kw_only=True)
 class RescheduleRequest:
-    """The fields of `reschedule`."""
+    """The fields of `reschedule`. Either `from` and `to`; or `rate`; or `periods`; or `first_due_on` and `periods`, which
+    restructures the debt.
+    """
     id: Id
     """The idempotency key: a retry with the same id is never applied twice."""
     loan_id: Id
@@ -3631,7 +3636,7 @@ class ReverseRequest:
     id: Id | None = None
     """The idempotency key; derived from `event_id` if omitted."""
     loan_id: Id | None = None
-    """The loan."""
+    """The loan; defaults to that of `event_id`."""
 
 
 @dataclass(kw_only=True)
@@ -3791,7 +3796,7 @@ class SecureByGroupRequest:
 
 @dataclass(kw_only=True)
 class SellLoanRequest:
-    """The fields of `sell`."""
+    """The fields of `sell`. Without a price, the loan is sold at its carrying amount."""
     id: Id
     """The idempotency key: a retry with the same id is never applied twice."""
     loan_id: Id
@@ -3830,7 +3835,7 @@ class SetCoverPolicyRequest:
     product_id: Id
     """The product."""
     account_id: Id | None = None
-    """The account."""
+    """Ignored."""
     collateral_weight: Decimal | None = None
     """The percentage of pledged collateral that counts."""
     effective_on: datetime.date | None = None
@@ -3843,7 +3848,7 @@ class SetCoverPolicyRequest:
 
 @dataclass(kw_only=True)
 class SetCustomerRequest:
-    """The fields of `set_customer`."""
+    """The fields of `set_customer`. Send it once for each account of the customer."""
     account_id: Id
     """The account."""
     balance_max: Amount | None = None
@@ -4158,7 +4163,7 @@ class ValueDate:
 
 @dataclass(kw_only=True)
 class ValueTransferRequest:
-    """The fields of `value_transfer`."""
+    """The fields of `value_transfer`. `value_on` is the new value date; see docs/deposits.md for `interest` and `tax`."""
     account_id: Id
     """The account."""
     transfer_id: Id
@@ -4220,7 +4225,7 @@ class VintagePoint:
 
 @dataclass(kw_only=True)
 class VoidPendingChainsRequest:
-    """Chains of pending transfers to void."""
+    """Chains of pending transfers to post or void."""
     events: list[ChainEnd]
 
 
@@ -4250,7 +4255,7 @@ class VoucherOutcome:
 
 @dataclass(kw_only=True)
 class WaiveDebtRequest:
-    """The fields of `waive_debt`."""
+    """The fields of `waive_debt`. The kind is `interest` or `principal`."""
     id: Id
     """The idempotency key: a retry with the same id is never applied twice."""
     loan_id: Id
@@ -4264,17 +4269,17 @@ class WaiveDebtRequest:
 
 @dataclass(kw_only=True)
 class WaiveRequest:
-    """The fields of `waive`."""
+    """The fields of `waive`. Either `event_id`, or `id`, `loan_id`, `kind` and `amount`."""
     amount: Amount | None = None
     effective_on: datetime.date | None = None
     """Defaults to the business date."""
     event_id: Id | None = None
-    """The charge to waive; alternatively specify `loan_id`, `kind` and `amount`."""
+    """The charge to waive."""
     id: Id | None = None
-    """The idempotency key; derived from `event_id` if omitted, and required with `kind`."""
+    """The idempotency key; derived from `event_id` if omitted."""
     kind: ChargeKind | None = None
     loan_id: Id | None = None
-    """The loan."""
+    """The loan; defaults to that of `event_id`."""
 
 
 @dataclass(kw_only=True)

@@ -64,7 +64,7 @@ RETRYABLE_STATUSES = (429, 500, 502, 503, 504)
 CUSTOMER_CHANGE_PATH = re.compile(r"/v1/customers/(?!search$).+|/v1/transfers/[^/]+/description")
 NEW_REQUEST_ID = "new"
 REQUEST_ID_STATUS = 428
-"""The response to `NEW_REQUEST_ID`, which has an id. A node of release 0.3.0 executes the request instead."""
+"""The response to `NEW_REQUEST_ID`, which has an id."""
 NETWORK_ERRORS = (OSError, http.client.HTTPException)
 TLS_CLOSED = (ssl.SSLEOFError, ssl.SSLZeroReturnError, ssl.SSLSyscallError)
 """The peer closed the connection. It may have rejected the certificate, or it may be stopping or overloaded."""
@@ -571,7 +571,7 @@ def _tls_context(folder: Path) -> ssl.SSLContext:
 
 
 def is_definite_rejection(error: Exception) -> bool:
-    """Whether a failed attempt applied nothing. Nodes that send no error codes do not report partial execution."""
+    """Whether a failed attempt applied nothing. An error without a code is a proxy's, which cannot tell."""
     return (
         isinstance(error, RequestError)
         and bool(error.code)

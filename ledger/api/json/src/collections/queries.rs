@@ -1,13 +1,14 @@
 //! The parameters of work lists and portfolio reports.
 
-use super::operations::parse_officer_or_branch;
-use crate::line::{JsonField, field_values};
+use crate::read::{And, Object};
 use crate::report_request::{QueryParameter, ReportParameters, ReportRequest};
-use crate::terms::parse_date;
-use crate::{FieldError, FieldPath, Json, id, parse_id, parse_integer, parse_string, write_json_string};
+use crate::values::{Date, Label, Named, text_field};
+use crate::{FieldError, parse_id, write_json_string};
 use fen_book::Book;
 use fen_book::collections::{GroupBy, ListCursor, LoanFilter, WorkListSortOrder};
 use fen_terms::Day;
+use schemars::JsonSchema;
+use serde::Deserialize;
 
 /// The maximum number of loans on a page.
 pub const LOANS_PER_PAGE_MAX: u32 = 500;
@@ -78,62 +79,65 @@ pub(super) fn page_size_or_default(limit: u32) -> u32 {
     if limit == 0 { LOANS_PER_PAGE_DEFAULT } else { limit.min(LOANS_PER_PAGE_MAX) }
 }
 
-/// Parses a field that may be absent or null.
-fn parse_optional_field<T>(
-    json: Option<&Json>,
-    name: &str,
-    read: impl FnOnce(&Json, &FieldPath) -> Result<T, FieldError>,
-) -> Result<Option<T>, FieldError> {
-    json.filter(|json| **json != Json::Null).map(|json| read(json, &FieldPath::Root.field(name))).transpose()
-}
-
-/// Parses a number up to `max`. An absent field is zero.
-fn parse_bounded_integer(json: Option<&Json>, name: &str, max: u32) -> Result<u32, FieldError> {
-    let number = parse_optional_field(json, name, parse_integer::<u32>)?.unwrap_or_default();
+/// Returns a number up to `max`. An absent field is zero.
+fn at_most(max: u32, name: &str, number: Option<u32>) -> Result<u32, FieldError> {
+    let number = number.unwrap_or_default();
     if number <= max {
         Ok(number)
     } else {
-        Err(FieldPath::Root.field(name).field_error(format!("exceeds the maximum of {max}")))
+        Err(FieldError::new(name, format!("exceeds the maximum of {max}")))
     }
 }
 
-/// Parses one id, or a text with any number of them.
-fn parse_product_ids(json: &Json, path: &FieldPath) -> Result<Vec<u128>, FieldError> {
-    let Json::Text(ids) = json else { return Ok(vec![id(json, path)?]) };
-    let ids = ids.split(',').map(str::trim).filter(|id| !id.is_empty());
-    ids.map(|id| parse_id(id).map_err(|error| path.field_error(error.to_string()))).collect()
+/// One id, or a text with any number of them.
+struct ProductIds(Vec<u128>);
+text_field!(ProductIds, "text", "an integer", |ids| {
+    ids.split(',').map(str::trim).filter(|id| !id.is_empty()).map(parse_id).collect::<Result<_, _>>()
+});
+
+struct Cursor(ListCursor);
+text_field!(Cursor, "text", "a string", str::parse);
+
+/// The fields of every query.
+#[derive(Deserialize, JsonSchema)]
+struct Selection {
+    product_ids: Option<ProductIds>,
+    officer: Option<Label>,
+    branch: Option<Label>,
 }
 
-fn parse_loan_filter([products, officer, branch]: [Option<&Json>; 3]) -> Result<LoanFilter, FieldError> {
-    Ok(LoanFilter {
-        product_ids: parse_optional_field(products, "product_ids", parse_product_ids)?,
-        officer: parse_optional_field(officer, "officer", parse_officer_or_branch)?,
-        branch: parse_optional_field(branch, "branch", parse_officer_or_branch)?,
-    })
+impl From<Selection> for LoanFilter {
+    fn from(selection: Selection) -> Self {
+        Self {
+            product_ids: selection.product_ids.map(|ids| ids.0),
+            officer: selection.officer.map(|label| label.0),
+            branch: selection.branch.map(|label| label.0),
+        }
+    }
 }
 
-fn parse_cursor(json: &Json, path: &FieldPath) -> Result<ListCursor, FieldError> {
-    parse_string(json, path)?.parse::<ListCursor>().map_err(|error| path.field_error(error.to_string()))
+#[derive(Deserialize, JsonSchema)]
+struct Overdue {
+    days_min: Option<u32>,
+    days_max: Option<u32>,
+    amount_min: Option<u64>,
+    sort: Option<Named<WorkListSortOrder>>,
+    limit: Option<u32>,
+    after: Option<Cursor>,
 }
 
-fn parse_sort_order(json: &Json, path: &FieldPath) -> Result<WorkListSortOrder, FieldError> {
-    let name = parse_string(json, path)?;
-    WorkListSortOrder::ALL
-        .into_iter()
-        .find(|sort| sort.name() == name)
-        .ok_or_else(|| path.field_error("must be days or amount"))
+#[derive(Deserialize, JsonSchema)]
+struct DueSoon {
+    days: Option<u32>,
+    limit: Option<u32>,
+    after: Option<Cursor>,
 }
 
-fn parse_group_by(json: &Json, path: &FieldPath) -> Result<GroupBy, FieldError> {
-    let name = parse_string(json, path)?;
-    let found = GroupBy::ALL.into_iter().find(|by| by.name() == name);
-    found.ok_or_else(|| path.field_error("must be total, product, officer or branch"))
-}
-
-fn parse_month_end(json: &Json, path: &FieldPath) -> Result<Day, FieldError> {
-    Some(parse_date(json, path)?)
-        .filter(|day| day.is_month_end())
-        .ok_or_else(|| path.field_error("must be the last day of a month"))
+#[derive(Deserialize, JsonSchema)]
+struct Breakdown {
+    by: Option<Named<GroupBy>>,
+    as_of: Option<Date>,
+    months: Option<u32>,
 }
 
 /// Formats the loan filter and the other parameters of a query as JSON fields with string values. Omits unset ones.
@@ -191,29 +195,16 @@ impl ReportRequest for WorkListQuery {
         CURSOR_PARAMETER,
     ]);
 
-    fn parse_request_fields(fields: &[JsonField]) -> Result<Self, FieldError> {
-        let names = [
-            "product_ids",
-            "officer",
-            "branch",
-            "days_min",
-            "days_max",
-            "amount_min",
-            "sort",
-            "limit",
-            "after",
-        ];
-        let [products, officer, branch, days_min, days_max, amount_min, sort, limit, after] =
-            field_values(fields, names)?;
+    fn read(line: Object) -> Result<Self, FieldError> {
+        let And(selection, query) = line.read::<And<Selection, Overdue>>()?;
         Ok(Self {
-            filter: parse_loan_filter([products, officer, branch])?,
-            days_past_due_min: parse_bounded_integer(days_min, "days_min", u32::MAX)?,
-            days_past_due_max: parse_optional_field(days_max, "days_max", parse_integer::<u32>)?,
-            principal_min: parse_optional_field(amount_min, "amount_min", parse_integer::<u64>)?
-                .unwrap_or_default(),
-            sort: parse_optional_field(sort, "sort", parse_sort_order)?.unwrap_or_default(),
-            limit: parse_bounded_integer(limit, "limit", LOANS_PER_PAGE_MAX)?,
-            after_cursor: parse_optional_field(after, "after", parse_cursor)?,
+            filter: selection.into(),
+            days_past_due_min: query.days_min.unwrap_or_default(),
+            days_past_due_max: query.days_max,
+            principal_min: query.amount_min.unwrap_or_default(),
+            sort: query.sort.unwrap_or_default().0,
+            limit: at_most(LOANS_PER_PAGE_MAX, "limit", query.limit)?,
+            after_cursor: query.after.map(|cursor| cursor.0),
         })
     }
 
@@ -244,14 +235,13 @@ impl ReportRequest for LoansDueSoonQuery {
         CURSOR_PARAMETER,
     ]);
 
-    fn parse_request_fields(fields: &[JsonField]) -> Result<Self, FieldError> {
-        let [products, officer, branch, days, limit, after] =
-            field_values(fields, ["product_ids", "officer", "branch", "days", "limit", "after"])?;
+    fn read(line: Object) -> Result<Self, FieldError> {
+        let And(selection, query) = line.read::<And<Selection, DueSoon>>()?;
         Ok(Self {
-            filter: parse_loan_filter([products, officer, branch])?,
-            days_ahead: parse_bounded_integer(days, "days", DUE_SOON_DAYS_MAX)?,
-            limit: parse_bounded_integer(limit, "limit", LOANS_PER_PAGE_MAX)?,
-            after_cursor: parse_optional_field(after, "after", parse_cursor)?,
+            filter: selection.into(),
+            days_ahead: at_most(DUE_SOON_DAYS_MAX, "days", query.days)?,
+            limit: at_most(LOANS_PER_PAGE_MAX, "limit", query.limit)?,
+            after_cursor: query.after.map(|cursor| cursor.0),
         })
     }
 
@@ -275,14 +265,16 @@ impl ReportRequest for PortfolioQuery {
         QueryParameter::new("months", "u16:0..600", "The number of earlier month-ends to include"),
     ]);
 
-    fn parse_request_fields(fields: &[JsonField]) -> Result<Self, FieldError> {
-        let [products, officer, branch, by, as_of, months] =
-            field_values(fields, ["product_ids", "officer", "branch", "by", "as_of", "months"])?;
+    fn read(line: Object) -> Result<Self, FieldError> {
+        let And(selection, query) = line.read::<And<Selection, Breakdown>>()?;
+        if query.as_of.is_some_and(|day| !day.0.is_month_end()) {
+            return Err(FieldError::new("as_of", "must be the last day of a month"));
+        }
         Ok(Self {
-            filter: parse_loan_filter([products, officer, branch])?,
-            group_by: parse_optional_field(by, "by", parse_group_by)?.unwrap_or_default(),
-            as_of: parse_optional_field(as_of, "as_of", parse_month_end)?,
-            earlier_month_count: parse_bounded_integer(months, "months", REPORT_MONTHS_MAX)?,
+            filter: selection.into(),
+            group_by: query.by.unwrap_or_default().0,
+            as_of: query.as_of.map(|day| day.0),
+            earlier_month_count: at_most(REPORT_MONTHS_MAX, "months", query.months)?,
         })
     }
 

@@ -18,21 +18,22 @@ use crate::collections::{
     VintageCurves, WorkList, WorkListQuery,
 };
 use crate::decisions::DecisionResponse;
-use crate::line::{JsonField, field_values, parse_lookup_ids, sole_operation_field};
+use crate::line::{open_line, read_ids};
 use crate::loan_queries::{
     LoanPreviewResponse, LoanQuoteResponse, PayoffQuoteRequest, ReschedulePreviewRequest,
 };
 use crate::loan_reply::{LoanResponse, LoanSummary};
 use crate::microfinance::{AccountSecurityResponse, LoanSecurityResponse, TakingsLoanResponse};
+use crate::read::{NoFields, Object};
 use crate::receivables::ReceivableResponse;
 use crate::report_request::{ReportParameters, ReportRequest};
-use crate::responses::HasSchema;
-use crate::{FieldError, FieldPath, expect_object, id, parse, parse_string, require_field};
+use crate::values::Id;
+use crate::{FieldError, FieldPath, parse};
 use fen_book::loan::order::LoanId;
 use fen_book::{AccountId, Book};
+use schemars::{JsonSchema, Schema, SchemaGenerator};
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
-use serde_json::Value;
 use std::fmt::Display;
 
 /// The maximum number of entries that a list takes from each shard.
@@ -69,8 +70,15 @@ pub struct ReportRoute {
     pub description: &'static str,
     /// The report's parameters.
     pub parameters: ReportParameters,
-    /// The schema of one result.
-    pub result_schema: fn() -> Value,
+    /// Adds the schema of one result to a generator, and returns the reference to it.
+    pub(crate) describe_result: fn(&mut SchemaGenerator) -> Schema,
+}
+
+impl ReportRoute {
+    /// Returns the name of the schema of one result.
+    pub fn result_schema_name(&self) -> String {
+        crate::schema::response_name(self.describe_result)
+    }
 }
 
 /// A report query with a statically typed result. [`report_query`] has one for each report.
@@ -139,7 +147,7 @@ macro_rules! reports {
                 path: $path,
                 description: concat!($($doc),+),
                 parameters: <$type as ReportRequest>::PARAMETERS,
-                result_schema: <$found as HasSchema>::schema,
+                describe_result: SchemaGenerator::subschema_for::<$found>,
             }),*];
 
             /// Returns the report's operation name.
@@ -172,9 +180,9 @@ macro_rules! reports {
             }
 
             /// Parses the fields of a request line. Returns `None` if `op` is not a report.
-            pub(crate) fn parse_request_fields(op: &str, fields: &[JsonField]) -> Option<Result<Self, FieldError>> {
+            pub(crate) fn read(op: &str, line: Object) -> Option<Result<Self, FieldError>> {
                 match op {
-                    $($op => Some(<$type>::parse_request_fields(fields).map(Self::$name)),)*
+                    $($op => Some(<$type as ReportRequest>::read(line).map(Self::$name)),)*
                     _ => None,
                 }
             }
@@ -398,11 +406,9 @@ impl Report {
     /// Returns an error if the line does not request a report that this release supports.
     pub fn from_line(line: &str) -> Result<Self, FieldError> {
         let json = parse(line).map_err(|error| FieldPath::Root.field_error(error.to_string()))?;
-        let fields = expect_object(&json, &FieldPath::Root)?;
-        let op = require_field(fields.iter().find(|(name, _)| name == "op"), &FieldPath::Root, "op")?;
-        let path = FieldPath::Root.field("op");
-        Self::parse_request_fields(parse_string(&op.1, &path)?, fields)
-            .unwrap_or_else(|| Err(path.field_error("is not a report that this node supports")))
+        let (envelope, line) = open_line(&json)?;
+        Self::read(&envelope.op, line)
+            .unwrap_or_else(|| Err(FieldError::new("op", "is not a report that this node supports")))
     }
 }
 
@@ -427,8 +433,8 @@ fn convert_to_results<V, T: for<'v> From<&'v V>>(values: &[V]) -> Vec<Option<T>>
 impl ReportRequest for () {
     const PARAMETERS: ReportParameters = ReportParameters::NoParameters;
 
-    fn parse_request_fields(fields: &[JsonField]) -> Result<Self, FieldError> {
-        field_values(fields, []).map(|[]| ())
+    fn read(line: Object) -> Result<Self, FieldError> {
+        line.read().map(|NoFields {}| ())
     }
 
     fn to_json_fields(&self) -> String {
@@ -439,8 +445,8 @@ impl ReportRequest for () {
 impl<I: From<u128> + Display + Copy> ReportRequest for Vec<I> {
     const PARAMETERS: ReportParameters = ReportParameters::Ids;
 
-    fn parse_request_fields(fields: &[JsonField]) -> Result<Self, FieldError> {
-        parse_lookup_ids(fields, I::from)
+    fn read(line: Object) -> Result<Self, FieldError> {
+        read_ids(line)
     }
 
     fn to_json_fields(&self) -> String {
@@ -457,11 +463,16 @@ impl<I: From<u128> + Display + Copy> ReportRequest for Vec<I> {
     }
 }
 
+#[derive(Deserialize, JsonSchema)]
+struct OfAccount {
+    account_id: Id,
+}
+
 impl ReportRequest for AccountId {
     const PARAMETERS: ReportParameters = ReportParameters::AccountId;
 
-    fn parse_request_fields(fields: &[JsonField]) -> Result<Self, FieldError> {
-        id(sole_operation_field(fields, "account_id")?, &FieldPath::Root.field("account_id")).map(Self::new)
+    fn read(line: Object) -> Result<Self, FieldError> {
+        Ok(line.read::<OfAccount>()?.account_id.into())
     }
 
     fn to_json_fields(&self) -> String {

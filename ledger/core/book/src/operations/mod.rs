@@ -5,15 +5,14 @@
 //! Prepay "prepay" TakeRepayments AboveAmount {                     variant, name, permission, approval rule
 //!     action: LoanAction::Prepay { amount, .. } => amount.get(),   its actions => the amount for limits
 //!     area: Loans, routing: Loan,
-//!     fields: &["account_id", "amount"],                           its own JSON fields
 //!     example: r#""id":104,"loan_id":100,"amount":"1000""#,
 //!     payment: Some(LoanPayment::Collected),                       optional: any other field of OperationSpec
-//!     required: &["id", "loan_id", "amount"],                      for REST and the typed clients
 //! }
 //! ```
 //!
-//! The names in JSON, REST and its schema, the change feed and the list of skipped commands, the
-//! operations of access control and the help of `fen exec` are derived from it.
+//! The names in JSON, REST, the change feed and the list of skipped commands, and the operations of access
+//! control are derived from it. The fields of an operation are those of the struct in `fen-json` that is named
+//! after its variant.
 //!
 //! **Invariant.** Every action matches exactly one row, so a new action does not compile until it has one.
 //!
@@ -42,7 +41,7 @@ pub enum RoutingKey {
     AllShards,
 }
 
-/// The business area of an operation. It determines the common JSON fields and the section of the help.
+/// The business area of an operation. It determines the REST path and the section of the help.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 #[non_exhaustive]
 pub enum OperationArea {
@@ -64,22 +63,6 @@ pub enum OperationArea {
     Microfinance,
 }
 
-impl OperationArea {
-    /// Returns the JSON fields that every operation of the area accepts.
-    pub const fn common_fields(self) -> &'static [&'static str] {
-        match self {
-            Self::Loans => &["id", "loan_id", "effective_on"],
-            Self::Receivables => &["id"],
-            Self::Collections => &["account_id"],
-            Self::Microfinance
-            | Self::Deposits
-            | Self::Restrictions
-            | Self::Periods
-            | Self::CreditDecisions => &["account_id", "effective_on"],
-        }
-    }
-}
-
 /// The direction in which a loan event moves its amount.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum LoanPaymentDirection {
@@ -99,17 +82,11 @@ pub struct OperationSpec {
     pub area: OperationArea,
     /// The part of a request that determines its shard.
     pub routing: RoutingKey,
-    /// The operation's JSON fields other than the area's [common fields](OperationArea::common_fields).
-    pub fields: &'static [&'static str],
-    /// The fields that every request must have.
-    pub required: &'static [&'static str],
-    /// The REST schema of each field that has no usual type or differs from it, as `name type description`.
-    pub field_types: &'static [&'static str],
     /// A complete example request, as a line for `fen exec`. The examples share their ids: accounts 1 to 3,
     /// loan product 1, deposit product 2, loan 100 and receivable 200.
     pub example: &'static str,
-    /// A remark on the operation for the help, or an empty string.
-    pub note: &'static str,
+    /// Whether an operation on an agreement has an `id`. See [`WriteOperation::has_id`].
+    has_id_field: bool,
     /// Two fixed texts that describe the account's state before and after the operation, shown to the approver of a proposal.
     pub state_change: Option<(&'static str, &'static str)>,
     /// The direction of the payment, if a loan event moves its amount through the customer's account.
@@ -125,29 +102,13 @@ const DEFAULT_OPERATION_SPEC: OperationSpec = OperationSpec {
     name: "",
     area: OperationArea::Loans,
     routing: RoutingKey::Account,
-    fields: &[],
-    required: &[],
-    field_types: &[],
     example: "",
-    note: "",
+    has_id_field: false,
     state_change: None,
     payment: None,
     is_recorded_as_transfers: false,
     rejects_closed_customers: false,
 };
-
-/// The fields of a new loan or credit line, other than its terms.
-const LOAN_OPENING_FIELDS: &[&str] = &[
-    "product_id",
-    "account_id",
-    "amount",
-    "decision",
-    "model_version",
-    "score",
-    "region",
-    "first_time_borrower",
-    "collateral",
-];
 
 /// A pattern for an [`AgreementAction`] that contains the given [`ReceivableAction`].
 macro_rules! receivable {
@@ -169,7 +130,6 @@ macro_rules! declare {
         $(#[$doc:meta])+ $operation:ident $name:literal $permission:ident $approval:ident {
             action: $action:pat => $amount:expr,
             area: $area:ident, routing: $routing:ident,
-            fields: $fields:expr,
             example: $example:expr,
             $($property:ident: $value:expr,)*
         }
@@ -191,7 +151,6 @@ macro_rules! declare {
                         name: $name,
                         area: OperationArea::$area,
                         routing: RoutingKey::$routing,
-                        fields: $fields,
                         example: concat!("{\"op\":\"", $name, "\",", $example, "}"),
                         $($property: $value,)*
                         ..DEFAULT_OPERATION_SPEC
@@ -225,6 +184,12 @@ impl WriteOperation {
     /// Returns the name in requests, the change feed and the audit log.
     pub const fn name(self) -> &'static str {
         self.spec().name
+    }
+
+    /// Returns whether a request has an id of its own, which makes a retry idempotent.
+    pub const fn has_id(self) -> bool {
+        self.spec().has_id_field
+            || matches!(self.spec().area, OperationArea::Loans | OperationArea::Receivables)
     }
 
     /// Looks up an operation by name.

@@ -78,7 +78,7 @@ final class Transport {
     private static final Pattern LOOPBACK_ADDRESS =
             Pattern.compile("(localhost|\\[::1\\]|127(\\.(25[0-5]|2[0-4][0-9]|1[0-9][0-9]|[1-9]?[0-9])){3}):[0-9]+");
     static final String NEW_REQUEST_ID = "new";
-    /** The response to {@link #NEW_REQUEST_ID}, which has an id. A node of release 0.3.0 executes the request instead. */
+    /** The response to {@link #NEW_REQUEST_ID}, which has an id. */
     private static final int REQUEST_ID_STATUS = 428;
 
     /** {@code reason} and {@code id} are the values of {@code Fen-Reason} and {@code Fen-Request-Id}, or null. */
@@ -636,7 +636,7 @@ final class Transport {
         throw rejection(response, response.body());
     }
 
-    /** Whether a failed attempt applied nothing. Nodes that send no error codes do not report partial execution. */
+    /** Whether a failed attempt applied nothing. An error without a code is a proxy's, which cannot tell. */
     static boolean isDefiniteRejection(RuntimeException error) {
         return error instanceof FenException.RequestRefused rejection && rejection.code != null && !rejection.code.isEmpty()
                 && !RETRYABLE_STATUSES.contains(rejection.status) && !rejection.outcomeUnknown;

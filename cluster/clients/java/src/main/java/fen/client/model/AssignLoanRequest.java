@@ -6,8 +6,8 @@ import java.math.BigInteger;
 import java.util.Objects;
 
 /**
- * The fields of <code>assign_loan</code>.
- * @param accountId The account.
+ * The fields of <code>assign_loan</code>. An omitted field keeps its value, and an empty one removes it.
+ * @param accountId The borrower's account.
  * @param loanId The loan.
  * @param branch The branch, at most 64 bytes; empty for none. May be null.
  * @param officer The loan officer, at most 64 bytes; empty for none. May be null.
@@ -31,7 +31,7 @@ public record AssignLoanRequest(
 
         private Builder() {}
 
-        /** The account. Required. */
+        /** The borrower's account. Required. */
         public Builder accountId(BigInteger value) {
             this.accountId = value;
             return this;

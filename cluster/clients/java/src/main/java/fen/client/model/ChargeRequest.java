@@ -10,7 +10,7 @@ import java.util.Objects;
  * The fields of <code>charge</code>.
  * @param id The idempotency key: a retry with the same id is never applied twice.
  * @param loanId The loan.
- * @param dueOn May be null.
+ * @param dueOn Defaults to <code>effective_on</code>. May be null.
  * @param effectiveOn Defaults to the business date. May be null.
  */
 public record ChargeRequest(
@@ -60,6 +60,7 @@ public record ChargeRequest(
             return this;
         }
 
+        /** Defaults to <code>effective_on</code>. */
         public Builder dueOn(LocalDate value) {
             this.dueOn = value;
             return this;

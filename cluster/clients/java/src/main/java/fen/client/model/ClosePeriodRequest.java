@@ -9,7 +9,7 @@ import java.util.Objects;
 /**
  * The fields of <code>close_period</code>.
  * @param through The last day of the period.
- * @param accountId The account. May be null.
+ * @param accountId Ignored. May be null.
  * @param effectiveOn Defaults to the business date. May be null.
  */
 public record ClosePeriodRequest(
@@ -35,7 +35,7 @@ public record ClosePeriodRequest(
             return this;
         }
 
-        /** The account. */
+        /** Ignored. */
         public Builder accountId(BigInteger value) {
             this.accountId = value;
             return this;

@@ -7,7 +7,7 @@ import java.math.BigInteger;
 /**
  * An account's charges.
  * @param freePayments May be null.
- * @param mayOverdraw Whether charges may be paid from the overdraft. May be null.
+ * @param mayOverdraw Whether charges may be paid from the overdraft; by default, if there is one. May be null.
  * @param monthly May be null.
  * @param opening May be null.
  * @param overdraftDay May be null.
@@ -44,7 +44,7 @@ public record DepositCharges(
             return this;
         }
 
-        /** Whether charges may be paid from the overdraft. */
+        /** Whether charges may be paid from the overdraft; by default, if there is one. */
         public Builder mayOverdraw(boolean value) {
             this.mayOverdraw = value;
             return this;

@@ -8,7 +8,7 @@ import java.util.List;
 import java.util.Objects;
 
 /**
- * The fields of <code>hold</code>.
+ * The fields of <code>hold</code>. Without an amount, the entire balance is held.
  * @param accountId The account.
  * @param reference The bank's reference, such as a court order.
  * @param amount Must be greater than 0; omit it to hold the entire balance. May be null.

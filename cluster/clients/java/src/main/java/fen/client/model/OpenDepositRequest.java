@@ -7,7 +7,8 @@ import java.time.LocalDate;
 import java.util.Objects;
 
 /**
- * The fields of <code>open_deposit</code>.
+ * The fields of <code>open_deposit</code>. <code>effective_on</code> is the business date, or sets the first one if the
+ * bank has none yet.
  * @param accountId The account.
  * @param productId The product.
  * @param effectiveOn Defaults to the business date. May be null.

@@ -13,7 +13,7 @@ import java.util.Objects;
  * @param id The idempotency key: a retry with the same id is never applied twice.
  * @param loanId The loan.
  * @param productId The product.
- * @param accountId The account.
+ * @param accountId The borrower's account.
  * @param amount The credit limit.
  * @param amortisation May be null.
  * @param annualRate In percent per year; excludes <code>daily_rate</code>. May be null.
@@ -121,7 +121,7 @@ public record OpenLineRequest(
             return this;
         }
 
-        /** The account. Required. */
+        /** The borrower's account. Required. */
         public Builder accountId(BigInteger value) {
             this.accountId = value;
             return this;

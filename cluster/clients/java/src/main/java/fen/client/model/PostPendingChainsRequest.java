@@ -5,7 +5,7 @@ import java.util.List;
 import java.util.Objects;
 
 /**
- * Chains of pending transfers to post.
+ * Chains of pending transfers to post or void.
  */
 public record PostPendingChainsRequest(
         List<ChainEnd> events) {

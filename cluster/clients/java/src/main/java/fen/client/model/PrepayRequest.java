@@ -10,7 +10,7 @@ import java.util.Objects;
  * The fields of <code>prepay</code>.
  * @param id The idempotency key: a retry with the same id is never applied twice.
  * @param loanId The loan.
- * @param accountId The account. May be null.
+ * @param accountId The paying account; defaults to the borrower's. May be null.
  * @param effectiveOn Defaults to the business date. May be null.
  */
 public record PrepayRequest(
@@ -52,7 +52,7 @@ public record PrepayRequest(
             return this;
         }
 
-        /** The account. */
+        /** The paying account; defaults to the borrower's. */
         public Builder accountId(BigInteger value) {
             this.accountId = value;
             return this;

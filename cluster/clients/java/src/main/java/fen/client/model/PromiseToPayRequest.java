@@ -8,7 +8,7 @@ import java.util.Objects;
 
 /**
  * The fields of <code>promise_to_pay</code>.
- * @param accountId The account.
+ * @param accountId The borrower's account.
  * @param loanId The loan.
  * @param id The idempotency key: a retry with the same id is never applied twice.
  * @param dueOn The last day for the payment.
@@ -34,7 +34,7 @@ public record PromiseToPayRequest(
 
         private Builder() {}
 
-        /** The account. Required. */
+        /** The borrower's account. Required. */
         public Builder accountId(BigInteger value) {
             this.accountId = value;
             return this;

@@ -9,7 +9,8 @@ import java.util.List;
 import java.util.Objects;
 
 /**
- * The fields of <code>record_decision</code>.
+ * The fields of <code>record_decision</code>. A hash has 64 hexadecimal digits. <code>shared</code> is <code>[{consent,
+ * record}]</code>, and <code>sandbox</code> is <code>{approvals, amount, last_day}</code>.
  * @param id The decision's id.
  * @param ledger The currency, as an ISO 4217 numeric code.
  * @param model The SHA-256 hash of the model.

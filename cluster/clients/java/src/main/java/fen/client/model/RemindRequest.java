@@ -6,8 +6,8 @@ import java.math.BigInteger;
 import java.util.Objects;
 
 /**
- * The fields of <code>remind</code>.
- * @param accountId The account.
+ * The fields of <code>remind</code>. At most once per loan and business day.
+ * @param accountId The borrower's account.
  * @param loanId The loan.
  */
 public record RemindRequest(
@@ -25,7 +25,7 @@ public record RemindRequest(
 
         private Builder() {}
 
-        /** The account. Required. */
+        /** The borrower's account. Required. */
         public Builder accountId(BigInteger value) {
             this.accountId = value;
             return this;

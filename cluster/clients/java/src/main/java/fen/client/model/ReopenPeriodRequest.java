@@ -9,7 +9,7 @@ import java.util.Objects;
 /**
  * The fields of <code>reopen_period</code>.
  * @param from The first day to reopen.
- * @param accountId The account. May be null.
+ * @param accountId Ignored. May be null.
  * @param effectiveOn Defaults to the business date. May be null.
  */
 public record ReopenPeriodRequest(
@@ -35,7 +35,7 @@ public record ReopenPeriodRequest(
             return this;
         }
 
-        /** The account. */
+        /** Ignored. */
         public Builder accountId(BigInteger value) {
             this.accountId = value;
             return this;

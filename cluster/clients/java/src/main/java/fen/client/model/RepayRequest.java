@@ -8,7 +8,7 @@ import java.time.LocalDate;
 import java.util.Objects;
 
 /**
- * The fields of <code>repay</code>.
+ * The fields of <code>repay</code>. The amount <code>due</code> collects what is due that day, up to the available balance.
  * @param id The idempotency key: a retry with the same id is never applied twice.
  * @param loanId The loan.
  * @param amount <code>due</code> collects what is due that day, up to the available balance.

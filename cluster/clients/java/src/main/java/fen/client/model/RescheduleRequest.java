@@ -8,7 +8,8 @@ import java.time.LocalDate;
 import java.util.Objects;
 
 /**
- * The fields of <code>reschedule</code>.
+ * The fields of <code>reschedule</code>. Either <code>from</code> and <code>to</code>; or <code>rate</code>; or
+ * <code>periods</code>; or <code>first_due_on</code> and <code>periods</code>, which restructures the debt.
  * @param id The idempotency key: a retry with the same id is never applied twice.
  * @param loanId The loan.
  * @param effectiveOn Defaults to the business date. May be null.

@@ -11,7 +11,7 @@ import java.util.Objects;
  * @param eventId An earlier event of the loan.
  * @param effectiveOn Defaults to the business date. May be null.
  * @param id The idempotency key; derived from <code>event_id</code> if omitted. May be null.
- * @param loanId The loan. May be null.
+ * @param loanId The loan; defaults to that of <code>event_id</code>. May be null.
  */
 public record ReverseRequest(
         @Wire("event_id") BigInteger eventId,
@@ -50,7 +50,7 @@ public record ReverseRequest(
             return this;
         }
 
-        /** The loan. */
+        /** The loan; defaults to that of <code>event_id</code>. */
         public Builder loanId(BigInteger value) {
             this.loanId = value;
             return this;

@@ -7,7 +7,7 @@ import java.time.LocalDate;
 import java.util.Objects;
 
 /**
- * The fields of <code>sell</code>.
+ * The fields of <code>sell</code>. Without a price, the loan is sold at its carrying amount.
  * @param id The idempotency key: a retry with the same id is never applied twice.
  * @param loanId The loan.
  * @param owner The buyer.

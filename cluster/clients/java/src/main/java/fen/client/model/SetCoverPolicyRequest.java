@@ -10,7 +10,7 @@ import java.util.Objects;
 /**
  * The fields of <code>set_cover_policy</code>.
  * @param productId The product.
- * @param accountId The account. May be null.
+ * @param accountId Ignored. May be null.
  * @param collateralWeight The percentage of pledged collateral that counts. May be null.
  * @param effectiveOn Defaults to the business date. May be null.
  * @param groupWeight The percentage of the principal that a liable group covers. May be null.
@@ -45,7 +45,7 @@ public record SetCoverPolicyRequest(
             return this;
         }
 
-        /** The account. */
+        /** Ignored. */
         public Builder accountId(BigInteger value) {
             this.accountId = value;
             return this;

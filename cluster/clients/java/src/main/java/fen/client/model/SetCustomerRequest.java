@@ -7,7 +7,7 @@ import java.time.LocalDate;
 import java.util.Objects;
 
 /**
- * The fields of <code>set_customer</code>.
+ * The fields of <code>set_customer</code>. Send it once for each account of the customer.
  * @param accountId The account.
  * @param balanceMax The maximum total balance. May be null.
  * @param dayMax The maximum payments per day. May be null.

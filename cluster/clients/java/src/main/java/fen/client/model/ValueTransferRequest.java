@@ -7,7 +7,8 @@ import java.time.LocalDate;
 import java.util.Objects;
 
 /**
- * The fields of <code>value_transfer</code>.
+ * The fields of <code>value_transfer</code>. <code>value_on</code> is the new value date; see docs/deposits.md for
+ * <code>interest</code> and <code>tax</code>.
  * @param accountId The account.
  * @param valueOn The new value date.
  * @param effectiveOn Defaults to the business date. May be null.

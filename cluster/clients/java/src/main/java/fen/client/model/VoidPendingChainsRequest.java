@@ -5,7 +5,7 @@ import java.util.List;
 import java.util.Objects;
 
 /**
- * Chains of pending transfers to void.
+ * Chains of pending transfers to post or void.
  */
 public record VoidPendingChainsRequest(
         List<ChainEnd> events) {

@@ -7,7 +7,7 @@ import java.time.LocalDate;
 import java.util.Objects;
 
 /**
- * The fields of <code>waive_debt</code>.
+ * The fields of <code>waive_debt</code>. The kind is <code>interest</code> or <code>principal</code>.
  * @param id The idempotency key: a retry with the same id is never applied twice.
  * @param loanId The loan.
  * @param kind Billed interest, or principal.

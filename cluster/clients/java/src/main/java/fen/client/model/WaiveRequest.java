@@ -6,15 +6,14 @@ import java.math.BigInteger;
 import java.time.LocalDate;
 
 /**
- * The fields of <code>waive</code>.
+ * The fields of <code>waive</code>. Either <code>event_id</code>, or <code>id</code>, <code>loan_id</code>,
+ * <code>kind</code> and <code>amount</code>.
  * @param amount May be null.
  * @param effectiveOn Defaults to the business date. May be null.
- * @param eventId The charge to waive; alternatively specify <code>loan_id</code>, <code>kind</code> and
- *     <code>amount</code>. May be null.
- * @param id The idempotency key; derived from <code>event_id</code> if omitted, and required with <code>kind</code>. May be
- *     null.
+ * @param eventId The charge to waive. May be null.
+ * @param id The idempotency key; derived from <code>event_id</code> if omitted. May be null.
  * @param kind May be null.
- * @param loanId The loan. May be null.
+ * @param loanId The loan; defaults to that of <code>event_id</code>. May be null.
  */
 public record WaiveRequest(
         BigInteger amount,
@@ -50,13 +49,13 @@ public record WaiveRequest(
             return this;
         }
 
-        /** The charge to waive; alternatively specify <code>loan_id</code>, <code>kind</code> and <code>amount</code>. */
+        /** The charge to waive. */
         public Builder eventId(BigInteger value) {
             this.eventId = value;
             return this;
         }
 
-        /** The idempotency key; derived from <code>event_id</code> if omitted, and required with <code>kind</code>. */
+        /** The idempotency key; derived from <code>event_id</code> if omitted. */
         public Builder id(BigInteger value) {
             this.id = value;
             return this;
@@ -67,7 +66,7 @@ public record WaiveRequest(
             return this;
         }
 
-        /** The loan. */
+        /** The loan; defaults to that of <code>event_id</code>. */
         public Builder loanId(BigInteger value) {
             this.loanId = value;
             return this;
