@@ -185,6 +185,7 @@ impl Request<OnAccount> for PledgeCollateral {
 }
 
 #[derive(Deserialize, JsonSchema)]
+#[allow(clippy::struct_field_names, reason = "fields are named as in JSON")]
 pub(super) struct ReleaseCollateral {
     /// The loan.
     loan_id: Id,
