@@ -8,6 +8,7 @@
 //! **Limits.** At most 16 MiB per line and 8,189 events per command. Tested in the submodules, and through
 //! the binary in `ops/fen/tests/exec.rs`.
 
+mod arguments;
 mod help;
 
 use crate::books::{cluster_args, connect_with_snapshot_reads, connect_with_timeout};
@@ -47,6 +48,9 @@ pub(crate) struct Arguments {
     /// Make each account lookup show all its accounts at one point in time, across shards
     #[arg(long)]
     snapshot: bool,
+    /// Run one write operation instead, with its fields as options. `fen exec OPERATION --help` lists them
+    #[arg(value_name = "OPERATION", trailing_var_arg = true)]
+    operation: Vec<String>,
 }
 
 /// How integers that can exceed 2^53 are printed.
@@ -89,6 +93,10 @@ pub(crate) struct ExecLedgerArguments {
 pub(crate) fn run(arguments: &Arguments) -> Result<Exit, Failure> {
     let mut input = std::io::stdin().lock();
     let mut output = ReplyWriter(fen_export::lock_stdout(), arguments.numbers);
+    if !arguments.operation.is_empty() {
+        let line = arguments::to_line(&arguments.operation).unwrap_or_else(|usage| usage.exit());
+        return execute_lines(arguments, InputMode::File, &mut line.as_bytes(), &mut output);
+    }
     let input_mode =
         if is_regular_file(std::io::stdin().as_fd()) { InputMode::File } else { InputMode::Interactive };
     if is_utf16(&mut input)? {
