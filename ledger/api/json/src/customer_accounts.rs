@@ -2,7 +2,7 @@
 
 use crate::FieldError;
 use crate::reply::JsonResponse;
-use crate::values::Id;
+use crate::values::{Id, not_null};
 use crate::write::append;
 use fen_book::{CreateAccountStatus, TimestampedStatus};
 use fen_ledger::{NewAccount, OpenedAccount};
@@ -18,6 +18,7 @@ pub(crate) struct CreateCustomer {
     /// The currency, as an ISO 4217 numeric code.
     ledger: u32,
     /// The bank's code for the kind of account; defaults to 1.
+    #[serde(default, deserialize_with = "not_null")]
     code: Option<u16>,
 }
 
@@ -39,6 +40,7 @@ pub(crate) struct AddAccount {
     /// The currency, as an ISO 4217 numeric code.
     ledger: u32,
     /// The bank's code for the kind of account; defaults to 1.
+    #[serde(default, deserialize_with = "not_null")]
     code: Option<u16>,
 }
 

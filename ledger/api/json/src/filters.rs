@@ -3,7 +3,7 @@
 
 use crate::FieldError;
 use crate::read::Object;
-use crate::values::{Id, UserData};
+use crate::values::{Id, UserData, not_null};
 use fen_book::{AccountFilter, EVENTS_MAX, QueryFilter};
 use schemars::JsonSchema;
 use serde::Deserialize;
@@ -27,8 +27,11 @@ struct AccountEntries {
     code: u16,
     timestamp_min: u64,
     timestamp_max: u64,
+    #[serde(deserialize_with = "not_null")]
     limit: Option<u32>,
+    #[serde(deserialize_with = "not_null")]
     debits: Option<bool>,
+    #[serde(deserialize_with = "not_null")]
     credits: Option<bool>,
     reversed: bool,
 }
@@ -62,6 +65,7 @@ struct Records {
     code: u16,
     timestamp_min: u64,
     timestamp_max: u64,
+    #[serde(deserialize_with = "not_null")]
     limit: Option<u32>,
     reversed: bool,
 }

@@ -6,16 +6,11 @@
 use crate::FieldError;
 use crate::read::convert_each;
 use crate::schema::string_schema;
-use crate::values::{Batch, Choice, ExactMoney, Id, Money, Named, UserData};
+use crate::values::{Batch, Choice, ExactMoney, Id, Money, Named, UserData, not_null};
 use fen_book::{Account, AccountFlags, AccountOpening, CHAIN_ENDS_MAX, EVENTS_MAX, Transfer, TransferFlags};
 use fen_ledger::amounts::omitted_amount;
 use schemars::JsonSchema;
-use serde::{Deserialize, Deserializer};
-
-/// Reads an optional field that must not be `null`.
-fn not_null<'de, D: Deserializer<'de>, T: Deserialize<'de>>(deserializer: D) -> Result<Option<T>, D::Error> {
-    T::deserialize(deserializer).map(Some)
-}
+use serde::Deserialize;
 
 /// Accounts to open. If any has a limit or an opening balance, at most 4,094.
 #[derive(Deserialize, JsonSchema)]

@@ -188,6 +188,13 @@ impl<'de> Deserialize<'de> for Label {
     }
 }
 
+/// Reads an optional field that must not be `null`.
+pub(crate) fn not_null<'de, D: Deserializer<'de>, T: Deserialize<'de>>(
+    deserializer: D,
+) -> Result<Option<T>, D::Error> {
+    T::deserialize(deserializer).map(Some)
+}
+
 /// A list of at most `MAX` elements.
 pub(crate) struct List<T, const MAX: usize, const IS_BATCH: bool = false>(pub(crate) Vec<T>);
 
