@@ -47,6 +47,7 @@ impl Book {
         // The reservations that time has ended are no effect of the command.
         self.apply(&Command::Pulse, Timestamp::new(start), prefetch);
         let first = self.journal_tail.next_number().get();
+        let account_count = self.accounts.len();
         let reply = self.apply(command, Timestamp::new(start.saturating_add(count)), prefetch);
         let numbers = (first..self.journal_tail.next_number().get()).map(RecordNumber::new);
         let records = numbers.filter_map(|number| self.tail_record(number).copied());
@@ -54,6 +55,9 @@ impl Book {
 
         let (mut account_ids, loan_events) = named_accounts_and_loan_events(command);
         account_ids.extend(postings.iter().flat_map(|one| [one.debit_account_id, one.credit_account_id]));
+        // A product opens its control accounts.
+        let opened = (account_count..self.accounts.len()).filter_map(|slot| u32::try_from(slot).ok());
+        account_ids.extend(opened.map(|slot| self.accounts.id_of(crate::AccountSlot::new(slot))));
         // A waiver or a reversal may name only the event that it refers to.
         let loan_of = |event: &LoanOperation| {
             Some(event.loan_id).filter(|id| *id != 0).or_else(|| self.loans.loan_of_event(event.id))
