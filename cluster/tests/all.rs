@@ -17,6 +17,7 @@ mod failure_isolation;
 mod id_homes;
 mod late_settings;
 mod layers;
+mod preview;
 mod reconciler;
 mod request_merging;
 mod shard_split;

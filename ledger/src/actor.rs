@@ -31,70 +31,35 @@
 //! **Invariants.** The log records the caller whenever it changes, and history seals that record together
 //! with the transfers. Entries written before callers were recorded return `None`.
 
-use crate::error::{LedgerError, LedgerResult, error_message};
+use crate::Ledger;
+use crate::async_ledger::QueryPool;
+use crate::error::{LedgerError, LedgerResult};
 use crate::past::HistorySource;
-use crate::{Body, Ledger, Ticket};
 use fen_book::callers::{CALLER_NAME_BYTES_MAX, RecordedCallers, caller_before};
 use fen_book::{AccountFlags, AccountId, Book, RecordNumber, Timestamp, TransferId};
 use fen_store::journal::Journal;
-use std::ops::Deref;
 use std::sync::Arc;
 
 /// The name used for callers that give none, meaning the process that embeds the ledger.
 pub const LOCAL_CALLER_NAME: &str = "local";
 
-/// A handle that attributes every command to a named caller, as later reported by [`Ledger::requested_by`].
-#[derive(Clone, Debug)]
-pub struct Actor<'a> {
-    pub(crate) ledger: &'a Ledger,
-    name: Arc<str>,
-}
-
 impl Ledger {
     /// Returns a handle that records a caller name, such as `person/clerk-1`, with each command. Without one,
-    /// the caller is [`LOCAL_CALLER_NAME`].
+    /// the caller is [`LOCAL_CALLER_NAME`]. The ledger stays open until its last handle is dropped.
     ///
     /// # Errors
     /// Returns [`LedgerError::MalformedCommand`] if the name is empty or too long, or contains a line break or
     /// other control character.
-    pub fn actor(&self, name: &str) -> LedgerResult<Actor<'_>> {
+    pub fn actor(&self, name: &str) -> LedgerResult<Self> {
         if name.is_empty() || name.len() > CALLER_NAME_BYTES_MAX || name.chars().any(char::is_control) {
             let reason = format!("an actor name must be 1 to {CALLER_NAME_BYTES_MAX} bytes on a single line");
             return Err(LedgerError::MalformedCommand(Arc::from(reason)));
         }
-        Ok(Actor { ledger: self, name: Arc::from(name) })
-    }
-}
-
-/// Read-only calls go directly to the ledger.
-impl Deref for Actor<'_> {
-    type Target = Ledger;
-
-    fn deref(&self) -> &Ledger {
-        self.ledger
-    }
-}
-
-impl Actor<'_> {
-    /// Returns the caller's name.
-    pub fn name(&self) -> &str {
-        &self.name
-    }
-
-    /// Like [`Ledger::submit`], attributed to this caller.
-    ///
-    /// # Errors
-    /// Returns the same errors as that method.
-    pub fn submit(&self, body: Body) -> LedgerResult<Ticket> {
-        self.ledger.submit_as_actor(Some(&self.name), body)
-    }
-
-    /// Like [`Ledger::try_submit`], attributed to this caller.
-    ///
-    /// # Errors
-    /// Returns the same errors as that method.
-    pub fn try_submit(&self, body: Body) -> LedgerResult<Result<Ticket, Body>> {
-        self.ledger.try_submit_as_actor(Some(&self.name), body)
+        Ok(Self {
+            backend: Arc::clone(&self.backend),
+            query_threads: QueryPool::default(),
+            caller: Some(name.into()),
+        })
     }
 }
 
@@ -190,7 +155,8 @@ pub fn opened_by(history: &impl HistorySource, ids: &[AccountId]) -> LedgerResul
             search_sealed_for_caller(journal, &callers, number, timestamp)
         }
         (Some((timestamp, CallerLookup::TransferIsSealed)), Some(journal)) => {
-            let number = journal.record_number_at_timestamp(timestamp).map_err(corruption_error)?;
+            let number =
+                journal.record_number_at_timestamp(timestamp).map_err(LedgerError::corrupt_history)?;
             if callers.since.is_none_or(|since| number < since) {
                 return Ok(None);
             }
@@ -227,7 +193,9 @@ pub fn requested_by(history: &impl HistorySource, ids: &[TransferId]) -> LedgerR
                 search_sealed_for_caller(journal, &callers, number, Timestamp::MAX)?
             }
             (CallerLookup::TransferIsSealed, Some(journal)) => {
-                let found = journal.find_transfers_before(tail_start, &[*id]).map_err(corruption_error)?;
+                let found = journal
+                    .find_transfers_before(tail_start, &[*id])
+                    .map_err(LedgerError::corrupt_history)?;
                 match found.first().map(|(_, found)| found.number) {
                     None => None,
                     Some(number) => find_sealed_record_caller(journal, &callers, number)?,
@@ -236,11 +204,6 @@ pub fn requested_by(history: &impl HistorySource, ids: &[TransferId]) -> LedgerR
         });
     }
     Ok(names)
-}
-
-#[allow(clippy::needless_pass_by_value, reason = "`map_err` passes the error by value")]
-fn corruption_error(error: fen_store::journal::JournalError) -> LedgerError {
-    LedgerError::CorruptHistory(error_message(&error))
 }
 
 /// Searches the sealed records before a number for the last caller named before a timestamp. Returns an empty
@@ -259,6 +222,6 @@ fn search_sealed_for_caller(
     match (name, error) {
         (Some(name), _) => Ok(Some(name)),
         (None, None) => Ok(Some(String::new())),
-        (None, Some(error)) => Err(corruption_error(error)),
+        (None, Some(error)) => Err(LedgerError::corrupt_history(error)),
     }
 }

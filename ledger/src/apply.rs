@@ -14,14 +14,14 @@ use crate::recovery::{RebuiltShard, RecoveryStorage};
 use crate::shard::{CheckpointHeader, Shard};
 use crate::stop::panic_message;
 use crossbeam_channel::{Receiver, SendTimeoutError, Sender, select};
-use fen_book::{Chunk, Timestamp};
+use fen_book::{Book, Chunk, Timestamp};
 use fen_store::disk_space::DiskSpace;
 use fen_store::wal::SegmentNumber;
 use std::any::Any;
 use std::collections::VecDeque;
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
 
 /// The number of pages copied for a running checkpoint between two commits: 2 MiB, well under a millisecond.
@@ -44,6 +44,21 @@ const SHUTDOWN_CHECKPOINT_DIVISOR: u64 = 8;
 /// A read request that runs on the shard between two commits.
 pub(crate) type ReadRequest = Box<dyn FnOnce(&Shard) + Send>;
 
+/// The facts about the book that callers need without waiting for the apply thread.
+#[derive(Default)]
+pub(crate) struct PublishedState {
+    /// The next expiry time of a pending transfer, or the maximum timestamp if there is none.
+    pub(crate) next_expiry: AtomicU64,
+    pub(crate) has_business_date: AtomicBool,
+}
+
+impl PublishedState {
+    pub(crate) fn update(&self, book: &Book) {
+        self.next_expiry.store(book.next_expiry().unwrap_or(Timestamp::MAX).get(), Ordering::Release);
+        self.has_business_date.store(book.loans().business_date().is_some(), Ordering::Release);
+    }
+}
+
 /// The state owned by the apply thread.
 pub(crate) struct ApplyThread {
     pub(crate) shard: Shard,
@@ -53,9 +68,7 @@ pub(crate) struct ApplyThread {
     /// Reports a lack of disk space while the seal thread is blocked on a full disk.
     pub(crate) disk_space: DiskSpace,
     pub(crate) checkpoint_sender: Sender<CheckpointWork>,
-    /// The next expiry time of a pending transfer, published for readers. It is the maximum timestamp if
-    /// there is none.
-    pub(crate) next_expiry: Arc<AtomicU64>,
+    pub(crate) published: Arc<PublishedState>,
     /// A checkpoint starts once this many bytes have been logged since the previous one.
     pub(crate) checkpoint_interval_bytes: u64,
     pub(crate) progress: ApplyProgress,
@@ -106,7 +119,6 @@ impl ApplyProgress {
 impl ApplyThread {
     /// Runs until the log thread has exited and all of its entries are applied.
     pub(crate) fn run(mut self, durable: &Receiver<Vec<DurableCommand>>) {
-        self.publish_next_expiry();
         while let Err(panic) = catch_unwind(AssertUnwindSafe(|| self.run_apply_loop(durable))) {
             self.recover_from_panic(panic);
         }
@@ -222,7 +234,7 @@ impl ApplyThread {
             self.progress.chunks_awaiting_seal.extend(self.shard.take_full_chunks());
             self.seal();
         }
-        self.publish_next_expiry();
+        self.published.update(self.shard.book());
         self.begin_checkpoint_if_due();
     }
 
@@ -262,7 +274,7 @@ impl ApplyThread {
         self.progress.chunks_awaiting_seal = unsealed_chunks.into();
         self.progress.bytes_since_checkpoint = replayed_bytes;
         send_reply(failed.submission.reply_sender, failed_entry_reply);
-        self.publish_next_expiry();
+        self.published.update(self.shard.book());
     }
 
     /// Waits until the background threads have finished all work for this shard. Abandons a checkpoint that
@@ -289,11 +301,6 @@ impl ApplyThread {
                 Err(_timeout) => {}
             }
         }
-    }
-
-    fn publish_next_expiry(&self) {
-        let next = self.shard.book().next_expiry().unwrap_or(Timestamp::MAX);
-        self.next_expiry.store(next.get(), Ordering::Release);
     }
 
     /// Runs one retirement step, or several if a checkpoint is due. Starts that checkpoint after the last step.

@@ -7,7 +7,7 @@
 //! **Invariants.** All accounts are reported as of one timestamp. The book keeps running while segments are
 //! read, and any chunk sealed in the meantime is read before the result is built.
 
-use crate::error::{LedgerError, LedgerResult, error_message};
+use crate::error::{LedgerError, LedgerResult};
 use crate::past::HistorySource;
 use crate::statement::{PeriodBound, bound_at_timestamp};
 use fen_book::accounts::account_without_internal_fields;
@@ -82,7 +82,6 @@ pub fn read_as_of<T: Send + 'static>(
     date: BusinessDate,
     reader: impl Fn(&AsOf<'_>) -> T + Send + Sync + 'static,
 ) -> LedgerResult<T> {
-    let corrupt = |error| LedgerError::CorruptHistory(error_message(&error));
     let (cutoff_timestamp, bound, mut sealed, accounts) = history.look(move |book| {
         let cutoff_timestamp = last_timestamp_of_day(book, date);
         (
@@ -95,16 +94,19 @@ pub fn read_as_of<T: Send + 'static>(
     let tail_start = RecordNumber::new(u64::from(sealed) * fen_book::CHUNK_RECORDS as u64);
     let number = match (bound, history.journal()) {
         (PeriodBound::Record(number), _) => number,
-        (PeriodBound::Timestamp(timestamp), Some(journal)) => {
-            journal.record_number_at_timestamp(timestamp).map_err(corrupt)?.min(tail_start)
-        }
+        (PeriodBound::Timestamp(timestamp), Some(journal)) => journal
+            .record_number_at_timestamp(timestamp)
+            .map_err(LedgerError::corrupt_history)?
+            .min(tail_start),
         (PeriodBound::Timestamp(_), None) => RecordNumber::ZERO,
     };
     let reader = Arc::new(reader);
     let (mut past_balances, mut from) = (PastBalances::default(), number);
     loop {
         if let Some(journal) = history.journal() {
-            journal.collect_balances_before(from, sealed, accounts, &mut past_balances).map_err(corrupt)?;
+            journal
+                .collect_balances_before(from, sealed, accounts, &mut past_balances)
+                .map_err(LedgerError::corrupt_history)?;
         }
         let (snapshot, reader) = (past_balances.clone(), Arc::clone(&reader));
         let result = history.look(move |book| {

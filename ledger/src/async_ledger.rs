@@ -4,7 +4,7 @@
 //! first query, up to [`QUERY_THREADS_MAX`], and end with the ledger. A panic in a query is reported only to its
 //! caller.
 
-use crate::error::{LedgerError, LedgerResult, error_message};
+use crate::error::{LedgerError, LedgerResult};
 use crate::stop::{StopReason, catch_panic};
 use crate::{Body, Ledger, ReplyFuture};
 use crossbeam_channel::{Receiver, Sender, unbounded};
@@ -49,7 +49,7 @@ impl QueryPool {
                 self.thread_count.fetch_sub(1, Ordering::AcqRel);
                 if threads == 0 {
                     self.in_flight.fetch_sub(1, Ordering::AcqRel);
-                    return Err(LedgerError::CannotOpen(error_message(&error)));
+                    return Err(LedgerError::cannot_open(error));
                 }
             }
         }
@@ -134,6 +134,10 @@ impl AsyncLedger {
             Ok(ticket) => ticket.await,
             Err(body) => self.0.spawn_query(move |ledger| ledger.submit(body)).await?.await,
         }
+    }
+
+    pub(crate) async fn execute_command(&self, body: Body) -> LedgerResult<Reply> {
+        self.execute(body).await
     }
 
     /// Same as [`Ledger::spawn_query`].

@@ -1,17 +1,18 @@
 //! The owned events of a command, as they pass from the caller through the log to the book.
 
-use crate::error::{LedgerError, LedgerResult};
+use crate::error::{InvalidRequest, LedgerError, LedgerResult};
 use crate::future_days::{check_day_to_close, check_first_date, deposit_opening_dates};
-use fen_book::agreement::command::AgreementCommand;
+use fen_book::agreement::command::{AgreementCommand, AgreementOperation};
 use fen_book::callers::CALLER_NAME_BYTES_MAX;
 use fen_book::loan::command::LoanCommand;
+use fen_book::loan::order::LoanOperation;
 use fen_book::payment_files::BatchOperation;
 use fen_book::{Account, AccountOpening, Behaviour, ChainEnd, Command, DecodeError, LimitChange, Transfer};
 use fen_store::wal::BODY_BYTES_MAX;
 use std::sync::Arc;
 
 /// A command with its events, as accepted by [`Ledger::submit`](crate::Ledger::submit).
-#[derive(Clone, Debug)]
+#[derive(Clone, PartialEq, Eq, Debug)]
 pub enum Body {
     /// For [`Command::CreateAccounts`].
     Accounts(Vec<Account>),
@@ -59,9 +60,12 @@ impl Body {
         }
     }
 
-    /// Validates the command before it enters the log. Anything that
-    /// passes must be decodable and applicable by this and every later release.
-    pub(crate) fn check(&self) -> LedgerResult<()> {
+    /// Validates the command before it enters the log. Anything that passes must be decodable and applicable by this
+    /// and every later release.
+    ///
+    /// # Errors
+    /// Returns [`LedgerError::TooManyEvents`], [`LedgerError::TooLarge`] or [`LedgerError::MalformedCommand`].
+    pub fn check(&self) -> LedgerResult<()> {
         let command = self.command();
         let (count, max) = (command.event_count(), command.event_count_max());
         if count > max {
@@ -94,33 +98,38 @@ impl Body {
         decoded.map_err(|reason| LedgerError::MalformedCommand(Arc::from(reason.to_string())))
     }
 
-    /// Rejects a day-end that would close days after today, and a first business date after today. The ledger is
-    /// queried only for such a date.
-    pub(crate) fn check_future_days(
-        &self,
-        has_business_date: impl FnOnce() -> LedgerResult<bool>,
-    ) -> LedgerResult<()> {
-        let first_date = if let Body::Loans(body) = self {
-            match LoanCommand::decode(body) {
-                Ok(LoanCommand::DayEnd { through, .. }) => return Ok(check_day_to_close(through)?),
-                Ok(LoanCommand::Orders(events)) => {
-                    check_first_date(events.iter().map(|event| event.effective_on))
-                }
-                Ok(LoanCommand::PutProduct(_)) | Err(_) => Ok(()),
+    /// Rejects a day-end that would close days after today. It decodes no events.
+    pub(crate) fn check_day_to_close(&self) -> Result<(), InvalidRequest> {
+        let Body::Loans(body) = self else { return Ok(()) };
+        LoanCommand::day_end_through(body).map_or(Ok(()), check_day_to_close)
+    }
+
+    /// Rejects a command that would give a ledger without a business date one after today.
+    pub(crate) fn check_first_date(&self) -> Result<(), InvalidRequest> {
+        if let Body::Loans(body) = self
+            && let Ok(LoanCommand::Orders(events)) = LoanCommand::decode(body)
+        {
+            return check_first_date(events.iter().map(|event| event.effective_on));
+        }
+        let Body::Agreements(body) = self else { return Ok(()) };
+        match AgreementCommand::decode(body) {
+            Ok(AgreementCommand::Orders(operations)) => check_first_date(deposit_opening_dates(&operations)),
+            Ok(AgreementCommand::Lend(loans)) => {
+                check_first_date(loans.iter().map(|loan| loan.order.effective_on))
             }
-        } else if let Body::Agreements(body) = self {
-            match AgreementCommand::decode(body) {
-                Ok(AgreementCommand::Orders(operations)) => {
-                    check_first_date(deposit_opening_dates(&operations))
-                }
-                Ok(AgreementCommand::Lend(loans)) => {
-                    check_first_date(loans.iter().map(|loan| loan.order.effective_on))
-                }
-                Ok(AgreementCommand::PutProduct(_)) | Err(_) => Ok(()),
-            }
-        } else {
-            Ok(())
-        };
-        if first_date.is_err() && has_business_date()? { Ok(()) } else { Ok(first_date?) }
+            Ok(AgreementCommand::PutProduct(_)) | Err(_) => Ok(()),
+        }
+    }
+}
+
+impl From<LoanOperation> for Body {
+    fn from(operation: LoanOperation) -> Self {
+        Self::Loans(LoanCommand::Orders(vec![operation]).encode())
+    }
+}
+
+impl From<AgreementOperation> for Body {
+    fn from(operation: AgreementOperation) -> Self {
+        Self::Agreements(AgreementCommand::Orders(vec![operation]).encode())
     }
 }

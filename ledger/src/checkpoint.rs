@@ -1,7 +1,7 @@
 //! The checkpoint thread. It writes the pages that the apply thread sends and then commits the checkpoint. A
 //! cluster shard writes its own checkpoints through [`write()`], including its additional state.
 
-use crate::error::{LedgerError, error_message};
+use crate::error::LedgerError;
 use crate::notification::ApplyNotification;
 use crate::shard::{CheckpointHeader, FIRST_NON_BOOK_TABLE};
 use crossbeam_channel::{Receiver, Sender};
@@ -179,7 +179,7 @@ impl CheckpointThread {
                 Err(error) => {
                     let _disconnected = self
                         .notifications
-                        .send(ApplyNotification::StorageFailed(LedgerError::Stopped(error_message(&error))));
+                        .send(ApplyNotification::StorageFailed(LedgerError::stopped(error)));
                     return;
                 }
             }

@@ -5,7 +5,7 @@
 //! keeps the request's id in `user_data_128`, so a request whose hash collides with another's is rejected.
 
 use crate::error::InvalidRequest;
-use crate::{AccountSearch, Actor, AsyncLedger, Ledger, LedgerResult};
+use crate::{AccountSearch, AsyncLedger, Ledger, LedgerResult};
 use fen_book::{Account, AccountFlags, AccountId, Code, CreateAccountStatus, LedgerCode};
 use sha2::{Digest as _, Sha256};
 
@@ -92,40 +92,26 @@ impl Ledger {
         let is_known = !self.search_accounts(&any_account_of(customer))?.is_empty();
         if is_known { Ok(()) } else { Err(InvalidRequest::UnknownCustomer(customer).into()) }
     }
+
+    pub(crate) fn submit_further_account(
+        &self,
+        customer: u64,
+        account: NewAccount,
+    ) -> LedgerResult<CreateAccountStatus> {
+        self.require_customer(customer)?;
+        Ok(self.create_accounts(&[account.to_account(Some(customer))])?[0].status)
+    }
 }
 
-macro_rules! opening_methods {
-    ($owner:ty, [$($async:tt)?] [$($wait:tt)*], |$this:ident, $customer:ident| $require_customer:expr) => {
-        impl $owner {
-            /// Creates a customer with a first account, which cannot be overdrawn.
-            ///
-            /// # Errors
-            /// Returns [`InvalidRequest::AccountRejected`] if the request is invalid or differs from an earlier one
-            /// with its id.
-            pub $($async)? fn create_customer(&self, account: NewAccount) -> LedgerResult<OpenedAccount> {
-                let outcomes = self.create_accounts(&[account.to_account(None)])$($wait)*?;
-                Ok(account.ids(None).check(outcomes[0].status)?)
-            }
-
-            /// Opens a further account of a customer, which cannot be overdrawn.
-            ///
-            /// # Errors
-            /// Fails like [`Ledger::create_customer`], or with [`InvalidRequest::UnknownCustomer`].
-            pub $($async)? fn add_account(&self, customer: u64, account: NewAccount) -> LedgerResult<OpenedAccount> {
-                let ($this, $customer) = (self, customer);
-                $require_customer$($wait)*?;
-                let outcomes = self.create_accounts(&[account.to_account(Some(customer))])$($wait)*?;
-                Ok(account.ids(Some(customer)).check(outcomes[0].status)?)
-            }
-        }
-    };
+impl AsyncLedger {
+    pub(crate) async fn submit_further_account(
+        &self,
+        customer: u64,
+        account: NewAccount,
+    ) -> LedgerResult<CreateAccountStatus> {
+        self.spawn_query(move |ledger| ledger.submit_further_account(customer, account)).await
+    }
 }
-
-opening_methods!(Ledger, [] [], |ledger, customer| ledger.require_customer(customer));
-opening_methods!(Actor<'_>, [] [], |actor, customer| actor.ledger.require_customer(customer));
-opening_methods!(AsyncLedger, [async] [.await], |ledger, customer| {
-    ledger.spawn_query(move |ledger| ledger.require_customer(customer))
-});
 
 #[cfg(test)]
 mod tests {

@@ -6,7 +6,7 @@
 //!                 +------------- checkpoint thread <--- pages ---+
 //! ```
 
-use crate::apply::{ApplyProgress, ApplyThread, ReadRequest};
+use crate::apply::{ApplyProgress, ApplyThread, PublishedState, ReadRequest};
 use crate::body::Body;
 use crate::checkpoint::CheckpointThread;
 use crate::clock::Clock;
@@ -20,8 +20,9 @@ use crate::seal::SealThread;
 use crate::shard::Shard;
 use crate::skipped::{SkippedCommand, SkippedCommandList};
 use crate::stop::{StopReason, catch_panic, spawn};
+use crate::ticket::Ticket;
 use crossbeam_channel::{Receiver, Sender, TrySendError, bounded, unbounded};
-use fen_book::{Reply, Timestamp};
+use fen_book::Timestamp;
 use fen_lookup::Lookup;
 use fen_store::disk::Disk;
 use fen_store::disk_space::DiskSpace;
@@ -60,7 +61,7 @@ pub(crate) struct DurableBackend {
     submissions: Option<Sender<SubmittedCommand>>,
     read_requests: Sender<ReadRequest>,
     threads: Vec<JoinHandle<()>>,
-    next_expiry: Arc<AtomicU64>,
+    published: Arc<PublishedState>,
     clock: Arc<dyn Clock>,
     journal: Arc<Journal>,
     secondary_indexes: Option<Arc<Lookup>>,
@@ -121,8 +122,8 @@ impl DurableBackend {
         let header = checkpoint_header(&store);
         let checkpointed_chunk = Arc::new(AtomicU32::new(header.book.chunk));
         // Set this before the first read can arrive, rather than when the apply thread starts.
-        let next_expiry =
-            Arc::new(AtomicU64::new(shard.book().next_expiry().unwrap_or(Timestamp::MAX).get()));
+        let published = Arc::new(PublishedState::default());
+        published.update(shard.book());
         let (journal, secondary_indexes) = (Arc::clone(shard.journal()), lookup.map(Arc::new));
         let log = LogThread {
             clock: Arc::clone(&clock),
@@ -170,7 +171,7 @@ impl DurableBackend {
             seal_sender,
             disk_space: seal_disk_space.clone(),
             checkpoint_sender,
-            next_expiry: Arc::clone(&next_expiry),
+            published: Arc::clone(&published),
             checkpoint_interval_bytes: options.checkpoint_bytes,
             progress: ApplyProgress::after_replay(replayed_bytes, log.wal.current_segment()),
             recovery_storage,
@@ -197,7 +198,7 @@ impl DurableBackend {
             submissions: Some(submissions),
             read_requests,
             threads,
-            next_expiry,
+            published,
             clock,
             journal,
             secondary_indexes,
@@ -232,9 +233,9 @@ impl DurableBackend {
         self.skipped_commands.all()
     }
 
-    /// Returns the handle that reports why the ledger stopped, once it has.
-    pub(crate) fn stop_reason(&self) -> &StopReason {
-        &self.stop_reason
+    /// Returns whether the book has a business date. It may still return `false` just after the date was set.
+    pub(crate) fn has_business_date(&self) -> bool {
+        self.published.has_business_date.load(Ordering::Acquire)
     }
 
     pub(crate) fn identity(&self) -> u64 {
@@ -254,14 +255,14 @@ impl DurableBackend {
         &self,
         body: Body,
         caller: Option<Arc<str>>,
-    ) -> LedgerResult<Result<oneshot::Receiver<LedgerResult<Reply>>, Body>> {
+    ) -> LedgerResult<Result<Ticket, Body>> {
         let (reply_sender, receiver) = oneshot::channel();
         let submissions =
             self.submissions.as_ref().expect("the submission queue is open until the ledger is dropped");
         match submissions.try_send(SubmittedCommand { body, caller, reply_sender }) {
             Ok(()) => {
                 self.submitted_command_count.fetch_add(1, Ordering::Relaxed);
-                Ok(Ok(receiver))
+                Ok(Ok(Ticket { receiver, stop_reason: self.stop_reason.clone() }))
             }
             Err(TrySendError::Full(submission)) => Ok(Err(submission.body)),
             Err(TrySendError::Disconnected(_)) => Err(self.stop_reason.wait_for_error()),
@@ -269,11 +270,7 @@ impl DurableBackend {
     }
 
     /// Submits a command to the log. The reply arrives once it is durable and applied.
-    pub(crate) fn submit(
-        &self,
-        body: Body,
-        caller: Option<Arc<str>>,
-    ) -> LedgerResult<oneshot::Receiver<LedgerResult<Reply>>> {
+    pub(crate) fn submit(&self, body: Body, caller: Option<Arc<str>>) -> LedgerResult<Ticket> {
         let (reply_sender, receiver) = oneshot::channel();
         let submissions =
             self.submissions.as_ref().expect("the submission queue is open until the ledger is dropped");
@@ -281,7 +278,7 @@ impl DurableBackend {
             .send(SubmittedCommand { body, caller, reply_sender })
             .map_err(|_| self.stop_reason.wait_for_error())?;
         self.submitted_command_count.fetch_add(1, Ordering::Relaxed);
-        Ok(receiver)
+        Ok(Ticket { receiver, stop_reason: self.stop_reason.clone() })
     }
 
     /// Reads the shard between two commits. The read sees every previously acknowledged command. Reservations
@@ -290,8 +287,8 @@ impl DurableBackend {
         &self,
         reader: impl FnOnce(&Shard) -> T + Send + 'static,
     ) -> LedgerResult<T> {
-        if self.next_expiry.load(Ordering::Acquire) <= self.clock.now().get() {
-            match self.submit(Body::Pulse, None)?.recv().map_err(|_| self.stop_reason.wait_for_error())? {
+        if self.published.next_expiry.load(Ordering::Acquire) <= self.clock.now().get() {
+            match self.submit(Body::Pulse, None)?.wait() {
                 // Reservations expire once disk space is available again. Queries are still served until
                 // then.
                 Ok(_) | Err(LedgerError::DiskFull(_)) => {}

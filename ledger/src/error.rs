@@ -2,6 +2,7 @@
 
 use fen_book::CreateAccountStatus;
 use fen_terms::Day;
+use std::fmt::Display;
 use std::sync::Arc;
 
 /// A ledger error. It is cheap to clone, because every caller receives the same one when storage fails.
@@ -90,6 +91,11 @@ pub enum InvalidRequest {
     /// The opening of a customer's account was rejected with this status.
     #[error("the account was not opened: {0}")]
     AccountRejected(CreateAccountStatus),
+    /// A day-end was to be previewed.
+    #[error(
+        "a day-end cannot be previewed, because it processes the whole ledger: close the day on a restored backup"
+    )]
+    DayEndPreview,
 }
 
 /// The recommended response to a [`LedgerError`]. Later releases may add variants.
@@ -110,6 +116,18 @@ pub enum Remedy {
 }
 
 impl LedgerError {
+    pub(crate) fn cannot_open(cause: impl Display) -> Self {
+        Self::CannotOpen(cause.to_string().into())
+    }
+
+    pub(crate) fn stopped(cause: impl Display) -> Self {
+        Self::Stopped(cause.to_string().into())
+    }
+
+    pub(crate) fn corrupt_history(cause: impl Display) -> Self {
+        Self::CorruptHistory(cause.to_string().into())
+    }
+
     /// Returns the recommended response to this error.
     pub const fn remedy(&self) -> Remedy {
         match self {
@@ -146,6 +164,6 @@ pub(crate) fn dedup_messages(errors: Vec<Arc<str>>) -> Vec<Arc<str>> {
 }
 
 /// Converts any error to a shared message string.
-pub(crate) fn error_message(error: &dyn std::fmt::Display) -> Arc<str> {
+pub(crate) fn error_message(error: &dyn Display) -> Arc<str> {
     Arc::from(error.to_string())
 }

@@ -265,7 +265,7 @@ impl<'a> Export<'a> {
                 let sealed = journal.records_from(numbers.start).ending_before(numbers.end.min(tail_start));
                 let sealed = sealed.map(|found| match found {
                     Ok(found) => Ok((found.number, found.record)),
-                    Err(error) => Err(corruption_error(error)),
+                    Err(error) => Err(LedgerError::corrupt_history(error)),
                 });
                 Box::new(sealed.chain(tail))
             }
@@ -296,11 +296,6 @@ impl<'a> Export<'a> {
                 || accounts.contains(&record.debit_account_id)
                 || accounts.contains(&record.credit_account_id))
     }
-}
-
-#[expect(clippy::needless_pass_by_value, reason = "`map_err` passes the error by value")]
-fn corruption_error(error: fen_store::journal::JournalError) -> LedgerError {
-    LedgerError::CorruptHistory(error_message(&error))
 }
 
 impl Iterator for Export<'_> {

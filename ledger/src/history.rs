@@ -1,7 +1,7 @@
 //! History queries. Each combines tail records from the book with sealed records from the journal into one
 //! result.
 
-use crate::error::{LedgerError, LedgerResult, error_message};
+use crate::error::{LedgerError, LedgerResult};
 use crate::lookup::sealed_transfers;
 use crate::past::HistorySource;
 use fen_book::{
@@ -76,10 +76,6 @@ fn join_tail_and_sealed<T>(
     Ok(all)
 }
 
-fn corruption_error(error: &dyn std::fmt::Display) -> LedgerError {
-    LedgerError::CorruptHistory(error_message(error))
-}
-
 /// Returns an account's transfers from the in-memory part and the journal.
 ///
 /// # Errors
@@ -91,7 +87,7 @@ pub fn account_transfers(
 ) -> LedgerResult<Vec<Transfer>> {
     let sealed = journal
         .account_transfers(part.account_slot, part.newest_sealed_chunk, filter)
-        .map(|found| found.map(|found| found.record).map_err(|error| corruption_error(&error)));
+        .map(|found| found.map(|found| found.record).map_err(LedgerError::corrupt_history));
     join_tail_and_sealed(part.entries, filter.reversed, filter.limit, sealed)
 }
 
@@ -109,7 +105,7 @@ pub fn account_balances(
             timestamp: found.record.timestamp,
             balances,
         };
-        found.map(line).map_err(|error| corruption_error(&error))
+        found.map(line).map_err(LedgerError::corrupt_history)
     });
     join_tail_and_sealed(part.entries, filter.reversed, filter.limit, sealed)
 }
@@ -146,7 +142,7 @@ pub fn query_transfers(
         return Ok(Vec::new());
     }
     let sealed = sealed_transfers(journal, lookup, filter, below)
-        .map(|found| found.map(|found| found.record).map_err(|error| corruption_error(&error)));
+        .map(|found| found.map(|found| found.record).map_err(LedgerError::corrupt_history));
     join_tail_and_sealed(tail, filter.reversed, filter.limit, sealed)
 }
 
@@ -189,7 +185,7 @@ pub fn lookup_records(
     ids: &[TransferId],
     mut found: Vec<Option<Transfer>>,
 ) -> LedgerResult<Vec<Option<Transfer>>> {
-    for (index, sealed) in journal.find_transfers(ids).map_err(|error| corruption_error(&error))? {
+    for (index, sealed) in journal.find_transfers(ids).map_err(LedgerError::corrupt_history)? {
         if let Some(entry) = found.get_mut(index) {
             entry.get_or_insert(sealed.record);
         }

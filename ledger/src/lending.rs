@@ -5,7 +5,6 @@
 //! a [`LendingError`]. [`Ledger::loans`](crate::Ledger::loans) executes many operations in one [`LoanCommand`].
 //! `examples/lender.rs` follows a loan from its product to its first instalment.
 
-mod methods;
 mod quotes;
 mod requests;
 

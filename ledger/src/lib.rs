@@ -66,7 +66,8 @@
 //!
 //! See [`lending`] for loans, and [`agreements`] for deposits, spending rules, holds, receivables and
 //! customers. [`AsyncLedger`] offers the same commands as futures, on any runtime. `examples/wallet.rs` and
-//! `examples/lender.rs` are meant as starting points.
+//! `examples/lender.rs` are meant as starting points. [`Ledger::preview`] shows what a command would do. A program
+//! that may move to a cluster takes a `&dyn fen_connection::Connection`, which has the same write methods.
 //!
 //! **Guarantees.** A call returns outcomes only once they are durable and applied. A command is applied in
 //! full or, after a [`LedgerError`], can be retried with the same ids: events that were already applied
@@ -84,7 +85,8 @@ mod body;
 #[doc(hidden)]
 pub mod checkpoint;
 pub mod clock;
-mod commands;
+#[doc(hidden)]
+pub mod commands;
 mod cursor;
 pub mod customer_accounts;
 mod deposit_postings;
@@ -109,6 +111,7 @@ mod notification;
 mod outcomes;
 #[doc(hidden)]
 pub mod past;
+pub mod preview;
 pub mod proof;
 mod queries;
 mod recovery;
@@ -124,6 +127,7 @@ pub mod skipped;
 pub mod spill_file;
 pub mod statement;
 mod stop;
+mod text_file;
 mod ticket;
 mod totals;
 pub mod turnover;
@@ -138,7 +142,7 @@ use fen_store::disk::{Disk, RealDisk};
 use std::path::Path;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-pub use actor::{Actor, LOCAL_CALLER_NAME};
+pub use actor::LOCAL_CALLER_NAME;
 pub use async_ledger::AsyncLedger;
 pub use audit::Audit;
 pub use body::Body;
@@ -157,9 +161,9 @@ pub use fen_book::payment_files::{
 pub use fen_book::{
     Account, AccountFilter, AccountFlags, AccountId, AccountOpening, AccountWithReservations, Amount,
     Balances, BalancesAfterEntry, BusinessDate, ChainEnd, ChainOutcome, Code, CreateAccountStatus,
-    CreateTransferStatus, EVENTS_MAX, LedgerCode, LimitChange, OpenPending, OpeningStatus, QueryFilter,
-    Reply, SetLimitStatus, TIMESTAMP_MAX, TimeoutSeconds, Timestamp, TimestampedStatus, Transfer,
-    TransferFlags, TransferId, TransferOutcomeWithBalances,
+    CreateTransferStatus, EVENTS_MAX, LedgerCode, LimitChange, OpenPending, OpeningStatus, Preview,
+    QueryFilter, Reply, SetLimitStatus, TIMESTAMP_MAX, TimeoutSeconds, Timestamp, TimestampedStatus,
+    Transfer, TransferFlags, TransferId, TransferOutcomeWithBalances,
 };
 pub use format::LEDGER_FORMAT_VERSION as DATA_FORMAT;
 pub use future_days::allow_future_days;
@@ -189,8 +193,11 @@ enum Backend {
 
 /// A ledger, stored in a directory or in memory.
 pub struct Ledger {
-    backend: Backend,
+    /// Shared with the handles of [`Ledger::actor`]. The ledger closes when the last one is dropped.
+    backend: Arc<Backend>,
     query_threads: QueryPool,
+    /// The name that is recorded with this handle's commands. `None` is the process that embeds the ledger.
+    caller: Option<Arc<str>>,
 }
 
 /// The subdirectory for secondary indexes.
@@ -211,7 +218,7 @@ fn lock_and_expire(memory: &Mutex<MemoryBackend>) -> LedgerResult<MutexGuard<'_,
 
 impl std::fmt::Debug for Ledger {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        let storage = match &self.backend {
+        let storage = match &*self.backend {
             Backend::Memory(_) => "memory",
             Backend::Durable(_) => "a directory",
         };
@@ -221,7 +228,7 @@ impl std::fmt::Debug for Ledger {
 
 impl Ledger {
     fn with_backend(backend: Backend) -> Self {
-        Self { backend, query_threads: QueryPool::default() }
+        Self { backend: Arc::new(backend), query_threads: QueryPool::default(), caller: None }
     }
 
     /// Opens the ledger in a directory, creating it if necessary. Recovers automatically after a crash.
@@ -238,8 +245,7 @@ impl Ledger {
     /// # Errors
     /// Same as [`Ledger::open`].
     pub fn open_with(directory: impl AsRef<Path>, options: &Options) -> LedgerResult<Self> {
-        let disk = RealDisk::open(directory.as_ref())
-            .map_err(|error| LedgerError::CannotOpen(error::error_message(&error)))?;
+        let disk = RealDisk::open(directory.as_ref()).map_err(LedgerError::cannot_open)?;
         let disk: Arc<dyn Disk> = Arc::new(disk);
         let lookup = options
             .secondary_indexes
@@ -272,26 +278,34 @@ impl Ledger {
     /// nothing was applied, and the ledger keeps running.
     /// Returns [`LedgerError::Stopped`] if the ledger has stopped.
     pub fn submit(&self, body: Body) -> LedgerResult<Ticket> {
-        self.submit_as_actor(None, body)
-    }
-
-    /// Like [`Ledger::submit`], on behalf of `actor`.
-    fn submit_as_actor(&self, actor: Option<&Arc<str>>, body: Body) -> LedgerResult<Ticket> {
-        body.check()?;
-        match &self.backend {
-            Backend::Durable(durable) => {
-                body.check_future_days(|| Ok(self.business_date()?.is_some()))?;
-                let receiver = durable.submit(body, actor.cloned())?;
-                Ok(Ticket { receiver, stop_reason: durable.stop_reason().clone() })
-            }
+        self.check_command(&body)?;
+        match &*self.backend {
+            Backend::Durable(durable) => durable.submit(body, self.caller.clone()),
             Backend::Memory(memory) => {
                 let (reply, receiver) = oneshot::channel();
                 let mut memory = lock_memory_backend(memory);
-                memory.book.set_caller(actor.map_or("", |actor| actor));
+                memory.book.set_caller(self.caller.as_deref().unwrap_or_default());
                 let _receiver_is_alive = reply.send(memory.apply(&body));
                 Ok(Ticket { receiver, stop_reason: StopReason::default() })
             }
         }
+    }
+
+    fn execute_command(&self, body: Body) -> LedgerResult<Reply> {
+        self.submit(body)?.wait()
+    }
+
+    /// Validates a command before it is logged or previewed.
+    fn check_command(&self, body: &Body) -> LedgerResult<()> {
+        body.check()?;
+        let Backend::Durable(durable) = &*self.backend else { return Ok(()) };
+        body.check_day_to_close()?;
+        if durable.has_business_date() {
+            return Ok(());
+        }
+        let first_date = body.check_first_date();
+        // The flag is set after the reply to the command that set the date.
+        if first_date.is_err() && self.business_date()?.is_some() { Ok(()) } else { Ok(first_date?) }
     }
 
     /// Like [`Ledger::submit`], but returns the command instead of blocking if the queue is full. Intended
@@ -300,27 +314,15 @@ impl Ledger {
     /// # Errors
     /// Same as [`Ledger::submit`].
     pub fn try_submit(&self, body: Body) -> LedgerResult<Result<Ticket, Body>> {
-        self.try_submit_as_actor(None, body)
-    }
-
-    fn try_submit_as_actor(
-        &self,
-        actor: Option<&Arc<str>>,
-        body: Body,
-    ) -> LedgerResult<Result<Ticket, Body>> {
-        let Backend::Durable(durable) = &self.backend else {
-            return self.submit_as_actor(actor, body).map(Ok);
-        };
-        body.check()?;
-        body.check_future_days(|| Ok(self.business_date()?.is_some()))?;
-        let submitted = durable.try_submit(body, actor.cloned())?;
-        Ok(submitted.map(|receiver| Ticket { receiver, stop_reason: durable.stop_reason().clone() }))
+        let Backend::Durable(durable) = &*self.backend else { return self.submit(body).map(Ok) };
+        self.check_command(&body)?;
+        durable.try_submit(body, self.caller.clone())
     }
 
     /// Returns the number of commands that all clients have submitted since the ledger was opened. Bulk jobs
     /// can use it to back off under other traffic. Always zero for an in-memory ledger, which has no queue.
     pub fn commands(&self) -> u64 {
-        match &self.backend {
+        match &*self.backend {
             Backend::Memory(_) => 0,
             Backend::Durable(durable) => durable.command_count(),
         }
@@ -332,7 +334,7 @@ impl Ledger {
     /// Returns [`LedgerError::ClockNotManual`] for a durable ledger, or [`LedgerError::ClockOverflow`] if the
     /// clock would overflow.
     pub fn tick(&self, nanoseconds: u64) -> LedgerResult<Timestamp> {
-        match &self.backend {
+        match &*self.backend {
             Backend::Memory(memory) => lock_memory_backend(memory).advance_clock(nanoseconds),
             Backend::Durable(_) => Err(LedgerError::ClockNotManual),
         }
@@ -340,7 +342,7 @@ impl Ledger {
 
     /// Returns the current clock. The next event's timestamp will be greater.
     pub fn clock(&self) -> Timestamp {
-        match &self.backend {
+        match &*self.backend {
             Backend::Memory(memory) => lock_memory_backend(memory).clock(),
             Backend::Durable(durable) => durable.clock(),
         }
@@ -348,7 +350,7 @@ impl Ledger {
 
     /// Returns the recovery report from opening the directory. Empty for an in-memory ledger.
     pub fn recovery(&self) -> Recovery {
-        match &self.backend {
+        match &*self.backend {
             Backend::Memory(_) => Recovery::default(),
             Backend::Durable(durable) => durable.recovery(),
         }
@@ -357,7 +359,7 @@ impl Ledger {
     /// Returns the log entries that were not valid commands, which release 0.1.0 sometimes accepted. They had
     /// no effect, and are reported for as long as the log contains them.
     pub fn unreadable_entries(&self) -> &[MalformedEntry] {
-        match &self.backend {
+        match &*self.backend {
             Backend::Memory(_) => &[],
             Backend::Durable(durable) => durable.malformed_entries(),
         }
@@ -366,7 +368,7 @@ impl Ledger {
     /// Returns the commands that failed an assertion in some release and were skipped without effect. For a
     /// day-end, only one loan or deposit was quarantined. The list should be empty.
     pub fn skipped_commands(&self) -> Vec<SkippedCommand> {
-        match &self.backend {
+        match &*self.backend {
             Backend::Memory(_) => Vec::new(),
             Backend::Durable(durable) => durable.skipped(),
         }
@@ -384,11 +386,11 @@ impl Ledger {
         before: Timestamp,
         mut on_archived: impl FnMut(u32),
     ) -> LedgerResult<u32> {
-        let Backend::Durable(durable) = &self.backend else { return Ok(0) };
+        let Backend::Durable(durable) = &*self.backend else { return Ok(0) };
         let mut count = 0;
         for number in 0..durable.journal().sealed_chunk_count() {
             let outcome = durable.journal().archive_segment(number, before);
-            match outcome.map_err(|error| LedgerError::CorruptHistory(error::error_message(&error)))? {
+            match outcome.map_err(LedgerError::corrupt_history)? {
                 fen_store::journal::ArchiveOutcome::Moved => {
                     count += 1;
                     on_archived(number);

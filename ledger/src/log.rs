@@ -79,11 +79,7 @@ impl LogThread {
             let release = self.first_needed_segment.load(Ordering::Acquire);
             if release > released {
                 if let Err(error) = self.wal.release_segments(SegmentNumber::new(release)) {
-                    fail_all_submissions(
-                        Vec::new(),
-                        submissions,
-                        &LedgerError::Stopped(error_message(&error)),
-                    );
+                    fail_all_submissions(Vec::new(), submissions, &LedgerError::stopped(error));
                     return;
                 }
                 released = release;
@@ -216,7 +212,7 @@ impl LogThread {
                 Ok(())
             }
             Err(error) => {
-                let error = LedgerError::Stopped(error_message(&error));
+                let error = LedgerError::stopped(error);
                 send_reply(submission.reply_sender, Err(error.clone()));
                 Err(error)
             }
@@ -224,7 +220,7 @@ impl LogThread {
     }
 
     fn commit(&mut self) -> LedgerResult<()> {
-        self.wal.commit().map_err(|error| LedgerError::Stopped(error_message(&error)))
+        self.wal.commit().map_err(LedgerError::stopped)
     }
 }
 

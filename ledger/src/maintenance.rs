@@ -1,7 +1,7 @@
 //! The maintenance thread. It merges index runs and preallocates log files, so that no transfer waits for
 //! either. A large merge takes half a second.
 
-use crate::error::{LedgerError, error_message};
+use crate::error::LedgerError;
 use crate::notification::ApplyNotification;
 use crossbeam_channel::{Receiver, Sender};
 use fen_store::background::lower_priority;
@@ -27,9 +27,8 @@ impl MaintenanceWorker {
             // A file that could not be preallocated is created on demand, and that path reports the error.
             let _retried_on_demand = self.spare_files.replenish();
             if let Err(error) = self.merge() {
-                let _disconnected = self
-                    .notifications
-                    .send(ApplyNotification::StorageFailed(LedgerError::Stopped(error_message(&error))));
+                let _disconnected =
+                    self.notifications.send(ApplyNotification::StorageFailed(LedgerError::stopped(error)));
                 return;
             }
         }

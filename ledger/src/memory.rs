@@ -2,7 +2,7 @@
 
 use crate::body::Body;
 use crate::error::{LedgerError, LedgerResult};
-use fen_book::{Behaviour, Book, Prefetch, Reply, TIMESTAMP_MAX, Timestamp};
+use fen_book::{Behaviour, Book, Command, Prefetch, Reply, TIMESTAMP_MAX, Timestamp};
 
 /// The in-memory backend. The book retains its entire journal.
 pub(crate) struct MemoryBackend {
@@ -24,11 +24,14 @@ impl MemoryBackend {
     /// Applies a command. Each timestamp that it uses advances the clock by one.
     pub(crate) fn apply(&mut self, body: &Body) -> LedgerResult<Reply> {
         let command = body.command();
-        let timestamp =
-            self.clock_after(u64::try_from(self.book.timestamp_count(&command)).unwrap_or(u64::MAX))?;
+        let timestamp = self.last_timestamp_of(&command)?;
         let reply = self.book.apply(&command, timestamp, &Prefetch::empty());
         self.clock = timestamp;
         Ok(reply)
+    }
+
+    pub(crate) fn last_timestamp_of(&self, command: &Command<'_>) -> LedgerResult<Timestamp> {
+        self.clock_after(u64::try_from(self.book.timestamp_count(command)).unwrap_or(u64::MAX))
     }
 
     pub(crate) fn advance_clock(&mut self, nanoseconds: u64) -> LedgerResult<Timestamp> {

@@ -2,10 +2,8 @@
 //!
 //! [`Ledger::apply_microfinance`] applies one operation. Sales are ordinary transfers.
 
-use crate::agreements::{AgreementAction, AgreementCommand, AgreementOperation, AgreementStatus};
 use crate::past::HistorySource as _;
-use crate::{AccountId, BusinessDate, Ledger, LedgerResult};
-use fen_book::TimestampedStatus;
+use crate::{AccountId, Ledger, LedgerResult};
 
 pub use fen_book::microfinance::view::{
     AccountSecurityView, CollateralView, GuaranteeView, LoanSecurityView, PledgeView, TakingsLoanSummary,
@@ -16,21 +14,6 @@ pub use fen_book::microfinance::{
 };
 
 impl Ledger {
-    /// Applies an operation on the business date and returns its one outcome. See [`MicrofinanceAction`] for
-    /// the account that each operation belongs to.
-    ///
-    /// # Errors
-    /// Returns the same errors as [`Ledger::agreements`].
-    pub fn apply_microfinance(
-        &self,
-        account_id: AccountId,
-        action: MicrofinanceAction,
-    ) -> LedgerResult<Vec<TimestampedStatus<AgreementStatus>>> {
-        let act = AgreementAction::Microfinance(action);
-        let operation = AgreementOperation { account_id, effective_on: BusinessDate::default(), act };
-        self.agreements(&AgreementCommand::Orders(vec![operation]))
-    }
-
     /// Returns a takings loan as of the business date, or `None` if there is none with this id.
     ///
     /// # Errors

@@ -34,21 +34,21 @@ pub trait HistorySource {
 
 impl HistorySource for Ledger {
     fn look<T: Send + 'static>(&self, reader: impl FnOnce(&Book) -> T + Send + 'static) -> LedgerResult<T> {
-        match &self.backend {
+        match &*self.backend {
             Backend::Memory(memory) => Ok(reader(&lock_and_expire(memory)?.book)),
             Backend::Durable(durable) => durable.read(move |shard| reader(shard.book())),
         }
     }
 
     fn journal(&self) -> Option<&Journal> {
-        match &self.backend {
+        match &*self.backend {
             Backend::Memory(_) => None,
             Backend::Durable(durable) => Some(durable.journal()),
         }
     }
 
     fn lookup(&self) -> Option<&Lookup> {
-        match &self.backend {
+        match &*self.backend {
             Backend::Memory(_) => None,
             Backend::Durable(durable) => durable.lookup(),
         }

@@ -13,7 +13,7 @@
 //! which takes about 30 ms per million accounts.
 
 use crate::digest::compute_book_digest;
-use crate::error::{LedgerError, LedgerResult, error_message};
+use crate::error::{LedgerError, LedgerResult};
 use crate::past::HistorySource;
 use crate::totals::LedgerTotals;
 use fen_book::non_money::{AGREEMENT_CODE, CALLER_RECORD_CODE, NonMoneyCommand, trailing_non_money_record};
@@ -276,9 +276,10 @@ impl<'a> RecordTree<'a> {
         let found = match (self.tail.find(id), self.journal) {
             (Some(tail), _) => Some(tail),
             (None, None) => None,
-            (None, Some(journal)) => {
-                journal.find_transfer(id).map_err(corruption_error)?.map(|found| (found.number, found.record))
-            }
+            (None, Some(journal)) => journal
+                .find_transfer(id)
+                .map_err(LedgerError::corrupt_history)?
+                .map(|found| (found.number, found.record)),
         };
         Ok(found.filter(|(_, record)| record.is_money_transfer()))
     }
@@ -365,7 +366,8 @@ impl<'a> RecordTree<'a> {
         let sealed = self.journal.into_iter().flat_map(move |journal| {
             journal.records_from(RecordNumber::ZERO).ending_before(RecordNumber::new(tail_start)).rev()
         });
-        in_tail.chain(sealed.map(|found| found.map(|found| found.record).map_err(corruption_error)))
+        in_tail
+            .chain(sealed.map(|found| found.map(|found| found.record).map_err(LedgerError::corrupt_history)))
     }
 
     /// Returns the records from the nearest caller record up to `last`.
@@ -399,7 +401,7 @@ impl<'a> RecordTree<'a> {
     fn persist_merkle_roots(&self) -> LedgerResult<()> {
         match self.journal.map(Journal::persist_record_roots) {
             // The roots can be recalculated, so a full disk need not delay the result.
-            Some(Err(error)) if !error.is_full() => Err(corruption_error(error)),
+            Some(Err(error)) if !error.is_full() => Err(LedgerError::corrupt_history(error)),
             Some(Ok(()) | Err(_)) | None => Ok(()),
         }
     }
@@ -407,7 +409,7 @@ impl<'a> RecordTree<'a> {
     fn chunk_merkle_root(&mut self, number: u32) -> LedgerResult<TreeHash> {
         match self.journal {
             Some(journal) if self.tail.chunk_records(number).is_none() => {
-                journal.record_root(number).map_err(corruption_error)
+                journal.record_root(number).map_err(LedgerError::corrupt_history)
             }
             Some(_) | None => Ok(self.chunk_merkle_tree(number)?.root()),
         }
@@ -417,7 +419,7 @@ impl<'a> RecordTree<'a> {
         if !self.cached_chunk_trees.contains_key(&number) {
             let tree = match (self.tail.chunk_records(number), self.journal) {
                 (Some(records), _) => PerfectTree::new(leaf_hashes(records)),
-                (None, Some(journal)) => journal.record_tree(number).map_err(corruption_error)?,
+                (None, Some(journal)) => journal.record_tree(number).map_err(LedgerError::corrupt_history)?,
                 (None, None) => unreachable!("an in-memory ledger retains all of its chunks"),
             };
             if self.cached_chunk_trees.len() == CACHED_MERKLE_TREES_MAX {
@@ -427,11 +429,6 @@ impl<'a> RecordTree<'a> {
         }
         Ok(&self.cached_chunk_trees[&number])
     }
-}
-
-#[expect(clippy::needless_pass_by_value, reason = "map_err passes it by value")]
-fn corruption_error(error: fen_store::journal::JournalError) -> LedgerError {
-    LedgerError::CorruptHistory(error_message(&error))
 }
 
 impl Subtrees for RecordTree<'_> {

@@ -2,9 +2,9 @@
 
 use crate::past::HistorySource as _;
 use crate::{
-    AccountSearch, Backend, Direction, FeedPage, FeedRequest, FoundTransfers, LOCAL_CALLER_NAME, Ledger,
-    LedgerResult, Period, Statement, StatementQuery, TransferSearch, TurnoverQuery, Turnovers, actor, as_of,
-    export, feed, history, loan_postings, lock_and_expire, search, statement, turnover,
+    AccountSearch, Direction, FeedPage, FeedRequest, FoundTransfers, LOCAL_CALLER_NAME, Ledger, LedgerResult,
+    Period, Statement, StatementQuery, TransferSearch, TurnoverQuery, Turnovers, actor, as_of, export, feed,
+    history, loan_postings, search, statement, turnover,
 };
 use fen_book::loan::order::LoanId;
 use fen_book::loan::view::LoanView;
@@ -82,12 +82,7 @@ impl Ledger {
     /// # Errors
     /// Returns [`crate::LedgerError::Stopped`] or [`crate::LedgerError::CorruptHistory`].
     pub fn lookup_transfers(&self, ids: &[TransferId]) -> LedgerResult<Vec<Option<Transfer>>> {
-        let owned_ids = ids.to_vec();
-        let tail = self.look(move |book| history::tail_lookup(book, &owned_ids))?;
-        match &self.backend {
-            Backend::Memory(_) => Ok(history::without_rejected_ids(tail)),
-            Backend::Durable(durable) => history::lookup_transfers(durable.journal(), ids, tail),
-        }
+        history::lookup(self, ids)
     }
 
     /// Returns one account's transfers.
@@ -96,14 +91,9 @@ impl Ledger {
     /// Returns [`crate::LedgerError::Stopped`] or [`crate::LedgerError::CorruptHistory`].
     pub fn account_transfers(&self, filter: &AccountFilter) -> LedgerResult<Vec<Transfer>> {
         let filter = *filter;
-        match &self.backend {
-            Backend::Memory(memory) => Ok(lock_and_expire(memory)?.book.tail_account_transfers(&filter)),
-            Backend::Durable(durable) => {
-                match durable.read(move |shard| history::tail_transfers(shard.book(), &filter))? {
-                    Some(part) => history::account_transfers(durable.journal(), part, &filter),
-                    None => Ok(Vec::new()),
-                }
-            }
+        match (self.look(move |book| history::tail_transfers(book, &filter))?, self.journal()) {
+            (Some(part), Some(journal)) => history::account_transfers(journal, part, &filter),
+            (part, _) => Ok(part.map(history::TailPart::into_tail).unwrap_or_default()),
         }
     }
 
@@ -113,18 +103,9 @@ impl Ledger {
     /// Returns [`crate::LedgerError::Stopped`] or [`crate::LedgerError::CorruptHistory`].
     pub fn account_balances(&self, filter: &AccountFilter) -> LedgerResult<Vec<BalancesAfterEntry>> {
         let filter = *filter;
-        match &self.backend {
-            Backend::Memory(memory) => {
-                let memory = lock_and_expire(memory)?;
-                let part = history::tail_balances(&memory.book, &filter);
-                Ok(part.map(history::TailPart::into_tail).unwrap_or_default())
-            }
-            Backend::Durable(durable) => {
-                match durable.read(move |shard| history::tail_balances(shard.book(), &filter))? {
-                    Some(part) => history::account_balances(durable.journal(), part, &filter),
-                    None => Ok(Vec::new()),
-                }
-            }
+        match (self.look(move |book| history::tail_balances(book, &filter))?, self.journal()) {
+            (Some(part), Some(journal)) => history::account_balances(journal, part, &filter),
+            (part, _) => Ok(part.map(history::TailPart::into_tail).unwrap_or_default()),
         }
     }
 

@@ -9,8 +9,8 @@
 //! This has no cost in normal operation: panics are caught only around a thread's entire work, and no copy of
 //! the book is kept.
 
-use crate::error::{LedgerError, LedgerResult, error_message};
-use crate::format::{FormatFile, read_or_create_format_file};
+use crate::error::{LedgerError, LedgerResult};
+use crate::format::read_or_create_identity;
 use crate::index_files::IdIndexFiles;
 use crate::shard::{CheckpointHeader, Shard, touched_ids};
 use crate::skipped::{SkippedCommand, SkippedCommandList, skipped_command_error};
@@ -88,15 +88,10 @@ pub(crate) struct RebuiltShard {
     pub(crate) unsealed_chunks: Vec<Arc<Chunk>>,
 }
 
-fn open_error(error: &dyn std::fmt::Display) -> LedgerError {
-    LedgerError::CannotOpen(error_message(error))
-}
-
 /// Recovers a data directory. Commands that fail an assertion are skipped; see the module documentation.
 pub(crate) fn recover(disk: &Arc<dyn Disk>) -> LedgerResult<RecoveredLedger> {
-    let FormatFile { ledger_identity } = read_or_create_format_file(disk)?;
-    let journal =
-        Journal::open(Arc::clone(disk), Path::new("journal")).map_err(|error| open_error(&error))?;
+    let ledger_identity = read_or_create_identity(disk.as_ref())?;
+    let journal = Journal::open(Arc::clone(disk), Path::new("journal")).map_err(LedgerError::cannot_open)?;
     let recovery_storage = RecoveryStorage {
         disk: Arc::clone(disk),
         journal: Arc::new(journal),
@@ -123,7 +118,7 @@ pub(crate) fn recover(disk: &Arc<dyn Disk>) -> LedgerResult<RecoveredLedger> {
             )
         }));
         let (wal, found) = match opened {
-            Ok(opened) => opened.map_err(|error| open_error(&error))?,
+            Ok(opened) => opened.map_err(LedgerError::cannot_open)?,
             Err(panic) => {
                 suspect = recovery_storage.handle_replay_panic(replay, &*panic)?;
                 continue;
@@ -179,7 +174,7 @@ impl RecoveryStorage {
             }));
             match read {
                 Ok(read) => {
-                    read.map_err(|error| LedgerError::Stopped(error_message(&error)))?;
+                    read.map_err(LedgerError::stopped)?;
                     let LogReplay { shard, last_reply: reply, replayed_bytes, .. } = replay;
                     let reply = reply.filter(|_| shard.applied() == entry);
                     let reply = reply.ok_or_else(|| {
@@ -254,26 +249,17 @@ impl<'a> LogReplay<'a> {
         skipped_commands: &'a SkippedCommandList,
         previously_failed_index: Option<u64>,
     ) -> Self {
-        let checkpoint_index = shard.applied().get();
-        let (
-            previously_failed_command,
-            is_applying,
-            replayed_entries,
-            replayed_bytes,
-            malformed_entries,
-            last_reply,
-        ) = Default::default();
         Self {
+            checkpoint_index: shard.applied().get(),
             shard,
             skipped_commands,
             previously_failed_index,
-            previously_failed_command,
-            is_applying,
-            checkpoint_index,
-            replayed_entries,
-            replayed_bytes,
-            malformed_entries,
-            last_reply,
+            previously_failed_command: None,
+            is_applying: false,
+            replayed_entries: 0,
+            replayed_bytes: 0,
+            malformed_entries: Vec::new(),
+            last_reply: None,
         }
     }
 
@@ -334,7 +320,7 @@ fn restore(disk: &Arc<dyn Disk>, journal: &Arc<Journal>) -> LedgerResult<Restore
     let indexes: Arc<dyn StoredIndexSource> = Arc::new(IdIndexFiles(Arc::clone(disk)));
     let restored = match &newest {
         Ok(store) => Shard::restore_with_indexes(store, Arc::clone(journal), Some(&indexes)),
-        Err(error) => Err(open_error(error)),
+        Err(error) => Err(LedgerError::cannot_open(error)),
     };
     let (error, is_corruption) = match (restored, newest) {
         (Ok(shard), Ok(store)) => return Ok(RestoredCheckpoint { store, shard, newest_was_corrupt: false }),
@@ -388,10 +374,7 @@ pub(crate) fn checkpoint_header(store: &PageStore) -> CheckpointHeader {
 fn seal_full_chunks(shard: &mut Shard) -> LedgerResult<()> {
     for chunk in shard.take_full_chunks() {
         if shard.journal().sealed_chunk_count() <= chunk.number {
-            shard
-                .journal()
-                .seal(&chunk, &touched_ids(&chunk))
-                .map_err(|error| LedgerError::Stopped(error_message(&error)))?;
+            shard.journal().seal(&chunk, &touched_ids(&chunk)).map_err(LedgerError::stopped)?;
         }
         let number = chunk.number;
         drop(chunk);

@@ -1,6 +1,6 @@
 //! The seal thread, which turns full chunks into segments.
 
-use crate::error::{LedgerError, error_message};
+use crate::error::LedgerError;
 use crate::notification::ApplyNotification;
 use crate::shard::touched_ids;
 use crossbeam_channel::{Receiver, Sender};
@@ -36,9 +36,8 @@ impl SealThread {
             drop(chunk);
             let Some(sealed) = sealed else { return };
             if let Err(error) = sealed {
-                let _disconnected = self
-                    .notifications
-                    .send(ApplyNotification::StorageFailed(LedgerError::Stopped(error_message(&error))));
+                let _disconnected =
+                    self.notifications.send(ApplyNotification::StorageFailed(LedgerError::stopped(error)));
                 return;
             }
             let _disconnected = self.notifications.send(ApplyNotification::ChunkSealed(number));

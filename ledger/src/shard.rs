@@ -132,7 +132,6 @@ impl Shard {
         indexes: Option<&Arc<dyn StoredIndexSource>>,
         others: &mut PageVisitor<'_>,
     ) -> LedgerResult<Self> {
-        let open_error = |error: &dyn std::fmt::Display| LedgerError::CannotOpen(error_message(error));
         if store.generation_number() == 0 {
             let next_chunk_to_seal = 0;
             let (last_applied_index, replay_from) = (LogIndex::new(0), SegmentNumber::FIRST);
@@ -150,22 +149,24 @@ impl Shard {
         }
         // The bytes after the header belong to the shard's owner, such as a cluster node.
         let (header, _log_owner_data) = CheckpointHeader::read_from_prefix(store.header()).map_err(|_| {
-            open_error(&"the checkpoint's header has the wrong size: it was written by another release")
+            LedgerError::cannot_open(
+                "the checkpoint's header has the wrong size: it was written by another release",
+            )
         })?;
         if header.version != CHECKPOINT_VERSION {
-            return Err(open_error(&format!(
+            return Err(LedgerError::cannot_open(format!(
                 "the checkpoint has layout {}, but this release supports {CHECKPOINT_VERSION}: use \
                  the release that wrote it",
                 header.version
             )));
         }
-        let mut restore = Restore::for_header(&header.book).map_err(|reason| open_error(&reason))?;
+        let mut restore = Restore::for_header(&header.book).map_err(LedgerError::cannot_open)?;
         let (generation, corruption_marker) = (store.pin_current_generation(), store.corruption_marker());
         verify_retired_records(&generation, &corruption_marker)
             .map_err(|error| checkpoint_load_error(&error))?;
         let skipped =
             restore.leave_retired_records_on_disk(page_source(Arc::clone(&generation), &corruption_marker));
-        let skipped = skipped.map_err(|reason| open_error(&reason))?;
+        let skipped = skipped.map_err(LedgerError::cannot_open)?;
         if let Some(indexes) = indexes {
             restore.use_stored_indexes(indexes);
         }
@@ -176,10 +177,10 @@ impl Shard {
         };
         let loaded = generation.load_packed_where(&|id| !skipped.contains(id.table, id.page), &mut visit);
         loaded.map_err(|error| checkpoint_load_error(&error))?;
-        let book = restore.finish().map_err(|reason| open_error(&reason))?;
+        let book = restore.finish().map_err(LedgerError::cannot_open)?;
         let sealed = journal.sealed_chunk_count();
         if sealed < header.book.chunk {
-            return Err(open_error(&format!(
+            return Err(LedgerError::cannot_open(format!(
                 "the journal has {sealed} segments, the checkpoint needs {}: restore the missing ones from a backup",
                 header.book.chunk
             )));
@@ -308,7 +309,7 @@ impl Shard {
     }
 
     /// Loads the stored records that a command refers to.
-    fn prefetch(&self, command: &Command<'_>) -> LedgerResult<Prefetch> {
+    pub(crate) fn prefetch(&self, command: &Command<'_>) -> LedgerResult<Prefetch> {
         if self.journal.sealed_chunk_count() == 0 {
             return Ok(Prefetch::empty());
         }
@@ -330,7 +331,7 @@ impl Shard {
                 Err(error) if repairs < HISTORY_REPAIRS_MAX && self.try_repair_history(&error) => {
                     repairs += 1;
                 }
-                Err(error) => return Err(LedgerError::Stopped(error_message(&error))),
+                Err(error) => return Err(LedgerError::stopped(error)),
             }
         }
     }

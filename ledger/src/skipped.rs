@@ -18,20 +18,17 @@
 //! Failing commands are detected in `recovery.rs`.
 
 use crate::body::Body;
-use crate::error::{LedgerError, LedgerResult, error_message};
+use crate::error::{LedgerError, LedgerResult};
+use crate::text_file;
 use data_encoding::HEXLOWER;
 use fen_book::agreement::command::{AgreementAction, AgreementCommand};
 use fen_book::loan::command::LoanCommand;
 use fen_book::{Command, DayEndTask};
 use fen_store::disk::Disk;
 use sha2::{Digest, Sha256};
-use std::io::ErrorKind;
-use std::path::Path;
-use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 
 const SKIPPED_LIST_FILE_NAME: &str = "PASSED_OVER";
-const SKIPPED_LIST_TEMP_FILE_NAME: &str = "PASSED_OVER.new";
 const SKIPPED_LIST_HEADER: &str = "fen passed over, format 1";
 /// The operation name of a day-end.
 const DAY_END_OPERATION: &str = "day_end";
@@ -112,19 +109,12 @@ impl SkippedCommand {
 pub(crate) struct SkippedCommandList {
     disk: Arc<dyn Disk>,
     commands: Arc<Mutex<Vec<SkippedCommand>>>,
-    /// Whether any command has been skipped. A healthy ledger only ever checks this flag.
-    has_any: Arc<AtomicBool>,
 }
 
 impl SkippedCommandList {
     /// Loads the list of skipped commands. The file does not exist if nothing has ever failed.
     pub(crate) fn open(disk: &Arc<dyn Disk>) -> LedgerResult<Self> {
-        let listed = read(disk.as_ref())?;
-        Ok(Self {
-            disk: Arc::clone(disk),
-            has_any: Arc::new(AtomicBool::new(!listed.is_empty())),
-            commands: Arc::new(Mutex::new(listed)),
-        })
+        Ok(Self { disk: Arc::clone(disk), commands: Arc::new(Mutex::new(read(disk.as_ref())?)) })
     }
 
     /// Returns all skipped commands in log order.
@@ -134,22 +124,16 @@ impl SkippedCommandList {
 
     /// Returns the skipped commands listed for a log index. A day-end may have several.
     pub(crate) fn skipped_at_log_index(&self, entry: u64) -> Vec<SkippedCommand> {
-        if !self.has_any.load(Ordering::Acquire) {
-            return Vec::new();
-        }
         self.all().into_iter().filter(|listed| listed.entry == entry).collect()
     }
 
     /// Returns the error with which a resent failing command is rejected.
     pub(crate) fn error_if_previously_failed(&self, body: &Body) -> Option<LedgerError> {
-        if !self.has_any.load(Ordering::Acquire) {
-            return None;
-        }
-        let command_digest = hash_command(&body.command());
-        let known = self
-            .all()
-            .into_iter()
-            .find(|listed| listed.quarantined_task.is_none() && listed.digest == command_digest)?;
+        // The list is almost always empty, and hashing a command is slow.
+        let listed = Some(self.all()).filter(|listed| !listed.is_empty())?;
+        let digest = hash_command(&body.command());
+        let known =
+            listed.into_iter().find(|listed| listed.quarantined_task.is_none() && listed.digest == digest)?;
         Some(skipped_command_error(&known))
     }
 
@@ -167,10 +151,10 @@ impl SkippedCommandList {
         tracing::error!("entry {entry} of the log, {op}, fails an assertion and is skipped: {reason}");
         listed.push(command);
         listed.sort_by_key(|known| known.entry);
-        write_skipped_commands(self.disk.as_ref(), &listed)
-            .map_err(|error| LedgerError::Stopped(error_message(&error)))?;
-        self.has_any.store(true, Ordering::Release);
-        Ok(())
+        let lines =
+            [SKIPPED_LIST_HEADER.to_owned()].into_iter().chain(listed.iter().map(SkippedCommand::to_line));
+        let text: String = lines.map(|line| line + "\n").collect();
+        text_file::replace(self.disk.as_ref(), SKIPPED_LIST_FILE_NAME, &text).map_err(LedgerError::stopped)
     }
 }
 
@@ -185,41 +169,16 @@ pub(crate) fn skipped_command_error(listed: &SkippedCommand) -> LedgerError {
 
 /// Reads the list of skipped commands from its file. A missing file is an empty list.
 fn read(disk: &dyn Disk) -> LedgerResult<Vec<SkippedCommand>> {
-    let open_error = |error: &dyn std::fmt::Display| {
-        LedgerError::CannotOpen(Arc::from(format!("{SKIPPED_LIST_FILE_NAME}: {error}")))
-    };
-    let file = match disk.open(Path::new(SKIPPED_LIST_FILE_NAME)) {
-        Ok(file) => file,
-        Err(error) if error.kind() == ErrorKind::NotFound => return Ok(Vec::new()),
-        Err(error) => return Err(open_error(&error)),
-    };
-    let size = file.size().map_err(|error| open_error(&error))?.min(SKIPPED_LIST_BYTES_MAX);
-    let mut text = vec![0; usize::try_from(size).unwrap_or_default()];
-    file.read_at(&mut text, 0).map_err(|error| open_error(&error))?;
-    let text = String::from_utf8_lossy(&text);
+    let invalid = |reason: String| LedgerError::cannot_open(format!("{SKIPPED_LIST_FILE_NAME}: {reason}"));
+    let text = text_file::read(disk, SKIPPED_LIST_FILE_NAME, SKIPPED_LIST_BYTES_MAX);
+    let Some(text) = text.map_err(|error| invalid(error.to_string()))? else { return Ok(Vec::new()) };
     let mut lines = text.lines();
     if lines.next() != Some(SKIPPED_LIST_HEADER) {
-        return Err(open_error(&"unsupported format: use a newer release"));
+        return Err(invalid("unsupported format: use a newer release".to_owned()));
     }
     let line =
-        |line| SkippedCommand::from_line(line).ok_or_else(|| open_error(&format!("cannot parse {line:?}")));
+        |line| SkippedCommand::from_line(line).ok_or_else(|| invalid(format!("cannot parse {line:?}")));
     lines.map(line).collect()
-}
-
-/// Replaces the file of skipped commands atomically and durably.
-fn write_skipped_commands(disk: &dyn Disk, listed: &[SkippedCommand]) -> std::io::Result<()> {
-    let lines =
-        [SKIPPED_LIST_HEADER.to_owned()].into_iter().chain(listed.iter().map(SkippedCommand::to_line));
-    let text: String = lines.map(|line| line + "\n").collect();
-    match disk.remove(Path::new(SKIPPED_LIST_TEMP_FILE_NAME)) {
-        Err(error) if error.kind() != ErrorKind::NotFound => return Err(error),
-        Ok(()) | Err(_) => {}
-    }
-    let file = disk.create(Path::new(SKIPPED_LIST_TEMP_FILE_NAME))?;
-    file.write_at(text.as_bytes(), 0)?;
-    file.sync()?;
-    disk.rename(Path::new(SKIPPED_LIST_TEMP_FILE_NAME), Path::new(SKIPPED_LIST_FILE_NAME))?;
-    disk.sync_dir(Path::new(""))
 }
 
 fn hash_command(command: &Command<'_>) -> [u8; 32] {

@@ -4,7 +4,7 @@
 //! A panicking thread drops the reply channels that callers are waiting on before the reason is recorded.
 //! Callers therefore wait briefly for the reason, which [`spawn`] records as soon as the thread has unwound.
 
-use crate::error::{LedgerError, LedgerResult, error_message};
+use crate::error::{LedgerError, LedgerResult};
 use std::any::Any;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::{Arc, Condvar, Mutex, PoisonError};
@@ -54,7 +54,7 @@ pub(crate) fn spawn(
         }
     };
     let thread = std::thread::Builder::new().name(name.to_owned()).spawn(guarded_run);
-    thread.map_err(|error| LedgerError::CannotOpen(error_message(&error)))
+    thread.map_err(LedgerError::cannot_open)
 }
 
 /// Runs caller-supplied code and converts a panic into an error.

@@ -1,5 +1,6 @@
 //! The methods of [`Ledger`] that verify its content: the audit, digests and the hash tree for proofs.
 
+use crate::past::HistorySource as _;
 use crate::shard::Shard;
 use crate::{Audit, Backend, Ledger, LedgerResult, SealedAudit, audit, digest, lock_and_expire, proof};
 
@@ -12,7 +13,7 @@ impl Ledger {
     /// Returns [`crate::LedgerError::Stopped`] if the ledger has stopped. Inconsistencies are reported in
     /// [`Audit::faults`].
     pub fn audit(&self) -> LedgerResult<Audit> {
-        match &self.backend {
+        match &*self.backend {
             Backend::Memory(memory) => {
                 let guard = lock_and_expire(memory)?;
                 audit::audit_book(&guard.book)
@@ -47,11 +48,7 @@ impl Ledger {
                     book.loans().find_loans_needing_review(book.accounts(), first, audit::AUDIT_BATCH_LOANS)
                 })
             };
-            let batch = match &self.backend {
-                Backend::Memory(memory) => review(&lock_and_expire(memory)?.book),
-                Backend::Durable(durable) => durable.read(move |shard| review(shard.book()))?,
-            };
-            let Some(batch) = batch else { break };
+            let Some(batch) = self.look(review)? else { break };
             findings.extend(batch);
         }
         Ok(findings)
@@ -63,7 +60,7 @@ impl Ledger {
     /// # Errors
     /// Returns [`crate::LedgerError::Stopped`] if the ledger has stopped.
     pub fn digest(&self) -> LedgerResult<[u8; 32]> {
-        match &self.backend {
+        match &*self.backend {
             Backend::Memory(memory) => Ok(digest::compute_book_digest(&lock_and_expire(memory)?.book, &[])),
             Backend::Durable(durable) => durable.read(Shard::digest),
         }
@@ -82,7 +79,7 @@ impl Ledger {
     /// # Errors
     /// Same as the linked function.
     pub fn history_head(&self, content: proof::HistoryHeadContent) -> LedgerResult<proof::HistoryHead> {
-        let identity = match &self.backend {
+        let identity = match &*self.backend {
             Backend::Memory(_) => 0,
             Backend::Durable(durable) => durable.identity(),
         };

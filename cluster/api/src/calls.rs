@@ -15,8 +15,6 @@ use fen_book::{
     LimitChange, OpeningStatus, QueryFilter, SetLimitStatus, TimestampedStatus, Transfer,
     TransferOutcomeWithBalances,
 };
-use fen_connection::{Report, ReportDocument};
-use fen_ledger::amounts::require_post_amounts;
 
 fn require_one_result_per_event<T>(decoded: Option<Vec<T>>, count: usize) -> Result<Vec<T>, ClientError> {
     let decoded = decoded.ok_or(ClientError::Garbled("status not supported by this release"))?;
@@ -36,16 +34,6 @@ impl Client {
     ) -> Result<Vec<wire::ReplicaArchiveResult>, ClientError> {
         let message = wire::ArchiveJournalToPathRequest { before: before.get(), to: to.to_owned() };
         Ok(call!(self.call_with_long_timeout, new_cluster_client.archive_to(message)).await?.members)
-    }
-
-    /// Posts transfers and returns each one's outcome, with the balances of both accounts immediately after that
-    /// transfer.
-    pub async fn create_transfers_with_balances(
-        &self,
-        transfers: &[Transfer],
-    ) -> Result<Vec<TransferOutcomeWithBalances>, ClientError> {
-        require_post_amounts(transfers)?;
-        self.submit_transfers_with_balances(transfers).await
     }
 
     /// Like [`Self::create_transfers_with_balances`], but takes an amount of zero as intended.
@@ -68,7 +56,7 @@ impl Client {
     }
 
     /// Opens accounts with overdraft limits and opening balances.
-    pub async fn open_accounts(
+    pub(crate) async fn send_openings(
         &self,
         openings: &[AccountOpening],
     ) -> Result<Vec<TimestampedStatus<OpeningStatus>>, ClientError> {
@@ -87,7 +75,7 @@ impl Client {
     }
 
     /// Changes the overdraft limits of accounts.
-    pub async fn set_limits(
+    pub(crate) async fn send_limit_changes(
         &self,
         changes: &[LimitChange],
     ) -> Result<Vec<TimestampedStatus<SetLimitStatus>>, ClientError> {
@@ -184,16 +172,15 @@ impl Client {
         } else {
             call!(self.submit_with_retry, new_ledger_client.loans(message)).await?
         };
-        let outcomes = reply.results.iter().map(replies::decode_agreement_result).collect::<Option<_>>();
-        outcomes.ok_or(ClientError::Garbled("status not supported by this release"))
-    }
-
-    /// Runs a report and returns each result in the JSON format of `fen exec`, or `None` for an id that does
-    /// not exist.
-    pub async fn run_report_as_json(&self, report: &Report) -> Result<Vec<Option<String>>, ClientError> {
-        let found = report.parse_responses(&[self.execute(&report.to_request_line()).await?]);
-        let found = found.map_err(|_| ClientError::Garbled("malformed report"))?;
-        Ok(found.into_documents().into_iter().map(|found| found.map(ReportDocument::into_json)).collect())
+        let count = match command {
+            AgreementCommand::PutProduct(_) => 1,
+            AgreementCommand::Orders(operations) => operations.len(),
+            AgreementCommand::Lend(loans) => loans.len(),
+        };
+        require_one_result_per_event(
+            reply.results.iter().map(replies::decode_agreement_result).collect(),
+            count,
+        )
     }
 
     /// Returns loans as of the business date, in the JSON format of `fen exec`.

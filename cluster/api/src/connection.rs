@@ -5,10 +5,7 @@
 
 use crate::error::with_error_code_scope_blocking;
 use crate::texts::BlockingRemittanceTextClient;
-use crate::{Client, ClientError, CodedError, ErrorCode, export, replies, with_error_code};
-use fen_book::agreement::command::AgreementCommand;
-use fen_book::loan::command::{LoanCommand, LoanReply};
-use fen_book::payment_files::BatchOperation;
+use crate::{Client, ClientError, CodedError, ErrorCode, export, with_error_code};
 use fen_book::{Account, AccountId, Behaviour, EVENTS_MAX, Reply, Transfer, TransferId};
 use fen_connection::{
     Connection, ConnectionError, ExportResponse, PendingReply, Query, QueryResponse, RejectedRequest,
@@ -154,19 +151,15 @@ impl ClusterConnection {
     }
 
     /// Runs a query for many ids in chunks.
-    fn query_in_chunks<I, T, F>(
+    fn query_in_chunks<I, T>(
         &self,
         ids: &[I],
         chunk_size: usize,
-        mut query: impl FnMut(&Client, Vec<I>) -> F,
-    ) -> Result<Vec<T>, ConnectionError>
-    where
-        I: Copy,
-        F: Future<Output = Result<Vec<T>, ClientError>>,
-    {
+        mut query: impl AsyncFnMut(&Client, &[I]) -> Result<Vec<T>, ClientError>,
+    ) -> Result<Vec<T>, ConnectionError> {
         let mut found = Vec::with_capacity(ids.len());
         for chunk in ids.chunks(chunk_size) {
-            found.extend(self.block_on(query(self.client(), chunk.to_vec()))?);
+            found.extend(self.block_on(query(self.client(), chunk))?);
         }
         Ok(found)
     }
@@ -174,25 +167,17 @@ impl ClusterConnection {
     fn run_query(&self, query: Query) -> Result<QueryResponse, ConnectionError> {
         let client = self.client();
         Ok(match query {
+            Query::Preview { command } => QueryResponse::Preview(self.block_on(client.preview(&command))?),
             Query::Accounts { ids } => {
-                QueryResponse::Accounts(self.query_in_chunks(&ids, EVENTS_MAX, |client, ids| {
-                    let client = client.clone();
-                    async move { client.lookup_accounts(&ids).await }
-                })?)
+                QueryResponse::Accounts(self.query_in_chunks(&ids, EVENTS_MAX, Client::lookup_accounts)?)
             }
             Query::Positions { ids } => QueryResponse::Positions(self.query_in_chunks(
                 &ids,
                 ACCOUNTS_PER_POSITION_QUERY_MAX,
-                |client, ids| {
-                    let client = client.clone();
-                    async move { client.lookup_positions(&ids).await }
-                },
+                Client::lookup_positions,
             )?),
             Query::Transfers { ids } => {
-                QueryResponse::Transfers(self.query_in_chunks(&ids, EVENTS_MAX, |client, ids| {
-                    let client = client.clone();
-                    async move { client.lookup_transfers(&ids).await }
-                })?)
+                QueryResponse::Transfers(self.query_in_chunks(&ids, EVENTS_MAX, Client::lookup_transfers)?)
             }
             Query::Report { request } => {
                 let replies: Result<Vec<String>, ClientError> =
@@ -217,18 +202,16 @@ impl ClusterConnection {
             Query::LoanPostings { loan, direction, limit } => {
                 QueryResponse::LoanPostings(self.block_on(client.loan_postings(loan, direction, limit))?)
             }
-            Query::RequestedBy { ids } => {
-                QueryResponse::RequestedBy(self.query_in_chunks(&ids, EVENTS_MAX, |client, ids| {
-                    let client = client.clone();
-                    async move { client.lookup_transfer_requesters(&ids).await }
-                })?)
-            }
-            Query::OpenedBy { ids } => {
-                QueryResponse::OpenedBy(self.query_in_chunks(&ids, EVENTS_MAX, |client, ids| {
-                    let client = client.clone();
-                    async move { client.lookup_account_openers(&ids).await }
-                })?)
-            }
+            Query::RequestedBy { ids } => QueryResponse::RequestedBy(self.query_in_chunks(
+                &ids,
+                EVENTS_MAX,
+                Client::lookup_transfer_requesters,
+            )?),
+            Query::OpenedBy { ids } => QueryResponse::OpenedBy(self.query_in_chunks(
+                &ids,
+                EVENTS_MAX,
+                Client::lookup_account_openers,
+            )?),
             Query::FindTransfers { search, period, after } => {
                 let after = after.unwrap_or_default();
                 QueryResponse::FindTransfers(
@@ -314,9 +297,7 @@ impl Connection for ClusterConnection {
                 drop(previous.await);
             }
             sender.send_reply(
-                with_error_code(Box::pin(send_ledger_command(&client, &command)))
-                    .await
-                    .map_err(ConnectionError::from),
+                with_error_code(client.execute_command(command)).await.map_err(ConnectionError::from),
             );
             // Signalling completion fails if no later command is waiting, which is harmless.
             let _send_result = done.map(|done: oneshot::Sender<()>| done.send(()));
@@ -330,10 +311,7 @@ impl Connection for ClusterConnection {
 
     fn transfer_id_states(&self, ids: &[TransferId]) -> Result<Vec<TransferIdState>, ConnectionError> {
         with_error_code_scope_blocking(|| {
-            self.query_in_chunks(ids, EVENTS_MAX, |client, ids| {
-                let client = client.clone();
-                async move { client.lookup_transfer_id_states(&ids).await }
-            })
+            self.query_in_chunks(ids, EVENTS_MAX, Client::lookup_transfer_id_states)
         })
     }
 
@@ -343,19 +321,15 @@ impl Connection for ClusterConnection {
         required: Option<AccountId>,
     ) -> Result<Vec<Option<Transfer>>, ConnectionError> {
         with_error_code_scope_blocking(|| {
-            self.query_in_chunks(ids, EVENTS_MAX, |client, ids| {
-                let client = client.clone();
-                async move { client.lookup_available_transfers(&ids, required).await }
+            self.query_in_chunks(ids, EVENTS_MAX, async |client, ids| {
+                client.lookup_available_transfers(ids, required).await
             })
         })
     }
 
     fn available_accounts(&self, ids: &[AccountId]) -> Result<Vec<Option<Account>>, ConnectionError> {
         with_error_code_scope_blocking(|| {
-            self.query_in_chunks(ids, EVENTS_MAX, |client, ids| {
-                let client = client.clone();
-                async move { client.lookup_available_accounts(&ids).await }
-            })
+            self.query_in_chunks(ids, EVENTS_MAX, Client::lookup_available_accounts)
         })
     }
 
@@ -400,45 +374,6 @@ impl Connection for ClusterConnection {
             client,
         }))
     }
-}
-
-async fn send_loan_command(client: &Client, command: &LoanCommand) -> Result<LoanReply, ClientError> {
-    replies::decode_loan_reply(command, &client.submit_loan_command(command).await?).ok_or(
-        ClientError::Garbled("the reply is for a different command or is not supported by this release"),
-    )
-}
-
-async fn send_ledger_command(client: &Client, command: &Body) -> Result<Reply, ClientError> {
-    Ok(match command {
-        Body::Accounts(events) => Reply::Accounts(client.create_accounts(events).await?),
-        Body::Transfers(events) => Reply::Transfers(client.submit_transfers(events).await?),
-        Body::TransfersWithBalances(events) => {
-            Reply::Receipts(client.submit_transfers_with_balances(events).await?)
-        }
-        Body::Openings(events) => Reply::Openings(client.open_accounts(events).await?),
-        Body::Limits(events) => Reply::Limits(client.set_limits(events).await?),
-        Body::ChainEnds(events) => Reply::ChainEnds(client.resolve_pending_chains(events).await?),
-        Body::Loans(packed) => {
-            let command =
-                LoanCommand::decode(packed).map_err(|error| ClientError::Setup(error.to_string()))?;
-            Reply::Loans(send_loan_command(client, &command).await?)
-        }
-        Body::Agreements(packed) => {
-            let command =
-                AgreementCommand::decode(packed).map_err(|error| ClientError::Setup(error.to_string()))?;
-            Reply::Agreements(client.submit_agreement_command(&command).await?)
-        }
-        Body::Batch(packed) => {
-            let order =
-                BatchOperation::decode(packed).map_err(|error| ClientError::Setup(error.to_string()))?;
-            Reply::Batch(client.submit_payment_file_command(&order).await?)
-        }
-        Body::Behave(_) | Body::Caller(_) | Body::Pulse => {
-            return Err(ClientError::Setup(
-                "this command is internal to the cluster and cannot be submitted by a client".to_owned(),
-            ));
-        }
-    })
 }
 
 type ReplyResult = Result<Reply, ConnectionError>;

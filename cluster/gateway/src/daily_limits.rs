@@ -289,7 +289,7 @@ impl Gateway {
         serde_json::from_slice(&response.bytes).map_err(|_| malformed_response())
     }
 
-    async fn fetch_daily_limit_usage(
+    pub(super) async fn fetch_daily_limit_usage(
         &self,
         totals_shard: GroupId,
         user: &Principal,
@@ -403,7 +403,7 @@ impl Gateway {
 
     /// Returns whether only the daily limit blocks the command, and its shards would apply none of its events because
     /// they have used the ids. Such a retry gets its original result.
-    async fn was_already_applied(
+    pub(super) async fn was_already_applied(
         &self,
         content: &CommandContent<'_>,
         facts: &GatewayAuthorisationFacts<'_>,

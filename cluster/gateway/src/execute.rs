@@ -3,6 +3,7 @@
 use super::{CallContext, Gateway, malformed_response};
 use bytes::Bytes;
 use fen_access::Operation;
+use fen_api::preview::{self, PreviewLine, take_preview_flag};
 use fen_api::{ErrorCause, records, replies, search, wire};
 use fen_base::error::ServeError;
 use fen_book::loan::command::LOAN_OPERATIONS_MAX;
@@ -107,11 +108,33 @@ fn decode_found_transfers(message: &wire::Transfers) -> Result<Vec<Option<Transf
 }
 
 impl Gateway {
-    /// Parses and executes a command, and returns its reply.
-    pub(crate) async fn execute(&self, command: &str, call: &CallContext) -> Result<String, ExecuteError> {
+    /// Parses a line, executes or previews its command, and returns the reply.
+    pub(crate) async fn execute(&self, line: &str, call: &CallContext) -> Result<String, ExecuteError> {
+        if let Some(command) = preview::decode_request(line) {
+            return Ok(preview::encode_response(&Box::pin(self.preview(command, call)).await?));
+        }
+        let (line, is_preview) = take_preview_flag(line);
         let json =
-            parse_request(command).map_err(|malformed| FieldPath::Root.field_error(malformed.to_string()))?;
-        Box::pin(self.dispatch_command(parse_command(&json)?, call)).await
+            parse_request(&line).map_err(|malformed| FieldPath::Root.field_error(malformed.to_string()))?;
+        let command = parse_command(&json)?;
+        if is_preview { self.preview_line(command, call) } else { self.dispatch_command(command, call) }.await
+    }
+
+    /// Previews a parsed command and returns the reply.
+    pub(crate) fn preview_line<'a>(
+        &'a self,
+        command: ExecCommand,
+        call: &'a CallContext,
+    ) -> BoxFuture<'a, Result<String, ExecuteError>> {
+        Box::pin(async move {
+            let line = PreviewLine::try_from(command)?;
+            // The preview comes first, so that the audit stream has it as one.
+            let preview = self.preview(line.command.clone(), call).await?;
+            if let Some(customer) = line.customer {
+                self.require_customer(customer, call).await?;
+            }
+            Ok(line.format(&preview))
+        })
     }
 
     /// Executes a parsed command and returns its reply.
@@ -227,6 +250,18 @@ impl Gateway {
         decode_outcomes(&response, CreateAccountStatus::from_number)
     }
 
+    async fn require_customer(&self, customer: u64, call: &CallContext) -> Result<(), ServeError> {
+        // A caller who may open accounts needs no permission to search, and any other must not learn who is a customer.
+        self.authorize_current_caller(Operation::CreateAccounts)?;
+        let (cluster, call) = (Arc::new(Caller::cluster_internal()), call.with_leader_only_reads());
+        let search = search::encode_account_search(&any_account_of(customer), &Period::All, "");
+        if cluster.run_in_scope(Box::pin(self.search_accounts(search, &call))).await?.accounts.is_empty() {
+            let cause = ErrorCause::for_field_path("customer_id");
+            return Err(ServeError::invalid(cause, InvalidRequest::UnknownCustomer(customer)));
+        }
+        Ok(())
+    }
+
     /// Opens an account for an existing customer, or for a new one.
     async fn open_customer_account(
         &self,
@@ -235,15 +270,7 @@ impl Gateway {
         call: &CallContext,
     ) -> Result<(TimestampedStatus<CreateAccountStatus>, OpenedAccount), ServeError> {
         if let Some(customer) = customer {
-            // A caller who may open accounts needs no permission to search, and any other must not learn who is a customer.
-            self.authorize_current_caller(Operation::CreateAccounts)?;
-            let (cluster, call) = (Arc::new(Caller::cluster_internal()), call.with_leader_only_reads());
-            let search = search::encode_account_search(&any_account_of(customer), &Period::All, "");
-            if cluster.run_in_scope(Box::pin(self.search_accounts(search, &call))).await?.accounts.is_empty()
-            {
-                let cause = ErrorCause::for_field_path("customer_id");
-                return Err(ServeError::invalid(cause, InvalidRequest::UnknownCustomer(customer)));
-            }
+            self.require_customer(customer, call).await?;
         }
         let outcome = self.submit_accounts(&[account.to_account(customer)], call).await?.pop();
         Ok((outcome.ok_or_else(malformed_response)?, account.ids(customer)))

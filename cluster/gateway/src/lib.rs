@@ -52,6 +52,7 @@ mod new_shards;
 mod outcome;
 mod pending_routes;
 mod placement;
+mod preview;
 mod process_metrics;
 mod products;
 mod proposals;

@@ -410,7 +410,31 @@ fn single_result_response(reply: &str) -> Response {
 }
 
 async fn execute_body_as_op(op: &str, gateway: &Gateway, headers: &HeaderMap, body: &[u8]) -> Response {
-    execute_command(gateway, headers, commands::parse_command_from_body(op, body), ok_json).await
+    execute_text(gateway, headers, body, |text| commands::parse_command_from_body(op, text.as_bytes())).await
+}
+
+/// Executes the command that `parse` reads from a body, or previews it if the body has `"preview": true`.
+async fn execute_text(
+    gateway: &Gateway,
+    headers: &HeaderMap,
+    body: &[u8],
+    parse: impl FnOnce(&str) -> ParsedCommand,
+) -> Response {
+    let text = match std::str::from_utf8(body) {
+        Ok(text) => text,
+        Err(error) => {
+            let reason = format!("invalid UTF-8 after byte {}", error.valid_up_to());
+            return error_response_for_status(StatusCode::BAD_REQUEST, "", &reason);
+        }
+    };
+    let (text, is_preview) = fen_api::preview::take_preview_flag(text);
+    match parse(&text) {
+        Ok(command) if is_preview => {
+            let reply = gateway.preview_line(command, &call_from_headers(headers)).await;
+            reply.map_or_else(|error| error_response(&error), ok_json)
+        }
+        command => execute_command(gateway, headers, command, ok_json).await,
+    }
 }
 
 async fn handle_exec_line(
@@ -418,12 +442,7 @@ async fn handle_exec_line(
     headers: HeaderMap,
     FullBody(body): FullBody,
 ) -> Response {
-    match std::str::from_utf8(&body) {
-        Ok(line) => {
-            execute_command(&gateway, &headers, commands::parse_command_from_line(line), ok_json).await
-        }
-        Err(_) => error_response_for_status(StatusCode::BAD_REQUEST, "", "the body is not UTF-8"),
-    }
+    execute_text(&gateway, &headers, &body, commands::parse_command_from_line).await
 }
 
 /// Creates a POST handler whose body is a `fen exec` command without its `op` field.

@@ -17,6 +17,7 @@ pub mod grants;
 mod id_homes;
 mod plain_payments;
 pub mod products;
+pub mod preview;
 mod quotas;
 mod setting_requests;
 mod settlement;

@@ -15,6 +15,7 @@ mod day_end;
 mod first_date;
 mod id_homes;
 mod past;
+mod preview;
 mod proofs;
 mod reports;
 mod search;
@@ -186,6 +187,7 @@ impl ShardReader<'_> {
             ShardQuery::OpenedBy(ids) => self.read_account_openers(ids).boxed(),
             ShardQuery::AllowedToday(person) => self.read_principal_daily_totals(person).boxed(),
             ShardQuery::Details(orders) => self.loan_event_details(orders).boxed(),
+            ShardQuery::Preview(request) => self.preview_command(request).boxed(),
             ShardQuery::Reservations(ids) => self.read_reservations(ids).boxed(),
             ShardQuery::Authorisation(preview) => self.preview_authorisation(preview).boxed(),
             ShardQuery::IsDuplicate(preview) => self.preview_duplicate(preview).boxed(),

@@ -36,7 +36,8 @@ impl LoanRequest {
         Self { effective_on: Some(day), ..self }
     }
 
-    pub(super) fn into_loan_order(self, act: LoanAction) -> LoanOperation {
+    /// Returns the operation that this request makes with an action, for a batch or a preview.
+    pub fn operation(self, act: LoanAction) -> LoanOperation {
         let effective_on = BusinessDate::new(self.effective_on.map_or(0, Day::number));
         LoanOperation { id: self.id.get(), loan_id: self.loan.0, effective_on, act }
     }
@@ -62,15 +63,16 @@ impl NewLoan {
         Self(Opening { facts, ..self.0 })
     }
 
-    pub(super) fn into_opening(self) -> Box<Opening> {
+    /// Returns the argument of [`LoanAction::Disburse`] or [`LoanAction::OpenLine`].
+    pub fn into_opening(self) -> Box<Opening> {
         Box::new(self.0)
     }
 }
 
-/// The reason why a lending method failed.
+/// The reason why a lending method failed. `E` is the error type of the handle.
 #[derive(Clone, Debug, thiserror::Error)]
 #[non_exhaustive]
-pub enum LendingError {
+pub enum LendingError<E = LedgerError> {
     /// The ledger rejected the operation, which had no effect.
     #[error("the loan operation was rejected: {}", .0.name())]
     Rejected(LoanStatus),
@@ -79,5 +81,5 @@ pub enum LendingError {
     InvalidProduct(ProductStatus),
     /// The outcome is unknown. [`LedgerError::remedy`] indicates whether a retry with the same id can help.
     #[error(transparent)]
-    Ledger(#[from] LedgerError),
+    Ledger(#[from] E),
 }

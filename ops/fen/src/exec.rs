@@ -19,7 +19,7 @@ use crate::exit::{Exit, Failure};
 use crate::lines::{LINE_SIZE_MAX, ReadLineOutcome, next_line};
 use clap::{Args, ValueEnum};
 use fen_book::Timestamp;
-use fen_connection::{Connection, ConnectionError, ErrorCause, ErrorCode};
+use fen_connection::{Connection, ConnectionError, ErrorCause, ErrorCode, PreviewLine, take_preview_flag};
 use fen_export::LedgerAddress;
 use fen_json::command::{ExecCommand, parse_command};
 use fen_json::reply::error_reply;
@@ -28,6 +28,7 @@ use fen_ledger::future_days::check_day_to_close;
 use fen_ledger::{Ledger, LedgerError};
 use fen_tabular::TextReader;
 use fen_workflows::credit::case::JsonField;
+use std::borrow::Cow;
 use std::fs::File;
 use std::io::{BufRead, BufReader, Write};
 use std::os::fd::{AsFd as _, BorrowedFd};
@@ -158,14 +159,15 @@ fn execute_lines(
             let result = decision_services.decide_application_line(books.as_ref(), fields);
             result.map(|reply| reply.map_err(LineError::from))
         }
-        LineRequest::Command(command) => execute(books.as_ref(), line, command),
+        LineRequest::Command(command) => to_line_result(books.execute_parsed(line, command)),
+        LineRequest::Preview => to_line_result(books.execute_line(line)),
     };
     run_session((clock, input_mode), input, output, &mut handle)
 }
 
-/// Executes one ledger command.
-fn execute(books: &dyn Connection, line: &str, command: ExecCommand) -> LineResult {
-    let error = match books.execute_parsed(line, command) {
+/// Separates the errors of one line from those that end the session.
+fn to_line_result(result: Result<String, ConnectionError>) -> LineResult {
+    let error = match result {
         Ok(reply) => return Ok(Ok(reply)),
         Err(error) => error,
     };
@@ -294,6 +296,8 @@ fn empty_line_error() -> FieldError {
 enum LineRequest<'l> {
     /// A ledger command.
     Command(ExecCommand),
+    /// The preview of a ledger command.
+    Preview,
     /// A credit decision with these fields.
     Decision(Vec<JsonField<'l>>),
 }
@@ -305,6 +309,17 @@ fn parse_line(line: &[u8], clock: ClockMode) -> Result<(&str, LineRequest<'_>), 
     })?;
     if text.trim().is_empty() {
         return Err(empty_line_error());
+    }
+    if let (Cow::Owned(without_flag), is_preview) = take_preview_flag(text) {
+        return match parse_line(without_flag.as_bytes(), clock)?.1 {
+            LineRequest::Command(command) if !is_preview => Ok((text, LineRequest::Command(command))),
+            LineRequest::Command(command) => {
+                PreviewLine::try_from(command).map(|_| (text, LineRequest::Preview))
+            }
+            LineRequest::Decision(_) | LineRequest::Preview => {
+                Err(FieldPath::Root.field("preview").field_error("is not available for a credit decision"))
+            }
+        };
     }
     let json = parse(text).map_err(|malformed| {
         let is_truncated = malformed.column > text.trim_end().len();

@@ -13,11 +13,10 @@ use crate::{
 };
 use bytes::Bytes;
 use fen_book::{
-    Account, AccountFilter, AccountId, BalancesAfterEntry, CreateAccountStatus, CreateTransferStatus,
-    OpenPending, TimestampedStatus, Transfer, TransferId,
+    Account, AccountFilter, AccountId, CreateAccountStatus, CreateTransferStatus, OpenPending,
+    TimestampedStatus, Transfer, TransferId,
 };
 use fen_connection::TransferIdState;
-use fen_ledger::amounts::require_post_amounts;
 use futures_util::StreamExt as _;
 use futures_util::stream::FuturesUnordered;
 use std::time::Duration;
@@ -30,9 +29,8 @@ use tonic::metadata::{Ascii, MetadataValue};
 const MERGED_REQUEST_TIMEOUT: Duration = Duration::from_secs(2);
 
 impl Client {
-    /// Opens accounts with the given ids and flags, and returns one outcome for each. For a customer's account, use
-    /// [`Self::create_customer`] or [`Self::add_account`].
-    pub async fn create_accounts(
+    /// Opens accounts, and returns one outcome for each.
+    pub(crate) async fn send_accounts(
         &self,
         accounts: &[Account],
     ) -> Result<Vec<TimestampedStatus<CreateAccountStatus>>, ClientError> {
@@ -56,22 +54,8 @@ impl Client {
         Ok(outcomes)
     }
 
-    /// Posts at most 8,189 transfers and returns one outcome for each. Concurrent small calls share a request
-    /// if that cannot change their results. Dropping the future cancels the call; transfers that were already
-    /// sent may still be posted.
-    ///
-    /// A post of a reservation needs an amount, such as `Amount::MAX` for all of it. To post exactly zero, use
-    /// [`Self::submit_transfers`].
-    pub async fn create_transfers(
-        &self,
-        transfers: &[Transfer],
-    ) -> Result<Vec<TimestampedStatus<CreateTransferStatus>>, ClientError> {
-        require_post_amounts(transfers)?;
-        self.submit_transfers(transfers).await
-    }
-
-    /// Like [`Self::create_transfers`], but takes an amount of zero as intended.
-    pub async fn submit_transfers(
+    /// Posts transfers, and returns one outcome for each.
+    pub(crate) async fn send_transfers(
         &self,
         transfers: &[Transfer],
     ) -> Result<Vec<TimestampedStatus<CreateTransferStatus>>, ClientError> {
@@ -153,8 +137,8 @@ impl Client {
         decode_found_accounts(&call!(self.call_with_retry, new_ledger_client.lookup_accounts(message)).await?)
     }
 
-    /// Like [`Self::lookup_accounts`], but finds one of the bank's own accounts only if every shard has its part. Nodes
-    /// of release 0.3.0 and earlier find it if any shard does, and so does a client that uses snapshot reads.
+    /// Like [`Self::lookup_accounts`], but finds one of the bank's own accounts only if every shard has its part. A
+    /// client that uses snapshot reads finds it if any shard does.
     pub async fn lookup_complete_accounts(
         &self,
         ids: &[AccountId],
@@ -183,8 +167,7 @@ impl Client {
         )
     }
 
-    /// Returns the accounts with these ids, except for those on shards that are down. A node that ignores the header
-    /// responds as to an ordinary lookup.
+    /// Returns the accounts with these ids, except for those on shards that are down.
     pub(crate) async fn lookup_available_accounts(
         &self,
         ids: &[AccountId],
@@ -214,8 +197,7 @@ impl Client {
         Ok(None)
     }
 
-    /// Returns the transfers with these ids from the shard of `required` and from the other shards that are not down. A
-    /// node that ignores the header responds as to an ordinary lookup.
+    /// Returns the transfers with these ids from the shard of `required` and from the other shards that are not down.
     pub(crate) async fn lookup_available_transfers(
         &self,
         ids: &[TransferId],
@@ -232,7 +214,7 @@ impl Client {
         decode_found_transfers(&self.call_with_retry(send).await?)
     }
 
-    /// Returns the state of each transfer id. A node that ignores the header responds as to an ordinary lookup.
+    /// Returns the state of each transfer id.
     pub(crate) async fn lookup_transfer_id_states(
         &self,
         ids: &[TransferId],
@@ -278,20 +260,6 @@ impl Client {
         .into_iter()
         .flatten()
         .collect())
-    }
-
-    /// Returns an account's balances after each of its transfers.
-    pub async fn account_balance_history(
-        &self,
-        filter: &AccountFilter,
-    ) -> Result<Vec<BalancesAfterEntry>, ClientError> {
-        let message = records::encode_account_filter(filter);
-        Ok(call!(self.call_with_retry, new_ledger_client.get_account_balances(message))
-            .await?
-            .lines
-            .iter()
-            .map(records::decode_balance_history_entry)
-            .collect())
     }
 
     /// Returns an account and its open pending transfers, read atomically.

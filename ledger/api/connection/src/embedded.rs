@@ -1,12 +1,16 @@
 //! The `Connection` implementation for an embedded ledger.
 
+use crate::lines::execute_command;
+use crate::preview::{Preview, PreviewLine, take_preview_flag};
 use crate::products::lookup_products;
 use crate::{
     Connection, ConnectionError, ExportResponse, LoanEventAmounts, PendingReply, Query, QueryResponse,
     TransferIdState,
 };
 use fen_book::{RecordNumber, TransferId};
+use fen_json::FieldError;
 use fen_json::command::ExecCommand;
+use fen_json::loan_reply::LoanResponse;
 use fen_json::reply::format_response;
 use fen_json::report::{Report, ReportResults};
 use fen_ledger::export::{self, ExportPageRequest, ExportRequest, LINES_MAX};
@@ -25,6 +29,10 @@ fn run_report(ledger: &Ledger, report: Report) -> ConnectionResult<ReportResults
     results.map_err(|error| ConnectionError::invalid_request(format!("{}: {}", error.field, error.reason)))
 }
 
+fn preview(ledger: &Ledger, command: Body) -> ConnectionResult<Preview> {
+    Ok(ledger.preview_with(command, LoanResponse::from_book)?)
+}
+
 impl Connection for Ledger {
     fn submit(&self, command: Body) -> ConnectionResult<PendingReply> {
         Ok(PendingReply::Embedded(Ledger::submit(self, command)?))
@@ -32,6 +40,7 @@ impl Connection for Ledger {
 
     fn read(&self, query: Query) -> ConnectionResult<QueryResponse> {
         Ok(match query {
+            Query::Preview { command } => QueryResponse::Preview(preview(self, command)?),
             Query::Accounts { ids } => QueryResponse::Accounts(self.lookup_accounts(&ids)?),
             Query::Positions { ids } => QueryResponse::Positions(self.lookup_positions(&ids)?),
             Query::Transfers { ids } => QueryResponse::Transfers(self.lookup_transfers(&ids)?),
@@ -92,10 +101,16 @@ impl Connection for Ledger {
     fn execute_line(&self, line: &str) -> ConnectionResult<String> {
         let invalid_command =
             |reason: String| ConnectionError::invalid_request(format!("invalid command: {reason}"));
-        let json = fen_json::parse(line).map_err(|error| invalid_command(error.to_string()))?;
-        let command = fen_json::command::parse_command(&json)
-            .map_err(|rejection| invalid_command(format!("{}: {}", rejection.field, rejection.reason)))?;
-        self.execute_parsed(line, command)
+        let invalid_field = |error: FieldError| invalid_command(format!("{}: {}", error.field, error.reason));
+        let (line, is_preview) = take_preview_flag(line);
+        let json = fen_json::parse(&line).map_err(|error| invalid_command(error.to_string()))?;
+        let command = fen_json::command::parse_command(&json).map_err(invalid_field)?;
+        if !is_preview {
+            return self.execute_parsed(&line, command);
+        }
+        let line = PreviewLine::try_from(command).map_err(invalid_field)?;
+        line.customer.map_or(Ok(()), |customer| self.require_customer(customer))?;
+        Ok(line.format(&preview(self, line.command.clone())?))
     }
 
     fn execute_parsed(&self, _line: &str, command: ExecCommand) -> ConnectionResult<String> {
@@ -103,7 +118,7 @@ impl Connection for Ledger {
             let op = report.operation_name();
             return Ok(format_response(op, &run_report(self, report)?.into_documents()));
         }
-        Ok(crate::execute_command(self, command)?)
+        Ok(execute_command(self, command)?)
     }
 
     fn shard_count(&self) -> Option<usize> {

@@ -2,7 +2,8 @@
 //! [`Connection::read`] runs queries.
 //!
 //! It is implemented by an embedded [`Ledger`](fen_ledger::Ledger) and by the network client for a cluster
-//! (`fen_api::ClusterConnection`). Tools use only this interface, so they behave the same on both.
+//! (`fen_api::ClusterConnection`). A program that takes a `&dyn Connection` runs unchanged on both. It has the write
+//! methods of a `Ledger`, a method for each query, and `preview`.
 //!
 //! **A new query** needs a line in `query.rs`, a function that evaluates it, and a way to display the result.
 //! This is a separate crate because loans are returned in the JSON format of `fen exec`, which is layered
@@ -14,22 +15,24 @@ mod error_cause;
 mod error_code;
 mod id_state;
 mod lines;
+mod preview;
 mod products;
 mod query;
 mod texts;
 
+pub use commands::{add_account_line, add_account_status};
 pub use error_cause::ErrorCause;
 pub use error_code::{ErrorCode, RejectedRequest};
 pub use fen_json::report::{Report, ReportDocument, report_query};
 pub use id_state::TransferIdState;
-pub use lines::execute_command;
+pub use preview::{Preview, PreviewLine, take_preview_flag};
 pub use products::StoredProduct;
 pub use query::{ExportResponse, LoanEventAmounts, Query, QueryResponse};
 pub use texts::{RemittanceNodes, RemittanceUploadChunk};
 
 use fen_book::{Account, AccountId, Reply, Transfer, TransferId};
 use fen_json::command::ExecCommand;
-use fen_ledger::{Body, LedgerError, Ticket};
+use fen_ledger::{Body, InvalidRequest, LedgerError, Ticket};
 use std::sync::Arc;
 use std::time::Instant;
 use thiserror::Error;
@@ -113,13 +116,14 @@ pub trait Connection: Send + Sync {
         Ok(candidates.iter().zip(found).find_map(|(id, account)| account.is_none().then_some(*id)))
     }
 
-    /// Executes one line of `fen exec` input and returns the response line.
+    /// Executes or previews one line of `fen exec` input, and returns the response line.
     ///
     /// # Errors
     /// Fails like [`Connection::execute`], and also if the line is not a valid command.
     fn execute_line(&self, line: &str) -> Result<String, ConnectionError>;
 
-    /// Executes a line of `fen exec` input that has already been parsed. The second argument is the parsed command.
+    /// Executes a line of `fen exec` input that has already been parsed, and is not a preview. The second argument is the
+    /// parsed command.
     ///
     /// # Errors
     /// See [`Connection::execute_line`].
@@ -193,6 +197,12 @@ pub enum ConnectionError {
     /// An error from the embedded ledger.
     #[error(transparent)]
     Ledger(#[from] LedgerError),
+}
+
+impl From<InvalidRequest> for ConnectionError {
+    fn from(invalid: InvalidRequest) -> Self {
+        Self::Ledger(invalid.into())
+    }
 }
 
 impl ConnectionError {

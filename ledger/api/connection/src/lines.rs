@@ -2,10 +2,8 @@
 
 use crate::products::lookup_products;
 use fen_book::agreement::command::AgreementCommand;
-use fen_book::deposit::product::DepositProduct;
-use fen_book::loan::command::{LOAN_OPERATIONS_MAX, LoanCommand, LoanReply};
-use fen_book::loan::product::Product;
-use fen_book::{BusinessDate, Reply, TIMESTAMP_MAX, Timestamp, TimestampedStatus};
+use fen_book::loan::command::LoanReply;
+use fen_book::{Reply, TIMESTAMP_MAX, Timestamp};
 use fen_json::command::ExecCommand;
 use fen_json::loans::LoanEventRequest;
 use fen_json::reply::format_response;
@@ -16,7 +14,7 @@ use fen_ledger::{Body, Ledger, LedgerError};
 ///
 /// # Errors
 /// Returns any [`LedgerError`] from the ledger. In that case no part of the line was applied.
-pub fn execute_command(ledger: &Ledger, command: ExecCommand) -> Result<String, LedgerError> {
+pub(crate) fn execute_command(ledger: &Ledger, command: ExecCommand) -> Result<String, LedgerError> {
     let op = command.operation_name();
     match command {
         ExecCommand::OpenCustomerAccount(customer, account) => {
@@ -34,16 +32,25 @@ pub fn execute_command(ledger: &Ledger, command: ExecCommand) -> Result<String, 
         ExecCommand::PostPendingChains(events) | ExecCommand::VoidPendingChains(events) => {
             execute_write(ledger, op, Body::ChainEnds(events))
         }
-        ExecCommand::PutProducts(products) => put_products(ledger, op, products),
-        ExecCommand::LoanEvents(_, events) => execute_loan_events(ledger, op, events),
-        ExecCommand::PutDepositProducts(products) => put_deposit_products(ledger, op, products),
+        ExecCommand::PutProducts(products) => {
+            let outcomes = products.into_iter().map(|product| ledger.put_product(product));
+            Ok(format_response(op, &outcomes.collect::<Result<Vec<_>, _>>()?))
+        }
+        ExecCommand::LoanEvents(_, events) => {
+            let events: Vec<_> = events.into_iter().map(LoanEventRequest::into_command).collect();
+            Ok(format_response(op, &ledger.apply_loan_events(&events)?))
+        }
+        ExecCommand::PutDepositProducts(products) => {
+            let outcomes = products.into_iter().map(|product| ledger.put_deposit_product(product));
+            Ok(format_response(op, &outcomes.collect::<Result<Vec<_>, _>>()?))
+        }
         ExecCommand::Agreements(_, operations) => {
             execute_write(ledger, op, Body::Agreements(AgreementCommand::Orders(operations).encode()))
         }
         ExecCommand::Report(report) => {
             Ok(format_response(op, &ledger.look(move |book| report.compute_results(book))?.into_documents()))
         }
-        ExecCommand::DayEnd(through) => execute_day_end(ledger, op, through),
+        ExecCommand::DayEnd(through) => Ok(format_response(op, &[ledger.run_day_end(through)?])),
         ExecCommand::LookupProducts(ids) => Ok(format_response(op, &lookup_products(ledger, ids)?)),
         ExecCommand::LookupAccounts(ids) => Ok(format_response(op, &ledger.lookup_accounts(&ids)?)),
         ExecCommand::LookupTransfers(ids) => Ok(format_response(op, &ledger.lookup_transfers(&ids)?)),
@@ -61,82 +68,21 @@ pub fn execute_command(ledger: &Ledger, command: ExecCommand) -> Result<String, 
 
 /// Submits a write command and formats its reply.
 fn execute_write(ledger: &Ledger, op: &str, body: Body) -> Result<String, LedgerError> {
-    Ok(match ledger.submit(body)?.wait()? {
-        Reply::Accounts(outcomes) => format_response(op, &outcomes),
-        Reply::Openings(outcomes) => format_response(op, &outcomes),
-        Reply::Transfers(outcomes) => format_response(op, &outcomes),
-        Reply::Receipts(receipts) => format_response(op, &receipts),
-        Reply::Limits(outcomes) => format_response(op, &outcomes),
-        Reply::ChainEnds(outcomes) => format_response(op, &outcomes),
-        Reply::Loans(LoanReply::Product(outcome)) => format_response(op, &[outcome]),
-        Reply::Loans(LoanReply::Orders(outcomes)) => format_response(op, &outcomes),
-        Reply::Loans(LoanReply::DayEnd(step)) => format_response(op, &[step]),
-        Reply::Agreements(outcomes) => format_response(op, &outcomes),
+    Ok(format_reply(op, &ledger.submit(body)?.wait()?))
+}
+
+pub(crate) fn format_reply(op: &str, reply: &Reply) -> String {
+    match reply {
+        Reply::Accounts(outcomes) => format_response(op, outcomes),
+        Reply::Openings(outcomes) => format_response(op, outcomes),
+        Reply::Transfers(outcomes) => format_response(op, outcomes),
+        Reply::Receipts(receipts) => format_response(op, receipts),
+        Reply::Limits(outcomes) => format_response(op, outcomes),
+        Reply::ChainEnds(outcomes) => format_response(op, outcomes),
+        Reply::Loans(LoanReply::Product(outcome)) => format_response(op, &[*outcome]),
+        Reply::Loans(LoanReply::Orders(outcomes)) => format_response(op, outcomes),
+        Reply::Loans(LoanReply::DayEnd(step)) => format_response(op, &[*step]),
+        Reply::Agreements(outcomes) => format_response(op, outcomes),
         Reply::Batch(_) | Reply::Done => format_response::<Timestamp>(op, &[]),
-    })
-}
-
-/// Registers loan products, one command per product.
-fn put_products(ledger: &Ledger, op: &str, products: Vec<Product>) -> Result<String, LedgerError> {
-    let mut outcomes = Vec::with_capacity(products.len());
-    for product in products {
-        if let LoanReply::Product(outcome) = ledger.loans(&LoanCommand::PutProduct(Box::new(product)))? {
-            outcomes.push(outcome);
-        }
-    }
-    Ok(format_response(op, &outcomes))
-}
-
-/// Registers deposit products, one command per product.
-fn put_deposit_products(
-    ledger: &Ledger,
-    op: &str,
-    products: Vec<DepositProduct>,
-) -> Result<String, LedgerError> {
-    let mut outcomes = Vec::with_capacity(products.len());
-    for product in products {
-        let command = AgreementCommand::PutProduct(Box::new(product));
-        if let Some(status) = command.encoding_rejection() {
-            outcomes.push(TimestampedStatus { timestamp: ledger.clock(), status });
-        } else if let Reply::Agreements(results) =
-            ledger.submit(Body::Agreements(command.encode()))?.wait()?
-        {
-            outcomes.extend(results);
-        }
-    }
-    Ok(format_response(op, &outcomes))
-}
-
-/// Applies loan events, split into as many commands as needed. The events are independent of each other.
-fn execute_loan_events(
-    ledger: &Ledger,
-    op: &str,
-    events: Vec<LoanEventRequest>,
-) -> Result<String, LedgerError> {
-    let mut outcomes = Vec::with_capacity(events.len());
-    let mut events = events.into_iter();
-    while events.len() > 0 {
-        let operations =
-            events.by_ref().take(LOAN_OPERATIONS_MAX).map(LoanEventRequest::into_command).collect();
-        if let LoanReply::Orders(results) = ledger.loans(&LoanCommand::Orders(operations))? {
-            outcomes.extend(results);
-        }
-    }
-    Ok(format_response(op, &outcomes))
-}
-
-/// Runs day-end in chunks until the day is closed or the command is rejected.
-fn execute_day_end(ledger: &Ledger, op: &str, through: BusinessDate) -> Result<String, LedgerError> {
-    let mut loans = 0_u32;
-    loop {
-        let LoanReply::DayEnd(mut step) = ledger.loans(&LoanCommand::DayEnd { through, loans_max: 0 })?
-        else {
-            return Ok(format_response::<Timestamp>(op, &[]));
-        };
-        loans = loans.saturating_add(step.loans);
-        if step.is_done {
-            step.loans = loans;
-            return Ok(format_response(op, &[step]));
-        }
     }
 }

@@ -1,5 +1,6 @@
 //! All ledger queries and their response types.
 
+use crate::preview::Preview;
 use crate::products::StoredProduct;
 use crate::{Connection, ConnectionError, response_mismatch};
 use fen_book::loan::product::ProductId;
@@ -12,7 +13,7 @@ use fen_json::report::{Report, ReportResults, TypedReportQuery, report_query};
 use fen_ledger::export::{ExportLine, ExportRequest};
 use fen_ledger::reports::{DayEndStatus, Portfolio, TrialBalanceLine};
 use fen_ledger::{
-    Account, AccountSearch, Direction, FoundTransfers, LoanId, Period, Statement, StatementQuery,
+    Account, AccountSearch, Body, Direction, FoundTransfers, LoanId, Period, Statement, StatementQuery,
     TransferSearch, TurnoverQuery, Turnovers,
 };
 
@@ -51,6 +52,8 @@ macro_rules! queries {
 }
 
 queries! {
+    /// What a command would do if it were executed now. Nothing is logged or changed.
+    Preview preview(command: Body) -> Preview;
     /// Accounts, in the order of the ids. An unknown id yields `None`.
     Accounts accounts(ids: Vec<AccountId>) -> Vec<Option<Account>>;
     /// Accounts with their limits and open reservations, in the order of the ids.

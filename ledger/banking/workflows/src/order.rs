@@ -75,7 +75,7 @@ pub fn post_transfers(
     books: &dyn Connection,
     transfers: &[Transfer],
 ) -> Result<CommandOutcome, CommandError> {
-    first_outcome(&books.create_transfers(transfers)?)
+    first_outcome(&books.submit_transfers(transfers)?)
 }
 
 /// Opens an account, with an overdraft limit in minor units if one is specified.

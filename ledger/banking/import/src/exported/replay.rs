@@ -335,7 +335,7 @@ impl<'a> Replay<'a> {
         };
         let events: Vec<Transfer> = batch.iter().map(|booked| to_event(booked, is_late)).collect();
         self.set_clock(last_timestamp.transfer.timestamp.get() + 1);
-        for (booked, outcome) in batch.iter().zip(self.target.create_transfers(&events)?) {
+        for (booked, outcome) in batch.iter().zip(self.target.submit_transfers(&events)?) {
             let (mut timestamp, mut status) = (outcome.timestamp, outcome.status);
             if matches!(
                 status,
@@ -343,7 +343,7 @@ impl<'a> Replay<'a> {
                     | CreateTransferStatus::ExistsWithDifferentFlags
             ) {
                 // An earlier import may have booked it in the other timestamp mode.
-                let other = self.target.create_transfers(&[to_event(booked, !is_late)])?;
+                let other = self.target.submit_transfers(&[to_event(booked, !is_late)])?;
                 (timestamp, status) =
                     other.first().map_or((timestamp, status), |other| (other.timestamp, other.status));
             }

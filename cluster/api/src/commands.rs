@@ -1,0 +1,67 @@
+//! The typed methods of the write operations, which are those of [`fen_ledger::Ledger`], and the call that sends each
+//! kind of command.
+
+use crate::client::Client;
+use crate::error::ClientError;
+use crate::replies;
+use fen_book::agreement::command::AgreementCommand;
+use fen_book::loan::command::LoanCommand;
+use fen_book::payment_files::BatchOperation;
+use fen_book::{CreateAccountStatus, DecodeError, Reply};
+use fen_connection::{add_account_line, add_account_status};
+use fen_ledger::{Body, NewAccount};
+use futures_util::future::BoxFuture;
+
+fen_ledger::typed_methods!(Client, ClientError, async, await);
+
+impl Client {
+    /// Executes a command. Concurrent small commands of transfers share a request if that cannot change their results.
+    /// Dropping the future cancels the call; a command that was already sent may still be applied.
+    pub fn execute_command(&self, command: Body) -> BoxFuture<'_, Result<Reply, ClientError>> {
+        let malformed = |error: DecodeError| ClientError::Setup(error.to_string());
+        Box::pin(async move {
+            Ok(match &command {
+                Body::Accounts(events) => Reply::Accounts(self.send_accounts(events).await?),
+                Body::Transfers(events) => Reply::Transfers(self.send_transfers(events).await?),
+                Body::TransfersWithBalances(events) => {
+                    Reply::Receipts(Box::pin(self.submit_transfers_with_balances(events)).await?)
+                }
+                Body::Openings(events) => Reply::Openings(Box::pin(self.send_openings(events)).await?),
+                Body::Limits(events) => Reply::Limits(self.send_limit_changes(events).await?),
+                Body::ChainEnds(events) => {
+                    Reply::ChainEnds(Box::pin(self.resolve_pending_chains(events)).await?)
+                }
+                Body::Loans(packed) => {
+                    let command = LoanCommand::decode(packed).map_err(malformed)?;
+                    let reply = Box::pin(self.submit_loan_command(&command)).await?;
+                    Reply::Loans(replies::decode_loan_reply(&command, &reply).ok_or(ClientError::Garbled(
+                        "the reply is for a different command or is not supported by this release",
+                    ))?)
+                }
+                Body::Agreements(packed) => {
+                    let command = AgreementCommand::decode(packed).map_err(malformed)?;
+                    Reply::Agreements(Box::pin(self.submit_agreement_command(&command)).await?)
+                }
+                Body::Batch(packed) => {
+                    let command = BatchOperation::decode(packed).map_err(malformed)?;
+                    Reply::Batch(Box::pin(self.submit_payment_file_command(&command)).await?)
+                }
+                Body::Behave(_) | Body::Caller(_) | Body::Pulse => {
+                    return Err(ClientError::Setup(
+                        "this command is internal to the cluster and cannot be submitted by a client"
+                            .to_owned(),
+                    ));
+                }
+            })
+        })
+    }
+
+    async fn submit_further_account(
+        &self,
+        customer: u64,
+        account: NewAccount,
+    ) -> Result<CreateAccountStatus, ClientError> {
+        add_account_status(&self.execute(&add_account_line(customer, account)).await?)
+            .ok_or(ClientError::Garbled("status not supported by this release"))
+    }
+}

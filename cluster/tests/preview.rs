@@ -1,0 +1,180 @@
+//! One program on an embedded ledger and on a cluster, and the previews of a cluster.
+
+use crate::access::{access_request, client, grant};
+use crate::test_cluster::{BANK, CNY, TestCluster, customer, pay};
+use fen_access::Role;
+use fen_access::access::Scope;
+use fen_access::request::{AccessControlRequest, AccessReply};
+use fen_api::{Client, ClusterConnection, ErrorCause, ErrorCode, with_error_code};
+use fen_book::{AccountId, CreateTransferStatus, Reply, Timestamp, Transfer};
+use fen_connection::Connection;
+use fen_ledger::lending::{
+    ALL_AMOUNTS_DUE, Amortisation, Day, LoanAction, LoanNumber, LoanRequest, NewLoan, Percent, Period,
+    PeriodUnit, Product, Rate, SpecifiedTerms,
+};
+use fen_ledger::{Amount, Body, Ledger, NewAccount, TransferId};
+use fen_net::CertificateAuthority;
+use serde_json::{Value, json};
+use std::error::Error;
+use tokio::runtime::Handle;
+use tokio::task::block_in_place;
+
+/// Lends, previews the first instalment and collects it. Returns the borrower's posted debits and credits.
+fn lend_and_collect(bank: &dyn Connection) -> Result<(Amount, Amount), Box<dyn Error>> {
+    let anna = bank.create_customer(NewAccount::new(1, CNY))?;
+    bank.add_account(anna.customer_id, NewAccount::new(2, CNY))?;
+    assert!(bank.add_account(99, NewAccount::new(3, CNY)).is_err());
+    let terms = SpecifiedTerms {
+        period: Some(Period { unit: PeriodUnit::Month, every: 1 }),
+        periods: Some(5),
+        amortisation: Some(Amortisation::EqualPrincipal),
+        rate: Percent::parse("0.05").map(Rate::daily),
+        ..SpecifiedTerms::default()
+    };
+    let product = bank.register_product(Product { id: 101, ledger: CNY, terms, ..Product::default() })?;
+    let (request, day) =
+        (|id| LoanRequest::new(TransferId::new(id), LoanNumber(5)), |text| Day::parse(text).unwrap());
+    bank.disburse(
+        request(1).on(day("2026-03-02")),
+        NewLoan::new(product, anna.account_id, Amount::new(1_000_000)),
+    )?;
+    assert_eq!(bank.close_day(day("2026-04-01"))?, day("2026-04-02"));
+
+    let before = (bank.account(anna.account_id)?, bank.loan(5)?);
+    let repay = LoanAction::Repay { account_id: AccountId::ZERO, amount: ALL_AMOUNTS_DUE, in_advance: None };
+    let preview = bank.preview(request(2).operation(repay).into())?;
+    assert_eq!((bank.account(anna.account_id)?, bank.loan(5)?), before);
+
+    bank.repay_due(request(2))?;
+    let account = bank.account(anna.account_id)?.unwrap();
+    assert!(preview.accounts.contains(&account) && !preview.postings.is_empty());
+    assert_eq!(preview.loans, [bank.loan(5)?.unwrap()]);
+    for posting in preview.postings {
+        let posted = bank.transfer(posting.id)?.unwrap();
+        assert_eq!(posted, Transfer { timestamp: posted.timestamp, ..posting });
+    }
+    Ok((account.debits_posted, account.credits_posted))
+}
+
+/// Previews lines of `fen exec`, and then executes them.
+fn preview_lines(bank: &dyn Connection) {
+    let run = |line: &str| serde_json::from_str::<Value>(&bank.execute_line(line).unwrap()).unwrap();
+    let opened = run(r#"{ "preview" : true , "op":"create_customer","id":9,"ledger":156}"#);
+    let id = &opened["results"][0]["account_id"];
+    assert_eq!(opened["preview"]["accounts"][0]["id"], *id);
+    let executed = run(r#"{"op":"create_customer","preview":false,"id":9,"ledger":156}"#);
+    assert_eq!((&executed["results"][0]["status"], &executed["preview"]), (&json!("created"), &Value::Null));
+
+    let hold =
+        json!({"op": "hold", "account_id": id, "reference": 7, "amount": 100, "preview": true}).to_string();
+    for _ in 0..2 {
+        assert_eq!(run(&hold)["results"][0]["status"], "created");
+    }
+    for (line, reason) in [
+        (r#"{"op":"day_end","through":"2026-04-02","preview":true}"#, "cannot be previewed"),
+        (r#"{"op":"lookup_accounts","ids":[1],"preview":true}"#, "is for writes"),
+        (r#"{"op":"add_account","customer_id":99,"id":8,"ledger":156,"preview":true}"#, "does not exist"),
+        (r#"{"op":"create_customer","id":8,"ledger":156,"preview":"true"}"#, "preview"),
+        (r#"{"op":"create_customer","id":8,"ledger":156,"preview":true,"preview":false}"#, "preview"),
+    ] {
+        let error = bank.execute_line(line).unwrap_err().to_string();
+        assert!(error.contains(reason), "{line}: {error}");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn one_program_runs_on_an_embedded_ledger_and_on_clusters() {
+    let run = |bank: &dyn Connection| {
+        // 200,000 of principal, and 31 days at 0.05 % of 1,000,000.
+        assert_eq!(lend_and_collect(bank).unwrap(), (Amount::new(215_500), Amount::new(1_000_000)));
+        preview_lines(bank);
+    };
+    run(&Ledger::in_memory(Timestamp::new(1)));
+    for shards in [1, 2] {
+        let cluster = TestCluster::bootstrap(shards, None).await;
+        let connection = ClusterConnection::from_client(Handle::current(), cluster.client.clone());
+        block_in_place(|| run(&connection));
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn payment_between_shards_is_rejected_by_name() {
+    let cluster = TestCluster::bootstrap(2, None).await;
+    let customers: Vec<AccountId> = (1..=12).map(customer).collect();
+    cluster.open_accounts(&[&[BANK], &customers[..]].concat()).await;
+    cluster.client.create_transfers(&[pay(1, BANK, customers[0], 100)]).await.unwrap();
+    let (mut previewed, mut rejected) = (0, 0);
+    for payee in &customers[1..] {
+        match with_error_code(cluster.client.preview(&Body::Transfers(vec![pay(
+            2,
+            customers[0],
+            *payee,
+            100,
+        )])))
+        .await
+        {
+            Ok(preview) => {
+                assert_eq!((preview.postings.len(), preview.accounts.len()), (1, 2));
+                previewed += 1;
+            }
+            Err(error) => {
+                assert_eq!(error.cause.as_deref(), Some(&ErrorCause::SpansShards), "{error}");
+                rejected += 1;
+            }
+        }
+    }
+    assert!(previewed > 0 && rejected > 0, "{previewed} previewed, {rejected} rejected");
+    assert_eq!(cluster.balance(customers[0]).await, 100);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn preview_is_authorised_like_the_write_and_stores_nothing() {
+    async fn preview(client: &Client, transfer: Transfer) -> Result<Reply, ErrorCode> {
+        let result = with_error_code(client.preview(&Body::Transfers(vec![transfer]))).await;
+        result.map(|preview| preview.reply).map_err(|error| error.code)
+    }
+
+    let ca = CertificateAuthority::create().unwrap();
+    let cluster = TestCluster::bootstrap(2, Some(&ca)).await;
+    let anna = customer(1);
+    cluster.open_accounts(&[BANK, anna]).await;
+    let limited = Scope { amount_limit: Some(5_000), daily_limit: Some(6_000), ..Scope::default() };
+    let dollars = Scope { ledgers: [840].into(), ..Scope::default() };
+    for (name, role, scope) in [
+        ("clerk", Role::Teller, limited),
+        ("abroad", Role::Teller, dollars),
+        ("auditor", Role::Auditor, Scope::default()),
+    ] {
+        access_request(&cluster.client, grant(name, role, scope)).await.unwrap();
+    }
+    for name in ["stranger", "auditor", "abroad"] {
+        assert_eq!(
+            preview(&client(&cluster, &ca, name), pay(1, BANK, anna, 10)).await,
+            Err(ErrorCode::PermissionDenied),
+            "{name}"
+        );
+    }
+    let clerk = client(&cluster, &ca, "clerk");
+    assert_eq!(preview(&clerk, pay(1, BANK, anna, 5_001)).await, Err(ErrorCode::ApprovalRequired));
+    // Previews use none of the daily limit, but see what a payment has used.
+    for _ in 0..3 {
+        preview(&clerk, pay(1, BANK, anna, 4_000)).await.unwrap();
+    }
+    assert_eq!(
+        clerk.create_transfers(&[pay(1, BANK, anna, 4_000)]).await.unwrap()[0].status,
+        CreateTransferStatus::Created
+    );
+    assert_eq!(preview(&clerk, pay(2, BANK, anna, 4_000)).await, Err(ErrorCode::ApprovalRequired));
+    preview(&clerk, pay(1, BANK, anna, 4_000)).await.unwrap();
+    let proposals = access_request(&cluster.client, AccessControlRequest::ListProposals).await.unwrap();
+    assert!(matches!(&proposals, AccessReply::Proposals(all) if all.is_empty()), "{proposals:?}");
+
+    // An opening that collides with an account in another currency does not reveal that account.
+    let collision = Body::Accounts(vec![fen_book::Account {
+        id: anna,
+        ..NewAccount::new(1, fen_book::LedgerCode::new(840)).to_account(None)
+    }]);
+    assert_eq!(cluster.client.preview(&collision).await.unwrap().accounts.len(), 1);
+    let hidden = with_error_code(client(&cluster, &ca, "abroad").preview(&collision)).await;
+    assert_eq!(hidden.unwrap().accounts, []);
+}

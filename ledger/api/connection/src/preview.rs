@@ -1,0 +1,143 @@
+//! The previews of `fen exec` and REST: a write with `"preview": true`.
+//!
+//! The flag is taken off the line before the command is read, so no operation knows about it. The response is that of
+//! the write, with a further member `preview`.
+
+use crate::lines::format_reply;
+use fen_book::Reply;
+use fen_book::agreement::command::AgreementCommand;
+use fen_book::loan::command::LoanCommand;
+use fen_json::command::ExecCommand;
+use fen_json::loan_reply::LoanResponse;
+use fen_json::loans::LoanEventRequest;
+use fen_json::reply::{JsonResponse, format_response};
+use fen_json::{FieldError, FieldPath};
+use fen_ledger::{Body, OpenedAccount};
+use serde::Deserialize;
+use serde_json::value::RawValue;
+use std::borrow::Cow;
+
+/// What a command would do. The loans have the form that [`loan`](crate::Connection#method.loan) returns.
+pub type Preview = fen_book::Preview<LoanResponse>;
+
+const FLAG_KEY: &str = "\"preview\"";
+
+/// Returns a line without its member `preview`, and whether that was `true`. Spaces replace the member, so that errors
+/// keep their columns. Anything but one boolean stays in the line, where the command's reader rejects it.
+pub fn take_preview_flag(line: &str) -> (Cow<'_, str>, bool) {
+    blank_out_flag(line).map_or((line.into(), false), |(line, is_preview)| (line.into(), is_preview))
+}
+
+fn blank_out_flag(line: &str) -> Option<(String, bool)> {
+    #[derive(Deserialize)]
+    struct Flag<'a> {
+        #[serde(borrow)]
+        preview: &'a RawValue,
+    }
+
+    // Most lines have no flag, and may hold thousands of transfers.
+    let line = Some(line).filter(|line| line.contains(FLAG_KEY))?;
+    let value = serde_json::from_str::<Flag<'_>>(line).ok()?.preview.get();
+    let is_preview = value.parse().ok()?;
+    let (before, rest) = line.split_at(value.as_ptr().addr() - line.as_ptr().addr());
+    let before = before.trim_end().strip_suffix(':')?.trim_end().strip_suffix(FLAG_KEY)?.trim_end();
+    let after = rest[value.len()..].trim_start();
+    let (before, after) = match before.strip_suffix(',') {
+        Some(before) => (before, after),
+        None => (before, after.strip_prefix(',').unwrap_or(after)),
+    };
+    Some(([before, &" ".repeat(line.len() - before.len() - after.len()), after].concat(), is_preview))
+}
+
+/// A line that is to be previewed.
+pub struct PreviewLine {
+    /// The command that the line would execute.
+    pub command: Body,
+    /// The customer who must exist, for `add_account`.
+    pub customer: Option<u64>,
+    op: &'static str,
+    opened_account: Option<OpenedAccount>,
+}
+
+impl TryFrom<ExecCommand> for PreviewLine {
+    type Error = FieldError;
+
+    fn try_from(line: ExecCommand) -> Result<Self, FieldError> {
+        let (op, mut customer, mut opened_account) = (line.operation_name(), None, None);
+        let invalid = |reason: &str| FieldPath::Root.field("preview").field_error(reason);
+        let needs_one_product = || invalid("needs a line with exactly one product");
+        let command = match line {
+            ExecCommand::OpenCustomerAccount(owner, account) => {
+                (customer, opened_account) = (owner, Some(account.ids(owner)));
+                Body::Accounts(vec![account.to_account(owner)])
+            }
+            ExecCommand::CreateAccounts(events) => Body::Accounts(events),
+            ExecCommand::CreateAccountsWithOpening(events) => Body::Openings(events),
+            ExecCommand::CreateTransfers(events) => Body::Transfers(events),
+            ExecCommand::CreateTransfersWithBalances(events) => Body::TransfersWithBalances(events),
+            ExecCommand::SetLimits(events) => Body::Limits(events),
+            ExecCommand::PostPendingChains(events) | ExecCommand::VoidPendingChains(events) => {
+                Body::ChainEnds(events)
+            }
+            ExecCommand::LoanEvents(_, events) => Body::Loans(
+                LoanCommand::Orders(events.into_iter().map(LoanEventRequest::into_command).collect())
+                    .encode(),
+            ),
+            ExecCommand::DayEnd(through) => {
+                Body::Loans(LoanCommand::DayEnd { through, loans_max: 0 }.encode())
+            }
+            ExecCommand::Agreements(_, events) => Body::Agreements(AgreementCommand::Orders(events).encode()),
+            ExecCommand::PutProducts(products) => {
+                let [product] = products.try_into().map_err(|_| needs_one_product())?;
+                let command = LoanCommand::PutProduct(Box::new(product));
+                command.unencodable_product_status().map_or(Ok(()), |status| Err(invalid(status.name())))?;
+                Body::Loans(command.encode())
+            }
+            ExecCommand::PutDepositProducts(products) => {
+                let [product] = products.try_into().map_err(|_| needs_one_product())?;
+                let command = AgreementCommand::PutProduct(Box::new(product));
+                command.encoding_rejection().map_or(Ok(()), |status| Err(invalid(status.name())))?;
+                Body::Agreements(command.encode())
+            }
+            ExecCommand::Report(_)
+            | ExecCommand::LookupProducts(_)
+            | ExecCommand::LookupAccounts(_)
+            | ExecCommand::LookupTransfers(_)
+            | ExecCommand::LookupPositions(_)
+            | ExecCommand::AccountTransfers(_)
+            | ExecCommand::AccountBalances(_)
+            | ExecCommand::QueryAccounts(_)
+            | ExecCommand::QueryTransfers(_)
+            | ExecCommand::AdvanceClock(_) => {
+                return Err(invalid(&format!("is for writes, and {op} is not one")));
+            }
+        };
+        Ok(Self { command, customer, op, opened_account })
+    }
+}
+
+impl PreviewLine {
+    /// Formats the response line.
+    pub fn format(&self, preview: &Preview) -> String {
+        let results = match (&preview.reply, self.opened_account) {
+            (Reply::Accounts(outcomes), Some(opened)) => format_response(self.op, &[(outcomes[0], opened)]),
+            (reply, _) => format_reply(self.op, reply),
+        };
+        format!(
+            r#"{},"preview":{{"postings":{},"accounts":{},"loans":{}}}}}"#,
+            results.strip_suffix('}').expect("a response is an object"),
+            json_list(&preview.postings),
+            json_list(&preview.accounts),
+            serde_json::to_string(&preview.loans).expect("serializing a response cannot fail"),
+        )
+    }
+}
+
+fn json_list(records: &[impl JsonResponse]) -> String {
+    let to_json = |record| {
+        let mut json = String::new();
+        JsonResponse::append_json(record, &mut json);
+        json
+    };
+    format!("[{}]", records.iter().map(to_json).collect::<Vec<_>>().join(","))
+}

@@ -1,0 +1,75 @@
+//! Shows what a command would do, without logging it. See [`fen_book::preview`] for the mechanism.
+
+use crate::error::{InvalidRequest, LedgerResult};
+use crate::shard::Shard;
+use crate::stop::catch_panic;
+use crate::{Backend, Body, Ledger, lock_and_expire};
+use fen_book::loan::command::LoanCommand;
+use fen_book::preview::ReadLoan;
+use fen_book::{Behaviour, Book, Command, Prefetch, Preview, Timestamp};
+
+/// Checks that a command can be previewed.
+///
+/// # Errors
+/// Returns [`InvalidRequest::DayEndPreview`] for a day-end.
+pub fn check_previewable(body: &Body) -> Result<(), InvalidRequest> {
+    let is_day_end = matches!(body, Body::Loans(body) if LoanCommand::day_end_through(body).is_some());
+    if is_day_end { Err(InvalidRequest::DayEndPreview) } else { Ok(()) }
+}
+
+impl Shard {
+    /// Previews a command on `clone`, a clone of this shard's book. A failed assertion is an error.
+    ///
+    /// # Errors
+    /// Also returns an error if history that the command refers to cannot be read.
+    pub fn preview<L>(
+        &self,
+        clone: Book,
+        command: &Command<'_>,
+        now: Timestamp,
+        read_loan: ReadLoan<L>,
+    ) -> LedgerResult<Preview<L>> {
+        let prefetch = self.prefetch(command)?;
+        catch_panic(|| clone.into_preview(command, now, &prefetch, read_loan))
+    }
+}
+
+impl Ledger {
+    /// Returns the reply that a command would get now, its postings, and the accounts and loans as it would leave them.
+    /// Nothing is logged or changed, and the command's ids stay unused.
+    ///
+    /// # Errors
+    /// Fails like [`Ledger::submit`], and with [`InvalidRequest::DayEndPreview`].
+    pub fn preview(&self, body: Body) -> LedgerResult<Preview> {
+        self.preview_with(body, |book, id| book.loans().view(id, book.accounts()))
+    }
+
+    /// Like [`Ledger::preview`], with another form of the loans.
+    #[doc(hidden)]
+    pub fn preview_with<L: Send + 'static>(
+        &self,
+        body: Body,
+        read_loan: ReadLoan<L>,
+    ) -> LedgerResult<Preview<L>> {
+        check_previewable(&body)?;
+        self.check_command(&body)?;
+        match &*self.backend {
+            Backend::Memory(memory) => {
+                let memory = lock_and_expire(memory)?;
+                let last = memory.last_timestamp_of(&body.command())?;
+                catch_panic(|| {
+                    memory.book.clone().into_preview(&body.command(), last, &Prefetch::empty(), read_loan)
+                })
+            }
+            Backend::Durable(durable) => {
+                let now = durable.clock();
+                durable.read(move |shard| {
+                    let mut clone = shard.book().clone();
+                    // The log activates the newest rules before the first command that this release writes.
+                    clone.set_behaviour_version(Behaviour::NEWEST);
+                    shard.preview(clone, &body.command(), now, read_loan)
+                })?
+            }
+        }
+    }
+}
