@@ -3,10 +3,9 @@
 //! **Invariants.** The client retries with the same ids until it gets a response, so `exists` may mean that
 //! the first attempt succeeded. Queries for many ids are split into chunks that each fit into one response.
 
-use crate::error::with_error_code_scope_blocking;
 use crate::texts::BlockingRemittanceTextClient;
-use crate::{Client, ClientError, CodedError, ErrorCode, export, with_error_code};
-use fen_book::{Account, AccountId, Behaviour, EVENTS_MAX, Reply, Transfer, TransferId};
+use crate::{Client, ClientError, CodedError, ErrorCode, export};
+use fen_book::{Account, AccountId, EVENTS_MAX, Reply, Transfer, TransferId};
 use fen_connection::{
     Connection, ConnectionError, ExportResponse, PendingReply, Query, QueryResponse, RejectedRequest,
     RemittanceNodes, RemoteReplyHandle, StoredProduct, TransferIdState,
@@ -34,8 +33,8 @@ pub struct ClusterConnection {
     owned_runtime: Option<Arc<Runtime>>,
     clients: Vec<Client>,
     next_client_index: AtomicUsize,
-    /// The cached number of shards, at least one, and the cluster's behaviour version.
-    cached_status: Mutex<Option<(usize, Behaviour)>>,
+    /// The cached number of shards, at least one.
+    cached_shard_count: Mutex<Option<usize>>,
     /// Signals that the previous command has completed. `Some` only if commands are sent sequentially.
     previous_command_done: Option<Mutex<Option<oneshot::Receiver<()>>>>,
 }
@@ -105,29 +104,19 @@ impl ClusterConnection {
         Self::from_parts(runtime, vec![client])
     }
 
-    /// Returns the number of shards and the behaviour version, or `None` if the cluster has not reported them.
-    fn shard_count_and_behaviour(&self) -> Option<(usize, Behaviour)> {
-        let mut cached = self.cached_status.lock().unwrap_or_else(PoisonError::into_inner);
-        if cached.is_none() {
-            *cached = self.fetch_shard_count_and_behaviour();
-        }
-        *cached
-    }
-
-    fn fetch_shard_count_and_behaviour(&self) -> Option<(usize, Behaviour)> {
+    fn fetch_shard_count(&self) -> Option<usize> {
         let status = self.block_on(self.client().status()).ok()?;
-        let behaviour = Behaviour::new(u16::try_from(status.behaviour).unwrap_or(u16::MAX));
-        Some((usize::try_from(status.shards_last).unwrap_or(1).max(1), behaviour))
+        Some(usize::try_from(status.shards_last).unwrap_or(1).max(1))
     }
 
     fn from_parts(runtime: Handle, clients: Vec<Client>) -> Self {
-        let (next_client_index, cached_status) = (AtomicUsize::new(0), Mutex::new(None));
+        let (next_client_index, cached_shard_count) = (AtomicUsize::new(0), Mutex::new(None));
         Self {
             runtime,
             owned_runtime: None,
             clients,
             next_client_index,
-            cached_status,
+            cached_shard_count,
             previous_command_done: None,
         }
     }
@@ -296,9 +285,7 @@ impl Connection for ClusterConnection {
                 // that reflects the ledger's actual state.
                 drop(previous.await);
             }
-            sender.send_reply(
-                with_error_code(client.execute_command(command)).await.map_err(ConnectionError::from),
-            );
+            sender.send_reply(client.execute_command(command).await.map_err(ConnectionError::from));
             // Signalling completion fails if no later command is waiting, which is harmless.
             let _send_result = done.map(|done: oneshot::Sender<()>| done.send(()));
         });
@@ -306,13 +293,11 @@ impl Connection for ClusterConnection {
     }
 
     fn read(&self, query: Query) -> Result<QueryResponse, ConnectionError> {
-        with_error_code_scope_blocking(|| self.run_query(query))
+        self.run_query(query)
     }
 
     fn transfer_id_states(&self, ids: &[TransferId]) -> Result<Vec<TransferIdState>, ConnectionError> {
-        with_error_code_scope_blocking(|| {
-            self.query_in_chunks(ids, EVENTS_MAX, Client::lookup_transfer_id_states)
-        })
+        self.query_in_chunks(ids, EVENTS_MAX, Client::lookup_transfer_id_states)
     }
 
     fn available_transfers(
@@ -320,50 +305,38 @@ impl Connection for ClusterConnection {
         ids: &[TransferId],
         required: Option<AccountId>,
     ) -> Result<Vec<Option<Transfer>>, ConnectionError> {
-        with_error_code_scope_blocking(|| {
-            self.query_in_chunks(ids, EVENTS_MAX, async |client, ids| {
-                client.lookup_available_transfers(ids, required).await
-            })
+        self.query_in_chunks(ids, EVENTS_MAX, async |client, ids| {
+            client.lookup_available_transfers(ids, required).await
         })
     }
 
     fn available_accounts(&self, ids: &[AccountId]) -> Result<Vec<Option<Account>>, ConnectionError> {
-        with_error_code_scope_blocking(|| {
-            self.query_in_chunks(ids, EVENTS_MAX, Client::lookup_available_accounts)
-        })
+        self.query_in_chunks(ids, EVENTS_MAX, Client::lookup_available_accounts)
     }
 
     fn find_unused_account_id(&self, candidates: &[AccountId]) -> Result<Option<AccountId>, ConnectionError> {
-        Ok(self.block_on(with_error_code(self.client().find_unused_account_id(candidates)))?)
+        Ok(self.block_on(self.client().find_unused_account_id(candidates))?)
     }
 
     fn execute_line(&self, line: &str) -> Result<String, ConnectionError> {
-        Ok(self.block_on(with_error_code(self.client().execute(line)))?)
+        Ok(self.block_on(self.client().execute(line))?)
     }
 
     fn shard_count(&self) -> Option<usize> {
-        Some(self.shard_count_and_behaviour().map_or(1, |(shards, _)| shards))
+        let mut cached = self.cached_shard_count.lock().unwrap_or_else(PoisonError::into_inner);
+        *cached = cached.or_else(|| self.fetch_shard_count());
+        Some(cached.unwrap_or(1))
     }
 
     fn may_have_several_shards(&self) -> bool {
-        let mut cached = self.cached_status.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut cached = self.cached_shard_count.lock().unwrap_or_else(PoisonError::into_inner);
         // Shards are never removed, so only a count of one can be outdated.
-        if cached.is_some_and(|(shards, _)| shards > 1) {
+        if cached.is_some_and(|shards| shards > 1) {
             return true;
         }
-        let current = self.fetch_shard_count_and_behaviour();
+        let current = self.fetch_shard_count();
         *cached = current.or(*cached);
-        current.is_none_or(|(shards, _)| shards > 1)
-    }
-
-    fn limits_sandboxes_across_shards(&self) -> bool {
-        let has_rule = |(_, behaviour): (usize, Behaviour)| behaviour.limits_sandboxes_across_shards();
-        let mut cached = self.cached_status.lock().unwrap_or_else(PoisonError::into_inner);
-        // The behaviour version never decreases, so only a version without the rule can be outdated.
-        if !cached.is_some_and(has_rule) {
-            *cached = self.fetch_shard_count_and_behaviour().or(*cached);
-        }
-        cached.is_some_and(has_rule)
+        current.is_none_or(|shards| shards > 1)
     }
 
     fn remittance_nodes(&self) -> Option<Arc<dyn RemittanceNodes>> {

@@ -141,12 +141,6 @@ pub trait Connection: Send + Sync {
         self.shard_count().is_some_and(|shards| shards > 1)
     }
 
-    /// Returns whether a cluster applies a credit model's sandbox limits to the sum of its shards. Otherwise each
-    /// shard applies them to its own approvals, and this call updates [`Connection::shard_count`], so it may send a request.
-    fn limits_sandboxes_across_shards(&self) -> bool {
-        false
-    }
-
     /// Returns the number of commands received from all clients, if known. Long-running jobs use it to yield
     /// to other traffic.
     fn received_command_count(&self) -> u64 {
