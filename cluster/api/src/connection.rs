@@ -39,42 +39,6 @@ pub struct ClusterConnection {
     previous_command_done: Option<Mutex<Option<oneshot::Receiver<()>>>>,
 }
 
-impl From<ClientError> for ConnectionError {
-    fn from(error: ClientError) -> Self {
-        CodedError::from(error).into()
-    }
-}
-
-impl From<CodedError> for ConnectionError {
-    fn from(CodedError { code, cause, is_outcome_unknown, error }: CodedError) -> Self {
-        match error {
-            ClientError::Refused(message) => {
-                Self::Rejected(RejectedRequest { code, cause, message, is_outcome_unknown })
-            }
-            ClientError::Setup(reason) => Self::InvalidConfig(reason),
-            ClientError::NoRoom(_) => Self::DiskFull(RejectedRequest {
-                code,
-                cause,
-                message: error.to_string(),
-                is_outcome_unknown,
-            }),
-            ClientError::Unreachable { ref endpoints, seconds, ref last } => Self::Unavailable {
-                code,
-                // A node has responded if the error names a shard or a cause, or reports an overload.
-                message: if code.shard().is_some() || cause.is_some() || code == ErrorCode::Overloaded {
-                    format!("the request did not complete within {seconds} s: {last}")
-                } else {
-                    error.to_string()
-                },
-                cause,
-                tried_addresses: endpoints.clone(),
-                elapsed_seconds: seconds,
-                last_error: last.clone(),
-            },
-            ClientError::Garbled(_) => Self::Unreachable(error.to_string()),
-        }
-    }
-}
 
 impl ClusterConnection {
     /// Connects to a cluster with the given number of connections. `connect` is called inside the async runtime to
@@ -398,21 +362,6 @@ impl RemoteReplyHandle for ReplyReceiver {
                 return Ok(None);
             }
             reply = condvar.wait_timeout(reply, remaining).unwrap_or_else(PoisonError::into_inner).0;
-        }
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn full_disk_is_recognised_whatever_the_message() {
-        for message in ["", "no room", "any wording"] {
-            let full = ConnectionError::from(ClientError::NoRoom(message.to_owned()));
-            assert!(matches!(full, ConnectionError::DiskFull(_)), "{full}");
-            let malformed = ConnectionError::from(ClientError::Garbled(message));
-            assert!(matches!(malformed, ConnectionError::Unreachable(_)), "{malformed}");
         }
     }
 }

@@ -10,15 +10,10 @@ use std::sync::{Arc, OnceLock};
 use tonic::metadata::AsciiMetadataValue;
 use tonic::{Request, Response, Status};
 
-fn operation_needs_id(operation: WriteOperation) -> bool {
-    let spec = operation.spec();
-    !spec.fields.contains(&"id") && !spec.area.common_fields().contains(&"id")
-}
-
 /// Returns whether a command has an operation without an id of its own.
 pub(crate) fn agreement_command_needs_id(command: &AgreementCommand) -> bool {
     matches!(command, AgreementCommand::Orders(operations)
-        if operations.iter().any(|operation| operation_needs_id(operation.act.operation())))
+        if operations.iter().any(|operation| !operation.act.operation().has_id()))
 }
 
 /// Like [`agreement_command_needs_id`], for a line of `fen exec`. It reads only up to the operation's name, because the line can
@@ -29,7 +24,7 @@ pub(crate) fn line_needs_id(line: &str) -> bool {
         rest.trim_start().strip_prefix(':')?.trim_start().strip_prefix('"')?.split('"').next()
     });
     name.is_some_and(|name| {
-        name == "set_limits" || WriteOperation::from_name(name).is_some_and(operation_needs_id)
+        name == "set_limits" || WriteOperation::from_name(name).is_some_and(|operation| !operation.has_id())
     })
 }
 

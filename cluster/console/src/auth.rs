@@ -188,7 +188,7 @@ async fn authenticate_and_run(
             request.extensions_mut().insert(session.clone());
             let settings = site.bank_settings_cache.get_or_load(site.backend_host.files_directory()).await;
             let response =
-                settings.run_as_current(fen_api::error::with_error_code_scope(next.run(request))).await;
+                settings.run_as_current(next.run(request)).await;
             names::insert_customer_names(&session, wrap_error_page(&session, response)).await
         }
     };

@@ -14,7 +14,7 @@ use crate::NodeContext;
 use crate::log_archive::{ArchiveStatus, LogArchiver};
 use bytes::Bytes;
 use fen_api::cluster_status::replica_stopped_prefix;
-use fen_api::compat_0_2_0_3::encode_rejected_node;
+use fen_api::cluster_status::encode_rejected_node;
 use fen_api::findings::{Finding, FindingCode};
 use fen_api::problems::key_archive_failure;
 use fen_api::wire;

@@ -236,7 +236,7 @@ fn main() -> ExitCode {
     if !matches!(fen.command, Command::Start(_)) {
         log::enable_ledger_warning_log();
     }
-    match fen_api::error::with_error_code_scope_blocking(|| run(&fen)) {
+    match run(&fen) {
         Ok(exit) => exit.into(),
         Err(_broken_pipe) if fen_export::is_pipe_closed() => Exit::Success.into(),
         Err(failure) => {

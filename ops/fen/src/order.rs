@@ -215,12 +215,12 @@ pub(crate) fn new_short_id_in_account_slot(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use fen_api::{ClientError, CodedError};
+    use fen_api::ClientError;
     use fen_connection::ConnectionError;
     use fen_ledger::LedgerError;
 
     fn timeout() -> ConnectionError {
-        ClientError::Unreachable { endpoints: "a:1".into(), seconds: 3, last: "detail".into() }.into()
+        ClientError::Unreachable { endpoints: "a:1".into(), seconds: 3, last: "detail".into(), code: fen_api::ErrorCode::Unavailable, cause: None }.into()
     }
 
     fn failed_write(error: ConnectionError) -> Failure {
@@ -243,7 +243,7 @@ mod tests {
 
     #[test]
     fn rejected_request_names_the_id_but_rejected_event_does_not() {
-        let disk_full = ConnectionError::from(ClientError::NoRoom(String::new()));
+        let disk_full = ConnectionError::from(ClientError::NoRoom(fen_connection::RejectedRequest { code: fen_api::ErrorCode::DiskFull, cause: None, message: String::new(), is_outcome_unknown: false }));
         for error in [ConnectionError::invalid_request("detail"), disk_full] {
             let failure = failed_write(error).to_json();
             assert_eq!(failure["error"]["retry_arguments"], json!(["--id", "7"]));
@@ -255,11 +255,13 @@ mod tests {
 
     #[test]
     fn rejection_after_a_possible_execution_has_an_unknown_outcome() {
-        for error in [ClientError::Refused("detail".into()), ClientError::NoRoom("detail".into())] {
-            let definite = failed_write(error.clone().into());
-            let mut coded = CodedError::from(error);
-            coded.is_outcome_unknown = true;
-            let error = ConnectionError::from(coded);
+        let kinds: [(fn(_) -> ClientError, _); 2] = [(ClientError::Refused, fen_api::ErrorCode::InvalidRequest), (ClientError::NoRoom, fen_api::ErrorCode::DiskFull)];
+for (kind, code) in kinds {
+let rejected = |is_outcome_unknown| {
+let message = "detail".to_owned();
+ConnectionError::from(kind(fen_connection::RejectedRequest { code, cause: None, message, is_outcome_unknown }))
+};
+let (definite, error) = (failed_write(rejected(false)), rejected(true));
             assert_eq!(Failure::from(error.clone()).to_json()["error"]["outcome"], "unknown");
             let (failure, mut expected) = (failed_write(error), definite.to_json());
             expected["error"]["outcome"] = json!("unknown");

@@ -43,7 +43,6 @@ macro_rules! rules {
     };
 }
 
-#[path = "../../book/src/behaviour/cluster.rs"]
 mod cluster;
 mod collections;
 mod deposits;

@@ -65,17 +65,17 @@ pub(super) async fn fetch_status_and_findings(
     connection: &ClusterArgs,
 ) -> Result<(ClusterStatus, NodeFindings), Failure> {
     let mut client = connection.create_client()?;
-    let (mut reply, mut membership) = client.status_with_membership().await?;
+    let mut reply = client.status().await?;
     if reply.nodes.is_empty() {
         // A node that has lost its disk knows no peers. The other endpoints know the cluster and may be
         // rejecting this node.
         let others = join_all(
             connection
                 .client_per_node()
-                .map(|other| async move { Some((other.status_with_membership().await.ok()?, other)) }),
+                .map(|other| async move { Some((other.status().await.ok()?, other)) }),
         );
         let informed =
-            others.await.into_iter().flatten().find(|((response, _), _)| !response.nodes.is_empty());
+            others.await.into_iter().flatten().find(|(response, _)| !response.nodes.is_empty());
         let Some((response, other)) = informed else {
             let healths = vec![interpret_health_reply(reply.node, client.health().await)];
             return Ok((
@@ -84,7 +84,7 @@ pub(super) async fn fetch_status_and_findings(
             ));
         };
         client = other;
-        (reply, membership) = response;
+        reply = response;
     }
     let requests = reply.nodes.iter().map(|node| async move {
         let mut findings = Vec::new();
@@ -110,7 +110,7 @@ pub(super) async fn fetch_status_and_findings(
         overview.plan = client.pending_cluster_changes().await.unwrap_or_default();
     }
     overview.releases = client.node_versions().await.unwrap_or_default();
-    overview.membership = membership;
+    overview.membership = client.membership().await.unwrap_or_default();
     Ok((overview, findings))
 }
 

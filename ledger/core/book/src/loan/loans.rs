@@ -1,5 +1,6 @@
 //! The loan state of a book: products, the loan register and the business date.
 
+use crate::catalog::LoanCatalog;
 use super::bank_days::{BankDays, calendar_day};
 use super::order::{LoanAction, LoanId, LoanOperation, Opening};
 use super::register::{BorrowerKey, CreditLineState, LoanRecord, LoanRegister, LoanSlot};
@@ -18,7 +19,7 @@ use fen_loans::event::{Event, EventId};
 use fen_loans::lifecycle::LoanLifecycle;
 use fen_loans::money::Money;
 use fen_loans::position::{compute_loan_position, next_position_change_date};
-use fen_loans::product::{PRODUCTS_MAX, Product, ProductId};
+use fen_loans::product::{Product, ProductId};
 use fen_loans::product_status::ProductStatus;
 pub use fen_loans::record::Loan;
 use fen_loans::status::LoanStatus;
@@ -59,13 +60,6 @@ impl ProductVersions {
         self.versions.last().expect("a product in the catalog has a version")
     }
 
-    /// Returns whether a new version would assign an existing funder's position, and therefore its account,
-    /// to a different funder.
-    fn reassigns_funder(&self, product: &Product) -> bool {
-        self.versions.iter().any(|version| {
-            version.funders.iter().zip(&product.funders).any(|(before, after)| before.id != after.id)
-        })
-    }
 }
 
 /// The loans of a book. See the module documentation.
@@ -337,33 +331,14 @@ impl Loans {
 
     /// Checks whether a product can be registered, and returns the reason if not.
     pub(crate) fn check_product_registration(&self, product: &Product, accounts: &Accounts) -> ProductStatus {
-        let entry = self.products.get(&product.id);
-        let changes_ledger = entry.is_some_and(|entry| entry.current().ledger != product.ledger);
-        match product.first_validation_error() {
-            Some(status) if status < ProductStatus::LedgerMustNotChange || !changes_ledger => return status,
-            Some(_) | None if changes_ledger => return ProductStatus::LedgerMustNotChange,
-            Some(_) | None => {}
-        }
-        if let Some(entry) = entry {
-            if entry.reassigns_funder(product) {
-                return ProductStatus::FundersMustKeepTheirPlace;
-            }
-            if entry.current() == product {
-                return ProductStatus::Exists;
-            }
-            return ProductStatus::Created;
-        }
-        if self.control_account_product_bits.contains(&product_bits_from_product_id(product.id)) {
-            return ProductStatus::IdCollides;
-        }
-        if self.products.len() >= PRODUCTS_MAX {
-            return ProductStatus::TooManyProducts;
-        }
         let is_open = |role: &Role| accounts.slot_of(control_account(product.id, *role)).is_some();
-        if Role::ALL.iter().any(is_open) {
-            return ProductStatus::ControlAccountExists;
-        }
-        ProductStatus::Created
+let catalog = LoanCatalog {
+versions: self.products.get(&product.id).map_or(&[], |entry| &entry.versions),
+product_count: self.products.len(),
+has_colliding_id: self.control_account_product_bits.contains(&product_bits_from_product_id(product.id)),
+has_control_account: Role::ALL.iter().any(is_open),
+};
+catalog.status_of(product)
     }
 
     /// Registers the first or a later version of a product. Returns `None` if a control account is missing.

@@ -12,7 +12,7 @@ mod value_dates;
 
 use crate::Book;
 use crate::account::{Account, AccountFlags};
-use crate::deposit::PRODUCTS_MAX;
+use crate::catalog::DepositCatalog;
 use crate::deposit::product::{DepositProduct, DepositRole, deposit_control_account};
 use crate::deposit::register::{DepositRecord, FLAG_OPEN, FLAG_RENEWS_AT_MATURITY, NO_PROCESSING_DAY};
 use crate::prefetch::Prefetch;
@@ -37,41 +37,21 @@ impl Book {
         last: Timestamp,
         prefetch: &Prefetch,
     ) -> Status {
-        if let Some(status) = product.first_validation_error() {
-            return status;
-        }
-        if let Err(status) = product.terms.check_withdrawal_and_maturity_terms()
-            && self.behaviour().validates_deposit_end_terms()
-        {
-            return Status::Terms(status);
-        }
         let accounts = DepositRole::ALL.map(|role| Account {
             id: deposit_control_account(product.id, role),
             ledger: product.ledger,
             code: Code::new(role.code()),
             ..Account::default()
         });
-        match self.deposits.current_product_version(product.id) {
-            Some((_, existing)) if *existing == product => return Status::Exists,
-            Some((_, existing)) if existing.ledger != product.ledger => return Status::LedgerMustNotChange,
-            // The ledger has no way of knowing which savings withdrawals were made with notice.
-            None if self.behaviour().validates_deposit_end_terms()
-                && product.terms.early.is_some()
-                && product.terms.term.is_none() =>
-            {
-                return Status::Terms(DepositStatus::TermMissing);
-            }
-            None if accounts
-                .iter()
-                .any(|account| self.accounts.slot_including_unserved(account.id).is_some()) =>
-            {
-                return Status::ControlAccountExists;
-            }
-            Some(_) | None => {}
-        }
-        if self.deposits.version_count() >= PRODUCTS_MAX {
-            return Status::TooManyProducts;
-        }
+        let catalog = DepositCatalog {
+current: self.deposits.current_product_version(product.id).map(|(_, current)| current),
+version_count: self.deposits.version_count(),
+has_control_account: accounts.iter().any(|account| self.accounts.slot_including_unserved(account.id).is_some()),
+};
+let status = catalog.status_of(&product, self.behaviour());
+if status != Status::Created {
+return status;
+}
         if self.deposits.current_product_version(product.id).is_none() {
             self.create_accounts(&accounts, last, prefetch);
         }
