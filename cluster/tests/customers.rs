@@ -14,8 +14,8 @@ use fen_cluster::backup::{self, BackupDirectory, RestorePoint};
 use fen_cluster::peer_request::PeerRequest;
 use fen_cluster::{ArchiveConfig, Config, NodeResourceLimits};
 use fen_customers::{
-    CustomerDetails, CustomerFile, CustomerReply, CustomerRequest, CustomerStore, DetailField,
-    EntryEncryptionKey, ErasureGuard, SealedEntry, TOTAL_BUCKET_COUNT,
+    CustomerDetails, CustomerFile, CustomerRequest, CustomerStore, DetailField, EntryEncryptionKey,
+    ErasureGuard, SealedEntry, TOTAL_BUCKET_COUNT,
 };
 use fen_raft::GroupId;
 use fen_store::checkpoint::{PageId, PageStore};
@@ -416,17 +416,18 @@ async fn upgrade_merges_the_local_files_and_destroys_them_even_if_a_node_is_late
             .await;
     let dirs: Vec<PathBuf> = cluster.configs.iter().map(|config| config.data_dir.join("customers")).collect();
     let files = [0, 1, 2].map(|index| CustomerStore::new(&dirs[index], index as u64 + 1));
-    files[0].upsert_customers(customers_with_names(1..=10)).unwrap();
-    store_payment_description(&files[0], 1);
-    store_payment_description(&files[0], 2);
-    let key = customer_entry_key(&files[0], 2);
+    let (first, last): (&dyn CustomerFile, &dyn CustomerFile) = (&files[0], &files[2]);
+    first.upsert_customers(customers_with_names(1..=10)).unwrap();
+    store_payment_description(first, 1);
+    store_payment_description(first, 2);
+    let key = customer_entry_key(first, 2);
     for copy in &files[1..] {
         let buckets = (0..TOTAL_BUCKET_COUNT).map(|bucket| files[0].bucket_entries(bucket).unwrap());
         copy.store_if_newer(buckets.flatten().collect()).unwrap();
     }
     // Only node 1 knows of an erasure. Node 3 is down, and is the only one to have customer 11.
-    files[0].erase(2).unwrap();
-    files[2].upsert_customers(customers_with_names([11])).unwrap();
+    first.erase(2).unwrap();
+    last.upsert_customers(customers_with_names([11])).unwrap();
     cluster.stop(2).await;
     init(&cluster, 2).await;
     assert!(!dirs[0].exists() && !dirs[1].exists(), "clients are served only after the import");

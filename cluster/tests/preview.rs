@@ -5,7 +5,7 @@ use crate::test_cluster::{BANK, CNY, TestCluster, customer, pay};
 use fen_access::Role;
 use fen_access::access::Scope;
 use fen_access::request::{AccessControlRequest, AccessReply};
-use fen_api::{Client, ClusterConnection, ErrorCause, ErrorCode, with_error_code};
+use fen_api::{Client, ClusterConnection, ErrorCause, ErrorCode};
 use fen_book::{AccountId, CreateTransferStatus, Reply, Timestamp, Transfer};
 use fen_connection::Connection;
 use fen_ledger::lending::{
@@ -105,20 +105,13 @@ async fn payment_between_shards_is_rejected_by_name() {
     cluster.client.create_transfers(&[pay(1, BANK, customers[0], 100)]).await.unwrap();
     let (mut previewed, mut rejected) = (0, 0);
     for payee in &customers[1..] {
-        match with_error_code(cluster.client.preview(&Body::Transfers(vec![pay(
-            2,
-            customers[0],
-            *payee,
-            100,
-        )])))
-        .await
-        {
+        match cluster.client.preview(&Body::Transfers(vec![pay(2, customers[0], *payee, 100)])).await {
             Ok(preview) => {
                 assert_eq!((preview.postings.len(), preview.accounts.len()), (1, 2));
                 previewed += 1;
             }
             Err(error) => {
-                assert_eq!(error.cause.as_deref(), Some(&ErrorCause::SpansShards), "{error}");
+                assert_eq!(error.error_cause(), Some(&ErrorCause::SpansShards), "{error}");
                 rejected += 1;
             }
         }
@@ -130,8 +123,8 @@ async fn payment_between_shards_is_rejected_by_name() {
 #[tokio::test(flavor = "multi_thread")]
 async fn preview_is_authorised_like_the_write_and_stores_nothing() {
     async fn preview(client: &Client, transfer: Transfer) -> Result<Reply, ErrorCode> {
-        let result = with_error_code(client.preview(&Body::Transfers(vec![transfer]))).await;
-        result.map(|preview| preview.reply).map_err(|error| error.code)
+        let result = client.preview(&Body::Transfers(vec![transfer])).await;
+        result.map(|preview| preview.reply).map_err(|error| error.code())
     }
 
     let ca = CertificateAuthority::create().unwrap();
@@ -175,6 +168,6 @@ async fn preview_is_authorised_like_the_write_and_stores_nothing() {
         ..NewAccount::new(1, fen_book::LedgerCode::new(840)).to_account(None)
     }]);
     assert_eq!(cluster.client.preview(&collision).await.unwrap().accounts.len(), 1);
-    let hidden = with_error_code(client(&cluster, &ca, "abroad").preview(&collision)).await;
+    let hidden = client(&cluster, &ca, "abroad").preview(&collision).await;
     assert_eq!(hidden.unwrap().accounts, []);
 }

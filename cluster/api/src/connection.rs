@@ -4,11 +4,11 @@
 //! the first attempt succeeded. Queries for many ids are split into chunks that each fit into one response.
 
 use crate::texts::BlockingRemittanceTextClient;
-use crate::{Client, ClientError, CodedError, ErrorCode, export};
+use crate::{Client, ClientError, export};
 use fen_book::{Account, AccountId, EVENTS_MAX, Reply, Transfer, TransferId};
 use fen_connection::{
-    Connection, ConnectionError, ExportResponse, PendingReply, Query, QueryResponse, RejectedRequest,
-    RemittanceNodes, RemoteReplyHandle, StoredProduct, TransferIdState,
+    Connection, ConnectionError, ExportResponse, PendingReply, Query, QueryResponse, RemittanceNodes,
+    RemoteReplyHandle, StoredProduct, TransferIdState,
 };
 use fen_ledger::Body;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -38,7 +38,6 @@ pub struct ClusterConnection {
     /// Signals that the previous command has completed. `Some` only if commands are sent sequentially.
     previous_command_done: Option<Mutex<Option<oneshot::Receiver<()>>>>,
 }
-
 
 impl ClusterConnection {
     /// Connects to a cluster with the given number of connections. `connect` is called inside the async runtime to

@@ -89,6 +89,7 @@ pub fn set_profiler(profiler: Profiler) {
     PROFILER.get_or_init(|| profiler);
 }
 
+/// Returns the profiler that [`set_profiler`] installed.
 pub fn installed_profiler() -> Option<Profiler> {
     PROFILER.get().copied()
 }

@@ -227,6 +227,7 @@ pub fn unpack_entry_batch(entry_batch: Bytes) -> Result<Vec<PackedCommand>, Entr
 
 /// A command as it is in the log.
 pub struct StoredCommand {
+    /// The number that tells a shard how to decode the body.
     pub kind: u16,
     /// The body, which may be compressed. Its first record never is.
     pub body: Bytes,

@@ -190,6 +190,7 @@ const STANDBY_ENTRIES_TAG: u8 = 38;
 /// The tag of a request or response that carries a log time. The time follows, then the rest of the message.
 const LOG_TIME_TAG: u8 = 33;
 
+/// Appends the sender's log time to a message.
 pub fn put_log_time(bytes: &mut BytesMut, log_time: Option<u64>) {
     if let Some(time) = log_time {
         bytes.put_u8(LOG_TIME_TAG);

@@ -13,6 +13,7 @@ pub struct ThreadCpuStopwatch {
 }
 
 impl ThreadCpuStopwatch {
+    /// Starts measuring on the current thread.
     pub fn start() -> Self {
         Self { lap_started_at: Cell::new(thread_cpu_time()), _not_send: PhantomData }
     }

@@ -187,8 +187,7 @@ async fn authenticate_and_run(
             request.extensions_mut().insert(FormTokenSeed(seed.clone()));
             request.extensions_mut().insert(session.clone());
             let settings = site.bank_settings_cache.get_or_load(site.backend_host.files_directory()).await;
-            let response =
-                settings.run_as_current(next.run(request)).await;
+            let response = settings.run_as_current(next.run(request)).await;
             names::insert_customer_names(&session, wrap_error_page(&session, response)).await
         }
     };

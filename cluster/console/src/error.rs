@@ -224,10 +224,25 @@ mod tests {
 
     #[test]
     fn full_disk_and_timeout_suggest_a_retry_whatever_the_message() {
-        let timeout =
-            ClientError::Unreachable { endpoints: "a:1".to_owned(), seconds: 1, last: "cause".to_owned(), code: fen_api::ErrorCode::Unavailable, cause: None };
+        let timeout = ClientError::Unreachable {
+            endpoints: "a:1".to_owned(),
+            seconds: 1,
+            last: "cause".to_owned(),
+            code: fen_api::ErrorCode::Unavailable,
+            cause: None,
+        };
         assert_eq!(Error::from(timeout.clone()).detail(), "cause");
-        for error in [timeout, ClientError::NoRoom(fen_connection::RejectedRequest { code: fen_api::ErrorCode::DiskFull, cause: None, message: "disk_full".to_owned(), is_outcome_unknown: false })].map(Error::from) {
+        for error in [
+            timeout,
+            ClientError::NoRoom(fen_connection::RejectedRequest {
+                code: fen_api::ErrorCode::DiskFull,
+                cause: None,
+                message: "disk_full".to_owned(),
+                is_outcome_unknown: false,
+            }),
+        ]
+        .map(Error::from)
+        {
             assert_eq!(
                 (error.http_status, error.remedy_hint),
                 (StatusCode::SERVICE_UNAVAILABLE, RemedyHint::Retry)

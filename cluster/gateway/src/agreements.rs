@@ -8,7 +8,7 @@ use super::locate::split_at_id_conflicts;
 use super::microfinance::{may_involve_other_shards, reject_security_messages};
 use super::placement::{first_shard, shard_of_customer};
 use super::receivables::is_sale;
-use super::{CallContext, Gateway, malformed_response, not_bootstrapped_error};
+use super::{CallContext, Gateway, malformed_response};
 use fen_api::request_id::RequestId;
 use fen_api::wire;
 use fen_base::error::ServeError;
@@ -368,7 +368,7 @@ impl Gateway {
                     "created" => 2,
                     _rejection => 3,
                 });
-            results.push(worst.ok_or_else(not_bootstrapped_error)?);
+            results.push(worst.ok_or_else(ServeError::not_bootstrapped)?);
         }
         Ok(results)
     }
@@ -413,7 +413,7 @@ fn shard_for_operation(
     account: AccountId,
 ) -> Result<GroupId, ServeError> {
     if matches!(operation.act, AgreementAction::Receivable(_)) && home(account) == Home::Everywhere {
-        return first_shard(directory).ok_or_else(not_bootstrapped_error);
+        return first_shard(directory).ok_or_else(ServeError::not_bootstrapped);
     }
     shard_for_agreement(directory, account)
 }
@@ -430,9 +430,9 @@ fn bank_account_error(account: AccountId, advice: &str) -> ServeError {
 }
 
 fn shard_for_agreement(directory: &Directory, account: AccountId) -> Result<GroupId, ServeError> {
-    let first = first_shard(directory).ok_or_else(not_bootstrapped_error)?;
+    let first = first_shard(directory).ok_or_else(ServeError::not_bootstrapped)?;
     match home(account) {
-        Home::Slot(slot) => directory.shard_of_slot(slot).ok_or_else(not_bootstrapped_error),
+        Home::Slot(slot) => directory.shard_of_slot(slot).ok_or_else(ServeError::not_bootstrapped),
         Home::Everywhere if directory.shards.len() > 1 => Err(bank_account_error(
             account,
             ". If this is a retry, an attempt before a shard split may have been applied: look up the account's \

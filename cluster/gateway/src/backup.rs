@@ -3,7 +3,7 @@
 
 use super::clearing_check::{self, ClearingImbalances, ConsistentCutsByShard, find_imbalances};
 use super::placement::shard_ids;
-use super::{CallContext, Gateway, malformed_response, not_bootstrapped_error};
+use super::{CallContext, Gateway, malformed_response};
 use fen_api::ErrorCause;
 use fen_api::wire::{self, BackupSnapshotStep, backup_piece_request::ChunkSelector};
 use fen_base::error::ServeError;
@@ -59,7 +59,7 @@ impl Gateway {
     pub(super) async fn begin_backup(&self, call: &CallContext) -> Result<wire::BackupReply, ServeError> {
         let directory = self.directory();
         if !directory.is_initialised() {
-            return Err(not_bootstrapped_error());
+            return Err(ServeError::not_bootstrapped());
         }
         if directory.standby.is_some() {
             let reason = "this site is a standby: take backups on the primary site";
@@ -149,7 +149,7 @@ impl Gateway {
     ) -> Result<(wire::BackupReply, ConsistentCutsByShard), ServeError> {
         let cached_directory = self.directory();
         if !cached_directory.is_initialised() {
-            return Err(not_bootstrapped_error());
+            return Err(ServeError::not_bootstrapped());
         }
         let shards = shard_ids(&cached_directory);
         let snapshot = fen_node::identity::random_id();

@@ -4,9 +4,7 @@
 use super::grpc_service::{RpcReply, accept};
 use super::reading_scope::ReadingScope;
 use super::scatter::decode_parts;
-use super::{
-    CallContext, Gateway, current_principal, malformed_response, not_bootstrapped_error, to_grpc_status,
-};
+use super::{CallContext, Gateway, current_principal, malformed_response, to_grpc_status};
 use fen_access::Operation;
 use fen_api::payment_files::REGISTRY_ENTRIES_PER_PAGE_MAX;
 use fen_api::texts::UNREACHABLE_NODES_METADATA_KEY;
@@ -153,7 +151,7 @@ impl Gateway {
         let command = payment_files::decode_payment_file_command(command)
             .ok_or_else(|| ServeError::invalid_field("order", "missing, or not supported by this release"))?;
         if !self.directory().is_initialised() {
-            return Err(not_bootstrapped_error());
+            return Err(ServeError::not_bootstrapped());
         }
         if matches!(command, BatchOperation::Enter(_) | BatchOperation::Instruct(_)) {
             // The registry checks the role and the daily limit again, but not the limit for a single amount.

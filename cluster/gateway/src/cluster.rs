@@ -411,7 +411,7 @@ impl Gateway {
             | DirectoryChange::ProductsRegistered { .. }
             | DirectoryChange::RaiseBehaviour { .. }
             | DirectoryChange::ShardBehaviourVersionReached { .. }
-| DirectoryChange::UpgradeCompleted { .. }
+            | DirectoryChange::UpgradeCompleted { .. }
             | DirectoryChange::ShardGrantsVersionReached { .. }
             | DirectoryChange::CommandFailed { .. }
             | DirectoryChange::WithCaller { .. }

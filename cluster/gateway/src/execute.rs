@@ -81,7 +81,7 @@ fn require_decoded<T>(decoded: Option<Vec<T>>) -> Result<Vec<T>, ServeError> {
     decoded.ok_or_else(malformed_response)
 }
 
-pub(super) fn to_wire_ids(ids: impl Iterator<Item = u128>) -> wire::Ids {
+fn to_wire_ids(ids: impl Iterator<Item = u128>) -> wire::Ids {
     wire::Ids { ids: ids.map(|id| records::u128_to_wire(id).unwrap_or_default()).collect() }
 }
 

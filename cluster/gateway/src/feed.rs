@@ -18,7 +18,7 @@
 #[cfg(test)]
 mod tests;
 
-use super::{CallContext, Gateway, as_current_caller, not_bootstrapped_error};
+use super::{CallContext, Gateway, as_current_caller};
 use fen_access::Operation;
 use fen_api::{ErrorCause, wire};
 use fen_base::error::ServeError;
@@ -224,7 +224,7 @@ impl Gateway {
         let directory: Arc<Directory> = changes.borrow().clone();
         let shards = shard_numbers(&directory);
         if shards.is_empty() {
-            return Err(not_bootstrapped_error());
+            return Err(ServeError::not_bootstrapped());
         }
         let (pages, pages_rx) = mpsc::channel(1);
         let merged = MergedFeed::new(cursor, shards, request.follow);

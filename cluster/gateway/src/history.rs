@@ -318,7 +318,7 @@ impl Gateway {
         if let Some(scope) = self.caller_reading_scope(Operation::ReadSums) {
             request.ledger = scope.resolve_ledger_filter(request.ledger)?;
         }
-        if let Some(account) = request.account_id.map(|id| u128::from(id)) {
+        if let Some(account) = request.account_id.map(u128::from) {
             Self::set_audit_subject(|| format!("account {account}"));
             // A customer's turnover is not a bank-level aggregate, so it needs the permission to read
             // transfers.
@@ -410,7 +410,7 @@ impl Gateway {
                 end_record_by_shard.insert(shard, exported.below_record);
             }
             let shard =
-                end_record_by_shard.keys().next().copied().ok_or_else(super::not_bootstrapped_error)?;
+                end_record_by_shard.keys().next().copied().ok_or_else(ServeError::not_bootstrapped)?;
             ExportCursor { shard, next_record_number: 0, end_record_by_shard }
         } else {
             ExportCursor::parse(&request.after).ok_or_else(|| invalid_cursor("it is not an export cursor"))?

@@ -310,14 +310,6 @@ fn is_grpc(headers: &HeaderMap) -> bool {
     headers.get(header::CONTENT_TYPE).is_some_and(|kind| kind.as_bytes().starts_with(b"application/grpc"))
 }
 
-/// The error for a node without a cluster. A node that lost its disk is in the same state and must not
-/// bootstrap a second cluster.
-fn not_bootstrapped_error() -> ServeError {
-    let message = "this node does not belong to a cluster: run fen cluster status to see whether to bootstrap \
-         the cluster or replace the node";
-    ServeError::unavailable(ErrorCause::NotBootstrapped, message)
-}
-
 #[allow(clippy::needless_pass_by_value, reason = "passed to `map_err`")]
 fn to_grpc_status(error: ServeError) -> Status {
     let code = error.code();

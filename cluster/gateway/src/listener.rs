@@ -55,6 +55,7 @@ const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// The running listeners. Dropping this value closes them.
 pub struct GatewayListener {
+    /// The address on which clients connect.
     pub address: SocketAddr,
     shutdown_sender: watch::Sender<()>,
     tasks: Vec<JoinHandle<()>>,

@@ -5,7 +5,7 @@ pub(super) mod first_date;
 
 use super::locate::{IdWithShardHint, split_at_id_conflicts};
 use super::placement::shard_of_customer;
-use super::{CallContext, Gateway, not_bootstrapped_error};
+use super::{CallContext, Gateway};
 use fen_access::Operation;
 use fen_api::wire;
 use fen_base::error::ServeError;
@@ -144,7 +144,7 @@ impl Gateway {
         call: &CallContext,
     ) -> Result<Vec<GroupId>, ServeError> {
         match &directory.shards[..] {
-            [] => return Err(not_bootstrapped_error()),
+            [] => return Err(ServeError::not_bootstrapped()),
             [only] => return Ok(vec![GroupId(only.group); orders.len()]),
             _several => {}
         }

@@ -1,6 +1,5 @@
 //! The shards that a version of the cluster directory assigns to accounts.
 
-use super::not_bootstrapped_error;
 use fen_api::wire;
 use fen_base::error::ServeError;
 use fen_book::AccountId;
@@ -36,7 +35,7 @@ pub(super) fn shards_of_home(directory: &Directory, home: Home) -> Result<Vec<Gr
         // No account has such an id, which any shard can confirm.
         Home::Inherited => first_shard(directory).into_iter().collect(),
     };
-    if shards.is_empty() { Err(not_bootstrapped_error()) } else { Ok(shards) }
+    if shards.is_empty() { Err(ServeError::not_bootstrapped()) } else { Ok(shards) }
 }
 
 /// Groups the indexes of account ids by the shards that may hold the accounts, or parts of them.
@@ -48,7 +47,7 @@ pub(super) fn indexes_by_shard(
     for (index, id) in ids.ids.iter().enumerate() {
         match home_of_wire_id(*id) {
             Home::Slot(slot) => {
-                let group = directory.shard_of_slot(slot).ok_or_else(not_bootstrapped_error)?;
+                let group = directory.shard_of_slot(slot).ok_or_else(ServeError::not_bootstrapped)?;
                 indexes.entry(group).or_default().push(index);
             }
             Home::Everywhere => {

@@ -7,19 +7,16 @@
 
 use super::consents::check_withdrawal_accounts;
 use super::customer_closing::account_of_customer_closure;
+use super::microfinance::reject_security_messages;
 use super::new_shards::with_slot_check;
-use super::{CallContext, Gateway, malformed_response, not_bootstrapped_error};
-use crate::directory::Directory;
-use crate::directory::batch_split::{self, SubBatchesByShard};
-use crate::directory::command_content::{CommandContent, GatewayAuthorisationFacts};
-use crate::error::{ErrorDetail, ServeError};
-use crate::peer_request::ShardQuery;
-use crate::shard::books::preview::spans_shards_error;
-use crate::shard::caller::Caller;
+use super::placement::{self, shard_of_customer};
+use super::{CallContext, Gateway};
 use fen_access::check::{ApprovalRole, EffectivePermissions};
 use fen_access::{AccessDenial, Operation};
 use fen_api::preview::{Preview, decode_response, encode_request};
 use fen_api::records;
+use fen_base::error::{ErrorDetail, ServeError, malformed_response};
+use fen_base::peer_request::ShardQuery;
 use fen_book::agreement::command::{AgreementAction, AgreementCommand, AgreementOperation};
 use fen_book::agreement::lending::DecidedLoan;
 use fen_book::home::{Home, home};
@@ -30,7 +27,12 @@ use fen_book::{Reply, Transfer};
 use fen_ledger::Body;
 use fen_ledger::future_days::deposit_opening_dates;
 use fen_ledger::preview::check_previewable;
+use fen_node::directory::Directory;
+use fen_node::directory::batch_split::{self, SubBatchesByShard};
+use fen_node::directory::command_content::{CommandContent, GatewayAuthorisationFacts};
 use fen_raft::GroupId;
+use fen_shard::books::preview::spans_shards_error;
+use fen_shard::caller::Caller;
 use std::collections::BTreeSet;
 use zerocopy::IntoBytes as _;
 
@@ -39,7 +41,7 @@ fn has_several_shards(directory: &Directory) -> bool {
 }
 
 fn first_shard(directory: &Directory) -> Result<GroupId, ServeError> {
-    directory.shards.first().map(|shard| GroupId(shard.group)).ok_or_else(not_bootstrapped_error)
+    placement::first_shard(directory).ok_or_else(ServeError::not_bootstrapped)
 }
 
 /// Returns the shard that all events go to.
@@ -74,7 +76,7 @@ impl Gateway {
     pub(super) async fn preview(&self, command: Body, call: &CallContext) -> Result<Preview, ServeError> {
         command.check().map_err(ServeError::invalid_input)?;
         check_previewable(&command).map_err(ServeError::invalid_input)?;
-        let (directory, call) = (&self.node_context.shard_router.directory(), &call.with_leader_only_reads());
+        let (directory, call) = (&self.directory(), &call.with_leader_only_reads());
         let (group, command) = if let Body::Loans(body) = &command {
             (Box::pin(self.admit_loan_preview(directory, body, call)).await?, command)
         } else if let Body::Agreements(body) = &command {
@@ -228,7 +230,7 @@ impl Gateway {
             }
             AgreementCommand::Orders(operations) => {
                 check_withdrawal_accounts(operations)?;
-                self.check_microfinance_supported(operations, call).await?;
+                reject_security_messages(operations)?;
                 *operations =
                     self.resolve_debtors_and_holders(directory, std::mem::take(operations), call).await?;
                 self.authorise_preview(directory, CommandContent::AgreementOperations(operations), call)
@@ -249,9 +251,9 @@ impl Gateway {
         call: &CallContext,
     ) -> Result<GroupId, ServeError> {
         let shard_of = |operation: &AgreementOperation| {
-            let slot = home(operation.account_id).slot().filter(|_| !may_need_other_shards(operation));
-            let shard = slot.and_then(|slot| directory.shard_of_slot(slot));
-            shard.ok_or_else(|| spans_shards_error(operation.act.operation().name()))
+            shard_of_customer(directory, operation.account_id)
+                .filter(|_| !may_need_other_shards(operation))
+                .ok_or_else(|| spans_shards_error(operation.act.operation().name()))
         };
         let group = sole_shard(directory, operations.iter().map(shard_of).collect::<Result<Vec<_>, _>>()?)?;
         if deposit_opening_dates(operations).next().is_some() {
@@ -295,7 +297,7 @@ impl Gateway {
         }
         let mut decision = content.authorise(&facts.authoriser_for(principal, ApprovalRole::Maker));
         if let Some(principal) = limited.filter(|_| decision.is_err())
-            && Box::pin(self.was_already_applied(&content, &facts, (principal, ApprovalRole::Maker), call))
+            && Box::pin(self.was_already_applied(&content, &facts, principal, ApprovalRole::Maker, call))
                 .await?
         {
             decision = Ok(());

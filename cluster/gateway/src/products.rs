@@ -2,7 +2,7 @@
 //! and each shard has a product catalog. The directory must not store a product that the shards reject, so the
 //! book's own rules are applied to it first.
 
-use super::{CallContext, Gateway, not_bootstrapped_error};
+use super::{CallContext, Gateway};
 use data_encoding::HEXLOWER;
 use fen_api::wire;
 use fen_base::error::ServeError;
@@ -147,7 +147,7 @@ impl Gateway {
     /// a superseded version as current, and a change back to that version would be skipped.
     async fn directory_for_product_change(&self, call: &CallContext) -> Result<Arc<Directory>, ServeError> {
         if !self.directory().is_initialised() {
-            return Err(not_bootstrapped_error());
+            return Err(ServeError::not_bootstrapped());
         }
         self.latest_directory(call).await
     }

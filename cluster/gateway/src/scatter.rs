@@ -13,7 +13,6 @@ use fen_node::router::gather::{
     IsResultDetermined, PendingShardRead, ShardResponses, require_all_shard_results,
 };
 use fen_raft::GroupId;
-use futures_util::FutureExt;
 use futures_util::future::{BoxFuture, join_all};
 use prost::Message;
 use tokio::time::Instant;

@@ -11,7 +11,7 @@ pub(super) use rounds::BatchRounds;
 
 use super::new_shards::check_daily_limit_covers_shards;
 use super::shard_parts::{RoutedOperation, ShardPart, encode_by_shard};
-use super::{CallContext, Gateway, as_current_caller, malformed_response, not_bootstrapped_error};
+use super::{CallContext, Gateway, as_current_caller, malformed_response};
 use crate::cross_shard_transfers;
 use bytes::Bytes;
 use fen_api::records::{self, RECORD_BYTES};
@@ -93,7 +93,7 @@ impl Gateway {
             self.confirm_if_single_shard(&directory, call).await?;
         }
         let reply = match &directory.shards[..] {
-            [] => return Err(not_bootstrapped_error()),
+            [] => return Err(ServeError::not_bootstrapped()),
             [only] if !directory.may_use_clearing_accounts() => {
                 let (bytes, leader) =
                     self.submit_to_shard(GroupId(only.group), kind_number, records, call).await?;

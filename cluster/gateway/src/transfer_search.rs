@@ -3,8 +3,8 @@
 //! **Invariant.** An id is reported as missing only if every shard has responded, and none of them has been
 //! split since this node's copy of the cluster directory.
 
+use super::malformed_response;
 use super::new_shards::with_slot_check;
-use super::{malformed_response, not_bootstrapped_error};
 use bytes::Bytes;
 use fen_api::{records, wire};
 use fen_base::error::ServeError;
@@ -77,7 +77,7 @@ pub(super) async fn search_responding_shards(
     }
     let directory = router.directory();
     if !directory.is_initialised() {
-        return Err(not_bootstrapped_error());
+        return Err(ServeError::not_bootstrapped());
     }
     let query = ShardQuery::Transfers(wire::Ids::new(ids.iter().map(|id| id.get())));
     let request = PeerRequest::Read(query.clone());

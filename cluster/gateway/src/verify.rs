@@ -2,7 +2,7 @@
 //! with each other, and so are shards. Loans are verified in separate calls, a batch at a time, because
 //! folding their events is slow and payments must continue in between.
 
-use super::{CallContext, Gateway, not_bootstrapped_error};
+use super::{CallContext, Gateway};
 use bytes::Bytes;
 use fen_api::findings::{Finding, FindingCode};
 use fen_api::payment_files::{self, REGISTRY_ENTRIES_PER_PAGE_MAX};
@@ -45,7 +45,7 @@ impl Gateway {
     ) -> Result<(wire::VerifyLedgerReply, Vec<Finding>), ServeError> {
         let directory = self.directory();
         if !directory.is_initialised() {
-            return Err(not_bootstrapped_error());
+            return Err(ServeError::not_bootstrapped());
         }
         // Fail immediately if this node's peers reject it.
         let directory = self.latest_directory(call).await?;

@@ -95,6 +95,7 @@ struct CustomerLeaderState {
 }
 
 impl NodeCustomerRecordState {
+    /// Creates the state of a starting node.
     pub fn new(config: &Config, environment: &NodeEnvironment) -> Self {
         Self {
             encryption_keys_dir: config.data_dir.join(CUSTOMER_KEYS_DIR),

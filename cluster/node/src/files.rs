@@ -36,9 +36,17 @@ const FILES_PER_PAGE: usize = 2_000;
 #[derive(Serialize, Deserialize)]
 pub enum FileRequest {
     /// Returns the next paths with their sizes, as JSON pairs in order. The last page is empty.
-    List { after: String },
+    List {
+        /// The last path of the previous page.
+        after: String,
+    },
     /// Returns up to [`FILE_CHUNK_BYTES`] of a file, or nothing if the file no longer exists.
-    Read { path: String, offset: u64 },
+    Read {
+        /// A path that `List` returned.
+        path: String,
+        /// The first byte to return.
+        offset: u64,
+    },
 }
 
 /// Returns whether a name in the audit directory is that of a restored trail.
@@ -67,6 +75,7 @@ pub struct NodeFiles {
 }
 
 impl NodeFiles {
+    /// Locates the files of a starting node.
     pub fn new(config: &Config, environment: &NodeEnvironment) -> Self {
         Self {
             audit_dir: config.data_dir.join(AUDIT_DIRECTORY),

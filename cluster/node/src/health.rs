@@ -13,8 +13,8 @@ use super::memory::resident_memory_bytes;
 use crate::NodeContext;
 use crate::log_archive::{ArchiveStatus, LogArchiver};
 use bytes::Bytes;
-use fen_api::cluster_status::replica_stopped_prefix;
 use fen_api::cluster_status::encode_rejected_node;
+use fen_api::cluster_status::replica_stopped_prefix;
 use fen_api::findings::{Finding, FindingCode};
 use fen_api::problems::key_archive_failure;
 use fen_api::wire;
@@ -60,6 +60,7 @@ const LAST_BACKUP_TIME_FILE: &str = "BACKUP";
 
 /// Host resources of a node. Absent in a simulation.
 pub struct HostResources {
+    /// The node's data directory.
     pub data_dir: PathBuf,
     /// The node's current certificate.
     pub credentials: Option<Credentials>,
@@ -71,6 +72,7 @@ impl HealthProbeState {
         self.host_resources.as_ref()?.credentials.as_ref()
     }
 
+    /// Creates the state. Without host resources, the host is not probed.
     pub fn from_host_resources(host_resources: Option<HostResources>) -> Self {
         let backup = host_resources.as_ref().and_then(|host_resources| {
             std::fs::read_to_string(host_resources.data_dir.join(LAST_BACKUP_TIME_FILE)).ok()

@@ -95,12 +95,15 @@ pub struct NodeContext {
     pub node_id: NodeId,
     /// The router to every shard's leader.
     pub shard_router: ShardRouter,
+    /// The cluster id as 32 hexadecimal digits.
     pub cluster_id: String,
     /// The addresses with which this node was started. `None` for a wildcard address without an advertised one.
     pub advertised_addresses: Option<wire::Node>,
+    /// The state behind the node's health report.
     pub health_probe: HealthProbeState,
     /// The log archiver, if archiving is configured.
     pub log_archiver: Option<LogArchiver>,
+    /// Authenticates callers and writes the audit log.
     pub access_control: NodeAccess,
     /// The users who logged in to the console with a link.
     pub console_logins: Arc<LoginStore>,
@@ -108,6 +111,7 @@ pub struct NodeContext {
     pub console_url: OnceLock<String>,
     /// The keys and indexes of customer records.
     pub customer_record_state: NodeCustomerRecordState,
+    /// The node's own files that a backup copies.
     pub files: files::NodeFiles,
     /// The directory for payment files that are submitted in the console.
     pub payment_files_dir: PathBuf,

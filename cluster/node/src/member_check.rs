@@ -23,6 +23,7 @@ const RETRY_DELAY: Duration = Duration::from_millis(100);
 pub enum MemberCheckError {
     /// A node that the change involves did not respond. The change can succeed once the node is running.
     Unresponsive(Finding),
+    /// The check itself failed.
     Other(ServeError),
 }
 

@@ -150,6 +150,7 @@ fn none_if_not_found<T>(result: io::Result<T>) -> io::Result<Option<T>> {
 }
 
 impl RemittanceTextStore {
+    /// Creates the store on a disk.
     pub fn new(disk: Arc<dyn Disk>, executor: Executor) -> Self {
         Self {
             disk,

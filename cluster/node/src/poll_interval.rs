@@ -5,12 +5,16 @@ use std::time::Duration;
 /// An interval that grows with the number of shards. Between its limits, the queries per second are independent of the
 /// cluster's size.
 pub struct ShardPollInterval {
+    /// What each shard adds to the interval.
     pub per_shard: Duration,
+    /// The shortest interval.
     pub min: Duration,
+    /// The longest interval.
     pub max: Duration,
 }
 
 impl ShardPollInterval {
+    /// Returns the interval for a number of shards.
     pub fn for_shards(&self, shard_count: usize) -> Duration {
         self.per_shard
             .saturating_mul(u32::try_from(shard_count).unwrap_or(u32::MAX))

@@ -369,8 +369,11 @@ async fn fetch_segment(
 
 /// Fetches shard snapshots from replicas that have them.
 pub struct SnapshotFetcher<'a> {
+    /// Reaches the other replicas.
     pub router: &'a ShardRouter,
+    /// Receives the files that they send.
     pub snapshot_inbox: &'a SnapshotInbox,
+    /// Runs the disk work.
     pub executor: &'a Executor,
 }
 

@@ -51,6 +51,7 @@ impl fmt::Debug for DiskIdentityRecords {
 }
 
 impl DiskIdentityRecords {
+    /// Creates the records of a data directory.
     pub fn new(identity: DataDirectoryIdentity, observed_log_states: LocalLogsView) -> Self {
         Self {
             incarnation: identity.incarnation,
@@ -63,6 +64,7 @@ impl DiskIdentityRecords {
         }
     }
 
+    /// Returns the ids of the data directory and of this start.
     pub fn incarnation(&self) -> Incarnation {
         self.incarnation
     }

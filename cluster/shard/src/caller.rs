@@ -58,6 +58,7 @@ pub struct Caller {
     pub principal: Option<Principal>,
     /// The authentication method.
     pub auth_method: &'static str,
+    /// The address from which the call came.
     pub remote_ip: Option<IpAddr>,
     /// Whether a second user has approved the request, which means that it is already authorised.
     pub has_second_user_approval: bool,
@@ -121,12 +122,16 @@ impl LoggedIdentity {
 /// Details collected during a call, for the audit stream.
 #[derive(Default, Debug)]
 pub struct AuditDetails {
+    /// The operation that the call asked for.
     pub operation: Option<Operation>,
+    /// What the call acted on.
     pub target_description: String,
+    /// Why the call was rejected, if it was.
     pub rejection_reason: String,
 }
 
 impl Caller {
+    /// The address from which the call came.
     pub fn new(principal: Option<Principal>, auth_method: &'static str, remote_ip: Option<IpAddr>) -> Self {
         let (
             reason_for_approver,

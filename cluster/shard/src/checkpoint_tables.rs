@@ -21,6 +21,7 @@ use std::sync::Arc;
 /// The checkpoint table whose single page starts with the shard's last proposed time, the latest log time and, on a
 /// standby, its position in the primary's log. Present from behaviour version 2.
 const CHECKPOINT_TIME_TABLE_ID: u16 = 258;
+/// The page of a checkpoint that holds its log time.
 pub const CHECKPOINT_TIME_PAGE: PageId = PageId { table: CHECKPOINT_TIME_TABLE_ID, page: 0 };
 
 /// The checkpoint table with the grants at the checkpoint's log position. Present from behaviour version 3.

@@ -16,6 +16,7 @@ use fen_base::entry_batch::PackedCommand;
 pub enum ConversionIdStatus {
     /// The id is taken, or its home shard did not respond.
     Unavailable,
+    /// The id's home shard has reserved it.
     Reserved,
 }
 
@@ -27,6 +28,7 @@ impl SingleByteEncoding for ConversionIdStatus {
 pub struct DayEndWithLoanIds<'a> {
     /// The encoded loan command.
     pub day_end: &'a [u8],
+    /// The loan ids with their statuses.
     pub ids: Vec<IdEntry<ConversionIdStatus>>,
 }
 
@@ -39,6 +41,7 @@ impl<'a> DayEndWithLoanIds<'a> {
         Some(Self { day_end, ids: id_entries::decode(entries)? })
     }
 
+    /// Encodes the command for a shard's log.
     pub fn encode(&self) -> PackedCommand {
         let entries = id_entries::encode(&self.ids);
         let entry_bytes = u32::try_from(entries.len()).expect("a command's ids take less than 4 GiB");

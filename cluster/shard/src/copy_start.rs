@@ -12,6 +12,7 @@ use std::io;
 
 /// The start of a new shard's log. For a preliminary copy, which a later one replaces, `snapshot_metadata` has no log position.
 pub struct CopiedShardLogStart {
+    /// The log position and members at which the copy starts.
     pub snapshot_metadata: SnapshotMetadata,
     /// On a standby: the exact index in the primary's log at which the parent must be when it is copied.
     pub primary_site_log_index: Option<u64>,

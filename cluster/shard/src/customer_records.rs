@@ -67,6 +67,7 @@ pub fn all_slots() -> &'static [Slot] {
 /// Identifies a customer's details or the text of one of their payments.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize, Deserialize)]
 pub struct CustomerRecordId {
+    /// The customer whom the record belongs to.
     #[serde(rename = "customer")]
     pub customer_id: u64,
     /// The lower half of the payment's id, or `None` for the customer's details.
@@ -75,10 +76,12 @@ pub struct CustomerRecordId {
 }
 
 impl CustomerRecordId {
+    /// The customer whom the record belongs to.
     pub fn for_customer_details(customer_id: u64) -> Self {
         Self { customer_id, payment_id_low_bits: None }
     }
 
+    /// Returns the slot that holds the record.
     pub fn slot(self) -> Slot {
         slot_of_customer(self.customer_id)
     }
@@ -87,6 +90,7 @@ impl CustomerRecordId {
 /// An encrypted record, or the tombstone of an erased one.
 #[derive(Clone, Default, PartialEq, Eq, Debug)]
 pub struct EncryptedCustomerRecord {
+    /// The record's version, which every write raises.
     pub version: u64,
     /// The first version that was encrypted under the current key.
     pub key_first_used_version: u64,
@@ -99,6 +103,7 @@ pub struct EncryptedCustomerRecord {
 }
 
 impl EncryptedCustomerRecord {
+    /// Creates the record that an erasure leaves.
     pub fn tombstone(version: u64) -> Self {
         Self { version, last_erasure_version: version, ..Self::default() }
     }
@@ -121,14 +126,20 @@ impl EncryptedCustomerRecord {
 /// An [`EncryptedCustomerRecord`] without its ciphertext. It is always in memory.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct RecordHeader {
+    /// The record's version, which every write raises.
     pub version: u64,
+    /// The first version that was encrypted under the current key.
     pub key_first_used_version: u64,
+    /// The version of the latest erasure, or 0 if there was none.
     pub last_erasure_version: u64,
+    /// The fingerprint of the key.
     pub key_id: u64,
+    /// The length of the ciphertext.
     pub ciphertext_bytes: usize,
 }
 
 impl RecordHeader {
+    /// Returns whether the record is a tombstone.
     pub fn is_erased(&self) -> bool {
         self.ciphertext_bytes == 0
     }
@@ -137,8 +148,11 @@ impl RecordHeader {
 /// Replaces a record if it still has the expected version, which is 0 for a record that does not exist.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct RecordWrite {
+    /// The record to write.
     pub id: CustomerRecordId,
+    /// The version that the record must have for the write to apply.
     pub expected_version: u64,
+    /// The new content.
     pub record: EncryptedCustomerRecord,
 }
 
@@ -149,10 +163,12 @@ pub struct CustomerRecordsCommand {
     pub receipt: Option<RequestReceipt>,
     /// Whether the records count as used from now on. Only imports by behaviour version 6 leave it unset.
     pub completes_migration: bool,
+    /// The records to write.
     pub writes: Vec<RecordWrite>,
 }
 
 impl CustomerRecordsCommand {
+    /// Returns whether there are no records.
     pub fn is_empty(&self) -> bool {
         self.receipt.is_none() && self.writes.is_empty() && !self.completes_migration
     }
@@ -215,6 +231,7 @@ impl CustomerRecords {
         self.0.has_migrated_local_files
     }
 
+    /// Returns the results of recent requests.
     pub fn recent_requests(&self) -> &RecentRequests {
         &self.0.recent_requests
     }

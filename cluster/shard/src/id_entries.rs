@@ -17,10 +17,12 @@ pub trait SingleByteEncoding: Copy + PartialEq + 'static {
     /// All values, in the order of their numbers.
     const ALL: &'static [Self];
 
+    /// Returns the byte that encodes the value.
     fn number(self) -> u8 {
         (0..=u8::MAX).zip(Self::ALL).find(|(_, code)| **code == self).map_or(u8::MAX, |(number, _)| number)
     }
 
+    /// Returns the value that a byte encodes.
     fn from_number(number: u8) -> Option<Self> {
         Self::ALL.get(usize::from(number)).copied()
     }
@@ -99,9 +101,11 @@ impl SingleByteEncoding for BackfillStage {
 /// One entry of a list. See the module documentation.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct IdEntry<C> {
+    /// The id and the customer who owns its object.
     pub id_with_owner: IdWithOwner,
     /// The generation of a forwarding record, or zero.
     pub forwarding_generation: u64,
+    /// What to do with the id, or its state.
     pub action_or_status: C,
 }
 
@@ -156,11 +160,13 @@ pub fn decode<C: SingleByteEncoding>(bytes: &[u8]) -> Option<Vec<IdEntry<C>>> {
 /// A shard's response to a query about ids.
 #[derive(Debug)]
 pub struct IdQueryResponse {
+    /// How far the shard has recorded its existing ids.
     pub backfill_stage: BackfillStage,
     /// Whether a listing of all objects has another page.
     pub has_more: bool,
     /// The number of slots that the shard serves, or zero if it was never split.
     pub routing_slot_count: u32,
+    /// The ids that the shard knows.
     pub entries: Vec<IdEntry<IdPresence>>,
 }
 
@@ -172,6 +178,7 @@ impl IdQueryResponse {
         Bytes::from(bytes)
     }
 
+    /// Decodes the bytes, or returns `None` if they are malformed.
     pub fn decode(bytes: &[u8]) -> Option<Self> {
         let ([stage, has_more], rest) = bytes.split_first_chunk::<2>()?;
         let (slots, entries) = rest.split_first_chunk::<4>()?;

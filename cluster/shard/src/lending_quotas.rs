@@ -45,6 +45,7 @@ pub(crate) type UsageLimits = [Option<i128>; 2];
 /// An upper bound on what a command adds to a product's usage.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct QuotaDemand {
+    /// The loan product whose limits are divided.
     pub product: ProductId,
     pub(crate) limits: UsageLimits,
     #[serde(rename = "amount")]
@@ -64,18 +65,24 @@ pub struct QuotaGrant {
 /// A step of a round. Without a grant it is a freeze; a freeze under ballot zero only reads.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct QuotaCommand {
+    /// The loan product whose limits are divided.
     pub product: ProductId,
+    /// The number of the round that divides the limits.
     #[serde(rename = "ballot")]
     pub round_number: u64,
+    /// The shard's new share, if the command sets one.
     pub grant: Option<QuotaGrant>,
 }
 
 /// The response to a [`QuotaCommand`], in JSON.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct QuotaResponse {
+    /// Whether the shard accepted the command.
     pub is_accepted: bool,
+    /// The highest round that the shard has seen.
     #[serde(rename = "ballot")]
     pub highest_round_number: u64,
+    /// What the shard has lent under the product.
     pub usage: ProductUsage,
     /// The number of slots that the shard serves, or zero if it was never split.
     #[serde(rename = "slots")]

@@ -22,8 +22,11 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 /// The kind of entity that an id identifies.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
 pub enum IdKind {
+    /// The id of a loan.
     Loan,
+    /// The id of a receivable.
     Receivable,
+    /// The id of a credit decision.
     CreditDecision,
 }
 
@@ -35,6 +38,7 @@ impl OwningCustomer {
     /// The owner of objects without a customer account, which are on the first shard.
     pub const BANK: Self = Self(0);
 
+    /// Returns the owner of an account.
     pub fn from_account(account: AccountId) -> Self {
         let Home::Slot(_) = home(account) else { return Self::BANK };
         let id = account.get();
@@ -64,8 +68,11 @@ pub fn home_slot_of_id(id: u128) -> Slot {
 /// An id with its kind and the owner of its object.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub struct IdWithOwner {
+    /// The kind of object.
     pub kind: IdKind,
+    /// The object's id.
     pub id: u128,
+    /// The customer who owns the object.
     pub owner: OwningCustomer,
 }
 

@@ -83,6 +83,7 @@ impl<R: CommandResult> RequestTable<R> {
         self.results.is_empty() && self.floor.is_none()
     }
 
+    /// Returns whether the request is new, a copy, or cannot be applied.
     pub fn status(&self, id: RequestId, digest: u64, now_ns: u64) -> RequestStatus<'_, R> {
         match self.results.get(&StoredRequestId(id)) {
             Some(stored) if stored.digest == digest => RequestStatus::Applied(&stored.result),

@@ -69,6 +69,7 @@ pub struct OrderingToken {
 }
 
 impl OrderingToken {
+    /// Encodes the value for a peer.
     pub fn encode(self) -> Vec<u8> {
         [self.issuer, self.term, self.number].map(u64::to_le_bytes).concat()
     }

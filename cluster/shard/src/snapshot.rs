@@ -122,6 +122,7 @@ struct CachedSnapshotContents {
 }
 
 impl ShardSnapshot {
+    /// Creates the snapshot from its parts.
     pub fn new(
         checkpoint_generation: Arc<Generation>,
         journal: Arc<Journal>,

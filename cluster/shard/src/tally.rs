@@ -22,6 +22,7 @@ pub fn clearing_account_shards(account: u128) -> (u32, u32) {
 /// The count of settled transfers and the sum of their hashes, in two wrapping halves.
 #[derive(Clone, Copy, PartialEq, Eq, Default, Debug)]
 pub struct SettledTransferChecksum {
+    /// The number of settled transfers.
     pub count: u64,
     hash_sum_halves: [u128; 2],
 }

@@ -217,7 +217,13 @@ mod tests {
             let error = variant("detail".into());
             assert_eq!(super::translate_ledger_error(&error), error.to_string());
         }
-        let error = ClientError::Unreachable { endpoints: "a:1".into(), seconds: 3, last: "detail".into(), code: fen_api::ErrorCode::Unavailable, cause: None };
+        let error = ClientError::Unreachable {
+            endpoints: "a:1".into(),
+            seconds: 3,
+            last: "detail".into(),
+            code: fen_api::ErrorCode::Unavailable,
+            cause: None,
+        };
         assert!(Failure::from(error.clone()).to_string().starts_with(&error.to_string()));
     }
 
@@ -225,7 +231,13 @@ mod tests {
     fn unavailable_shard_is_not_reported_as_a_connection_problem() {
         let last = "shard 2 is unavailable".to_owned();
         let code = fen_api::ErrorCode::ShardUnavailable { shard_number: 2 };
-let error = fen_connection::ConnectionError::from(ClientError::Unreachable { endpoints: "a:1".into(), seconds: 3, last, code, cause: None });
+        let error = fen_connection::ConnectionError::from(ClientError::Unreachable {
+            endpoints: "a:1".into(),
+            seconds: 3,
+            last,
+            code,
+            cause: None,
+        });
         let reason = "the request did not complete within 3 s: shard 2 is unavailable";
         assert_eq!(error.to_string(), reason);
         let failure = Failure::from(error);
@@ -239,8 +251,15 @@ let error = fen_connection::ConnectionError::from(ClientError::Unreachable { end
 
     #[test]
     fn reason_from_a_node_is_not_reported_as_a_connection_problem() {
-        let (code, cause) = (fen_api::ErrorCode::Unavailable, Some(Box::new(fen_connection::ErrorCause::PeerUnreachable)));
-let error = fen_connection::ConnectionError::from(ClientError::Unreachable { endpoints: "a:1".into(), seconds: 3, last: "detail".into(), code, cause });
+        let (code, cause) =
+            (fen_api::ErrorCode::Unavailable, Some(Box::new(fen_connection::ErrorCause::PeerUnreachable)));
+        let error = fen_connection::ConnectionError::from(ClientError::Unreachable {
+            endpoints: "a:1".into(),
+            seconds: 3,
+            last: "detail".into(),
+            code,
+            cause,
+        });
         let reason = "the request did not complete within 3 s: detail";
         assert_eq!(error.to_string(), reason);
         let failure = Failure::from(error);
@@ -252,7 +271,13 @@ let error = fen_connection::ConnectionError::from(ClientError::Unreachable { end
     #[test]
     fn overload_is_not_reported_as_a_connection_problem() {
         let code = fen_api::ErrorCode::Overloaded;
-let error = fen_connection::ConnectionError::from(ClientError::Unreachable { endpoints: "a:1".into(), seconds: 3, last: "detail".into(), code, cause: None });
+        let error = fen_connection::ConnectionError::from(ClientError::Unreachable {
+            endpoints: "a:1".into(),
+            seconds: 3,
+            last: "detail".into(),
+            code,
+            cause: None,
+        });
         let reason = "the request did not complete within 3 s: detail";
         assert_eq!(error.to_string(), reason);
         let failure = Failure::from(error);
@@ -263,7 +288,12 @@ let error = fen_connection::ConnectionError::from(ClientError::Unreachable { end
 
     #[test]
     fn full_disk_is_reported_whatever_the_message() {
-        let full = Failure::from(ClientError::NoRoom(fen_connection::RejectedRequest { code: fen_api::ErrorCode::DiskFull, cause: None, message: String::new(), is_outcome_unknown: false }));
+        let full = Failure::from(ClientError::NoRoom(fen_connection::RejectedRequest {
+            code: fen_api::ErrorCode::DiskFull,
+            cause: None,
+            message: String::new(),
+            is_outcome_unknown: false,
+        }));
         assert_eq!(full.exit(), Exit::Unreachable);
         assert_eq!(full.to_json()["error"]["code"], "disk_full");
         assert!(full.to_string().contains("free space on the disk"), "{full}");

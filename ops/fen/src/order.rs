@@ -220,7 +220,14 @@ mod tests {
     use fen_ledger::LedgerError;
 
     fn timeout() -> ConnectionError {
-        ClientError::Unreachable { endpoints: "a:1".into(), seconds: 3, last: "detail".into(), code: fen_api::ErrorCode::Unavailable, cause: None }.into()
+        ClientError::Unreachable {
+            endpoints: "a:1".into(),
+            seconds: 3,
+            last: "detail".into(),
+            code: fen_api::ErrorCode::Unavailable,
+            cause: None,
+        }
+        .into()
     }
 
     fn failed_write(error: ConnectionError) -> Failure {
@@ -243,7 +250,12 @@ mod tests {
 
     #[test]
     fn rejected_request_names_the_id_but_rejected_event_does_not() {
-        let disk_full = ConnectionError::from(ClientError::NoRoom(fen_connection::RejectedRequest { code: fen_api::ErrorCode::DiskFull, cause: None, message: String::new(), is_outcome_unknown: false }));
+        let disk_full = ConnectionError::from(ClientError::NoRoom(fen_connection::RejectedRequest {
+            code: fen_api::ErrorCode::DiskFull,
+            cause: None,
+            message: String::new(),
+            is_outcome_unknown: false,
+        }));
         for error in [ConnectionError::invalid_request("detail"), disk_full] {
             let failure = failed_write(error).to_json();
             assert_eq!(failure["error"]["retry_arguments"], json!(["--id", "7"]));
@@ -255,13 +267,21 @@ mod tests {
 
     #[test]
     fn rejection_after_a_possible_execution_has_an_unknown_outcome() {
-        let kinds: [(fn(_) -> ClientError, _); 2] = [(ClientError::Refused, fen_api::ErrorCode::InvalidRequest), (ClientError::NoRoom, fen_api::ErrorCode::DiskFull)];
-for (kind, code) in kinds {
-let rejected = |is_outcome_unknown| {
-let message = "detail".to_owned();
-ConnectionError::from(kind(fen_connection::RejectedRequest { code, cause: None, message, is_outcome_unknown }))
-};
-let (definite, error) = (failed_write(rejected(false)), rejected(true));
+        let kinds: [(fn(_) -> ClientError, _); 2] = [
+            (ClientError::Refused, fen_api::ErrorCode::InvalidRequest),
+            (ClientError::NoRoom, fen_api::ErrorCode::DiskFull),
+        ];
+        for (kind, code) in kinds {
+            let rejected = |is_outcome_unknown| {
+                let message = "detail".to_owned();
+                ConnectionError::from(kind(fen_connection::RejectedRequest {
+                    code,
+                    cause: None,
+                    message,
+                    is_outcome_unknown,
+                }))
+            };
+            let (definite, error) = (failed_write(rejected(false)), rejected(true));
             assert_eq!(Failure::from(error.clone()).to_json()["error"]["outcome"], "unknown");
             let (failure, mut expected) = (failed_write(error), definite.to_json());
             expected["error"]["outcome"] = json!("unknown");

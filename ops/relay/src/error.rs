@@ -37,7 +37,8 @@ impl RelayError {
 impl From<ClientError> for RelayError {
     fn from(error: ClientError) -> Self {
         match error {
-            ClientError::Refused(rejected) => { Self::rejected(format!("the cluster rejected the request: {}", rejected.message))
+            ClientError::Refused(rejected) => {
+                Self::rejected(format!("the cluster rejected the request: {}", rejected.message))
             }
             ClientError::Setup(reason) => Self::usage(reason),
             ClientError::Unreachable { .. } | ClientError::NoRoom(_) | ClientError::Garbled(_) => {

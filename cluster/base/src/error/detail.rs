@@ -110,10 +110,12 @@ impl From<&AccessDenial> for ErrorDetail {
 
 /// Rejections. An earlier attempt or another shard's part may have been executed.
 impl ServeError {
+    /// Rejects a request for this cause.
     pub fn invalid(cause: ErrorCause, message: impl Display) -> Self {
         Self::InvalidRequest(ErrorDetail::new(cause, message))
     }
 
+    /// Rejects a request that is malformed as a whole.
     pub fn invalid_input(message: impl Display) -> Self {
         Self::invalid(ErrorCause::InvalidInput, message)
     }
@@ -123,10 +125,12 @@ impl ServeError {
         Self::invalid(ErrorCause::for_field_path(field), format!("{field}: {reason}"))
     }
 
+    /// Rejects a request that exceeds a size limit.
     pub fn limit_exceeded(limit: usize, message: impl Display) -> Self {
         Self::invalid(ErrorCause::LimitExceeded { limit: limit as u64 }, message)
     }
 
+    /// Rejects a request that contradicts the current state.
     pub fn conflict(message: impl Display) -> Self {
         Self::invalid(ErrorCause::Conflict, message)
     }
@@ -146,6 +150,7 @@ impl ServeError {
         Self::invalid(ErrorCause::StorageFailure, message)
     }
 
+    /// Rejects a request that the caller may not make.
     pub fn forbidden(cause: ErrorCause, message: impl Display) -> Self {
         Self::Forbidden(ErrorDetail::new(cause, message))
     }
@@ -168,10 +173,12 @@ impl ServeError {
 
 /// Requests whose outcome is unknown.
 impl ServeError {
+    /// Reports that no response is available, for this cause.
     pub fn unavailable(cause: ErrorCause, message: impl Display) -> Self {
         Self::Unavailable(ErrorDetail::new(cause, message))
     }
 
+    /// Reports that the deadline passed.
     pub fn timed_out() -> Self {
         Self::unavailable(ErrorCause::Timeout, "the request timed out")
     }
@@ -184,38 +191,47 @@ impl ServeError {
         Self::unavailable(ErrorCause::NotBootstrapped, message)
     }
 
+    /// Reports that the node has not finished starting.
     pub fn still_starting() -> Self {
         Self::not_ready("the node is still starting")
     }
 
+    /// Reports that the node cannot serve the request yet.
     pub fn not_ready(message: impl Display) -> Self {
         Self::unavailable(ErrorCause::NotReady, message)
     }
 
+    /// Reports that a group has no quorum.
     pub fn no_quorum(message: impl Display) -> Self {
         Self::unavailable(ErrorCause::NoQuorum, message)
     }
 
+    /// Reports that another node did not respond.
     pub fn peer_unreachable(message: impl Display) -> Self {
         Self::unavailable(ErrorCause::PeerUnreachable, message)
     }
 
+    /// Reports that the work has started, but has not finished.
     pub fn incomplete(message: impl Display) -> Self {
         Self::unavailable(ErrorCause::Incomplete, message)
     }
 
+    /// Reports that the state changed while the request ran.
     pub fn concurrent_change(message: impl Display) -> Self {
         Self::unavailable(ErrorCause::ConcurrentChange, message)
     }
 
+    /// Reports a response that cannot be decoded.
     pub fn malformed(message: impl Display) -> Self {
         Self::unavailable(ErrorCause::MalformedResponse, message)
     }
 
+    /// Reports a failed read or write of stored data.
     pub fn storage_failure(message: impl Display) -> Self {
         Self::unavailable(ErrorCause::StorageFailure, message)
     }
 
+    /// Reports a fault of the node itself.
     pub fn internal(message: impl Display) -> Self {
         Self::unavailable(ErrorCause::Internal, message)
     }

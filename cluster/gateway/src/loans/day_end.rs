@@ -2,7 +2,7 @@
 //! finishes an abandoned day-end and shards added later close the day too.
 
 use crate::receivables::lockstep::DayEndRound;
-use crate::{CallContext, Gateway, malformed_response, not_bootstrapped_error};
+use crate::{CallContext, Gateway, malformed_response};
 use bytes::Bytes;
 use fen_api::wire;
 use fen_base::clock::ProposalClock as _;
@@ -30,7 +30,7 @@ impl Gateway {
     ) -> Result<wire::DayEndStepResult, ServeError> {
         let mut directory = self.directory();
         if !directory.is_initialised() {
-            return Err(not_bootstrapped_error());
+            return Err(ServeError::not_bootstrapped());
         }
         if day_end_needs_latest_directory(&directory, through) {
             directory = self.latest_directory(call).await?;

@@ -31,8 +31,6 @@ pub struct BackupOutcome {
     pub manifest_name: String,
     /// The final byte counts.
     pub progress: BackupProgress,
-    /// Whether the cluster checked its shards against each other. Nodes of an earlier release do not.
-    pub is_cross_shard_checked: bool,
     /// The inconsistencies between shards. They exist in the ledger itself, not only in the backup.
     pub shard_inconsistencies: Vec<String>,
     /// Corrupt files of earlier backups that the cluster can no longer supply.
@@ -125,7 +123,6 @@ impl<S: SnapshotSource> BackupFetcher<'_, S> {
         Ok(BackupOutcome {
             manifest_name,
             progress: *self.progress.lock().unwrap_or_else(PoisonError::into_inner),
-            is_cross_shard_checked: started.is_checked,
             shard_inconsistencies: started.faults,
             corrupt_files: defects.corrupt_files.iter().map(|path| path.display().to_string()).collect(),
             incomplete_backups: defects.incomplete_backups,

@@ -63,8 +63,14 @@ pub enum CommandContent<'a> {
 #[serde(rename_all = "snake_case", deny_unknown_fields)]
 pub enum ProposedCommand {
     /// See [`CommandContent::PackedRecords`]. The bytes are hex-encoded.
+    /// Packed records of one kind.
     #[serde(rename = "records")]
-    PackedRecords { kind: u16, records: String },
+    PackedRecords {
+        /// The command's kind.
+        kind: u16,
+        /// The records, in hexadecimal.
+        records: String,
+    },
     /// A hex-encoded [`LoanCommand`].
     Loans(String),
     /// A hex-encoded [`AgreementCommand`].
@@ -78,7 +84,9 @@ pub enum ProposedCommand {
 /// their totals for today across all shards and the details that their command leaves to the ledger.
 #[derive(Clone)]
 pub struct GatewayAuthorisationFacts<'a> {
+    /// The directory, which holds the products.
     pub cluster_directory: &'a Directory,
+    /// What the caller has used of their daily limits.
     pub daily_totals: Vec<DailyTotal>,
     /// Details of loan events, by event id.
     pub loan_event_details: BTreeMap<u128, LoanEventDetails>,
@@ -473,8 +481,10 @@ pub enum DecodedProposal {
 /// The reason why a proposal's content cannot be decoded.
 #[derive(Debug, Error)]
 pub enum ProposalDecodeError {
+    /// The content has a format that this release does not know.
     #[error("the proposal was created by a different release and cannot be read by this one")]
     FromDifferentRelease,
+    /// The content is not a valid command.
     #[error(transparent)]
     MalformedCommand(BoxError),
 }

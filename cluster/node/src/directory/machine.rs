@@ -307,6 +307,7 @@ impl DirectoryBackup {
         parse_stored_directory(bytes).map(Self)
     }
 
+    /// Returns the directory as of the last applied entry.
     pub fn directory(&self) -> &Directory {
         &self.0.cluster_directory
     }

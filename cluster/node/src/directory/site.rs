@@ -455,6 +455,7 @@ impl Directory {
 }
 
 impl SiteFence {
+    /// Returns the message with which a fenced site rejects requests.
     pub fn rejection_message(&self) -> String {
         let successor = if self.new_primary_site.is_empty() {
             "another site".to_owned()

@@ -150,6 +150,7 @@ pub struct LogArchiver {
 }
 
 impl LogArchiver {
+    /// Creates the archiver of a node.
     pub fn new(
         config: &ArchiveConfig,
         (disk, executor): (Arc<dyn Disk>, Executor),

@@ -99,10 +99,12 @@ impl FailFastLimiter {
         self.timing
     }
 
+    /// Returns whether a shard is known to be down.
     pub fn has_outage(&self, group: GroupId) -> bool {
         self.outage_permits(group).is_some()
     }
 
+    /// Returns whether any shard is known to be down.
     pub fn has_any_outage(&self) -> bool {
         self.lock_probes().values().any(|probes| self.shows_outage(probes))
     }
@@ -244,6 +246,7 @@ impl FailFastLimiter {
 }
 
 impl ShardRouter {
+    /// Returns this node's record of the shards that are down.
     pub fn fail_fast_limiter(&self) -> &FailFastLimiter {
         &self.fail_fast_limiter
     }

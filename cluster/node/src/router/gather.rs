@@ -65,10 +65,12 @@ impl RecentShardOutages {
         }
     }
 
+    /// Records that a shard did not respond in time.
     pub fn record_slow_shard(&self, group: GroupId) {
         self.record_outage(group, ShardOutageKind::Slow);
     }
 
+    /// Records that a shard responded.
     pub fn record_response(&self, group: GroupId) {
         self.lock_outages().retain(|(shard, _), _| *shard != group);
     }
@@ -106,6 +108,7 @@ pub fn require_all_shard_results<T>(parts: Vec<Result<T, ServeError>>) -> Result
 }
 
 impl ShardRouter {
+    /// Returns the shards that recently did not respond in time.
     pub fn slow_shards(&self) -> &RecentShardOutages {
         &self.recent_shard_outages
     }

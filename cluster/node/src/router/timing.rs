@@ -19,6 +19,7 @@ pub struct RequestTiming {
 }
 
 impl RequestTiming {
+    /// Derives the timeouts of requests from those of Raft.
     pub fn new(raft: RaftTiming) -> Self {
         Self { election_timeout_max: Duration::from_millis(raft.election_timeout_ms_max) }
     }

@@ -8,12 +8,14 @@ use fen_book::home::{Slot, Slots};
 /// A shard's customer records at one log position.
 #[derive(Clone)]
 pub struct CustomerRecordsView {
+    /// The shard's customer records.
     pub records: CustomerRecords,
     /// The slots that the shard serves, if it was ever part of a split.
     served_slots: Option<Box<Slots>>,
 }
 
 impl CustomerRecordsView {
+    /// Returns whether the shard serves the customers of a slot.
     pub fn serves_slot(&self, slot: Slot) -> bool {
         self.served_slots.as_ref().is_none_or(|served| served.has(slot))
     }
@@ -30,6 +32,7 @@ impl ShardLedger {
         &mut self.customer_records
     }
 
+    /// Returns the customer records as they are now.
     pub fn customer_records_view(&self) -> CustomerRecordsView {
         let served_slots = self.slot_ownership.as_ref().map(|ownership| {
             Box::new(if ownership.shard == self.shard_number { ownership.served_slots } else { Slots::NONE })

@@ -37,6 +37,7 @@ use thiserror::Error;
 /// First behaviour version in which shards authorise commands.
 const AUTHORIZATION_BEHAVIOUR_MIN: u16 = 3;
 
+/// The length of a day of log time.
 pub const NANOSECONDS_PER_DAY: u64 = 86_400_000_000_000;
 
 /// The first byte of the response to a command that was rejected as a whole; the error follows. No other

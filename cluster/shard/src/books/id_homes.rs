@@ -22,6 +22,7 @@ use zerocopy::IntoBytes;
 const OBJECTS_PER_PAGE: usize = 2_048;
 
 impl ShardLedger {
+    /// Returns the forwarding records of the ids whose home is this shard.
     pub fn id_records(&self) -> &ForwardingRecords {
         &self.id_forwarding_records
     }

@@ -2,15 +2,15 @@
 //! other shard.
 
 use super::{ShardLedger, time};
-use crate::error::ServeError;
 use fen_api::ErrorCause;
 use fen_api::preview::Preview;
+use fen_base::error::ServeError;
 use fen_book::clearing::is_clearing;
 use fen_book::{Command, Timestamp, TransferId};
 use fen_json::loan_reply::LoanResponse;
 
 /// Returns the error for a command whose result depends on several shards.
-pub(crate) fn spans_shards_error(what: &str) -> ServeError {
+pub fn spans_shards_error(what: &str) -> ServeError {
     ServeError::invalid(
         ErrorCause::SpansShards,
         format!("{what} involves several shards, and cannot be previewed"),

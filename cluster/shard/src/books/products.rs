@@ -22,12 +22,14 @@ const HEADER_BYTES: usize = 16;
 
 /// The body of a conditional product command.
 pub struct ConditionalProduct<'a> {
+    /// The version that the condition requires.
     pub expected_version: u32,
     /// The book's command.
     pub command: &'a [u8],
 }
 
 impl<'a> ConditionalProduct<'a> {
+    /// Encodes the command for a shard's log.
     pub fn encode(&self) -> PackedCommand {
         let mut body = self.expected_version.to_le_bytes().to_vec();
         body.resize(HEADER_BYTES, 0);

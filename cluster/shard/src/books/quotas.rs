@@ -44,6 +44,7 @@ fn decode_credit_decisions(body: &[u8]) -> Vec<CreditDecision> {
 }
 
 impl ShardLedger {
+    /// Returns this shard's share of the limits of loan products.
     pub fn lending_quotas(&self) -> &LendingQuotas {
         &self.lending_quotas
     }

@@ -34,9 +34,13 @@ use fen_book::{
 /// Authorises commands for one principal, using the grants at a log position or a gateway's current copy.
 #[derive(Clone, Copy)]
 pub struct CommandAuthoriser<'a> {
+    /// The grants and rules in force.
     pub permissions: &'a PermissionTable,
+    /// The caller, if identified.
     pub principal: Option<&'a Principal>,
+    /// The caller's part in maker-checker approval.
     pub approval_role: ApprovalRole,
+    /// What is known about the accounts, loans and reservations that the command names.
     pub authorisation_facts: &'a dyn AuthorisationFacts,
     /// The behaviour version that selects the rules.
     pub behaviour_version: Behaviour,

@@ -109,7 +109,9 @@ pub trait AuthorisationFacts {
 pub struct LoanEventDetails {
     /// Zero if this shard does not hold the loan.
     pub ledger: u32,
+    /// The product's id, in decimal.
     pub product: String,
+    /// The amount in minor units, in decimal.
     pub amount: String,
 }
 
@@ -140,10 +142,12 @@ impl ReservationDetails {
         (LedgerCode::new(*ledger), amount.parse().map_or(Amount::ZERO, Amount::new))
     }
 
+    /// Returns the ledger and amount of the reservation itself.
     pub fn own_reserved_amount(&self) -> (LedgerCode, Amount) {
         Self::from_wire(&self.own_amount)
     }
 
+    /// Returns the totals by ledger of the reservation's linked chain.
     pub fn linked_reservation_amounts(&self) -> Vec<(LedgerCode, Amount)> {
         self.linked_chain_totals.iter().map(Self::from_wire).collect()
     }

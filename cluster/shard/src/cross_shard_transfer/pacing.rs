@@ -91,6 +91,7 @@ pub struct RoundSchedule {
 }
 
 impl RoundSchedule {
+    /// Creates the initial state for a pacing mode.
     pub fn new(pacing: Pacing, config: CrossShardConfig) -> Self {
         let (pacing, pause_per_request_ms, limit_ms) = match pacing {
             Pacing::Batch | Pacing::Periodic if config.batch_pacing_ms > 0 => {

@@ -53,12 +53,14 @@ fn decode_bool(bytes: &mut &[u8]) -> Option<bool> {
 }
 
 impl CustomerRecordId {
+    /// Appends the encoding to a buffer.
     pub fn encode(self, out: &mut Vec<u8>) {
         out.put_u64_le(self.customer_id);
         out.put_u8(self.payment_id_low_bits.is_some().into());
         out.put_u64_le(self.payment_id_low_bits.unwrap_or(0));
     }
 
+    /// Takes a value from the start of the bytes.
     pub fn decode(bytes: &mut &[u8]) -> Option<Self> {
         let customer_id = bytes.try_get_u64_le().ok()?;
         let is_payment = decode_bool(bytes)?;
@@ -93,6 +95,7 @@ impl EncryptedCustomerRecord {
 }
 
 impl CustomerRecordsCommand {
+    /// Encodes the command for a shard's log.
     pub fn encode(&self) -> Bytes {
         let mut out = Vec::new();
         out.put_u8(self.receipt.is_some().into());
@@ -108,6 +111,7 @@ impl CustomerRecordsCommand {
         out.into()
     }
 
+    /// Decodes the bytes, or returns `None` if they are malformed.
     pub fn decode(mut bytes: &[u8]) -> Option<Self> {
         let receipt = if decode_bool(&mut bytes)? { Some(RequestReceipt::decode(&mut bytes)?) } else { None };
         let completes_migration = decode_bool(&mut bytes)?;
@@ -175,6 +179,7 @@ impl CustomerRecords {
         }
     }
 
+    /// Decodes the bytes, or returns `None` if they are malformed.
     pub fn decode(mut bytes: &[u8]) -> Option<Self> {
         if bytes.is_empty() {
             return Some(Self::default());

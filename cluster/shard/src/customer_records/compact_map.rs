@@ -122,6 +122,7 @@ impl<const COLUMNS: usize> Chunk<COLUMNS> {
 pub struct CompactMap<const COLUMNS: usize>(Vec<Arc<Chunk<COLUMNS>>>);
 
 impl<const COLUMNS: usize> CompactMap<COLUMNS> {
+    /// Returns whether the map has no rows.
     pub fn is_empty(&self) -> bool {
         self.0.is_empty()
     }
@@ -136,6 +137,7 @@ impl<const COLUMNS: usize> CompactMap<COLUMNS> {
         chunk.rows(chunk.search(key)).next()
     }
 
+    /// Returns all rows.
     pub fn rows(&self) -> impl Iterator<Item = [u64; COLUMNS]> {
         self.0.iter().flat_map(|chunk| chunk.rows(0..chunk.row_count))
     }
@@ -168,6 +170,7 @@ impl<const COLUMNS: usize> CompactMap<COLUMNS> {
         replaced
     }
 
+    /// Removes the row with this key and returns it.
     pub fn remove(&mut self, key: Key) -> Option<[u64; COLUMNS]> {
         let index = self.chunk_index(key);
         let chunk = self.0.get(index)?;

@@ -39,6 +39,7 @@ pub enum RejectionReason {
 pub struct Rejection {
     /// The item that caused it.
     pub item: u16,
+    /// Why the request was rejected.
     pub reason: RejectionReason,
 }
 
@@ -46,9 +47,11 @@ pub struct Rejection {
 /// it could change something later.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct RequestReceipt {
+    /// The request's id.
     pub id: RequestId,
     /// The items that the command applies or rejects.
     pub items: Vec<u16>,
+    /// The request's rejection, if it has one.
     pub rejection: Option<Rejection>,
     /// The records of those items that the command does not write, each with the version on which the result is based.
     pub unchanged_records: Vec<(CustomerRecordId, u64)>,
@@ -59,7 +62,9 @@ pub struct RequestReceipt {
 pub enum ItemStatus {
     /// It has no result, and may be applied.
     New,
+    /// The item was applied.
     Applied,
+    /// The item was rejected.
     Rejected(Rejection),
     /// The id has expired, was evicted or is too far ahead of the shard's time. The item may have been applied.
     Expired,
@@ -102,6 +107,7 @@ impl RecentRequests {
         (&self.results).into_iter().next().map(|(id, _)| *id)
     }
 
+    /// Returns what became of one item of a request.
     pub fn item_status(&self, id: RequestId, item: u16, now_ns: u64) -> ItemStatus {
         let result = self.results.get(&id);
         let is_evicted = id <= self.floor && !self.floor.is_in_future_at(now_ns);

@@ -1,9 +1,9 @@
-//! The query that previews a command; see `shard/books/preview.rs`.
+//! The query that previews a command; see `books/preview.rs`.
 
 use super::ShardReader;
-use crate::error::ServeError;
 use bytes::Bytes;
 use fen_api::preview::{decode_request, encode_response};
+use fen_base::error::ServeError;
 
 impl ShardReader<'_> {
     pub(super) async fn preview_command(&self, request: String) -> Result<Bytes, ServeError> {

@@ -432,6 +432,16 @@ mod tests {
                 "must be an integer, not a list",
             ),
             (r#""op":"charge","kind":"tax""#, "kind", "must be one of fee, penalty"),
+            (
+                r#""op":"query_accounts","filter":{"limit":null}"#,
+                "filter.limit",
+                "must be an integer, not null",
+            ),
+            (
+                r#""op":"reschedule","period":{"x":1}"#,
+                "period.x",
+                "is an unknown field; expected one of unit, every",
+            ),
             (r#""op":"reschedule","period":{}"#, "period.unit", "is missing"),
             (r#""op":"reschedule","periods":"65536""#, "periods", "exceeds the maximum of 65535"),
             (

@@ -66,7 +66,7 @@ impl FieldError {
     /// Prefixes the path with that of the enclosing value.
     pub(crate) fn under(self, parent: &str) -> Self {
         let dot = if self.field.is_empty() || self.field.starts_with('[') { "" } else { "." };
-        Self { field: format!("{parent}{dot}{}", self.field), ..self }
+        Self { field: abbreviate(&format!("{parent}{dot}{}", self.field)).into(), ..self }
     }
 }
 

@@ -75,7 +75,7 @@ impl<'j> Object<'j> {
 
     /// Reads some of the fields, and leaves the others to later calls.
     pub(crate) fn read_part<T: DeserializeOwned>(&self) -> Result<T, FieldError> {
-        T::deserialize(Reader { json: self.json, units: self.units, known: Some(&self.known) })
+        T::deserialize(Reader { json: self.json, units: self.units, place: Place::Part(&self.known) })
     }
 
     /// Reads the remaining fields. An unknown field is reported first, because it is often a misspelling of one
@@ -190,8 +190,17 @@ impl de::Error for FieldError {
 struct Reader<'j> {
     json: &'j Json<'j>,
     units: Units,
-    /// Where to record the field names, if the struct is only a part of this object.
-    known: Option<&'j RefCell<Vec<&'static str>>>,
+    place: Place<'j>,
+}
+
+/// Where a value is, which determines how unknown fields are found.
+#[derive(Clone, Copy)]
+enum Place<'j> {
+    /// The value is an [`Object`], of which a struct reads a part and records its field names here.
+    Part(&'j RefCell<Vec<&'static str>>),
+    /// The value is a field of an object that may have only these fields.
+    Among(&'static [&'static str]),
+    Elsewhere,
 }
 
 impl<'j> Reader<'j> {
@@ -268,12 +277,13 @@ impl<'de> de::Deserializer<'de> for Reader<'_> {
         visitor: V,
     ) -> Result<V::Value, FieldError> {
         let Json::Object(fields) = self.json else { return Err(self.wrong_type(&"an object")) };
-        match self.known.map(RefCell::borrow_mut) {
-            Some(known) if names.iter().all(|name| known.contains(name)) => {}
-            Some(mut known) => known.extend(names),
-            None => reject_unknown_fields(fields, names)?,
+        let Place::Part(known) = self.place else {
+            return visitor.visit_map(Members { fields, units: self.units, place: Place::Among(names) });
+        };
+        if !names.iter().all(|name| known.borrow().contains(name)) {
+            known.borrow_mut().extend(names);
         }
-        visitor.visit_map(Members { fields, units: self.units })
+        visitor.visit_map(Members { fields, units: self.units, place: Place::Elsewhere })
     }
 
     fn deserialize_enum<V: Visitor<'de>>(
@@ -293,9 +303,12 @@ impl<'de> de::Deserializer<'de> for Reader<'_> {
         visitor.visit_enum(MapAccessDeserializer::new(MapDeserializer::new(variant)))
     }
 
-    /// Skips a field that belongs to another part of the object.
+    /// Reads a field that the struct does not have. It is an error, unless it may belong to another part.
     fn deserialize_ignored_any<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, FieldError> {
-        visitor.visit_unit()
+        match self.place {
+            Place::Among(names) => Err(unknown_field(&FieldPath::Root, names)),
+            Place::Part(_) | Place::Elsewhere => visitor.visit_unit(),
+        }
     }
 
     fn deserialize_any<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, FieldError> {
@@ -329,7 +342,7 @@ impl<'de> de::SeqAccess<'de> for Elements<'_> {
         seed: S,
     ) -> Result<Option<S::Value>, FieldError> {
         let Some((index, json)) = self.elements.next() else { return Ok(None) };
-        let element = seed.deserialize(Reader { json, units: self.units, known: None });
+        let element = seed.deserialize(Reader { json, units: self.units, place: Place::Elsewhere });
         element.map(Some).map_err(|error| error.under(&format!("[{index}]")))
     }
 
@@ -342,6 +355,7 @@ impl<'de> de::SeqAccess<'de> for Elements<'_> {
 struct Members<'j> {
     fields: &'j [JsonField<'j>],
     units: Units,
+    place: Place<'j>,
 }
 
 impl<'de> de::MapAccess<'de> for Members<'_> {
@@ -353,6 +367,7 @@ impl<'de> de::MapAccess<'de> for Members<'_> {
 
     fn next_value_seed<S: DeserializeSeed<'de>>(&mut self, seed: S) -> Result<S::Value, FieldError> {
         let (name, json) = self.fields.split_off_first().expect("serde reads a value only after its key");
-        seed.deserialize(Reader { json, units: self.units, known: None }).map_err(|error| error.under(name))
+        seed.deserialize(Reader { json, units: self.units, place: self.place })
+            .map_err(|error| error.under(name))
     }
 }

@@ -213,26 +213,7 @@ fn scaled_percent_exceeds((a, a_days): (Percent, u64), (b, b_days): (Percent, u6
     product(a.numerator(), b.denominator(), a_days) > product(b.numerator(), a.denominator(), b_days)
 }
 
-impl SpecifiedTerms {
-    /// Returns the earliest behaviour version that supports all specified terms. A mixed-release cluster
-    /// accepts only what its oldest replica can read.
-    pub fn required_behaviour(&self) -> Behaviour {
-        let is_newer_day_count =
-            matches!(self.day_count, Some(DayCount::BondBasis | DayCount::EurobondBasis));
-        if is_newer_day_count { Behaviour::V2 } else { Behaviour::V1 }
-    }
-}
-
 impl Product {
-    /// Returns the earliest behaviour version that supports the product, like [`SpecifiedTerms::required_behaviour`].
-    pub fn required_behaviour(&self) -> Behaviour {
-        if self.pricing != ProductPricingRules::default() {
-            return Behaviour::first_with_rule(Behaviour::supports_pricing_rules);
-        }
-        let has_extended_fields = self.rate_per.is_some() || self.watch.is_some();
-        if has_extended_fields { Behaviour::V2 } else { self.terms.required_behaviour() }
-    }
-
     /// Returns whether the product has a fixed or floating rate, so that its loans need not specify one.
     pub fn has_rate(&self) -> bool {
         self.terms.rate.is_some() || self.pricing.floating_rate.is_some()

@@ -76,17 +76,13 @@ impl Behaviour {
     /// The rules of release 0.3.0: corrections for limits, reversals, customers, deposits, loans and
     /// receivables. The tables in `src/behaviour` list each one.
     pub const V5: Self = Self(5);
-    /// The rules of release 0.4.0. The tables in `src/behaviour` list each one.
+    /// The rules of release 0.4.0. The tables in `src/behaviour` list each one. It also adds waivers of debt,
+    /// negotiated settlements, sale prices, floating rates, repricing and amortised fees.
     pub const V6: Self = Self(6);
     /// The rules that follow release 0.4.0. The tables in `src/behaviour` list each one.
     pub const V7: Self = Self(7);
     /// The newest version that this release supports.
     pub const NEWEST: Self = Self::V7;
-
-    /// Returns the version that introduced a rule, as in `Behaviour::first_with_rule(Behaviour::enforces_daily_limits)`.
-    pub fn first_with_rule(rule: fn(Self) -> bool) -> Self {
-        (Self::V1.0..Self::NEWEST.0).map(Self).find(|version| rule(*version)).unwrap_or(Self::NEWEST)
-    }
 
     /// Creates a version from its number.
     pub const fn new(number: u16) -> Self {
@@ -120,7 +116,5 @@ mod tests {
     fn rule_applies_from_its_version_on() {
         let versions = [Behaviour::V1, Behaviour::V4, Behaviour::V5, Behaviour::V6];
         assert_eq!(versions.map(Behaviour::prorates_moved_periods), [false, false, true, true]);
-        assert_eq!(Behaviour::first_with_rule(Behaviour::prorates_moved_periods), Behaviour::V5);
-        assert_eq!(Behaviour::first_with_rule(|version| version >= Behaviour::NEWEST), Behaviour::NEWEST);
     }
 }

@@ -74,8 +74,7 @@ pub(super) async fn fetch_status_and_findings(
                 .client_per_node()
                 .map(|other| async move { Some((other.status().await.ok()?, other)) }),
         );
-        let informed =
-            others.await.into_iter().flatten().find(|(response, _)| !response.nodes.is_empty());
+        let informed = others.await.into_iter().flatten().find(|(response, _)| !response.nodes.is_empty());
         let Some((response, other)) = informed else {
             let healths = vec![interpret_health_reply(reply.node, client.health().await)];
             return Ok((

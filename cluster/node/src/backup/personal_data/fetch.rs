@@ -152,7 +152,7 @@ impl<S: SnapshotSource> PersonalDataFetcher<'_, S> {
         for node in nodes {
             match self.list_files(cluster, *node, &mut files).await {
                 Err(BackupError::Client(ClientError::Refused(rejected))) => {
-let reason = rejected.message;
+                    let reason = rejected.message;
                     listing.lacks.push(format!("the audit lines of a node since its last backup: {reason}"));
                     listing.files.clone_from(self.previous_files);
                 }

@@ -27,7 +27,9 @@ pub type DecisionList = Vec<Option<Bytes>>;
 /// A target shard and the node that leads it, according to a source.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub struct CreditDestination {
+    /// The shard to credit.
     pub shard: GroupId,
+    /// The node that leads that shard.
     pub leader: NodeId,
 }
 
@@ -59,6 +61,7 @@ pub(super) fn decompress_step(step: Bytes) -> Option<PackedCommand> {
 pub struct AggregationRequest {
     /// Describes the source's whole round.
     pub hint: RoundHint,
+    /// The credits to deliver.
     pub credits: Vec<AddressedCredits>,
 }
 

@@ -2,8 +2,7 @@
 
 use super::{Effect, KnownState, account_label, format_amount, format_unsigned_amount, saturating_to_i128};
 use crate::loan_reply::LoanResponse;
-use fen_book::loan::order::{ALL_AMOUNTS_DUE, LoanAction, LoanOperation, Reschedule};
-use fen_book::operations::LoanPaymentDirection;
+use fen_book::loan::order::{ALL_AMOUNTS_DUE, LoanAction, LoanOperation, PaymentDirection, Reschedule};
 use fen_book::{AccountId, Amount, BusinessDate};
 use fen_terms::Day;
 
@@ -46,9 +45,9 @@ impl KnownState {
         let amount = saturating_to_i128(amount);
         let ledger = self.ledger_of_account(account);
         let owed = loan.map(owed_today);
-        if let Some(payment) = operation.act.operation().spec().payment {
+        if let Some(payment) = operation.act.payment_direction() {
             let change =
-                if payment == LoanPaymentDirection::Collected { amount.saturating_neg() } else { amount };
+                if payment == PaymentDirection::Collected { amount.saturating_neg() } else { amount };
             let mut effects = self.balance_effects(&[(account, change)].into());
             let settled = owed.filter(|_| matches!(operation.act, LoanAction::Settle { .. }));
             effects.extend(settled.map(|owed| {

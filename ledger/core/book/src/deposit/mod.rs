@@ -17,6 +17,7 @@
 
 mod accruals;
 mod apply;
+pub(crate) mod catalog;
 mod details;
 mod dormant;
 pub(crate) mod overdrafts;

@@ -1,7 +1,7 @@
 //! The loan state of a book: products, the loan register and the business date.
 
-use crate::catalog::LoanCatalog;
 use super::bank_days::{BankDays, calendar_day};
+use super::catalog::LoanCatalog;
 use super::order::{LoanAction, LoanId, LoanOperation, Opening};
 use super::register::{BorrowerKey, CreditLineState, LoanRecord, LoanRegister, LoanSlot};
 use crate::accounts::Accounts;
@@ -59,7 +59,6 @@ impl ProductVersions {
     pub(crate) fn current(&self) -> &Product {
         self.versions.last().expect("a product in the catalog has a version")
     }
-
 }
 
 /// The loans of a book. See the module documentation.
@@ -332,13 +331,15 @@ impl Loans {
     /// Checks whether a product can be registered, and returns the reason if not.
     pub(crate) fn check_product_registration(&self, product: &Product, accounts: &Accounts) -> ProductStatus {
         let is_open = |role: &Role| accounts.slot_of(control_account(product.id, *role)).is_some();
-let catalog = LoanCatalog {
-versions: self.products.get(&product.id).map_or(&[], |entry| &entry.versions),
-product_count: self.products.len(),
-has_colliding_id: self.control_account_product_bits.contains(&product_bits_from_product_id(product.id)),
-has_control_account: Role::ALL.iter().any(is_open),
-};
-catalog.status_of(product)
+        let catalog = LoanCatalog {
+            versions: self.products.get(&product.id).map_or(&[], |entry| &entry.versions),
+            product_count: self.products.len(),
+            has_colliding_id: self
+                .control_account_product_bits
+                .contains(&product_bits_from_product_id(product.id)),
+            has_control_account: Role::ALL.iter().any(is_open),
+        };
+        catalog.status_of(product)
     }
 
     /// Registers the first or a later version of a product. Returns `None` if a control account is missing.

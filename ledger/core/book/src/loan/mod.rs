@@ -12,6 +12,7 @@
 mod apply;
 mod audit;
 pub mod bank_days;
+pub(crate) mod catalog;
 pub mod command;
 pub mod day_end;
 pub mod findings;

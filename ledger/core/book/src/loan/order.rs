@@ -2,7 +2,6 @@
 
 pub use fen_loans::record::{LoanId, OriginationData};
 
-use crate::behaviour::Behaviour;
 use crate::codec::FieldReader;
 use crate::layout;
 use crate::quantity::{AccountId, Amount, BusinessDate};
@@ -198,15 +197,6 @@ impl LoanAction {
             Self::WaiveDebt { .. } => 15,
             Self::Settle { .. } => 16,
         }
-    }
-
-    /// Returns the earliest behaviour version that supports the action. A mixed-release cluster accepts only
-    /// what its oldest replica can read.
-    pub fn required_behaviour(&self) -> Behaviour {
-        if matches!(self, Self::SellAt { .. } | Self::WaiveDebt { .. } | Self::Settle { .. }) {
-            return Behaviour::first_with_rule(Behaviour::supports_waivers_and_sale_prices);
-        }
-        self.opening().map_or(Behaviour::V1, |opening| opening.terms.required_behaviour())
     }
 
     /// Returns the requested amount, if the action moves money or sets an amount.

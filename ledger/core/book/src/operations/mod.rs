@@ -6,7 +6,7 @@
 //!     action: LoanAction::Prepay { amount, .. } => amount.get(),   its actions => the amount for limits
 //!     area: Loans, routing: Loan,
 //!     example: r#""id":104,"loan_id":100,"amount":"1000""#,
-//!     payment: Some(LoanPayment::Collected),                       optional: any other field of OperationSpec
+//!     rejects_closed_customers: true,                              optional: any other field of OperationSpec
 //! }
 //! ```
 //!
@@ -63,15 +63,6 @@ pub enum OperationArea {
     Microfinance,
 }
 
-/// The direction in which a loan event moves its amount.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum LoanPaymentDirection {
-    /// The amount moves from the customer's account to the loan.
-    Collected,
-    /// The amount moves from the loan to the customer's account.
-    PaidOut,
-}
-
 /// The properties of a write operation.
 #[derive(Clone, Copy, Debug)]
 #[non_exhaustive]
@@ -89,8 +80,6 @@ pub struct OperationSpec {
     has_id_field: bool,
     /// Two fixed texts that describe the account's state before and after the operation, shown to the approver of a proposal.
     pub state_change: Option<(&'static str, &'static str)>,
-    /// The direction of the payment, if a loan event moves its amount through the customer's account.
-    pub payment: Option<LoanPaymentDirection>,
     /// Whether history represents a loan event by its transfers alone, without a record of its own.
     pub(crate) is_recorded_as_transfers: bool,
     /// Whether a loan event is rejected if the borrower or the specified account's customer is closed.
@@ -105,7 +94,6 @@ const DEFAULT_OPERATION_SPEC: OperationSpec = OperationSpec {
     example: "",
     has_id_field: false,
     state_change: None,
-    payment: None,
     is_recorded_as_transfers: false,
     rejects_closed_customers: false,
 };

@@ -19,7 +19,6 @@ LoanAction {
         action: LoanAction::Disburse(opening) => opening.amount.get(),
         area: Loans, routing: Account,
         example: r#""id":102,"loan_id":100,"product_id":1,"account_id":1,"amount":"50000""#,
-        payment: Some(LoanPaymentDirection::PaidOut),
         is_recorded_as_transfers: true,
     }
     /// Collects a repayment.
@@ -27,7 +26,6 @@ LoanAction {
         action: LoanAction::Repay { amount, .. } => amount.get(),
         area: Loans, routing: Loan,
         example: r#""id":103,"loan_id":100,"amount":"1000""#,
-        payment: Some(LoanPaymentDirection::Collected),
         is_recorded_as_transfers: true,
         rejects_closed_customers: true,
     }
@@ -36,7 +34,6 @@ LoanAction {
         action: LoanAction::Prepay { amount, .. } => amount.get(),
         area: Loans, routing: Loan,
         example: r#""id":104,"loan_id":100,"amount":"1000""#,
-        payment: Some(LoanPaymentDirection::Collected),
         is_recorded_as_transfers: true,
         rejects_closed_customers: true,
     }
@@ -65,7 +62,6 @@ LoanAction {
         action: LoanAction::Chargeback { amount, .. } => amount.get(),
         area: Loans, routing: Loan,
         example: r#""id":108,"loan_id":100,"amount":"100""#,
-        payment: Some(LoanPaymentDirection::PaidOut),
         rejects_closed_customers: true,
     }
     /// Refunds an overpayment.
@@ -73,7 +69,6 @@ LoanAction {
         action: LoanAction::Refund { amount, .. } => amount.get(),
         area: Loans, routing: Loan,
         example: r#""id":109,"loan_id":100,"amount":"100""#,
-        payment: Some(LoanPaymentDirection::PaidOut),
         rejects_closed_customers: true,
     }
     /// Changes a loan's schedule.
@@ -99,7 +94,6 @@ LoanAction {
         action: LoanAction::Recover { amount, .. } => amount.get(),
         area: Loans, routing: Loan,
         example: r#""id":113,"loan_id":100,"amount":"100""#,
-        payment: Some(LoanPaymentDirection::Collected),
     }
     /// Sells a loan.
     SellLoan "sell" Lend Always {
@@ -118,7 +112,6 @@ LoanAction {
         action: LoanAction::Settle { amount, .. } => amount.get(),
         area: Loans, routing: Loan,
         example: r#""id":116,"loan_id":100,"amount":"1000""#,
-        payment: Some(LoanPaymentDirection::Collected),
         rejects_closed_customers: true,
     }
 }

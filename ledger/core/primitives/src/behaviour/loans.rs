@@ -179,10 +179,6 @@ rules! {
     charges_off_net_of_advance_interest since V6;
     /// A due date that is rolled onto or before the previous one moves to the next free business day.
     separates_rolled_due_dates since V6;
-    /// Interest and principal can be waived, a loan can be settled by agreement, and a sale can have a price.
-    supports_waivers_and_sale_prices since V6;
-    /// A product can have a floating rate, reprice its loans and amortise its disbursement fee.
-    supports_pricing_rules since V6;
     /// An unpaid receivable becomes a loan even if a takings loan has its id.
     converts_despite_takings_loan_with_same_id since V6;
     /// A loan needs a rate from its product or its request, instead of being free of interest without one. The

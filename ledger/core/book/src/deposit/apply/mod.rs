@@ -12,7 +12,7 @@ mod value_dates;
 
 use crate::Book;
 use crate::account::{Account, AccountFlags};
-use crate::catalog::DepositCatalog;
+use crate::deposit::catalog::DepositCatalog;
 use crate::deposit::product::{DepositProduct, DepositRole, deposit_control_account};
 use crate::deposit::register::{DepositRecord, FLAG_OPEN, FLAG_RENEWS_AT_MATURITY, NO_PROCESSING_DAY};
 use crate::prefetch::Prefetch;
@@ -44,14 +44,16 @@ impl Book {
             ..Account::default()
         });
         let catalog = DepositCatalog {
-current: self.deposits.current_product_version(product.id).map(|(_, current)| current),
-version_count: self.deposits.version_count(),
-has_control_account: accounts.iter().any(|account| self.accounts.slot_including_unserved(account.id).is_some()),
-};
-let status = catalog.status_of(&product, self.behaviour());
-if status != Status::Created {
-return status;
-}
+            current: self.deposits.current_product_version(product.id).map(|(_, current)| current),
+            version_count: self.deposits.version_count(),
+            has_control_account: accounts
+                .iter()
+                .any(|account| self.accounts.slot_including_unserved(account.id).is_some()),
+        };
+        let status = catalog.status_of(&product, self.behaviour());
+        if status != Status::Created {
+            return status;
+        }
         if self.deposits.current_product_version(product.id).is_none() {
             self.create_accounts(&accounts, last, prefetch);
         }
