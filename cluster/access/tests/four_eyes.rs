@@ -110,7 +110,7 @@ fn role_changes_need_approval_and_two_security_officers_must_remain() {
     );
     assert_eq!(
         approve(&mut access, &proposal, "clerk-1", 4).unwrap_err().to_string(),
-        "[permission_denied] grant: person/clerk-1 lacks the role security_officer"
+        "grant: person/clerk-1 lacks the role security_officer"
     );
     approve(&mut access, &proposal, "wu", 4).unwrap();
     let other = grant("clerk-2", Role::PaymentFileApprover, Scope::default());

@@ -268,10 +268,10 @@ impl TransferRunArguments {
         match (self.part, &self.run.data) {
             (Some(BenchProcessRole::Client), _) => clients::run_client_process(&connect_for_task)?,
             (Some(BenchProcessRole::Load), Some(data)) => {
-                restart::run_child_process_role(RestartRole::SendLoad, &plan, data)?
+                restart::run_child_process_role(RestartRole::SendLoad, &plan, data)?;
             }
             (Some(BenchProcessRole::Reopen), Some(data)) => {
-                restart::run_child_process_role(RestartRole::Reopen, &plan, data)?
+                restart::run_child_process_role(RestartRole::Reopen, &plan, data)?;
             }
             _ => return self.run.run_plan(&plan, json),
         }

@@ -194,11 +194,6 @@ impl Failure {
         self.rejection_status.as_deref() == Some(status)
     }
 
-    /// Returns the error code, or `None` if only the exit code classifies the failure.
-    pub(crate) fn code(&self) -> Option<ErrorCode> {
-        self.error_code
-    }
-
     /// Returns the line that `FEN_JSON_ERRORS` adds to standard error. Without an error code, the exit code is
     /// named.
     pub(crate) fn to_json(&self) -> serde_json::Value {

@@ -47,8 +47,8 @@ fn every_alert_has_a_runbook_and_every_runbook_an_alert() {
 fn dashboards_and_alerts_only_query_exposed_metrics() {
     let cluster = ops_dir().join("../cluster");
     let exposed: BTreeSet<String> = [
-        "src/gateway/metrics_page.rs",
-        "src/gateway/sites.rs",
+        "gateway/src/metrics_page.rs",
+        "gateway/src/sites.rs",
         "raft/src/state_machine.rs",
         "raft/src/log_writer/worker.rs",
         "net/src/listener.rs",

@@ -78,10 +78,17 @@ fn auditor_command(directory: &Path) -> std::process::Command {
     command
 }
 
+/// The digest that the cluster of 0.1.0 recorded. `compat/tests/replay.rs` checks that its logs still lead to it.
+const RECORDED_CLUSTER_DIGEST: &str = "ccc496a3ca6d14e9250f09f690208e87e97b489c0c4d6a0ffe0343d4f57b32fb";
+
+/// The digest of the same books once the nodes have upgraded them. It covers the behaviour version, and changes with it.
+const UPGRADED_CLUSTER_DIGEST: &str = "be617295d12501e7a068efb262831a9e2548b6ece7c1a198078f4d51e574f942";
+
 /// Replays the queries recorded with a release and compares the responses. `location` holds the arguments
 /// that locate the ledger. Queries about payment files and the audit trail run only if `files` is given.
 fn replay_queries(release: &Path, name: &str, directory: &Path, location: &[&str], files: Option<&str>) {
     let recorded = std::fs::read_to_string(release.join(name).with_extension("txt")).unwrap();
+    let recorded = recorded.replace(RECORDED_CLUSTER_DIGEST, UPGRADED_CLUSTER_DIGEST);
     let mut mismatches = Vec::new();
     for part in recorded.split("\n$ ") {
         let mut lines = part.trim_start_matches("$ ").lines();

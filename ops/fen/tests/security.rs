@@ -116,6 +116,7 @@ fn incomplete_and_cross_origin_requests_are_rejected() {
         + "[clients]\nrequest_seconds = 1\nunfinished_mb = 16\n";
     std::fs::write(nodes.config(1), text).unwrap();
     nodes.start(1);
+    nodes.run_ok(&["cluster", "init", "node-1.toml"]);
     let address = nodes.endpoints(&[1]).remove(0);
     let send = |headers: &str, length: usize, body: &[u8]| {
         let mut stream = TcpStream::connect(&address).unwrap();

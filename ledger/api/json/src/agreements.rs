@@ -76,7 +76,8 @@ struct DepositCharges {
 }
 
 /// Reads one deposit product.
-pub(crate) fn read_put_deposit_product(mut object: Object) -> Result<DepositProduct, FieldError> {
+pub(crate) fn read_put_deposit_product(object: Object) -> Result<DepositProduct, FieldError> {
+    let mut object = object.ignoring_op();
     let currency = object.read_part().ok().and_then(|Identity { ledger, .. }| Currency::from_number(ledger));
     object.units = Units::Minor(currency);
     let And(identity, And(terms, rules)): PutDepositProduct = object.read()?;

@@ -200,7 +200,10 @@ fn read_operations(operation: WriteOperation, line: Object) -> Result<ExecComman
     let is_loan_event = operation.spec().area == OperationArea::Loans;
     let count_max = if is_loan_event { EVENTS_MAX } else { AGREEMENT_OPERATIONS_MAX };
     let (mut loans, mut agreements) = (Vec::new(), Vec::new());
-    for event in line.read_events(count_max, |event| requests::read_operation(operation, event))? {
+    let events = line.read_events(count_max, |event| {
+        requests::read_operation(operation, if is_loan_event { event } else { event.ignoring_op() })
+    });
+    for event in events? {
         match event {
             Operation::Loan(event) => loans.push(event),
             Operation::Agreement(event) => agreements.push(event),
@@ -418,6 +421,16 @@ mod tests {
             let fields = &schemas[&request_schema_name(operation)]["properties"];
             assert_eq!(operation.has_id(), fields.get("id").is_some(), "{operation:?}");
         }
+    }
+
+    #[test]
+    fn whole_line_can_be_an_event_unless_it_is_a_loan_event() {
+        let wrap = |op: &str, line: &str| format!(r#"{{"op":"{op}","events":[{line}]}}"#);
+        let hold = WriteOperation::Hold.spec().example;
+        assert_eq!(parse_test_line(&wrap("hold", hold)).unwrap(), parse_test_line(hold).unwrap());
+        assert!(parse_test_line(&wrap("put_product", r#"{"op":"put_product"}"#)).is_ok());
+        let repay = WriteOperation::Repay.spec().example;
+        assert_eq!(field_of_parse_error(&wrap("repay", repay)), "events[0].op");
     }
 
     #[test]

@@ -1,7 +1,6 @@
 //! Reads products and terms from values that another parser has produced, such as the contents of a TOML file.
 
 use crate::agreements::read_put_deposit_product;
-use crate::line::Envelope;
 use crate::products::read_loan_product;
 use crate::read::Object;
 use crate::{FieldError, Json};
@@ -20,12 +19,7 @@ pub fn read_deposit_product(fields: &Value) -> Result<DepositProduct, FieldError
 }
 
 fn read_single_product<T>(value: &Value, read: fn(Object) -> Result<T, FieldError>) -> Result<T, FieldError> {
-    read_value(value, |json| {
-        let product = Object::new(json)?;
-        // A product may be a whole line of `fen exec`.
-        let _optional = product.read_part::<Envelope>();
-        read(product)
-    })
+    read_value(value, |json| read(Object::new(json)?))
 }
 
 /// Passes a value to one of the field readers.

@@ -1,10 +1,10 @@
 //! The request of `put_product`: the terms and rules shared by a product's loans.
 
-use crate::FieldError;
 use crate::read::{And, Object, Units};
 use crate::schema::string_type;
 use crate::terms::{LoanTerms, annual_or_daily_rate};
 use crate::values::{Choice, Date, Id, Named, Percentage, TermsMoney};
+use crate::{FieldError, IntegerError};
 use fen_book::LedgerCode;
 use fen_book::loan::allocation::{self, ALLOCATION_TARGET_COUNT, AllocationTarget, Direction, InAdvance};
 use fen_book::loan::classes::{Class, Classes, ProbationPolicy};
@@ -82,7 +82,8 @@ pub(crate) struct Rules {
 }
 
 /// Reads one product.
-pub(crate) fn read_loan_product(mut object: Object) -> Result<Product, FieldError> {
+pub(crate) fn read_loan_product(object: Object) -> Result<Product, FieldError> {
+    let mut object = object.ignoring_op();
     let ledger = object.read_part().ok().and_then(|identity: Identity| identity.ledger);
     object.units = Units::Minor(ledger.and_then(Currency::from_number));
     let And(identity, And(terms, rules)): PutProduct = object.read()?;
@@ -191,14 +192,12 @@ struct LoanAmount(Money);
 string_type!(LoanAmount, "money");
 
 impl TryFrom<TermsMoney> for LoanAmount {
-    type Error = String;
+    type Error = IntegerError;
 
-    fn try_from(amount: TermsMoney) -> Result<Self, String> {
+    fn try_from(amount: TermsMoney) -> Result<Self, IntegerError> {
         let amount = fen_terms::Money::from(amount).get();
         let bounded = i128::try_from(amount).ok().filter(|_| amount <= MONEY_MAX);
-        bounded
-            .map(|amount| Self(Money::new(amount)))
-            .ok_or_else(|| format!("exceeds the maximum of {MONEY_MAX}"))
+        bounded.map(|amount| Self(Money::new(amount))).ok_or(IntegerError::TooLarge { max: MONEY_MAX })
     }
 }
 

@@ -78,6 +78,14 @@ impl<'j> Object<'j> {
         T::deserialize(Reader { json: self.json, units: self.units, place: Place::Part(&self.known) })
     }
 
+    /// Accepts and ignores a field `op`, so that a whole line can serve as an event or a product.
+    pub(crate) fn ignoring_op(mut self) -> Self {
+        if !self.known.get_mut().contains(&"op") {
+            self.known.get_mut().push("op");
+        }
+        self
+    }
+
     /// Reads the remaining fields. An unknown field is reported first, because it is often a misspelling of one
     /// that is missing.
     pub(crate) fn read<T: Fields>(self) -> Result<T, FieldError> {

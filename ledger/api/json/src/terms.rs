@@ -240,12 +240,12 @@ impl<'j, 'a> ObjectFields<'j, 'a> {
 
 /// Parses a percentage that is given as a string.
 pub fn parse_percent(json: &Json, at: &FieldPath) -> Result<Percent, FieldError> {
-    values::parse_percent(parse_string(json, at)?).map_err(|reason| at.field_error(reason))
+    values::parse_percent(parse_string(json, at)?).map_err(|error| at.field_error(error.to_string()))
 }
 
 /// Parses a date.
 pub fn parse_date(json: &Json, at: &FieldPath) -> Result<Day, FieldError> {
-    values::parse_date(parse_string(json, at)?).map_err(|reason| at.field_error(reason))
+    values::parse_date(parse_string(json, at)?).map_err(|error| at.field_error(error.to_string()))
 }
 
 #[cfg(test)]

@@ -17,6 +17,19 @@ use std::borrow::Cow;
 use std::fmt::{self, Display};
 use std::marker::PhantomData;
 
+/// A value that its field does not allow. The message omits the field, which the caller names.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum ValueError {
+    #[error("'{0}' is not a date from {min} to {max} like 2026-03-02", min = Day::MIN, max = Day::MAX)]
+    NotDate(String),
+    #[error("{0} is before 1970-01-02: check the year")]
+    BeforeEpoch(Day),
+    #[error("'{0}' is not a percentage; write it like \"7.2\", from 0 to 10000")]
+    NotPercentage(String),
+    #[error("{0} is too precise: a penalty rate has at most four decimal places")]
+    PenaltyRateTooPrecise(Percent),
+}
+
 /// Passes a string, or the digits of a number, to a parser.
 pub(crate) struct TextVisitor<T, R> {
     /// What the value must be, for the error about another JSON type.
@@ -79,9 +92,8 @@ impl From<Id> for TransferId {
 pub struct Date(pub Day);
 text_field!(Date, "date", "a string", parse_date);
 
-pub(crate) fn parse_date(text: &str) -> Result<Day, String> {
-    Day::parse(text)
-        .ok_or_else(|| format!("'{text}' is not a date from {} to {} like 2026-03-02", Day::MIN, Day::MAX))
+pub(crate) fn parse_date(text: &str) -> Result<Day, ValueError> {
+    Day::parse(text).ok_or_else(|| ValueError::NotDate(text.to_owned()))
 }
 
 impl Date {
@@ -114,7 +126,7 @@ impl From<Date> for BusinessDate {
 pub(crate) struct BookingDate(pub(crate) BusinessDate);
 text_field!(BookingDate, "date", "a string", |text| match parse_date(text)? {
     day if day.number() > 0 => Ok(BusinessDate::new(day.number())),
-    day => Err(format!("{day} is before 1970-01-02: check the year")),
+    day => Err(ValueError::BeforeEpoch(day)),
 });
 
 /// An amount in minor units, or `"max"` for 2^128 - 1.
@@ -157,9 +169,8 @@ impl From<TermsMoney> for fen_terms::Money {
 pub(crate) struct Percentage(pub(crate) Percent);
 text_field!(Percentage, "decimal", "a string such as \"7.2\"", parse_percent);
 
-pub(crate) fn parse_percent(text: &str) -> Result<Percent, String> {
-    Percent::parse(text)
-        .ok_or_else(|| format!("'{text}' is not a percentage; write it like \"7.2\", from 0 to 10000"))
+pub(crate) fn parse_percent(text: &str) -> Result<Percent, ValueError> {
+    Percent::parse(text).ok_or_else(|| ValueError::NotPercentage(text.to_owned()))
 }
 
 /// A currency, by its ISO 4217 code.

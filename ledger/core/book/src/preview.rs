@@ -10,7 +10,9 @@ use crate::agreement::command::AgreementCommand;
 use crate::loan::command::LoanCommand;
 use crate::loan::order::{LoanId, LoanOperation};
 use crate::loan::view::LoanView;
-use crate::{Account, AccountId, Book, Command, Prefetch, RecordNumber, Reply, Timestamp, Transfer};
+use crate::{
+    Account, AccountId, Book, Command, Prefetch, RecordNumber, Reply, Timestamp, Transfer, TransferFlags,
+};
 use std::collections::BTreeSet;
 
 /// What a command would do if it were executed now. `L` is the form of the loans.
@@ -48,13 +50,19 @@ impl Book {
         self.apply(&Command::Pulse, Timestamp::new(start), prefetch);
         let first = self.journal_tail.next_number().get();
         let account_count = self.accounts.len();
-        let reply = self.apply(command, Timestamp::new(start.saturating_add(count)), prefetch);
+        let end = Timestamp::new(start.saturating_add(count));
+        let reply = self.apply(command, end, prefetch);
+        // A reservation that expires during the command is released before the next one, or before a query.
+        self.apply(&Command::Pulse, end, prefetch);
         let numbers = (first..self.journal_tail.next_number().get()).map(RecordNumber::new);
         let records = numbers.filter_map(|number| self.tail_record(number).copied());
-        let postings: Vec<Transfer> = records.filter(Transfer::is_money_transfer).collect();
+        let (postings, others): (Vec<Transfer>, Vec<Transfer>) =
+            records.partition(Transfer::is_money_transfer);
+        let expiries = others.iter().filter(|record| record.flags.contains(TransferFlags::EXPIRY));
 
         let (mut account_ids, loan_events) = named_accounts_and_loan_events(command);
-        account_ids.extend(postings.iter().flat_map(|one| [one.debit_account_id, one.credit_account_id]));
+        let movements = postings.iter().chain(expiries);
+        account_ids.extend(movements.flat_map(|one| [one.debit_account_id, one.credit_account_id]));
         // A product opens its control accounts.
         let opened = (account_count..self.accounts.len()).filter_map(|slot| u32::try_from(slot).ok());
         account_ids.extend(opened.map(|slot| self.accounts.id_of(crate::AccountSlot::new(slot))));

@@ -78,6 +78,8 @@ fn preview_and_execute(ledger: &Ledger, body: &Body) {
     assert_eq!(ledger.digest().unwrap(), digest, "{body:?}");
 
     let reply = execute(body.clone());
+    // A query releases expired reservations by the ledger's clock, which on disk is behind the command's timestamps.
+    execute(Body::Pulse);
     let loan_command = if let Body::Loans(body) = body { LoanCommand::decode(body).ok() } else { None };
     if let Some(LoanCommand::DayEnd { .. }) = loan_command {
         return assert!(matches!(preview, Err(LedgerError::Invalid(InvalidRequest::DayEndPreview))));

@@ -37,7 +37,7 @@ fn upgrade_step_enforces_roles(directory: &Path) {
     let nodes = "cluster/node-1.toml cluster/node-2.toml cluster/node-3.toml";
     let output = run(format!("cluster init --administrator service/client {nodes}"));
     assert!(output.contains("service/client is its administrator"), "{output}");
-    expect("payroll", "account 9000", "has no role");
+    expect("payroll", "account 9000", "lacks the role");
     expect("cluster", "access grant service/payroll payment-service", "now has the role");
     expect("cluster", "access list", "payment-service");
     expect("payroll", "account open 9001 --currency CNY --bank --code 3100", "Opened");

@@ -4,7 +4,7 @@ use super::accounts::OnAccount;
 use super::{Operation, Request};
 use crate::FieldError;
 use crate::read::NoFields;
-use crate::values::{Date, Id, Money, parse_percent, text_field};
+use crate::values::{Date, Id, Money, ValueError, parse_percent, text_field};
 use fen_book::agreement::command::AgreementAction;
 use fen_book::receivables::order::{
     LatePaymentTerms, ReceivableAction, ReceivableAssignment, ReceivableOperation,
@@ -24,9 +24,7 @@ text_field!(PenaltyRate, "decimal", "a string such as \"7.2\"", |text| {
     let millionths = u128::from(rate.numerator()) * 10_000;
     let quotient = millionths.checked_div(u128::from(rate.denominator()));
     let exact = quotient.filter(|quotient| quotient * u128::from(rate.denominator()) == millionths);
-    exact
-        .and_then(|quotient| u32::try_from(quotient).ok())
-        .ok_or_else(|| format!("{rate} is too precise: a penalty rate has at most four decimal places"))
+    exact.and_then(|quotient| u32::try_from(quotient).ok()).ok_or(ValueError::PenaltyRateTooPrecise(rate))
 });
 
 #[derive(Deserialize, JsonSchema)]

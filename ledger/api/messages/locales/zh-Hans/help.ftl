@@ -370,7 +370,6 @@ help-fen-batch-standing-erase = 删除定期指令中的姓名和附言
     .arg-files = { -files }
 
 help-fen-bench = 压力测试：测量性能，然后核对账务
-    .arg-certificates = { -account-certificates }
 
 help-fen-cost = 按压力测试和价目表计算每账户每年的成本
 
