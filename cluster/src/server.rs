@@ -28,10 +28,11 @@ use fen_node::files::NodeFiles;
 use fen_node::health::{HealthProbeState, HostResources};
 use fen_node::identity::DataDirectoryIdentity;
 use fen_node::log_archive::LogArchiver;
-use fen_node::payer_texts::{RemittanceTextStore, archive::sync_texts_with_archives, catch_up};
+use fen_node::payer_texts::{archive::sync_texts_with_archives, catch_up};
 use fen_node::router::ShardRouter;
 use fen_node::router::timing::RequestTiming;
 use fen_node::stale_disk::{self, DiskIdentityRecords};
+use fen_node::text_store::RemittanceTextStore;
 use fen_node::upgrade::{self, release_too_old_reason};
 use fen_node::{
     NodeContext, certificate_renewal, clock_monitor, customers, disk_space, failed_commands, last_hour,

@@ -49,9 +49,17 @@ fn lend_and_collect(bank: &dyn Connection) -> Result<(Amount, Amount), Box<dyn E
     let account = bank.account(anna.account_id)?.unwrap();
     assert!(preview.accounts.contains(&account) && !preview.postings.is_empty());
     assert_eq!(preview.loans, [bank.loan(5)?.unwrap()]);
+    // The first posting has the event's id. The ids of the others derive from their timestamps, which are later
+    // in the execution than in the preview.
+    let first = preview.postings[0];
+    let delay = bank.transfer(first.id)?.unwrap().timestamp.get() - first.timestamp.get();
     for posting in preview.postings {
-        let posted = bank.transfer(posting.id)?.unwrap();
-        assert_eq!(posted, Transfer { timestamp: posted.timestamp, ..posting });
+        let id_shift = if posting.id == first.id { 0 } else { u128::from(delay) };
+        let id = TransferId::new(posting.id.get() + id_shift);
+        assert_eq!(
+            bank.transfer(id)?,
+            Some(Transfer { id, timestamp: posting.timestamp.plus(delay), ..posting })
+        );
     }
     Ok((account.debits_posted, account.credits_posted))
 }

@@ -17,7 +17,7 @@ use fen_node::router::ShardRouter;
 use fen_raft::GroupId;
 use fen_shard::caller::Caller;
 use fen_shard::cross_shard_transfer::steps::{self, EventDisposition, LegDecision};
-use fen_shard::cross_shard_transfer::submit::status_on_retry;
+use fen_shard::proposer::cross_shard::status_on_retry;
 use outage::submit_to_source;
 use std::collections::BTreeMap;
 use std::time::Duration;

@@ -10,8 +10,8 @@
 use super::NodeContext;
 use super::access::AUDIT_DIRECTORY;
 use super::log_archive::list_directory;
-use super::payer_texts::{REMITTANCE_TEXTS_DIR, is_stored_name};
 use super::router::ShardRouter;
+use crate::text_store::{REMITTANCE_TEXTS_DIR, is_stored_name};
 use bytes::Bytes;
 use fen_access::audit::{self, AuditEntry, AuditQuery};
 use fen_api::ErrorCause;

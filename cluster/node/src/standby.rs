@@ -23,12 +23,10 @@
 mod error;
 pub(crate) mod fence;
 pub(crate) mod follower;
-mod position;
 mod progress;
 mod promotion;
 mod source_log;
 mod splits;
-pub(crate) mod state;
 pub(crate) mod status;
 
 use super::router::ShardRouter;

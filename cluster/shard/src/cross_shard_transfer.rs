@@ -58,7 +58,6 @@ pub mod ranges;
 pub mod requesters;
 mod sorted_waits;
 pub mod steps;
-pub mod submit;
 pub mod table;
 pub mod tracker;
 

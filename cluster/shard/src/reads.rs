@@ -28,9 +28,9 @@ pub use first_date::FirstDatingOperation;
 use crate::books::ShardLedger;
 use crate::books::cut::{ConsistentReadContent, sum_by_ledger};
 use crate::cross_shard_transfer::steps::LegDecision;
-use crate::cross_shard_transfer::submit;
 use crate::cross_shard_transfer::table::CrossShardTransfer;
 use crate::proposer::Proposer;
+use crate::proposer::cross_shard::submit_cross_shard;
 use crate::snapshot::is_permanent_read_error;
 use crate::{ShardMachine, membership};
 use bytes::Bytes;
@@ -91,7 +91,7 @@ impl Proposer {
         match request {
             PeerRequest::SubmitCommand(command) => self.submit(command).await,
             PeerRequest::SubmitCrossShardBatch(batch, priority) => {
-                submit::submit_cross_shard(self, batch.events, priority, None).await
+                submit_cross_shard(self, batch.events, priority, None).await
             }
             PeerRequest::ApplyPrimarySiteEntries(entries) => self.propose_primary_site_entries(entries).await,
             PeerRequest::ReadIndex => {

@@ -23,20 +23,18 @@
 //! was requested.
 //!
 //! **Invariants.** A snapshot stays readable while it is being read. The leader's part is in
-//! `snapshot/leader.rs`, the gateway's in `gateway/backup.rs`, and the backup directory and restore in
+//! `proposer/snapshots.rs`, the gateway's in `gateway/backup.rs`, and the backup directory and restore in
 //! `node/backup.rs`. Tested in `tests/backup.rs` and by the simulator, which opens the backups that it takes.
 
 mod contents;
 mod cut;
 pub mod install;
-mod leader;
 
 pub use contents::{
     CONTENTS_PREFIX_BYTES, SnapshotContents, SnapshotPageEntry, SnapshotSegmentEntry, pack_page_id,
     parse_contents_length,
 };
 pub(crate) use cut::ClearingAccountIndex;
-pub(crate) use leader::ShardSnapshotCoordinator;
 
 use bytes::Bytes;
 use fen_api::wire::{self, backup_piece_request::ChunkSelector};

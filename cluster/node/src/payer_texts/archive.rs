@@ -1,11 +1,11 @@
 //! Keeps a copy of the texts next to the log archive, in `<archive>/<cluster>/texts`. The leader of the first shard writes
 //! it. A standby's nodes read it, and so does a restore.
 
-use super::RemittanceTextStore;
 use super::copies::TextDirectory;
 use crate::NodeContext;
 use crate::directory::Standby;
 use crate::log_archive::list_directory;
+use crate::text_store::RemittanceTextStore;
 use fen_base::environment::open_archive_with_key_file;
 use fen_base::error::ServeError;
 use fen_base::peer_request::Sha256Digest;

@@ -4,11 +4,11 @@
 //! **Invariants.** Erasures from any node are applied before anything is copied. Texts that arrive in between
 //! are fetched in the next round. No payment depends on this, so an unresponsive node is skipped until then.
 
-use super::{
+use crate::router::ShardRouter;
+use crate::text_store::{
     CHUNK_BYTES_MAX, ERASED_EXTENSION, LOAN_TEXTS_FILE_EXTENSION, PLAIN_TEXTS_FILE_EXTENSION,
     RemittanceTextStore, parse_erased_range, parse_file_name,
 };
-use crate::router::ShardRouter;
 use fen_api::{records, wire};
 use fen_base::error::ServeError;
 use fen_base::peer_request::RemittanceTextsRequest;

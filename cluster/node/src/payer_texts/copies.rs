@@ -3,8 +3,10 @@
 //! **Invariants.** A tombstone on either side applies to both sides' texts. It is written after the data that it covers
 //! is gone. Files are replaced whole, because the archive cannot modify one.
 
-use super::{ERASED_EXTENSION, REMITTANCE_TEXTS_DIR, is_stored_name, parse_file_name, parse_partial_erasure};
 use crate::log_archive::{list_directory, read_file};
+use crate::text_store::{
+    ERASED_EXTENSION, REMITTANCE_TEXTS_DIR, is_stored_name, parse_file_name, parse_partial_erasure,
+};
 use fen_store::disk::Disk;
 use fen_store::log_archive::write_file_atomically;
 use std::collections::{BTreeMap, BTreeSet};

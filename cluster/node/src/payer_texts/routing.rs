@@ -1,7 +1,7 @@
 //! The router's operations on payment texts.
 
-use super::{TEXT_KEYS_PER_RESPONSE_MAX, keys_to_wire_ids};
 use crate::router::ShardRouter;
+use crate::text_store::{TEXT_KEYS_PER_RESPONSE_MAX, keys_to_wire_ids};
 use bytes::Bytes;
 use fen_api::{records, wire};
 use fen_base::error::ServeError;
@@ -135,7 +135,7 @@ impl ShardRouter {
 mod tests {
     use super::*;
     use crate::directory::{Directory, NodeEntry};
-    use crate::payer_texts::RemittanceTextStore;
+    use crate::text_store::RemittanceTextStore;
     use fen_base::clock::SystemClock;
     use fen_net::{ClusterId, LinkPool, SecurityMode};
     use fen_raft::Executor;

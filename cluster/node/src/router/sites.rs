@@ -2,7 +2,7 @@
 
 use super::ShardRouter;
 use crate::directory::SiteFence;
-use crate::standby::state::SiteFailoverState;
+use crate::site_state::SiteFailoverState;
 use bytes::Bytes;
 use fen_api::ErrorCause;
 use fen_base::entry_batch::PackedCommand;

@@ -6,10 +6,10 @@
 //! `stopped` file. The directory's leader writes it after it has verified that every shard rejects writes. It holds
 //! a log time later than every write, so a standby that has reached that time has lost nothing.
 
-use super::state::{SiteFailoverState, cluster_dir};
 use crate::directory::{DirectoryChange, SiteChange, SiteFence};
 use crate::log_archive;
 use crate::router::ShardRouter;
+use crate::site_state::{SiteFailoverState, cluster_dir};
 use fen_raft::Executor;
 use fen_store::disk::Disk;
 use fen_store::log_archive::{self as files, ArchiveError};

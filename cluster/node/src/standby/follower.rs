@@ -13,22 +13,22 @@ mod shard_copy;
 mod takeover;
 
 use super::error::{SplitReplicationBlocker, StandbyError};
-use super::position::StandbyProgressReport;
 use super::progress;
 use super::source_log::ArchivedLogReader;
 use super::splits::StandbySplitConstraints;
-use super::state::SiteFailoverState;
 use crate::directory::{
     Directory, DirectoryChange, IDLE_ENTRY_TAG, PrimarySiteEntry, SiteChange, SplitCopyOrigin, Standby,
 };
 use crate::router::ShardRouter;
+use crate::site_state::SiteFailoverState;
+use crate::site_state::position::StandbyProgressReport;
 use data_encoding::HEXLOWER;
 use fen_api::cluster_status::group_display_name;
 use fen_base::entry_batch::to_standby_entry;
 use fen_base::environment::open_archive_with_key_file;
 use fen_base::peer_request::PeerRequest;
 use fen_raft::{CommittedEntry, EntryBatch, Executor, GroupId};
-use fen_shard::machine::followed::propose::PrimarySiteEntries;
+use fen_shard::proposer::followed::PrimarySiteEntries;
 use fen_store::disk::Disk;
 use fen_store::log_archive::{ArchiveError, LogOwner};
 use futures_util::future::try_join_all;

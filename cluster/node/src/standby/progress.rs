@@ -4,10 +4,10 @@
 //! They arrive only if both sites share the archive. A copy in one direction carries none.
 
 use super::fence;
-use super::position::StandbyProgressReport;
-use super::state::cluster_dir;
 use crate::log_archive;
 use crate::router::ShardRouter;
+use crate::site_state::cluster_dir;
+use crate::site_state::position::StandbyProgressReport;
 use data_encoding::HEXLOWER;
 use fen_raft::Executor;
 use fen_store::disk::Disk;

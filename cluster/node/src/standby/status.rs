@@ -1,8 +1,8 @@
 //! The two-site status that a node reports.
 
-use super::position::StandbyProgressReport;
 use crate::NodeContext;
 use crate::directory::{Directory, Takeover};
+use crate::site_state::position::StandbyProgressReport;
 use fen_api::wire;
 
 impl NodeContext {

@@ -5,8 +5,6 @@
 //! followed nothing else changes the ledger, and no followed entry is applied after the one that ends
 //! following. This state is part of the checkpoint, so it is the same on every replica.
 
-pub mod propose;
-
 use super::ShardMachine;
 use crate::checkpoint_tables::{CHECKPOINT_TIME_PAGE, decode_latest_log_time};
 use crate::kind::PULSE;
@@ -96,42 +94,4 @@ fn reject_all_but_clock_ticks(entry_batch: &Bytes) -> MachineResponse {
         entry_batch::add_response(&mut responses, response);
     }
     MachineResponse(responses.freeze())
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::machine::followed::propose::{PrimarySiteEntries, propose_in_order};
-    use fen_raft::EntryBatch;
-    use std::convert::Infallible;
-    use tokio::sync::mpsc;
-
-    #[tokio::test]
-    async fn entries_are_proposed_in_order() {
-        let (sender, mut log) = mpsc::channel(10_000);
-        let propose = async |timestamp| {
-            sender.send(timestamp).await.expect("the receiver is alive");
-            Ok::<_, Infallible>(MachineResponse::default())
-        };
-        let entry = |timestamp| EntryBatch { timestamp, body: Bytes::new() };
-        propose_in_order((0..5_000).map(entry).collect(), |entry| propose(entry.timestamp)).await.unwrap();
-        for timestamp in 0..5_000 {
-            assert_eq!(log.recv().await, Some(timestamp));
-        }
-    }
-
-    #[test]
-    fn primary_site_entries_round_trip_and_invalid_ones_are_rejected() {
-        let entry =
-            |index| EntryBatch { timestamp: 7 + index, body: entry_batch::to_standby_entry(None, index) };
-        let request = PrimarySiteEntries { entries: vec![entry(1), entry(2)], is_end_of_log: true };
-        let bytes = request.encode();
-        assert_eq!(PrimarySiteEntries::decode(bytes.clone()), Some(request));
-        for cut in [2, 14, bytes.len() - 1] {
-            assert_eq!(PrimarySiteEntries::decode(bytes.slice(..cut)), None, "truncated at {cut}");
-        }
-        let own = EntryBatch { timestamp: 7, body: entry_batch::EntryBatchPacker::default().finish() };
-        let own = PrimarySiteEntries { entries: vec![own], is_end_of_log: false };
-        assert_eq!(PrimarySiteEntries::decode(own.encode()), None);
-    }
 }

@@ -9,7 +9,7 @@ use crate::directory::{DirectoryChange, SiteChange, SplitCopyOrigin};
 use crate::standby::error::StandbyError;
 use fen_base::peer_request::PeerRequest;
 use fen_raft::GroupId;
-use fen_shard::machine::followed::propose::PrimarySiteEntries;
+use fen_shard::proposer::followed::PrimarySiteEntries;
 use tokio::time::Instant;
 
 impl StandbyReplicator {

@@ -11,7 +11,7 @@ use crate::standby::error::StandbyError;
 use crate::standby::fence::{self, FenceFile};
 use crate::standby::promotion::{PrimaryStateEvidence, PromotionDecision};
 use fen_raft::GroupId;
-use fen_shard::machine::followed::propose::PrimarySiteEntries;
+use fen_shard::proposer::followed::PrimarySiteEntries;
 use fen_store::disk::Disk;
 use futures_util::future::try_join_all;
 use std::collections::BTreeMap;

@@ -1,7 +1,9 @@
 //! A node's state as part of a primary or standby site.
 
-use super::position::StandbyProgressReport;
+pub(crate) mod position;
+
 use crate::directory::SiteFence;
+use position::StandbyProgressReport;
 use std::path::PathBuf;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Mutex, PoisonError};
@@ -12,13 +14,13 @@ pub(crate) struct SiteFailoverState {
     /// The fence read from the archive. It takes effect before the cluster directory records it.
     fence_read_from_archive: Mutex<Option<SiteFence>>,
     /// The error that prevents replication from the other site, if this node is responsible for it.
-    pub(super) replication_error: Mutex<String>,
+    pub(crate) replication_error: Mutex<String>,
     /// The log time of this site's last change, once it is fenced.
-    pub(super) last_write_log_time: AtomicU64,
+    pub(crate) last_write_log_time: AtomicU64,
     /// Whether this node has verified that every shard rejects writes.
-    pub(super) is_fence_confirmed: AtomicBool,
+    pub(crate) is_fence_confirmed: AtomicBool,
     /// Why a promotion would have to accept data loss; empty if there is no known reason.
-    pub(super) data_loss_reason: Mutex<String>,
+    pub(crate) data_loss_reason: Mutex<String>,
     /// The latest reports of this site's standbys.
     standby_reports: Mutex<Vec<StandbyProgressReport>>,
 }
@@ -29,7 +31,7 @@ impl SiteFailoverState {
         self.fence_read_from_archive.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
 
-    pub(super) fn set_archive_fence(&self, fence: SiteFence) {
+    pub(crate) fn set_archive_fence(&self, fence: SiteFence) {
         *self.fence_read_from_archive.lock().unwrap_or_else(PoisonError::into_inner) = Some(fence);
     }
 
@@ -38,27 +40,27 @@ impl SiteFailoverState {
         self.replication_error.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
 
-    pub(super) fn set_replication_error(&self, error: String) {
+    pub(crate) fn set_replication_error(&self, error: String) {
         *self.replication_error.lock().unwrap_or_else(PoisonError::into_inner) = error;
     }
 
-    pub(super) fn data_loss_reason(&self) -> String {
+    pub(crate) fn data_loss_reason(&self) -> String {
         self.data_loss_reason.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
 
-    pub(super) fn set_data_loss(&self, reason: String) {
+    pub(crate) fn set_data_loss(&self, reason: String) {
         *self.data_loss_reason.lock().unwrap_or_else(PoisonError::into_inner) = reason;
     }
 
-    pub(super) fn standby_reports(&self) -> Vec<StandbyProgressReport> {
+    pub(crate) fn standby_reports(&self) -> Vec<StandbyProgressReport> {
         self.standby_reports.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
 
-    pub(super) fn set_standby_reports(&self, standbys: Vec<StandbyProgressReport>) {
+    pub(crate) fn set_standby_reports(&self, standbys: Vec<StandbyProgressReport>) {
         *self.standby_reports.lock().unwrap_or_else(PoisonError::into_inner) = standbys;
     }
 
-    pub(super) fn is_fence_confirmed(&self) -> bool {
+    pub(crate) fn is_fence_confirmed(&self) -> bool {
         self.is_fence_confirmed.load(Ordering::Relaxed)
     }
 
@@ -69,6 +71,6 @@ impl SiteFailoverState {
 }
 
 /// Returns a cluster's directory within an archive.
-pub(super) fn cluster_dir(cluster: u128) -> PathBuf {
+pub(crate) fn cluster_dir(cluster: u128) -> PathBuf {
     PathBuf::from(format!("{cluster:032x}"))
 }

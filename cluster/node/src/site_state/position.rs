@@ -7,23 +7,23 @@ const PROGRESS_REPORT_TTL_NS: u64 = 60_000_000_000;
 
 /// One standby's report. Times are in nanoseconds since 1970.
 #[derive(Clone, Serialize, Deserialize, Debug)]
-pub(super) struct StandbyProgressReport {
+pub(crate) struct StandbyProgressReport {
     #[serde(rename = "site")]
-    pub(super) standby_site_name: String,
-    pub(super) written_at: u64,
+    pub(crate) standby_site_name: String,
+    pub(crate) written_at: u64,
     /// The log time up to which the standby has applied everything.
     #[serde(rename = "reached")]
-    pub(super) replicated_log_time: u64,
+    pub(crate) replicated_log_time: u64,
     /// Why its last round failed; empty if it succeeded.
     #[serde(rename = "error")]
-    pub(super) last_error: String,
+    pub(crate) last_error: String,
     /// Why it cannot apply the archive to its end; empty if it can.
     #[serde(rename = "data_loss")]
-    pub(super) data_loss_reason: String,
+    pub(crate) data_loss_reason: String,
 }
 
 impl StandbyProgressReport {
-    pub(super) fn is_recent(&self, now: u64) -> bool {
+    pub(crate) fn is_recent(&self, now: u64) -> bool {
         now.saturating_sub(self.written_at) < PROGRESS_REPORT_TTL_NS
     }
 }

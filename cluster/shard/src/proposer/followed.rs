@@ -36,7 +36,7 @@ impl PrimarySiteEntries {
         bytes.freeze()
     }
 
-    pub(super) fn decode(mut bytes: Bytes) -> Option<Self> {
+    fn decode(mut bytes: Bytes) -> Option<Self> {
         let is_end_of_log = !bytes.is_empty() && bytes.get_u8() == 1;
         let mut entries = Vec::new();
         while !bytes.is_empty() {
@@ -55,10 +55,7 @@ impl PrimarySiteEntries {
 
 /// Proposes entries in order, with pipelining. The state machine would skip an entry that overtook another,
 /// and all entries after it.
-pub(super) async fn propose_in_order<T, E>(
-    entries: Vec<EntryBatch>,
-    propose: impl Fn(EntryBatch) -> T,
-) -> Result<(), E>
+async fn propose_in_order<T, E>(entries: Vec<EntryBatch>, propose: impl Fn(EntryBatch) -> T) -> Result<(), E>
 where
     T: Future<Output = Result<MachineResponse, E>>,
 {
@@ -94,5 +91,41 @@ impl Proposer {
         });
         let (position, feed) = position.await?;
         Ok(Bytes::from([&position.to_le_bytes()[..], feed.to_string().as_bytes()].concat()))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use std::convert::Infallible;
+    use tokio::sync::mpsc;
+
+    #[tokio::test]
+    async fn entries_are_proposed_in_order() {
+        let (sender, mut log) = mpsc::channel(10_000);
+        let propose = async |timestamp| {
+            sender.send(timestamp).await.expect("the receiver is alive");
+            Ok::<_, Infallible>(MachineResponse::default())
+        };
+        let entry = |timestamp| EntryBatch { timestamp, body: Bytes::new() };
+        propose_in_order((0..5_000).map(entry).collect(), |entry| propose(entry.timestamp)).await.unwrap();
+        for timestamp in 0..5_000 {
+            assert_eq!(log.recv().await, Some(timestamp));
+        }
+    }
+
+    #[test]
+    fn primary_site_entries_round_trip_and_invalid_ones_are_rejected() {
+        let entry =
+            |index| EntryBatch { timestamp: 7 + index, body: entry_batch::to_standby_entry(None, index) };
+        let request = PrimarySiteEntries { entries: vec![entry(1), entry(2)], is_end_of_log: true };
+        let bytes = request.encode();
+        assert_eq!(PrimarySiteEntries::decode(bytes.clone()), Some(request));
+        for cut in [2, 14, bytes.len() - 1] {
+            assert_eq!(PrimarySiteEntries::decode(bytes.slice(..cut)), None, "truncated at {cut}");
+        }
+        let own = EntryBatch { timestamp: 7, body: entry_batch::EntryBatchPacker::default().finish() };
+        let own = PrimarySiteEntries { entries: vec![own], is_end_of_log: false };
+        assert_eq!(PrimarySiteEntries::decode(own.encode()), None);
     }
 }

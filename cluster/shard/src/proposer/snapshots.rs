@@ -5,8 +5,8 @@
 //! purpose, such as totalling cross-shard balances, does not affect a snapshot that is being read for
 //! another.
 
-use super::{CheckpointStage, ShardSnapshot};
 use crate::ShardMachine;
+use crate::snapshot::{CheckpointStage, ShardSnapshot};
 use bytes::Bytes;
 use fen_api::ErrorCause;
 use fen_api::wire::{self, BackupSnapshotStep};
