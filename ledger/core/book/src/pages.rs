@@ -224,7 +224,7 @@ impl<T: Record, const PER_PAGE: usize> PagedTable<T, PER_PAGE> {
     }
 
     /// Returns the record in `slot`, which must exist.
-    #[inline]
+    #[inline(always)]
     pub fn get(&self, slot: usize) -> &T {
         let (page, index_in_page) = Self::page_and_index(slot);
         if let PageRepresentation::Plain(page) = &self.pages[page] {
@@ -253,7 +253,7 @@ impl<T: Record, const PER_PAGE: usize> PagedTable<T, PER_PAGE> {
     #[inline]
     pub(crate) fn prefetch(&self, slot: usize) {
         let (page, index_in_page) = Self::page_and_index(slot);
-        let page = self.pages.get(page);
+        let page = self.pages.without_overlay().get(page);
         if let Some(PageRepresentation::Plain(page)) = page {
             crate::cpu_cache::prefetch(&page.0[index_in_page]);
         } else if let Some(PageRepresentation::RestoredPacked(page)) = page {
@@ -303,7 +303,7 @@ impl<T: Record, const PER_PAGE: usize> PagedTable<T, PER_PAGE> {
     }
 
     /// Returns a mutable reference to the record in `slot`, which must exist.
-    #[inline]
+    #[inline(always)]
     pub fn get_mut(&mut self, slot: usize) -> &mut T {
         let (page, index_in_page) = Self::page_and_index(slot);
         if self.checkpoint_states[page] != PageCheckpointState::Dirty {

@@ -8,10 +8,10 @@
 //! **Invariants.** The table is at most three quarters full. The hash function never changes, because all
 //! replicas must agree. Removal shifts entries back to close the gap, so there are no tombstones.
 
-use crate::cow::CowVec;
 mod bulk;
 mod reuse;
 
+use crate::cow::CowVec;
 pub(crate) use bulk::{BulkLoader, DuplicateHashPolicy, LoadedIndex};
 pub(crate) use reuse::IndexReconciler;
 pub use reuse::StoredIndex;
@@ -86,9 +86,15 @@ impl SlotIndex {
         usize::try_from(u64::from(hash) >> 32u32.saturating_sub(self.bucket_count_log2)).unwrap_or(0)
     }
 
+    /// Returns the number of buckets, which an overlay never changes.
+    #[inline]
+    fn bucket_count(&self) -> usize {
+        self.entries.without_overlay().len()
+    }
+
     #[inline]
     fn position_mask(&self) -> usize {
-        self.entries.len().wrapping_sub(1)
+        self.bucket_count().wrapping_sub(1)
     }
 
     /// Reads the entry in a hash's home bucket, to prefetch its cache line for a lookup.
@@ -100,7 +106,7 @@ impl SlotIndex {
     /// Starts loading a hash's home bucket into the CPU cache.
     #[inline]
     pub(crate) fn prefetch(&self, hash: u32) {
-        crate::cpu_cache::prefetch(&self.entries[self.home_position(hash)]);
+        crate::cpu_cache::prefetch(&self.entries.without_overlay()[self.home_position(hash)]);
     }
 
     /// Returns the first slot with this hash, without comparing ids.
@@ -132,14 +138,14 @@ impl SlotIndex {
     /// Inserts a slot, which must not be present yet.
     #[inline]
     pub fn insert(&mut self, hash: u32, slot: u32) {
-        if self.len.saturating_mul(4) >= self.entries.len().saturating_mul(3) {
+        if self.len.saturating_mul(4) >= self.bucket_count().saturating_mul(3) {
             self.double_capacity();
         }
         self.insert_entry(pack_entry(hash, slot));
         self.len = self.len.saturating_add(1);
     }
 
-    #[inline]
+    #[inline(always)]
     fn insert_entry(&mut self, entry: u64) {
         let mask = self.position_mask();
         let mut position = self.home_position(entry_hash(entry));
@@ -155,7 +161,7 @@ impl SlotIndex {
         let old = core::mem::take(&mut self.entries);
         self.bucket_count_log2 = self.bucket_count_log2.saturating_add(1);
         self.entries = vec![0; 1usize << self.bucket_count_log2].into();
-        for &entry in old.iter() {
+        for &entry in old.to_slice().iter() {
             if entry != 0 {
                 self.insert_entry(entry);
             }

@@ -47,7 +47,18 @@ impl<T> CowVec<T> {
         !self.shared.is_unique()
     }
 
-    #[inline]
+    /// Returns the elements without the overlay's writes. That is faster, and good enough for prefetching.
+    #[inline(always)]
+    pub(crate) fn without_overlay(&self) -> &[T] {
+        &self.shared
+    }
+
+    #[inline(always)]
+    fn is_writable_in_place(&self) -> bool {
+        self.overlay.is_none() && self.shared.is_unique()
+    }
+
+    #[inline(always)]
     pub(crate) fn get(&self, index: usize) -> Option<&T> {
         match &self.overlay {
             None => self.shared.get(index),
@@ -56,6 +67,7 @@ impl<T> CowVec<T> {
     }
 
     #[cold]
+    #[inline(never)]
     fn get_through<'a>(&'a self, overlay: &'a Overlay<T>, index: usize) -> Option<&'a T> {
         match index.checked_sub(overlay.shared_len) {
             Some(position) => overlay.appended.get(position),
@@ -105,13 +117,21 @@ impl<T: Clone> CowVec<T> {
         (&self.shared, self.overlay.get_or_insert_with(empty))
     }
 
-    #[inline]
+    #[inline(always)]
     pub(crate) fn get_mut(&mut self, index: usize) -> Option<&mut T> {
-        if self.is_shared() { self.get_mut_in_overlay(index) } else { self.make_mut().get_mut(index) }
+        if self.is_writable_in_place() {
+            Arc::get_mut(&mut self.shared)?.get_mut(index)
+        } else {
+            self.get_mut_after_clone(index)
+        }
     }
 
     #[cold]
-    fn get_mut_in_overlay(&mut self, index: usize) -> Option<&mut T> {
+    #[inline(never)]
+    fn get_mut_after_clone(&mut self, index: usize) -> Option<&mut T> {
+        if !self.is_shared() {
+            return self.make_mut().get_mut(index);
+        }
         let (shared, overlay) = self.overlay_mut();
         match index.checked_sub(overlay.shared_len) {
             Some(position) => overlay.appended.get_mut(position),
@@ -148,14 +168,14 @@ impl<T: Clone> CowVec<T> {
 impl<T> Index<usize> for CowVec<T> {
     type Output = T;
 
-    #[inline]
+    #[inline(always)]
     fn index(&self, index: usize) -> &T {
         self.get(index).expect("the index is within the vector")
     }
 }
 
 impl<T: Clone> IndexMut<usize> for CowVec<T> {
-    #[inline]
+    #[inline(always)]
     fn index_mut(&mut self, index: usize) -> &mut T {
         self.get_mut(index).expect("the index is within the vector")
     }

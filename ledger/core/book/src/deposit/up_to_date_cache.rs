@@ -32,7 +32,7 @@ impl UpToDateDepositCache {
 
     #[inline]
     pub(crate) fn prefetch(&self, slot: AccountSlot) {
-        if let Some(generation) = self.generation_by_account.get(slot_to_index(slot)) {
+        if let Some(generation) = self.generation_by_account.without_overlay().get(slot_to_index(slot)) {
             crate::cpu_cache::prefetch(generation);
         }
     }

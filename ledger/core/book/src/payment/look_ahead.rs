@@ -81,7 +81,7 @@ impl Book {
         }
     }
 
-    #[inline]
+    #[inline(always)]
     pub(crate) fn prefetch_index_entries(&self, transfer: &Transfer) {
         self.accounts.prefetch_index_entry(hash_of(transfer.debit_account_id.get()));
         self.accounts.prefetch_index_entry(hash_of(transfer.credit_account_id.get()));

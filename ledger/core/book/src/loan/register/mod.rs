@@ -163,6 +163,7 @@ impl LoanRegister {
     }
 
     /// Returns a loan's agreement.
+    #[inline]
     pub(crate) fn agreement(&self, slot: LoanSlot) -> &LoanAgreement {
         self.agreements.get(self.record(slot).agreement_number)
     }

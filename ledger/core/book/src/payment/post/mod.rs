@@ -197,9 +197,9 @@ impl Book {
     /// Moves the funds of a planned transfer and updates the affected deposits.
     #[inline(always)]
     fn move_planned_funds(&mut self, plan: &TransferPlan) {
-        let slots = [plan.debit, plan.credit];
-        let needs_deposit_update = slots.iter().any(|slot| self.needs_deposit_update(*slot));
-        self.apply_effect_to_accounts(plan.effect, plan.record.amount, slots);
+        let needs_deposit_update =
+            self.needs_deposit_update(plan.debit) || self.needs_deposit_update(plan.credit);
+        self.apply_effect_to_accounts(plan.effect, plan.record.amount, [plan.debit, plan.credit]);
         if needs_deposit_update {
             self.record_deposit_payment(plan);
         }
