@@ -195,7 +195,8 @@ macro_rules! typed_methods {
                 loop {
                     let LoanReply::DayEnd(step) = self.loans(&command)$(.$await)?? else { mismatch() };
                     // A later chunk may find that other callers have finished the day.
-                    let status = *first_status.get_or_insert(step.outcome.status);
+                    let first = *first_status.get_or_insert(step.outcome.status);
+                    let status = if step.outcome.status == LoanStatus::DayAlreadyClosed { first } else { step.outcome.status };
                     loans = loans.saturating_add(step.loans);
                     if step.is_done {
                         return Ok(DayEndReply { outcome: TimestampedStatus { status, ..step.outcome }, loans, ..step });
