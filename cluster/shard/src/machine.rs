@@ -105,7 +105,7 @@ pub struct ShardMachine {
     latest_log_time: u64,
     log_time: LogTime,
     /// On a standby, the index of the last applied entry of the primary's log. `None` if the shard is not a standby.
-    primary_site_applied_index: Option<u64>,
+    pub(crate) primary_site_applied_index: Option<u64>,
     /// The entry of its parent's log at which a split copied this shard, or 0.
     copied_parent_log_index: u64,
 }

@@ -188,7 +188,7 @@ impl ShardSnapshot {
         })
     }
 
-    fn read_chunk(&self, selector: &ChunkSelector) -> io::Result<wire::BackupChunk> {
+    pub(crate) fn read_chunk(&self, selector: &ChunkSelector) -> io::Result<wire::BackupChunk> {
         let eof = || io::Error::from(io::ErrorKind::UnexpectedEof);
         let length = |offset: u64, size: u64| {
             let rest = size.checked_sub(offset).ok_or_else(eof)?;
