@@ -3,6 +3,7 @@
 use super::requests::{LendingError, LoanNumber};
 use crate::past::HistorySource as _;
 use crate::{Ledger, LedgerResult};
+use fen_book::loan::order::Reschedule;
 use fen_book::loan::quote::{LoanPricing, PayoffQuote};
 use fen_book::loan::view::LoanView;
 use fen_terms::Day;
@@ -23,6 +24,20 @@ impl Ledger {
     /// the date precedes the business date.
     pub fn quote_payoff(&self, loan: LoanNumber, on: Day) -> Result<PayoffQuote, LendingError> {
         self.look(move |book| book.loans().quote_payoff(loan.0, Some(on), book.accounts()))?
+            .map_err(LendingError::Rejected)
+    }
+
+    /// Returns a loan as a rescheduling would leave it. The effective date defaults to the business date.
+    ///
+    /// # Errors
+    /// Returns [`LendingError::Rejected`] with the status that the rescheduling would get.
+    pub fn preview_reschedule(
+        &self,
+        loan: LoanNumber,
+        change: Reschedule,
+        effective_on: Option<Day>,
+    ) -> Result<LoanView, LendingError> {
+        self.look(move |book| book.preview_reschedule(loan.0, change, effective_on))?
             .map_err(LendingError::Rejected)
     }
 
