@@ -40,7 +40,7 @@ pub enum FileRequest {
         /// The last path of the previous page.
         after: String,
     },
-    /// Returns up to [`FILE_CHUNK_BYTES`] of a file, or nothing if the file no longer exists.
+    /// Returns up to `FILE_CHUNK_BYTES` of a file, or nothing if the file no longer exists.
     Read {
         /// A path that `List` returned.
         path: String,

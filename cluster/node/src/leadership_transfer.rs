@@ -1,6 +1,6 @@
 //! On graceful shutdown, a node first transfers its leaderships, so that no payment waits for an election.
 //!
-//! The wait is bounded by [`LEADERSHIP_TRANSFER_TIMEOUT`], because no new leader is available if all nodes stop at
+//! The wait is bounded by `LEADERSHIP_TRANSFER_TIMEOUT`, because no new leader is available if all nodes stop at
 //! once.
 
 use crate::router::ShardRouter;

@@ -4,7 +4,7 @@
 //! **Invariants.** The reconciler's only state is how long something has been stalled. Each round compares
 //! the desired state with the actual state and takes at most one step per group, so it can be killed at any
 //! point and the next leader resumes. Every step is idempotent. Tested step by step in
-//! [`membership`](fen_shard::membership), and on real processes in `ops/fen/tests/membership.rs`.
+//! [`fen_shard::membership`], and on real processes in `ops/fen/tests/membership.rs`.
 
 mod balancer;
 mod day_end;

@@ -16,7 +16,7 @@
 //! use cached summaries of its names, which are computed again after a change. Each round of catch-up also recomputes
 //! the digest, so that a lost file is copied again.
 //!
-//! **Limits.** Chunks of up to [`CHUNK_BYTES_MAX`].
+//! **Limits.** Chunks of up to `CHUNK_BYTES_MAX`.
 
 use bytes::Bytes;
 use fen_api::{ErrorCause, records, wire};

@@ -283,7 +283,7 @@ impl Caller {
         }
     }
 
-    /// Like [`Self::record_execution`], for the current task's caller, if any.
+    /// Like `Self::record_execution`, for the current task's caller, if any.
     pub fn record_current_execution() {
         let _without_caller = CALLER.try_with(|caller| caller.record_execution());
     }

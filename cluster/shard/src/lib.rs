@@ -17,7 +17,7 @@
 //! | `setting_requests` | applies a setting that has a request id at most once |
 //! | [`slot_check`] | commands that are applied only if the shard has not been split since their sender checked it |
 //! | `slot_ownership` | which customers the shard serves after a split |
-//! | `snapshot`, [`shard_dir`] | ledger copies for backups and new replicas; the ledger's on-disk location |
+//! | `snapshot`, [`shard_dir`](mod@shard_dir) | ledger copies for backups and new replicas; the ledger's on-disk location |
 
 mod audit_cache;
 pub mod books;

@@ -17,14 +17,14 @@
 //! A rejected sender that is still waiting retries with a new token. Concurrent settings conflict only if they share a subject
 //! and overtake each other, and the one with the highest number is always admitted.
 //!
-//! **Fairness.** Nearer nodes could overtake every retry. For [`CONTENTION_PERIOD`] after a setting was overtaken, settings therefore
-//! proceed in token order: each waits until every lower token has been released or is older than [`TOKEN_WAIT_MAX`]. A token is
+//! **Fairness.** Nearer nodes could overtake every retry. For `CONTENTION_PERIOD` after a setting was overtaken, settings therefore
+//! proceed in token order: each waits until every lower token has been released or is older than `TOKEN_WAIT_MAX`. A token is
 //! released when its setting is admitted or its request ends. Outside that period nothing waits, so a distant node or a lost token
 //! delays no other setting. Time decides only who waits; the invariants do not depend on it.
 //!
 //! **Limits.** Nothing here orders the copies that a client sends to different nodes; see `setting_requests.rs`.
 //! A token does not name its subjects, so contention for one subject makes all settings of the group wait. A sender whose round
-//! trip exceeds [`TOKEN_WAIT_MAX`] can still be overtaken until it times out.
+//! trip exceeds `TOKEN_WAIT_MAX` can still be overtaken until it times out.
 
 use super::new_ids::OwningCustomer;
 use super::{kind, slot_check};
@@ -210,7 +210,7 @@ impl SettingOrder {
         must_wait.then(|| (preceding.wait_deadline, preceding.release_signal.subscribe()))
     }
 
-    /// Like [`Self::admit`], but first waits for the setting's turn. A setting from this node has no token.
+    /// Like `Self::admit`, but first waits for the setting's turn. A setting from this node has no token.
     pub async fn admit_in_turn<T>(
         &self,
         token: Option<OrderingToken>,

@@ -104,7 +104,7 @@ impl FailedCommand {
         !is_essential && (self.operation_name != "day_end" || self.quarantined_item.is_some())
     }
 
-    /// Returns whether this is a fully skipped command with the given [`digest`], at any log position.
+    /// Returns whether this is a fully skipped command with the given digest, at any log position.
     pub fn matches_digest(&self, command_digest: &str) -> bool {
         self.quarantined_item.is_none() && self.digest == command_digest
     }

@@ -302,7 +302,7 @@ impl DirectoryMachine {
 pub struct DirectoryBackup(StoredDirectory);
 
 impl DirectoryBackup {
-    /// Parses the output of [`DirectoryMachine::encode_for_backup`].
+    /// Parses the output of `DirectoryMachine::encode_for_backup`.
     pub fn read(bytes: &[u8]) -> io::Result<Self> {
         parse_stored_directory(bytes).map(Self)
     }

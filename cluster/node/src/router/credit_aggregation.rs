@@ -12,7 +12,7 @@
 //! gets no decision directly, which is safe because steps are idempotent. Every hop carries the log time, so a credit is still
 //! logged after its reservation, and a decision after its credit.
 //!
-//! **Limits.** A source's response waits for the slowest of its targets, but only for [`DELIVERY_TIMEOUT`].
+//! **Limits.** A source's response waits for the slowest of its targets, but only for `DELIVERY_TIMEOUT`.
 
 mod messages;
 mod open_rounds;

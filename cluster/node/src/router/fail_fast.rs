@@ -6,13 +6,13 @@
 //! than a failover takes. A few requests then continue to wait and to probe, and all others are rejected.
 //!
 //! **Invariants.** A leader election rejects no request. An outage ends with the shard's first response, or when no probe
-//! has confirmed it for [`OUTAGE_LIFETIME`]. A rejected request has an unknown outcome, like one that timed out.
+//! has confirmed it for `OUTAGE_LIFETIME`. A rejected request has an unknown outcome, like one that timed out.
 //!
 //! Only a shard that owes this node a response is probed. A probe costs more than a request, so probes of every shard that a
 //! slow batch involves would keep a busy cluster overloaded. Long election timeouts allow for slow nodes, and delay probes too.
 //!
 //! A shard without traffic is not probed, so it can recover unnoticed. The first probe after such a pause therefore has
-//! [`PROBE_INTERVAL`] to succeed before any request is rejected.
+//! `PROBE_INTERVAL` to succeed before any request is rejected.
 
 mod availability;
 mod payee_shards;

@@ -2,7 +2,7 @@
 //! the same on every replica, regardless of what the admitting node knew.
 //!
 //! A gateway checks first, against its copy of the cluster directory, and records how many grant changes that
-//! copy had ([`CallerEntry`]). If the shard's log has not reached that version, a command that would be
+//! copy had (`CallerEntry`). If the shard's log has not reached that version, a command that would be
 //! rejected must be retried instead, because its grant may still be in flight.
 //!
 //! **Invariants.** A rejected command changes nothing. Cross-shard steps follow from a command that was

@@ -14,7 +14,7 @@ pub(super) fn encode_business_date(date: Option<BusinessDate>) -> Bytes {
     date.map_or_else(Bytes::new, |date| Bytes::copy_from_slice(&date.get().to_le_bytes()))
 }
 
-/// Decodes the result of [`encode_business_date`].
+/// Decodes the result of `encode_business_date`.
 pub fn decode_business_date(response: &[u8]) -> Result<Option<BusinessDate>, ServeError> {
     if response.is_empty() {
         return Ok(None);

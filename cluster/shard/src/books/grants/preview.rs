@@ -13,7 +13,7 @@ use zerocopy::IntoBytes;
 /// The response to a duplicate query if the shard has used the id of every event.
 pub const DUPLICATE_RESPONSE: &[u8] = &[1];
 
-/// Encodes a query from an encoded [`CallerEntry`] and a command.
+/// Encodes a query from an encoded `CallerEntry` and a command.
 pub fn encode_access_preview_query(caller: &[u8], number: u16, body: &[u8]) -> Vec<u8> {
     let length = u16::try_from(caller.len()).unwrap_or(u16::MAX);
     [&number.to_le_bytes()[..], &length.to_le_bytes(), caller, body].concat()
