@@ -165,7 +165,10 @@ pub fn income_statement_totals(
 ) -> Result<ChartTotals, AccountingError> {
     let mut movement = chart_totals(books, chart, last)?;
     if let Some(before) = first.plus_days(-1) {
-        for (key, earlier) in chart_totals(books, chart, before)? {
+        let mut opening = chart_totals(books, chart, before)?;
+        // Other lines can disappear: an upgrade removes a cluster's clearing accounts from the trial balance.
+        opening.retain(|(_, index), _| chart.accounts[*index].kind.is_profit_and_loss());
+        for (key, earlier) in opening {
             let sum = movement.entry(key).or_default();
             *sum = sum.movement_since(&earlier).ok_or_else(|| {
                 AccountingError::Corrupt("an account's posted totals decreased between two dates".into())
