@@ -9,15 +9,8 @@ use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
 /// Files whose change affects every package.
-const FILES_AFFECTING_ALL_PACKAGES: &[&str] = &[
-    "Cargo.toml",
-    "Cargo.lock",
-    "rust-toolchain.toml",
-    "clippy.toml",
-    ".cargo/config.toml",
-    "xtask/light-optimisation.args",
-    "xtask/rustc-wrapper",
-];
+const FILES_AFFECTING_ALL_PACKAGES: &[&str] =
+    &["Cargo.toml", "Cargo.lock", "rust-toolchain.toml", "clippy.toml", ".cargo/config.toml"];
 
 /// A package of the workspace.
 #[derive(Default)]

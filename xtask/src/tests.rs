@@ -47,9 +47,6 @@ pub(crate) fn run(arguments: &[&str], only: Option<&BTreeSet<PathBuf>>) -> Resul
 pub(crate) fn low_priority_cargo_command() -> Command {
     let mut cargo = crate::command_without_package_env("nice");
     cargo.arg(env!("CARGO"));
-    if std::env::var_os("RUSTC_WRAPPER").is_none() {
-        cargo.env("RUSTC_WRAPPER", Path::new(env!("CARGO_MANIFEST_DIR")).join("rustc-wrapper"));
-    }
     cargo
 }
 
