@@ -398,7 +398,7 @@ fn describe_write_operation(write: WriteOperation, schemas: &mut Schemas) -> Val
     };
     let mut operation = describe_base_operation("post", &operations::path(write), usage);
     operation["operationId"] = value!(operations::operation_id(write));
-    operation["summary"] = value!(operations::summary(write));
+    operation["summary"] = value!(write.summary());
     operation["x-fen-op"] = value!(write.name());
     operation["requestBody"] =
         describe_json_request_body(&request, &operations::example_request_body(write, &schema));

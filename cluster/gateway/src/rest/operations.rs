@@ -34,23 +34,6 @@ pub(super) fn operation_id(operation: WriteOperation) -> String {
     name
 }
 
-/// Defines [`summary`] from the documentation of the table's rows.
-macro_rules! summaries {
-    ($($action_type:ident { $(
-        $(#[doc = $doc:literal])+ $operation:ident $name:literal $permission:ident $approval:ident $row:tt
-    )* })*) => {
-        /// Returns the description of an operation.
-        pub(super) fn summary(operation: WriteOperation) -> &'static str {
-            let text = match operation {
-                $($(WriteOperation::$operation => concat!($($doc),+),)*)*
-            };
-            text.trim()
-        }
-    };
-}
-
-fen_book::with_write_operations!(summaries);
-
 /// Returns the table's example as a request body. Its ids become strings, which is the documented form.
 pub(super) fn example_request_body(operation: WriteOperation, schema: &Value) -> Value {
     let mut example: Value = serde_json::from_str(operation.spec().example).unwrap_or_default();

@@ -1,20 +1,14 @@
-//! The request of `put_deposit_product`, and the fields of account agreements in the change feed.
+//! The request of `put_deposit_product`.
 //!
 //! A product uses the field names of `fen interest`. Amounts are in minor units, as everywhere in `exec`. An
 //! amount with a decimal point can only mean major units and is parsed as such.
 
 use crate::FieldError;
-use crate::command_fields::CommandFields;
 use crate::deposits::InterestTerms;
-use crate::microfinance::write_microfinance_fields;
 use crate::read::{And, Object, Units};
-use crate::receivables::write_receivable_command;
 use crate::values::{Id, TermsMoney};
-use data_encoding::HEXLOWER;
-use fen_book::agreement::command::{AgreementAction, AgreementOperation};
-use fen_book::collections::{CollectionAction, CollectionCaseOperation};
 use fen_book::deposit::product::{Charges, DepositProduct};
-use fen_book::{Amount, BusinessDate, LedgerCode};
+use fen_book::{Amount, LedgerCode};
 use fen_terms::{Currency, Money};
 use schemars::JsonSchema;
 use serde::de::Error as _;
@@ -140,77 +134,6 @@ fn mark_amounts_as_major_units(value: Value, decimals: u8) -> Value {
             values.into_iter().map(|value| mark_amounts_as_major_units(value, decimals)).collect()
         }
         other @ (Value::Null | Value::Bool(_) | Value::Number(_) | Value::String(_)) => other,
-    }
-}
-
-/// Appends the fields of an applied operation for the change feed.
-pub(crate) fn write_agreement_fields(out: &mut CommandFields, order: &AgreementOperation, day: BusinessDate) {
-    if let AgreementAction::Receivable(receivable) = &order.act {
-        write_receivable_command(out, order.act.operation(), order.account_id, receivable);
-        out.date("effective_on", day);
-        return;
-    }
-    let op = order.act.operation().name();
-    out.text("op", op).text("account_id", order.account_id);
-    match &order.act {
-        AgreementAction::OpenDeposit { product_id, .. } => _ = out.text("product_id", product_id),
-        AgreementAction::Hold { reference, .. } => _ = out.text("reference", reference),
-        AgreementAction::Release { reference, left: remaining, by } => {
-            out.text("reference", reference).text("left", remaining);
-            if let Some(by) = by {
-                out.text("by", by);
-            }
-        }
-        AgreementAction::Decide(decision) => {
-            out.text("id", decision.id).text("decision", decision.outcome.name());
-            out.text("score", decision.score).text("hash", HEXLOWER.encode(&decision.hash));
-        }
-        AgreementAction::WithdrawConsent { consent } => _ = out.text("consent", consent),
-        AgreementAction::ValueTransfer { transfer_id, value_on, correction } => {
-            out.text("transfer_id", transfer_id).text("value_on", value_on);
-            if let Some(correction) = correction {
-                out.text("interest", correction.interest).text("tax", correction.tax);
-            }
-        }
-        AgreementAction::SetCustomer(record) => {
-            out.text("state", record.state).text("reference", record.reference);
-        }
-        AgreementAction::SetSweep(sweep) => {
-            out.text("to", sweep.to);
-            for (name, amount) in [("ceiling", sweep.ceiling), ("floor", sweep.floor)] {
-                if let Some(amount) = amount {
-                    out.text(name, amount);
-                }
-            }
-        }
-        AgreementAction::Microfinance(action) => write_microfinance_fields(out, action),
-        AgreementAction::ClosePeriod { through } => _ = out.text("through", through),
-        AgreementAction::ReopenPeriod { from } => _ = out.text("from", from),
-        AgreementAction::Collections(order) => write_collection_command(out, order),
-        AgreementAction::CloseDeposit
-        | AgreementAction::SetRule(_)
-        | AgreementAction::EndRule
-        | AgreementAction::EndSweep
-        | AgreementAction::Reactivate
-        | AgreementAction::Receivable(_) => {}
-    }
-    out.date("effective_on", day);
-}
-
-fn write_collection_command(out: &mut CommandFields, order: &CollectionCaseOperation) {
-    out.text("loan_id", order.loan_id);
-    match &order.act {
-        CollectionAction::Assign { officer, branch } => {
-            for (name, label) in [("officer", officer), ("branch", branch)] {
-                if let Some(label) = label {
-                    out.text(name, label);
-                }
-            }
-        }
-        CollectionAction::Promise { id, amount, due_on } => {
-            out.text("id", id).text("amount", amount).text("due_on", due_on);
-        }
-        CollectionAction::Remind => {}
     }
 }
 

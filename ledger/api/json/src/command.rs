@@ -261,9 +261,10 @@ pub fn request_schemas() -> Schemas {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::agreements::write_agreement_fields;
-    use crate::loans::{LOAN_OPS, write_loan_command};
+    use crate::loans::LOAN_OPS;
     use crate::parse;
+    use crate::requests::accounts::write_agreement_fields;
+    use crate::requests::loans::write_loan_command;
     use fen_book::agreement::command::AgreementCommand;
     use fen_book::loan::command::LoanCommand;
     use fen_book::operations::OperationSpec;
@@ -338,6 +339,13 @@ mod tests {
                 "{name}"
             );
         }
+    }
+
+    #[test]
+    fn loan_events_keep_the_numbers_that_history_stores() {
+        let released = "open_line disburse repay prepay charge waive reverse chargeback refund reschedule \
+                        charge_off write_off recover sell waive_debt settle";
+        assert_eq!(LOAN_OPS[..16].join(" "), released);
     }
 
     #[test]

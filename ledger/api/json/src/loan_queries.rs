@@ -3,7 +3,6 @@
 use crate::FieldError;
 use crate::command_fields::CommandFields;
 use crate::loan_reply::{ComponentAmounts, LoanResponse};
-use crate::loans::write_reschedule;
 use crate::read::{And, Object};
 use crate::report_request::{QueryParameter, ReportParameters, ReportRequest};
 use crate::requests;
@@ -164,7 +163,7 @@ impl ReportRequest for ReschedulePreviewRequest {
             format_optional_date_field("effective_on", self.effective_on)
         );
         let mut change = CommandFields::default();
-        write_reschedule(&mut change, &self.change);
+        requests::loans::write_reschedule(&mut change, &self.change);
         change.write_fields(&mut fields, ",");
         fields
     }

@@ -1,8 +1,7 @@
-//! Loan events as commands and in the change feed. Their requests are in `requests/loans.rs`.
+//! Loan events as commands. Their requests are in `requests/loans.rs`.
 
-use crate::command_fields::CommandFields;
 use fen_book::BusinessDate;
-use fen_book::loan::order::{LoanAction, LoanOperation, Reschedule};
+use fen_book::loan::order::{LoanAction, LoanOperation};
 use fen_terms::Day;
 
 /// The ops of loan events, in the order of [`LoanAction::number`].
@@ -22,69 +21,6 @@ impl LoanEventRequest {
     /// being waived or reversed, and the business date.
     pub fn into_command(self) -> LoanOperation {
         self.0
-    }
-}
-
-/// Appends the fields of an applied loan event for the change feed.
-pub(crate) fn write_loan_command(out: &mut CommandFields, order: &LoanOperation) {
-    let op = order.act.operation().name();
-    out.text("op", op).text("id", order.id).text("loan_id", order.loan_id);
-    out.date("effective_on", order.effective_on);
-    if let Some(account_id) = order.act.account() {
-        out.text("account_id", account_id);
-    }
-    if let Some(amount) = order.act.amount() {
-        out.text("amount", amount);
-    }
-    if let Some(event_id) = order.act.referenced_event_id() {
-        out.text("event_id", event_id);
-    }
-    match &order.act {
-        LoanAction::Charge { kind, due_on, .. } => {
-            out.text("kind", kind.name());
-            out.date("due_on", *due_on);
-        }
-        LoanAction::Waive { forgive: Some((kind, _)), .. } => _ = out.text("kind", kind.name()),
-        LoanAction::Reschedule(change) => write_reschedule(out, change),
-        LoanAction::Sell { owner } => _ = out.text("owner", owner),
-        LoanAction::SellAt { owner, price } => _ = out.text("owner", owner).text("price", price),
-        LoanAction::WaiveDebt { kind, .. } => _ = out.text("kind", kind.name()),
-        LoanAction::OpenLine(_)
-        | LoanAction::Settle { .. }
-        | LoanAction::Disburse(_)
-        | LoanAction::Repay { .. }
-        | LoanAction::Prepay { .. }
-        | LoanAction::Waive { forgive: None, .. }
-        | LoanAction::Reverse { .. }
-        | LoanAction::Chargeback { .. }
-        | LoanAction::Refund { .. }
-        | LoanAction::ChargeOff
-        | LoanAction::WriteOff
-        | LoanAction::Recover { .. } => {}
-    }
-}
-
-pub(crate) fn write_reschedule(out: &mut CommandFields, change: &Reschedule) {
-    if let Some(rate) = change.rate {
-        out.text("rate", rate);
-    }
-    if let Some((from, to)) = change.shift {
-        out.date("from", from);
-        out.date("to", to);
-    }
-    if let Some(periods) = change.periods {
-        out.value("periods", periods);
-    }
-    if let Some(first_due_on) = change.first_due_on {
-        out.date("first_due_on", first_due_on);
-    }
-    if let Some(period) = change.period {
-        let mut fields = CommandFields::default();
-        fields.text("unit", period.unit.name()).value("every", period.every);
-        out.object("period", fields);
-    }
-    if change.is_reamortisation {
-        out.value("reamortise", true);
     }
 }
 

@@ -1,71 +1,13 @@
-//! JSON encoding of receivables: their commands in the change feed and their current state.
+//! The response that describes a receivable.
 
-use crate::command_fields::CommandFields;
 use crate::responses::{MinorUnits, responses};
-use fen_book::AccountId;
-use fen_book::operations::WriteOperation;
-use fen_book::receivables::order::{
-    LatePaymentTerms, ReceivableAction, ReceivableAssignment, ReceivableOperation,
-};
+use fen_book::receivables::order::LatePaymentTerms;
 use fen_book::receivables::view::{AssignmentView, ReceivableHolding, ReceivableView};
 use fen_terms::Percent;
 
 /// Returns the annual penalty rate, if one was agreed.
-fn annual_penalty_rate(late: LatePaymentTerms) -> Option<Percent> {
+pub(crate) fn annual_penalty_rate(late: LatePaymentTerms) -> Option<Percent> {
     Percent::new(u64::from(late.penalty_rate), 10_000).filter(|rate| !rate.is_zero())
-}
-
-/// Formats the late-payment terms as JSON fields to append after other fields. Empty if no such terms were
-/// agreed.
-fn write_late_payment_fields(out: &mut CommandFields, late: LatePaymentTerms) {
-    if let Some(rate) = annual_penalty_rate(late) {
-        out.text("penalty_rate", rate);
-    }
-    if late.product_id != 0 {
-        out.text("overdue_product_id", late.product_id);
-    }
-}
-
-/// Writes a command's `op` name, followed by its fields.
-pub(crate) fn write_receivable_command(
-    out: &mut CommandFields,
-    op: WriteOperation,
-    debtor: AccountId,
-    order: &ReceivableOperation,
-) {
-    let (op, id) = (op.name(), order.receivable_id);
-    match &order.act {
-        ReceivableAction::Confirm { supplier, amount, due_on, late, .. } => {
-            out.text("op", op).text("id", id).text("debtor_account_id", debtor);
-            out.text("supplier_account_id", supplier).text("amount", amount).text("due_on", due_on);
-            write_late_payment_fields(out, *late);
-        }
-        ReceivableAction::Pass(assignment) => {
-            write_assignment_fields(out.text("op", op), id, debtor, assignment);
-        }
-        ReceivableAction::Sell { passing: assignment, price } => {
-            write_assignment_fields(out.text("op", op), id, debtor, assignment);
-            out.text("price", price);
-        }
-        ReceivableAction::Settle { id: payment, is_paid } => {
-            out.text("op", "settle_receivable")
-                .text("id", payment)
-                .text("receivable_id", id)
-                .value("paid", *is_paid);
-        }
-    }
-}
-
-fn write_assignment_fields(
-    out: &mut CommandFields,
-    receivable: u128,
-    debtor: AccountId,
-    assignment: &ReceivableAssignment,
-) {
-    let ReceivableAssignment { id, from, to, amount, with_recourse, .. } = assignment;
-    out.text("id", id).text("receivable_id", receivable).text("debtor_account_id", debtor);
-    out.text("from_account_id", from).text("to_account_id", to);
-    out.text("amount", amount).value("recourse", *with_recourse);
 }
 
 responses! {

@@ -2,9 +2,9 @@
 //! [`fen_book::operations`], so that a row without a struct does not compile.
 //!
 //! Reading and validation, the REST schema, the typed clients and the help of `fen exec` derive from the struct.
-//! Doc comments are the descriptions that users read.
+//! Doc comments are the descriptions that users read. Each file ends with the fields that the change feed reports.
 
-mod accounts;
+pub(crate) mod accounts;
 mod collections;
 mod decisions;
 pub(crate) mod loans;
@@ -14,9 +14,11 @@ mod receivables;
 use crate::FieldError;
 use crate::loans::LoanEventRequest;
 use crate::read::{And, Fields, Object};
-use fen_book::agreement::command::AgreementOperation;
+use crate::values::{BookingDate, Id};
+use fen_book::agreement::command::{AgreementAction, AgreementOperation};
 use fen_book::operations::WriteOperation;
-use schemars::SchemaGenerator;
+use schemars::{JsonSchema, SchemaGenerator};
+use serde::Deserialize;
 use serde_json::Value;
 #[allow(clippy::wildcard_imports, reason = "the table of operations names the structs")]
 use {accounts::*, collections::*, decisions::*, loans::*, microfinance::*, receivables::*};
@@ -31,6 +33,38 @@ trait Request<Common: Fields>: Fields {
 pub(crate) enum Operation {
     Loan(LoanEventRequest),
     Agreement(AgreementOperation),
+}
+
+/// The fields of every operation on an account.
+#[derive(Deserialize, JsonSchema)]
+struct OnAccount {
+    /// The account.
+    account_id: Id,
+    /// Defaults to the business date.
+    effective_on: Option<BookingDate>,
+}
+
+impl OnAccount {
+    fn with(self, act: AgreementAction) -> Operation {
+        let (account_id, effective_on) = (self.account_id.into(), self.effective_on.unwrap_or_default().0);
+        Operation::Agreement(AgreementOperation { account_id, effective_on, act })
+    }
+}
+
+/// The fields of every operation that applies to the entire bank.
+#[derive(Deserialize, JsonSchema)]
+struct BankWide {
+    /// Ignored.
+    #[serde(rename = "account_id")]
+    _account_id: Option<Id>,
+    /// Defaults to the business date.
+    effective_on: Option<BookingDate>,
+}
+
+impl BankWide {
+    fn with(self, act: AgreementAction) -> Operation {
+        OnAccount { account_id: Id(0), effective_on: self.effective_on }.with(act)
+    }
 }
 
 /// The functions that derive from a request struct.

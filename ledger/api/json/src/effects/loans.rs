@@ -1,8 +1,10 @@
-//! Effects of loan events.
+//! Effects of loan events. Those on amounts follow from the action's payment direction and debt change.
 
 use super::{Effect, KnownState, account_label, format_amount, format_unsigned_amount, saturating_to_i128};
 use crate::loan_reply::LoanResponse;
-use fen_book::loan::order::{ALL_AMOUNTS_DUE, LoanAction, LoanOperation, PaymentDirection, Reschedule};
+use fen_book::loan::order::{
+    ALL_AMOUNTS_DUE, DebtChange, LoanAction, LoanOperation, PaymentDirection, Reschedule,
+};
 use fen_book::{AccountId, Amount, BusinessDate};
 use fen_terms::Day;
 
@@ -49,7 +51,7 @@ impl KnownState {
             let change =
                 if payment == PaymentDirection::Collected { amount.saturating_neg() } else { amount };
             let mut effects = self.balance_effects(&[(account, change)].into());
-            let settled = owed.filter(|_| matches!(operation.act, LoanAction::Settle { .. }));
+            let settled = owed.filter(|_| operation.act.debt_change() == Some(DebtChange::Derecognised));
             effects.extend(settled.map(|owed| {
                 Effect::new(
                     format!("amount waived on loan {}", operation.loan_id),
@@ -59,32 +61,22 @@ impl KnownState {
             }));
             return effects;
         }
-        #[allow(clippy::wildcard_enum_match_arm, reason = "the other events change no amount")]
+        if let Some(change) = operation.act.debt_change() {
+            let Some(owed) = owed else { return Vec::new() };
+            let after = match change {
+                DebtChange::Raised => owed.saturating_add(amount),
+                DebtChange::Lowered => owed.saturating_sub(amount),
+                DebtChange::Derecognised => 0,
+            };
+            let subject = format!("amount owed on loan {}", operation.loan_id);
+            return vec![Effect::new(subject, format_amount(ledger, owed), format_amount(ledger, after))];
+        }
+        #[allow(clippy::wildcard_enum_match_arm, reason = "the other events are payments or change the debt")]
         match &operation.act {
-            LoanAction::Charge { .. } | LoanAction::Waive { .. } | LoanAction::WaiveDebt { .. } => {
-                let Some(owed) = owed else { return Vec::new() };
-                let change = if matches!(operation.act, LoanAction::Charge { .. }) {
-                    amount
-                } else {
-                    amount.saturating_neg()
-                };
-                let (subject, after) =
-                    (format!("amount owed on loan {}", operation.loan_id), owed.saturating_add(change));
-                vec![Effect::new(subject, format_amount(ledger, owed), format_amount(ledger, after))]
-            }
             LoanAction::OpenLine(_) => {
                 let (subject, zero) =
                     (format!("credit line of {}", account_label(account)), format_amount(ledger, 0));
                 vec![Effect::new(subject, zero, format_amount(ledger, amount))]
-            }
-            LoanAction::WriteOff
-            | LoanAction::ChargeOff
-            | LoanAction::Sell { .. }
-            | LoanAction::SellAt { .. } => {
-                let Some(owed) = owed else { return Vec::new() };
-                let (subject, zero) =
-                    (format!("amount owed on loan {}", operation.loan_id), format_amount(ledger, 0));
-                vec![Effect::new(subject, format_amount(ledger, owed), zero)]
             }
             LoanAction::Reverse { event_id, .. } => {
                 let subject = format!("event {event_id} of loan {}", operation.loan_id);
@@ -113,16 +105,8 @@ impl KnownState {
             format!(" of {}", format_unsigned_amount(ledger, amount))
         };
         let owed = self.loans.get(&event.loan_id).map(owed_today);
-        let is_disposal = matches!(
-            event.act,
-            LoanAction::WriteOff
-                | LoanAction::ChargeOff
-                | LoanAction::Sell { .. }
-                | LoanAction::SellAt { .. }
-                | LoanAction::Settle { .. }
-        );
         let owed = owed
-            .filter(|_| is_disposal)
+            .filter(|_| event.act.debt_change() == Some(DebtChange::Derecognised))
             .map(|owed| format!(", of which {} is owed", format_amount(ledger, owed)));
         let account_text = if account == 0 { String::new() } else { format!(", {}", account_label(account)) };
         format!("{name}{amount_text}, loan {}{}{account_text}", event.loan_id, owed.unwrap_or_default())

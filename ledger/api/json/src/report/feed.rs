@@ -4,10 +4,10 @@
 //! `fen exec` accepts. `encoded` holds the complete command as bytes, in the encoding that the log stores and
 //! that gRPC accepts for loan commands.
 
-use crate::agreements::write_agreement_fields;
 use crate::command_fields::CommandFields;
-use crate::loans::write_loan_command;
 use crate::reply::JsonResponse as _;
+use crate::requests::accounts::write_agreement_fields;
+use crate::requests::loans::write_loan_command;
 use crate::write::append;
 use crate::write_json_string;
 use data_encoding::HEXLOWER;

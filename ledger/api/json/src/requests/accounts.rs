@@ -1,48 +1,22 @@
-//! The requests of operations on deposits, restrictions and accounting periods.
+//! The requests of operations on deposits, restrictions and accounting periods, and the fields of operations on
+//! agreements in the change feed.
 
-use super::{Operation, Request};
+use super::collections::write_collection_command;
+use super::microfinance::write_microfinance_fields;
+use super::receivables::write_receivable_command;
+use super::{BankWide, OnAccount, Operation, Request};
 use crate::FieldError;
-use crate::values::{BookingDate, Date, Id, List, Money, Named, text_field};
+use crate::command_fields::CommandFields;
+use crate::values::{Date, Id, List, Money, Named, text_field};
+use data_encoding::HEXLOWER;
 use fen_book::agreement::command::{AgreementAction, AgreementOperation, Correction};
 use fen_book::customer::{CustomerRecord, CustomerState};
 use fen_book::deposit::sweep::Sweep;
 use fen_book::purpose::register::PARTIES_MAX;
 use fen_book::purpose::rule::{PAYEES_MAX, SpendingRule};
-use fen_book::{Amount, LedgerCode};
+use fen_book::{Amount, BusinessDate, LedgerCode};
 use schemars::JsonSchema;
 use serde::Deserialize;
-
-/// The fields of every operation on an account.
-#[derive(Deserialize, JsonSchema)]
-pub(super) struct OnAccount {
-    /// The account.
-    pub(super) account_id: Id,
-    /// Defaults to the business date.
-    pub(super) effective_on: Option<BookingDate>,
-}
-
-impl OnAccount {
-    pub(super) fn with(self, act: AgreementAction) -> Operation {
-        let (account_id, effective_on) = (self.account_id.into(), self.effective_on.unwrap_or_default().0);
-        Operation::Agreement(AgreementOperation { account_id, effective_on, act })
-    }
-}
-
-/// The fields of every operation that applies to the entire bank.
-#[derive(Deserialize, JsonSchema)]
-pub(super) struct BankWide {
-    /// Ignored.
-    #[serde(rename = "account_id")]
-    _account_id: Option<Id>,
-    /// Defaults to the business date.
-    effective_on: Option<BookingDate>,
-}
-
-impl BankWide {
-    pub(super) fn with(self, act: AgreementAction) -> Operation {
-        OnAccount { account_id: Id(0), effective_on: self.effective_on }.with(act)
-    }
-}
 
 /// `effective_on` is the business date, or sets the first one if the bank has none yet.
 #[derive(Deserialize, JsonSchema)]
@@ -284,4 +258,58 @@ impl Request<BankWide> for ReopenPeriod {
     fn build(self, bank: BankWide) -> Result<Operation, FieldError> {
         Ok(bank.with(AgreementAction::ReopenPeriod { from: self.from.0 }))
     }
+}
+
+/// Appends the fields of an applied operation for the change feed.
+pub(crate) fn write_agreement_fields(out: &mut CommandFields, order: &AgreementOperation, day: BusinessDate) {
+    if let AgreementAction::Receivable(receivable) = &order.act {
+        write_receivable_command(out, order.act.operation(), order.account_id, receivable);
+        out.date("effective_on", day);
+        return;
+    }
+    let op = order.act.operation().name();
+    out.text("op", op).text("account_id", order.account_id);
+    match &order.act {
+        AgreementAction::OpenDeposit { product_id, .. } => _ = out.text("product_id", product_id),
+        AgreementAction::Hold { reference, .. } => _ = out.text("reference", reference),
+        AgreementAction::Release { reference, left: remaining, by } => {
+            out.text("reference", reference).text("left", remaining);
+            if let Some(by) = by {
+                out.text("by", by);
+            }
+        }
+        AgreementAction::Decide(decision) => {
+            out.text("id", decision.id).text("decision", decision.outcome.name());
+            out.text("score", decision.score).text("hash", HEXLOWER.encode(&decision.hash));
+        }
+        AgreementAction::WithdrawConsent { consent } => _ = out.text("consent", consent),
+        AgreementAction::ValueTransfer { transfer_id, value_on, correction } => {
+            out.text("transfer_id", transfer_id).text("value_on", value_on);
+            if let Some(correction) = correction {
+                out.text("interest", correction.interest).text("tax", correction.tax);
+            }
+        }
+        AgreementAction::SetCustomer(record) => {
+            out.text("state", record.state).text("reference", record.reference);
+        }
+        AgreementAction::SetSweep(sweep) => {
+            out.text("to", sweep.to);
+            for (name, amount) in [("ceiling", sweep.ceiling), ("floor", sweep.floor)] {
+                if let Some(amount) = amount {
+                    out.text(name, amount);
+                }
+            }
+        }
+        AgreementAction::Microfinance(action) => write_microfinance_fields(out, action),
+        AgreementAction::ClosePeriod { through } => _ = out.text("through", through),
+        AgreementAction::ReopenPeriod { from } => _ = out.text("from", from),
+        AgreementAction::Collections(order) => write_collection_command(out, order),
+        AgreementAction::CloseDeposit
+        | AgreementAction::SetRule(_)
+        | AgreementAction::EndRule
+        | AgreementAction::EndSweep
+        | AgreementAction::Reactivate
+        | AgreementAction::Receivable(_) => {}
+    }
+    out.date("effective_on", day);
 }

@@ -1,8 +1,8 @@
-//! The requests of operations on a loan's collection case.
+//! The requests of operations on a loan's collection case, and their fields in the change feed.
 
-use super::accounts::OnAccount;
-use super::{Operation, Request};
+use super::{OnAccount, Operation, Request};
 use crate::FieldError;
+use crate::command_fields::CommandFields;
 use crate::values::{Date, ExactMoney, Id, Label};
 use fen_book::agreement::command::AgreementAction;
 use fen_book::collections::{CollectionAction, CollectionCaseOperation};
@@ -67,5 +67,23 @@ pub(super) struct Remind {}
 impl Request<Case> for Remind {
     fn build(self, case: Case) -> Result<Operation, FieldError> {
         Ok(case.with(CollectionAction::Remind))
+    }
+}
+
+/// Appends the fields of an applied operation for the change feed.
+pub(super) fn write_collection_command(out: &mut CommandFields, order: &CollectionCaseOperation) {
+    out.text("loan_id", order.loan_id);
+    match &order.act {
+        CollectionAction::Assign { officer, branch } => {
+            for (name, label) in [("officer", officer), ("branch", branch)] {
+                if let Some(label) = label {
+                    out.text(name, label);
+                }
+            }
+        }
+        CollectionAction::Promise { id, amount, due_on } => {
+            out.text("id", id).text("amount", amount).text("due_on", due_on);
+        }
+        CollectionAction::Remind => {}
     }
 }

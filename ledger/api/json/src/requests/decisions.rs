@@ -1,7 +1,6 @@
 //! The requests of credit decisions and consents. The field names match the output of `fen decide`.
 
-use super::accounts::OnAccount;
-use super::{Operation, Request};
+use super::{OnAccount, Operation, Request};
 use crate::FieldError;
 use crate::read::NoFields;
 use crate::values::{BookingDate, Date, Id, List, Money, Named, Percentage, text_field};

@@ -1,7 +1,8 @@
-//! The requests of loan events.
+//! The requests of loan events, and their fields in the change feed.
 
 use super::{Operation, Request};
 use crate::FieldError;
+use crate::command_fields::CommandFields;
 use crate::loans::LoanEventRequest;
 use crate::read::And;
 use crate::terms::{LoanTerms, Period};
@@ -361,5 +362,68 @@ impl Request<LoanEvent> for SettleLoan {
     fn build(self, event: LoanEvent) -> Result<Operation, FieldError> {
         let account_id = self.account_id.unwrap_or_default().into();
         Ok(event.with(LoanAction::Settle { account_id, amount: self.amount.0 }))
+    }
+}
+
+/// Appends the fields of an applied loan event for the change feed.
+pub(crate) fn write_loan_command(out: &mut CommandFields, event: &LoanOperation) {
+    let op = event.act.operation().name();
+    out.text("op", op).text("id", event.id).text("loan_id", event.loan_id);
+    out.date("effective_on", event.effective_on);
+    if let Some(account_id) = event.act.account() {
+        out.text("account_id", account_id);
+    }
+    if let Some(amount) = event.act.amount() {
+        out.text("amount", amount);
+    }
+    if let Some(event_id) = event.act.referenced_event_id() {
+        out.text("event_id", event_id);
+    }
+    match &event.act {
+        LoanAction::Charge { kind, due_on, .. } => {
+            out.text("kind", kind.name());
+            out.date("due_on", *due_on);
+        }
+        LoanAction::Waive { forgive: Some((kind, _)), .. } => _ = out.text("kind", kind.name()),
+        LoanAction::Reschedule(change) => write_reschedule(out, change),
+        LoanAction::Sell { owner } => _ = out.text("owner", owner),
+        LoanAction::SellAt { owner, price } => _ = out.text("owner", owner).text("price", price),
+        LoanAction::WaiveDebt { kind, .. } => _ = out.text("kind", kind.name()),
+        LoanAction::OpenLine(_)
+        | LoanAction::Settle { .. }
+        | LoanAction::Disburse(_)
+        | LoanAction::Repay { .. }
+        | LoanAction::Prepay { .. }
+        | LoanAction::Waive { forgive: None, .. }
+        | LoanAction::Reverse { .. }
+        | LoanAction::Chargeback { .. }
+        | LoanAction::Refund { .. }
+        | LoanAction::ChargeOff
+        | LoanAction::WriteOff
+        | LoanAction::Recover { .. } => {}
+    }
+}
+
+pub(crate) fn write_reschedule(out: &mut CommandFields, change: &order::Reschedule) {
+    if let Some(rate) = change.rate {
+        out.text("rate", rate);
+    }
+    if let Some((from, to)) = change.shift {
+        out.date("from", from);
+        out.date("to", to);
+    }
+    if let Some(periods) = change.periods {
+        out.value("periods", periods);
+    }
+    if let Some(first_due_on) = change.first_due_on {
+        out.date("first_due_on", first_due_on);
+    }
+    if let Some(period) = change.period {
+        let mut fields = CommandFields::default();
+        fields.text("unit", period.unit.name()).value("every", period.every);
+        out.object("period", fields);
+    }
+    if change.is_reamortisation {
+        out.value("reamortise", true);
     }
 }

@@ -4,27 +4,22 @@
 //! A command is a kind byte, a count, and then the elements. The kind bytes differ from the first byte of
 //! every loan command, so that the same field can hold either.
 
+mod action;
+
 pub use crate::deposit::value_date::Correction;
+pub use action::{AgreementAction, AgreementOperation};
 
 use super::lending::DecidedLoan;
-use crate::codec::{AtMost, FieldReader, FieldWriter, Present};
-use crate::collections::CollectionCaseOperation;
-use crate::customer::CustomerRecord;
-use crate::decision::CreditDecision;
+use crate::codec::{FieldReader, FieldWriter};
 use crate::deposit::product::DepositProduct;
-use crate::deposit::sweep::Sweep;
 use crate::error::DecodeError;
-use crate::layout;
 use crate::loan::order::LoanAction;
 use crate::loan::timestamps::TIMESTAMPS_PER_EVENT;
-use crate::microfinance::{MicrofinanceAction, TIMESTAMPS_PER_MICROFINANCE_ACTION};
+use crate::microfinance::TIMESTAMPS_PER_MICROFINANCE_ACTION;
 use crate::payment::clearing::posting_step_ids;
-use crate::purpose::register::PARTIES_MAX;
-use crate::purpose::rule::SpendingRule;
-use crate::quantity::{AccountId, Amount, BusinessDate, TransferId};
-use crate::receivables::order::{ReceivableAction, ReceivableOperation};
+use crate::quantity::{AccountId, BusinessDate, TransferId};
+use crate::receivables::order::ReceivableAction;
 use crate::status::agreement::AgreementStatus;
-use fen_terms::Day;
 
 /// Maximum number of operations in one command.
 pub const AGREEMENT_OPERATIONS_MAX: usize = 1_024;
@@ -56,131 +51,6 @@ pub enum AgreementCommand {
     Orders(Vec<AgreementOperation>),
     /// Loans, each disbursed on the accompanying credit decision, applied in order.
     Lend(Vec<DecidedLoan>),
-}
-
-/// An operation on one account.
-#[derive(Clone, PartialEq, Eq, Debug)]
-pub struct AgreementOperation {
-    /// The account that the operation applies to.
-    pub account_id: AccountId,
-    /// The operation's business date; zero means the current one.
-    pub effective_on: BusinessDate,
-    /// The action to perform.
-    pub act: AgreementAction,
-}
-
-/// The action of an [`AgreementOperation`].
-#[derive(Clone, PartialEq, Eq, Debug)]
-pub enum AgreementAction {
-    /// Opens a deposit: the account earns interest from today.
-    OpenDeposit {
-        /// The deposit product.
-        product_id: u128,
-        /// Whether a term deposit renews at maturity.
-        renews: bool,
-    },
-    /// Closes the deposit: it earns no interest from today, and the interest due is posted.
-    CloseDeposit,
-    /// Sets a spending rule. It replaces any existing rule and resets the amounts spent to zero.
-    SetRule(Box<SpendingRule>),
-    /// Removes the spending rule, so that spending is unrestricted again.
-    EndRule,
-    /// Places a hold on some or all of the funds, by order of a court or the bank.
-    Hold {
-        /// The reference of the hold order.
-        reference: u128,
-        /// The amount to hold. [`Amount::MAX`] freezes the entire account.
-        amount: Amount,
-        /// The parties whose approval is needed to release any of the held funds. If empty, a single release operation
-        /// suffices.
-        released_by: Vec<AccountId>,
-    },
-    /// Releases held funds for spending.
-    Release {
-        /// The reference of the hold.
-        reference: u128,
-        /// The amount that remains held.
-        left: Amount,
-        /// The approving party, if the hold names any.
-        by: Option<AccountId>,
-    },
-    /// An operation on a receivable owed by the account.
-    Receivable(ReceivableOperation),
-    /// An operation on a takings loan or on security.
-    Microfinance(MicrofinanceAction),
-    /// Records a credit decision about the account holder; see [`decision`](crate::decision).
-    Decide(Box<CreditDecision>),
-    /// Withdraws the holder's consent, so that no later decision can rely on it.
-    WithdrawConsent {
-        /// The consent id, as used in signed records.
-        consent: u128,
-    },
-    /// Gives a transfer of the deposit a value date that differs from its booking date.
-    ValueTransfer {
-        /// The transfer whose value date changes.
-        transfer_id: TransferId,
-        /// The value date: the first day on which the transfer counts.
-        value_on: Day,
-        /// The resulting adjustment of posted interest, for cases in which the ledger cannot calculate it.
-        correction: Option<Correction>,
-    },
-    /// Sets up a sweep. At each day-end, the balance above a ceiling moves to another deposit, and a
-    /// shortfall below a floor is moved back.
-    SetSweep(Sweep),
-    /// Removes the sweep.
-    EndSweep,
-    /// Reactivates a dormant account after the customer has made contact, which allows payments again.
-    Reactivate,
-    /// An operation on the collection case of one of the account's loans.
-    Collections(CollectionCaseOperation),
-    /// Sets the customer record, which governs all of the customer's accounts.
-    SetCustomer(Box<CustomerRecord>),
-    /// Closes an accounting period bank-wide: value dates up to this day are no longer accepted.
-    ClosePeriod {
-        /// The last day of the period.
-        through: Day,
-    },
-    /// Reopens an accounting period bank-wide: value dates from this day on are accepted again.
-    ReopenPeriod {
-        /// The first day of the period.
-        from: Day,
-    },
-}
-
-impl AgreementAction {
-    /// Returns the operation on a takings loan or on security, if the action is one.
-    pub const fn as_microfinance(&self) -> Option<&MicrofinanceAction> {
-        if let Self::Microfinance(action) = self { Some(action) } else { None }
-    }
-
-    /// Returns the operation on a receivable, if the action is one.
-    pub const fn receivable(&self) -> Option<&ReceivableOperation> {
-        if let Self::Receivable(order) = self { Some(order) } else { None }
-    }
-
-    /// Returns the payee, if the action sets up future automatic transfers of an unbounded amount.
-    pub fn automatic_transfer_payee(&self) -> Option<AccountId> {
-        match self {
-            Self::SetSweep(sweep) => Some(sweep.to),
-            Self::SetRule(rule) => rule.rest_to,
-            Self::OpenDeposit { .. }
-            | Self::CloseDeposit
-            | Self::EndRule
-            | Self::Hold { .. }
-            | Self::Release { .. }
-            | Self::ValueTransfer { .. }
-            | Self::EndSweep
-            | Self::Microfinance(_)
-            | Self::Reactivate
-            | Self::Collections(_)
-            | Self::Decide(_)
-            | Self::WithdrawConsent { .. }
-            | Self::SetCustomer(_)
-            | Self::ClosePeriod { .. }
-            | Self::ReopenPeriod { .. }
-            | Self::Receivable(_) => None,
-        }
-    }
 }
 
 /// Returns the kind byte of a command with these operations.
@@ -329,30 +199,12 @@ impl AgreementCommand {
             }
             Ok(Self::PutProduct(_)) | Err(_) => return Vec::new(),
         };
-        let value_dated = operations.iter().filter_map(|operation| {
-            let AgreementAction::ValueTransfer { transfer_id, .. } = &operation.act else { return None };
-            Some(*transfer_id)
-        });
-        let steps: Vec<TransferId> = value_dated.flat_map(posting_step_ids).collect();
-        let referenced = operations.iter().filter_map(|operation| match &operation.act {
-            AgreementAction::ValueTransfer { transfer_id, .. } => Some(*transfer_id),
-            AgreementAction::Receivable(operation) => operation.act.sale_id().map(TransferId::new),
-            AgreementAction::OpenDeposit { .. }
-            | AgreementAction::CloseDeposit
-            | AgreementAction::SetRule(_)
-            | AgreementAction::EndRule
-            | AgreementAction::Hold { .. }
-            | AgreementAction::Release { .. }
-            | AgreementAction::SetCustomer(_)
-            | AgreementAction::SetSweep(_)
-            | AgreementAction::EndSweep
-            | AgreementAction::Microfinance(_)
-            | AgreementAction::Reactivate
-            | AgreementAction::Collections(_)
-            | AgreementAction::ClosePeriod { .. }
-            | AgreementAction::ReopenPeriod { .. }
-            | AgreementAction::Decide(_)
-            | AgreementAction::WithdrawConsent { .. } => None,
+        let actions = operations.iter().map(|operation| &operation.act);
+        let steps =
+            actions.clone().filter_map(AgreementAction::value_dated_transfer_id).flat_map(posting_step_ids);
+        let referenced = actions.filter_map(|action| {
+            let sale_id = || action.receivable()?.act.sale_id().map(TransferId::new);
+            action.value_dated_transfer_id().or_else(sale_id)
         });
         referenced.chain(steps).collect()
     }
@@ -398,26 +250,3 @@ impl DecidedLoan {
         (!matches_decision).then_some(AgreementStatus::LoanIsNotAsDecided)
     }
 }
-
-layout!(AgreementOperation { account_id, effective_on, act });
-layout!(enum AgreementAction: u8 {
-    1 => OpenDeposit { product_id, renews },
-    2 => CloseDeposit,
-    3 => SetRule(rule),
-    4 => EndRule,
-    5 => Hold { reference, amount, released_by as AtMost<PARTIES_MAX> },
-    6 => Release { reference, left, by },
-    7 => SetCustomer(record),
-    8 => ClosePeriod { through },
-    9 => ReopenPeriod { from },
-    10 => ValueTransfer { transfer_id, value_on; correction: None },
-    11 => SetSweep(sweep),
-    12 => EndSweep,
-    13 => Reactivate,
-    14 => ValueTransfer { transfer_id, value_on, correction as Present },
-    20 => Decide(decision),
-    21 => WithdrawConsent { consent },
-    30 => Receivable(operation),
-    50 => Microfinance(action),
-    60 => Collections(operation),
-});

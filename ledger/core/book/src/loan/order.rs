@@ -1,4 +1,5 @@
-//! Loan operations that clients submit, one per event, and their log encoding.
+//! Loan operations that clients submit, one per event. This file has all that the book declares about an action: its
+//! fields, its row in the table of [`operations`](crate::operations), its facts, its event and its log encoding.
 
 pub use fen_loans::record::{LoanId, OriginationData};
 
@@ -147,6 +148,122 @@ pub enum LoanAction {
     },
 }
 
+/// The rows of loan events. A new row goes last, because its position is its [`LoanAction::number`].
+#[doc(hidden)]
+#[macro_export]
+macro_rules! with_loan_rows {
+    ($callback:ident $($agreement_rows:tt)*) => { $callback! { LoanAction {
+
+    /// Opens a credit line.
+    OpenLine "open_line" Lend AboveAmount {
+        action: LoanAction::OpenLine(opening) => opening.amount.get(),
+        area: Loans, routing: Account,
+        example: r#""id":101,"loan_id":100,"product_id":1,"account_id":1,"amount":"100000""#,
+    }
+    /// Disburses a loan or a further draw.
+    Disburse "disburse" Lend AboveAmount {
+        action: LoanAction::Disburse(opening) => opening.amount.get(),
+        area: Loans, routing: Account,
+        example: r#""id":102,"loan_id":100,"product_id":1,"account_id":1,"amount":"50000""#,
+        is_recorded_as_transfers: true,
+    }
+    /// Collects a repayment.
+    Repay "repay" TakeRepayments AboveAmount {
+        action: LoanAction::Repay { amount, .. } => amount.get(),
+        area: Loans, routing: Loan,
+        example: r#""id":103,"loan_id":100,"amount":"1000""#,
+        is_recorded_as_transfers: true,
+        rejects_closed_customers: true,
+    }
+    /// Collects a prepayment.
+    Prepay "prepay" TakeRepayments AboveAmount {
+        action: LoanAction::Prepay { amount, .. } => amount.get(),
+        area: Loans, routing: Loan,
+        example: r#""id":104,"loan_id":100,"amount":"1000""#,
+        is_recorded_as_transfers: true,
+        rejects_closed_customers: true,
+    }
+    /// Charges a fee or a penalty.
+    Charge "charge" Lend AboveAmount {
+        action: LoanAction::Charge { amount, .. } => amount.get(),
+        area: Loans, routing: Loan,
+        example: r#""id":105,"loan_id":100,"kind":"fee","amount":"500","due_on":"2026-04-01""#,
+        rejects_closed_customers: true,
+    }
+    /// Waives fees or penalties.
+    Waive "waive" Lend AboveAmount {
+        action: LoanAction::Waive { forgive, .. } => forgive.map_or(0, |(_, amount)| amount.get()),
+        area: Loans, routing: Loan,
+        example: r#""id":106,"loan_id":100,"event_id":105"#,
+    }
+    /// Reverses an event.
+    Reverse "reverse" Lend AboveAmount {
+        // The shard looks up the amount of the reversed event.
+        action: LoanAction::Reverse { .. } => 0,
+        area: Loans, routing: Loan,
+        example: r#""id":107,"loan_id":100,"event_id":104"#,
+    }
+    /// Returns a repayment that the payer's bank has recalled.
+    Chargeback "chargeback" Lend AboveAmount {
+        action: LoanAction::Chargeback { amount, .. } => amount.get(),
+        area: Loans, routing: Loan,
+        example: r#""id":108,"loan_id":100,"amount":"100""#,
+        rejects_closed_customers: true,
+    }
+    /// Refunds an overpayment.
+    Refund "refund" Lend AboveAmount {
+        action: LoanAction::Refund { amount, .. } => amount.get(),
+        area: Loans, routing: Loan,
+        example: r#""id":109,"loan_id":100,"amount":"100""#,
+        rejects_closed_customers: true,
+    }
+    /// Changes a loan's schedule.
+    Reschedule "reschedule" Lend AboveAmount {
+        action: LoanAction::Reschedule(_) => 0,
+        area: Loans, routing: Loan,
+        example: r#""id":110,"loan_id":100,"periods":18"#,
+    }
+    /// Charges off a loan.
+    ChargeOff "charge_off" Lend Always {
+        action: LoanAction::ChargeOff => 0,
+        area: Loans, routing: Loan,
+        example: r#""id":111,"loan_id":100"#,
+    }
+    /// Writes off the outstanding balance.
+    WriteOff "write_off" Lend Always {
+        action: LoanAction::WriteOff => 0,
+        area: Loans, routing: Loan,
+        example: r#""id":112,"loan_id":100"#,
+    }
+    /// Collects a recovery after a write-off.
+    Recover "recover" TakeRepayments AboveAmount {
+        action: LoanAction::Recover { amount, .. } => amount.get(),
+        area: Loans, routing: Loan,
+        example: r#""id":113,"loan_id":100,"amount":"100""#,
+    }
+    /// Sells a loan.
+    SellLoan "sell" Lend Always {
+        action: LoanAction::Sell { .. } | LoanAction::SellAt { .. } => 0,
+        area: Loans, routing: Loan,
+        example: r#""id":114,"loan_id":100,"owner":9"#,
+    }
+    /// Waives interest or principal.
+    WaiveDebt "waive_debt" Lend Always {
+        action: LoanAction::WaiveDebt { amount, .. } => amount.get(),
+        area: Loans, routing: Loan,
+        example: r#""id":115,"loan_id":100,"kind":"principal","amount":"100""#,
+    }
+    /// Closes a loan for an agreed payment, and waives the rest.
+    SettleLoan "settle" Lend Always {
+        action: LoanAction::Settle { amount, .. } => amount.get(),
+        area: Loans, routing: Loan,
+        example: r#""id":116,"loan_id":100,"amount":"1000""#,
+        rejects_closed_customers: true,
+    }
+
+    } $($agreement_rows)* } };
+}
+
 /// The direction in which a loan event moves its amount.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum PaymentDirection {
@@ -154,6 +271,49 @@ pub enum PaymentDirection {
     Collected,
     /// The amount moves from the loan to the customer's account.
     PaidOut,
+}
+
+/// The way in which an event changes the amount owed to the bank, other than by a payment.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum DebtChange {
+    /// The debt rises by the event's amount.
+    Raised,
+    /// The debt falls by the event's amount.
+    Lowered,
+    /// The whole debt leaves the bank's assets.
+    Derecognised,
+}
+
+/// The properties of an action that planning, access control, the change feed and an approver's effects rely on.
+struct Facts {
+    amount: Option<Amount>,
+    account: Option<AccountId>,
+    payment_direction: Option<PaymentDirection>,
+    debt_change: Option<DebtChange>,
+    referenced_event_id: Option<EventId>,
+}
+
+impl Facts {
+    const NONE: Self = Self {
+        amount: None,
+        account: None,
+        payment_direction: None,
+        debt_change: None,
+        referenced_event_id: None,
+    };
+
+    const fn payment(direction: PaymentDirection, account: AccountId, amount: Amount) -> Self {
+        Self {
+            amount: Some(amount),
+            account: Some(account),
+            payment_direction: Some(direction),
+            ..Self::NONE
+        }
+    }
+
+    const fn debt(change: DebtChange, amount: Option<Amount>) -> Self {
+        Self { amount, debt_change: Some(change), ..Self::NONE }
+    }
 }
 
 /// A change to a loan's schedule. Normally it specifies exactly one of a due date shift, a rate or a number of
@@ -177,140 +337,60 @@ pub struct Reschedule {
 }
 
 impl LoanAction {
-    /// Returns the number that identifies the action in the codes of its transfers.
-    pub const fn number(&self) -> u16 {
-        match self {
-            Self::OpenLine(_) => 1,
-            Self::Disburse(_) => 2,
-            Self::Repay { .. } => 3,
-            Self::Prepay { .. } => 4,
-            Self::Charge { .. } => 5,
-            Self::Waive { .. } => 6,
-            Self::Reverse { .. } => 7,
-            Self::Chargeback { .. } => 8,
-            Self::Refund { .. } => 9,
-            Self::Reschedule(_) => 10,
-            Self::ChargeOff => 11,
-            Self::WriteOff => 12,
-            Self::Recover { .. } => 13,
-            Self::Sell { .. } | Self::SellAt { .. } => 14,
-            Self::WaiveDebt { .. } => 15,
-            Self::Settle { .. } => 16,
+    #[inline]
+    fn facts(&self) -> Facts {
+        use DebtChange::{Derecognised, Lowered, Raised};
+        use PaymentDirection::{Collected, PaidOut};
+        match *self {
+            Self::OpenLine(ref opening) => {
+                Facts { amount: Some(opening.amount), account: Some(opening.account_id), ..Facts::NONE }
+            }
+            Self::Disburse(ref opening) => Facts::payment(PaidOut, opening.account_id, opening.amount),
+            Self::Repay { account_id, amount, .. }
+            | Self::Prepay { account_id, amount }
+            | Self::Recover { account_id, amount } => Facts::payment(Collected, account_id, amount),
+            Self::Chargeback { account_id, amount } | Self::Refund { account_id, amount } => {
+                Facts::payment(PaidOut, account_id, amount)
+            }
+            Self::Charge { amount, .. } => Facts::debt(Raised, Some(amount)),
+            Self::Waive { event_id, forgive } => Facts {
+                referenced_event_id: Some(event_id),
+                ..Facts::debt(Lowered, forgive.map(|(_, amount)| amount))
+            },
+            Self::WaiveDebt { amount, .. } => Facts::debt(Lowered, Some(amount)),
+            Self::Reverse { event_id } => Facts { referenced_event_id: Some(event_id), ..Facts::NONE },
+            Self::Reschedule(_) => Facts::NONE,
+            Self::ChargeOff | Self::WriteOff | Self::Sell { .. } => Facts::debt(Derecognised, None),
+            Self::SellAt { price, .. } => Facts::debt(Derecognised, Some(price)),
+            Self::Settle { account_id, amount } => {
+                Facts { debt_change: Some(Derecognised), ..Facts::payment(Collected, account_id, amount) }
+            }
         }
     }
 
     /// Returns the requested amount, if the action moves money or sets an amount.
-    pub const fn amount(&self) -> Option<Amount> {
-        match self {
-            Self::OpenLine(opening) | Self::Disburse(opening) => Some(opening.amount),
-            Self::Repay { amount, .. }
-            | Self::Prepay { amount, .. }
-            | Self::Charge { amount, .. }
-            | Self::Chargeback { amount, .. }
-            | Self::Refund { amount, .. }
-            | Self::SellAt { price: amount, .. }
-            | Self::WaiveDebt { amount, .. }
-            | Self::Settle { amount, .. }
-            | Self::Recover { amount, .. } => Some(*amount),
-            Self::Waive { forgive, .. } => match forgive {
-                Some((_, amount)) => Some(*amount),
-                None => None,
-            },
-            Self::Reverse { .. }
-            | Self::Reschedule(_)
-            | Self::ChargeOff
-            | Self::WriteOff
-            | Self::Sell { .. } => None,
-        }
-    }
-
-    /// Returns the direction in which the action moves its amount, if it moves money.
-    pub const fn payment_direction(&self) -> Option<PaymentDirection> {
-        match self {
-            Self::Repay { .. } | Self::Prepay { .. } | Self::Recover { .. } | Self::Settle { .. } => {
-                Some(PaymentDirection::Collected)
-            }
-            Self::Disburse(_) | Self::Chargeback { .. } | Self::Refund { .. } => {
-                Some(PaymentDirection::PaidOut)
-            }
-            Self::OpenLine(_)
-            | Self::Charge { .. }
-            | Self::Waive { .. }
-            | Self::Reverse { .. }
-            | Self::Reschedule(_)
-            | Self::ChargeOff
-            | Self::WriteOff
-            | Self::Sell { .. }
-            | Self::SellAt { .. }
-            | Self::WaiveDebt { .. } => None,
-        }
+    pub fn amount(&self) -> Option<Amount> {
+        self.facts().amount
     }
 
     /// Returns the specified account, if any.
-    pub const fn account(&self) -> Option<AccountId> {
-        match self {
-            Self::OpenLine(opening) | Self::Disburse(opening) => Some(opening.account_id),
-            Self::Repay { account_id, .. }
-            | Self::Prepay { account_id, .. }
-            | Self::Chargeback { account_id, .. }
-            | Self::Refund { account_id, .. }
-            | Self::Settle { account_id, .. }
-            | Self::Recover { account_id, .. } => Some(*account_id),
-            Self::Charge { .. }
-            | Self::SellAt { .. }
-            | Self::WaiveDebt { .. }
-            | Self::Waive { .. }
-            | Self::Reverse { .. }
-            | Self::Reschedule(_)
-            | Self::ChargeOff
-            | Self::WriteOff
-            | Self::Sell { .. } => None,
-        }
+    pub fn account(&self) -> Option<AccountId> {
+        self.facts().account
     }
-}
 
-impl LoanOperation {
-    /// Returns the first difference from another operation with the same id, in the order of [`LoanStatus`],
-    /// or `None` if they are identical.
-    pub fn first_difference(&self, other: &Self) -> Option<LoanStatus> {
-        use LoanStatus as Status;
-        if self.act.number() != other.act.number() {
-            return Some(Status::ExistsWithDifferentOp);
-        }
-        let differences = [
-            (self.loan_id != other.loan_id, Status::ExistsWithDifferentLoanId),
-            (self.act.product() != other.act.product(), Status::ExistsWithDifferentProductId),
-            (self.act.account() != other.act.account(), Status::ExistsWithDifferentAccountId),
-            (self.act.amount() != other.act.amount(), Status::ExistsWithDifferentAmount),
-            (self.effective_on != other.effective_on, Status::ExistsWithDifferentEffectiveOn),
-        ];
-        let common_difference =
-            differences.into_iter().find(|(differs, _)| *differs).map(|(_, status)| status);
-        common_difference.or_else(|| self.act.action_difference(&other.act))
+    /// Returns the direction in which the action moves its amount, if it moves money.
+    pub fn payment_direction(&self) -> Option<PaymentDirection> {
+        self.facts().payment_direction
     }
-}
 
-impl LoanAction {
+    /// Returns how the action changes the debt, other than by its payment.
+    pub fn debt_change(&self) -> Option<DebtChange> {
+        self.facts().debt_change
+    }
+
     /// Returns the event that a waiver or reversal refers to. It is zero for a waiver by amount.
-    pub const fn referenced_event_id(&self) -> Option<EventId> {
-        match self {
-            Self::Waive { event_id, .. } | Self::Reverse { event_id } => Some(*event_id),
-            Self::OpenLine(_)
-            | Self::Disburse(_)
-            | Self::Repay { .. }
-            | Self::Prepay { .. }
-            | Self::Charge { .. }
-            | Self::Chargeback { .. }
-            | Self::Refund { .. }
-            | Self::Reschedule(_)
-            | Self::ChargeOff
-            | Self::WriteOff
-            | Self::Recover { .. }
-            | Self::SellAt { .. }
-            | Self::WaiveDebt { .. }
-            | Self::Settle { .. }
-            | Self::Sell { .. } => None,
-        }
+    pub fn referenced_event_id(&self) -> Option<EventId> {
+        self.facts().referenced_event_id
     }
 
     /// Returns the terms of a new loan, draw or credit line.
@@ -354,6 +434,27 @@ impl LoanAction {
             (Self::Sell { .. } | Self::SellAt { .. }, _) => Status::ExistsWithDifferentOwner,
             _ => Status::ExistsWithDifferentFields,
         })
+    }
+}
+
+impl LoanOperation {
+    /// Returns the first difference from another operation with the same id, in the order of [`LoanStatus`],
+    /// or `None` if they are identical.
+    pub fn first_difference(&self, other: &Self) -> Option<LoanStatus> {
+        use LoanStatus as Status;
+        if self.act.number() != other.act.number() {
+            return Some(Status::ExistsWithDifferentOp);
+        }
+        let differences = [
+            (self.loan_id != other.loan_id, Status::ExistsWithDifferentLoanId),
+            (self.act.product() != other.act.product(), Status::ExistsWithDifferentProductId),
+            (self.act.account() != other.act.account(), Status::ExistsWithDifferentAccountId),
+            (self.act.amount() != other.act.amount(), Status::ExistsWithDifferentAmount),
+            (self.effective_on != other.effective_on, Status::ExistsWithDifferentEffectiveOn),
+        ];
+        let common_difference =
+            differences.into_iter().find(|(differs, _)| *differs).map(|(_, status)| status);
+        common_difference.or_else(|| self.act.action_difference(&other.act))
     }
 }
 

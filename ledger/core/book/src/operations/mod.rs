@@ -1,4 +1,5 @@
-//! **The single table** of write operations on loans, agreements and receivables. Its rows are in `table.rs`:
+//! **The single table** of write operations on loans, agreements and receivables. Each row stands below the enum of
+//! its action, in `loan/order.rs`, `agreement/command/action.rs` or `receivables/order.rs`:
 //!
 //! ```text
 //! /// Collects a prepayment.
@@ -17,9 +18,6 @@
 //! **Invariant.** Every action matches exactly one row, so a new action does not compile until it has one.
 //!
 //! **Limits.** Commands for accounts, transfers, products and the day-end have no action type and no row.
-
-#[macro_use]
-mod table;
 
 use crate::agreement::command::{AgreementAction, Correction};
 use crate::collections::{CollectionAction, CollectionCaseOperation};
@@ -98,6 +96,16 @@ const DEFAULT_OPERATION_SPEC: OperationSpec = OperationSpec {
     rejects_closed_customers: false,
 };
 
+/// Passes the whole table to the macro `$callback`, as `LoanAction { rows } AgreementAction { rows }`. Each subject
+/// puts its rows before those that it receives. Access control and `fen-json` use it too.
+#[doc(hidden)]
+#[macro_export]
+macro_rules! with_write_operations {
+    ($callback:ident) => {
+        $crate::with_receivable_rows! { $callback }
+    };
+}
+
 /// A pattern for an [`AgreementAction`] that contains the given [`ReceivableAction`].
 macro_rules! receivable {
     ($action:pat) => {
@@ -115,7 +123,7 @@ macro_rules! microfinance {
 /// Declares [`WriteOperation`] and maps each action to its row.
 macro_rules! declare {
     ($($action_type:ident { $(
-        $(#[$doc:meta])+ $operation:ident $name:literal $permission:ident $approval:ident {
+        $(#[doc = $doc:literal])+ $operation:ident $name:literal $permission:ident $approval:ident {
             action: $action:pat => $amount:expr,
             area: $area:ident, routing: $routing:ident,
             example: $example:expr,
@@ -125,12 +133,18 @@ macro_rules! declare {
         /// A write operation on a loan, an agreement or a receivable.
         #[derive(Clone, Copy, PartialEq, Eq, Debug)]
         pub enum WriteOperation {
-            $($($(#[$doc])+ $operation,)*)*
+            $($($(#[doc = $doc])+ $operation,)*)*
         }
 
         impl WriteOperation {
             /// All operations, in table order.
             pub const ALL: &[Self] = &[$($(Self::$operation,)*)*];
+
+            /// Returns the description that users read, which is the documentation of the row.
+            pub fn summary(self) -> &'static str {
+                let text = match self { $($(Self::$operation => concat!($($doc),+),)*)* };
+                text.trim()
+            }
 
             /// Returns the operation's properties.
             pub const fn spec(self) -> &'static OperationSpec {
@@ -183,6 +197,14 @@ impl WriteOperation {
     /// Looks up an operation by name.
     pub fn from_name(name: &str) -> Option<Self> {
         Self::ALL.iter().copied().find(|operation| operation.name() == name)
+    }
+}
+
+impl LoanAction {
+    /// Returns the number that identifies the action in the codes of its transfers: the position of its row, from 1.
+    #[allow(clippy::as_conversions, reason = "only a cast yields the position of a variant")]
+    pub const fn number(&self) -> u16 {
+        (self.operation() as u16).saturating_add(1)
     }
 }
 

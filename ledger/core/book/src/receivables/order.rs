@@ -1,4 +1,5 @@
-//! Commands for receivables, and their log encoding.
+//! Operations on receivables: their fields, their rows in the table of [`operations`](crate::operations) and their
+//! log encoding.
 
 use crate::layout;
 use crate::quantity::{AccountId, Amount};
@@ -46,6 +47,36 @@ pub enum ReceivableAction {
         /// Whether the money has arrived.
         is_paid: bool,
     },
+}
+
+/// The rows of operations on receivables.
+#[doc(hidden)]
+#[macro_export]
+macro_rules! with_receivable_rows {
+    ($callback:ident) => { $crate::with_agreement_rows! { $callback
+
+    /// Confirms that one account owes another an amount by a due date.
+    ConfirmReceivable "confirm_receivable" Lend AboveAmount {
+        action: receivable!(ReceivableAction::Confirm { amount, .. }) => amount.get(),
+        area: Receivables, routing: Account,
+        example: r#""id":200,"debtor_account_id":1,"supplier_account_id":2,"amount":"9000","due_on":"2026-06-30""#,
+    }
+    /// Assigns part of a receivable.
+    PassReceivable "pass_receivable" Pay AboveAmount {
+        action: receivable!(ReceivableAction::Pass(assignment)) => assignment.amount.get(),
+        area: Receivables, routing: Receivable,
+        example: r#""id":201,"receivable_id":200,"from_account_id":2,"to_account_id":3,"amount":"1000""#,
+    }
+    /// Sells a part of a receivable.
+    SellReceivable "sell_receivable" Lend AboveAmount {
+        // `Settle` is the second step of a sale across shards. Only the cluster itself submits it.
+        action: receivable!(step @ (ReceivableAction::Sell { .. } | ReceivableAction::Settle { .. }))
+            => step.assignment().map_or(0, |assignment| assignment.amount.get()),
+        area: Receivables, routing: Receivable,
+        example: r#""id":202,"receivable_id":200,"from_account_id":2,"to_account_id":3,"amount":"1000","price":"990""#,
+    }
+
+    } };
 }
 
 /// The terms agreed for amounts that the debtor does not pay when due.

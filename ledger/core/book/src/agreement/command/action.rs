@@ -1,122 +1,115 @@
-//! The rows of the table of write operations. The parent module explains the columns.
+//! Operations on an account's agreements. This file has all that the book declares about an action: its fields, its
+//! row in the table of [`operations`](crate::operations) and its log encoding.
 
-/// Passes the rows of the table to the macro `$callback`. It is used here, by access control and by `fen-json`.
-#[doc(hidden)]
-#[macro_export]
-macro_rules! with_write_operations {
-    ($callback:ident) => { $callback! {
+use crate::codec::{AtMost, Present};
+use crate::collections::CollectionCaseOperation;
+use crate::customer::CustomerRecord;
+use crate::decision::CreditDecision;
+use crate::deposit::sweep::Sweep;
+use crate::deposit::value_date::Correction;
+use crate::layout;
+use crate::microfinance::MicrofinanceAction;
+use crate::purpose::register::PARTIES_MAX;
+use crate::purpose::rule::SpendingRule;
+use crate::quantity::{AccountId, Amount, BusinessDate, TransferId};
+use crate::receivables::order::ReceivableOperation;
+use fen_terms::Day;
 
-// Loan events are in the order of `LoanAction::number`.
-LoanAction {
-    /// Opens a credit line.
-    OpenLine "open_line" Lend AboveAmount {
-        action: LoanAction::OpenLine(opening) => opening.amount.get(),
-        area: Loans, routing: Account,
-        example: r#""id":101,"loan_id":100,"product_id":1,"account_id":1,"amount":"100000""#,
-    }
-    /// Disburses a loan or a further draw.
-    Disburse "disburse" Lend AboveAmount {
-        action: LoanAction::Disburse(opening) => opening.amount.get(),
-        area: Loans, routing: Account,
-        example: r#""id":102,"loan_id":100,"product_id":1,"account_id":1,"amount":"50000""#,
-        is_recorded_as_transfers: true,
-    }
-    /// Collects a repayment.
-    Repay "repay" TakeRepayments AboveAmount {
-        action: LoanAction::Repay { amount, .. } => amount.get(),
-        area: Loans, routing: Loan,
-        example: r#""id":103,"loan_id":100,"amount":"1000""#,
-        is_recorded_as_transfers: true,
-        rejects_closed_customers: true,
-    }
-    /// Collects a prepayment.
-    Prepay "prepay" TakeRepayments AboveAmount {
-        action: LoanAction::Prepay { amount, .. } => amount.get(),
-        area: Loans, routing: Loan,
-        example: r#""id":104,"loan_id":100,"amount":"1000""#,
-        is_recorded_as_transfers: true,
-        rejects_closed_customers: true,
-    }
-    /// Charges a fee or a penalty.
-    Charge "charge" Lend AboveAmount {
-        action: LoanAction::Charge { amount, .. } => amount.get(),
-        area: Loans, routing: Loan,
-        example: r#""id":105,"loan_id":100,"kind":"fee","amount":"500","due_on":"2026-04-01""#,
-        rejects_closed_customers: true,
-    }
-    /// Waives fees or penalties.
-    Waive "waive" Lend AboveAmount {
-        action: LoanAction::Waive { forgive, .. } => forgive.map_or(0, |(_, amount)| amount.get()),
-        area: Loans, routing: Loan,
-        example: r#""id":106,"loan_id":100,"event_id":105"#,
-    }
-    /// Reverses an event.
-    Reverse "reverse" Lend AboveAmount {
-        // The shard looks up the amount of the reversed event.
-        action: LoanAction::Reverse { .. } => 0,
-        area: Loans, routing: Loan,
-        example: r#""id":107,"loan_id":100,"event_id":104"#,
-    }
-    /// Returns a repayment that the payer's bank has recalled.
-    Chargeback "chargeback" Lend AboveAmount {
-        action: LoanAction::Chargeback { amount, .. } => amount.get(),
-        area: Loans, routing: Loan,
-        example: r#""id":108,"loan_id":100,"amount":"100""#,
-        rejects_closed_customers: true,
-    }
-    /// Refunds an overpayment.
-    Refund "refund" Lend AboveAmount {
-        action: LoanAction::Refund { amount, .. } => amount.get(),
-        area: Loans, routing: Loan,
-        example: r#""id":109,"loan_id":100,"amount":"100""#,
-        rejects_closed_customers: true,
-    }
-    /// Changes a loan's schedule.
-    Reschedule "reschedule" Lend AboveAmount {
-        action: LoanAction::Reschedule(_) => 0,
-        area: Loans, routing: Loan,
-        example: r#""id":110,"loan_id":100,"periods":18"#,
-    }
-    /// Charges off a loan.
-    ChargeOff "charge_off" Lend Always {
-        action: LoanAction::ChargeOff => 0,
-        area: Loans, routing: Loan,
-        example: r#""id":111,"loan_id":100"#,
-    }
-    /// Writes off the outstanding balance.
-    WriteOff "write_off" Lend Always {
-        action: LoanAction::WriteOff => 0,
-        area: Loans, routing: Loan,
-        example: r#""id":112,"loan_id":100"#,
-    }
-    /// Collects a recovery after a write-off.
-    Recover "recover" TakeRepayments AboveAmount {
-        action: LoanAction::Recover { amount, .. } => amount.get(),
-        area: Loans, routing: Loan,
-        example: r#""id":113,"loan_id":100,"amount":"100""#,
-    }
-    /// Sells a loan.
-    SellLoan "sell" Lend Always {
-        action: LoanAction::Sell { .. } | LoanAction::SellAt { .. } => 0,
-        area: Loans, routing: Loan,
-        example: r#""id":114,"loan_id":100,"owner":9"#,
-    }
-    /// Waives interest or principal.
-    WaiveDebt "waive_debt" Lend Always {
-        action: LoanAction::WaiveDebt { amount, .. } => amount.get(),
-        area: Loans, routing: Loan,
-        example: r#""id":115,"loan_id":100,"kind":"principal","amount":"100""#,
-    }
-    /// Closes a loan for an agreed payment, and waives the rest.
-    SettleLoan "settle" Lend Always {
-        action: LoanAction::Settle { amount, .. } => amount.get(),
-        area: Loans, routing: Loan,
-        example: r#""id":116,"loan_id":100,"amount":"1000""#,
-        rejects_closed_customers: true,
-    }
+/// An operation on one account.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct AgreementOperation {
+    /// The account that the operation applies to.
+    pub account_id: AccountId,
+    /// The operation's business date; zero means the current one.
+    pub effective_on: BusinessDate,
+    /// The action to perform.
+    pub act: AgreementAction,
 }
 
-AgreementAction {
+/// The action of an [`AgreementOperation`].
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub enum AgreementAction {
+    /// Opens a deposit: the account earns interest from today.
+    OpenDeposit {
+        /// The deposit product.
+        product_id: u128,
+        /// Whether a term deposit renews at maturity.
+        renews: bool,
+    },
+    /// Closes the deposit: it earns no interest from today, and the interest due is posted.
+    CloseDeposit,
+    /// Sets a spending rule. It replaces any existing rule and resets the amounts spent to zero.
+    SetRule(Box<SpendingRule>),
+    /// Removes the spending rule, so that spending is unrestricted again.
+    EndRule,
+    /// Places a hold on some or all of the funds, by order of a court or the bank.
+    Hold {
+        /// The reference of the hold order.
+        reference: u128,
+        /// The amount to hold. [`Amount::MAX`] freezes the entire account.
+        amount: Amount,
+        /// The parties whose approval is needed to release any of the held funds. If empty, a single release operation
+        /// suffices.
+        released_by: Vec<AccountId>,
+    },
+    /// Releases held funds for spending.
+    Release {
+        /// The reference of the hold.
+        reference: u128,
+        /// The amount that remains held.
+        left: Amount,
+        /// The approving party, if the hold names any.
+        by: Option<AccountId>,
+    },
+    /// An operation on a receivable owed by the account.
+    Receivable(ReceivableOperation),
+    /// An operation on a takings loan or on security.
+    Microfinance(MicrofinanceAction),
+    /// Records a credit decision about the account holder; see [`decision`](crate::decision).
+    Decide(Box<CreditDecision>),
+    /// Withdraws the holder's consent, so that no later decision can rely on it.
+    WithdrawConsent {
+        /// The consent id, as used in signed records.
+        consent: u128,
+    },
+    /// Gives a transfer of the deposit a value date that differs from its booking date.
+    ValueTransfer {
+        /// The transfer whose value date changes.
+        transfer_id: TransferId,
+        /// The value date: the first day on which the transfer counts.
+        value_on: Day,
+        /// The resulting adjustment of posted interest, for cases in which the ledger cannot calculate it.
+        correction: Option<Correction>,
+    },
+    /// Sets up a sweep. At each day-end, the balance above a ceiling moves to another deposit, and a
+    /// shortfall below a floor is moved back.
+    SetSweep(Sweep),
+    /// Removes the sweep.
+    EndSweep,
+    /// Reactivates a dormant account after the customer has made contact, which allows payments again.
+    Reactivate,
+    /// An operation on the collection case of one of the account's loans.
+    Collections(CollectionCaseOperation),
+    /// Sets the customer record, which governs all of the customer's accounts.
+    SetCustomer(Box<CustomerRecord>),
+    /// Closes an accounting period bank-wide: value dates up to this day are no longer accepted.
+    ClosePeriod {
+        /// The last day of the period.
+        through: Day,
+    },
+    /// Reopens an accounting period bank-wide: value dates from this day on are accepted again.
+    ReopenPeriod {
+        /// The first day of the period.
+        from: Day,
+    },
+}
+
+/// The rows of operations on agreements.
+#[doc(hidden)]
+#[macro_export]
+macro_rules! with_agreement_rows {
+    ($callback:ident $($receivable_rows:tt)*) => { $crate::with_loan_rows! { $callback AgreementAction {
+
     /// Makes an account earn interest.
     OpenDeposit "open_deposit" OpenAccounts Never {
         action: AgreementAction::OpenDeposit { .. } => 0,
@@ -321,27 +314,70 @@ AgreementAction {
         area: Microfinance, routing: AllShards,
         example: r#""product_id":1,"guarantee_weight":"100","collateral_weight":"50""#,
     }
-    /// Confirms that one account owes another an amount by a due date.
-    ConfirmReceivable "confirm_receivable" Lend AboveAmount {
-        action: receivable!(ReceivableAction::Confirm { amount, .. }) => amount.get(),
-        area: Receivables, routing: Account,
-        example: r#""id":200,"debtor_account_id":1,"supplier_account_id":2,"amount":"9000","due_on":"2026-06-30""#,
+
+    $($receivable_rows)* } } };
+}
+
+impl AgreementAction {
+    /// Returns the operation on a takings loan or on security, if the action is one.
+    pub const fn as_microfinance(&self) -> Option<&MicrofinanceAction> {
+        if let Self::Microfinance(action) = self { Some(action) } else { None }
     }
-    /// Assigns part of a receivable.
-    PassReceivable "pass_receivable" Pay AboveAmount {
-        action: receivable!(ReceivableAction::Pass(assignment)) => assignment.amount.get(),
-        area: Receivables, routing: Receivable,
-        example: r#""id":201,"receivable_id":200,"from_account_id":2,"to_account_id":3,"amount":"1000""#,
+
+    /// Returns the operation on a receivable, if the action is one.
+    pub const fn receivable(&self) -> Option<&ReceivableOperation> {
+        if let Self::Receivable(order) = self { Some(order) } else { None }
     }
-    /// Sells a part of a receivable.
-    SellReceivable "sell_receivable" Lend AboveAmount {
-        // `Settle` is the second step of a sale across shards. Only the cluster itself submits it.
-        action: receivable!(step @ (ReceivableAction::Sell { .. } | ReceivableAction::Settle { .. }))
-            => step.assignment().map_or(0, |assignment| assignment.amount.get()),
-        area: Receivables, routing: Receivable,
-        example: r#""id":202,"receivable_id":200,"from_account_id":2,"to_account_id":3,"amount":"1000","price":"990""#,
+
+    /// Returns the payee, if the action sets up future automatic transfers of an unbounded amount.
+    pub fn automatic_transfer_payee(&self) -> Option<AccountId> {
+        match self {
+            Self::SetSweep(sweep) => Some(sweep.to),
+            Self::SetRule(rule) => rule.rest_to,
+            Self::OpenDeposit { .. }
+            | Self::CloseDeposit
+            | Self::EndRule
+            | Self::Hold { .. }
+            | Self::Release { .. }
+            | Self::ValueTransfer { .. }
+            | Self::EndSweep
+            | Self::Microfinance(_)
+            | Self::Reactivate
+            | Self::Collections(_)
+            | Self::Decide(_)
+            | Self::WithdrawConsent { .. }
+            | Self::SetCustomer(_)
+            | Self::ClosePeriod { .. }
+            | Self::ReopenPeriod { .. }
+            | Self::Receivable(_) => None,
+        }
+    }
+
+    /// Returns the transfer whose value date the action changes, if any.
+    pub(super) const fn value_dated_transfer_id(&self) -> Option<TransferId> {
+        if let Self::ValueTransfer { transfer_id, .. } = self { Some(*transfer_id) } else { None }
     }
 }
 
-    } };
-}
+layout!(AgreementOperation { account_id, effective_on, act });
+layout!(enum AgreementAction: u8 {
+    1 => OpenDeposit { product_id, renews },
+    2 => CloseDeposit,
+    3 => SetRule(rule),
+    4 => EndRule,
+    5 => Hold { reference, amount, released_by as AtMost<PARTIES_MAX> },
+    6 => Release { reference, left, by },
+    7 => SetCustomer(record),
+    8 => ClosePeriod { through },
+    9 => ReopenPeriod { from },
+    10 => ValueTransfer { transfer_id, value_on; correction: None },
+    11 => SetSweep(sweep),
+    12 => EndSweep,
+    13 => Reactivate,
+    14 => ValueTransfer { transfer_id, value_on, correction as Present },
+    20 => Decide(decision),
+    21 => WithdrawConsent { consent },
+    30 => Receivable(operation),
+    50 => Microfinance(action),
+    60 => Collections(operation),
+});
