@@ -7,7 +7,6 @@
 //! ```text
 //! entry batch:  version u16, commands u16, 4 zeros, log time u64 (see `log_time.rs`), then for each command:
 //! command: kind u16, prefix length u16, body length u32, original length u32, 4 zeros, body, zeros up to a multiple of 16
-//! responses: for each command, length u32 and its bytes
 //! ```
 //!
 //! The original length is zero unless the body is compressed (`entry_batch/compression.rs`), which requires behaviour
@@ -272,28 +271,6 @@ pub fn parse_stored_commands(mut entry_batch: Bytes) -> Result<Vec<StoredCommand
         commands.push(StoredCommand { kind, body, prefix_bytes, uncompressed_size_bytes });
     }
     if entry_batch.is_empty() { Ok(commands) } else { Err(EntryBatchError::TrailingBytes) }
-}
-
-/// Appends one command's response to the responses of an entry batch.
-pub fn add_response(responses: &mut BytesMut, response: &[u8]) {
-    responses.put_u32_le(u32::try_from(response.len()).expect("a response is shorter than 4 GiB"));
-    responses.put_slice(response);
-}
-
-/// Splits the responses to an entry batch's commands, in command order.
-pub fn split_responses(mut responses: Bytes) -> Option<Vec<Bytes>> {
-    let mut all = Vec::new();
-    while !responses.is_empty() {
-        if responses.len() < 4 {
-            return None;
-        }
-        let length = usize::try_from(responses.get_u32_le()).ok()?;
-        if responses.len() < length {
-            return None;
-        }
-        all.push(responses.split_to(length));
-    }
-    Some(all)
 }
 
 #[cfg(test)]

@@ -7,16 +7,17 @@ pub mod cut;
 mod error;
 pub mod local_responses;
 mod reads;
+mod response;
 
 pub use error::PeerRequestError;
 pub use reads::to_wire_documents;
 pub use reads::{ShardQuery, ShardReportRequest, SlotCheckedQuery};
+pub use response::{CommandOutcome, append_outcome, decode_response, encode_response, split_outcomes};
 
 use crate::entry_batch::PackedCommand;
-use crate::error::{ErrorDetail, ServeError};
+use crate::error::ServeError;
 use bytes::{Buf, BufMut, Bytes, BytesMut};
 use fen_api::wire;
-use fen_net::NodeId;
 use prost::Message;
 use std::sync::Arc;
 
@@ -31,8 +32,7 @@ pub enum PeerRequest {
     SubmitCommand(PackedCommand),
     /// Wraps another request with its caller, for the audit history.
     OnBehalfOf(CallerContext, Box<PeerRequest>),
-    /// Changes the cluster directory; directory group only. The response is empty, or the reason for a
-    /// rejection.
+    /// Changes the cluster directory; directory group only. The response is empty.
     ChangeClusterDirectory(Bytes),
     /// Sends a command to the payment file registry; directory group only. The response is a
     /// [`fen_book::payment_files::BatchReply`].
@@ -392,76 +392,9 @@ pub fn decode_message<M: Message + Default>(bytes: Bytes) -> Result<M, ServeErro
     M::decode(bytes).map_err(ServeError::malformed)
 }
 
-/// Encodes a response or error, with the latest log time known to the responding node.
-pub fn encode_response(log_time: Option<u64>, response: &Result<Bytes, ServeError>) -> Bytes {
-    let mut bytes = BytesMut::new();
-    put_log_time(&mut bytes, log_time);
-    let mut put = |tag: u8, parts: &[&[u8]]| {
-        bytes.reserve(1 + parts.iter().map(|part| part.len()).sum::<usize>());
-        bytes.put_u8(tag);
-        for part in parts {
-            bytes.put_slice(part);
-        }
-    };
-    match response {
-        Ok(response) => put(0, &[response]),
-        Err(ServeError::NotLeader(leader)) => put(1, &[&leader.map_or(0, |node| node.0).to_le_bytes()]),
-        Err(ServeError::Busy) => put(2, &[]),
-        Err(ServeError::InvalidRequest(reason)) => put(3, &[reason.to_text().as_bytes()]),
-        // The receiving router names the shard to which it sent the request.
-        Err(ServeError::Unavailable(reason)) => put(4, &[reason.to_text().as_bytes()]),
-        Err(ServeError::DiskFull(reason)) => put(5, &[reason.to_text().as_bytes()]),
-        Err(ServeError::Forbidden(reason)) => put(6, &[reason.to_text().as_bytes()]),
-        // The shard may be another one that the request depends on.
-        Err(ServeError::ShardUnavailable { shard, reason }) => {
-            put(7, &[&shard.to_le_bytes(), reason.to_text().as_bytes()]);
-        }
-        Err(ServeError::NeedsApproval(reason)) => put(8, &[reason.to_text().as_bytes()]),
-        Err(ServeError::AwaitingApproval { proposal_id, message }) => {
-            put(9, &[&proposal_id.to_le_bytes(), message.as_bytes()]);
-        }
-    }
-    bytes.freeze()
-}
-
-/// Decodes the output of [`encode_response`].
-pub fn decode_response(mut bytes: Bytes) -> Result<Bytes, ServeError> {
-    let malformed = || ServeError::malformed("malformed response from a peer");
-    if bytes.is_empty() {
-        return Err(malformed());
-    }
-    let detail = |bytes: &Bytes| ErrorDetail::from_text(&String::from_utf8_lossy(bytes));
-    match bytes.get_u8() {
-        0 => Ok(bytes),
-        1 if bytes.len() == 8 => {
-            let node = bytes.get_u64_le();
-            Err(ServeError::NotLeader((node != 0).then_some(NodeId(node))))
-        }
-        2 => Err(ServeError::Busy),
-        3 => Err(ServeError::InvalidRequest(detail(&bytes))),
-        4 => Err(ServeError::Unavailable(detail(&bytes))),
-        5 => Err(ServeError::DiskFull(detail(&bytes))),
-        6 => Err(ServeError::Forbidden(detail(&bytes))),
-        7 if bytes.len() >= 4 => {
-            let shard = bytes.get_u32_le();
-            Err(ServeError::ShardUnavailable { shard, reason: detail(&bytes) })
-        }
-        8 => Err(ServeError::NeedsApproval(detail(&bytes))),
-        9 if bytes.len() >= 8 => {
-            let proposal_id = bytes.get_u64_le();
-            Err(ServeError::AwaitingApproval {
-                proposal_id,
-                message: String::from_utf8_lossy(&bytes).into_owned(),
-            })
-        }
-        _unknown => Err(malformed()),
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
-    use fen_raft::GroupId;
 
     fn cross_shard_request(priority: Priority, fails_fast: bool) -> PeerRequest {
         let batch = CrossShardBatch { events: Bytes::from_static(b"abc"), fails_fast };
@@ -578,27 +511,6 @@ mod tests {
             for fails_fast in [false, true] {
                 let request = cross_shard_request(priority, fails_fast);
                 assert_eq!(PeerRequest::decode(request.encode()).unwrap(), request);
-            }
-        }
-    }
-
-    #[test]
-    fn errors_round_trip_whatever_their_message() {
-        for message in ["", "any wording", "write_off: a second person has to release it"] {
-            let detail = ErrorDetail::new(fen_api::ErrorCause::AccessRule, message);
-            for error in [
-                ServeError::NotLeader(Some(NodeId(3))),
-                ServeError::Busy,
-                ServeError::InvalidRequest(detail.clone()),
-                ServeError::Unavailable(detail.clone()),
-                ServeError::DiskFull(detail.clone()),
-                ServeError::Forbidden(detail.clone()),
-                ServeError::NeedsApproval(detail),
-                ServeError::AwaitingApproval { proposal_id: 7, message: message.to_owned() },
-                ServeError::timed_out().attribute_to_shard(GroupId(7)),
-            ] {
-                let response = Err(error);
-                assert_eq!(decode_response(encode_response(None, &response)), response);
             }
         }
     }

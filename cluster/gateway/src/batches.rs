@@ -16,7 +16,6 @@ use fen_book::payment_files::{BatchOperation, BatchReply};
 use fen_book::{Amount, BusinessDate, LedgerCode};
 use fen_net::NodeId;
 use fen_node::access::record_rejection;
-use fen_shard::books::parse_denial;
 use fen_shard::command_subjects::{is_standing_instruction_file, needs_approval, payment_file_operation};
 use fen_shard::new_ids::IdKind;
 use tonic::metadata::MetadataValue;
@@ -160,11 +159,8 @@ impl Gateway {
         let command = self.apply_amount_limit(self.authorize_batch_command(command)?)?;
         self.check_ledger_scope(&command, call).await?;
         let request = PeerRequest::PaymentFileCommand(command.encode().into());
-        let response = self.router().request_from_directory_leader(&request, call.deadline).await?;
-        if let Some(error) = parse_denial(&response) {
-            record_rejection(&error);
-            return Err(error);
-        }
+        let response = self.router().request_from_directory_leader(&request, call.deadline).await;
+        let response = response.inspect_err(record_rejection)?;
         Ok(payment_files::encode_payment_file_reply(
             &BatchReply::decode(&response).ok_or_else(malformed_response)?,
         ))

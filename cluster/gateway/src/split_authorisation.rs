@@ -22,7 +22,6 @@ use fen_book::{Transfer, TransferFlags};
 use fen_node::access::record_rejection;
 use fen_raft::GroupId;
 use fen_shard::books::grants::preview::encode_access_preview_query;
-use fen_shard::books::{WRONG_SHARD_RESPONSE, parse_denial};
 use fen_shard::caller::Caller;
 use fen_shard::command_subjects;
 use fen_shard::kind;
@@ -112,17 +111,12 @@ impl Gateway {
             let query = ShardQuery::Authorisation(wire::PackedLoanCommand { command });
             previews.push(async move { self.read_shard(group, &query, call).await });
         }
-        let mut rejections = Vec::new();
-        for response in join_all(previews).await {
-            let response = response?;
-            if &response[..] == WRONG_SHARD_RESPONSE {
-                return Err(ServeError::Busy);
-            }
-            rejections.extend(parse_denial(&response));
-        }
-        // As on one shard, a denial takes precedence over the need for approval.
-        let rejection =
-            rejections.into_iter().min_by_key(|error| matches!(error, ServeError::NeedsApproval(_)));
+        let errors = join_all(previews).await.into_iter().filter_map(Result::err);
+        // Without every shard's decision there is none. As on one shard, a denial takes precedence over the need for
+        // approval.
+        let rejection = errors.min_by_key(|error| {
+            (matches!(error, ServeError::NeedsApproval(_)), matches!(error, ServeError::Forbidden(_)))
+        });
         rejection.inspect(record_rejection).map_or(Ok(()), Err)
     }
 }

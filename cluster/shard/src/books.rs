@@ -28,10 +28,7 @@ mod target;
 mod tests;
 mod time;
 
-pub use admission::WRONG_SHARD_RESPONSE;
 pub use customers::CustomerRecordsView;
-pub use grants::parse_denial;
-pub use grants::parse_rejection;
 pub(crate) use time::ClockSlew;
 
 use crate::cross_shard_transfer::ranges::RANGES_ACCEPTED_RESPONSE;
@@ -51,6 +48,8 @@ use fen_access::ShardGrants;
 use fen_access::shard_grants::RequesterAndApprover;
 use fen_api::records::PackedResult;
 use fen_api::replies;
+use fen_base::error::ServeError;
+use fen_base::peer_request::CommandOutcome;
 use fen_book::clearing::{NO_TRANSFER, Step, is_clearing, step_id};
 use fen_book::home::{Slot, home};
 use fen_book::purpose::PaymentStep;
@@ -320,12 +319,12 @@ impl ShardLedger {
     /// # Errors
     /// Returns an error if the log holds an entry that no leader would write, or if history cannot be read.
     /// The node must then stop.
-    pub fn apply(&mut self, proposed_time_ns: u64, number: u16, body: &[u8]) -> io::Result<Bytes> {
+    pub fn apply(&mut self, proposed_time_ns: u64, number: u16, body: &[u8]) -> io::Result<CommandOutcome> {
         match ShardCommand::decode(number, body).map_err(invalid_entry_error)? {
             ShardCommand::SlotChecked(checked) => {
                 // A shard that was never split has no count.
                 if ![0, checked.slot_count].contains(&self.routing_slot_count()) {
-                    return Ok(Bytes::from_static(WRONG_SHARD_RESPONSE));
+                    return Ok(Err(ServeError::Busy));
                 }
                 self.apply(proposed_time_ns, checked.kind, checked.body)
             }
@@ -338,7 +337,9 @@ impl ShardLedger {
             ShardCommand::ConditionalProduct(product) => {
                 self.apply_conditional_product(proposed_time_ns, &product)
             }
-            ShardCommand::Split(step, command) => self.apply_split_command(proposed_time_ns, step, &command),
+            ShardCommand::Split(step, command) => {
+                self.apply_split_command(proposed_time_ns, step, &command).map(Ok)
+            }
             ShardCommand::CustomerRecords(command) => {
                 Ok(self.apply_customer_command(proposed_time_ns, *command))
             }
@@ -346,19 +347,19 @@ impl ShardLedger {
                 let payment =
                     Transfer::read_from_bytes(body).map_err(|_| invalid_entry_error("malformed payment"))?;
                 self.storage.record_recovered_receivable_payment(&payment);
-                Ok(Bytes::new())
+                Ok(Ok(Bytes::new()))
             }
-            ShardCommand::SetCaller => self.apply_set_caller_command(body).map(|()| Bytes::new()),
+            ShardCommand::SetCaller => self.apply_set_caller_command(body).map(|()| Ok(Bytes::new())),
             ShardCommand::ChangeForwardingRecords
             | ShardCommand::AdvanceBackfillStage
             | ShardCommand::LendingQuota
             | ShardCommand::Ledger(_)
                 if !self.serves_all_customers(number, body)? || !self.admits_new_ids(number, body) =>
             {
-                Ok(Bytes::from_static(WRONG_SHARD_RESPONSE))
+                Ok(Err(ServeError::Busy))
             }
             ShardCommand::ChangeForwardingRecords => self.change_forwarding_records(body),
-            ShardCommand::AdvanceBackfillStage => self.advance_backfill_stage(body),
+            ShardCommand::AdvanceBackfillStage => self.advance_backfill_stage(body).map(Ok),
             ShardCommand::LendingQuota => self.apply_quota_command(proposed_time_ns, body),
             ShardCommand::Ledger(command) => {
                 self.apply_ledger_command(proposed_time_ns, command, number, body)
@@ -373,21 +374,21 @@ impl ShardLedger {
         command: LedgerCommand,
         number: u16,
         body: &[u8],
-    ) -> io::Result<Bytes> {
+    ) -> io::Result<CommandOutcome> {
         self.leader_timestamp = proposed_time_ns;
-        if let Some(rejection) = self.access_denial_response(number, body)? {
-            return Ok(rejection);
+        if let Some(rejection) = self.access_rejection(number, body)? {
+            return Ok(Err(rejection));
         }
         if let Some(response) = self.deferred_day_end_response(number, body) {
-            return Ok(response);
+            return Ok(Ok(response));
         }
         let limited_products = match self.enforce_quotas(proposed_time_ns, number, body) {
             Ok(products) => products,
-            Err(response) => return Ok(response),
+            Err(response) => return Ok(Ok(response)),
         };
-        let response = self.apply_admitted_command(proposed_time_ns, command, number, body);
+        let outcome = self.apply_admitted_command(proposed_time_ns, command, number, body);
         self.clear_quota_restrictions(&limited_products);
-        response
+        outcome
     }
 
     /// Applies a command that this shard serves and that its caller may submit.
@@ -397,24 +398,28 @@ impl ShardLedger {
         command: LedgerCommand,
         number: u16,
         body: &[u8],
-    ) -> io::Result<Bytes> {
+    ) -> io::Result<CommandOutcome> {
         let counts = self.command_limit_usage(number, body);
-        let response = match command {
-            LedgerCommand::CrossShard(step) => self.apply_cross_shard_step(proposed_time_ns, step, body)?,
+        let outcome = match command {
+            LedgerCommand::CrossShard(step) => {
+                Ok(self.apply_cross_shard_step(proposed_time_ns, step, body)?)
+            }
             LedgerCommand::ActivateBehaviour => {
                 let version = <[u8; 2]>::try_from(body)
                     .map_err(|_| invalid_entry_error("a behaviour version must be two bytes"))?;
                 self.set_behaviour_version(u16::from_le_bytes(version))?;
-                Bytes::new()
+                Ok(Bytes::new())
             }
             LedgerCommand::ReplaceGrants => self.apply_grants(proposed_time_ns, body)?,
-            LedgerCommand::DailyAllowance => self.apply_daily_total(proposed_time_ns, body)?,
-            LedgerCommand::Book => self.apply_book_command(proposed_time_ns, number, body)?,
+            LedgerCommand::DailyAllowance => Ok(self.apply_daily_total(proposed_time_ns, body)?),
+            LedgerCommand::Book => Ok(self.apply_book_command(proposed_time_ns, number, body)?),
         };
-        self.record_usage(counts, number, &response);
+        if let Ok(response) = &outcome {
+            self.record_usage(counts, number, response);
+        }
         self.cross_shard_transfers.void_expired(self.storage.book());
         self.cross_shard_transfers.compact();
-        Ok(response)
+        Ok(outcome)
     }
 
     fn apply_cross_shard_step(

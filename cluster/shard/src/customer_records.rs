@@ -40,8 +40,6 @@ use std::sync::{Arc, LazyLock};
 pub(crate) const CUSTOMER_RECORDS_TABLE_ID: u16 = 285;
 /// The checkpoint table of the paged payment texts. It is restored after that of the resident records.
 pub(crate) const PAYMENT_TEXTS_TABLE_ID: u16 = 286;
-/// The response to a command that expected other versions, or whose request already has a result. An applied command has an empty response.
-pub const VERSION_CONFLICT_RESPONSE: &[u8] = &[1];
 
 /// Returns a customer's slot. Customer 0 does not exist, but can be named as a payer.
 pub fn slot_of_customer(customer: u64) -> Slot {

@@ -38,6 +38,7 @@ use fen_api::wire::ClearingSnapshot;
 use fen_base::entry_batch::{self, PackedCommand};
 use fen_base::environment::ApplyObserver;
 use fen_base::log_time::LogTime;
+use fen_base::peer_request::{CommandOutcome, append_outcome};
 use fen_ledger::shard::{CheckpointHeader, Repairer, Shard};
 use fen_raft::{
     BurstRoleFn, CheckpointProgress, DeferCommitNotificationFn, EntryBatch, Executor, LogPosition,
@@ -289,9 +290,9 @@ impl ShardMachine {
             .publish_split_count(ownership.map_or(0, |ownership| ownership.reporting_epochs.len()));
     }
 
-    fn apply_command(&mut self, timestamp: u64, command: &PackedCommand) -> io::Result<Bytes> {
+    fn apply_command(&mut self, timestamp: u64, command: &PackedCommand) -> io::Result<CommandOutcome> {
         let body = self.aligned_command_buffer.align(&command.body);
-        let response = self.shard_ledger.apply(timestamp, command.kind, body)?;
+        let outcome = self.shard_ledger.apply(timestamp, command.kind, body)?;
         if [kind::SPLIT_TAKE_OVER, kind::SPLIT_RESUME].contains(&command.kind) {
             self.release_memory_after_split();
         }
@@ -301,7 +302,7 @@ impl ShardMachine {
             self.journal_sealer.seal(chunk)?;
         }
         self.release_sealed_chunks()?;
-        Ok(response)
+        Ok(outcome)
     }
 
     /// Applies an entry's commands, tracking the index of the current one in `command_index`.
@@ -324,9 +325,9 @@ impl ShardMachine {
                 self.shard_ledger.shard_mut().quarantine_day_end_task(item);
             }
             let is_skipped = failures.iter().any(|failures| failures.quarantined_item.is_none());
-            let response = if is_skipped { Bytes::new() } else { self.apply_command(timestamp, command)? };
+            let outcome = if is_skipped { Ok(Bytes::new()) } else { self.apply_command(timestamp, command)? };
             if recipient == ResponseRecipient::Client {
-                entry_batch::add_response(&mut packed, &response);
+                append_outcome(&mut packed, &outcome);
             }
         }
         Ok(packed)

@@ -16,7 +16,6 @@ mod snapshots;
 mod waiting_credits;
 
 use crate::audit_cache::AuditCache;
-use crate::books::{WRONG_SHARD_RESPONSE, parse_denial};
 use crate::caller::{CALLER_BYTES_MAX, Caller, LoggedIdentity};
 use crate::carried_reservation_cache::CarriedReservationCache;
 use crate::cross_shard_transfer::steps;
@@ -381,14 +380,7 @@ impl Proposer {
             // Boxed so that the future of a payment stays small.
             Box::pin(self.enqueue_setting(queue, queued, subjects)).await?;
         }
-        let response = receiver.await;
-        let response = response.map_err(|_| ServeError::not_ready("the shard has stopped"))??;
-        // Retryable: a customer who is moving will shortly be found on the other shard, and missing
-        // grants will shortly arrive.
-        if &response[..] == WRONG_SHARD_RESPONSE {
-            return Err(ServeError::Busy);
-        }
-        parse_denial(&response).map_or(Ok(response), Err)
+        receiver.await.map_err(|_| ServeError::not_ready("the shard has stopped"))?
     }
 
     /// Queues a setting in its turn. It is checked only here, because a later one can overtake it during any earlier wait.

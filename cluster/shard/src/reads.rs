@@ -298,14 +298,14 @@ impl ShardReader<'_> {
     }
 
     async fn preview_authorisation(&self, preview: wire::PackedLoanCommand) -> Result<Bytes, ServeError> {
-        let response = self.read_state(move |shard| shard.books().preview_access(&preview.command)).await?;
-        response.map_err(ServeError::invalid_input)
+        self.read_state(move |shard| shard.books().preview_access(&preview.command)).await??;
+        Ok(Bytes::new())
     }
 
     async fn preview_duplicate(&self, preview: wire::PackedLoanCommand) -> Result<Bytes, ServeError> {
-        let response =
-            self.read_state(move |shard| shard.books().preview_duplicate(&preview.command)).await?;
-        response.map_err(ServeError::invalid_input)
+        let is_duplicate =
+            self.read_state(move |shard| shard.books().preview_duplicate(&preview.command)).await??;
+        Ok(is_duplicate.encode_to_vec().into())
     }
 
     async fn read_split_copy_index(&self) -> Result<Bytes, ServeError> {

@@ -18,6 +18,7 @@ use fen_api::request_id::RequestId;
 use fen_api::wire;
 use fen_base::entry_batch::PackedCommand;
 use fen_base::error::ServeError;
+use fen_base::peer_request::CommandOutcome;
 use prost::Message as _;
 use serde::{Deserialize, Serialize};
 use std::sync::OnceLock;
@@ -25,8 +26,6 @@ use std::sync::OnceLock;
 /// The checkpoint table of [`SettingResults`]. Present from behaviour version 6.
 pub(crate) const SETTING_RESULTS_TABLE_ID: u16 = 291;
 
-/// The complete response to a command that is not applied because its id may have been used, and that has no stored result.
-const USED_ID_RESPONSE: &[u8] = &[0xf6];
 /// The capacity of the table. A command whose events all have the same status takes one run.
 const TABLE_RUNS_MAX: usize = 1 << 15;
 /// The size above which only a result's id is stored, so that a few large batches cannot evict the ids of calls in flight.
@@ -67,17 +66,6 @@ pub fn attach_request_id(command: PackedCommand, id: Option<RequestId>) -> Packe
 /// Returns the id for the part of a batch that starts at this position. One shard can receive several parts, even equal ones.
 pub fn id_for_position(id: Option<RequestId>, position: usize) -> Option<RequestId> {
     id.map(|id| RequestId { nonce: id.nonce.wrapping_add(position as u64), ..id })
-}
-
-/// Returns an error if a shard's response rejects the request id.
-pub fn check_id_was_accepted(response: &[u8]) -> Result<(), ServeError> {
-    if response == USED_ID_RESPONSE {
-        return Err(ServeError::unusable_request_id(
-            "the request id has expired or was already used, so the outcome is unknown: read the current state, \
-             and use a new request id for any retry",
-        ));
-    }
-    Ok(())
 }
 
 /// Consecutive outcomes with the same status and evenly spaced timestamps.
@@ -153,13 +141,20 @@ pub(crate) struct SettingResults {
 }
 
 impl SettingResults {
-    /// Returns the response to a setting that must not be applied, or `None` if it is new.
-    pub(crate) fn response_to_copy(&self, setting: &IdentifiedSetting<'_>, now_ns: u64) -> Option<Bytes> {
+    /// Returns the outcome of a setting that must not be applied, or `None` if it is new.
+    pub(crate) fn outcome_of_copy(
+        &self,
+        setting: &IdentifiedSetting<'_>,
+        now_ns: u64,
+    ) -> Option<CommandOutcome> {
         match self.table.status(setting.id, setting.digest(), now_ns) {
             RequestStatus::New => None,
-            RequestStatus::Applied(Some(runs)) => Some(expand_response(runs)),
+            RequestStatus::Applied(Some(runs)) => Some(Ok(expand_response(runs))),
             RequestStatus::Applied(None) | RequestStatus::Unusable => {
-                Some(Bytes::from_static(USED_ID_RESPONSE))
+                Some(Err(ServeError::unusable_request_id(
+                    "the request id has expired or was already used, so the outcome is unknown: read the current state, \
+                 and use a new request id for any retry",
+                )))
             }
         }
     }
@@ -199,8 +194,8 @@ mod tests {
     }
 
     fn is_rejected(table: &SettingResults, issued_at_ns: u64, now_ns: u64) -> bool {
-        let response = table.response_to_copy(&setting_at(issued_at_ns), now_ns);
-        response.is_some_and(|response| check_id_was_accepted(&response).is_err())
+        let outcome = table.outcome_of_copy(&setting_at(issued_at_ns), now_ns);
+        matches!(outcome, Some(Err(error)) if error.needs_new_request_id())
     }
 
     #[test]
@@ -211,8 +206,8 @@ mod tests {
         table.record(&setting_at(NOW_NS), &response, NOW_NS);
         assert_eq!(table.table.total_weight(), 4);
         let table: SettingResults = serde_json::from_slice(&table.to_json_bytes()).unwrap();
-        assert_eq!(table.response_to_copy(&setting_at(NOW_NS), NOW_NS), Some(Bytes::from(response)));
-        assert_eq!(table.response_to_copy(&setting_at(NOW_NS - 1), NOW_NS), None);
+        assert_eq!(table.outcome_of_copy(&setting_at(NOW_NS), NOW_NS), Some(Ok(Bytes::from(response))));
+        assert_eq!(table.outcome_of_copy(&setting_at(NOW_NS - 1), NOW_NS), None);
     }
 
     #[test]
@@ -250,6 +245,6 @@ mod tests {
         assert!(!is_rejected(&table, NOW_NS, NOW_NS));
         table.record(&setting_at(NOW_NS), &[], NOW_NS);
         table.table.evict(1, NOW_NS);
-        assert_eq!(table.response_to_copy(&setting_at(NOW_NS), NOW_NS), Some(Bytes::new()));
+        assert_eq!(table.outcome_of_copy(&setting_at(NOW_NS), NOW_NS), Some(Ok(Bytes::new())));
     }
 }

@@ -234,9 +234,10 @@ queries! {
     Quick Preview(request: String);
     /// The amounts held by open reservations. Returns JSON with an optional `ReservationDetails` for each.
     Quick Reservations(ids: wire::Ids);
-    /// Whether the shard would authorise a command; see `shard/books/grants/preview.rs`.
+    /// Fails if the shard would not authorise a command; see `shard/books/grants/preview.rs`.
     Quick Authorisation(preview: wire::PackedLoanCommand);
-    /// Whether the shard has used the id of every event of a command; see `shard/books/grants/preview.rs`.
+    /// Whether the shard has used the id of every event of a command. Returns a protobuf `bool`; see
+    /// `shard/books/grants/preview.rs`.
     Quick IsDuplicate(preview: wire::PackedLoanCommand);
     /// Returns [`wire::ShardGeneralLedger`].
     BlocksStateMachine GeneralLedger(request: wire::GeneralLedgerRequest);

@@ -1,12 +1,9 @@
-//! Rejections of changes to the cluster directory. The directory's response to a rejected change is an encoded
-//! [`ServeError`].
+//! Rejections of changes to the cluster directory.
 
 use super::SHARDS_MAX;
 use fen_access::{AccessChangeError, AccessDenial, ProposalAuthorizationError, ProposalError};
 use fen_api::ErrorCause;
 use fen_base::error::ServeError;
-use fen_base::peer_request;
-use fen_raft::MachineResponse;
 use thiserror::Error;
 
 /// The reason why a change is rejected.
@@ -203,11 +200,6 @@ fn access_change_cause(error: &AccessChangeError) -> ErrorCause {
         | AccessChangeError::ApprovalRequired
         | AccessChangeError::NotAnOfficer(_) => ErrorCause::AccessRule,
     }
-}
-
-/// Returns the directory's response to a rejected change.
-pub(super) fn rejection_response(error: ServeError) -> MachineResponse {
-    MachineResponse(peer_request::encode_response(None, &Err(error)))
 }
 
 /// A change that this release cannot read.

@@ -115,8 +115,8 @@ mod tests {
     #[test]
     fn gateway_recognises_a_rejected_request_id() {
         let decode = |error: ChangeError| {
-            let response = crate::directory::error::rejection_response(error.to_serve_error());
-            fen_base::peer_request::decode_response(response.0).unwrap_err()
+            let response = fen_base::peer_request::encode_response(None, &Err(error.to_serve_error()));
+            fen_base::peer_request::decode_response(response).unwrap_err()
         };
         let error = decode(ChangeError::UnusableRequestId);
         assert!(error.needs_new_request_id());

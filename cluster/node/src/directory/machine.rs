@@ -9,7 +9,7 @@ mod file;
 mod followed;
 
 use super::change::DirectoryChange;
-use super::error::{ChangeError, rejection_response};
+use super::error::ChangeError;
 use super::{DIRECTORY_FORMAT_VERSION, Directory, NodeEntry, Standby};
 use bytes::Bytes;
 use data_encoding::HEXLOWER;
@@ -17,6 +17,7 @@ use fen_access::day_sums::DailyTotals;
 use fen_api::ErrorCause;
 use fen_base::error::ServeError;
 use fen_base::log_time::LogTime;
+use fen_base::peer_request::{CommandOutcome, encode_response};
 use fen_book::Timestamp;
 use fen_book::behaviour::Behaviour;
 use fen_book::payment_files::{BatchOperation, BatchReply, BatchStatus, Batches};
@@ -24,7 +25,6 @@ use fen_raft::{
     CheckpointProgress, EntryBatch, Executor, LogPosition, MachineResponse, Members, ResponseRecipient,
     SnapshotMetadata, StateMachine, StateSnapshot,
 };
-use fen_shard::books::grants::encode_forbidden_response;
 use fen_shard::snapshot::install::is_disk_full;
 use fen_store::disk::{Disk, MemoryDisk};
 use fen_store::disk_space::{DiskSpace, RETRY_INTERVAL};
@@ -227,8 +227,38 @@ impl DirectoryMachine {
         &self.payment_file_registry
     }
 
+    /// Applies a log entry. The response to a change is empty, and that to a registry command is the registry's reply.
+    fn apply_entry(&mut self, position: LogPosition, entry_batch: &EntryBatch) -> io::Result<CommandOutcome> {
+        self.latest_applied_log_time = self.latest_applied_log_time.max(log_time_of(entry_batch));
+        self.log_time.observe(self.latest_applied_log_time);
+        if entry_batch.body.first() == Some(&IDLE_ENTRY_TAG) {
+            return Ok(Ok(Bytes::new()));
+        }
+        self.last_applied_position = Some(position);
+        if let Some(result) = self.apply_if_registry_command(entry_batch) {
+            return result;
+        }
+        // Only a newer release proposes entries that this one cannot read. Skipping one would make this
+        // replica diverge.
+        let change = DirectoryChange::decode(&entry_batch.body).map_err(newer_release_error)?;
+        if let Some(outcome) = self.apply_if_from_primary_site(&change)? {
+            self.directory_publisher.send_replace(Arc::new(self.cluster_directory.clone()));
+            return Ok(outcome);
+        }
+        let rejected =
+            self.cluster_directory.read_only_reason().filter(|_| change.is_replicated_to_standby());
+        if let Some(reason) = rejected {
+            return Ok(Err(ServeError::invalid(ErrorCause::ReadOnlySite, reason)));
+        }
+        if let Err(error) = self.apply_change_atomically(change) {
+            return Ok(Err(error.to_serve_error()));
+        }
+        self.directory_publisher.send_replace(Arc::new(self.cluster_directory.clone()));
+        Ok(Ok(Bytes::new()))
+    }
+
     /// Executes the entry batch if it is a registry command.
-    fn apply_if_registry_command(&mut self, entry_batch: &EntryBatch) -> Option<io::Result<MachineResponse>> {
+    fn apply_if_registry_command(&mut self, entry_batch: &EntryBatch) -> Option<io::Result<CommandOutcome>> {
         let (first, command) = entry_batch.body.split_first()?;
         let after_log_time = command.get(size_of::<u64>()..).unwrap_or_default();
         match *first {
@@ -247,9 +277,9 @@ impl DirectoryMachine {
         &mut self,
         command: &[u8],
         timestamp: u64,
-    ) -> io::Result<MachineResponse> {
+    ) -> io::Result<CommandOutcome> {
         let command = BatchOperation::decode(command).map_err(newer_release_error)?;
-        Ok(MachineResponse(Bytes::from(self.apply_registry_command(&command, timestamp).encode())))
+        Ok(Ok(Bytes::from(self.apply_registry_command(&command, timestamp).encode())))
     }
 
     fn apply_registry_command(&mut self, command: &BatchOperation, timestamp: u64) -> BatchReply {
@@ -262,7 +292,7 @@ impl DirectoryMachine {
     }
 
     /// Authorises and executes a registry command that names its requester.
-    fn authorise_and_apply_command(&mut self, rest: &[u8], timestamp: u64) -> io::Result<MachineResponse> {
+    fn authorise_and_apply_command(&mut self, rest: &[u8], timestamp: u64) -> io::Result<CommandOutcome> {
         let truncated = || newer_release_error("truncated registry command");
         let (length, rest) = rest.split_first().ok_or_else(truncated)?;
         let (requester, command) = rest.split_at_checked(usize::from(*length)).ok_or_else(truncated)?;
@@ -283,9 +313,9 @@ impl DirectoryMachine {
                 if let Some(file) = file.filter(|_| reply.outcome.status == BatchStatus::Created) {
                     file.add_to_daily_totals(&mut self.submitted_daily_totals);
                 }
-                Ok(MachineResponse(Bytes::from(reply.encode())))
+                Ok(Ok(Bytes::from(reply.encode())))
             }
-            Err(rejection) => Ok(MachineResponse(encode_forbidden_response(&rejection))),
+            Err(rejection) => Ok(Err(ServeError::from_denial(&rejection))),
         }
     }
 
@@ -384,40 +414,14 @@ impl StateMachine for DirectoryMachine {
         self.snapshot_meta.clone()
     }
 
-    /// Returns an empty response on success, or the reason for a rejection. A registry command returns the
-    /// registry's reply.
+    /// Returns an encoded [`CommandOutcome`].
     fn apply(
         &mut self,
         position: LogPosition,
         entry_batch: &EntryBatch,
         _audience: ResponseRecipient,
     ) -> io::Result<MachineResponse> {
-        self.latest_applied_log_time = self.latest_applied_log_time.max(log_time_of(entry_batch));
-        self.log_time.observe(self.latest_applied_log_time);
-        if entry_batch.body.first() == Some(&IDLE_ENTRY_TAG) {
-            return Ok(MachineResponse::default());
-        }
-        self.last_applied_position = Some(position);
-        if let Some(result) = self.apply_if_registry_command(entry_batch) {
-            return result;
-        }
-        // Only a newer release proposes entries that this one cannot read. Skipping one would make this
-        // replica diverge.
-        let change = DirectoryChange::decode(&entry_batch.body).map_err(newer_release_error)?;
-        if let Some(response) = self.apply_if_from_primary_site(&change)? {
-            self.directory_publisher.send_replace(Arc::new(self.cluster_directory.clone()));
-            return Ok(response);
-        }
-        let rejected =
-            self.cluster_directory.read_only_reason().filter(|_| change.is_replicated_to_standby());
-        if let Some(reason) = rejected {
-            return Ok(rejection_response(ServeError::invalid(ErrorCause::ReadOnlySite, reason)));
-        }
-        if let Err(error) = self.apply_change_atomically(change) {
-            return Ok(rejection_response(error.to_serve_error()));
-        }
-        self.directory_publisher.send_replace(Arc::new(self.cluster_directory.clone()));
-        Ok(MachineResponse::default())
+        Ok(MachineResponse(encode_response(None, &self.apply_entry(position, entry_batch)?)))
     }
 
     /// Only the leader serves the payment file registry.
@@ -480,10 +484,10 @@ mod tests {
     use crate::directory::DEFAULT_REPLICAS;
     use fen_access::Role;
     use fen_access::access::{AccessChange, AccessCommand, AccessControl, Scope};
+    use fen_base::peer_request::decode_response;
     use fen_book::payment_files::{BatchFile, BatchState, Instruction};
     use fen_book::{AccountId, Amount, Behaviour, BusinessDate, LedgerCode, TimestampedStatus};
     use fen_shard::books::grants::NANOSECONDS_PER_DAY;
-    use fen_shard::books::parse_rejection;
     use fen_terms::{Period, PeriodUnit};
 
     fn bootstrap_entry(shards: u32) -> EntryBatch {
@@ -498,14 +502,8 @@ mod tests {
         let disk = Arc::new(MemoryDisk::new());
         let (mut machine, changes) = DirectoryMachine::open(disk.clone(), Path::new("d")).unwrap();
         let position = LogPosition { term: 1, index: 1 };
-        assert_eq!(
-            machine.apply(position, &bootstrap_entry(7), ResponseRecipient::Client).unwrap(),
-            MachineResponse::default()
-        );
-        assert_ne!(
-            machine.apply(position, &bootstrap_entry(2), ResponseRecipient::Client).unwrap(),
-            MachineResponse::default()
-        );
+        assert_eq!(machine.apply_entry(position, &bootstrap_entry(7)).unwrap(), Ok(Bytes::new()));
+        assert!(machine.apply_entry(position, &bootstrap_entry(2)).unwrap().is_err());
         let directory = changes.borrow().clone();
         assert_eq!(directory.shards.len(), 7);
         assert!(directory.shards.iter().all(|shard| shard.bootstrap_nodes.len() == DEFAULT_REPLICAS));
@@ -524,14 +522,9 @@ mod tests {
         let register = BatchOperation::Enter(Box::new(file)).encode();
         let mut outcomes = Vec::new();
         for timestamp in [90, 20] {
-            let response = machine
-                .apply(
-                    position,
-                    &registry_batch_with_log_time(0, timestamp, &register),
-                    ResponseRecipient::Client,
-                )
-                .unwrap();
-            outcomes.push(BatchReply::decode(&response.0).unwrap().outcome);
+            let entry_batch = registry_batch_with_log_time(0, timestamp, &register);
+            let response = machine.apply_entry(position, &entry_batch).unwrap().unwrap();
+            outcomes.push(BatchReply::decode(&response).unwrap().outcome);
         }
         let timestamp = Timestamp::new(90);
         assert_eq!(
@@ -612,15 +605,16 @@ mod tests {
         access
     }
 
-    /// Applies a registry command on behalf of a principal and returns the response.
+    /// Applies a registry command on behalf of a principal and returns the outcome as the router decodes it.
     fn apply_as_principal(
         machine: &mut DirectoryMachine,
         requester: &str,
         command: &BatchOperation,
         timestamp: u64,
-    ) -> Bytes {
+    ) -> CommandOutcome {
         let entry_batch = registry_batch_with_requester(timestamp, timestamp, requester, &command.encode());
-        machine.apply(LogPosition { term: 1, index: 1 }, &entry_batch, ResponseRecipient::Client).unwrap().0
+        let position = LogPosition { term: 1, index: 1 };
+        decode_response(machine.apply(position, &entry_batch, ResponseRecipient::Client).unwrap().0)
     }
 
     fn machine_with_submitter() -> DirectoryMachine {
@@ -633,6 +627,31 @@ mod tests {
             ..Directory::default()
         };
         machine
+    }
+
+    /// A reply starts with its timestamp, and its length depends on the message id.
+    #[test]
+    fn no_registry_reply_is_taken_for_a_denial() {
+        for length in 1..=16 {
+            let mut machine = machine_with_submitter();
+            for timestamp in 256..512_u64 {
+                let file = BatchFile {
+                    key: timestamp.into(),
+                    message_id: "M".repeat(length),
+                    items: 1,
+                    ledger: LedgerCode::new(156),
+                    submitted_by: "li".into(),
+                    ..BatchFile::default()
+                };
+                let command = BatchOperation::Enter(Box::new(file));
+                let reply = apply_as_principal(&mut machine, "person/li", &command, timestamp).unwrap();
+                let created =
+                    TimestampedStatus { timestamp: Timestamp::new(timestamp), status: BatchStatus::Created };
+                assert_eq!(BatchReply::decode(&reply).unwrap().outcome, created);
+                let denied = apply_as_principal(&mut machine, "person/stranger", &command, timestamp);
+                assert!(matches!(denied, Err(ServeError::Forbidden(_))), "{denied:?}");
+            }
+        }
     }
 
     #[test]
@@ -650,7 +669,7 @@ mod tests {
             };
             let response =
                 apply_as_principal(machine, "person/li", &BatchOperation::Enter(Box::new(file)), timestamp);
-            BatchReply::decode(&response).unwrap().entry.unwrap().state
+            BatchReply::decode(&response.unwrap()).unwrap().entry.unwrap().state
         };
         let states = [1, 2, 2, 3, 4].map(|key| submit(&mut machine, key, 100, 1));
         let (running, awaits_approval) = (BatchState::GoesOn, BatchState::AwaitsRelease);
@@ -697,10 +716,10 @@ mod tests {
                 &BatchOperation::Instruct(Box::new(instruction)),
                 1,
             );
-            parse_rejection(&response).map_or_else(
-                || BatchReply::decode(&response).unwrap().outcome.status.name().to_owned(),
-                |rejection| rejection.split(':').nth(1).unwrap().trim().to_owned(),
-            )
+            match response {
+                Ok(reply) => BatchReply::decode(&reply).unwrap().outcome.status.name().to_owned(),
+                Err(rejection) => rejection.to_string().split(':').nth(1).unwrap().trim().to_owned(),
+            }
         };
         let over_limit = "the role of person/li does not reach the total of all payments on one of this instruction's due dates";
         assert_eq!(instruct("A", 200, 1_000, None), "created");

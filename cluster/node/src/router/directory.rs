@@ -12,7 +12,7 @@ use fen_api::payment_files::{
 use fen_api::{ErrorCause, records, wire};
 use fen_base::clock::ProposalClock;
 use fen_base::error::ServeError;
-use fen_base::peer_request::{MembershipRequest, PeerRequest};
+use fen_base::peer_request::{MembershipRequest, PeerRequest, decode_response};
 use fen_book::BusinessDate;
 use fen_book::payment_files::{BatchEntry, BatchOperation, Batches, InstructionFilter};
 use fen_net::NodeId;
@@ -30,7 +30,7 @@ use std::time::Duration;
 pub(super) enum DirectoryRequestError {
     /// An error of the directory's Raft group. It may have the leader's address, which a [`ServeError`] lacks.
     Replication(GroupError),
-    /// The request was rejected before it reached the log.
+    /// The request was rejected, before it reached the log or when it was applied.
     Rejected(ServeError),
 }
 
@@ -151,7 +151,7 @@ impl ShardRouter {
             };
             return Err(error.into());
         };
-        Ok(proposal.await?.0)
+        Ok(decode_response(proposal.await?.0)?)
     }
 
     fn check_registry_is_writable(&self) -> Result<(), ServeError> {

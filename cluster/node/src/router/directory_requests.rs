@@ -27,8 +27,7 @@ impl ShardRouter {
         deadline: Instant,
     ) -> Result<(), ServeError> {
         let request = PeerRequest::ChangeClusterDirectory(attach_requester_to_change(change).encode());
-        let rejection = self.request_from_directory_leader(&request, deadline).await?;
-        if rejection.is_empty() { Ok(()) } else { peer_request::decode_response(rejection).map(drop) }
+        self.request_from_directory_leader(&request, deadline).await.map(drop)
     }
 
     /// Sends a request to the directory leader, on whichever node it is.

@@ -339,7 +339,6 @@ mod tests {
     use fen_json::command::{ExecCommand, parse_command};
     use fen_json::loans::LoanEventRequest;
     use fen_ledger::shard::Shard;
-    use fen_shard::books::WRONG_SHARD_RESPONSE;
     use fen_shard::books::split_command::SplitCommand;
     use fen_shard::cross_shard_transfer::table::CrossShardTable;
     use fen_shard::testing::{customer_account_id, sample_account};
@@ -356,8 +355,7 @@ mod tests {
     fn is_applied(books: &mut ShardLedger, number: u16, body: &[u8]) -> bool {
         let mut aligned = vec![0_u128; body.len().div_ceil(16)];
         aligned.as_mut_bytes()[..body.len()].copy_from_slice(body);
-        let response = books.apply(NOW_NS, number, &aligned.as_bytes()[..body.len()]).unwrap();
-        &response[..] != WRONG_SHARD_RESPONSE
+        books.apply(NOW_NS, number, &aligned.as_bytes()[..body.len()]).unwrap() != Err(ServeError::Busy)
     }
 
     /// Returns the ledger and the directory of a cluster with one shard.

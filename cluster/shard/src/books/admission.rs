@@ -17,9 +17,6 @@ use fen_book::reversal::reversed_bank_payment_id;
 use fen_book::{Account, AccountId, AccountOpening, ChainEnd, LimitChange, Transfer, TransferId};
 use std::io;
 
-/// The complete response to a command that must be sent to another shard.
-pub const WRONG_SHARD_RESPONSE: &[u8] = &[0xff];
-
 /// Admission checks for a shard that may hold another shard's customers.
 struct SlotAdmissionCheck<'a> {
     ledger: &'a ShardLedger,

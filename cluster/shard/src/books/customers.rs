@@ -1,8 +1,10 @@
 //! Applies commands to a shard's customer records, and restricts the records to the slots that it serves.
 
-use super::{ShardLedger, WRONG_SHARD_RESPONSE};
-use crate::customer_records::{CustomerRecords, CustomerRecordsCommand, VERSION_CONFLICT_RESPONSE};
+use super::ShardLedger;
+use crate::customer_records::{CustomerRecords, CustomerRecordsCommand};
 use bytes::Bytes;
+use fen_base::error::ServeError;
+use fen_base::peer_request::CommandOutcome;
 use fen_book::home::{Slot, Slots};
 
 /// A shard's customer records at one log position.
@@ -40,22 +42,23 @@ impl ShardLedger {
         CustomerRecordsView { records: self.customer_records.clone(), served_slots }
     }
 
+    /// Returns `Busy` for a command that expected other versions, or whose request already has a result.
     pub(super) fn apply_customer_command(
         &mut self,
         proposed_time_ns: u64,
         command: CustomerRecordsCommand,
-    ) -> Bytes {
+    ) -> CommandOutcome {
         let owns_all = self.slot_ownership.as_ref().is_none_or(|ownership| {
             ownership.shard == self.shard_number
                 && command.expected_versions().all(|(id, _)| ownership.accepts_writes_in_slot(id.slot()))
         });
         if !owns_all || !self.storage.book().behaviour().logs_customer_records() {
-            return Bytes::from_static(WRONG_SHARD_RESPONSE);
+            return Err(ServeError::Busy);
         }
         if self.customer_records.apply(command, proposed_time_ns) {
-            Bytes::new()
+            Ok(Bytes::new())
         } else {
-            Bytes::from_static(VERSION_CONFLICT_RESPONSE)
+            Err(ServeError::Busy)
         }
     }
 

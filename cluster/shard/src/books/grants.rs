@@ -14,7 +14,7 @@ mod limit_usage;
 pub mod preview;
 mod rule_changes;
 
-use super::{ShardLedger, WRONG_SHARD_RESPONSE, invalid_entry_error};
+use super::{ShardLedger, invalid_entry_error};
 use crate::command_subjects::{CommandAuthoriser, is_consent_copy};
 use crate::cross_shard_transfer::steps::{self, LEDGER_INITIATED_FLAG};
 use crate::kind;
@@ -22,7 +22,7 @@ use bytes::Bytes;
 use fen_access::shard_grants::{GrantsUpdate, RequesterAndApprover};
 use fen_access::{AccessDenial, Operation, ShardGrants};
 use fen_base::error::ServeError;
-use fen_base::peer_request;
+use fen_base::peer_request::CommandOutcome;
 use fen_book::agreement::command::{AgreementAction, AgreementCommand, AgreementOperation};
 use fen_book::agreement::lending::DecidedLoan;
 use fen_book::callers::CALLER_NAME_BYTES_MAX;
@@ -39,11 +39,6 @@ const AUTHORIZATION_BEHAVIOUR_MIN: u16 = 3;
 
 /// The length of a day of log time.
 pub const NANOSECONDS_PER_DAY: u64 = 86_400_000_000_000;
-
-/// The first byte of the response to a command that was rejected as a whole; the error follows. No other
-/// response starts with it and has a length of one more than a multiple of [`RESPONSE_ALIGNMENT`].
-const FORBIDDEN_RESPONSE_TAG: u8 = 0xfe;
-const RESPONSE_ALIGNMENT: usize = 16;
 
 /// The caller of the subsequent commands, as recorded in a log entry: the number of grant changes that the
 /// authorising gateway knew, then the name as stored in history. An empty body denotes the cluster itself.
@@ -81,31 +76,6 @@ impl CallerEntry {
     }
 }
 
-/// Encodes a rejection response.
-pub fn encode_forbidden_response(rejection: &AccessDenial) -> Bytes {
-    let mut response = vec![FORBIDDEN_RESPONSE_TAG];
-    response
-        .extend_from_slice(&peer_request::encode_response(None, &Err(ServeError::from_denial(rejection))));
-    let padded = (response.len() - 1).next_multiple_of(RESPONSE_ALIGNMENT) + 1;
-    response.resize(padded, b' ');
-    response.into()
-}
-
-/// Returns the rejection message if the response is a rejection.
-pub fn parse_rejection(response: &[u8]) -> Option<String> {
-    parse_denial(response).map(|denial| denial.to_string())
-}
-
-/// Returns the error for the client if the response is a rejection.
-pub fn parse_denial(response: &[u8]) -> Option<ServeError> {
-    let (first, message) = response.split_first()?;
-    let is_rejection = *first == FORBIDDEN_RESPONSE_TAG
-        && !message.is_empty()
-        && message.len().is_multiple_of(RESPONSE_ALIGNMENT);
-    is_rejection
-        .then(|| peer_request::decode_response(Bytes::copy_from_slice(message.trim_ascii_end())).err())?
-}
-
 impl ShardLedger {
     /// Returns the grants recorded in this shard's log.
     pub fn grants(&self) -> &ShardGrants {
@@ -135,38 +105,37 @@ impl ShardLedger {
     /// An outdated update changes nothing. The last one of a series is rejected, so that its sender does not report the
     /// shard as up to date. The others succeed: after a split or a restore, the series starts again from version 0, and
     /// the shard needs its last update.
-    pub(super) fn apply_grants(&mut self, proposed_time: u64, body: &[u8]) -> io::Result<Bytes> {
+    pub(super) fn apply_grants(&mut self, proposed_time: u64, body: &[u8]) -> io::Result<CommandOutcome> {
         let update: GrantsUpdate = serde_json::from_slice(body).map_err(invalid_entry_error)?;
         if update.version < self.access_grants.version()
             && self.storage.book().behaviour().skips_outdated_grants()
         {
-            let response: &'static [u8] =
-                if update.includes_all_changes { WRONG_SHARD_RESPONSE } else { &[] };
-            return Ok(Bytes::from_static(response));
+            return Ok(if update.includes_all_changes { Err(ServeError::Busy) } else { Ok(Bytes::new()) });
         }
         if self.access_grants.apply(self.shard_number, update) {
             self.storage.record_grants(std::str::from_utf8(body).map_err(invalid_entry_error)?);
             // Counts this as a command, so that ledgers at the same command count are identical.
             self.timestamp_and_apply(proposed_time, &Command::Pulse)?;
         }
-        Ok(Bytes::new())
+        Ok(Ok(Bytes::new()))
     }
 
-    /// Returns the response to a command that its callers are not authorised for, or `None` if they are.
-    pub(super) fn access_denial_response(&self, number: u16, body: &[u8]) -> io::Result<Option<Bytes>> {
+    /// Returns the error for a command that its callers are not authorised for, or `None` if they are.
+    pub(super) fn access_rejection(&self, number: u16, body: &[u8]) -> io::Result<Option<ServeError>> {
         let anonymous = RequesterAndApprover::default();
         let callers =
             if self.current_caller.name.is_empty() { &anonymous } else { &self.cached_parsed_caller.1 };
-        self.access_denial_response_for((callers, self.current_caller.grants_version), number, body)
+        self.access_rejection_for(callers, self.current_caller.grants_version, number, body)
     }
 
-    /// Like [`ShardLedger::access_denial_response`], for the given callers and the grants version that admitted them.
-    fn access_denial_response_for(
+    /// Like [`ShardLedger::access_rejection`], for the given callers and the grants version that admitted them.
+    fn access_rejection_for(
         &self,
-        (callers, grants_version): (&RequesterAndApprover, u32),
+        callers: &RequesterAndApprover,
+        grants_version: u32,
         number: u16,
         body: &[u8],
-    ) -> io::Result<Option<Bytes>> {
+    ) -> io::Result<Option<ServeError>> {
         if !self.access_grants.is_enforced() || self.behaviour() < AUTHORIZATION_BEHAVIOUR_MIN {
             return Ok(None);
         }
@@ -174,14 +143,15 @@ impl ShardLedger {
         if fen_raft::mutations::is_injected(fen_raft::mutations::InjectableBug::GrantsOfGateway) {
             return Ok(None);
         }
-        let retry = || Some(Bytes::from_static(WRONG_SHARD_RESPONSE));
         Ok(match self.authorize_command(callers, number, body)? {
-            Some(_) if !self.access_grants.has_complete_grants_for_shard(self.shard_number) => retry(),
+            Some(_) if !self.access_grants.has_complete_grants_for_shard(self.shard_number) => {
+                Some(ServeError::Busy)
+            }
             None | Some(Ok(())) => None,
-            Some(Err(_)) if grants_version > self.access_grants.version() => retry(),
+            Some(Err(_)) if grants_version > self.access_grants.version() => Some(ServeError::Busy),
             Some(Err(AccessDenial::NeedsApproval { .. })) if self.is_duplicate(number, body)? => None,
             Some(Err(_)) if self.is_approved_duplicate(callers, number, body)? => None,
-            Some(Err(rejection)) => Some(encode_forbidden_response(&rejection)),
+            Some(Err(rejection)) => Some(ServeError::from_denial(&rejection)),
         })
     }
 

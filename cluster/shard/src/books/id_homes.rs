@@ -6,7 +6,7 @@
 //! another slot has claimed the id.
 
 use super::split_command::SplitStep;
-use super::{ShardLedger, WRONG_SHARD_RESPONSE, invalid_entry_error};
+use super::{ShardLedger, invalid_entry_error};
 use crate::conversion_ids::{ConversionIdStatus, DayEndWithLoanIds};
 use crate::id_entries::{
     self, BackfillStage, ForwardingRecordChange, IdEntry, IdPresence, IdQueryResponse, SingleByteEncoding,
@@ -15,6 +15,8 @@ use crate::id_records::ForwardingRecords;
 use crate::kind;
 use crate::new_ids::{self, IdKind, IdWithOwner, OwningCustomer, home_slot_of_id};
 use bytes::Bytes;
+use fen_base::error::ServeError;
+use fen_base::peer_request::CommandOutcome;
 use std::io;
 use zerocopy::IntoBytes;
 
@@ -110,7 +112,7 @@ impl ShardLedger {
         &mut self,
         proposed_time_ns: u64,
         chunk: &DayEndWithLoanIds<'_>,
-    ) -> io::Result<Bytes> {
+    ) -> io::Result<CommandOutcome> {
         // Another slot may have claimed an id whose home is this shard since the leader checked.
         let ids = chunk.ids.iter().map(|entry| {
             let is_reserved = entry.action_or_status == ConversionIdStatus::Reserved;
@@ -130,11 +132,11 @@ impl ShardLedger {
         Ok(Bytes::new())
     }
 
-    pub(super) fn change_forwarding_records(&mut self, body: &[u8]) -> io::Result<Bytes> {
+    pub(super) fn change_forwarding_records(&mut self, body: &[u8]) -> io::Result<CommandOutcome> {
         let changes = id_entries::decode::<ForwardingRecordChange>(body);
         let changes = changes.ok_or_else(|| invalid_entry_error("malformed forwarding record"))?;
         if !changes.iter().all(|change| self.may_write_forwarding_record(change.id_with_owner.id)) {
-            return Ok(Bytes::from_static(WRONG_SHARD_RESPONSE));
+            return Ok(Err(ServeError::Busy));
         }
         let mut results = Vec::with_capacity(changes.len());
         for change in &changes {
@@ -143,7 +145,7 @@ impl ShardLedger {
             }
             results.push(self.id_presence(change.id_with_owner));
         }
-        Ok(id_entries::encode(&results))
+        Ok(Ok(id_entries::encode(&results)))
     }
 
     /// Returns whether a command may create its objects now. It may not if another slot has claimed one of the

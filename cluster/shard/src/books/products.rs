@@ -9,10 +9,12 @@
 //! body: expected version number u32 (0 for an unknown product), 12 zeros, the book's `PutProduct` command
 //! ```
 
-use super::{ShardLedger, WRONG_SHARD_RESPONSE};
+use super::ShardLedger;
 use crate::kind;
 use bytes::Bytes;
 use fen_base::entry_batch::PackedCommand;
+use fen_base::error::ServeError;
+use fen_base::peer_request::CommandOutcome;
 use fen_book::agreement::command::AgreementCommand;
 use fen_book::loan::command::LoanCommand;
 use std::io;
@@ -69,10 +71,10 @@ impl ShardLedger {
         &mut self,
         proposed_time_ns: u64,
         product: &ConditionalProduct<'_>,
-    ) -> io::Result<Bytes> {
+    ) -> io::Result<CommandOutcome> {
         let &ConditionalProduct { expected_version, command } = product;
         if self.product_version_number(command) != expected_version {
-            return Ok(Bytes::from_static(WRONG_SHARD_RESPONSE));
+            return Ok(Err(ServeError::Busy));
         }
         self.apply(proposed_time_ns, loan_or_agreement_kind(command), command)
     }

@@ -1,12 +1,14 @@
 //! Keeps a shard's loans within its share of each product's limits, and its approvals within its share of each sandbox;
 //! see `shard/lending_quotas.rs`.
 
-use super::{ShardLedger, WRONG_SHARD_RESPONSE, invalid_entry_error};
+use super::{ShardLedger, invalid_entry_error};
 use crate::kind;
 use crate::lending_quotas::{
     LendingQuotas, NEEDS_QUOTA_RESPONSE_TAG, QuotaCommand, QuotaDemand, QuotaResponse,
 };
 use bytes::Bytes;
+use fen_base::error::ServeError;
+use fen_base::peer_request::CommandOutcome;
 use fen_book::agreement::command::{AgreementAction, AgreementCommand, AgreementOperation};
 use fen_book::decision::CreditDecision;
 use fen_book::loan::command::LoanCommand;
@@ -55,10 +57,14 @@ impl ShardLedger {
         Self { lending_quotas, ..self }
     }
 
-    pub(super) fn apply_quota_command(&mut self, proposed_time_ns: u64, body: &[u8]) -> io::Result<Bytes> {
+    pub(super) fn apply_quota_command(
+        &mut self,
+        proposed_time_ns: u64,
+        body: &[u8],
+    ) -> io::Result<CommandOutcome> {
         let command: QuotaCommand = serde_json::from_slice(body).map_err(invalid_entry_error)?;
         if !self.storage.book().behaviour().limits_products_across_shards() {
-            return Ok(Bytes::from_static(WRONG_SHARD_RESPONSE));
+            return Ok(Err(ServeError::Busy));
         }
         let usage = self.storage.book().product_usage(command.product);
         let (is_accepted, highest_round_number) =
@@ -69,7 +75,7 @@ impl ShardLedger {
             usage,
             routing_slot_count: self.routing_slot_count(),
         };
-        Ok(serde_json::to_vec(&response).map_err(invalid_entry_error)?.into())
+        Ok(Ok(serde_json::to_vec(&response).map_err(invalid_entry_error)?.into()))
     }
 
     /// Returns an empty demand for each product whose quota this shard exceeds.

@@ -2,7 +2,7 @@
 
 use super::ShardLedger;
 use crate::setting_requests::{IdentifiedSetting, SettingResults};
-use bytes::Bytes;
+use fen_base::peer_request::CommandOutcome;
 use std::io;
 
 impl ShardLedger {
@@ -21,16 +21,18 @@ impl ShardLedger {
         &mut self,
         proposed_time_ns: u64,
         setting: &IdentifiedSetting<'_>,
-    ) -> io::Result<Bytes> {
-        if let Some(response) = self.setting_results.response_to_copy(setting, proposed_time_ns) {
-            return Ok(response);
+    ) -> io::Result<CommandOutcome> {
+        if let Some(outcome) = self.setting_results.outcome_of_copy(setting, proposed_time_ns) {
+            return Ok(outcome);
         }
         let applied_before = self.storage.applied();
-        let response = self.apply(proposed_time_ns, setting.kind, setting.body)?;
+        let outcome = self.apply(proposed_time_ns, setting.kind, setting.body)?;
         // A command that needs another shard, an approval or a quota has not reached the book, and is sent again with its id.
-        if self.storage.applied() != applied_before {
-            self.setting_results.record(setting, &response, proposed_time_ns);
+        if let Ok(response) = &outcome
+            && self.storage.applied() != applied_before
+        {
+            self.setting_results.record(setting, response, proposed_time_ns);
         }
-        Ok(response)
+        Ok(outcome)
     }
 }

@@ -144,6 +144,10 @@ impl TestBank {
     }
 
     fn apply(&mut self, shard: usize, number: u16, body: &[u8]) -> Bytes {
+        self.try_apply(shard, number, body).unwrap()
+    }
+
+    fn try_apply(&mut self, shard: usize, number: u16, body: &[u8]) -> CommandOutcome {
         let mut aligned = vec![0_u128; body.len().div_ceil(16)];
         aligned.as_mut_bytes()[..body.len()].copy_from_slice(body);
         self.shards[shard].apply(self.now, number, &aligned.as_bytes()[..body.len()]).unwrap()
@@ -218,7 +222,7 @@ impl TestBank {
     }
 
     /// Applies a JSON loan command on one customer's shard, or on all shards.
-    fn apply_loan_command(&mut self, customer_number: Option<u128>, json: &str) -> Vec<Bytes> {
+    fn apply_loan_command(&mut self, customer_number: Option<u128>, json: &str) -> Vec<CommandOutcome> {
         let command = parse_command(&fen_json::parse(json).unwrap()).unwrap();
         let body = if let ExecCommand::PutProducts(products) = &command {
             LoanCommand::PutProduct(Box::new(products[0].clone()))
@@ -235,7 +239,7 @@ impl TestBank {
             let home = self.home_shard_index(customer_account_id(customer_number));
             home..home + 1
         });
-        shards.map(|shard| self.apply(shard, book_kind::LOANS, &body.encode())).collect()
+        shards.map(|shard| self.try_apply(shard, book_kind::LOANS, &body.encode())).collect()
     }
 
     /// Gives every customer a loan, part of which is repaid.
@@ -290,11 +294,11 @@ impl TestBank {
         between_steps(self);
         let mut child = copy_for_child_shard(&mut self.shards[0], 2);
         let early = child.apply(self.now, kind::RESERVE_ON_SOURCE, &[]).unwrap();
-        assert_eq!(&early[..], WRONG_SHARD_RESPONSE, "a copy accepts nothing before it has taken over");
+        assert_eq!(early, Err(ServeError::Busy), "a copy accepts nothing before it has taken over");
         between_steps(self);
         let to_child = SplitCommand::new(1, staying_slots(), moving_slots());
         for _attempt in 0..2 {
-            child.apply(self.now, kind::SPLIT_TAKE_OVER, to_child.as_bytes()).unwrap();
+            child.apply(self.now, kind::SPLIT_TAKE_OVER, to_child.as_bytes()).unwrap().unwrap();
             self.apply(0, kind::SPLIT_STOP_SERVING, command.as_bytes());
         }
         self.shards.push(child);
@@ -423,12 +427,12 @@ fn split_shards_match_an_unsplit_ledger() {
             sample_transfer(id, s, f, 1),
             post_or_void(id, 1, None),
         ] {
-            let response = bank.apply(0, kind::RESERVE_ON_SOURCE, event.as_bytes());
-            assert_eq!(&response[..], WRONG_SHARD_RESPONSE, "moving customers must wait: {event:?}");
+            let response = bank.try_apply(0, kind::RESERVE_ON_SOURCE, event.as_bytes());
+            assert_eq!(response, Err(ServeError::Busy), "moving customers must wait: {event:?}");
         }
         assert_eq!(
-            &bank.apply_loan_command(Some(moves[0]), &repayment_json(id, moves[0], 5))[0][..],
-            WRONG_SHARD_RESPONSE
+            bank.apply_loan_command(Some(moves[0]), &repayment_json(id, moves[0], 5))[0],
+            Err(ServeError::Busy)
         );
         assert_same_result(&mut unsplit, bank, sample_transfer(id + 1, s, t, 1));
         assert_same_result(&mut unsplit, bank, sample_transfer(id + 2, BANK_ACCOUNT, t, 1));
@@ -621,7 +625,7 @@ fn malformed_commands_stop_a_replica_unless_it_rejects_them_first() {
         u16::MAX,
     ];
     for number in read_if_served {
-        assert_eq!(copy.apply(bank.now, number, &[0xff]).unwrap(), WRONG_SHARD_RESPONSE, "kind {number}");
+        assert_eq!(copy.apply(bank.now, number, &[0xff]).unwrap(), Err(ServeError::Busy), "kind {number}");
         assert!(bank.shards[0].apply(bank.now, number, &[0xff]).is_err(), "kind {number}");
     }
 }

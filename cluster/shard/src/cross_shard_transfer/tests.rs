@@ -128,7 +128,7 @@ impl CrossShardFixture {
 
     fn apply(&mut self, shard: u32, number: u16, body: &[u8]) -> Bytes {
         let (now, books) = (self.now, &mut self.shard_ledgers[shard as usize - 1]);
-        with_aligned_bytes(body, |body| books.apply(now, number, body).unwrap())
+        with_aligned_bytes(body, |body| books.apply(now, number, body).unwrap().unwrap())
     }
 
     fn reserve_on_source(&mut self, shard: u32, events: &[Transfer]) -> Vec<(Status, EventDisposition)> {

@@ -10,6 +10,8 @@ use crate::checkpoint_tables::{CHECKPOINT_TIME_PAGE, decode_latest_log_time};
 use crate::kind::PULSE;
 use bytes::{Bytes, BytesMut};
 use fen_base::entry_batch::{self, EntryBatchOrigin};
+use fen_base::error::ServeError;
+use fen_base::peer_request::append_outcome;
 use fen_raft::MachineResponse;
 use fen_store::checkpoint::{Generation, PAGE_BYTES};
 use std::io;
@@ -90,8 +92,8 @@ impl ShardMachine {
 fn reject_all_but_clock_ticks(entry_batch: &Bytes) -> MachineResponse {
     let mut responses = BytesMut::new();
     for command in entry_batch::unpack_entry_batch(entry_batch.clone()).unwrap_or_default() {
-        let response: &[u8] = if command.kind == PULSE { b"" } else { crate::books::WRONG_SHARD_RESPONSE };
-        entry_batch::add_response(&mut responses, response);
+        let outcome = if command.kind == PULSE { Ok(Bytes::new()) } else { Err(ServeError::Busy) };
+        append_outcome(&mut responses, &outcome);
     }
     MachineResponse(responses.freeze())
 }

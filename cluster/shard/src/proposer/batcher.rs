@@ -32,8 +32,9 @@ use crate::proposer_hints::ProposerHints;
 use bytes::Bytes;
 use fen_api::BATCHING_DELAY_TIMEOUT;
 use fen_base::clock::ProposalClock;
-use fen_base::entry_batch::{self, EntryBatchPacker, PackedCommand};
+use fen_base::entry_batch::{EntryBatchPacker, PackedCommand};
 use fen_base::error::ServeError;
+use fen_base::peer_request::split_outcomes;
 use fen_net::NodeId;
 use fen_raft::{EntryBatch, MachineResponse, ReplicationGroup};
 use fen_store::disk_space::DiskSpace;
@@ -309,15 +310,15 @@ impl BatchBuilder {
 
 fn send_responses(result: Result<MachineResponse, ServeError>, waiters: Vec<Option<ResponseWaiter>>) {
     let split = result.and_then(|response| {
-        entry_batch::split_responses(response.0)
-            .filter(|responses| responses.len() == waiters.len())
+        split_outcomes(response.0)
+            .filter(|outcomes| outcomes.len() == waiters.len())
             .ok_or_else(|| ServeError::malformed("malformed response from the shard"))
     });
     match split {
-        Ok(responses) => {
-            for (response, waiter) in responses.into_iter().zip(waiters) {
+        Ok(outcomes) => {
+            for (outcome, waiter) in outcomes.into_iter().zip(waiters) {
                 if let Some(waiter) = waiter {
-                    waiter.respond(Ok(response));
+                    waiter.respond(outcome);
                 }
             }
         }

@@ -6,7 +6,7 @@ use fen_api::{feed, records, search, wire};
 use fen_book::loan::command::LoanCommand;
 use fen_book::payment_files::BatchOperation;
 use fen_book::{Command, Transfer};
-use fen_cluster::peer_request::{PeerRequest, decode_response};
+use fen_cluster::peer_request::{PeerRequest, decode_response, split_outcomes};
 use fen_cluster::shard::cross_shard_transfer::steps;
 use fen_cluster::{Config, entry_batch};
 use fen_net::StreamKind;
@@ -88,7 +88,7 @@ fn decode_log_command(bytes: &[u8]) {
 
 fn decode_entry_batch(bytes: &[u8]) {
     drop(entry_batch::unpack_entry_batch(Bytes::copy_from_slice(bytes)));
-    drop(entry_batch::split_responses(Bytes::copy_from_slice(bytes)));
+    drop(split_outcomes(Bytes::copy_from_slice(bytes)));
     drop(steps::decode_step_results(bytes));
     drop(steps::copy_unaligned_records::<Transfer>(bytes));
     drop(steps::decode_step::<Transfer>(bytes));

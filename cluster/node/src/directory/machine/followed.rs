@@ -4,12 +4,14 @@
 //! each entry is applied once. Nodes and replicas are not replicated.
 
 use super::{DirectoryMachine, newer_release_error};
-use crate::directory::error::{ChangeError, rejection_response};
+use crate::directory::error::ChangeError;
 use crate::directory::site::{PrimarySiteEntry, SiteChange};
 use crate::directory::{DirectoryChange, SplitEvent};
+use bytes::Bytes;
 use data_encoding::HEXLOWER;
 use fen_base::error::ServeError;
-use fen_raft::{EntryBatch, MachineResponse};
+use fen_base::peer_request::CommandOutcome;
+use fen_raft::EntryBatch;
 use std::io;
 
 impl DirectoryMachine {
@@ -17,7 +19,7 @@ impl DirectoryMachine {
     pub(super) fn apply_if_from_primary_site(
         &mut self,
         change: &DirectoryChange,
-    ) -> io::Result<Option<MachineResponse>> {
+    ) -> io::Result<Option<CommandOutcome>> {
         let DirectoryChange::Site(site) = change else { return Ok(None) };
         let SiteChange::PrimaryEntriesReplicated {
             after_log_index,
@@ -31,7 +33,7 @@ impl DirectoryMachine {
         let applied_index =
             self.cluster_directory.standby.as_ref().and_then(|standby| standby.primary_log_indexes.get(&0));
         if applied_index != Some(after_log_index) {
-            return Ok(Some(rejection_response(ServeError::conflict(format!(
+            return Ok(Some(Err(ServeError::conflict(format!(
                 "the standby's directory is not at entry {after_log_index} of the primary's log"
             )))));
         }
@@ -39,7 +41,7 @@ impl DirectoryMachine {
         if self.cluster_directory.records_replication_cut()
             && standby.is_some_and(|standby| !standby.expects_progress_to(*replicated_log_time))
         {
-            return Ok(Some(rejection_response(ChangeError::StaleReplicationState.to_serve_error())));
+            return Ok(Some(Err(ChangeError::StaleReplicationState.to_serve_error())));
         }
         for PrimarySiteEntry { timestamp, body_hex } in entries {
             let body_hex = HEXLOWER.decode(body_hex.as_bytes()).map_err(newer_release_error)?;
@@ -61,7 +63,7 @@ impl DirectoryMachine {
             standby.primary_log_indexes.extend(primary_log_indexes);
             standby.replicated_log_time = standby.replicated_log_time.max(*replicated_log_time);
         }
-        Ok(Some(MachineResponse::default()))
+        Ok(Some(Ok(Bytes::new())))
     }
 }
 
@@ -69,7 +71,7 @@ impl DirectoryMachine {
 mod tests {
     use super::*;
     use crate::directory::{NodeEntry, SplitCopyOrigin, Standby};
-    use fen_raft::{LogPosition, ResponseRecipient, SnapshotMetadata, StateMachine as _};
+    use fen_raft::{LogPosition, SnapshotMetadata};
     use fen_store::disk::MemoryDisk;
     use std::collections::BTreeMap;
     use std::path::Path;
@@ -102,10 +104,10 @@ mod tests {
     fn submit(machine: &mut DirectoryMachine, change: SiteChange) -> bool {
         let entry_batch = EntryBatch { timestamp: 1, body: DirectoryChange::Site(Box::new(change)).encode() };
         let position = LogPosition { term: 1, index: 1 };
-        let response = machine.apply(position, &entry_batch, ResponseRecipient::Client).unwrap();
+        let outcome = machine.apply_entry(position, &entry_batch).unwrap();
         let stored = machine.encode_state(&SnapshotMetadata::default());
         machine.load(&stored).unwrap();
-        response.0.is_empty()
+        outcome.is_ok()
     }
 
     fn start_round(until_log_time: u64) -> SiteChange {

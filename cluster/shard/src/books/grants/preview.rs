@@ -4,14 +4,11 @@
 //! A query holds the command's kind and the length of its caller entry as little-endian `u16`s, then the
 //! caller entry and the command's body.
 
-use super::{CallerEntry, ShardLedger, WRONG_SHARD_RESPONSE};
-use bytes::Bytes;
+use super::{CallerEntry, ShardLedger};
 use fen_access::shard_grants::RequesterAndApprover;
+use fen_base::error::ServeError;
 use std::io;
 use zerocopy::IntoBytes;
-
-/// The response to a duplicate query if the shard has used the id of every event.
-pub const DUPLICATE_RESPONSE: &[u8] = &[1];
 
 /// Encodes a query from an encoded `CallerEntry` and a command.
 pub fn encode_access_preview_query(caller: &[u8], number: u16, body: &[u8]) -> Vec<u8> {
@@ -27,38 +24,34 @@ fn decode_access_preview_query(query: &[u8]) -> Option<(CallerEntry, u16, &[u8])
 }
 
 impl ShardLedger {
-    /// Returns the response with which this shard would reject the command as a whole, or an empty one.
-    pub(crate) fn preview_access(&self, query: &[u8]) -> io::Result<Bytes> {
-        self.preview(query, |caller, number, body| {
+    /// Returns the error with which this shard would reject the command as a whole, if any.
+    pub(crate) fn preview_access(&self, query: &[u8]) -> Result<(), ServeError> {
+        let rejection = self.preview(query, |caller, number, body| {
             let callers = RequesterAndApprover::parse(&caller.name);
-            Ok(self
-                .access_denial_response_for((&callers, caller.grants_version), number, body)?
-                .unwrap_or_default())
-        })
+            self.access_rejection_for(&callers, caller.grants_version, number, body)
+        })?;
+        rejection.map_or(Ok(()), Err)
     }
 
-    /// Returns [`DUPLICATE_RESPONSE`] if this shard would apply no event of the command, or an empty response.
-    pub(crate) fn preview_duplicate(&self, query: &[u8]) -> io::Result<Bytes> {
-        self.preview(query, |_caller, number, body| {
-            let is_duplicate = self.is_duplicate(number, body)?;
-            Ok(if is_duplicate { Bytes::from_static(DUPLICATE_RESPONSE) } else { Bytes::new() })
-        })
+    /// Returns whether this shard has used the id of every event of the command, and would apply none.
+    pub(crate) fn preview_duplicate(&self, query: &[u8]) -> Result<bool, ServeError> {
+        self.preview(query, |_caller, number, body| self.is_duplicate(number, body))
     }
 
-    fn preview(
+    fn preview<T>(
         &self,
         query: &[u8],
-        respond: impl FnOnce(&CallerEntry, u16, &[u8]) -> io::Result<Bytes>,
-    ) -> io::Result<Bytes> {
+        respond: impl FnOnce(&CallerEntry, u16, &[u8]) -> io::Result<T>,
+    ) -> Result<T, ServeError> {
         let (caller, number, body) = decode_access_preview_query(query)
-            .ok_or_else(|| io::Error::other("malformed authorisation query"))?;
+            .ok_or_else(|| ServeError::invalid_input("malformed authorisation query"))?;
         // Records are read in place, which requires the alignment that they have in the log.
         let mut words = vec![0_u128; body.len().div_ceil(size_of::<u128>())];
         let aligned = &mut words.as_mut_slice().as_mut_bytes()[..body.len()];
         aligned.copy_from_slice(body);
-        if !self.serves_all_customers(number, aligned)? {
-            return Ok(Bytes::from_static(WRONG_SHARD_RESPONSE));
+        if !self.serves_all_customers(number, aligned).map_err(ServeError::invalid_input)? {
+            return Err(ServeError::Busy);
         }
-        respond(&caller, number, aligned)
+        respond(&caller, number, aligned).map_err(ServeError::invalid_input)
     }
 }

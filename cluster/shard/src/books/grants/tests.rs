@@ -27,6 +27,13 @@ fn parse_principal(name: &str) -> Principal {
     name.parse().unwrap()
 }
 
+/// Returns the message of a denial. Panics on any other rejection.
+fn denial_message(outcome: &CommandOutcome) -> Option<String> {
+    let error = outcome.as_ref().err()?;
+    assert!(matches!(error, ServeError::Forbidden(_) | ServeError::NeedsApproval(_)), "{error:?}");
+    Some(error.to_string())
+}
+
 fn new_test_ledger(behaviour: u16) -> ShardLedger {
     let disk: Arc<dyn Disk> = Arc::new(MemoryDisk::new());
     for directory in ["checkpoint", "journal"] {
@@ -64,7 +71,7 @@ impl GrantsFixture {
             code: Code::new(1),
             ..Account::default()
         };
-        bank.apply(book::CREATE_ACCOUNTS, [account(1), account(2)].as_bytes());
+        bank.apply(book::CREATE_ACCOUNTS, [account(1), account(2)].as_bytes()).unwrap();
         for officer in ["sun", "wu"] {
             bank.grant_role(officer, Role::SecurityOfficer, Scope::default());
         }
@@ -94,11 +101,11 @@ impl GrantsFixture {
     /// Sends all grant updates to the shard.
     fn sync_grants(&mut self) {
         while let Some(update) = self.access_control.next_grants_update(self.ledger.grants().version()) {
-            self.apply(kind::REPLACE_GRANTS, &serde_json::to_vec(&update).unwrap());
+            self.apply(kind::REPLACE_GRANTS, &serde_json::to_vec(&update).unwrap()).unwrap();
         }
     }
 
-    fn apply(&mut self, number: u16, body: &[u8]) -> Bytes {
+    fn apply(&mut self, number: u16, body: &[u8]) -> CommandOutcome {
         self.now += SECOND_NS;
         let mut aligned = vec![0_u128; body.len().div_ceil(16)];
         aligned.as_mut_bytes()[..body.len()].copy_from_slice(body);
@@ -120,15 +127,15 @@ impl GrantsFixture {
 
     /// Makes a payment as admitted by a gateway that knows `grants_version` grant changes, and returns the
     /// response.
-    fn submit_payment(&mut self, callers: &str, amount: u128, grants_version: u32) -> Bytes {
+    fn submit_payment(&mut self, callers: &str, amount: u128, grants_version: u32) -> CommandOutcome {
         let transfer = self.next_sample_transfer(amount);
         self.submit(callers, grants_version, (book::CREATE_TRANSFERS, transfer.as_bytes()))
     }
 
-    fn submit(&mut self, callers: &str, grants_version: u32, (number, body): (u16, &[u8])) -> Bytes {
-        self.apply(kind::SET_CALLER, &CallerEntry::encode(grants_version, callers));
+    fn submit(&mut self, callers: &str, grants_version: u32, (number, body): (u16, &[u8])) -> CommandOutcome {
+        self.apply(kind::SET_CALLER, &CallerEntry::encode(grants_version, callers)).unwrap();
         let response = self.apply(number, body);
-        self.apply(kind::SET_CALLER, &[]);
+        self.apply(kind::SET_CALLER, &[]).unwrap();
         response
     }
 
@@ -142,7 +149,7 @@ impl GrantsFixture {
             before,
             "a rejected command must leave no record"
         );
-        parse_rejection(&response).unwrap_or_default()
+        denial_message(&response).unwrap_or_default()
     }
 }
 
@@ -160,7 +167,7 @@ fn shard_authorizes_by_grants_at_its_log_position() {
     });
     bank.sync_grants();
     assert_eq!(
-        parse_rejection(&bank.submit_payment("person/stranger", 5, 0)),
+        denial_message(&bank.submit_payment("person/stranger", 5, 0)),
         None,
         "grants are in audit-only mode"
     );
@@ -168,7 +175,7 @@ fn shard_authorizes_by_grants_at_its_log_position() {
         .apply_change(AccessChange::EnforceGrants { by: parse_principal("sun"), at: 2 })
         .unwrap();
     assert_eq!(
-        parse_rejection(&bank.submit_payment("person/stranger", 5, 0)),
+        denial_message(&bank.submit_payment("person/stranger", 5, 0)),
         None,
         "the shard has not received the update yet"
     );
@@ -179,7 +186,7 @@ fn shard_authorizes_by_grants_at_its_log_position() {
         "create_transfers: person/stranger lacks the role teller or releaser or payment_service"
     );
     assert!(bank.payment_rejection_message("", 5).contains("the caller is not authenticated"));
-    assert_eq!(parse_rejection(&bank.submit_payment("person/clerk", 500, 0)), None);
+    assert_eq!(denial_message(&bank.submit_payment("person/clerk", 500, 0)), None);
     assert!(bank.payment_rejection_message("person/clerk", 501).contains("a second person"));
     assert!(
         bank.payment_rejection_message("person/clerk, released by person/desk", 501)
@@ -189,11 +196,11 @@ fn shard_authorizes_by_grants_at_its_log_position() {
         bank.payment_rejection_message("person/clerk, released by person/sun", 501)
             .contains("person/sun lacks")
     );
-    assert_eq!(parse_rejection(&bank.submit_payment("person/clerk, released by person/chief", 501, 0)), None);
+    assert_eq!(denial_message(&bank.submit_payment("person/clerk, released by person/chief", 501, 0)), None);
 
     // The admitting node has newer grants than the shard, so the caller's grant may still be in flight.
     let grants_version = bank.ledger.grants().version() + 1;
-    assert_eq!(&bank.submit_payment("person/new", 5, grants_version)[..], WRONG_SHARD_RESPONSE);
+    assert_eq!(bank.submit_payment("person/new", 5, grants_version), Err(ServeError::Busy));
     let order = AccessCommand::Revoke { principal: parse_principal("chief"), role: None };
     let proposal = fen_access::Proposal::new(
         Operation::Grant,
@@ -215,7 +222,7 @@ fn shard_authorizes_by_grants_at_its_log_position() {
     };
     bank.access_control.apply_change(change).unwrap();
     assert_eq!(
-        parse_rejection(&bank.submit_payment("person/chief", 5, 0)),
+        denial_message(&bank.submit_payment("person/chief", 5, 0)),
         None,
         "allowed until the shard receives the update"
     );
@@ -229,7 +236,7 @@ fn shard_authorizes_by_grants_at_its_log_position() {
         (bank.ledger.state_digest(), bank.ledger.shard().book().journal_tail().next_number());
     let replayed = bank.access_control.next_grants_update(0).unwrap();
     assert!(replayed.includes_all_changes && replayed.are_grants_enforced);
-    bank.apply(kind::REPLACE_GRANTS, &serde_json::to_vec(&replayed).unwrap());
+    bank.apply(kind::REPLACE_GRANTS, &serde_json::to_vec(&replayed).unwrap()).unwrap();
     assert_eq!(
         (bank.ledger.state_digest(), bank.ledger.shard().book().journal_tail().next_number()),
         (before, records)
@@ -252,9 +259,9 @@ fn delayed_grants_update_restores_a_revoked_role_only_before_behaviour_version_6
 
         let before = bank.ledger.state_digest();
         let response = bank.apply(kind::REPLACE_GRANTS, &delayed);
-        assert_eq!(&response[..] == WRONG_SHARD_RESPONSE, !is_restored);
+        assert_eq!(response == Err(ServeError::Busy), !is_restored);
         assert_eq!(bank.ledger.state_digest() == before, !is_restored);
-        assert_eq!(parse_rejection(&bank.submit_payment("person/clerk", 5, 0)).is_none(), is_restored);
+        assert_eq!(denial_message(&bank.submit_payment("person/clerk", 5, 0)).is_none(), is_restored);
     }
 }
 
@@ -270,7 +277,7 @@ fn copied_ledger_accepts_a_series_of_grants_updates_from_version_0() {
     let (mut since, mut update_count) = (0, 0);
     while let Some(update) = bank.access_control.next_grants_update(since) {
         assert!(!bank.ledger.grants().has_complete_grants_for_shard(2));
-        assert!(bank.apply(kind::REPLACE_GRANTS, &serde_json::to_vec(&update).unwrap()).is_empty());
+        assert!(bank.apply(kind::REPLACE_GRANTS, &serde_json::to_vec(&update).unwrap()).unwrap().is_empty());
         assert_eq!(bank.ledger.grants().version(), copied_grants.version());
         (since, update_count) = (update.version, update_count + 1);
     }
@@ -303,7 +310,7 @@ fn with_limited_teller(behaviour: u16) -> GrantsFixture {
 #[test]
 fn small_payments_count_towards_the_daily_limit() {
     let mut bank = with_limited_teller(COUNT_ALL_AMOUNTS_BEHAVIOUR_MIN);
-    let is_allowed = |response: &Bytes| parse_rejection(response).is_none();
+    let is_allowed = |response: &CommandOutcome| denial_message(response).is_none();
     let first = bank.next_sample_transfer(400);
     let pay_first =
         |bank: &mut GrantsFixture| bank.submit("person/clerk", 0, (book::CREATE_TRANSFERS, first.as_bytes()));
@@ -352,13 +359,13 @@ fn posting_a_reservation_counts_against_the_poster() {
             .map(|_chain| [reserve(&mut bank, 300, TransferFlags::LINKED), reserve(&mut bank, 300, none)]);
         for reservation in [&singles[..], &chains[0], &chains[1]] {
             let response = bank.submit("person/chief", 0, (book::CREATE_TRANSFERS, reservation.as_bytes()));
-            assert!(unpack_results(&response).unwrap().iter().all(|result| result.status == 0));
+            assert!(unpack_results(&response.unwrap()).unwrap().iter().all(|result| result.status == 0));
         }
         let mut end = |pending: &Transfer, amount, flags| {
             let amount = Amount::new(amount);
             let id = bank.next_sample_transfer(0).id;
             let end = Transfer { id, pending_id: pending.id, amount, flags, ..Transfer::default() };
-            parse_rejection(&bank.submit("person/clerk", 0, (book::CREATE_TRANSFERS, end.as_bytes())))
+            denial_message(&bank.submit("person/clerk", 0, (book::CREATE_TRANSFERS, end.as_bytes())))
         };
         let (post, void) = (TransferFlags::POST_PENDING_TRANSFER, TransferFlags::VOID_PENDING_TRANSFER);
         let all = u128::MAX;
@@ -371,17 +378,17 @@ fn posting_a_reservation_counts_against_the_poster() {
             // Each event of the chain takes the next id.
             bank.last_transfer_id += 1;
             let end = ChainEnd { id, pending_id: chain[0].id, flags, ..ChainEnd::default() };
-            parse_rejection(&bank.submit("person/clerk", 0, (book::END_CHAINS, end.as_bytes())))
+            denial_message(&bank.submit("person/clerk", 0, (book::END_CHAINS, end.as_bytes())))
         };
         assert_eq!(end_chain(&chains[0], post).is_some(), counts, "behaviour {behaviour}");
         assert_eq!(end_chain(&chains[1], void), None);
         // 800 has been posted; another 300 would make 1,100.
         assert_eq!(
-            parse_rejection(&bank.submit_payment("person/clerk", 300, 0)).is_some(),
+            denial_message(&bank.submit_payment("person/clerk", 300, 0)).is_some(),
             counts,
             "behaviour {behaviour}"
         );
-        assert_eq!(parse_rejection(&bank.submit_payment("person/clerk", 200, 0)), None);
+        assert_eq!(denial_message(&bank.submit_payment("person/clerk", 200, 0)), None);
     }
 }
 
@@ -399,7 +406,7 @@ fn own_reservation_and_post_count_once() {
         };
         for event in [reservation, ends] {
             let response = bank.submit("person/clerk", 0, (book::CREATE_TRANSFERS, event.as_bytes()));
-            assert_eq!(parse_rejection(&response), None);
+            assert_eq!(denial_message(&response), None);
         }
     }
     assert!(bank.payment_rejection_message("person/clerk", 1).contains("a day"));
@@ -410,11 +417,7 @@ fn reserve_and_post_in_one_command_frees_no_allowance() {
     let mut bank = with_limited_teller(COUNT_ALL_AMOUNTS_BEHAVIOUR_MIN);
     let foreign_pending = Transfer { flags: TransferFlags::PENDING, ..bank.next_sample_transfer(500) };
     assert_eq!(
-        parse_rejection(&bank.submit(
-            "person/chief",
-            0,
-            (book::CREATE_TRANSFERS, foreign_pending.as_bytes())
-        )),
+        denial_message(&bank.submit("person/chief", 0, (book::CREATE_TRANSFERS, foreign_pending.as_bytes()))),
         None
     );
     let ends = |bank: &mut GrantsFixture, pending_id| Transfer {
@@ -429,11 +432,11 @@ fn reserve_and_post_in_one_command_frees_no_allowance() {
     let reservation = Transfer { flags, ..bank.next_sample_transfer(500) };
     let both = [reservation, ends(&mut bank, reservation.id)];
     let response = bank.submit("person/clerk", 0, (book::CREATE_TRANSFERS, both.as_bytes()));
-    assert!(unpack_results(&response).unwrap().iter().all(|result| result.status == 0));
+    assert!(unpack_results(&response.unwrap()).unwrap().iter().all(|result| result.status == 0));
     // 500 has been paid, and another 500 uses up the daily limit.
     let end = ends(&mut bank, foreign_pending.id);
     assert_eq!(
-        parse_rejection(&bank.submit("person/clerk", 0, (book::CREATE_TRANSFERS, end.as_bytes()))),
+        denial_message(&bank.submit("person/clerk", 0, (book::CREATE_TRANSFERS, end.as_bytes()))),
         None
     );
     assert!(bank.payment_rejection_message("person/clerk", 1).contains("a day"));
@@ -444,7 +447,7 @@ fn a_void_can_end_a_chain() {
     let mut bank = with_limited_teller(COUNT_ALL_AMOUNTS_BEHAVIOUR_MIN);
     let reservation = Transfer { flags: TransferFlags::PENDING, ..bank.next_sample_transfer(5) };
     assert_eq!(
-        parse_rejection(&bank.submit("person/chief", 0, (book::CREATE_TRANSFERS, reservation.as_bytes()))),
+        denial_message(&bank.submit("person/chief", 0, (book::CREATE_TRANSFERS, reservation.as_bytes()))),
         None
     );
     let chain = [
@@ -459,7 +462,7 @@ fn a_void_can_end_a_chain() {
         bank.next_sample_transfer(300),
     ];
     let response = bank.submit("person/clerk", 0, (book::CREATE_TRANSFERS, chain.as_bytes()));
-    assert_eq!(parse_rejection(&response), None);
+    assert_eq!(denial_message(&response), None);
 }
 
 #[test]
@@ -471,7 +474,7 @@ fn linked_amounts_are_summed_and_unlimited_accounts_need_permission() {
         let linked = Transfer { flags: fen_book::TransferFlags::LINKED, ..bank.next_sample_transfer(300) };
         let chain = [linked, bank.next_sample_transfer(300)];
         let response = bank.submit("person/clerk", 0, (book::CREATE_TRANSFERS, chain.as_bytes()));
-        assert_eq!(parse_rejection(&response).is_some(), is_rejected, "behaviour {behaviour}");
+        assert_eq!(denial_message(&response).is_some(), is_rejected, "behaviour {behaviour}");
         let account = Account {
             id: AccountId::new(7),
             ledger: LedgerCode::new(156),
@@ -479,11 +482,11 @@ fn linked_amounts_are_summed_and_unlimited_accounts_need_permission() {
             ..Account::default()
         };
         let response = bank.submit("person/chief", 0, (book::CREATE_ACCOUNTS, account.as_bytes()));
-        assert_eq!(parse_rejection(&response).is_some(), is_rejected, "behaviour {behaviour}");
+        assert_eq!(denial_message(&response).is_some(), is_rejected, "behaviour {behaviour}");
         let self_approved =
             bank.submit("person/li, released by person/li", 0, (book::CREATE_ACCOUNTS, account.as_bytes()));
         assert_eq!(
-            parse_rejection(&self_approved).is_some(),
+            denial_message(&self_approved).is_some(),
             is_rejected,
             "a user cannot approve their own command"
         );
@@ -511,7 +514,7 @@ fn teller_can_remove_only_limits_set_by_tellers() {
             act: AgreementAction::SetCustomer(Box::new(record)),
         };
         let command = AgreementCommand::Orders(vec![order]).encode();
-        parse_rejection(&bank.submit(caller, 0, (book::AGREEMENTS, &command)))
+        denial_message(&bank.submit(caller, 0, (book::AGREEMENTS, &command)))
     };
     let (blocked, active) = (CustomerState::Blocked, CustomerState::Active);
     // Customer 1's limits are set by the teller, customer 2's by a loan officer.
@@ -554,7 +557,7 @@ fn limit_changes_need_currency_scope_but_state_changes_do_not() {
             act: AgreementAction::SetCustomer(Box::new(record)),
         };
         let command = AgreementCommand::Orders(vec![order]).encode();
-        parse_rejection(&bank.submit(caller, 0, (book::AGREEMENTS, &command)))
+        denial_message(&bank.submit(caller, 0, (book::AGREEMENTS, &command)))
     };
     let out_of_scope = "set_customer: the role of person/clerk does not reach ledger 840";
     let (active, blocked) = (CustomerState::Active, CustomerState::Blocked);
@@ -582,12 +585,12 @@ fn ledger_initiated_payments_need_no_role() {
         ..Transfer::default()
     };
     assert!(
-        parse_rejection(&bank.apply(kind::RESERVE_ON_SOURCE, payment.as_bytes()))
+        denial_message(&bank.apply(kind::RESERVE_ON_SOURCE, payment.as_bytes()))
             .unwrap()
             .contains("the caller is not authenticated")
     );
     let response = bank.apply(kind::RESERVE_ON_SOURCE, steps::mark_ledger_initiated(&payment).as_bytes());
-    let (result, progress) = steps::decode_step_results(&response).unwrap()[0];
+    let (result, progress) = steps::decode_step_results(&response.unwrap()).unwrap()[0];
     assert_eq!((result.status, progress), (0, steps::EventDisposition::Final));
     let settle = |act| AgreementOperation {
         account_id: AccountId::ZERO,
@@ -595,7 +598,7 @@ fn ledger_initiated_payments_need_no_role() {
         act: AgreementAction::Receivable(ReceivableOperation { receivable_id: 1, act }),
     };
     let settle = AgreementCommand::Orders(vec![settle(ReceivableAction::Settle { id: 1, is_paid: true })]);
-    assert_eq!(parse_rejection(&bank.apply(book::AGREEMENTS, &settle.encode())), None);
+    assert_eq!(denial_message(&bank.apply(book::AGREEMENTS, &settle.encode())), None);
 }
 
 #[test]
@@ -615,26 +618,14 @@ fn role_for_one_currency_cannot_withdraw_a_consent() {
         bank.access_control.apply_change(enforce).unwrap();
         bank.sync_grants();
         let mut withdraw =
-            |caller| parse_rejection(&bank.submit(caller, 0, (book::AGREEMENTS, &withdrawal.encode())));
+            |caller| denial_message(&bank.submit(caller, 0, (book::AGREEMENTS, &withdrawal.encode())));
         assert_eq!(withdraw("person/clerk").as_deref(), expected);
         assert_eq!(withdraw("person/chief"), None);
     }
 }
 
 #[test]
-fn rejection_is_distinguishable_from_other_responses() {
-    let rejection = AccessDenial::Unauthenticated { operation: Operation::WriteOff };
-    let response = encode_forbidden_response(&rejection);
-    assert_eq!(parse_rejection(&response), Some(rejection.to_string()));
-    for other in [
-        &b""[..],
-        WRONG_SHARD_RESPONSE,
-        &[FORBIDDEN_RESPONSE_TAG],
-        &[FORBIDDEN_RESPONSE_TAG; 16],
-        &[FORBIDDEN_RESPONSE_TAG; 160],
-    ] {
-        assert_eq!(parse_rejection(other), None, "{other:?}");
-    }
+fn caller_entry_round_trips() {
     let caller = CallerEntry { grants_version: 7, name: "person/li".to_owned() };
     assert_eq!(CallerEntry::decode(&CallerEntry::encode(7, "person/li")), Ok(caller));
     assert_eq!(CallerEntry::decode(&CallerEntry::encode(7, "")), Ok(CallerEntry::default()));

@@ -184,8 +184,8 @@ fn bank_account_restriction_is_not_lifted_during_a_split() {
         }
         let command = agreement_command(NO_OVERDRAFT_BANK_ACCOUNT, lift);
         split.split_shard(|bank| {
-            let response = bank.apply(0, book_kind::AGREEMENTS, &command);
-            assert_eq!(&response[..], WRONG_SHARD_RESPONSE, "{lift}");
+            let response = bank.try_apply(0, book_kind::AGREEMENTS, &command);
+            assert_eq!(response, Err(ServeError::Busy), "{lift}");
         });
         for bank in [&mut unsplit, &mut split] {
             apply_on_all_shards(bank, NO_OVERDRAFT_BANK_ACCOUNT, lift);
@@ -204,8 +204,8 @@ fn bank_account_limit_does_not_change_during_a_split() {
         test_bank(behaviour).split_shard(|bank| {
             for (account_id, waits) in [(NO_OVERDRAFT_BANK_ACCOUNT, waits), (stays, false)] {
                 let change = LimitChange { account_id, limit: Amount::new(100) };
-                let response = bank.apply(0, book_kind::SET_LIMITS, change.as_bytes());
-                assert_eq!(&response[..] == WRONG_SHARD_RESPONSE, waits, "{behaviour:?} {account_id}");
+                let response = bank.try_apply(0, book_kind::SET_LIMITS, change.as_bytes());
+                assert_eq!(response == Err(ServeError::Busy), waits, "{behaviour:?} {account_id}");
             }
         });
     }
@@ -225,14 +225,14 @@ fn id_of_a_rejected_post_is_not_burned_during_a_split() {
         (book_kind::END_CHAINS, end.as_bytes()),
     ];
     test_bank(Behaviour::V5).split_shard(|bank| {
-        assert_ne!(&bank.apply(0, book_kind::CREATE_TRANSFERS, post.as_bytes())[..], WRONG_SHARD_RESPONSE);
+        assert!(bank.try_apply(0, book_kind::CREATE_TRANSFERS, post.as_bytes()).is_ok());
     });
     let [mut unsplit, mut split] = [test_bank(Behaviour::NEWEST), test_bank(Behaviour::NEWEST)];
     let reservation = |id, payer| into_pending_transfer(0, sample_transfer(id, payer, BANK_ACCOUNT, 1));
     assert_same_result(&mut unsplit, &mut split, reservation(600, stays));
     split.split_shard(|bank| {
         for (number, body) in commands {
-            assert_eq!(&bank.apply(0, number, body)[..], WRONG_SHARD_RESPONSE, "command {number}");
+            assert_eq!(bank.try_apply(0, number, body), Err(ServeError::Busy), "command {number}");
         }
         // A staying customer's reservation is posted, and the retry of that post is answered.
         assert_same_result(&mut unsplit, bank, post_or_void(601, 600, Some(1)));

@@ -30,9 +30,14 @@ fn new_bank() -> TestBank {
     bank
 }
 
-fn put_if_version(bank: &mut TestBank, shard: usize, expected_version: u32, command: &[u8]) -> Bytes {
+fn put_if_version(
+    bank: &mut TestBank,
+    shard: usize,
+    expected_version: u32,
+    command: &[u8],
+) -> CommandOutcome {
     let packed = ConditionalProduct { expected_version, command }.encode();
-    bank.apply(shard, packed.kind, &packed.body)
+    bank.try_apply(shard, packed.kind, &packed.body)
 }
 
 #[test]
@@ -43,9 +48,9 @@ fn delayed_product_does_not_replace_a_newer_version() {
         for (version, command) in [(0, &old), (1, &new), (2, &old), (3, &new)] {
             assert_eq!(delayed.shards[0].product_version_number(command), version);
             let expected = in_order.apply(0, loan_or_agreement_kind(command), command);
-            assert_eq!(put_if_version(&mut delayed, 0, version, command), expected);
+            assert_eq!(put_if_version(&mut delayed, 0, version, command), Ok(expected));
             for outdated in 0..=version {
-                assert_eq!(&put_if_version(&mut delayed, 0, outdated, &old)[..], WRONG_SHARD_RESPONSE);
+                assert_eq!(put_if_version(&mut delayed, 0, outdated, &old), Err(ServeError::Busy));
             }
             assert_eq!(delayed.shards[0].state_digest(), in_order.shards[0].state_digest());
         }
@@ -56,15 +61,15 @@ fn delayed_product_does_not_replace_a_newer_version() {
 fn product_version_numbers_survive_a_split() {
     for [old, new] in definitions() {
         let mut bank = new_bank();
-        put_if_version(&mut bank, 0, 0, &old);
-        put_if_version(&mut bank, 0, 1, &new);
+        put_if_version(&mut bank, 0, 0, &old).unwrap();
+        put_if_version(&mut bank, 0, 1, &new).unwrap();
         bank.split_shard(|bank| {
-            assert_eq!(&put_if_version(bank, 0, 2, &old)[..], WRONG_SHARD_RESPONSE, "the copy would miss it");
+            assert_eq!(put_if_version(bank, 0, 2, &old), Err(ServeError::Busy), "the copy would miss it");
         });
         for shard in 0..2 {
-            assert_eq!(&put_if_version(&mut bank, shard, 0, &old)[..], WRONG_SHARD_RESPONSE);
+            assert_eq!(put_if_version(&mut bank, shard, 0, &old), Err(ServeError::Busy));
             assert_eq!(bank.shards[shard].product_version_number(&old), 2);
-            put_if_version(&mut bank, shard, 2, &old);
+            put_if_version(&mut bank, shard, 2, &old).unwrap();
             assert_eq!(bank.shards[shard].product_version_number(&old), 3);
         }
     }

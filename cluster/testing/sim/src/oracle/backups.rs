@@ -114,5 +114,6 @@ fn apply(books: &mut ShardLedger, command_kind: u16, body: &[u8]) -> Result<Byte
     let aligned_body = &mut aligned.as_mut_bytes()[..body.len()];
     aligned_body.copy_from_slice(body);
     // Time does not advance, so reservations do not expire.
-    books.apply(0, command_kind, aligned_body).map_err(|fault| fault.to_string())
+    let outcome = books.apply(0, command_kind, aligned_body).map_err(|fault| fault.to_string())?;
+    outcome.map_err(|rejection| rejection.to_string())
 }

@@ -7,7 +7,8 @@
 
 use crate::clients::{CNY_LEDGER, ClientHistory, decode_transfer_status};
 use crate::trace::RunTrace;
-use fen_cluster::shard::books::{WRONG_SHARD_RESPONSE, parse_rejection};
+use fen_cluster::ServeError;
+use fen_cluster::peer_request::CommandOutcome;
 use fen_cluster::shard::kind;
 use serde_json::Value;
 use std::collections::BTreeMap;
@@ -28,20 +29,20 @@ pub struct PaymentGrantChecker {
 }
 
 impl PaymentGrantChecker {
-    /// Reads the next command and the ledger's response to it.
-    pub fn read(&mut self, command_kind: u16, body: &[u8], response: &[u8]) {
+    /// Reads the next command and its outcome.
+    pub fn read(&mut self, command_kind: u16, body: &[u8], outcome: &CommandOutcome) {
         match command_kind {
             kind::SET_CALLER => {
                 self.current_principal =
                     String::from_utf8_lossy(body.get(4..).unwrap_or_default()).into_owned();
             }
-            kind::REPLACE_GRANTS if response != WRONG_SHARD_RESPONSE => self.apply_grants_update(body),
+            kind::REPLACE_GRANTS if outcome.is_ok() => self.apply_grants_update(body),
             kind::CREATE_TRANSFERS | kind::RESERVE_ON_SOURCE => {
                 let may_pay = !self.are_grants_enforced
                     || self.may_pay_by_principal.get(&self.current_principal).copied().unwrap_or(false);
-                let rejection = parse_rejection(response);
+                let rejection = outcome.as_ref().err().filter(|error| **error != ServeError::Busy);
                 self.rejected_command_count += u64::from(rejection.is_some());
-                if !may_pay && rejection.is_none() && response != WRONG_SHARD_RESPONSE {
+                if !may_pay && outcome.is_ok() {
                     self.violations.push(format!(
                         "{} made a payment without a role that covers it",
                         self.current_principal

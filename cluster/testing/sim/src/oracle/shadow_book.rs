@@ -12,7 +12,7 @@ use bytes::Bytes;
 use fen_book::BusinessDate;
 use fen_cluster::entry_batch;
 use fen_cluster::log_time::LogPrefixScanner;
-use fen_cluster::shard::books::{ShardLedger, WRONG_SHARD_RESPONSE, parse_rejection};
+use fen_cluster::shard::books::ShardLedger;
 use fen_cluster::shard::cross_shard_transfer::table::CrossShardTable;
 use fen_cluster::shard::kind;
 use fen_cluster::shard::shard_dir::ShardDir;
@@ -155,11 +155,11 @@ fn apply(
         let mut aligned = vec![0_u128; bytes.div_ceil(size_of::<u128>())];
         let body = &mut aligned.as_mut_bytes()[..bytes];
         body.copy_from_slice(&command.body);
-        let response = book.apply(entry_batch.timestamp, command.kind, body)?;
+        let outcome = book.apply(entry_batch.timestamp, command.kind, body)?;
         let (kind, body) = unwrap_command(&command);
-        grants.read(kind, body, &response);
-        // Skip commands that reached the wrong shard and were redirected, and those rejected as unauthorised.
-        if response != WRONG_SHARD_RESPONSE && parse_rejection(&response).is_none() {
+        grants.read(kind, body, &outcome);
+        // Skip commands that were rejected as a whole, for example because they reached the wrong shard.
+        if let Ok(response) = outcome {
             commands.push(AppliedCommand { kind, body: command.body.slice_ref(body), response });
         }
     }
