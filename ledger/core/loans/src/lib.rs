@@ -32,7 +32,6 @@ pub mod contract;
 pub mod control;
 mod conversion;
 pub mod cost;
-pub mod event;
 pub mod event_behaviours;
 pub mod fees;
 pub mod holidays;
@@ -52,3 +51,5 @@ pub mod share;
 pub mod status;
 pub mod subsidy;
 pub mod unbilled;
+
+pub use lifecycle::event;

@@ -14,8 +14,8 @@
 //! **Out of scope.** Accounts and postings (they are derived from the difference between two states),
 //! rejecting an event because of the borrower's balance, and any clock.
 //!
-//! This file has the state and dispatches the events. The rules are in `draw.rs`, `pay.rs`, `settlement.rs`,
-//! `charges.rs`, `overpayment.rs`, `reschedule.rs`, `restructure.rs` and `losses.rs`.
+//! This file has the state, and `event.rs` gives each event its rule. The rules are in `draw.rs`, `pay.rs`,
+//! `settlement.rs`, `charges.rs`, `overpayment.rs`, `reschedule.rs`, `restructure.rs` and `losses.rs`.
 //!
 //! Tested against published scenarios of other engines in the book's `tests/published_scenarios`.
 
@@ -26,6 +26,7 @@ mod charges;
 pub(crate) mod concession;
 mod deferred_fee;
 mod draw;
+pub mod event;
 mod grace;
 mod levels;
 mod losses;
@@ -364,55 +365,7 @@ impl<'a> LoanLifecycle<'a> {
         {
             self.forgiven_debt.days_past_due_at_waiver = 0;
         }
-        match event.kind {
-            EventKind::Disburse { amount } => effect.parts = self.disburse(amount, on)?,
-            EventKind::Repay { amount, in_advance } => {
-                let rest =
-                    self.repay(amount, on, in_advance.unwrap_or(self.contract.in_advance), &mut effect);
-                self.add_overpayment(rest, on);
-            }
-            EventKind::Prepay { amount } => {
-                let rest = self.prepay(amount, on, &mut effect)?;
-                self.add_overpayment(rest, on);
-            }
-            EventKind::Charge { kind, amount, due_on } => {
-                self.add_charge(event.id, kind, amount, due_on);
-                self.apply_overpayments_by_paid_date();
-            }
-            EventKind::Waive { charge } => {
-                effect.parts = self.waive_charges(on, |state| state.waive_charge(charge))?;
-            }
-            EventKind::Forgive { kind, amount } => {
-                effect.parts = self.waive_charges(on, |state| state.waive_by_kind(kind, amount))?;
-            }
-            EventKind::Chargeback { amount } | EventKind::Refund { amount } => {
-                effect.parts.principal = self.refund_to_borrower(amount, on);
-            }
-            EventKind::ShiftDueDate { from, to } => {
-                self.amend_schedule(&mut effect, |state| state.shift_due_date(from, to, on))?;
-            }
-            EventKind::ChangeRate { rate } => self.apply_rate(rate, &mut effect)?,
-            EventKind::ChangePeriods { periods } => {
-                self.amend_schedule(&mut effect, |state| state.change_period_count(periods, on))?;
-            }
-            EventKind::Restructure { first_due_on, periods, rate, period } => {
-                let days_past_due = self.days_past_due(on);
-                self.restructure(first_due_on, (periods, period), rate, on)?;
-                self.start_probation(on, days_past_due);
-            }
-            EventKind::Reamortise => {
-                let days_past_due = self.days_past_due(on);
-                self.reamortise(on)?;
-                self.start_probation(on, days_past_due);
-            }
-            EventKind::ChargeOff => effect.parts = self.charge_off(on),
-            EventKind::WriteOff => effect.parts = self.write_off(on),
-            EventKind::Recover { amount } => self.recovered += amount,
-            EventKind::Sell { owner } => self.sell(owner, None, on),
-            EventKind::SellAt { owner, price } => self.sell(owner, Some(price), on),
-            EventKind::WaiveDebt { kind, amount } => self.waive_debt(kind, amount, &mut effect)?,
-            EventKind::Settle { amount } => self.settle_by_agreement(amount, &mut effect)?,
-        }
+        self.apply_rule(event, &mut effect)?;
         effect.overpaid = self.overpaid - overpaid_before;
         self.effects.push(effect);
         self.recalculate_interest_on_balance(on);

@@ -1,7 +1,9 @@
-//! Loan events, as read by the fold.
+//! Loan events, as read by the fold, and the rule that applies each.
 
+use super::{LoanEventEffect, LoanLifecycle};
 use crate::allocation::InAdvance;
 use crate::money::{Component, Money};
+use crate::status::LoanStatus;
 use fen_terms::{Day, Percent, Period};
 
 /// The id of a loan event. It is chosen by the client and shares one namespace with transfer ids.
@@ -192,28 +194,68 @@ impl Event {
     /// Returns the day on which the fold applies the event. A charge whose due date had already passed when
     /// it was made takes effect on that due date, as if it had arrived on time.
     pub fn takes_effect_on(&self) -> Day {
-        match self.kind {
-            EventKind::Charge { due_on, .. } => self.effective_on.min(due_on),
-            EventKind::Disburse { .. }
-            | EventKind::Repay { .. }
-            | EventKind::Prepay { .. }
-            | EventKind::Waive { .. }
-            | EventKind::Forgive { .. }
-            | EventKind::Chargeback { .. }
-            | EventKind::Refund { .. }
-            | EventKind::ShiftDueDate { .. }
-            | EventKind::ChangeRate { .. }
-            | EventKind::ChangePeriods { .. }
-            | EventKind::Restructure { .. }
-            | EventKind::Reamortise
-            | EventKind::ChargeOff
-            | EventKind::WriteOff
-            | EventKind::Recover { .. }
-            | EventKind::SellAt { .. }
-            | EventKind::WaiveDebt { .. }
-            | EventKind::Settle { .. }
-            | EventKind::Sell { .. } => self.effective_on,
+        let EventKind::Charge { due_on, .. } = self.kind else { return self.effective_on };
+        self.effective_on.min(due_on)
+    }
+}
+
+impl LoanLifecycle<'_> {
+    /// Applies the rule of an event's kind, and records in `effect` what it paid, waived or wrote off.
+    pub(super) fn apply_rule(
+        &mut self,
+        event: &Event,
+        effect: &mut LoanEventEffect,
+    ) -> Result<(), LoanStatus> {
+        let on = effect.on;
+        match event.kind {
+            EventKind::Disburse { amount } => effect.parts = self.disburse(amount, on)?,
+            EventKind::Repay { amount, in_advance } => {
+                let rest = self.repay(amount, on, in_advance.unwrap_or(self.contract.in_advance), effect);
+                self.add_overpayment(rest, on);
+            }
+            EventKind::Prepay { amount } => {
+                let rest = self.prepay(amount, on, effect)?;
+                self.add_overpayment(rest, on);
+            }
+            EventKind::Charge { kind, amount, due_on } => {
+                self.add_charge(event.id, kind, amount, due_on);
+                self.apply_overpayments_by_paid_date();
+            }
+            EventKind::Waive { charge } => {
+                effect.parts = self.waive_charges(on, |state| state.waive_charge(charge))?;
+            }
+            EventKind::Forgive { kind, amount } => {
+                effect.parts = self.waive_charges(on, |state| state.waive_by_kind(kind, amount))?;
+            }
+            EventKind::Chargeback { amount } | EventKind::Refund { amount } => {
+                effect.parts.principal = self.refund_to_borrower(amount, on);
+            }
+            EventKind::ShiftDueDate { from, to } => {
+                self.amend_schedule(effect, |state| state.shift_due_date(from, to, on))?;
+            }
+            EventKind::ChangeRate { rate } => self.apply_rate(rate, effect)?,
+            EventKind::ChangePeriods { periods } => {
+                self.amend_schedule(effect, |state| state.change_period_count(periods, on))?;
+            }
+            EventKind::Restructure { first_due_on, periods, rate, period } => {
+                let days_past_due = self.days_past_due(on);
+                self.restructure(first_due_on, (periods, period), rate, on)?;
+                self.start_probation(on, days_past_due);
+            }
+            EventKind::Reamortise => {
+                let days_past_due = self.days_past_due(on);
+                self.reamortise(on)?;
+                self.start_probation(on, days_past_due);
+            }
+            EventKind::ChargeOff => effect.parts = self.charge_off(on),
+            EventKind::WriteOff => effect.parts = self.write_off(on),
+            EventKind::Recover { amount } => self.recovered += amount,
+            EventKind::Sell { owner } => self.sell(owner, None, on),
+            EventKind::SellAt { owner, price } => self.sell(owner, Some(price), on),
+            EventKind::WaiveDebt { kind, amount } => self.waive_debt(kind, amount, effect)?,
+            EventKind::Settle { amount } => self.settle_by_agreement(amount, effect)?,
         }
+        Ok(())
     }
 }
 
