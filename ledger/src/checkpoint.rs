@@ -5,16 +5,15 @@ use crate::error::LedgerError;
 use crate::notification::ApplyNotification;
 use crate::shard::{CheckpointHeader, FIRST_NON_BOOK_TABLE};
 use crossbeam_channel::{Receiver, Sender};
-use fen_book::Behaviour;
 use fen_book::snapshot::{Table, TablePage};
 use fen_store::background::{lower_priority, write_throttled};
-use fen_store::checkpoint::{CheckpointDraft, CheckpointError, PageId, PageStore};
+use fen_store::checkpoint::{CheckpointError, PageId, PageStore};
 use fen_store::disk_space::DiskSpace;
 use fen_store::journal::Journal;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, AtomicU64, Ordering};
-use zerocopy::{FromBytes, IntoBytes};
+use zerocopy::IntoBytes;
 
 /// The messages that the apply thread sends, in this order.
 pub enum CheckpointWork {
@@ -34,31 +33,6 @@ pub struct Checkpoint<'a> {
     pub chunk: u32,
     /// Pages of tables outside the book. They replace all existing such pages.
     pub beside: &'a [(PageId, Vec<u8>)],
-}
-
-/// Starts a checkpoint with pages of these tables. Under behaviour version 1 a node may be rolled back to release
-/// 0.1.0, so the format must be one that this older release can read.
-///
-/// # Errors
-/// See [`PageStore::begin_draft`].
-pub fn draft(
-    store: &mut PageStore,
-    mut tables: impl Iterator<Item = u16>,
-) -> Result<CheckpointDraft<'_>, CheckpointError> {
-    if tables.any(|table| table == Table::Behaviour.number()) {
-        store.begin_draft()
-    } else {
-        store.uncompressed_draft()
-    }
-}
-
-/// Selects the most compact page format that the ledger's behaviour version allows. `behaviour_page` is the checkpoint's
-/// page of [`Table::Behaviour`].
-pub fn select_page_format(draft: &mut CheckpointDraft<'_>, behaviour_page: &[u8]) {
-    let behaviour = Behaviour::read_from_prefix(behaviour_page);
-    if behaviour.is_ok_and(|(behaviour, _)| behaviour.packs_checkpoint_pages_by_column()) {
-        draft.enable_column_pages();
-    }
 }
 
 /// Writes one checkpoint from the pages that follow its start message. Returns `false` if the pages stop
@@ -97,10 +71,7 @@ pub fn write_keeping_unchanged_pages(
         store.current().pages().map(|(id, _)| id).filter(is_replaced).collect();
     let is_full = |error: &CheckpointError| matches!(error, CheckpointError::DiskFull { .. });
     let Ok(CheckpointWork::Pages(first)) = work.recv() else { return Ok(false) };
-    let mut draft = draft(store, first.iter().map(|page| page.table.number()))?;
-    if let Some(page) = first.iter().find(|page| page.table == Table::Behaviour) {
-        select_page_format(&mut draft, &page.bytes);
-    }
+    let mut draft = store.begin_draft()?;
     let mut put = |id: PageId, bytes: &[u8]| {
         stale_pages.remove(&id);
         write_throttled(|| disk_space.retry_while_full(is_full, || draft.put_page(id, bytes)))

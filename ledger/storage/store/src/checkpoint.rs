@@ -232,16 +232,6 @@ impl PageStore {
         CheckpointDraft::begin(self)
     }
 
-    /// Like [`Self::begin_draft`], but writes uncompressed pages, which release 0.1.0 can also read.
-    ///
-    /// # Errors
-    /// Returns the same errors as [`Self::begin_draft`].
-    pub fn uncompressed_draft(&mut self) -> Result<CheckpointDraft<'_>, CheckpointError> {
-        let mut draft = self.begin_draft()?;
-        draft.disable_compression();
-        Ok(draft)
-    }
-
     /// Writes the next checkpoint in one call, replacing the given pages and keeping all others.
     ///
     /// # Errors

@@ -89,8 +89,6 @@ rules! {
     indexes_ascending_ids_as_ranges since V6;
     /// A transfer lookup can report the ids that rejections have consumed.
     reports_consumed_ids since V6;
-    /// Checkpoints store the pages of accounts and loans packed by column, which earlier releases cannot read.
-    packs_checkpoint_pages_by_column since V6;
 
     /// Changes to customer records are ordered by the log of the customer's shard.
     logs_customer_records since V6;

@@ -3,7 +3,7 @@
 //! A full disk is recoverable: the draft stays intact, and the failed call can be retried once there is disk
 //! space. A caller that tracks dirty pages therefore never has to supply a page to a draft twice.
 
-use super::manifest::{Manifest, SLOTS_PER_LEGACY_SLOT, manifest_file_name, parse_generation_number};
+use super::manifest::{Manifest, manifest_file_name, parse_generation_number};
 use super::{
     CheckpointError, Generation, HEADER_BYTES_MAX, PAGE_BYTES, PAGES_FILE_NAME, PageId, PageLocation,
     PageStore, SLOT_BYTES,
@@ -28,10 +28,8 @@ pub struct CheckpointDraft<'s> {
     /// The capacity of the file in slots.
     slot_capacity: u64,
     write_buffer: PageWriteBuffer,
-    /// The buffer for compressing pages. Empty if pages are written uncompressed.
+    /// The buffer for compressing pages.
     compression_buffer: Vec<u8>,
-    /// Whether the large tables are stored as column-packed pages.
-    packs_columns: bool,
     pages_written: u64,
     is_finished: bool,
 }
@@ -64,7 +62,6 @@ impl<'s> CheckpointDraft<'s> {
             slot_capacity: size / SLOT_BYTES as u64,
             write_buffer,
             compression_buffer: vec![0; lz4_flex::block::get_maximum_output_size(PAGE_BYTES)],
-            packs_columns: false,
             pages_written: 0,
             is_finished: false,
         })
@@ -106,26 +103,14 @@ impl<'s> CheckpointDraft<'s> {
         Ok(())
     }
 
-    pub(super) fn disable_compression(&mut self) {
-        self.compression_buffer = Vec::new();
-    }
-
-    /// Stores the following pages of accounts and loans packed by column, unless the draft is uncompressed. Releases up
-    /// to 0.3.0 cannot read this checkpoint or any later one.
-    pub fn enable_column_pages(&mut self) {
-        self.packs_columns = !self.compression_buffer.is_empty();
-        self.manifest.may_have_column_pages |= self.packs_columns;
-    }
-
     /// Compresses a page if that saves a slot, and returns its stored size, checksum and hash.
     fn compress_and_hash(&mut self, id: PageId, page: &[u8]) -> PageLocation {
-        let record_bytes = column_page_record_bytes(id.table).filter(|_| self.packs_columns);
+        let record_bytes = column_page_record_bytes(id.table);
         let compressed = if let Some(columns) = record_bytes.and_then(|bytes| ColumnPage::encode(page, bytes))
         {
             self.compression_buffer[..columns.len()].copy_from_slice(&columns);
             columns.len()
         } else {
-            // Compression fails if the buffer is empty, so the page is stored uncompressed.
             lz4_flex::block::compress_into(page, &mut self.compression_buffer).unwrap_or(PAGE_BYTES)
         };
         let saves_a_slot = compressed <= PAGE_BYTES - SLOT_BYTES;
@@ -185,11 +170,9 @@ impl<'s> CheckpointDraft<'s> {
     /// Allocates the lowest `count` contiguous slots that no retained page uses, after those allocated
     /// earlier. Returns the first.
     fn allocate_slots(&mut self, count: usize) -> Result<u32, CheckpointError> {
-        // Uncompressed pages are aligned as release 0.1.0 expects.
-        let step = if self.compression_buffer.is_empty() { SLOTS_PER_LEGACY_SLOT } else { 1 };
-        let mut first = self.lowest_allocatable_slot.next_multiple_of(step);
+        let mut first = self.lowest_allocatable_slot;
         while let Some(used) = self.slots_in_use.iter().skip(first).take(count).rposition(|used| *used) {
-            first = (first + used + 1).next_multiple_of(step);
+            first += used + 1;
         }
         let end = first + count;
         if end as u64 > self.slot_capacity {

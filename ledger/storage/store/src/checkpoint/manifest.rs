@@ -12,18 +12,17 @@ use std::collections::BTreeMap;
 use std::path::Path;
 use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout};
 
-/// The newest format that this release can read. Its pages may be packed by column.
+/// The format that this release writes, and the newest that it reads. Its pages may be packed by column.
 pub(super) const FORMAT_VERSION: u32 = 3;
 
 /// The format of releases 0.2.0 and 0.3.0: pages are uncompressed or LZ4 blocks.
 const LZ4_FORMAT_VERSION: u32 = 2;
 
-/// The format of release 0.1.0: uncompressed pages in page-sized slots. It is written if all pages are stored
-/// that way.
+/// The format of release 0.1.0: uncompressed pages in page-sized slots.
 const UNCOMPRESSED_FORMAT_VERSION: u32 = 1;
 
 /// The number of current slots per slot of that legacy format.
-pub(super) const SLOTS_PER_LEGACY_SLOT: usize = PAGE_BYTES / SLOT_BYTES;
+const SLOTS_PER_LEGACY_SLOT: usize = PAGE_BYTES / SLOT_BYTES;
 
 const MAGIC: [u8; 8] = *b"FEN-PAGE";
 const FILE_NAME_PREFIX: &str = "MANIFEST-";
@@ -85,7 +84,6 @@ pub(super) struct Manifest {
     pub(super) generation: u64,
     pub(super) caller_header: Vec<u8>,
     pub(super) pages: BTreeMap<PageId, PageLocation>,
-    pub(super) may_have_column_pages: bool,
 }
 
 impl Manifest {
@@ -97,16 +95,9 @@ impl Manifest {
         let mut bytes = Vec::with_capacity(
             MANIFEST_PREFIX_BYTES + self.caller_header.len() + self.pages.len() * ENTRY_BYTES,
         );
-        let legacy_slot = |location: &PageLocation| {
-            let slots = u32::try_from(SLOTS_PER_LEGACY_SLOT).ok()?;
-            (location.stored_bytes == PAGE_BYTES && location.first_slot.is_multiple_of(slots))
-                .then(|| location.first_slot / slots)
-        };
-        let is_legacy = self.pages.values().all(|location| legacy_slot(location).is_some());
-        let compressed_version = if self.may_have_column_pages { FORMAT_VERSION } else { LZ4_FORMAT_VERSION };
         let mut head = ManifestPrefix {
             magic: MAGIC,
-            version: if is_legacy { UNCOMPRESSED_FORMAT_VERSION } else { compressed_version },
+            version: FORMAT_VERSION,
             checksum: 0,
             generation: self.generation,
             page_count: self.pages.len() as u64,
@@ -117,7 +108,6 @@ impl Manifest {
         bytes.extend_from_slice(&self.caller_header);
         for (id, location) in &self.pages {
             let PageLocation { first_slot: slot, stored_bytes: stored, checksum, hash } = *location;
-            let slot = if is_legacy { legacy_slot(location).unwrap_or(slot) } else { slot };
             // An uncompressed page has 2^16 bytes, which is stored as 0.
             let compressed_bytes = u16::try_from(stored).unwrap_or(0);
             let item = PageEntry {
@@ -174,12 +164,7 @@ impl Manifest {
         };
         let pages =
             decode_page_entries(items, slot_scale).ok_or_else(|| corrupt("its pages are out of order"))?;
-        Ok(Self {
-            generation,
-            caller_header: header.to_owned(),
-            pages,
-            may_have_column_pages: head.version > LZ4_FORMAT_VERSION,
-        })
+        Ok(Self { generation, caller_header: header.to_owned(), pages })
     }
 
     /// Reads the manifest of a generation.
@@ -240,11 +225,11 @@ mod tests {
                 PageLocation { first_slot: 9 - page, stored_bytes, checksum: page * 7, hash: [3; 16] };
             pages.insert(PageId { table: 2, page }, location);
         }
-        Manifest { generation: 12, caller_header: b"header".to_vec(), pages, may_have_column_pages: false }
+        Manifest { generation: 12, caller_header: b"header".to_vec(), pages }
     }
 
     fn with_valid_checksum(mut bytes: Vec<u8>) -> Vec<u8> {
-        let checksum = crc32c::crc32c(&bytes[CHECKSUMMED_START_OFFSET..]);
+        let checksum = checksum(bytes[8].into(), &bytes);
         bytes[12..16].copy_from_slice(&checksum.to_le_bytes());
         bytes
     }
@@ -259,15 +244,7 @@ mod tests {
 
     #[test]
     fn manifest_round_trips_and_detects_bit_flips() {
-        for may_have_column_pages in [false, true] {
-            assert_round_trip_and_corruption_detected(&Manifest {
-                may_have_column_pages,
-                ..sample_manifest()
-            });
-        }
-    }
-
-    fn assert_round_trip_and_corruption_detected(manifest: &Manifest) {
+        let manifest = &sample_manifest();
         let bytes = manifest.encode();
         assert_eq!(Manifest::decode(&bytes, 12).unwrap(), *manifest);
         assert!(Manifest::decode(&bytes, 13).is_err());
@@ -279,6 +256,13 @@ mod tests {
         for length in 0..bytes.len() {
             assert!(Manifest::decode(&bytes[..length], 12).is_err(), "truncated at {length}");
         }
+    }
+
+    #[test]
+    fn lz4_format_is_read() {
+        let mut bytes = sample_manifest().encode();
+        bytes[8] = 2;
+        assert_eq!(Manifest::decode(&with_valid_checksum(bytes), 12).unwrap(), sample_manifest());
     }
 
     #[test]

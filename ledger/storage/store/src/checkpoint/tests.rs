@@ -433,50 +433,9 @@ fn visitor_error_aborts_load() {
     assert_eq!(error.to_string(), "page 0 of table 1: no such table");
 }
 
-#[test]
-fn uncompressed_layout_matches_first_release() {
-    let disk = MemoryDisk::new();
-    let mut store = open(&disk).unwrap();
-    let ids: Vec<_> = (0..9).map(|page| PageId { table: 3, page }).collect();
-    let manifest = |store: &PageStore| {
-        let name = format!("MANIFEST-{:020}", store.generation_number());
-        let file = disk.open(&Path::new(DIRECTORY).join(name)).unwrap();
-        let mut bytes = vec![0; usize::try_from(file.size().unwrap()).unwrap()];
-        file.read_at(&mut bytes, 0).unwrap();
-        bytes
-    };
-    for version in 0..5 {
-        let mut draft = store.uncompressed_draft().unwrap();
-        for id in &ids[version..] {
-            draft.put_page(*id, &sample_page(*id, version as u64)).unwrap();
-        }
-        draft.finish(b"").unwrap();
-        let bytes = manifest(&store);
-        assert_eq!(bytes[8], 1, "the format version that the first release supports");
-        let file = disk.open(&Path::new(DIRECTORY).join(PAGES_FILE_NAME)).unwrap();
-        for (index, item) in bytes[64..].as_chunks::<32>().0.iter().enumerate() {
-            let slot = u32::from_le_bytes(*item[24..].first_chunk().unwrap());
-            let mut page = vec![0; PAGE_BYTES];
-            file.read_at(&mut page, u64::from(slot) * PAGE_BYTES as u64).unwrap();
-            assert_eq!(page, sample_page(ids[index], index.min(version) as u64));
-        }
-    }
-    let mut draft = store.begin_draft().unwrap();
-    draft.put_page(ids[2], &sample_page(ids[2], 0)).unwrap();
-    draft.finish(b"").unwrap();
-    assert_eq!(manifest(&store)[8], 2);
-    let mut versions = Vec::new();
-    let mut visit = |id: PageId, page: &[u8]| {
-        versions.extend((0..5).find(|version| sample_page(id, *version) == page));
-        Ok(())
-    };
-    store.load(&mut visit).unwrap();
-    assert_eq!(versions, [0, 1, 0, 3, 4, 4, 4, 4, 4]);
-}
-
 /// There are enough pages for read-ahead, and runs with and without pages that need a buffer.
 #[test]
-fn column_packed_pages_round_trip_and_raise_the_format_version() {
+fn column_packed_pages_round_trip() {
     let disk = MemoryDisk::new();
     let accounts = fen_book::snapshot::Table::Accounts.number();
     let is_random = |id: PageId| id.page % 100 == 99;
@@ -488,7 +447,6 @@ fn column_packed_pages_round_trip_and_raise_the_format_version() {
     };
     let mut store = open(&disk).unwrap();
     let mut draft = store.begin_draft().unwrap();
-    draft.enable_column_pages();
     for id in (0..1_100).map(|page| PageId { table: accounts, page }) {
         draft.put_page(id, &content(id)).unwrap();
     }
