@@ -6,7 +6,7 @@ use crate::stop::catch_panic;
 use crate::{Backend, Body, Ledger, lock_and_expire};
 use fen_book::loan::command::LoanCommand;
 use fen_book::preview::ReadLoan;
-use fen_book::{Behaviour, Book, Command, Prefetch, Preview, Timestamp};
+use fen_book::{Behaviour, Book, Command, CrossShardFacts, Prefetch, Preview, Timestamp};
 
 /// Checks that a command can be previewed.
 ///
@@ -29,7 +29,7 @@ impl Shard {
         now: Timestamp,
         read_loan: ReadLoan<L>,
     ) -> LedgerResult<Preview<L>> {
-        let prefetch = self.prefetch(command)?;
+        let prefetch = self.prefetch(command, &CrossShardFacts::default())?;
         catch_panic(|| clone.into_preview(command, now, &prefetch, read_loan))
     }
 }

@@ -10,16 +10,14 @@ use fen_book::home::Slots;
 use fen_book::loan::command::LoanReply;
 use fen_book::loan::day_end::DayEndReply;
 use fen_book::pages::LoadedPage;
-use fen_book::purpose::{PaymentStep, RemotePayee};
 use fen_book::snapshot::{Header, Restore, StoredIndexSource, Table, TablePage};
 use fen_book::{
-    AccountId, Behaviour, Book, Chunk, Command, DayEndTask, Prefetch, QueryFilter, ReferencedKeys, Reply,
-    ShardSplitSide, Timestamp, Transfer, TransferFlags, TransferId,
+    AccountId, Behaviour, Book, Chunk, Command, CrossShardFacts, DayEndTask, Prefetch, QueryFilter,
+    ReferencedKeys, Reply, ShardSplitSide, Timestamp, Transfer, TransferFlags, TransferId,
 };
 use fen_store::checkpoint::{CheckpointError, CorruptionMarker, Generation, PageId, PageStore, PageVisitor};
 use fen_store::journal::{Journal, JournalError};
 use fen_store::wal::{LogIndex, SegmentNumber};
-use std::collections::{BTreeMap, BTreeSet};
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use std::sync::Arc;
 use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout};
@@ -235,10 +233,26 @@ impl Shard {
         command: &Command<'_>,
         timestamp: Timestamp,
     ) -> LedgerResult<Reply> {
+        self.apply_with_facts(index, command, timestamp, &CrossShardFacts::default())
+    }
+
+    /// Like [`Shard::apply`], for a shard of a cluster.
+    ///
+    /// # Errors
+    /// See [`Shard::apply`].
+    pub fn apply_with_facts(
+        &mut self,
+        index: LogIndex,
+        command: &Command<'_>,
+        timestamp: Timestamp,
+        facts: &CrossShardFacts,
+    ) -> LedgerResult<Reply> {
         self.assert_is_next_entry(index);
-        let prefetch = self.prefetch(command)?;
+        let prefetch = self.prefetch(command, facts)?;
         let first = self.book.journal_tail().next_number();
-        let reply = self.catch_storage_failure(|shard| shard.book.apply(command, timestamp, &prefetch))?;
+        let reply = self.catch_storage_failure(|shard| {
+            shard.book.apply_with_facts(command, timestamp, &prefetch, facts)
+        })?;
         self.last_applied_index = index;
         if let Reply::Loans(LoanReply::DayEnd(chunk)) = &reply {
             self.day_end_replay_cost
@@ -309,12 +323,12 @@ impl Shard {
     }
 
     /// Loads the stored records that a command refers to.
-    pub(crate) fn prefetch(&self, command: &Command<'_>) -> LedgerResult<Prefetch> {
+    pub(crate) fn prefetch(&self, command: &Command<'_>, facts: &CrossShardFacts) -> LedgerResult<Prefetch> {
         if self.journal.sealed_chunk_count() == 0 {
             return Ok(Prefetch::empty());
         }
         let mut referenced = ReferencedKeys::by(command);
-        self.book.payments_to_reverse().for_each(|payment| referenced.add_reversed_payment(payment));
+        facts.payments_to_reverse().for_each(|payment| referenced.add_reversed_payment(payment));
         self.book
             .build_sale_reversal_payments(command)
             .iter()
@@ -420,51 +434,11 @@ impl Shard {
         self.book.set_behaviour_version(version);
     }
 
-    /// See [`Book::set_remote_payees`].
-    pub fn set_remote_payees(&mut self, payees: BTreeMap<TransferId, RemotePayee>) {
-        self.book.set_remote_payees(payees);
-    }
-
-    /// See [`Book::mark_cross_shard_payment_steps`].
-    pub fn set_cross_shard_payment_steps(&mut self, steps: BTreeMap<TransferId, PaymentStep>) {
-        self.book.mark_cross_shard_payment_steps(steps);
-    }
-
-    /// See [`Book::allow_cross_shard_steps`].
-    pub fn allow_cross_shard_steps(&mut self) {
-        self.book.allow_cross_shard_steps();
-    }
-
-    /// See [`Book::mark_next_posts_as_from_client`].
-    pub fn mark_next_posts_as_from_client(&mut self) {
-        self.book.mark_next_posts_as_from_client();
-    }
-
-    /// See [`Book::declare_conversion_loan_ids`].
-    pub fn set_conversion_loan_ids(&mut self, ids: Option<std::collections::BTreeMap<u128, bool>>) {
-        self.book.declare_conversion_loan_ids(ids);
-    }
-
-    /// See [`Book::declare_posts_to_closed_payees`].
-    pub fn set_posts_to_closed_payees(&mut self, posts: std::collections::BTreeSet<TransferId>) {
-        self.book.declare_posts_to_closed_payees(posts);
-    }
-
-    /// See [`Book::set_remote_product_usage`].
-    pub fn set_remote_product_usage(&mut self, product: u128, usage: fen_book::other_shards::ProductUsage) {
-        self.book.set_remote_product_usage(product, usage);
-    }
-
     /// See [`Book::discard_moved_payment`].
     pub fn discard_moved_payments(&mut self, payments: &[TransferId]) {
         for id in payments {
             self.book.discard_moved_payment(*id);
         }
-    }
-
-    /// See [`Book::mark_cross_shard_claim_payments`].
-    pub fn set_cross_shard_claim_payments(&mut self, transfers: BTreeSet<TransferId>) {
-        self.book.mark_cross_shard_claim_payments(transfers);
     }
 
     /// See [`Book::set_caller`].

@@ -10,12 +10,12 @@
 use crate::Book;
 use crate::account_opening::open::AccountOpeningBatch;
 use crate::command::{Command, Reply};
+use crate::context::{CommandContext, CrossShardFacts, PaymentStep};
 use crate::payment::batch::{
     TransferBatch, TransferWithReceiptBatch, has_payment_steps, run, run_payment_steps,
 };
 use crate::payment_files::{BatchOperation, BatchReply, BatchStatus};
 use crate::prefetch::Prefetch;
-use crate::purpose::PaymentStep;
 use crate::quantity::Timestamp;
 use crate::status::CreateTransferStatus;
 
@@ -26,6 +26,21 @@ impl Book {
     /// Panics if the log violates its contract: the timestamp does not exceed the previous one, or there are
     /// more than [`EVENTS_MAX`](crate::EVENTS_MAX) events. Both are checked when commands enter the log.
     pub fn apply(&mut self, command: &Command<'_>, timestamp: Timestamp, prefetch: &Prefetch) -> Reply {
+        self.apply_with_facts(command, timestamp, prefetch, &CrossShardFacts::default())
+    }
+
+    /// Like [`Book::apply`], for a book that is one shard of a cluster.
+    ///
+    /// # Panics
+    /// Panics like [`Book::apply`].
+    pub fn apply_with_facts(
+        &mut self,
+        command: &Command<'_>,
+        timestamp: Timestamp,
+        prefetch: &Prefetch,
+        cross_shard: &CrossShardFacts,
+    ) -> Reply {
+        let context = &CommandContext { prefetch, cross_shard };
         let now = self.begin_command(self.timestamp_count(command), timestamp);
         assert!(
             command.event_count() <= command.event_count_max(),
@@ -46,27 +61,29 @@ impl Book {
         }
         let reply = match command {
             Command::CreateAccounts(events) => {
-                Reply::Accounts(self.create_accounts(events, timestamp, prefetch))
+                Reply::Accounts(self.create_accounts(events, timestamp, context))
             }
-            Command::CreateTransfers(events) if has_payment_steps(self, events) => {
-                Reply::Transfers(run_payment_steps(self, events, timestamp, prefetch))
+            Command::CreateTransfers(events)
+                if cross_shard.allows_steps && has_payment_steps(self, events) =>
+            {
+                Reply::Transfers(run_payment_steps(self, events, timestamp, context))
             }
             Command::CreateTransfers(events) => {
-                Reply::Transfers(self.apply_client_transfers::<TransferBatch>(events, timestamp, prefetch))
+                Reply::Transfers(self.apply_client_transfers::<TransferBatch>(events, timestamp, context))
             }
             Command::CreateTransfersWithBalances(events) => Reply::Receipts(
-                self.apply_client_transfers::<TransferWithReceiptBatch>(events, timestamp, prefetch),
+                self.apply_client_transfers::<TransferWithReceiptBatch>(events, timestamp, context),
             ),
             Command::OpenAccounts(events) => {
-                Reply::Openings(run::<AccountOpeningBatch>(self, events, timestamp, prefetch))
+                Reply::Openings(run::<AccountOpeningBatch>(self, events, timestamp, context))
             }
             Command::SetLimits(events) => Reply::Limits(self.set_limits(events, timestamp)),
             Command::EndChains(events) => {
-                Reply::ChainEnds(self.resolve_pending_chains(events, timestamp, prefetch))
+                Reply::ChainEnds(self.resolve_pending_chains(events, timestamp, context))
             }
-            Command::Loans(body) => Reply::Loans(self.apply_encoded_loan_command(body, timestamp, prefetch)),
+            Command::Loans(body) => Reply::Loans(self.apply_encoded_loan_command(body, timestamp, context)),
             Command::Agreements(body) => {
-                Reply::Agreements(self.apply_encoded_agreement_command(body, timestamp, prefetch))
+                Reply::Agreements(self.apply_encoded_agreement_command(body, timestamp, context))
             }
             Command::Batch(body) => Reply::Batch(self.apply_payment_file_command(body, timestamp)),
             Command::Behave(version) => {
@@ -78,7 +95,7 @@ impl Book {
                 Reply::Done
             }
             Command::Pulse => {
-                self.reject_abandoned_payment_ids();
+                self.reject_abandoned_payment_ids(cross_shard);
                 Reply::Done
             }
             Command::Unreadable { .. } => Reply::Done,
@@ -109,22 +126,16 @@ impl Book {
         Timestamp::new(now)
     }
 
-    /// Advances the clock, and discards the state that applied only to the command.
+    /// Advances the clock, and frees the records that the command unpacked.
     pub(crate) fn end_command(&mut self, last: Timestamp) {
         self.clock = last;
-        self.remote_payees.clear();
-        self.payment_steps.clear();
-        self.is_cross_shard_command = false;
-        self.has_client_posts = false;
-        self.posts_to_closed_payees.clear();
         self.free_temporary_record_copies();
     }
 
     /// Marks as permanently rejected the ids of cross-shard payments that the log owner has declared to fail on every attempt.
-    fn reject_abandoned_payment_ids(&mut self) {
-        let steps = core::mem::take(&mut self.payment_steps).into_iter();
-        for (id, _) in steps.filter(|(_, step)| *step == PaymentStep::GivenUp) {
-            self.mark_leg_id_rejected(id, CreateTransferStatus::IdAlreadyFailed);
+    fn reject_abandoned_payment_ids(&mut self, facts: &CrossShardFacts) {
+        for (id, _) in facts.payment_steps.iter().filter(|(_, step)| **step == PaymentStep::GivenUp) {
+            self.mark_leg_id_rejected(*id, CreateTransferStatus::IdAlreadyFailed);
         }
     }
 

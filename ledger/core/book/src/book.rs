@@ -10,9 +10,7 @@ use crate::loan::loans::Loans;
 use crate::payment::pendings::Pendings;
 use crate::payment_files::Batches;
 use crate::purpose::register::AccountRestrictionRegister;
-use crate::purpose::{PaymentStep, RemotePayee};
-use crate::quantity::{AccountSlot, Timestamp, TransferId};
-use std::collections::{BTreeMap, BTreeSet};
+use crate::quantity::{AccountSlot, Timestamp};
 
 impl Book {
     /// Returns the active behaviour version.
@@ -117,48 +115,9 @@ impl Book {
         self.receivables.free_unpacked_records();
     }
 
-    /// Sets the payees on other shards for the next command's transfers. Called by a log owner that has this
-    /// information.
-    pub fn set_remote_payees(&mut self, payees: BTreeMap<TransferId, RemotePayee>) {
-        self.remote_payees = payees;
-    }
-
-    /// Marks transfers of the next command as steps of cross-shard payments. Called by a log owner that has
-    /// this information.
-    pub fn mark_cross_shard_payment_steps(&mut self, steps: BTreeMap<TransferId, PaymentStep>) {
-        self.payment_steps = steps;
-    }
-
-    /// Allows the next command's transfers to be steps of cross-shard payments, as built by
-    /// [`clearing`](crate::clearing). Called by a log owner that has this information.
-    pub fn allow_cross_shard_steps(&mut self) {
-        self.is_cross_shard_command = true;
-    }
-
-    /// Declares that the next command's posts of cross-shard reservations come from a client. No other shard
-    /// relies on them yet, so they are rejected if the payer's account is closed.
-    pub fn mark_next_posts_as_from_client(&mut self) {
-        self.has_client_posts = true;
-    }
-
     /// Returns an account's balances according to the journal. Cross-shard payments in flight have no record
     /// yet and are excluded.
     pub fn journal_balances(&self, slot: AccountSlot) -> Balances {
         self.pendings.to_journal_balances(slot, self.accounts.get(slot).balances())
-    }
-
-    /// Returns the payments that the next command reverses, as declared by the log owner. Storage must
-    /// prefetch them.
-    pub fn payments_to_reverse(&self) -> impl Iterator<Item = TransferId> + '_ {
-        self.payment_steps.values().filter_map(|step| match step {
-            PaymentStep::TakesBack(payment) => Some(*payment),
-            PaymentStep::CarriesOver(_) | PaymentStep::GivenUp => None,
-        })
-    }
-
-    /// Marks transfers of the next command as cross-shard payments of amounts due on claims. As within one
-    /// shard, no rule or limit blocks them. Called by a log owner that has this information.
-    pub fn mark_cross_shard_claim_payments(&mut self, transfers: BTreeSet<TransferId>) {
-        self.remote_claim_payments = transfers;
     }
 }

@@ -19,7 +19,7 @@
 //! | [`loan`] | the loan register, loan operations and day-end, on the calculations of [`fen_loans`] |
 //! | `account_opening`, `payment` | opening accounts; transfers, reservations and reversals |
 //! | [`purpose`], [`customer`] | spending rules and holds; customer records and limits |
-//! | [`accounts`], [`journal`], [`prefetch`], [`status`], [`pages`] and others | the tables, records and statuses that all subjects share |
+//! | [`accounts`], [`journal`], `context`, [`status`], [`pages`] and others | the tables, records and statuses that all subjects share |
 
 #![deny(clippy::arithmetic_side_effects, clippy::as_conversions, clippy::float_arithmetic)]
 #![allow(
@@ -42,6 +42,7 @@ mod book;
 pub mod catalog;
 pub mod collections;
 pub mod command;
+mod context;
 mod cow;
 mod cpu_cache;
 pub mod customer;
@@ -88,6 +89,7 @@ pub use command::{
     AccountFilter, BalancesAfterEntry, CHAIN_ENDS_MAX, ChainOutcome, Command, EVENTS_MAX, OpenPending,
     OpeningStatus, QueryFilter, Reply, TimestampedStatus, TransferOutcomeWithBalances,
 };
+pub use context::{CrossShardFacts, PaymentStep, ProductUsage, RemotePayee};
 pub use day_end_task::DayEndTask;
 pub use error::{DecodeError, RestoreError};
 pub use fen_primitives::{behaviour, quantity};
@@ -122,12 +124,11 @@ use crate::packed::SpillArea;
 use crate::payment::pendings::Pendings;
 use crate::payment_files::Batches;
 use crate::purpose::register::AccountRestrictionRegister;
-use crate::purpose::{PaymentStep, RemotePayee};
 use crate::receivables::register::Receivables;
 use crate::retirement::RecordRetirementState;
 use fen_loans::control::TransferLeg;
 use fen_primitives::{bank_ids, codec, layout};
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 /// The state machine. It holds the state of every subject, and each subject implements its own methods.
@@ -151,20 +152,6 @@ pub struct Book {
     credit_decisions: Decisions,
     /// Collection cases and the portfolio at each month-end.
     collections: CollectionCaseRegister,
-    /// The payees on other shards of the current command's transfers.
-    remote_payees: BTreeMap<TransferId, RemotePayee>,
-    /// The current command's transfers that pay an amount due on a claim on another shard.
-    remote_claim_payments: BTreeSet<TransferId>,
-    /// The current command's transfers that are steps of cross-shard payments.
-    payment_steps: BTreeMap<TransferId, PaymentStep>,
-    /// Whether the current command's transfers may be steps of cross-shard payments.
-    is_cross_shard_command: bool,
-    /// Whether the current command's posts of cross-shard reservations come from a client.
-    has_client_posts: bool,
-    /// The current command's posts whose payee is on another shard and closed.
-    posts_to_closed_payees: BTreeSet<TransferId>,
-    /// See [`Book::declare_conversion_loan_ids`].
-    conversion_loan_ids: Option<BTreeMap<u128, bool>>,
     /// Claims against accounts, and their holders.
     receivables: Receivables,
     /// Takings loans, and the security of all loans.
@@ -205,13 +192,6 @@ impl Book {
             account_restrictions: AccountRestrictionRegister::default(),
             credit_decisions: Decisions::default(),
             collections: CollectionCaseRegister::default(),
-            remote_payees: BTreeMap::new(),
-            remote_claim_payments: BTreeSet::new(),
-            payment_steps: BTreeMap::new(),
-            is_cross_shard_command: false,
-            has_client_posts: false,
-            posts_to_closed_payees: BTreeSet::new(),
-            conversion_loan_ids: None,
             receivables: Receivables::default(),
             microfinance: MicrofinanceRegister::default(),
             payment_files: Batches::default(),

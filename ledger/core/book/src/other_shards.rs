@@ -1,36 +1,19 @@
-//! The `Book` methods through which a cluster supplies facts about other shards with a command, so that the book returns the
-//! status that a single ledger would. The facts are derived from the log and are never part of a snapshot.
+//! The queries with which a cluster divides a product's limits among its shards. Each command then carries the other
+//! shards' part in [`CrossShardFacts::remote_usage`](crate::CrossShardFacts::remote_usage).
 //!
 //! Shards share a model's sandbox limits in the same way as a loan product's limits. The
 //! [sandbox id](crate::decision::CreditDecision::sandbox_id) takes the place of the product id, and the quantities are the
 //! amount and the number of approvals.
 
 use crate::Book;
-use crate::quantity::{AccountId, TransferId};
+use crate::context::ProductUsage;
+use crate::quantity::AccountId;
 use fen_loans::product::ProductId;
-use std::collections::BTreeSet;
-
-/// The quantities that a loan product limits across all borrowers: the outstanding principal in minor units, and
-/// the number of borrowers.
-pub type ProductUsage = [i128; 2];
 
 /// The account named by the copies of a consent withdrawal that a cluster sends to all shards. No account can have this id.
 pub const CONSENT_COPY_ACCOUNT: AccountId = AccountId::MAX;
 
 impl Book {
-    /// Declares the next command's posts of cross-shard reservations whose payee's account is closed.
-    pub fn declare_posts_to_closed_payees(&mut self, posts: BTreeSet<TransferId>) {
-        self.posts_to_closed_payees = posts;
-    }
-
-    /// Sets the part of a product's or a sandbox's limits that other shards hold. It applies until it is set again.
-    pub fn set_remote_product_usage(&mut self, product: ProductId, usage: ProductUsage) {
-        self.credit_decisions.set_remote_sandbox_usage(product, usage);
-        if let Some(versions) = self.loans.products.get_mut(&product) {
-            versions.other_shards_limit_usage = usage;
-        }
-    }
-
     /// Returns what this book has lent under a product, or approved in a sandbox.
     pub fn product_usage(&self, product: ProductId) -> ProductUsage {
         let versions = self.loans.products.get(&product);

@@ -34,7 +34,7 @@ use crate::retirement::{
 };
 use crate::tail::Tail;
 use crate::transfer::Transfer;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use zerocopy::{FromBytes, FromZeros, Immutable, IntoBytes, KnownLayout};
 
@@ -504,13 +504,6 @@ impl Restore {
             microfinance: MicrofinanceRegister::restore(&self.microfinance_bytes)?,
             credit_decisions: Decisions::restore(&self.decision_bytes, self.decision_records)?,
             collections: CollectionCaseRegister::restore(self.collections)?,
-            remote_payees: BTreeMap::new(),
-            remote_claim_payments: BTreeSet::new(),
-            payment_steps: BTreeMap::new(),
-            is_cross_shard_command: false,
-            has_client_posts: false,
-            posts_to_closed_payees: BTreeSet::new(),
-            conversion_loan_ids: None,
             receivables: Receivables::restore(self.receivables)?,
             deposits: Deposits::restore(
                 &self.deposit_bytes,

@@ -5,7 +5,7 @@ use fen_book::clearing::{clearing_account, incoming_leg, outgoing_reservation};
 use fen_book::prefetch::Prefetch;
 use fen_book::{
     Account, AccountFlags, AccountId, Amount, Behaviour, Book, Code, Command, CreateTransferStatus as Status,
-    LedgerCode, Reply, Timestamp, TimestampedStatus, Transfer, TransferFlags, TransferId,
+    CrossShardFacts, LedgerCode, Reply, Timestamp, TimestampedStatus, Transfer, TransferFlags, TransferId,
 };
 use proptest::prelude::*;
 use proptest::sample::select;
@@ -70,8 +70,8 @@ fn event() -> impl Strategy<Value = Transfer> {
 }
 
 fn apply(book: &mut Book, command: &Command<'_>, timestamp: u64) -> Vec<TimestampedStatus<Status>> {
-    book.allow_cross_shard_steps();
-    let reply = book.apply(command, Timestamp::new(timestamp), &Prefetch::empty());
+    let facts = CrossShardFacts { allows_steps: true, ..CrossShardFacts::default() };
+    let reply = book.apply_with_facts(command, Timestamp::new(timestamp), &Prefetch::empty(), &facts);
     if let Reply::Receipts(receipts) = reply {
         return receipts.iter().map(|receipt| receipt.outcome).collect();
     }

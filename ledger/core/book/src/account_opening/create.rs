@@ -3,11 +3,11 @@
 use crate::Book;
 use crate::account::{Account, AccountFlags};
 use crate::account_opening::plan::AccountRequest;
+use crate::context::CommandContext;
 use crate::outcome::TimestampedStatus;
 use crate::payment::batch::envelope::{ImportCheckStatuses, ImportFlagsAndTimestamp};
 use crate::payment::batch::{BatchProcessor, BatchTimestamps, EventPosition, run};
 use crate::payment::plan::{AccountPlan, PlannedChainChanges, PlanningView, reject};
-use crate::prefetch::Prefetch;
 use crate::quantity::Timestamp;
 use crate::status::CreateAccountStatus as Status;
 
@@ -88,8 +88,8 @@ impl Book {
         &mut self,
         accounts: &[Account],
         last: Timestamp,
-        prefetch: &Prefetch,
+        context: &CommandContext<'_>,
     ) -> Vec<TimestampedStatus<Status>> {
-        run::<AccountBatch>(self, accounts, last, prefetch)
+        run::<AccountBatch>(self, accounts, last, context)
     }
 }

@@ -5,9 +5,9 @@ use super::lending::DecidedLoan;
 use crate::Book;
 use crate::agreement::command::{AgreementAction, AgreementCommand};
 use crate::bank_ids::Originator;
+use crate::context::CommandContext;
 use crate::deposit::value_date::ValueDateRequest;
 use crate::outcome::TimestampedStatus;
-use crate::prefetch::Prefetch;
 use crate::quantity::Timestamp;
 use crate::status::agreement::AgreementStatus as Status;
 use crate::status::receivable::ReceivableStatus;
@@ -23,16 +23,16 @@ impl Book {
         &mut self,
         body: &[u8],
         last: Timestamp,
-        prefetch: &Prefetch,
+        context: &CommandContext<'_>,
     ) -> Vec<TimestampedStatus<Status>> {
         let operations = match AgreementCommand::decode(body).expect(UNDECODABLE_COMMAND_MESSAGE) {
             AgreementCommand::PutProduct(product) => {
-                let status = self.put_deposit_product(*product, last, prefetch);
+                let status = self.put_deposit_product(*product, last, context);
                 return vec![TimestampedStatus { timestamp: last, status }];
             }
             AgreementCommand::Orders(operations) => operations,
             AgreementCommand::Lend(loans) => {
-                return self.record_decisions_and_disburse(loans, last, prefetch);
+                return self.record_decisions_and_disburse(loans, last, context);
             }
         };
         let timestamps_per_operation = AgreementCommand::timestamps_per_operation(body);
@@ -54,12 +54,12 @@ impl Book {
                     operation.account_id,
                     operation.effective_on,
                     previous_timestamp,
-                    prefetch,
+                    context,
                 ),
                 AgreementAction::SetRule(rule) => self.set_spending_rule(operation.account_id, rule),
                 AgreementAction::EndRule => self.end_spending_rule(operation.account_id),
                 AgreementAction::Decide(decision) => {
-                    self.record_decision(operation.account_id, decision, timestamp)
+                    self.record_decision(operation.account_id, decision, timestamp, context.cross_shard)
                 }
                 AgreementAction::WithdrawConsent { consent } => {
                     self.withdraw_consent(operation.account_id, *consent, timestamp)
@@ -73,7 +73,7 @@ impl Book {
                             correction: *correction,
                         },
                         previous_timestamp,
-                        prefetch,
+                        context,
                     ),
                 AgreementAction::SetSweep(sweep) => self.set_sweep(operation.account_id, *sweep),
                 AgreementAction::Microfinance(action) => self.apply_microfinance(
@@ -81,7 +81,7 @@ impl Book {
                     operation.effective_on,
                     action,
                     previous_timestamp,
-                    prefetch,
+                    context,
                 ),
                 AgreementAction::EndSweep => self.end_sweep(operation.account_id),
                 AgreementAction::Reactivate => self.reactivate_dormant_account(operation.account_id),
@@ -104,7 +104,7 @@ impl Book {
                     status
                 }
                 AgreementAction::Receivable(receivable) => {
-                    self.apply_receivable_operation(operation.account_id, receivable, timestamp, prefetch)
+                    self.apply_receivable_operation(operation.account_id, receivable, timestamp, context)
                 }
             };
             if matches!(status, Status::Created | Status::Receivable(ReceivableStatus::Created)) {
@@ -121,7 +121,7 @@ impl Book {
         &mut self,
         loans: Vec<DecidedLoan>,
         last: Timestamp,
-        prefetch: &Prefetch,
+        context: &CommandContext<'_>,
     ) -> Vec<TimestampedStatus<Status>> {
         let count = u64::try_from(loans.len()).unwrap_or(u64::MAX);
         let mut timestamp = last.minus(count.saturating_mul(TIMESTAMPS_PER_DECIDED_LOAN));
@@ -130,14 +130,19 @@ impl Book {
             let decision_timestamp = timestamp.plus(TIMESTAMPS_PER_OPERATION);
             timestamp = timestamp.plus(TIMESTAMPS_PER_DECIDED_LOAN);
             let decision_status = loan.check_matches_decision().unwrap_or_else(|| {
-                self.record_decision(loan.account_id(), &loan.decision, decision_timestamp)
+                self.record_decision(
+                    loan.account_id(),
+                    &loan.decision,
+                    decision_timestamp,
+                    context.cross_shard,
+                )
             });
             if decision_status == Status::Created {
                 self.record_agreement(&loan.to_decision_operation(), decision_timestamp);
             }
             outcomes.push(if matches!(decision_status, Status::Created | Status::Exists) {
                 let TimestampedStatus { timestamp, status } =
-                    self.apply_loan_operation(&mut loan.order, Originator::Client, timestamp, prefetch);
+                    self.apply_loan_operation(&mut loan.order, Originator::Client, timestamp, context);
                 TimestampedStatus { timestamp, status: Status::Loan(status) }
             } else {
                 TimestampedStatus { timestamp: decision_timestamp, status: decision_status }

@@ -1,6 +1,7 @@
 //! Applies credit decisions and consent withdrawals to the book. Each is validated first, then written.
 
 use crate::Book;
+use crate::context::CrossShardFacts;
 use crate::decision::order::CreditDecision;
 use crate::quantity::{AccountId, Timestamp};
 use crate::status::agreement::AgreementStatus as Status;
@@ -14,9 +15,10 @@ impl Book {
         account: AccountId,
         decision: &CreditDecision,
         timestamp: Timestamp,
+        facts: &CrossShardFacts,
     ) -> Status {
         let day = self.business_day_number(timestamp);
-        match self.validate_credit_decision(account, decision, day) {
+        match self.validate_credit_decision(account, decision, day, facts) {
             Ok(()) => {
                 self.credit_decisions.insert(account, decision, (timestamp, day));
                 Status::Created
@@ -30,6 +32,7 @@ impl Book {
         account: AccountId,
         decision: &CreditDecision,
         day: i32,
+        facts: &CrossShardFacts,
     ) -> Result<(), Status> {
         let CreditDecision { id, amount, limit, .. } = decision;
         if *id == 0 {
@@ -54,7 +57,7 @@ impl Book {
         if !self.credit_decisions.has_capacity(decision) {
             return Err(Status::TooManyModels);
         }
-        if !self.credit_decisions.is_within_sandbox_limits(decision, day) {
+        if !self.credit_decisions.is_within_sandbox_limits(decision, day, facts) {
             return Err(Status::ExceedsSandbox);
         }
         Ok(())

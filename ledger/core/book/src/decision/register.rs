@@ -10,6 +10,7 @@ use super::score::{Score, ScoreScale};
 use super::{Hash, MODELS_OR_POLICIES_MAX};
 use crate::behaviour::Behaviour;
 use crate::codec::{FieldReader, FieldWriter};
+use crate::context::CrossShardFacts;
 use crate::cow::CowMap;
 use crate::error::RestoreError;
 use crate::home::{ShardSplitSide, Slots};
@@ -110,8 +111,6 @@ pub struct Decisions {
     policy_indices: BTreeMap<Hash, u32>,
     by_decision_id: CowMap<u128, u32>,
     withdrawals_by_consent_id: CowMap<u128, u32>,
-    /// The amount and number of approvals that other shards hold of each sandbox, during one command.
-    remote_sandbox_usage: BTreeMap<u128, [i128; 2]>,
 }
 
 impl DecisionRecord {
@@ -241,22 +240,18 @@ impl Decisions {
         })
     }
 
-    /// Sets the amount and number of approvals that other shards hold of a sandbox.
-    pub(crate) fn set_remote_sandbox_usage(&mut self, sandbox_id: u128, usage: [i128; 2]) {
-        if usage == [0; 2] {
-            self.remote_sandbox_usage.remove(&sandbox_id);
-        } else {
-            self.remote_sandbox_usage.insert(sandbox_id, usage);
-        }
-    }
-
     /// Returns whether a decision fits its model's trial limits, given the model's earlier approvals.
-    pub(crate) fn is_within_sandbox_limits(&self, decision: &CreditDecision, today: i32) -> bool {
+    pub(crate) fn is_within_sandbox_limits(
+        &self,
+        decision: &CreditDecision,
+        today: i32,
+        facts: &CrossShardFacts,
+    ) -> bool {
         let Some(sandbox) = decision.sandbox.filter(|_| decision.is_approval()) else { return true };
         let (approvals, approved) = self
             .model_for_decision(decision)
             .map_or((0, 0), |registered| (registered.approval_count, registered.approved_amount));
-        let remote = self.remote_sandbox_usage.get(&decision.sandbox_id()).copied().unwrap_or_default();
+        let remote = facts.remote_usage_of(decision.sandbox_id());
         let [remote_amount, remote_approvals] = remote.map(|used| u128::try_from(used).unwrap_or_default());
         let total = approved
             .checked_add(remote_amount)

@@ -43,9 +43,6 @@ pub(crate) struct ProductVersions {
     pub(crate) exposure: Money,
     /// The number of borrowers with an outstanding balance.
     pub(crate) borrower_count: u32,
-    /// The exposure and the number of borrowers, in that order, that other shards may hold; see
-    /// [`crate::Book::set_remote_product_usage`].
-    pub(crate) other_shards_limit_usage: [i128; 2],
     /// The subsidy cap in use, by borrower. Borrowers who use none are omitted.
     pub(crate) subsidy_used_by_borrower: CowMap<u128, Money>,
     /// The interest that the loans have accrued but not billed.
@@ -356,7 +353,6 @@ impl Loans {
             third_party_settlements: Position::default(),
             exposure: Money::ZERO,
             borrower_count: 0,
-            other_shards_limit_usage: [0; 2],
             subsidy_used_by_borrower: CowMap::default(),
             unbilled_interest: ProductUnbilledInterest::default(),
             has_rate_changes: false,

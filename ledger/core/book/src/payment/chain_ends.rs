@@ -1,11 +1,11 @@
 //! Resolves entire chains of pending transfers atomically: all transfers are posted or voided, or none is.
 
 use crate::Book;
+use crate::context::CommandContext;
 use crate::outcome::{ChainOutcome, EVENTS_MAX, TimestampedStatus};
 use crate::payment::batch::TransferBatch;
 use crate::payment::pendings::Pending;
 use crate::payment::plan::{PlanningView, reject};
-use crate::prefetch::Prefetch;
 use crate::quantity::{Amount, Timestamp, TransferId};
 use crate::status::CreateTransferStatus;
 use crate::transfer::{Transfer, TransferFlags};
@@ -35,7 +35,7 @@ impl Book {
         &mut self,
         events: &[ChainEnd],
         last: Timestamp,
-        prefetch: &Prefetch,
+        context: &CommandContext<'_>,
     ) -> Vec<ChainOutcome> {
         let timestamps_per_event =
             u64::try_from(EVENTS_MAX).unwrap_or(u64::MAX).saturating_mul(self.timestamps_per_transfer());
@@ -44,7 +44,7 @@ impl Book {
             .saturating_sub(timestamps_per_event.saturating_mul(u64::try_from(events.len()).unwrap_or(0)));
         let mut outcomes = Vec::with_capacity(events.len());
         for event in events {
-            outcomes.push(self.resolve_pending_chain(event, Timestamp::new(previous_timestamp), prefetch));
+            outcomes.push(self.resolve_pending_chain(event, Timestamp::new(previous_timestamp), context));
             previous_timestamp = previous_timestamp.saturating_add(timestamps_per_event);
         }
         outcomes
@@ -54,9 +54,9 @@ impl Book {
         &mut self,
         event: &ChainEnd,
         previous_timestamp: Timestamp,
-        prefetch: &Prefetch,
+        context: &CommandContext<'_>,
     ) -> ChainOutcome {
-        let view = PlanningView { book: self, prefetch, planned_chain_changes: None };
+        let view = PlanningView { book: self, context, planned_chain_changes: None };
         let timestamp = previous_timestamp.plus(1);
         if let Some(outcome) = precheck_chain_resolution(view, event, timestamp) {
             return ChainOutcome { outcome, members: 0 };
@@ -67,7 +67,7 @@ impl Book {
         let outcomes = self.apply_client_transfers::<TransferBatch>(
             &transfers,
             previous_timestamp.plus(timestamps),
-            prefetch,
+            context,
         );
         let failed = CreateTransferStatus::LinkedEventFailed;
         let decisive = outcomes.iter().find(|result| result.status != failed);

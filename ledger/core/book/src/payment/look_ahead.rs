@@ -36,16 +36,21 @@ fn events_ahead<T>(events: &[T], next: usize, distance: usize) -> &[T] {
 
 impl Book {
     /// Prefetches for the transfers after the one at `next`, which is about to be planned. Returns the number of
-    /// transfers to apply before the next call.
+    /// transfers to apply before the next call. With `allows_steps`, they may be steps of cross-shard payments.
     #[inline]
-    pub(crate) fn prefetch_transfers(&self, transfers: &[Transfer], next: usize) -> usize {
+    pub(crate) fn prefetch_transfers(
+        &self,
+        transfers: &[Transfer],
+        next: usize,
+        allows_steps: bool,
+    ) -> usize {
         // Decisions are never mixed with other events.
-        if self.is_cross_shard_command && transfers.get(next).is_some_and(is_cross_shard_resolution) {
+        if allows_steps && transfers.get(next).is_some_and(is_cross_shard_resolution) {
             self.prefetch_cross_shard_resolutions(transfers, next);
             return TRANSFERS_PER_PREFETCH;
         }
         for transfer in events_ahead(transfers, next, INDEX_PREFETCH_DISTANCE) {
-            self.prefetch_index_entries(transfer);
+            self.prefetch_index_entries(transfer, allows_steps);
         }
         for transfer in events_ahead(transfers, next, RECORD_PREFETCH_DISTANCE) {
             self.prefetch_transfer_state(transfer);
@@ -82,11 +87,11 @@ impl Book {
     }
 
     #[inline(always)]
-    pub(crate) fn prefetch_index_entries(&self, transfer: &Transfer) {
+    pub(crate) fn prefetch_index_entries(&self, transfer: &Transfer, allows_steps: bool) {
         self.accounts.prefetch_index_entry(hash_of(transfer.debit_account_id.get()));
         self.accounts.prefetch_index_entry(hash_of(transfer.credit_account_id.get()));
         self.journal_tail.prefetch_index_entries(transfer.id);
-        if self.is_cross_shard_command {
+        if allows_steps {
             self.pendings.prefetch_index_entry(hash_of(transfer.id.get()));
         }
     }

@@ -4,10 +4,10 @@
 use crate::Book;
 use crate::account::{Account, AccountFlags};
 use crate::bank_ids::bank_generated_transfer_id;
+use crate::context::CommandContext;
 use crate::customer::spending_change::SpendingChange;
 use crate::day_end_task::DayEndTask;
 use crate::home::{Home, Slots, customer_id_of, home};
-use crate::prefetch::Prefetch;
 use crate::purpose::RULE_REMAINDER_TRANSFER_CODE;
 use crate::purpose::register::{AccountHold, AccountRestrictions, HOLDS_MAX, SpendingRuleRemainderPayment};
 use crate::purpose::rule::SpendingRule;
@@ -261,7 +261,7 @@ impl Book {
         starting_day: Day,
         budget: usize,
         timestamp: &mut Timestamp,
-        prefetch: &Prefetch,
+        context: &CommandContext<'_>,
     ) -> usize {
         let counts_queued = self.behaviour().counts_queued_remainders();
         let (mut count, mut has_queued) = (0_usize, false);
@@ -322,7 +322,7 @@ impl Book {
                 code: Code::new(RULE_REMAINDER_TRANSFER_CODE),
                 ..Transfer::default()
             };
-            self.post_bank_transfers(&[transfer], *timestamp, prefetch);
+            self.post_bank_transfers(&[transfer], *timestamp, context);
         }
         if has_queued && counts_queued { budget } else { count }
     }

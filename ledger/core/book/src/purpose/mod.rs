@@ -11,35 +11,12 @@
 //! bank's own postings, such as interest, tax and loan collections, are neither checked nor counted.
 //!
 //! **Limits.** [`rule::PAYEES_MAX`] payees; [`register::HOLDS_MAX`] holds per account. For a cross-shard
-//! payment, the owner of the log supplies the payee and its account code ([`RemotePayee`]).
+//! payment, the owner of the log supplies the payee and its account code ([`RemotePayee`](crate::RemotePayee)).
 
 mod apply;
 pub mod register;
 pub mod rule;
 
-use crate::quantity::{AccountId, Code, Timestamp, TransferId};
 pub use crate::transfer::{
     BACKDATED_ENTRY_CODE, BACKDATED_ENTRY_USER_DATA_MARKER, RULE_REMAINDER_TRANSFER_CODE,
 };
-
-/// The payee of a transfer, when that payee is on another shard.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub struct RemotePayee {
-    /// The payee's account.
-    pub account: AccountId,
-    /// The code of the payee's account, if a spending rule needs it.
-    pub code: Option<Code>,
-}
-
-/// Information that the owner of a shard's log supplies about a transfer that is one step of a payment.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum PaymentStep {
-    /// A payment step that resolves or replaces a reservation that was counted as spent at this timestamp; zero
-    /// means never. What was authorised then is not checked again.
-    CarriesOver(Timestamp),
-    /// The transfer is part of the reversal of this payment.
-    TakesBack(TransferId),
-    /// The transfer fails every time and must not be retried. The next command, a `Command::Pulse`, marks its id as
-    /// permanently rejected.
-    GivenUp,
-}

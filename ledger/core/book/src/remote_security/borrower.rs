@@ -1,11 +1,11 @@
 //! The borrower's side of a link: sends requests, and repays the loan from the payments that are reported.
 
 use crate::Book;
+use crate::context::CommandContext;
 use crate::loan::order::LoanId;
 use crate::microfinance::remote::{
     SecurityLink, SecurityLinkReport, SecurityLinkRequest, SecurityProviderRole,
 };
-use crate::prefetch::Prefetch;
 use crate::quantity::{AccountId, Timestamp};
 use fen_loans::control::Role;
 use fen_loans::money::Money;
@@ -153,7 +153,8 @@ impl Book {
         &mut self,
         link: SecurityLink,
         report: SecurityLinkReport,
-        context: (Timestamp, &Prefetch),
+        after: Timestamp,
+        context: &CommandContext<'_>,
     ) {
         if link.role == SecurityProviderRole::RefundPayee {
             return self.receive_refund_report(link, report);
@@ -182,7 +183,7 @@ impl Book {
             let amount = loan.map_or(Money::ZERO, |loan| received.min(loan.overdue));
             if let Some(loan) = loan.filter(|_| amount.is_positive()) {
                 // If the loan rejects the payment, it is refunded in the same way.
-                let _rejection = self.repay_from_security_provider(&loan, link, amount, context);
+                let _rejection = self.repay_from_security_provider(&loan, link, amount, after, context);
             }
             // Mark the request as acknowledged only after the repayment, so that the repayment causes one new
             // request instead of several.

@@ -8,13 +8,13 @@ mod recovery;
 
 use crate::Book;
 use crate::agreement::command::{AgreementAction, AgreementOperation};
+use crate::context::CommandContext;
 use crate::loan::order::LoanId;
 use crate::microfinance::remote::{
     SecurityCommitmentKey, SecurityLink, SecurityLinkRequest, SecurityMessagePayload as Payload,
     SecurityProviderRole,
 };
 use crate::microfinance::{MicrofinanceAction as Action, MicrofinanceStatus, SecurityMessage};
-use crate::prefetch::Prefetch;
 use crate::quantity::{AccountId, BusinessDate, Timestamp};
 use std::ops::Range;
 
@@ -49,7 +49,8 @@ impl Book {
         &mut self,
         to: AccountId,
         SecurityMessage { from, payload }: &SecurityMessage,
-        context: (Timestamp, &Prefetch),
+        after: Timestamp,
+        context: &CommandContext<'_>,
     ) {
         if !self.accounts.serves(to) || self.is_local_account(*from) {
             return;
@@ -59,10 +60,10 @@ impl Book {
                 self.microfinance.cross_shard_security.verified_remote_accounts.insert(*from);
             }
             Payload::LinkRequest(link, request) if (link.borrower, link.provider_account) == (*from, to) => {
-                self.apply_security_request(*link, *request, context.0);
+                self.apply_security_request(*link, *request, after);
             }
             Payload::LinkReport(link, report) if (link.provider_account, link.borrower) == (*from, to) => {
-                self.receive_security_report(*link, *report, context);
+                self.receive_security_report(*link, *report, after, context);
             }
             Payload::GroupUpdate(version, members) if members.first().is_none_or(|leader| leader == from) => {
                 self.store_group_if_newer(*from, *version, members);

@@ -10,8 +10,8 @@ use fen_book::microfinance::view::TakingsLoanSummary;
 use fen_book::microfinance::{MicrofinanceAction as Action, TakingsTerms};
 use fen_book::reversal::reversal_id_after_rejections;
 use fen_book::{
-    Account, AccountFlags, AccountId, Amount, Behaviour, Book, BusinessDate, Code, Command, LedgerCode,
-    Prefetch, Reply, Timestamp, Transfer, TransferId,
+    Account, AccountFlags, AccountId, Amount, Behaviour, Book, BusinessDate, Code, Command, CrossShardFacts,
+    LedgerCode, Prefetch, Reply, Timestamp, Transfer, TransferId,
 };
 use fen_terms::{Day, Percent};
 
@@ -94,8 +94,12 @@ impl Bank {
 
     /// Applies a command at the earliest possible timestamp, so that it has no unused timestamps.
     pub(super) fn apply(&mut self, command: &Command<'_>) -> Reply {
+        self.apply_with_facts(command, &CrossShardFacts::default())
+    }
+
+    pub(super) fn apply_with_facts(&mut self, command: &Command<'_>, facts: &CrossShardFacts) -> Reply {
         let timestamp = self.book.clock().get() + u64::try_from(self.book.timestamp_count(command)).unwrap();
-        self.book.apply(command, Timestamp::new(timestamp), &Prefetch::empty())
+        self.book.apply_with_facts(command, Timestamp::new(timestamp), &Prefetch::empty(), facts)
     }
 
     /// Closes days in chunks of three loans.

@@ -9,8 +9,8 @@ use fen_book::loan::money::Money;
 use fen_book::microfinance::{MicrofinanceAction as Action, TakingsTerms};
 use fen_book::transfer::EXCHANGE_CODE;
 use fen_book::{
-    Account, AccountFlags, AccountId, Amount, ChainEnd, Code, Command, CreateTransferStatus, LedgerCode,
-    Transfer, TransferFlags,
+    Account, AccountFlags, AccountId, Amount, ChainEnd, Code, Command, CreateTransferStatus, CrossShardFacts,
+    LedgerCode, Reply, Transfer, TransferFlags,
 };
 
 const VENDOR: u128 = 2;
@@ -85,8 +85,10 @@ fn sale_from_another_shard_repays_and_stands_if_its_reversal_is_rejected() {
         bank.open(clearing, AccountFlags::NONE);
     }
     let step = |bank: &mut Bank, transfer: Transfer| {
-        bank.book.allow_cross_shard_steps();
-        assert_eq!(bank.post(&[transfer]), ["created"]);
+        let facts = CrossShardFacts { allows_steps: true, ..CrossShardFacts::default() };
+        let reply = bank.apply_with_facts(&Command::CreateTransfers(&[transfer]), &facts);
+        let Reply::Transfers(outcomes) = reply else { panic!("unexpected reply") };
+        assert_eq!(outcomes[0].status, CreateTransferStatus::Created);
         bank.restart();
     };
     let sale = bank.transfer(REMOTE_CUSTOMER, VENDOR, 10_000);

@@ -2,9 +2,9 @@
 
 use crate::Book;
 use crate::bank_ids::bank_generated_transfer_id;
+use crate::context::CommandContext;
 use crate::deposit::ACCRUED_CODE;
 use crate::deposit::product::{DepositRole, deposit_control_account};
-use crate::prefetch::Prefetch;
 use crate::quantity::{Amount, Code, Timestamp};
 use crate::status::CreateTransferStatus;
 use crate::transfer::Transfer;
@@ -146,7 +146,7 @@ impl Book {
         &mut self,
         next_day: Day,
         timestamp: &mut Timestamp,
-        prefetch: &Prefetch,
+        context: &CommandContext<'_>,
     ) -> usize {
         if !self.deposits.has_deposits() {
             return 0;
@@ -164,7 +164,7 @@ impl Book {
         let groups =
             accruals.groups.keys().map(|(group, _)| *group).chain(accruals.posted_by_group.keys().copied());
         let groups: BTreeSet<u32> = groups.collect();
-        groups.into_iter().map(|group| self.post_group_accrual_change(group, timestamp, prefetch)).sum()
+        groups.into_iter().map(|group| self.post_group_accrual_change(group, timestamp, context)).sum()
     }
 
     /// Posts the change in one group's accrued interest.
@@ -172,7 +172,7 @@ impl Book {
         &mut self,
         group: u32,
         timestamp: &mut Timestamp,
-        prefetch: &Prefetch,
+        context: &CommandContext<'_>,
     ) -> usize {
         let accruals = &self.deposits.accruals;
         let product = self.deposits.accrual_product(group);
@@ -215,7 +215,7 @@ impl Book {
         // If an account rejects the posting because it is closed or would overflow, the next day-end posts
         // the amount.
         for (side, outcome) in
-            posted_sides.into_iter().zip(self.post_bank_transfers(&transfers, *timestamp, prefetch))
+            posted_sides.into_iter().zip(self.post_bank_transfers(&transfers, *timestamp, context))
         {
             if outcome.status == CreateTransferStatus::Created {
                 posted[side] = earned[side];

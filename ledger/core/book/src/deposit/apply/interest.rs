@@ -3,12 +3,12 @@
 
 use crate::Book;
 use crate::bank_ids::bank_generated_transfer_id;
+use crate::context::CommandContext;
 use crate::customer::CustomerState;
 use crate::day_end_task::DayEndTask;
 use crate::deposit::product::{DepositRole, deposit_control_account};
 use crate::deposit::register::{DepositRecord, day_from_number};
 use crate::deposit::{CHARGES_CODE, INTEREST_CODE, PENALTY_CODE, TAX_CODE};
-use crate::prefetch::Prefetch;
 use crate::quantity::{AccountId, Amount, Code, Timestamp};
 use crate::status::CreateTransferStatus;
 use crate::status::agreement::AgreementStatus as Status;
@@ -78,7 +78,7 @@ impl Book {
         index: u32,
         charges: Amount,
         timestamp: &mut Timestamp,
-        prefetch: &Prefetch,
+        context: &CommandContext<'_>,
     ) {
         let record = *self.deposits.record(index);
         self.deposits.record_mut(index).uncharged_payment_count = 0;
@@ -117,7 +117,7 @@ impl Book {
             flags: if is_balancing { TransferFlags::BALANCING_DEBIT } else { TransferFlags::NONE },
             ..Transfer::default()
         };
-        self.post_bank_transfers(&[transfer], *timestamp, prefetch);
+        self.post_bank_transfers(&[transfer], *timestamp, context);
     }
 
     /// Builds the complete history of a term deposit up to a day.
@@ -212,10 +212,10 @@ impl Book {
         next_day: Day,
         budget: usize,
         timestamp: &mut Timestamp,
-        prefetch: &Prefetch,
+        context: &CommandContext<'_>,
     ) -> usize {
         let Some(yesterday) = next_day.plus_days(-1) else { return 0 };
-        let mut count = self.execute_due_balance_sweeps(next_day, budget, timestamp, prefetch);
+        let mut count = self.execute_due_balance_sweeps(next_day, budget, timestamp, context);
         let mut prefetched = 0_usize;
         while count < budget {
             if prefetched == 0 {
@@ -234,9 +234,9 @@ impl Book {
             self.remove_deposit_from_accruals(index);
             let is_term = self.deposits.is_term_deposit(index);
             let is_posted = if is_term {
-                self.settle_term_deposit(index, yesterday, timestamp, prefetch)
+                self.settle_term_deposit(index, yesterday, timestamp, context)
             } else {
-                self.settle_savings_period(index, next_day, timestamp, prefetch)
+                self.settle_savings_period(index, next_day, timestamp, context)
             };
             let tomorrow = next_day.plus_days(1);
             let next = if is_posted { self.next_posting_day(index, next_day) } else { tomorrow };
@@ -256,14 +256,14 @@ impl Book {
         index: u32,
         today: Day,
         timestamp: &mut Timestamp,
-        prefetch: &Prefetch,
+        context: &CommandContext<'_>,
     ) -> bool {
         let Some((mut lines, matures_on)) = self.postings_to_maturity(index) else {
             return !self.behaviour().pays_interest_on_any_balance();
         };
         lines.retain(|line| line.on <= today);
         let due = self.unposted_deposit_amounts(index, &lines);
-        if !self.post_interest_due(index, due, timestamp, prefetch) {
+        if !self.post_interest_due(index, due, timestamp, context) {
             return false;
         }
         // An early withdrawal is settled on its own day. The remaining balance continues in its regular
@@ -336,7 +336,7 @@ impl Book {
         index: u32,
         today: Day,
         timestamp: &mut Timestamp,
-        prefetch: &Prefetch,
+        context: &CommandContext<'_>,
     ) -> Result<(), Status> {
         let record = *self.deposits.record(index);
         if today <= day_from_number(record.opened_on) {
@@ -344,7 +344,7 @@ impl Book {
             return Ok(());
         }
         if !self.deposits.is_term_deposit(index) {
-            return self.settle_savings_at_close(index, today, timestamp, prefetch);
+            return self.settle_savings_at_close(index, today, timestamp, context);
         }
         let history = self.term_deposit_history(index, today);
         let is_early = history.matures_on().is_some_and(|matures_on| today < matures_on);
@@ -353,7 +353,7 @@ impl Book {
             index,
             &self.calculate_term_deposit_postings(&deposit).map_err(Status::Terms)?,
         );
-        if self.post_interest_due(index, due, timestamp, prefetch) {
+        if self.post_interest_due(index, due, timestamp, context) {
             Ok(())
         } else {
             Err(Status::InterestRefused)
@@ -367,7 +367,7 @@ impl Book {
         index: u32,
         due: DepositAmountsToPost,
         timestamp: &mut Timestamp,
-        prefetch: &Prefetch,
+        context: &CommandContext<'_>,
     ) -> bool {
         let record = *self.deposits.record(index);
         let account = *self.accounts.get(record.account);
@@ -411,7 +411,7 @@ impl Book {
         let Some(last) = transfers.last_mut() else { return true };
         last.flags = TransferFlags::NONE;
         *timestamp = timestamp.plus(u64::try_from(transfers.len()).unwrap_or(u64::MAX));
-        let outcomes = self.post_bank_transfers(&transfers, *timestamp, prefetch);
+        let outcomes = self.post_bank_transfers(&transfers, *timestamp, context);
         let is_posted = outcomes.iter().all(|outcome| outcome.status == CreateTransferStatus::Created);
         if is_posted {
             let record = self.deposits.record_mut(index);

@@ -12,10 +12,10 @@ mod value_dates;
 
 use crate::Book;
 use crate::account::{Account, AccountFlags};
+use crate::context::CommandContext;
 use crate::deposit::catalog::DepositCatalog;
 use crate::deposit::product::{DepositProduct, DepositRole, deposit_control_account};
 use crate::deposit::register::{DepositRecord, FLAG_OPEN, FLAG_RENEWS_AT_MATURITY, NO_PROCESSING_DAY};
-use crate::prefetch::Prefetch;
 use crate::quantity::{AccountId, AccountSlot, BusinessDate, Code, Timestamp};
 use crate::status::CreateTransferStatus;
 use crate::status::agreement::AgreementStatus as Status;
@@ -35,7 +35,7 @@ impl Book {
         &mut self,
         product: DepositProduct,
         last: Timestamp,
-        prefetch: &Prefetch,
+        context: &CommandContext<'_>,
     ) -> Status {
         let accounts = DepositRole::ALL.map(|role| Account {
             id: deposit_control_account(product.id, role),
@@ -55,7 +55,7 @@ impl Book {
             return status;
         }
         if self.deposits.current_product_version(product.id).is_none() {
-            self.create_accounts(&accounts, last, prefetch);
+            self.create_accounts(&accounts, last, context);
         }
         self.record_deposit_product(&product, last);
         self.deposits.prepare_product_change(&product, self.loans.today());
@@ -201,7 +201,7 @@ impl Book {
         account_id: AccountId,
         effective_on: BusinessDate,
         previous_timestamp: Timestamp,
-        prefetch: &Prefetch,
+        context: &CommandContext<'_>,
     ) -> Status {
         let Some(slot) = self.accounts.slot_of(account_id) else { return Status::AccountNotFound };
         let Some(index) = self.deposits.index_of_account(slot) else { return Status::DepositNotFound };
@@ -217,7 +217,7 @@ impl Book {
         };
         self.remove_deposit_from_accruals(index);
         let mut timestamp = previous_timestamp;
-        match self.post_amounts_due_at_closure(index, today, &mut timestamp, prefetch) {
+        match self.post_amounts_due_at_closure(index, today, &mut timestamp, context) {
             Ok(()) => {}
             Err(status) => return status,
         }

@@ -6,9 +6,9 @@
 
 use super::interest::DepositAmountsToPost;
 use crate::Book;
+use crate::context::CommandContext;
 use crate::deposit::product::{ChargedOverdraftDays, Charges, DepositProduct, year_month_number};
 use crate::deposit::register::{DepositRecord, FLAG_MONTHLY_FEE_CHARGED, day_from_number};
-use crate::prefetch::Prefetch;
 use crate::quantity::{Amount, Timestamp};
 use crate::status::agreement::AgreementStatus as Status;
 use fen_deposits::{BalanceRule, ChangeRule, DepositStatus, EarnedInPeriod, PostingPeriodBoundary};
@@ -167,7 +167,7 @@ impl Book {
         index: u32,
         next_day: Day,
         timestamp: &mut Timestamp,
-        prefetch: &Prefetch,
+        context: &CommandContext<'_>,
     ) -> bool {
         let behaviour = self.behaviour();
         let period =
@@ -188,7 +188,7 @@ impl Book {
             Err(_) if behaviour.pays_interest_on_any_balance() => return false,
             Err(_) => self.calculate_charges_without_interest(index, &period, &balances),
         };
-        if !self.post_interest_due(index, due, timestamp, prefetch) {
+        if !self.post_interest_due(index, due, timestamp, context) {
             return false;
         }
         if behaviour.charges_each_month_once() {
@@ -226,7 +226,7 @@ impl Book {
         } else {
             self.track_paid_interest(index, self.value_dated_balance(index).saturating_sub(net));
         }
-        self.post_charges(index, periodic_charges, timestamp, prefetch);
+        self.post_charges(index, periodic_charges, timestamp, context);
         if !is_paid_first && !end.compounds {
             self.add_uncompounded_interest(index, net);
         }
@@ -255,7 +255,7 @@ impl Book {
         index: u32,
         today: Day,
         timestamp: &mut Timestamp,
-        prefetch: &Prefetch,
+        context: &CommandContext<'_>,
     ) -> Result<(), Status> {
         self.refresh_uncompounded_interest(index);
         let (record, mut balances) = (*self.deposits.record(index), self.earning_balance_history(index));
@@ -282,12 +282,12 @@ impl Book {
                 break period.product_version_index;
             }
         };
-        if !self.post_interest_due(index, due, timestamp, prefetch) {
+        if !self.post_interest_due(index, due, timestamp, context) {
             return Err(Status::InterestRefused);
         }
         if self.behaviour().posts_charges_at_closure() {
             self.deposits.record_mut(index).product_version_index = version;
-            self.post_charges(index, periodic_charges, timestamp, prefetch);
+            self.post_charges(index, periodic_charges, timestamp, context);
         }
         Ok(())
     }

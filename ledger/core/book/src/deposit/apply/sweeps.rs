@@ -3,11 +3,11 @@
 use crate::Book;
 use crate::account::AccountFlags;
 use crate::bank_ids::bank_generated_transfer_id;
+use crate::context::CommandContext;
 use crate::customer::{CustomerState, available_balance, saturating_signed_amount};
 use crate::day_end_task::DayEndTask;
 use crate::deposit::sweep::{SWEEP_CODE, Sweep, SweepEntry};
 use crate::home::{Home, home};
-use crate::prefetch::Prefetch;
 use crate::quantity::{AccountId, AccountSlot, Amount, Code, Timestamp};
 use crate::status::CreateTransferStatus;
 use crate::status::agreement::AgreementStatus as Status;
@@ -85,7 +85,7 @@ impl Book {
         starting_day: Day,
         budget: usize,
         timestamp: &mut Timestamp,
-        prefetch: &Prefetch,
+        context: &CommandContext<'_>,
     ) -> usize {
         let mut count = 0_usize;
         while count < budget {
@@ -101,7 +101,7 @@ impl Book {
                 starting_day.plus_days(-1).map(|yesterday| yesterday.max(self.loans.today()));
             if !self.deposits.record(agreement.target_deposit_index).is_open() {
                 self.deposits.sweeps.remove(deposit_index);
-            } else if self.sweep_account(deposit_index, &agreement, timestamp, prefetch) {
+            } else if self.sweep_account(deposit_index, &agreement, timestamp, context) {
                 self.deposits.sweeps.mark_changed(deposit_index, starting_day);
             }
         }
@@ -134,7 +134,7 @@ impl Book {
         deposit_index: u32,
         agreement: &SweepEntry,
         timestamp: &mut Timestamp,
-        prefetch: &Prefetch,
+        context: &CommandContext<'_>,
     ) -> bool {
         let slots = [deposit_index, agreement.target_deposit_index]
             .map(|deposit_index| self.deposits.record(deposit_index).account);
@@ -170,7 +170,7 @@ impl Book {
             code: Code::new(SWEEP_CODE),
             ..Transfer::default()
         };
-        let outcomes = self.post_bank_transfers(&[transfer], *timestamp, prefetch);
+        let outcomes = self.post_bank_transfers(&[transfer], *timestamp, context);
         let is_swept = outcomes.iter().all(|outcome| outcome.status == CreateTransferStatus::Created);
         // Activity on either account counts as activity on both.
         let last_activity_on = [deposit_index, agreement.target_deposit_index]

@@ -24,13 +24,13 @@ use super::interest::DepositAmountsToPost;
 use super::periods::day_before;
 use crate::Book;
 use crate::bank_ids::is_bank_generated_id;
+use crate::context::CommandContext;
 use crate::deposit::paid_interest::{NonEarningInterestState, ValueDateChange};
 use crate::deposit::register::{day_from_number, holder_balance};
 use crate::deposit::value_date::{Correction, ValueDateRequest};
 use crate::loan::bank_days::explicit_value_date;
 use crate::payment::clearing::{POSTING_STEPS, posting_step_ids};
 use crate::payment::reversal::returned_payment;
-use crate::prefetch::Prefetch;
 use crate::quantity::{AccountId, Timestamp, TransferId};
 use crate::status::agreement::AgreementStatus as Status;
 use crate::transfer::{Transfer, TransferFlags, is_cross_shard_day_end_payment};
@@ -93,7 +93,7 @@ impl Book {
         &self,
         account_id: AccountId,
         transfer_id: TransferId,
-        prefetch: &Prefetch,
+        context: &CommandContext<'_>,
     ) -> Option<(i128, Transfer)> {
         // If payer and payee are on different shards, the record that changed this account's balance may be one of
         // the payment's steps, which have their own ids.
@@ -108,7 +108,7 @@ impl Book {
         let voids = if finds_steps { TransferFlags::VOID_PENDING_TRANSFER } else { TransferFlags::NONE };
         let ids = core::iter::once(transfer_id).chain(posting_step_ids(transfer_id).take(steps_max));
         let mut transfer_record =
-            ids.filter_map(|id| self.journal_tail.find(id).or_else(|| prefetch.find_record(id)));
+            ids.filter_map(|id| self.journal_tail.find(id).or_else(|| context.prefetch.find_record(id)));
         let transfer_record = transfer_record.find(|transfer_record| {
             let involves_account =
                 [transfer_record.credit_account_id, transfer_record.debit_account_id].contains(&account_id);
@@ -126,7 +126,7 @@ impl Book {
         account_id: AccountId,
         ValueDateRequest { transfer_id, value_on, correction }: ValueDateRequest,
         before: Timestamp,
-        prefetch: &Prefetch,
+        context: &CommandContext<'_>,
     ) -> Status {
         let Some(slot) = self.accounts.slot_of(account_id) else { return Status::AccountNotFound };
         let open = self
@@ -134,7 +134,7 @@ impl Book {
             .index_of_account(slot)
             .filter(|deposit_index| self.deposits.record(*deposit_index).is_open());
         let Some(deposit_index) = open else { return Status::DepositNotFound };
-        let movement_change = self.posted_net_credit(account_id, transfer_id, prefetch);
+        let movement_change = self.posted_net_credit(account_id, transfer_id, context);
         let Some((amount, transfer_record)) = movement_change else {
             return Status::TransferNotFound;
         };
@@ -185,7 +185,7 @@ impl Book {
         };
         self.remove_deposit_from_accruals(deposit_index);
         let mut timestamp = before;
-        if !self.post_interest_due(deposit_index, due, &mut timestamp, prefetch) {
+        if !self.post_interest_due(deposit_index, due, &mut timestamp, context) {
             return Status::InterestRefused;
         }
         if self.deposits.product_version_by_index(record.product_version_index).terms.compounding

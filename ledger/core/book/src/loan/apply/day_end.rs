@@ -13,6 +13,7 @@ use super::posting::{LoanChangeToPost, SharedTransferFields, TimestampPlacement}
 use super::precalculation::{LOANS_PER_BATCH, PrecalculatedLoan, PrecalculationInputs};
 use crate::Book;
 use crate::bank_ids::{Originator, bank_generated_transfer_id};
+use crate::context::CommandContext;
 use crate::day_end_task::DayEndTask;
 use crate::loan::day_end::{
     CHUNK_LOANS, DAYS_PER_DAY_END_MAX, DayEndReply, PRODUCT_ACCRUALS_PER_WORK_UNIT, TIMESTAMPS_PER_CHUNK,
@@ -22,7 +23,6 @@ use crate::loan::order::{LoanAction, LoanOperation};
 use crate::loan::register::LoanSlot;
 use crate::loan::timestamps::TIMESTAMPS_PER_EVENT;
 use crate::outcome::TimestampedStatus;
-use crate::prefetch::Prefetch;
 use crate::quantity::{AccountId, BusinessDate, Timestamp};
 use fen_loans::codes::DAY_END_CODE;
 use fen_loans::compact::CompactLoanChange;
@@ -41,7 +41,7 @@ impl Book {
         through: BusinessDate,
         loans_max: u32,
         last: Timestamp,
-        prefetch: &Prefetch,
+        context: &CommandContext<'_>,
     ) -> DayEndReply {
         let reply = |book: &Self, status, is_done, loans| DayEndReply {
             outcome: TimestampedStatus { timestamp: last, status },
@@ -78,21 +78,21 @@ impl Book {
                 return reply(self, LoanStatus::Created, false, loans);
             }
             self.skip_idle_days_before(day, timestamp);
-            let touched = self.run_day_end_for_loans(day, budget, &mut timestamp, prefetch);
+            let touched = self.run_day_end_for_loans(day, budget, &mut timestamp, context);
             loans = loans.saturating_add(u32::try_from(touched).unwrap_or(u32::MAX));
             budget = budget.saturating_sub(touched);
             if self.loans.earliest_processing_day().is_some_and(|next| next <= day) {
                 continue;
             }
-            budget = budget.saturating_sub(self.run_deposit_day_end(day, budget, &mut timestamp, prefetch));
+            budget = budget.saturating_sub(self.run_deposit_day_end(day, budget, &mut timestamp, context));
             budget = budget.saturating_sub(self.transfer_expired_rule_balances(
                 day,
                 budget,
                 &mut timestamp,
-                prefetch,
+                context,
             ));
             budget =
-                budget.saturating_sub(self.collect_receivables(day, budget, &mut timestamp, last, prefetch));
+                budget.saturating_sub(self.collect_receivables(day, budget, &mut timestamp, last, context));
             budget = budget.saturating_sub(self.run_microfinance_day_end(day, budget, &mut timestamp));
             // The unpaid part of a receivable may have become a new loan.
             let next_wakes = [
@@ -104,16 +104,15 @@ impl Book {
             ];
             self.current_day_end_task = None;
             if next_wakes.into_iter().flatten().all(|next| next > day) {
-                budget =
-                    budget.saturating_sub(self.post_accrued_loan_interest(day, &mut timestamp, prefetch));
+                budget = budget.saturating_sub(self.post_accrued_loan_interest(day, &mut timestamp, context));
                 self.activate_future_dated_transfers(day);
-                let accrued = self.accrue_deposits(day, &mut timestamp, prefetch);
+                let accrued = self.accrue_deposits(day, &mut timestamp, context);
                 budget = budget.saturating_sub(accrued / PRODUCT_ACCRUALS_PER_WORK_UNIT);
                 budget = budget.saturating_sub(self.accrue_purchased_receivable_discounts(
                     day,
                     &mut timestamp,
                     last,
-                    prefetch,
+                    context,
                 ));
                 self.loans.business_date = Some(day.max(self.loans.today()));
                 self.begin_business_date(day, timestamp);
@@ -173,7 +172,7 @@ impl Book {
         &mut self,
         day: Day,
         timestamp: &mut Timestamp,
-        prefetch: &Prefetch,
+        context: &CommandContext<'_>,
     ) -> usize {
         let earned = |versions: &ProductVersions| {
             versions.unbilled_interest.accrued_as_of(day) - versions.unbilled_interest.posted
@@ -185,7 +184,7 @@ impl Book {
         let closed = day.plus_days(-1).unwrap_or(day);
         for (product, accrual) in &changes {
             let change = accrued_interest_change(*accrual);
-            self.post_aggregate_product_change(*product, &change, closed, timestamp, prefetch);
+            self.post_aggregate_product_change(*product, &change, closed, timestamp, context);
             let versions =
                 self.loans.products.get_mut(product).expect("an accruing product is in the catalog");
             versions.posted_position.add(&change);
@@ -201,7 +200,7 @@ impl Book {
         control_account_change: &Position,
         day: Day,
         timestamp: &mut Timestamp,
-        prefetch: &Prefetch,
+        context: &CommandContext<'_>,
     ) {
         let marks = SharedTransferFields {
             first_id: None,
@@ -217,7 +216,7 @@ impl Book {
             extra_final_leg: None,
             shared_fields: &marks,
         };
-        let posted = self.post_loan_change(&posting, TimestampPlacement::StartingAfter(*timestamp), prefetch);
+        let posted = self.post_loan_change(&posting, TimestampPlacement::StartingAfter(*timestamp), context);
         *timestamp =
             posted.expect("this posting cannot fail: clients cannot use control accounts or reserved ids");
     }
@@ -229,7 +228,7 @@ impl Book {
         day: Day,
         budget: usize,
         timestamp: &mut Timestamp,
-        prefetch: &Prefetch,
+        context: &CommandContext<'_>,
     ) -> usize {
         let slots = self.loans.take_loans_due_for_day_end(day, budget);
         let mut changes: BTreeMap<ProductId, Position> = BTreeMap::new();
@@ -240,13 +239,13 @@ impl Book {
                 for (index, slot) in batch_slots.iter().enumerate() {
                     self.prefetch_for_day_end(batch_slots, &batch, index);
                     let precalculated = batch.get(index).and_then(Option::as_ref);
-                    self.run_day_end_for_loan(*slot, precalculated, day, (timestamp, prefetch), &mut changes);
+                    self.run_day_end_for_loan(*slot, precalculated, day, (timestamp, context), &mut changes);
                 }
             }
         });
         (self.current_day_end_task, self.loans.register.current_day_end_slot) = (None, None);
         for (product, change) in changes {
-            self.post_aggregate_product_change(product, &change, day, timestamp, prefetch);
+            self.post_aggregate_product_change(product, &change, day, timestamp, context);
         }
         slots.len()
     }
@@ -258,18 +257,18 @@ impl Book {
         slot: LoanSlot,
         precalculated: Option<&PrecalculatedLoan>,
         day: Day,
-        (timestamp, prefetch): (&mut Timestamp, &Prefetch),
+        (timestamp, context): (&mut Timestamp, &CommandContext<'_>),
         changes: &mut BTreeMap<ProductId, Position>,
     ) {
         self.current_day_end_task = Some(DayEndTask::Loan(slot));
         self.loans.register.current_day_end_slot = Some(slot);
         #[cfg(feature = "fault-injection")]
         crate::fault_injection::fail_loan_if_injected(self.loans.register.record(slot).id);
-        if self.reprice_or_requeue(slot, day, timestamp, prefetch) {
+        if self.reprice_or_requeue(slot, day, timestamp, context) {
             return;
         }
-        self.collect_due_from_borrower(slot, precalculated, day, timestamp, prefetch);
-        self.write_off_by_rule(slot, day, timestamp, prefetch);
+        self.collect_due_from_borrower(slot, precalculated, day, timestamp, context);
+        self.write_off_by_rule(slot, day, timestamp, context);
         let total = changes.entry(self.loans.register.agreement(slot).product_id).or_default();
         self.advance_loan_to_day(slot, precalculated, day, total);
         self.schedule_provision_relief(self.loans.register.record(slot).id, day);
@@ -322,7 +321,7 @@ impl Book {
         precalculated: Option<&PrecalculatedLoan>,
         day: Day,
         timestamp: &mut Timestamp,
-        prefetch: &Prefetch,
+        context: &CommandContext<'_>,
     ) {
         let agreement = self.loans.register.agreement(slot);
         let product = self.loans.product_at_version(agreement.product_id, agreement.product_version);
@@ -366,13 +365,7 @@ impl Book {
         self.loans.business_date = Some(yesterday.max(self.loans.today()));
         self.prefetch_next_auto_debit_ids(*timestamp);
         let collection = precalculated.and_then(|known| Some((slot, known.auto_debit_repayment.as_ref()?)));
-        self.apply_precalculated_operation(
-            &mut operation,
-            Originator::Bank,
-            *timestamp,
-            prefetch,
-            collection,
-        );
+        self.apply_precalculated_operation(&mut operation, Originator::Bank, *timestamp, context, collection);
     }
 
     /// Writes off a loan that has been past due for the maximum number of days that its product allows.
@@ -381,7 +374,7 @@ impl Book {
         slot: LoanSlot,
         day: Day,
         timestamp: &mut Timestamp,
-        prefetch: &Prefetch,
+        context: &CommandContext<'_>,
     ) {
         let agreement = self.loans.register.agreement(slot);
         let Some(days_max) =
@@ -408,7 +401,7 @@ impl Book {
         let loan_id = self.loans.register.record(slot).id;
         let effective_on = BusinessDate::new(day.min(today).number());
         let mut operation = LoanOperation { id, loan_id, effective_on, act: LoanAction::WriteOff };
-        self.apply_loan_operation(&mut operation, Originator::Bank, *timestamp, prefetch);
+        self.apply_loan_operation(&mut operation, Originator::Bank, *timestamp, context);
     }
 
     /// Returns the unpaid amount of a loan that was due on or before a day.

@@ -12,13 +12,13 @@ mod sale;
 use crate::Book;
 use crate::account::{Account, AccountFlags};
 use crate::bank_ids::Originator;
+use crate::context::CommandContext;
 use crate::loan::command::{DECODE_INVARIANT_MESSAGE, LoanCommand, LoanOperationDecoder, LoanReply};
 use crate::loan::order::{ALL_AMOUNTS_DUE, LoanAction, LoanOperation};
 use crate::loan::plan::{CompactLoanDestination, LoanPlan, LoanPlanner, LoanRegisterUpdate, LoanRejection};
 use crate::loan::register::LoanSlot;
 use crate::loan::timestamps::TIMESTAMPS_PER_EVENT;
 use crate::outcome::TimestampedStatus;
-use crate::prefetch::Prefetch;
 use crate::quantity::{AccountSlot, Amount, Code, Timestamp, TransferId};
 use fen_loans::codes::{CONTROL_CODE, EVENT_CODE};
 use fen_loans::compact::PrecalculatedRepayment;
@@ -41,19 +41,19 @@ impl Book {
         &mut self,
         body: &[u8],
         timestamp: Timestamp,
-        prefetch: &Prefetch,
+        context: &CommandContext<'_>,
     ) -> LoanReply {
         if let Some(operations) = LoanOperationDecoder::from_body(body) {
-            return LoanReply::Orders(self.apply_loan_operations(operations, timestamp, prefetch));
+            return LoanReply::Orders(self.apply_loan_operations(operations, timestamp, context));
         }
         match LoanCommand::decode(body).expect(DECODE_INVARIANT_MESSAGE) {
             LoanCommand::PutProduct(product) => {
-                let status = self.put_product(&product, timestamp, prefetch);
+                let status = self.put_product(&product, timestamp, context);
                 LoanReply::Product(TimestampedStatus { timestamp, status })
             }
             LoanCommand::Orders(_) => unreachable!("loan operations are handled above"),
             LoanCommand::DayEnd { through, loans_max } => {
-                LoanReply::DayEnd(self.apply_day_end_chunk(through, loans_max, timestamp, prefetch))
+                LoanReply::DayEnd(self.apply_day_end_chunk(through, loans_max, timestamp, context))
             }
         }
     }
@@ -63,7 +63,7 @@ impl Book {
         &mut self,
         product: &Product,
         last: Timestamp,
-        prefetch: &Prefetch,
+        context: &CommandContext<'_>,
     ) -> ProductStatus {
         let status = self.loans.check_product_registration(product, &self.accounts);
         if status == ProductStatus::ControlAccountExists {
@@ -82,7 +82,7 @@ impl Book {
                     ..Account::default()
                 })
                 .collect();
-            self.create_accounts(&accounts, last, prefetch);
+            self.create_accounts(&accounts, last, context);
         }
         let registered = self.loans.register_product(product, &self.accounts);
         registered.expect("an activated product has its control accounts");
@@ -96,7 +96,7 @@ impl Book {
         &mut self,
         mut operations: LoanOperationDecoder<'_>,
         last: Timestamp,
-        prefetch: &Prefetch,
+        context: &CommandContext<'_>,
     ) -> Vec<TimestampedStatus<LoanStatus>> {
         let count = u64::from(operations.remaining());
         let before = last.get().saturating_sub(count.saturating_mul(TIMESTAMPS_PER_EVENT));
@@ -117,7 +117,7 @@ impl Book {
                     &mut operation,
                     Originator::Client,
                     timestamp,
-                    prefetch,
+                    context,
                 ));
             }
         }
@@ -128,9 +128,9 @@ impl Book {
         operation: &mut LoanOperation,
         initiator: Originator,
         timestamp: Timestamp,
-        prefetch: &Prefetch,
+        context: &CommandContext<'_>,
     ) -> TimestampedStatus<LoanStatus> {
-        self.apply_precalculated_operation(operation, initiator, timestamp, prefetch, None)
+        self.apply_precalculated_operation(operation, initiator, timestamp, context, None)
     }
 
     /// Applies an operation. If it matches the `precalculated_repayment` repayment, that result is reused, but every
@@ -140,7 +140,7 @@ impl Book {
         operation: &mut LoanOperation,
         initiator: Originator,
         timestamp: Timestamp,
-        prefetch: &Prefetch,
+        context: &CommandContext<'_>,
         precalculated_repayment: Option<(LoanSlot, &PrecalculatedRepayment)>,
     ) -> TimestampedStatus<LoanStatus> {
         if self.microfinance.takings_loans_by_id.contains_key(&operation.loan_id) {
@@ -155,13 +155,14 @@ impl Book {
             loans: &self.loans,
             accounts: &self.accounts,
             account_restrictions: &self.account_restrictions,
+            cross_shard: context.cross_shard,
             initiator,
             sequence: timestamp.get(),
             precalculated_repayment,
         };
         let records = self.journal_tail.next_number();
         match planner.plan(operation) {
-            Ok(plan) => match self.check_payer_and_post(operation, &plan, initiator, timestamp, prefetch) {
+            Ok(plan) => match self.check_payer_and_post(operation, &plan, initiator, timestamp, context) {
                 Ok(()) => {
                     let product_id = plan.product_id;
                     let has_posted = self.journal_tail.next_number() > records;
@@ -223,22 +224,22 @@ impl Book {
         plan: &LoanPlan,
         initiator: Originator,
         timestamp: Timestamp,
-        prefetch: &Prefetch,
+        context: &CommandContext<'_>,
     ) -> Result<(), LoanStatus> {
         let voluntary = self.voluntary_payment(operation, plan, initiator);
         if let Some(voluntary) = &voluntary
-            && let Some(rejection) = self.repayment_rejection(operation.id, voluntary, timestamp, prefetch)
+            && let Some(rejection) = self.repayment_rejection(operation.id, voluntary, timestamp, context)
         {
             return Err(LoanStatus::Payment(rejection));
         }
         let counted_spending =
             voluntary.map_or(0, |voluntary| u64::try_from(voluntary.amount.get()).unwrap_or(u64::MAX));
-        self.post_loan_plan(operation, plan, counted_spending, timestamp, prefetch)?;
+        self.post_loan_plan(operation, plan, counted_spending, timestamp, context)?;
         if let Some(voluntary) = &voluntary {
             self.add_repayment_to_spending(voluntary, timestamp);
         }
         if self.behaviour().counts_voluntary_repayments_as_payments() {
-            self.remove_repayment_from_spending(operation, timestamp, prefetch);
+            self.remove_repayment_from_spending(operation, timestamp, context);
         }
         Ok(())
     }
@@ -250,7 +251,7 @@ impl Book {
         plan: &LoanPlan,
         counted_spending: u64,
         timestamp: Timestamp,
-        prefetch: &Prefetch,
+        context: &CommandContext<'_>,
     ) -> Result<(), LoanStatus> {
         let marks = SharedTransferFields {
             first_id: Some(operation.id),
@@ -261,7 +262,7 @@ impl Book {
         };
         let mut change = plan.control_account_change;
         change.add(&accrued_interest_change(plan.unbilled_interest_increase));
-        let extra_final_leg = self.sale_gain_or_loss_leg(plan, timestamp, prefetch)?;
+        let extra_final_leg = self.sale_gain_or_loss_leg(plan, timestamp, context)?;
         if extra_final_leg.is_some() {
             change[Role::Sold] -= plan.sale_gain;
         }
@@ -273,7 +274,7 @@ impl Book {
             extra_final_leg,
             shared_fields: &marks,
         };
-        self.post_loan_change(&posting, TimestampPlacement::EndingAt(timestamp), prefetch)?;
+        self.post_loan_change(&posting, TimestampPlacement::EndingAt(timestamp), context)?;
         self.record_relief_reduction(plan.product_id, operation.loan_id, relief);
         Ok(())
     }

@@ -8,12 +8,12 @@
 use crate::Book;
 use crate::account::AccountFlags;
 use crate::bank_ids::Originator;
+use crate::context::CommandContext;
 use crate::customer::spending_change::SpendingChange;
 use crate::home::customer_id_of;
 use crate::loan::order::{LoanAction, LoanOperation};
 use crate::loan::plan::LoanPlan;
 use crate::payment::plan::{PaymentToCheck, PlanningView};
-use crate::prefetch::Prefetch;
 use crate::quantity::{AccountId, AccountSlot, Amount, Code, Timestamp, TransferId};
 use crate::status::CreateTransferStatus;
 use fen_loans::codes::CONTROL_CODE;
@@ -79,9 +79,9 @@ impl Book {
         id: u128,
         voluntary: &VoluntaryPayment,
         timestamp: Timestamp,
-        prefetch: &Prefetch,
+        context: &CommandContext<'_>,
     ) -> Option<CreateTransferStatus> {
-        let view = PlanningView { book: self, prefetch, planned_chain_changes: None };
+        let view = PlanningView { book: self, context, planned_chain_changes: None };
         // A permanently rejected id returns its original rejection, even if the payment would now be allowed.
         if view.find_record(TransferId::new(id)).is_some() {
             return None;
@@ -106,10 +106,10 @@ impl Book {
         &mut self,
         operation: &LoanOperation,
         timestamp: Timestamp,
-        prefetch: &Prefetch,
+        context: &CommandContext<'_>,
     ) {
         let LoanAction::Reverse { event_id } = operation.act else { return };
-        let view = PlanningView { book: self, prefetch, planned_chain_changes: None };
+        let view = PlanningView { book: self, context, planned_chain_changes: None };
         let Some(paid) = view.find_record(TransferId::new(event_id)).copied() else { return };
         let Some(account_slot) =
             self.accounts.slot_of(paid.debit_account_id).filter(|_| paid.user_data_64 > 0)

@@ -10,9 +10,9 @@
 use crate::Book;
 use crate::account::{Account, AccountFlags};
 use crate::bank_ids::bank_generated_transfer_id;
+use crate::context::CommandContext;
 use crate::payment::batch::{InternalTransferBatch, plan_as_one_chain};
 use crate::payment::plan::{BalanceEffect, PlanningView, SpendingKind, TransferPlan};
-use crate::prefetch::Prefetch;
 use crate::quantity::{AccountSlot, Amount, Code, LedgerCode, Timestamp, TransferId};
 use crate::status::CreateTransferStatus;
 use crate::transfer::{Transfer, TransferFlags};
@@ -68,7 +68,7 @@ impl Book {
         &mut self,
         posting: &LoanChangeToPost<'_>,
         timestamp: TimestampPlacement,
-        prefetch: &Prefetch,
+        context: &CommandContext<'_>,
     ) -> Result<Timestamp, LoanStatus> {
         let versions =
             self.loans.products.get(&posting.product_id).expect("a planned event's product exists");
@@ -93,11 +93,11 @@ impl Book {
             ledger,
             first_timestamp,
         };
-        let posted = if self.can_post_without_checks(&chain, posting.external_account_change, prefetch) {
-            self.post_without_checks(&chain, last, prefetch);
+        let posted = if self.can_post_without_checks(&chain, posting.external_account_change, context) {
+            self.post_without_checks(&chain, last, context);
             Ok(last)
         } else {
-            self.validate_and_post_chain(&chain, last, prefetch).map(|()| last)
+            self.validate_and_post_chain(&chain, last, context).map(|()| last)
         };
         self.leg_buffer = leg_buffer;
         posted
@@ -109,7 +109,7 @@ impl Book {
         &self,
         chain: &PostingTransferChain<'_>,
         external: Option<(AccountSlot, Money)>,
-        prefetch: &Prefetch,
+        context: &CommandContext<'_>,
     ) -> bool {
         let external_slot = external.map(|(slot, _)| slot);
         let accepts = |slot: AccountSlot| {
@@ -120,7 +120,7 @@ impl Book {
         if !chain.legs.iter().all(|leg| accepts(leg.debit) && accepts(leg.credit)) {
             return false;
         }
-        let view = PlanningView { book: self, prefetch, planned_chain_changes: None };
+        let view = PlanningView { book: self, context, planned_chain_changes: None };
         if chain.shared_fields.first_id.is_some_and(|id| view.find_record(TransferId::new(id)).is_some()) {
             return false;
         }
@@ -156,11 +156,11 @@ impl Book {
         &mut self,
         chain: &PostingTransferChain<'_>,
         last: Timestamp,
-        prefetch: &Prefetch,
+        context: &CommandContext<'_>,
     ) {
         if cfg!(debug_assertions) {
             let transfers = chain.build_transfers(self);
-            let planned = plan_as_one_chain::<InternalTransferBatch>(self, &transfers, last, prefetch);
+            let planned = plan_as_one_chain::<InternalTransferBatch>(self, &transfers, last, context);
             let planned = planned.map(|plans| plans.iter().map(plan_fields_to_compare).collect());
             let direct: Vec<_> = (0..chain.legs.len())
                 .map(|index| plan_fields_to_compare(&chain.plan_leg(self, index)))
@@ -177,10 +177,10 @@ impl Book {
         &mut self,
         chain: &PostingTransferChain<'_>,
         last: Timestamp,
-        prefetch: &Prefetch,
+        context: &CommandContext<'_>,
     ) -> Result<(), LoanStatus> {
         let transfers = chain.build_transfers(self);
-        let outcomes = self.post_bank_transfers(&transfers, last, prefetch);
+        let outcomes = self.post_bank_transfers(&transfers, last, context);
         let rejection = outcomes.iter().map(|outcome| outcome.status).find(|status| {
             !matches!(status, CreateTransferStatus::Created | CreateTransferStatus::LinkedEventFailed)
         });

@@ -2,6 +2,7 @@
 
 use crate::Book;
 use crate::bank_ids::Originator;
+use crate::context::CrossShardFacts;
 use crate::loan::order::{LoanAction, LoanId, LoanOperation, Reschedule};
 use crate::loan::plan::{LoanPlan, LoanPlanner, LoanRegisterUpdate};
 use crate::loan::view::LoanView;
@@ -50,6 +51,7 @@ impl Book {
             loans: &self.loans,
             accounts: &self.accounts,
             account_restrictions: &self.account_restrictions,
+            cross_shard: &CrossShardFacts::default(),
             initiator: Originator::Client,
             sequence: u64::MAX,
             precalculated_repayment: None,

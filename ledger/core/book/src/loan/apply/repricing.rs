@@ -2,10 +2,10 @@
 
 use crate::Book;
 use crate::bank_ids::{Originator, bank_generated_transfer_id};
+use crate::context::CommandContext;
 use crate::loan::order::{LoanAction, LoanOperation, Reschedule};
 use crate::loan::register::LoanSlot;
 use crate::loan::timestamps::TIMESTAMPS_PER_EVENT;
-use crate::prefetch::Prefetch;
 use crate::quantity::{BusinessDate, Timestamp};
 use fen_loans::status::LoanStatus;
 use fen_terms::Day;
@@ -21,9 +21,9 @@ impl Book {
         slot: LoanSlot,
         day: Day,
         timestamp: &mut Timestamp,
-        prefetch: &Prefetch,
+        context: &CommandContext<'_>,
     ) -> bool {
-        let Some(applied_on) = self.apply_next_repricing(slot, day, timestamp, prefetch) else {
+        let Some(applied_on) = self.apply_next_repricing(slot, day, timestamp, context) else {
             return false;
         };
         let next = self.loans.next_repricing_date_of(slot, &self.accounts);
@@ -41,7 +41,7 @@ impl Book {
         slot: LoanSlot,
         day: Day,
         timestamp: &mut Timestamp,
-        prefetch: &Prefetch,
+        context: &CommandContext<'_>,
     ) -> Option<Day> {
         let due = self.loans.next_repricing_date_of(slot, &self.accounts).filter(|due| *due < day)?;
         let yesterday = day.plus_days(-1)?;
@@ -59,7 +59,7 @@ impl Book {
             let act = LoanAction::Reschedule(Reschedule { rate: Some(rate), ..Reschedule::default() });
             let mut operation =
                 LoanOperation { id, loan_id, effective_on: BusinessDate::new(on.number()), act };
-            let outcome = self.apply_loan_operation(&mut operation, Originator::Bank, *timestamp, prefetch);
+            let outcome = self.apply_loan_operation(&mut operation, Originator::Bank, *timestamp, context);
             if outcome.status == LoanStatus::Created {
                 return Some(on);
             }

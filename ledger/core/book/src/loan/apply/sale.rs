@@ -2,9 +2,9 @@
 
 use crate::Book;
 use crate::account::Account;
+use crate::context::CommandContext;
 use crate::loan::plan::LoanPlan;
 use crate::loan::timestamps::TIMESTAMPS_PER_EVENT;
-use crate::prefetch::Prefetch;
 use crate::quantity::{Code, Timestamp};
 use fen_loans::control::{Role, TransferLeg};
 use fen_loans::sale::{SALE_RESULT_CODE, sale_result_account};
@@ -21,7 +21,7 @@ impl Book {
         &mut self,
         plan: &LoanPlan,
         last: Timestamp,
-        prefetch: &Prefetch,
+        context: &CommandContext<'_>,
     ) -> Result<Option<TransferLeg>, LoanStatus> {
         let gain = plan.sale_gain;
         if gain.is_zero() {
@@ -33,7 +33,7 @@ impl Book {
         let (id, code) = (sale_result_account(ledger), Code::new(SALE_RESULT_CODE));
         if self.accounts.slot_of(id).is_none() {
             let first = last.plus(1).minus(TIMESTAMPS_PER_EVENT);
-            self.create_accounts(&[Account { id, ledger, code, ..Account::default() }], first, prefetch);
+            self.create_accounts(&[Account { id, ledger, code, ..Account::default() }], first, context);
         }
         let result = self.accounts.slot_of(id).filter(|slot| {
             let account = self.accounts.get(*slot);

@@ -136,9 +136,9 @@ impl LoanPlanner<'_> {
         } else {
             None
         };
-        let exposure = versions.exposure + Money::new(versions.other_shards_limit_usage[0]);
-        let borrowers =
-            i128::from(versions.borrower_count).saturating_add(versions.other_shards_limit_usage[1]);
+        let [remote_exposure, remote_borrowers] = self.cross_shard.remote_usage_of(product_id);
+        let exposure = versions.exposure + Money::new(remote_exposure);
+        let borrowers = i128::from(versions.borrower_count).saturating_add(remote_borrowers);
         if owed.is_none() && limits.borrowers.is_some_and(|limit| borrowers >= i128::from(limit)) {
             return Err(Status::ExceedsBorrowers);
         }

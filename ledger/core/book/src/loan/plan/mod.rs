@@ -9,6 +9,7 @@ mod state;
 use crate::account::AccountFlags;
 use crate::accounts::Accounts;
 use crate::bank_ids::{Originator, is_bank_generated_id};
+use crate::context::CrossShardFacts;
 use crate::home::home;
 use crate::loan::loans::{LoanEvaluation, Loans};
 use crate::loan::order::{LoanAction, LoanOperation, PaymentDirection, event_kind};
@@ -116,6 +117,7 @@ pub(crate) struct LoanPlanner<'a> {
     pub(crate) accounts: &'a Accounts,
     /// The restriction register, from which the loan planner reads customer debt limits and closed periods.
     pub(crate) account_restrictions: &'a AccountRestrictionRegister,
+    pub(crate) cross_shard: &'a CrossShardFacts,
     /// The initiator of the operation.
     pub(crate) initiator: Originator,
     /// The operation's sequence number, which orders loan events by arrival: its timestamp, or `u64::MAX` in a preview.

@@ -8,11 +8,11 @@ use super::lookups::SecuredLoanSummary;
 use super::{OperationResult, require};
 use crate::Book;
 use crate::bank_ids::{Originator, bank_generated_transfer_id};
+use crate::context::CommandContext;
 use crate::loan::order::{LoanAction, LoanId, LoanOperation};
 use crate::loan::timestamps::TIMESTAMPS_PER_EVENT;
 use crate::microfinance::MicrofinanceStatus as Status;
 use crate::microfinance::remote::{SecurityLink, SecurityProviderRole};
-use crate::prefetch::Prefetch;
 use crate::quantity::{AccountId, BusinessDate, Timestamp};
 use crate::status::agreement::AgreementStatus;
 use fen_loans::control::{Role, control_account};
@@ -59,7 +59,8 @@ impl Book {
         &mut self,
         ids: (AccountId, LoanId),
         guarantor: AccountId,
-        context: (Timestamp, &Prefetch),
+        after: Timestamp,
+        context: &CommandContext<'_>,
     ) -> OperationResult {
         let loan = self.find_securable_loan(ids)?;
         let link = loan.security_link(guarantor, SecurityProviderRole::Guarantor);
@@ -68,14 +69,14 @@ impl Book {
             - self.microfinance.cross_shard_security.security_link_state(&link).called_uncollected;
         let amount = self.arrears_not_yet_called(&loan)?.min(callable);
         require(amount.is_positive(), Status::NothingToCall)?;
-        self.call_on_security_provider(&loan, (link, amount), context)
+        self.call_on_security_provider(&loan, (link, amount), after, context)
     }
 
     pub(super) fn call_group_guarantee(
         &mut self,
         ids: (AccountId, LoanId),
         mut after: Timestamp,
-        prefetch: &Prefetch,
+        context: &CommandContext<'_>,
     ) -> OperationResult {
         let loan = self.find_securable_loan(ids)?;
         let leader = self
@@ -100,7 +101,7 @@ impl Book {
         let mut result = Err(Status::NothingToCall.into());
         for part in divide_among_members(self.arrears_not_yet_called(&loan)?, funds) {
             // The call has succeeded once any member has paid.
-            result = result.or(self.call_on_security_provider(&loan, part, (after, prefetch)));
+            result = result.or(self.call_on_security_provider(&loan, part, after, context));
             after = after.plus(TIMESTAMPS_PER_EVENT);
         }
         result
@@ -110,10 +111,11 @@ impl Book {
         &mut self,
         loan: &SecuredLoanSummary,
         (link, amount): (SecurityLink, Money),
-        context: (Timestamp, &Prefetch),
+        after: Timestamp,
+        context: &CommandContext<'_>,
     ) -> OperationResult {
         if self.is_local_account(link.provider_account) {
-            return self.repay_from_security_provider(loan, link, amount, context);
+            return self.repay_from_security_provider(loan, link, amount, after, context);
         }
         self.request_remote_party_payment(link, amount);
         Ok(())
@@ -126,7 +128,8 @@ impl Book {
         loan: &SecuredLoanSummary,
         link: SecurityLink,
         amount: Money,
-        (after, prefetch): (Timestamp, &Prefetch),
+        after: Timestamp,
+        context: &CommandContext<'_>,
     ) -> OperationResult {
         let is_local = self.is_local_account(link.provider_account);
         let account_id =
@@ -146,7 +149,7 @@ impl Book {
             let effective_on = BusinessDate::new(self.loans.today().number());
             let mut operation = LoanOperation { id, loan_id: loan.id, effective_on, act };
             let last = after.plus(TIMESTAMPS_PER_EVENT);
-            let status = self.apply_loan_operation(&mut operation, Originator::Bank, last, prefetch).status;
+            let status = self.apply_loan_operation(&mut operation, Originator::Bank, last, context).status;
             require(status == LoanStatus::Created, AgreementStatus::Loan(status))?;
             self.microfinance.security_call_repayments.insert(id, (link, amount));
         }

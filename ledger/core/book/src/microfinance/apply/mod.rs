@@ -11,8 +11,8 @@ mod security;
 mod takings;
 
 use crate::Book;
+use crate::context::CommandContext;
 use crate::microfinance::{MicrofinanceAction as Action, MicrofinanceStatus};
-use crate::prefetch::Prefetch;
 use crate::quantity::{AccountId, BusinessDate, Timestamp};
 use crate::status::agreement::AgreementStatus;
 use fen_loans::status::LoanStatus;
@@ -44,7 +44,7 @@ impl Book {
         effective_on: BusinessDate,
         action: &Action,
         after: Timestamp,
-        prefetch: &Prefetch,
+        context: &CommandContext<'_>,
     ) -> AgreementStatus {
         let payment = action.loan_id().zip(action.payment_id());
         if let Some(status) = payment.and_then(|key| self.retried_payment_status(account_id, key, action)) {
@@ -55,7 +55,7 @@ impl Book {
             || action.new_loan_id().is_some_and(|id| self.microfinance.takings_loans_by_id.contains_key(&id));
         let applied = require(is_current, AgreementStatus::EffectiveOnMustBeTheBusinessDate)
             .and_then(|()| action.payment_id().map_or(Ok(()), check_id))
-            .and_then(|()| self.dispatch_microfinance(account_id, action, after, prefetch));
+            .and_then(|()| self.dispatch_microfinance(account_id, action, after, context));
         // Record a client's rejected microfinance payments too, so that a retry with the same id cannot post later, when
         // the balances would allow it.
         if let Some(key) = payment
@@ -89,14 +89,14 @@ impl Book {
         account: AccountId,
         action: &Action,
         after: Timestamp,
-        prefetch: &Prefetch,
+        context: &CommandContext<'_>,
     ) -> OperationResult {
         match action {
             Action::Disburse { loan_id, product_id, terms } => {
                 self.disburse_takings_loan(account, *loan_id, *product_id, terms, after)
             }
             Action::Repay { loan_id, amount, .. } => {
-                self.repay_takings_loan((account, *loan_id), *amount, after, prefetch)
+                self.repay_takings_loan((account, *loan_id), *amount, after, context)
             }
             Action::WriteOff { loan_id } => self.write_off_takings_loan((account, *loan_id), after),
             Action::AddGuarantee { loan_id, guarantor, amount } => {
@@ -106,7 +106,7 @@ impl Book {
                 self.release_guarantee((account, *loan_id), *guarantor)
             }
             Action::CallGuarantee { loan_id, guarantor, .. } => {
-                self.call_guarantee((account, *loan_id), *guarantor, (after, prefetch))
+                self.call_guarantee((account, *loan_id), *guarantor, after, context)
             }
             Action::PutCollateral { collateral_id, kind, value } => {
                 self.put_collateral((account, *collateral_id), *kind, *value)
@@ -120,11 +120,11 @@ impl Book {
             Action::SetGroup { members } => self.set_group(account, members),
             Action::SecureByGroup { loan_id } => self.secure_by_group((account, *loan_id)),
             Action::CallGroup { loan_id, .. } => {
-                self.call_group_guarantee((account, *loan_id), after, prefetch)
+                self.call_group_guarantee((account, *loan_id), after, context)
             }
             Action::SetCoverPolicy { product_id, policy } => self.set_cover_policy(*product_id, *policy),
             Action::Message(message) => {
-                self.receive_security_message(account, message, (after, prefetch));
+                self.receive_security_message(account, message, after, context);
                 // History has the operation that caused the message, so the message itself is not recorded.
                 Err(AgreementStatus::Exists)
             }

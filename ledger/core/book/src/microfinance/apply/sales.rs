@@ -15,6 +15,7 @@
 use super::posting::{OVERFLOW_SAFE_TOTAL_MAX, PostingDetails};
 use crate::Book;
 use crate::bank_ids::Originator;
+use crate::context::CommandContext;
 use crate::microfinance::takings::TakingsLoan;
 use crate::microfinance::takings_account::{SaleReversalRefund, TakingsAccount};
 use crate::microfinance::{TAKINGS_REFUND_CODE, TAKINGS_SHARE_CODE};
@@ -25,7 +26,6 @@ use crate::payment::plan::{
     BalanceEffect, PlannedChainChanges, PlanningView, SpendingKind, TransferPlan, TransferRequest,
 };
 use crate::payment::reversal::reversed_payment_id;
-use crate::prefetch::Prefetch;
 use crate::quantity::{AccountSlot, Timestamp};
 use crate::transfer::{Transfer, TransferFlags};
 use core::marker::PhantomData;
@@ -137,8 +137,8 @@ impl<B: BatchProcessor<Event = Transfer, Plan = TransferPlan>> BatchProcessor
         B::rejected(outcome)
     }
 
-    fn look_ahead(book: &Book, events: &[Transfer], next: usize) -> usize {
-        B::look_ahead(book, events, next)
+    fn look_ahead(book: &Book, events: &[Transfer], next: usize, allows_steps: bool) -> usize {
+        B::look_ahead(book, events, next, allows_steps)
     }
 }
 
@@ -189,15 +189,15 @@ impl Book {
         &mut self,
         events: &[Transfer],
         last: Timestamp,
-        prefetch: &Prefetch,
+        context: &CommandContext<'_>,
     ) -> Vec<B::Output> {
         // Imported transfers keep their own timestamps. They are not a merchant's takings, so they repay no loan.
         let is_imported = events.first().is_some_and(|event| event.flags.contains(TransferFlags::IMPORTED));
         if !self.microfinance.has_takings_loans() || is_imported {
-            return run::<B>(self, events, last, prefetch);
+            return run::<B>(self, events, last, context);
         }
         let shifted = last.plus(REFUND_TIMESTAMP_COUNT);
-        run::<BatchWithSalesRepayments<B>>(self, events, shifted, prefetch)
+        run::<BatchWithSalesRepayments<B>>(self, events, shifted, context)
     }
 
     #[inline(never)]

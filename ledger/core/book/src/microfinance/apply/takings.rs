@@ -4,6 +4,7 @@ use super::posting::PostingDetails;
 use super::{OperationResult, check_id, require};
 use crate::Book;
 use crate::account::AccountFlags;
+use crate::context::CommandContext;
 use crate::home::{Home, customer_id_of, home};
 use crate::loan::order::LoanId;
 use crate::loan::register::BorrowerKey;
@@ -14,7 +15,6 @@ use crate::microfinance::{
     TakingsTerms,
 };
 use crate::payment::plan::{PaymentToCheck, PlanningView};
-use crate::prefetch::Prefetch;
 use crate::quantity::{AccountId, AccountSlot, Amount, Timestamp};
 use crate::status::agreement::AgreementStatus;
 use fen_loans::control::{Position, Role, control_account};
@@ -165,7 +165,7 @@ impl Book {
         ids: (AccountId, LoanId),
         amount: Amount,
         after: Timestamp,
-        prefetch: &Prefetch,
+        context: &CommandContext<'_>,
     ) -> OperationResult {
         let key = self.find_takings_loan_key(ids)?;
         let (loan, amount, today) =
@@ -182,7 +182,7 @@ impl Book {
                 today,
                 repays_own_debt: true,
             };
-            if let Some(status) = (PlanningView { book: self, prefetch, planned_chain_changes: None })
+            if let Some(status) = (PlanningView { book: self, context, planned_chain_changes: None })
                 .first_violated_restriction(&check)
             {
                 return Err(AgreementStatus::Payment(status));

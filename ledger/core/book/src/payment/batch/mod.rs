@@ -8,9 +8,9 @@ mod payment_steps;
 mod transfers;
 
 use crate::Book;
+use crate::context::CommandContext;
 use crate::outcome::TimestampedStatus;
 use crate::payment::plan::{PlannedChainChanges, PlanningView, reject};
-use crate::prefetch::Prefetch;
 use crate::quantity::Timestamp;
 
 pub(crate) use payment_steps::{has_payment_steps, run_payment_steps};
@@ -83,7 +83,7 @@ pub(crate) trait BatchProcessor {
     fn record_rejection(book: &mut Book, event: &Self::Event, status: Self::Status);
     fn rejected(outcome: TimestampedStatus<Self::Status>) -> Self::Output;
     /// Prefetches data for the events from `next` on. Returns the number of events to process before the next call.
-    fn look_ahead(_book: &Book, events: &[Self::Event], _next: usize) -> usize {
+    fn look_ahead(_book: &Book, events: &[Self::Event], _next: usize, _allows_steps: bool) -> usize {
         events.len()
     }
 }
@@ -93,17 +93,18 @@ pub(crate) fn run<B: BatchProcessor>(
     book: &mut Book,
     events: &[B::Event],
     last: Timestamp,
-    prefetch: &Prefetch,
+    context: &CommandContext<'_>,
 ) -> Vec<B::Output> {
     let timestamps = BatchTimestamps::ending_at(events.len(), B::TIMESTAMPS_PER_EVENT, last);
     let mut results = Vec::with_capacity(events.len());
+    let allows_steps = context.cross_shard.allows_steps;
     let mut prefetched = 0usize;
     while results.len() < events.len() {
         let index = results.len();
         if index >= prefetched {
-            prefetched = index.saturating_add(B::look_ahead(book, events, index));
+            prefetched = index.saturating_add(B::look_ahead(book, events, index, allows_steps));
         }
-        run_next::<B>(book, events, timestamps, prefetch, &mut results);
+        run_next::<B>(book, events, timestamps, context, &mut results);
     }
     results
 }
@@ -114,15 +115,15 @@ fn run_next<B: BatchProcessor>(
     book: &mut Book,
     events: &[B::Event],
     timestamps: BatchTimestamps,
-    prefetch: &Prefetch,
+    context: &CommandContext<'_>,
     results: &mut Vec<B::Output>,
 ) {
     let position = EventPosition { index: results.len(), timestamps, chain_start_timestamp: Timestamp::ZERO };
     let event = &events[position.index];
     if B::is_linked(event) {
-        return run_linked_chain::<B>(book, events, position, prefetch, results);
+        return run_linked_chain::<B>(book, events, position, context, results);
     }
-    let view = PlanningView { book, prefetch, planned_chain_changes: None };
+    let view = PlanningView { book, context, planned_chain_changes: None };
     results.push(match B::plan(view, events, position) {
         Ok(plan) => B::post(book, &plan),
         Err(rejected) => {
@@ -156,11 +157,11 @@ fn run_linked_chain<B: BatchProcessor>(
     book: &mut Book,
     events: &[B::Event],
     start: EventPosition,
-    prefetch: &Prefetch,
+    context: &CommandContext<'_>,
     results: &mut Vec<B::Output>,
 ) {
     let chain = LinkedChainExtent::starting_at::<B>(events, start.index);
-    match plan_linked_chain::<B>(book, events, start, &chain, prefetch) {
+    match plan_linked_chain::<B>(book, events, start, &chain, context) {
         Ok(plans) => results.extend(plans.iter().map(|plan| B::post(book, plan))),
         Err(failure) => {
             B::record_rejection(book, &events[failure.failed_event_index], failure.rejection.status);
@@ -204,12 +205,12 @@ pub(crate) fn plan_as_one_chain<B: BatchProcessor>(
     book: &Book,
     events: &[B::Event],
     last: Timestamp,
-    prefetch: &Prefetch,
+    context: &CommandContext<'_>,
 ) -> Option<Vec<B::Plan>> {
     let timestamps = BatchTimestamps::ending_at(events.len(), B::TIMESTAMPS_PER_EVENT, last);
     let start = EventPosition { index: 0, timestamps, chain_start_timestamp: Timestamp::ZERO };
     let chain = LinkedChainExtent { end: events.len(), is_unterminated: false };
-    plan_linked_chain::<B>(book, events, start, &chain, prefetch).ok()
+    plan_linked_chain::<B>(book, events, start, &chain, context).ok()
 }
 
 /// Plans each member against the planned effects of the previous ones, or returns the member that fails the
@@ -219,13 +220,13 @@ fn plan_linked_chain<B: BatchProcessor>(
     events: &[B::Event],
     start: EventPosition,
     chain: &LinkedChainExtent,
-    prefetch: &Prefetch,
+    context: &CommandContext<'_>,
 ) -> Result<Vec<B::Plan>, ChainFailure<B::Status>> {
     let mut overlay = PlannedChainChanges::default();
     let mut plans: Vec<B::Plan> = Vec::with_capacity(chain.end.saturating_sub(start.index));
     for index in start.index..chain.end {
         let chain_timestamp = plans.first().map_or(Timestamp::ZERO, B::timestamp);
-        let view = PlanningView { book, prefetch, planned_chain_changes: Some(&overlay) };
+        let view = PlanningView { book, context, planned_chain_changes: Some(&overlay) };
         let planned = if chain.is_unterminated(index) {
             Err(reject(B::LINKED_EVENT_CHAIN_OPEN, start.timestamps.for_event(index)))
         } else {

@@ -10,10 +10,10 @@
 use super::{BatchTimestamps, TransferBatch, run_next};
 use crate::Book;
 use crate::bank_ids::Originator;
+use crate::context::CommandContext;
 use crate::outcome::TimestampedStatus;
 use crate::payment::look_ahead::{INDEX_PREFETCH_DISTANCE, RECORD_PREFETCH_DISTANCE};
 use crate::payment::plan::{PlanningView, TransferRequest};
-use crate::prefetch::Prefetch;
 use crate::quantity::{AccountId, AccountSlot, Timestamp};
 use crate::slots::hash_of;
 use crate::status::CreateTransferStatus as Status;
@@ -23,10 +23,9 @@ use crate::transfer::{Transfer, TransferFlags};
 const CACHE_ENTRIES: usize = 32;
 const _: () = assert!(INDEX_PREFETCH_DISTANCE < CACHE_ENTRIES);
 
-/// Returns whether [`run_payment_steps`] applies to a command.
+/// Returns whether [`run_payment_steps`] applies to a command that may have steps.
 pub(crate) fn has_payment_steps(book: &Book, events: &[Transfer]) -> bool {
-    book.is_cross_shard_command
-        && !book.microfinance.has_takings_loans()
+    !book.microfinance.has_takings_loans()
         && events.first().is_some_and(|first| !first.flags.contains(TransferFlags::IMPORTED))
         && events.iter().any(|event| customer_account_of(event).is_some())
 }
@@ -36,10 +35,10 @@ pub(crate) fn run_payment_steps(
     book: &mut Book,
     events: &[Transfer],
     last: Timestamp,
-    prefetch: &Prefetch,
+    context: &CommandContext<'_>,
 ) -> Vec<TimestampedStatus<Status>> {
     let timestamps = BatchTimestamps::ending_at(events.len(), 1, last);
-    let mut steps = PaymentSteps { events, timestamps, prefetch, slots: SlotCache::default() };
+    let mut steps = PaymentSteps { events, timestamps, context, slots: SlotCache::default() };
     let mut results = Vec::with_capacity(events.len());
     while let Some(event) = events.get(results.len()) {
         let index = results.len();
@@ -53,7 +52,7 @@ pub(crate) fn run_payment_steps(
         };
         match timestamp {
             Some(timestamp) => results.push(TimestampedStatus { timestamp, status: Status::Created }),
-            None => run_next::<TransferBatch>(book, events, timestamps, prefetch, &mut results),
+            None => run_next::<TransferBatch>(book, events, timestamps, context, &mut results),
         }
     }
     results
@@ -73,7 +72,7 @@ fn customer_account_of(event: &Transfer) -> Option<AccountId> {
 struct PaymentSteps<'a> {
     events: &'a [Transfer],
     timestamps: BatchTimestamps,
-    prefetch: &'a Prefetch,
+    context: &'a CommandContext<'a>,
     slots: SlotCache,
 }
 
@@ -94,7 +93,7 @@ impl PaymentSteps<'_> {
         let timestamp = self.timestamps.for_event(index);
         let (chain_start_timestamp, initiator) = (Timestamp::ZERO, Originator::Client);
         let request = TransferRequest { transfer, timestamp, chain_start_timestamp, initiator };
-        let view = PlanningView { book, prefetch: self.prefetch, planned_chain_changes: None };
+        let view = PlanningView { book, context: self.context, planned_chain_changes: None };
         let plan = view.plan_payment_step(request, slots, (self.events, index)).ok()?;
         book.post_payment_step(&plan);
         Some(timestamp)
@@ -129,7 +128,7 @@ impl SlotCache {
                 book.pendings.prefetch_index_entry(hash_of(event.id.get()));
                 book.journal_tail.prefetch_index_entries(event.id);
             } else {
-                book.prefetch_index_entries(event);
+                book.prefetch_index_entries(event, true);
             }
             self.hashed_count = self.hashed_count.saturating_add(1);
         }

@@ -4,10 +4,10 @@ use super::envelope::{ImportCheckStatuses, ImportFlagsAndTimestamp};
 use super::{BatchProcessor, EventPosition, run};
 use crate::Book;
 use crate::bank_ids::Originator;
+use crate::context::CommandContext;
 use crate::outcome::{TimestampedStatus, TransferOutcomeWithBalances};
 use crate::payment::clearing::debits_clearing_account;
 use crate::payment::plan::{PlannedChainChanges, PlanningView, TransferPlan, TransferRequest, reject};
-use crate::prefetch::Prefetch;
 use crate::quantity::Timestamp;
 use crate::status::CreateTransferStatus as Status;
 use crate::transfer::{Transfer, TransferFlags};
@@ -105,8 +105,8 @@ impl BatchProcessor for TransferBatch {
     }
 
     #[inline]
-    fn look_ahead(book: &Book, events: &[Transfer], next: usize) -> usize {
-        book.prefetch_transfers(events, next)
+    fn look_ahead(book: &Book, events: &[Transfer], next: usize, allows_steps: bool) -> usize {
+        book.prefetch_transfers(events, next, allows_steps)
     }
 }
 
@@ -159,8 +159,8 @@ impl BatchProcessor for TransferWithReceiptBatch {
         TransferOutcomeWithBalances { outcome, debit: None, credit: None }
     }
 
-    fn look_ahead(book: &Book, events: &[Transfer], next: usize) -> usize {
-        TransferBatch::look_ahead(book, events, next)
+    fn look_ahead(book: &Book, events: &[Transfer], next: usize, allows_steps: bool) -> usize {
+        TransferBatch::look_ahead(book, events, next, allows_steps)
     }
 }
 
@@ -170,9 +170,9 @@ impl Book {
         &mut self,
         transfers: &[Transfer],
         last: Timestamp,
-        prefetch: &Prefetch,
+        context: &CommandContext<'_>,
     ) -> Vec<TimestampedStatus<Status>> {
-        run::<InternalTransferBatch>(self, transfers, last, prefetch)
+        run::<InternalTransferBatch>(self, transfers, last, context)
     }
 }
 

@@ -16,11 +16,11 @@
 use super::{BalanceEffect, PlanningView, SpendingKind, TransferPlan, TransferRejection, TransferRequest};
 use crate::account::AccountFlags;
 use crate::bank_ids::{Originator, is_bank_generated_id};
+use crate::context::PaymentStep;
 use crate::customer::CustomerState;
 use crate::outcome::TIMESTAMPS_PER_TRANSFER_WITH_TAKINGS;
 use crate::payment::clearing::is_clearing;
 use crate::payment::reversal::reversed_payment_id;
-use crate::purpose::PaymentStep;
 use crate::quantity::{AccountSlot, TransferId};
 use crate::receivables::tables::Hand;
 use crate::status::CreateTransferStatus as Status;
@@ -49,7 +49,7 @@ impl PlanningView<'_> {
         &self,
         request: TransferRequest<'_>,
         plan: &TransferPlan,
-        context: (&[Transfer], usize),
+        position_in_batch: (&[Transfer], usize),
     ) -> Result<(), TransferRejection> {
         if request.initiator == Originator::Bank || !self.book.behaviour().validates_client_transfers() {
             return Ok(());
@@ -60,7 +60,7 @@ impl PlanningView<'_> {
             return request.reject_with(status);
         }
         let Some(payment) = reversed_payment_id(request.transfer) else { return Ok(()) };
-        self.check_reversal(request, plan, payment, context)
+        self.check_reversal(request, plan, payment, position_in_batch)
     }
 
     /// Checks a transfer that reverses `payment`.
@@ -175,7 +175,7 @@ impl PlanningView<'_> {
         &self,
         request: TransferRequest<'_>,
         payment: TransferId,
-        context: (&[Transfer], usize),
+        position_in_batch: (&[Transfer], usize),
     ) -> bool {
         // A reversal replayed from an export was complete when it was first applied.
         if request.has_flags(TransferFlags::IMPORTED) {
@@ -189,10 +189,13 @@ impl PlanningView<'_> {
             let id = request.transfer.id;
             let has_operation = claims.find_assignment(id.get()).is_some();
             return !has_operation
-                && !matches!(self.book.payment_steps.get(&id), Some(PaymentStep::TakesBack(_)));
+                && !matches!(
+                    self.context.cross_shard.payment_steps.get(&id),
+                    Some(PaymentStep::TakesBack(_))
+                );
         }
         let paid = self.find_record(payment).filter(|paid| is_exchange_leg(paid));
-        paid.is_some_and(|paid| !self.reverses_all_legs(paid.user_data_128, context))
+        paid.is_some_and(|paid| !self.reverses_all_legs(paid.user_data_128, position_in_batch))
     }
 
     /// Returns whether an event's linked chain reverses all legs of an exchange. The legs were one chain, so

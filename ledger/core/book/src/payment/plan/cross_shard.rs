@@ -13,7 +13,8 @@ impl PlanningView<'_> {
     /// mark it as one.
     #[cold]
     pub(super) fn is_cross_shard_step(&self, transfer: &Transfer) -> bool {
-        self.book.is_cross_shard_command && !transfer.flags.without(TransferFlags::CROSS_SHARD).has_unknown()
+        self.context.cross_shard.allows_steps
+            && !transfer.flags.without(TransferFlags::CROSS_SHARD).has_unknown()
     }
 
     /// Posts or voids a payment that is reserved on this shard. The other shard relies on the result, so no
@@ -35,11 +36,11 @@ impl PlanningView<'_> {
         &self,
         request: TransferRequest<'_>,
         slots: [AccountSlot; 2],
-        context: (&[Transfer], usize),
+        position_in_batch: (&[Transfer], usize),
     ) -> Result<TransferPlan, TransferRejection> {
         self.check_new_id(request)?;
         let plan = self.plan_new_transfer(request, Some(slots))?;
-        self.check_client_transfer(request, &plan, context)?;
+        self.check_client_transfer(request, &plan, position_in_batch)?;
         Ok(plan)
     }
 }

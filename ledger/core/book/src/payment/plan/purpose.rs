@@ -35,7 +35,7 @@ impl PlanningView<'_> {
     ) -> Option<Status> {
         // A clearing account represents a payee on another shard.
         let payee = if is_clearing(payee.id) {
-            let remote_payee = self.book.remote_payees.get(&transfer.id);
+            let remote_payee = self.context.cross_shard.remote_payees.get(&transfer.id);
             remote_payee.map_or((payee.id, None), |payee| (payee.account, payee.code))
         } else {
             (payee.id, Some(payee.code))

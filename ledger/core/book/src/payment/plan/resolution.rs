@@ -71,8 +71,8 @@ impl PlanningView<'_> {
         pending: &Pending,
     ) -> Result<(), TransferRejection> {
         let Transfer { debit_account_id, credit_account_id, .. } = pending.transfer;
-        let is_relied_on =
-            is_clearing(debit_account_id) || (is_clearing(credit_account_id) && !self.book.has_client_posts);
+        let is_relied_on = is_clearing(debit_account_id)
+            || (is_clearing(credit_account_id) && !self.context.cross_shard.has_client_posts);
         if request.has_flags(TransferFlags::VOID_PENDING_TRANSFER) || is_relied_on {
             return Ok(());
         }
@@ -80,7 +80,7 @@ impl PlanningView<'_> {
             return request.reject_with(Status::DebitAccountAlreadyClosed);
         }
         if self.account(pending.credit).flags.contains(AccountFlags::CLOSED)
-            || self.book.posts_to_closed_payees.contains(&request.transfer.id)
+            || self.context.cross_shard.posts_to_closed_payees.contains(&request.transfer.id)
         {
             return request.reject_with(Status::CreditAccountAlreadyClosed);
         }

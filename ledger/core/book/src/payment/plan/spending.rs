@@ -10,6 +10,7 @@
 use super::{BalanceEffect, PlanningView, TransferPlan, TransferRequest};
 use crate::Book;
 use crate::bank_ids::{Originator, is_bank_generated_id};
+use crate::context::PaymentStep;
 use crate::customer::CustomerState;
 use crate::customer::spending_change::SpendingChange;
 use crate::home::customer_id_of;
@@ -18,7 +19,7 @@ use crate::payment::pendings::Pending;
 use crate::payment::reversal::{
     REVERSAL_ATTEMPTS_MAX, earlier_attempt_ids, is_reversal, previous_attempt_id, reversed_payment_id,
 };
-use crate::purpose::{PaymentStep, RULE_REMAINDER_TRANSFER_CODE};
+use crate::purpose::RULE_REMAINDER_TRANSFER_CODE;
 use crate::quantity::{Amount, Timestamp, TransferId};
 use crate::status::CreateTransferStatus as Status;
 use crate::transfer::{CLAIM_DUE_PAYMENT_CODE, RECOURSE_CODE, Transfer, TransferFlags};
@@ -113,10 +114,12 @@ impl PlanningView<'_> {
     /// Returns an error if the transfer reverses a cross-shard payment that does not match or was never made.
     pub(crate) fn classify_spending(&self, request: TransferRequest<'_>) -> Result<SpendingKind, Status> {
         let transfer = request.transfer;
-        if request.initiator == Originator::Bank || self.book.remote_claim_payments.contains(&transfer.id) {
+        if request.initiator == Originator::Bank
+            || self.context.cross_shard.claim_payments.contains(&transfer.id)
+        {
             return Ok(SpendingKind::Exempt(Timestamp::ZERO));
         }
-        let payment = match self.book.payment_steps.get(&transfer.id) {
+        let payment = match self.context.cross_shard.payment_steps.get(&transfer.id) {
             Some(PaymentStep::CarriesOver(counted_at)) => return Ok(SpendingKind::Exempt(*counted_at)),
             Some(PaymentStep::TakesBack(payment)) => Some(*payment),
             Some(PaymentStep::GivenUp) => None,
@@ -187,14 +190,20 @@ impl PlanningView<'_> {
     pub(super) fn reverses_posted_leg(&self, transfer: &Transfer) -> bool {
         transfer.flags.contains(TransferFlags::TO_OTHER_SHARD)
             && self.book.behaviour().verifies_cross_shard_reversals()
-            && matches!(self.book.payment_steps.get(&transfer.id), Some(PaymentStep::TakesBack(_)))
+            && matches!(
+                self.context.cross_shard.payment_steps.get(&transfer.id),
+                Some(PaymentStep::TakesBack(_))
+            )
     }
 
     /// Returns whether a transfer replaces an earlier reservation. Whatever was allowed then remains allowed,
     /// even on closed accounts, as for cross-shard payments.
     #[cold]
     pub(super) fn replaces_earlier_reservation(&self, request: TransferRequest<'_>) -> bool {
-        matches!(self.book.payment_steps.get(&request.transfer.id), Some(PaymentStep::CarriesOver(_)))
+        matches!(
+            self.context.cross_shard.payment_steps.get(&request.transfer.id),
+            Some(PaymentStep::CarriesOver(_))
+        )
     }
 
     /// Returns whether the attempts that precede a reversal were rejected. Only the shard of the debited account

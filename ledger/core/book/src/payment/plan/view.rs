@@ -6,11 +6,11 @@
 use crate::Book;
 use crate::account::{Account, AccountFlags};
 use crate::accounts::index_to_slot;
+use crate::context::CommandContext;
 use crate::customer::Customer;
 use crate::home::{Home, customer_id_of, home};
 use crate::payment::pendings::Pending;
 use crate::payment::plan::{AccountPlan, BalanceEffect, TransferPlan};
-use crate::prefetch::Prefetch;
 use crate::purpose::register::AccountRestrictions;
 use crate::quantity::{AccountId, AccountSlot, Amount, Timestamp, TransferId};
 use crate::transfer::{Transfer, TransferFlags};
@@ -130,11 +130,11 @@ pub(crate) enum PendingState<'a> {
     Resolved(&'a Transfer),
 }
 
-/// A read view of the book, the records prefetched for the command, and the open chain.
+/// A read view of the book, the command's context, and the open chain.
 #[derive(Clone, Copy)]
 pub(crate) struct PlanningView<'a> {
     pub(crate) book: &'a Book,
-    pub(crate) prefetch: &'a Prefetch,
+    pub(crate) context: &'a CommandContext<'a>,
     pub(crate) planned_chain_changes: Option<&'a PlannedChainChanges>,
 }
 
@@ -203,7 +203,7 @@ impl<'a> PlanningView<'a> {
             Some(record) => Some(record),
             None => match self.book.pendings.find_in_flight_payment(id) {
                 Some(outgoing) => Some(&outgoing.transfer),
-                None => self.prefetch.find_record(id),
+                None => self.context.prefetch.find_record(id),
             },
         }
     }
@@ -237,7 +237,7 @@ impl<'a> PlanningView<'a> {
         let in_chain = self.planned_chain_changes.and_then(|overlay| overlay.resolving_transfers.get(&id));
         let resolved = in_chain
             .or_else(|| self.book.journal_tail.resolution(id))
-            .or_else(|| self.prefetch.resolving_transfer(id));
+            .or_else(|| self.context.prefetch.resolving_transfer(id));
         PendingState::Resolved(
             resolved.expect("a pending transfer is either open or has a resolution record"),
         )
@@ -248,7 +248,7 @@ impl<'a> PlanningView<'a> {
         let in_chain = self.planned_chain_changes.and_then(|overlay| overlay.resolving_transfers.get(&id));
         in_chain
             .or_else(|| self.book.journal_tail.resolution(id))
-            .or_else(|| self.prefetch.resolving_transfer(id))
+            .or_else(|| self.context.prefetch.resolving_transfer(id))
     }
 
     pub(crate) fn last_account_timestamp(&self) -> Timestamp {
@@ -277,6 +277,8 @@ impl<'a> PlanningView<'a> {
         let planned = self.planned_chain_changes.is_some_and(|overlay| {
             overlay.journal_records.values().any(|record| record.timestamp == timestamp)
         });
-        planned || self.book.journal_tail.has_timestamp(timestamp) || self.prefetch.has_timestamp(timestamp)
+        planned
+            || self.book.journal_tail.has_timestamp(timestamp)
+            || self.context.prefetch.has_timestamp(timestamp)
     }
 }

@@ -7,12 +7,12 @@
 use crate::Book;
 use crate::account::AccountFlags;
 use crate::bank_ids::{Originator, bank_generated_transfer_id};
+use crate::context::CommandContext;
 use crate::customer::available_balance;
 use crate::day_end_task::DayEndTask;
 use crate::home::{Home, home};
 use crate::loan::order::{LoanAction, LoanOperation, Opening};
 use crate::loan::timestamps::TIMESTAMPS_PER_EVENT;
-use crate::prefetch::Prefetch;
 use crate::purpose::register::AccountRestrictions;
 use crate::quantity::{AccountId, Amount, BusinessDate, Code, Timestamp, TransferId};
 use crate::receivables::order::LatePaymentTerms;
@@ -111,14 +111,14 @@ impl Book {
         budget: usize,
         timestamp: &mut Timestamp,
         last: Timestamp,
-        prefetch: &Prefetch,
+        context: &CommandContext<'_>,
     ) -> usize {
         let Some(yesterday) = starting_day.plus_days(-1) else { return 0 };
         let mut used = 0_usize;
         let in_flight = self.receivables.in_flight_count();
         while used < budget {
             let Some(claim_index) = self.receivables.next_due_claim(starting_day) else { break };
-            if self.lacks_conversion_loan_id(&self.receivables.claim_at(claim_index)) {
+            if self.lacks_conversion_loan_id(&self.receivables.claim_at(claim_index), context.cross_shard) {
                 return budget;
             }
             self.current_day_end_task = Some(DayEndTask::Receivable(claim_index));
@@ -134,7 +134,7 @@ impl Book {
             }
             let before = *timestamp;
             self.loans.business_date = Some(yesterday.max(self.loans.today()));
-            let next = if self.collect_receivable(claim_index, yesterday, timestamp, prefetch) {
+            let next = if self.collect_receivable(claim_index, yesterday, timestamp, context) {
                 Some(starting_day)
             } else {
                 None
@@ -153,7 +153,7 @@ impl Book {
         claim_index: u32,
         on: Day,
         timestamp: &mut Timestamp,
-        prefetch: &Prefetch,
+        context: &CommandContext<'_>,
     ) -> bool {
         let claim = *self.receivables.claim_at(claim_index);
         if !self.serves_claims_of(claim.debtor) {
@@ -187,7 +187,7 @@ impl Book {
                 amount: share,
                 total_paid: share.saturating_add(penalty),
             };
-            let is_paid = self.pay_claim_part(&due, on, timestamp, prefetch);
+            let is_paid = self.pay_claim_part(&due, on, timestamp, context);
             let unpaid = if is_paid { amount.saturating_sub(share) } else { amount };
             let payer = self.receivables.guarantors_of(guarantor_link).next();
             if let Some(payer) = payer {
@@ -207,13 +207,13 @@ impl Book {
                     // Another request would reserve the part again, and a reserved part is not converted.
                     recourse_after_conversion.push(recourse);
                 } else {
-                    self.pay_claim_part(&recourse, on, timestamp, prefetch);
+                    self.pay_claim_part(&recourse, on, timestamp, context);
                 }
             }
         }
-        if !self.convert_unpaid_to_loan(claim_index, on, timestamp, prefetch) {
+        if !self.convert_unpaid_to_loan(claim_index, on, timestamp, context) {
             for recourse in &recourse_after_conversion {
-                self.pay_claim_part(recourse, on, timestamp, prefetch);
+                self.pay_claim_part(recourse, on, timestamp, context);
             }
         }
         self.receivables.claim_at(claim_index).outstanding > 0
@@ -245,7 +245,7 @@ impl Book {
         claim_index: u32,
         on: Day,
         timestamp: &mut Timestamp,
-        prefetch: &Prefetch,
+        context: &CommandContext<'_>,
     ) -> bool {
         let claim = *self.receivables.claim_at(claim_index);
         let Some(product) = self.loans.product(claim.overdue_loan_product_id) else { return false };
@@ -268,7 +268,9 @@ impl Book {
         }
         let id = bank_generated_transfer_id(timestamp.plus(1)).get();
         *timestamp = timestamp.plus(TIMESTAMPS_PER_EVENT);
-        let Some(loan_id) = self.conversion_loan_id(&claim, id, *timestamp) else { return false };
+        let Some(loan_id) = self.conversion_loan_id(&claim, id, *timestamp, context.cross_shard) else {
+            return false;
+        };
         let mut operation = LoanOperation {
             id,
             loan_id,
@@ -281,7 +283,7 @@ impl Book {
                 ..Opening::default()
             })),
         };
-        if self.apply_loan_operation(&mut operation, Originator::Bank, *timestamp, prefetch).status
+        if self.apply_loan_operation(&mut operation, Originator::Bank, *timestamp, context).status
             != LoanStatus::Created
         {
             // The claim remains overdue, and the next day-end retries.
@@ -298,7 +300,7 @@ impl Book {
                 amount,
                 total_paid: amount,
             };
-            self.pay_claim_part(&due, on, timestamp, prefetch);
+            self.pay_claim_part(&due, on, timestamp, context);
         }
         true
     }
@@ -375,7 +377,7 @@ impl Book {
         due: &ClaimPartPayment,
         on: Day,
         timestamp: &mut Timestamp,
-        prefetch: &Prefetch,
+        context: &CommandContext<'_>,
     ) -> bool {
         if due.amount == 0 {
             return false;
@@ -404,7 +406,7 @@ impl Book {
                 }),
                 ..Transfer::default()
             };
-            let paid = self.post_bank_transfers(&[payment], *timestamp, prefetch);
+            let paid = self.post_bank_transfers(&[payment], *timestamp, context);
             if paid.first().is_none_or(|outcome| outcome.status != CreateTransferStatus::Created) {
                 return false;
             }

@@ -11,8 +11,8 @@
 
 use crate::Book;
 use crate::account::AccountFlags;
+use crate::context::CommandContext;
 use crate::payment::plan::{PaymentToCheck, PlanningView};
-use crate::prefetch::Prefetch;
 use crate::purpose::register::AccountRestrictions;
 use crate::quantity::{AccountId, AccountSlot, Amount, Timestamp};
 use crate::receivables::order::ReceivableAssignment;
@@ -41,13 +41,14 @@ impl Book {
         &self,
         (slot, payee): (AccountSlot, AccountId),
         amount: Amount,
-        (timestamp, prefetch): (Timestamp, &Prefetch),
+        timestamp: Timestamp,
+        context: &CommandContext<'_>,
     ) -> Option<CreateTransferStatus> {
         if !self.must_check_promise_to_pay_restrictions(slot) {
             return None;
         }
         let code = self.accounts.slot_of(payee).map(|payee| self.accounts.get(payee).code);
-        PlanningView { book: self, prefetch, planned_chain_changes: None }.first_violated_restriction(
+        PlanningView { book: self, context, planned_chain_changes: None }.first_violated_restriction(
             &PaymentToCheck {
                 payer: (slot, self.accounts.get(slot)),
                 payee: (payee, code),
@@ -74,7 +75,8 @@ impl Book {
     pub(super) fn assignment_rejection(
         &self,
         request: &ReceivableAssignment,
-        context: (Timestamp, &Prefetch),
+        timestamp: Timestamp,
+        context: &CommandContext<'_>,
     ) -> Option<CreateTransferStatus> {
         let slot = self
             .accounts
@@ -94,7 +96,7 @@ impl Book {
         }
         let is_commitment = request.with_recourse;
         is_commitment
-            .then(|| self.check_payment_commitment((slot, request.to), request.amount, context))
+            .then(|| self.check_payment_commitment((slot, request.to), request.amount, timestamp, context))
             .flatten()
     }
 
@@ -114,9 +116,9 @@ impl Book {
         request: &ReceivableAssignment,
         price: Amount,
         timestamp: Timestamp,
-        prefetch: &Prefetch,
+        context: &CommandContext<'_>,
     ) -> AgreementStatus {
-        let rejected = self.assignment_rejection(request, (timestamp, prefetch));
+        let rejected = self.assignment_rejection(request, timestamp, context);
         let is_reversal = || {
             self.receivables
                 .find_reversed_sale_payment(&Assignment::for_sale(claim_index, request, price))
@@ -125,7 +127,7 @@ impl Book {
         if let Some(rejected) = rejected.filter(|_| !is_reversal()) {
             return AgreementStatus::Payment(rejected);
         }
-        let status = self.sell_claim_part(claim_index, request, price, timestamp, prefetch);
+        let status = self.sell_claim_part(claim_index, request, price, timestamp, context);
         if status == AgreementStatus::Receivable(Status::Created) {
             self.count_recourse_liability(request, timestamp);
         }

@@ -3,8 +3,8 @@
 use crate::Book;
 use crate::account::{Account, AccountFlags};
 use crate::bank_ids::{LOW_64_BITS_MASK, bank_generated_transfer_id};
+use crate::context::CommandContext;
 use crate::loan::day_end::PRODUCT_ACCRUALS_PER_WORK_UNIT;
-use crate::prefetch::Prefetch;
 use crate::quantity::{AccountId, Amount, Code, LedgerCode, Timestamp};
 use crate::receivables::{DISCOUNT_CODE, DISCOUNT_INCOME_CODE, discount_income_account};
 use crate::status::CreateTransferStatus;
@@ -33,7 +33,7 @@ impl Book {
         starting_day: Day,
         timestamp: &mut Timestamp,
         last: Timestamp,
-        prefetch: &Prefetch,
+        context: &CommandContext<'_>,
     ) -> usize {
         let day = starting_day.number();
         let earned = self.receivables.discount_income.iter();
@@ -47,7 +47,7 @@ impl Book {
             {
                 break;
             }
-            if *amount == 0 || self.post_discount_income(*holder, *amount, timestamp, prefetch) {
+            if *amount == 0 || self.post_discount_income(*holder, *amount, timestamp, context) {
                 self.receivables.mark_discount_posted(*holder, day);
             }
         }
@@ -70,14 +70,14 @@ impl Book {
         mut holder: AccountId,
         amount: i128,
         timestamp: &mut Timestamp,
-        prefetch: &Prefetch,
+        context: &CommandContext<'_>,
     ) -> bool {
         if let Some(Account { ledger, code, .. }) = self.holder_account_moved_by_split(holder) {
             holder = accrued_discount_account(ledger, code);
             self.open_account_if_missing(
                 Account { id: holder, ledger, code, ..Account::default() },
                 timestamp,
-                prefetch,
+                context,
             );
         }
         let Some(slot) = self.accounts.slot_of(holder) else { return false };
@@ -86,7 +86,7 @@ impl Book {
         self.open_account_if_missing(
             Account { id: income, ledger, code, ..Account::default() },
             timestamp,
-            prefetch,
+            context,
         );
         *timestamp = timestamp.plus(1);
         let (debit, credit) = if amount > 0 { (holder, income) } else { (income, holder) };
@@ -99,14 +99,19 @@ impl Book {
             code: Code::new(DISCOUNT_CODE),
             ..Transfer::default()
         };
-        let outcomes = self.post_bank_transfers(&[transfer], *timestamp, prefetch);
+        let outcomes = self.post_bank_transfers(&[transfer], *timestamp, context);
         outcomes.first().is_some_and(|outcome| outcome.status == CreateTransferStatus::Created)
     }
 
-    fn open_account_if_missing(&mut self, account: Account, timestamp: &mut Timestamp, prefetch: &Prefetch) {
+    fn open_account_if_missing(
+        &mut self,
+        account: Account,
+        timestamp: &mut Timestamp,
+        context: &CommandContext<'_>,
+    ) {
         if self.accounts.slot_of(account.id).is_none() {
             *timestamp = timestamp.plus(1);
-            self.create_accounts(&[account], *timestamp, prefetch);
+            self.create_accounts(&[account], *timestamp, context);
         }
     }
 }

@@ -4,11 +4,11 @@
 //! with each day-end chunk which ids it has reserved.
 
 use crate::Book;
+use crate::context::CrossShardFacts;
 use crate::home::customer_id_of;
 use crate::loan::order::LoanId;
 use crate::quantity::{AccountId, BusinessDate, Timestamp};
 use crate::receivables::tables::Claim;
-use std::collections::BTreeMap;
 
 impl Book {
     /// Returns the id and the debtor of each receivable that a day-end through this date may convert, in processing order.
@@ -23,19 +23,13 @@ impl Book {
             .map(|claim| (claim.id, claim.debtor))
     }
 
-    /// Declares, for the following day-end chunks, whether a loan may have each of these receivables' ids. A chunk ends before
-    /// a convertible receivable that is not listed. With `None`, every id that this book does not use is available.
-    pub fn declare_conversion_loan_ids(&mut self, ids: Option<BTreeMap<LoanId, bool>>) {
-        self.conversion_loan_ids = ids;
-    }
-
     fn is_convertible(&self, claim: &Claim) -> bool {
         claim.overdue_loan_product_id != 0 && self.serves_claims_of(claim.debtor)
     }
 
     /// Returns whether a receivable must wait for a chunk that lists it.
-    pub(super) fn lacks_conversion_loan_id(&self, claim: &Claim) -> bool {
-        self.conversion_loan_ids.as_ref().is_some_and(|ids| !ids.contains_key(&claim.id))
+    pub(super) fn lacks_conversion_loan_id(&self, claim: &Claim, facts: &CrossShardFacts) -> bool {
+        facts.conversion_loan_ids.as_ref().is_some_and(|ids| !ids.contains_key(&claim.id))
             && self.is_convertible(claim)
     }
 
@@ -46,6 +40,7 @@ impl Book {
         claim: &Claim,
         event_id: u128,
         timestamp: Timestamp,
+        facts: &CrossShardFacts,
     ) -> Option<LoanId> {
         let is_unused = |id: &LoanId| {
             if self.behaviour().converts_despite_takings_loan_with_same_id() {
@@ -54,7 +49,7 @@ impl Book {
                 !self.loans.holds(*id)
             }
         };
-        let Some(declared) = &self.conversion_loan_ids else {
+        let Some(declared) = &facts.conversion_loan_ids else {
             return Some(if is_unused(&claim.id) { claim.id } else { event_id });
         };
         // This id is in the debtor's slot, so the cluster finds the loan without a forwarding record.

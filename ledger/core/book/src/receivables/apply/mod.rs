@@ -8,10 +8,9 @@ mod recovery;
 mod sales;
 
 use crate::Book;
+use crate::context::{CommandContext, CrossShardFacts, PaymentStep};
 use crate::payment::batch::{TransferBatch, run};
 use crate::payment::reversal::reversed_payment_id;
-use crate::prefetch::Prefetch;
-use crate::purpose::PaymentStep;
 use crate::quantity::{AccountId, AccountSlot, Amount, LedgerCode, Timestamp};
 use crate::receivables::order::{
     LatePaymentTerms, ReceivableAction, ReceivableAssignment, ReceivableOperation,
@@ -44,7 +43,7 @@ impl Book {
         debtor: AccountId,
         operation: &ReceivableOperation,
         timestamp: Timestamp,
-        prefetch: &Prefetch,
+        context: &CommandContext<'_>,
     ) -> AgreementStatus {
         let id = operation.receivable_id;
         if self.behaviour().checks_receivable_parties()
@@ -61,12 +60,12 @@ impl Book {
                     is_on_other_shard: *is_on_other_shard,
                     late_payment_terms: *late,
                 };
-                return self.confirm_receivable(debtor, id, &request, timestamp, prefetch);
+                return self.confirm_receivable(debtor, id, &request, timestamp, context);
             }
             ReceivableAction::Pass(passing) => {
                 match self.plan_assignment(debtor, id, passing, None, timestamp) {
                     Ok(claim_index) => {
-                        if let Some(rejection) = self.assignment_rejection(passing, (timestamp, prefetch)) {
+                        if let Some(rejection) = self.assignment_rejection(passing, timestamp, context) {
                             return AgreementStatus::Payment(rejection);
                         }
                         self.assign_claim_part(
@@ -90,7 +89,7 @@ impl Book {
                             passing,
                             *price,
                             timestamp,
-                            prefetch,
+                            context,
                         );
                     }
                     Err(status) => status,
@@ -158,7 +157,7 @@ impl Book {
         id: u128,
         request: &ConfirmedClaimTerms,
         timestamp: Timestamp,
-        prefetch: &Prefetch,
+        context: &CommandContext<'_>,
     ) -> AgreementStatus {
         let (slot, ledger) = match self.plan_confirmation(debtor, id, request, timestamp) {
             Ok(planned) => planned,
@@ -172,8 +171,7 @@ impl Book {
             return AgreementStatus::Loan(LoanStatus::TermMissing);
         }
         let promise = (slot, request.supplier);
-        if let Some(rejection) = self.check_payment_commitment(promise, request.amount, (timestamp, prefetch))
-        {
+        if let Some(rejection) = self.check_payment_commitment(promise, request.amount, timestamp, context) {
             return AgreementStatus::Payment(rejection);
         }
         let held =
@@ -448,7 +446,7 @@ impl Book {
         request: &ReceivableAssignment,
         price: Amount,
         timestamp: Timestamp,
-        prefetch: &Prefetch,
+        context: &CommandContext<'_>,
     ) -> AgreementStatus {
         let created = AgreementStatus::Receivable(Status::Created);
         let is_local = |account| self.accounts.slot_of(account).is_some();
@@ -463,12 +461,12 @@ impl Book {
             return created;
         }
         let payment = self.build_sale_payment(&Assignment::for_sale(claim_index, request, price));
-        if let Some(sale) = reversed_payment_id(&payment) {
-            // A sale's payment cannot be reversed on its own.
-            self.payment_steps.insert(payment.id, PaymentStep::TakesBack(sale));
-        }
-        let paid = run::<TransferBatch>(self, &[payment], timestamp, prefetch);
-        self.payment_steps.remove(&payment.id);
+        // A sale's payment cannot be reversed on its own.
+        let reversal = reversed_payment_id(&payment).map(|sale| (payment.id, PaymentStep::TakesBack(sale)));
+        let cross_shard =
+            &CrossShardFacts { payment_steps: reversal.into_iter().collect(), ..CrossShardFacts::default() };
+        let paid =
+            run::<TransferBatch>(self, &[payment], timestamp, &CommandContext { cross_shard, ..*context });
         match paid.first().map(|outcome| outcome.status) {
             // A ledger that is rebuilt from its feed sees the payment before the operation.
             Some(CreateTransferStatus::Created | CreateTransferStatus::Exists) => {
