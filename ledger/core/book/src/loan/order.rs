@@ -159,12 +159,14 @@ macro_rules! with_loan_rows {
         action: LoanAction::OpenLine(opening) => opening.amount.get(),
         area: Loans, routing: Account,
         example: r#""id":101,"loan_id":100,"product_id":1,"account_id":1,"amount":"100000""#,
+        posting_name: "line opened",
     }
     /// Disburses a loan or a further draw.
     Disburse "disburse" Lend AboveAmount {
         action: LoanAction::Disburse(opening) => opening.amount.get(),
         area: Loans, routing: Account,
         example: r#""id":102,"loan_id":100,"product_id":1,"account_id":1,"amount":"50000""#,
+        posting_name: "disbursed",
         is_recorded_as_transfers: true,
     }
     /// Collects a repayment.
@@ -172,6 +174,7 @@ macro_rules! with_loan_rows {
         action: LoanAction::Repay { amount, .. } => amount.get(),
         area: Loans, routing: Loan,
         example: r#""id":103,"loan_id":100,"amount":"1000""#,
+        posting_name: "repaid",
         is_recorded_as_transfers: true,
         rejects_closed_customers: true,
     }
@@ -180,6 +183,7 @@ macro_rules! with_loan_rows {
         action: LoanAction::Prepay { amount, .. } => amount.get(),
         area: Loans, routing: Loan,
         example: r#""id":104,"loan_id":100,"amount":"1000""#,
+        posting_name: "prepaid",
         is_recorded_as_transfers: true,
         rejects_closed_customers: true,
     }
@@ -188,6 +192,7 @@ macro_rules! with_loan_rows {
         action: LoanAction::Charge { amount, .. } => amount.get(),
         area: Loans, routing: Loan,
         example: r#""id":105,"loan_id":100,"kind":"fee","amount":"500","due_on":"2026-04-01""#,
+        posting_name: "charged",
         rejects_closed_customers: true,
     }
     /// Waives fees or penalties.
@@ -195,6 +200,7 @@ macro_rules! with_loan_rows {
         action: LoanAction::Waive { forgive, .. } => forgive.map_or(0, |(_, amount)| amount.get()),
         area: Loans, routing: Loan,
         example: r#""id":106,"loan_id":100,"event_id":105"#,
+        posting_name: "waived",
     }
     /// Reverses an event.
     Reverse "reverse" Lend AboveAmount {
@@ -202,12 +208,14 @@ macro_rules! with_loan_rows {
         action: LoanAction::Reverse { .. } => 0,
         area: Loans, routing: Loan,
         example: r#""id":107,"loan_id":100,"event_id":104"#,
+        posting_name: "reversed",
     }
     /// Returns a repayment that the payer's bank has recalled.
     Chargeback "chargeback" Lend AboveAmount {
         action: LoanAction::Chargeback { amount, .. } => amount.get(),
         area: Loans, routing: Loan,
         example: r#""id":108,"loan_id":100,"amount":"100""#,
+        posting_name: "charged back",
         rejects_closed_customers: true,
     }
     /// Refunds an overpayment.
@@ -215,6 +223,7 @@ macro_rules! with_loan_rows {
         action: LoanAction::Refund { amount, .. } => amount.get(),
         area: Loans, routing: Loan,
         example: r#""id":109,"loan_id":100,"amount":"100""#,
+        posting_name: "refunded",
         rejects_closed_customers: true,
     }
     /// Changes a loan's schedule.
@@ -222,42 +231,49 @@ macro_rules! with_loan_rows {
         action: LoanAction::Reschedule(_) => 0,
         area: Loans, routing: Loan,
         example: r#""id":110,"loan_id":100,"periods":18"#,
+        posting_name: "rescheduled",
     }
     /// Charges off a loan.
     ChargeOff "charge_off" Lend Always {
         action: LoanAction::ChargeOff => 0,
         area: Loans, routing: Loan,
         example: r#""id":111,"loan_id":100"#,
+        posting_name: "charged off",
     }
     /// Writes off the outstanding balance.
     WriteOff "write_off" Lend Always {
         action: LoanAction::WriteOff => 0,
         area: Loans, routing: Loan,
         example: r#""id":112,"loan_id":100"#,
+        posting_name: "written off",
     }
     /// Collects a recovery after a write-off.
     Recover "recover" TakeRepayments AboveAmount {
         action: LoanAction::Recover { amount, .. } => amount.get(),
         area: Loans, routing: Loan,
         example: r#""id":113,"loan_id":100,"amount":"100""#,
+        posting_name: "recovered",
     }
     /// Sells a loan.
     SellLoan "sell" Lend Always {
         action: LoanAction::Sell { .. } | LoanAction::SellAt { .. } => 0,
         area: Loans, routing: Loan,
         example: r#""id":114,"loan_id":100,"owner":9"#,
+        posting_name: "sold",
     }
     /// Waives interest or principal.
     WaiveDebt "waive_debt" Lend Always {
         action: LoanAction::WaiveDebt { amount, .. } => amount.get(),
         area: Loans, routing: Loan,
         example: r#""id":115,"loan_id":100,"kind":"principal","amount":"100""#,
+        posting_name: "debt waived",
     }
     /// Closes a loan for an agreed payment, and waives the rest.
     SettleLoan "settle" Lend Always {
         action: LoanAction::Settle { amount, .. } => amount.get(),
         area: Loans, routing: Loan,
         example: r#""id":116,"loan_id":100,"amount":"1000""#,
+        posting_name: "settled by agreement",
         rejects_closed_customers: true,
     }
 

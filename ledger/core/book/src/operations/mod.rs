@@ -7,7 +7,7 @@
 //!     action: LoanAction::Prepay { amount, .. } => amount.get(),   its actions => the amount for limits
 //!     area: Loans, routing: Loan,
 //!     example: r#""id":104,"loan_id":100,"amount":"1000""#,
-//!     rejects_closed_customers: true,                              optional: any other field of OperationSpec
+//!     posting_name: "prepaid",                                     optional: any other field of OperationSpec
 //! }
 //! ```
 //!
@@ -78,6 +78,8 @@ pub struct OperationSpec {
     has_id_field: bool,
     /// Two fixed texts that describe the account's state before and after the operation, shown to the approver of a proposal.
     pub state_change: Option<(&'static str, &'static str)>,
+    /// The name of a loan event's postings on statements.
+    pub posting_name: &'static str,
     /// Whether history represents a loan event by its transfers alone, without a record of its own.
     pub(crate) is_recorded_as_transfers: bool,
     /// Whether a loan event is rejected if the borrower or the specified account's customer is closed.
@@ -92,6 +94,7 @@ const DEFAULT_OPERATION_SPEC: OperationSpec = OperationSpec {
     example: "",
     has_id_field: false,
     state_change: None,
+    posting_name: "loan event",
     is_recorded_as_transfers: false,
     rejects_closed_customers: false,
 };
@@ -192,6 +195,12 @@ impl WriteOperation {
     pub const fn has_id(self) -> bool {
         self.spec().has_id_field
             || matches!(self.spec().area, OperationArea::Loans | OperationArea::Receivables)
+    }
+
+    /// Looks up a loan event by its [`LoanAction::number`].
+    pub fn from_loan_event_number(number: u16) -> Option<Self> {
+        let operation = *Self::ALL.get(usize::from(number.checked_sub(1)?))?;
+        (operation.spec().area == OperationArea::Loans).then_some(operation)
     }
 
     /// Looks up an operation by name.
