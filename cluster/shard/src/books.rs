@@ -52,18 +52,18 @@ use fen_base::error::ServeError;
 use fen_base::peer_request::CommandOutcome;
 use fen_book::clearing::{NO_TRANSFER, Step, is_clearing, step_id};
 use fen_book::home::{Slot, home};
-use fen_book::purpose::PaymentStep;
 use fen_book::reversal::reversed_payment_id;
 use fen_book::{
-    Account, AccountId, Behaviour, ChainEnd, Code, Command, CreateTransferStatus as Status, LedgerCode,
-    Reply, TIMESTAMP_MAX, Timestamp, TimestampedStatus, Transfer, TransferFlags, TransferId,
+    Account, AccountId, Behaviour, ChainEnd, Code, Command, CreateTransferStatus as Status, CrossShardFacts,
+    LedgerCode, PaymentStep, Reply, TIMESTAMP_MAX, Timestamp, TimestampedStatus, Transfer, TransferFlags,
+    TransferId,
 };
 use fen_ledger::shard::Shard;
 use fen_net::{INITIAL_BEHAVIOUR, ReleaseVersions};
 use fen_store::wal::LogIndex;
 use sha2::{Digest, Sha256};
 use source::CrossShardFlags;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::io;
 use zerocopy::FromBytes as _;
 use zerocopy::IntoBytes;
@@ -354,7 +354,7 @@ impl ShardLedger {
             | ShardCommand::AdvanceBackfillStage
             | ShardCommand::LendingQuota
             | ShardCommand::Ledger(_)
-                if !self.serves_all_customers(number, body)? || !self.admits_new_ids(number, body) =>
+                if self.is_for_other_shard(number, body)? =>
             {
                 Ok(Err(ServeError::Busy))
             }
@@ -362,9 +362,14 @@ impl ShardLedger {
             ShardCommand::AdvanceBackfillStage => self.advance_backfill_stage(body).map(Ok),
             ShardCommand::LendingQuota => self.apply_quota_command(proposed_time_ns, body),
             ShardCommand::Ledger(command) => {
-                self.apply_ledger_command(proposed_time_ns, command, number, body)
+                self.apply_ledger_command(proposed_time_ns, command, number, body, CrossShardFacts::default())
             }
         }
+    }
+
+    /// Returns whether a command names a customer or a new id that this shard does not serve.
+    fn is_for_other_shard(&self, number: u16, body: &[u8]) -> io::Result<bool> {
+        Ok(!self.serves_all_customers(number, body)? || !self.admits_new_ids(number, body))
     }
 
     /// Applies a command that this shard serves, unless its caller's grants, an outstanding payment or a quota prevent it.
@@ -374,6 +379,7 @@ impl ShardLedger {
         command: LedgerCommand,
         number: u16,
         body: &[u8],
+        mut facts: CrossShardFacts,
     ) -> io::Result<CommandOutcome> {
         self.leader_timestamp = proposed_time_ns;
         if let Some(rejection) = self.access_rejection(number, body)? {
@@ -382,13 +388,11 @@ impl ShardLedger {
         if let Some(response) = self.deferred_day_end_response(number, body) {
             return Ok(Ok(response));
         }
-        let limited_products = match self.enforce_quotas(proposed_time_ns, number, body) {
-            Ok(products) => products,
+        facts.remote_usage = match self.enforce_quotas(proposed_time_ns, number, body) {
+            Ok(usage) => usage,
             Err(response) => return Ok(Ok(response)),
         };
-        let outcome = self.apply_admitted_command(proposed_time_ns, command, number, body);
-        self.clear_quota_restrictions(&limited_products);
-        outcome
+        self.apply_admitted_command(proposed_time_ns, command, number, body, &facts)
     }
 
     /// Applies a command that this shard serves and that its caller may submit.
@@ -398,6 +402,7 @@ impl ShardLedger {
         command: LedgerCommand,
         number: u16,
         body: &[u8],
+        facts: &CrossShardFacts,
     ) -> io::Result<CommandOutcome> {
         let counts = self.command_limit_usage(number, body);
         let outcome = match command {
@@ -412,7 +417,7 @@ impl ShardLedger {
             }
             LedgerCommand::ReplaceGrants => self.apply_grants(proposed_time_ns, body)?,
             LedgerCommand::DailyAllowance => Ok(self.apply_daily_total(proposed_time_ns, body)?),
-            LedgerCommand::Book => Ok(self.apply_book_command(proposed_time_ns, number, body)?),
+            LedgerCommand::Book => Ok(self.apply_book_command(proposed_time_ns, number, body, facts)?),
         };
         if let Ok(response) = &outcome {
             self.record_usage(counts, number, response);
@@ -467,7 +472,13 @@ impl ShardLedger {
     }
 
     /// Applies one of the book's own commands. Posts and voids may concern cross-shard transfers.
-    fn apply_book_command(&mut self, proposed_time_ns: u64, number: u16, body: &[u8]) -> io::Result<Bytes> {
+    fn apply_book_command(
+        &mut self,
+        proposed_time_ns: u64,
+        number: u16,
+        body: &[u8],
+        facts: &CrossShardFacts,
+    ) -> io::Result<Bytes> {
         match number {
             kind::CREATE_TRANSFERS if self.may_resolve_cross_shard(body)? => self.apply_outgoing_transfers(
                 proposed_time_ns,
@@ -484,16 +495,26 @@ impl ShardLedger {
             }
             _other => {
                 let command = Command::decode_log_entry(number, body).map_err(invalid_entry_error)?;
-                Ok(replies::encode_reply(&self.timestamp_and_apply(proposed_time_ns, &command)?))
+                Ok(replies::encode_reply(&self.apply_with_facts(proposed_time_ns, &command, facts)?))
             }
         }
     }
 
     /// Assigns a timestamp to a command and applies it to the book.
     fn timestamp_and_apply(&mut self, proposed_time_ns: u64, command: &Command<'_>) -> io::Result<Reply> {
+        self.apply_with_facts(proposed_time_ns, command, &CrossShardFacts::default())
+    }
+
+    /// Like [`Self::timestamp_and_apply`], for a command whose result depends on other shards.
+    fn apply_with_facts(
+        &mut self,
+        proposed_time_ns: u64,
+        command: &Command<'_>,
+        facts: &CrossShardFacts,
+    ) -> io::Result<Reply> {
         let timestamp_count = self.storage.book().timestamp_count(command);
         let (index, timestamp) = self.next_index_and_timestamp(proposed_time_ns, timestamp_count)?;
-        self.storage.apply(index, command, timestamp).map_err(ledger_io_error)
+        self.storage.apply_with_facts(index, command, timestamp, facts).map_err(ledger_io_error)
     }
 
     /// Returns the index and the last timestamp of the book's next command, which uses this many timestamps.
@@ -520,11 +541,12 @@ impl ShardLedger {
         &mut self,
         proposed_time_ns: u64,
         events: &[Transfer],
+        facts: &CrossShardFacts,
     ) -> io::Result<Vec<TimestampedStatus<Status>>> {
         if events.is_empty() {
             return Ok(Vec::new());
         }
-        match self.timestamp_and_apply(proposed_time_ns, &Command::CreateTransfers(events))? {
+        match self.apply_with_facts(proposed_time_ns, &Command::CreateTransfers(events), facts)? {
             Reply::Transfers(outcomes) => Ok(outcomes),
             Reply::Accounts(_)
             | Reply::Receipts(_)
@@ -538,36 +560,20 @@ impl ShardLedger {
         }
     }
 
-    /// Marks the transfers of the next command that are legs of reversals.
-    fn mark_reversals<'a>(&mut self, parts: impl Iterator<Item = (TransferId, &'a Transfer)>) {
+    /// Returns the steps of the legs that belong to reversals.
+    fn reversal_steps<'a>(
+        &self,
+        parts: impl Iterator<Item = (TransferId, &'a Transfer)>,
+    ) -> BTreeMap<TransferId, PaymentStep> {
         if !self.storage.book().behaviour().marks_cross_shard_reversals() {
-            return;
+            return BTreeMap::new();
         }
         let is_immediate = |requested: &Transfer| !requested.flags.contains(TransferFlags::PENDING);
         let steps = parts.filter(|(_, requested)| is_immediate(requested)).filter_map(|(id, requested)| {
             // A reversal is identified by its id, regardless of the flags that it carries in transit.
             Some((id, PaymentStep::TakesBack(reversed_payment_id(requested)?)))
         });
-        let steps: BTreeMap<TransferId, PaymentStep> = steps.collect();
-        if !steps.is_empty() {
-            self.storage.set_cross_shard_payment_steps(steps);
-        }
-    }
-
-    /// Posts transfers. Those whose ids are in `due` pay an amount due on a receivable.
-    fn post_with_receivable_payments(
-        &mut self,
-        proposed_time_ns: u64,
-        events: &[Transfer],
-        due: BTreeSet<TransferId>,
-    ) -> io::Result<Vec<TimestampedStatus<Status>>> {
-        if due.is_empty() {
-            return self.post_transfers(proposed_time_ns, events);
-        }
-        self.storage.set_cross_shard_claim_payments(due);
-        let outcomes = self.post_transfers(proposed_time_ns, events);
-        self.storage.set_cross_shard_claim_payments(BTreeSet::new());
-        outcomes
+        steps.collect()
     }
 
     /// Posts or voids pending transfers under ids derived from a payment's id. Clients may choose any id, so
@@ -579,7 +585,7 @@ impl ShardLedger {
         step: Step,
         mut ends: Vec<Transfer>,
     ) -> io::Result<Vec<TimestampedStatus<Status>>> {
-        let mut outcomes = self.post_transfers(proposed_time_ns, &ends)?;
+        let mut outcomes = self.post_transfers(proposed_time_ns, &ends, &CrossShardFacts::default())?;
         loop {
             let pendings = self.storage.book().pendings();
             let is_taken = |(end, outcome): (&Transfer, &TimestampedStatus<Status>)| {
@@ -594,7 +600,8 @@ impl ShardLedger {
             if retries.is_empty() {
                 return Ok(outcomes);
             }
-            let mut retry_outcomes = self.post_transfers(proposed_time_ns, &retries)?.into_iter();
+            let mut retry_outcomes =
+                self.post_transfers(proposed_time_ns, &retries, &CrossShardFacts::default())?.into_iter();
             for (outcome, _) in outcomes.iter_mut().zip(&taken).filter(|(_, is_taken)| **is_taken) {
                 *outcome = retry_outcomes
                     .next()

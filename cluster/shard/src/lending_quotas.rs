@@ -25,8 +25,8 @@
 #[cfg(test)]
 mod tests;
 
+use fen_book::ProductUsage;
 use fen_book::loan::product::ProductId;
-use fen_book::other_shards::ProductUsage;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 

@@ -5,6 +5,7 @@
 //! against claims from other shards: a claim fails if the object exists, and a creation must be retried if
 //! another slot has claimed the id.
 
+use super::command::LedgerCommand;
 use super::split_command::SplitStep;
 use super::{ShardLedger, invalid_entry_error};
 use crate::conversion_ids::{ConversionIdStatus, DayEndWithLoanIds};
@@ -17,6 +18,7 @@ use crate::new_ids::{self, IdKind, IdWithOwner, OwningCustomer, home_slot_of_id}
 use bytes::Bytes;
 use fen_base::error::ServeError;
 use fen_base::peer_request::CommandOutcome;
+use fen_book::CrossShardFacts;
 use std::io;
 use zerocopy::IntoBytes;
 
@@ -113,16 +115,18 @@ impl ShardLedger {
         proposed_time_ns: u64,
         chunk: &DayEndWithLoanIds<'_>,
     ) -> io::Result<CommandOutcome> {
+        if self.is_for_other_shard(kind::LOANS, chunk.day_end)? {
+            return Ok(Err(ServeError::Busy));
+        }
         // Another slot may have claimed an id whose home is this shard since the leader checked.
         let ids = chunk.ids.iter().map(|entry| {
             let is_reserved = entry.action_or_status == ConversionIdStatus::Reserved;
             let loan = &entry.id_with_owner;
             (loan.id, is_reserved && !self.id_forwarding_records.conflicts_with(loan))
         });
-        self.storage.set_conversion_loan_ids(Some(ids.collect()));
-        let response = self.apply(proposed_time_ns, kind::LOANS, chunk.day_end);
-        self.storage.set_conversion_loan_ids(None);
-        response
+        let facts =
+            CrossShardFacts { conversion_loan_ids: Some(ids.collect()), ..CrossShardFacts::default() };
+        self.apply_ledger_command(proposed_time_ns, LedgerCommand::Book, kind::LOANS, chunk.day_end, facts)
     }
 
     pub(super) fn advance_backfill_stage(&mut self, body: &[u8]) -> io::Result<Bytes> {

@@ -8,7 +8,7 @@ use crate::cross_shard_transfer::steps::{self, CROSS_SHARD_FLAG, EventDispositio
 use bytes::{Bytes, BytesMut};
 use fen_api::records::{PackedResult, RESULT_BYTES};
 use fen_book::clearing::{clearing_account, outgoing_reservation};
-use fen_book::{CreateTransferStatus as Status, Transfer, TransferFlags};
+use fen_book::{CreateTransferStatus as Status, CrossShardFacts, Transfer, TransferFlags};
 use std::io;
 
 /// Returns the target shard if an event is marked as cross-shard and with nothing else.
@@ -27,8 +27,8 @@ impl ShardLedger {
     ) -> io::Result<Option<Bytes>> {
         let Some((records, clearing)) = self.plan_plain_payments(events) else { return Ok(None) };
         self.open_missing_clearing_accounts(proposal, &clearing)?;
-        self.storage.allow_cross_shard_steps();
-        let outcomes = self.post_transfers(proposal, &records)?;
+        let facts = CrossShardFacts { allows_steps: true, ..CrossShardFacts::default() };
+        let outcomes = self.post_transfers(proposal, &records, &facts)?;
         let caller = self.cross_shard_transfers.initiators_mut().intern(&self.current_caller.name);
         let mut response = BytesMut::with_capacity(events.len() * RESULT_BYTES);
         for (event, outcome) in events.iter().zip(outcomes) {

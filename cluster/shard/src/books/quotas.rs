@@ -9,6 +9,7 @@ use crate::lending_quotas::{
 use bytes::Bytes;
 use fen_base::error::ServeError;
 use fen_base::peer_request::CommandOutcome;
+use fen_book::ProductUsage;
 use fen_book::agreement::command::{AgreementAction, AgreementCommand, AgreementOperation};
 use fen_book::decision::CreditDecision;
 use fen_book::loan::command::LoanCommand;
@@ -142,14 +143,14 @@ impl ShardLedger {
         demands.into_values().collect()
     }
 
-    /// Restricts the book to this shard's quotas for one command, and returns the products concerned. If a quota
+    /// Returns the part of each product's limits that is outside this shard's quota, for one command. If a quota
     /// may not suffice, returns the command's response instead.
     pub(super) fn enforce_quotas(
         &mut self,
         proposed_time_ns: u64,
         number: u16,
         body: &[u8],
-    ) -> Result<Vec<ProductId>, Bytes> {
+    ) -> Result<BTreeMap<ProductId, ProductUsage>, Bytes> {
         let (mut demands, book) = (self.quota_demands(number, body), self.storage.book());
         demands.extend(self.sandbox_demands(number, body));
         let is_unmet = |demand: &&QuotaDemand| {
@@ -161,18 +162,9 @@ impl ShardLedger {
             serde_json::to_writer(&mut response, &unmet).expect("demands always serialise");
             return Err(response.into());
         }
-        let products: Vec<ProductId> = demands.iter().map(|demand| demand.product).collect();
-        for product in &products {
-            self.storage
-                .set_remote_product_usage(*product, self.lending_quotas.begin_command_under_quota(*product));
-        }
-        Ok(products)
-    }
-
-    /// Removes the restrictions that [`Self::enforce_quotas`] set. They are never part of a checkpoint.
-    pub(super) fn clear_quota_restrictions(&mut self, products: &[ProductId]) {
-        for product in products {
-            self.storage.set_remote_product_usage(*product, [0; 2]);
-        }
+        let products = demands.iter().map(|demand| demand.product);
+        Ok(products
+            .map(|product| (product, self.lending_quotas.begin_command_under_quota(product)))
+            .collect())
     }
 }

@@ -11,7 +11,8 @@ use bytes::{Bytes, BytesMut};
 use fen_api::records::{self, PackedResult};
 use fen_book::clearing::{self, Step, step_id};
 use fen_book::{
-    Amount, CreateTransferStatus as Status, Timestamp, TimestampedStatus, Transfer, TransferFlags, TransferId,
+    Amount, CreateTransferStatus as Status, CrossShardFacts, Timestamp, TimestampedStatus, Transfer,
+    TransferFlags, TransferId,
 };
 use std::io;
 use std::ops::Range;
@@ -187,7 +188,6 @@ impl ShardLedger {
         for same_caller in caller_numbers.chunk_by(|left, right| left == right) {
             let name = self.cross_shard_transfers.initiators().name(same_caller[0]).to_owned();
             self.storage.set_caller(&name);
-            self.storage.allow_cross_shard_steps();
             post(self, first..first + same_caller.len())?;
             first += same_caller.len();
         }
@@ -205,7 +205,8 @@ impl ShardLedger {
             };
             (status == Status::Created).then_some(timestamp).ok_or_else(rejection)
         };
-        self.post_transfers(proposal, events)?.into_iter().map(timestamp).collect()
+        let facts = CrossShardFacts { allows_steps: true, ..CrossShardFacts::default() };
+        self.post_transfers(proposal, events, &facts)?.into_iter().map(timestamp).collect()
     }
 
     /// Source shard: removes transfers that are complete.

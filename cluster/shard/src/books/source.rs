@@ -9,10 +9,9 @@ use fen_api::records::{self, PackedResult};
 use fen_api::replies;
 use fen_book::clearing::{self, NO_TRANSFER, Step, clearing_account, is_clearing, step_id};
 use fen_book::purpose::rule::SpendingRule;
-use fen_book::purpose::{PaymentStep, RemotePayee};
 use fen_book::{
-    AccountId, Amount, Command, CreateTransferStatus as Status, TimestampedStatus, Transfer, TransferFlags,
-    TransferId,
+    AccountId, Amount, Command, CreateTransferStatus as Status, CrossShardFacts, PaymentStep, RemotePayee,
+    TimestampedStatus, Transfer, TransferFlags, TransferId,
 };
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
@@ -118,36 +117,33 @@ impl ShardLedger {
             CrossShardFlags::Untrusted => BTreeSet::new(),
         };
         self.open_missing_clearing_accounts(proposal, &clearing)?;
-        if !payees.is_empty() {
-            self.storage.set_remote_payees(payees);
-        }
-        if !reversals.is_empty() {
-            self.mark_reversals_of_posted_legs(reversals)?;
-        }
-        if has_outgoing {
-            self.storage.allow_cross_shard_steps();
-        }
-        if self.storage.book().behaviour().rejects_cross_shard_posts_of_closed_payers()
-            && steps.iter().any(|step| matches!(step, SourceShardAction::PostOrVoidReservation))
-        {
-            self.storage.mark_next_posts_as_from_client();
-            self.storage.set_posts_to_closed_payees(closed_payees);
-        }
-        let outcomes = self.post_with_receivable_payments(proposal, &records, due)?;
+        let has_client_posts = self.storage.book().behaviour().rejects_cross_shard_posts_of_closed_payers()
+            && steps.iter().any(|step| matches!(step, SourceShardAction::PostOrVoidReservation));
+        let facts = CrossShardFacts {
+            allows_steps: has_outgoing,
+            payment_steps: self.reversals_of_posted_legs(reversals)?,
+            remote_payees: payees,
+            claim_payments: due,
+            has_client_posts,
+            posts_to_closed_payees: if has_client_posts { closed_payees } else { BTreeSet::new() },
+            ..CrossShardFacts::default()
+        };
+        let outcomes = self.post_transfers(proposal, &records, &facts)?;
         self.record_outgoing_results(events, &steps, records.iter().zip(outcomes))
     }
 
     /// Marks the reversals of posted cross-shard reservations with the local records that the book compares them to.
-    #[cold]
-    fn mark_reversals_of_posted_legs(&mut self, reversals: BTreeMap<TransferId, Transfer>) -> io::Result<()> {
+    fn reversals_of_posted_legs(
+        &self,
+        reversals: BTreeMap<TransferId, Transfer>,
+    ) -> io::Result<BTreeMap<TransferId, PaymentStep>> {
         let mut marks = BTreeMap::new();
         for (id, reversal) in reversals {
             if let Some(post) = self.post_of_reversed_leg(&reversal)? {
                 marks.insert(id, PaymentStep::TakesBack(post));
             }
         }
-        self.storage.set_cross_shard_payment_steps(marks);
-        Ok(())
+        Ok(marks)
     }
 
     /// Returns whether no transfer has this id. Otherwise the book posts nothing and reports the earlier outcome.

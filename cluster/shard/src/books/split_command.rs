@@ -19,11 +19,10 @@ use crate::slot_ownership::{
 use bytes::Bytes;
 use fen_book::clearing::{SHARD_NUMBER_MAX, Step, clearing_account, step_id};
 use fen_book::home::{Home, Slots, home};
-use fen_book::purpose::PaymentStep;
 use fen_book::quantity::NANOSECONDS_PER_SECOND;
 use fen_book::{
-    Account, AccountFlags, AccountId, Amount, Command, CreateTransferStatus as Status, EVENTS_MAX,
-    ShardSplitSide, TimeoutSeconds, Timestamp, Transfer, TransferFlags, TransferId,
+    Account, AccountFlags, AccountId, Amount, Command, CreateTransferStatus as Status, CrossShardFacts,
+    EVENTS_MAX, PaymentStep, ShardSplitSide, TimeoutSeconds, Timestamp, Transfer, TransferFlags, TransferId,
 };
 use std::collections::BTreeMap;
 use std::io;
@@ -270,8 +269,13 @@ impl ShardLedger {
                 let counted_at = counted_times.get(&event.id).copied().unwrap_or_default();
                 (event.id, PaymentStep::CarriesOver(counted_at))
             };
-            self.storage.set_cross_shard_payment_steps(chunk.iter().map(step).collect());
-            statuses.extend(self.post_in_chunks(proposal, chunk)?);
+            let facts = CrossShardFacts {
+                payment_steps: chunk.iter().map(step).collect(),
+                ..CrossShardFacts::default()
+            };
+            statuses.extend(
+                self.post_transfers(proposal, chunk, &facts)?.into_iter().map(|outcome| outcome.status),
+            );
         }
         Ok(statuses)
     }
@@ -280,7 +284,11 @@ impl ShardLedger {
     fn post_in_chunks(&mut self, proposal: u64, events: &[Transfer]) -> io::Result<Vec<Status>> {
         let mut statuses = Vec::with_capacity(events.len());
         for chunk in events.chunks(EVENTS_MAX) {
-            statuses.extend(self.post_transfers(proposal, chunk)?.into_iter().map(|outcome| outcome.status));
+            statuses.extend(
+                self.post_transfers(proposal, chunk, &CrossShardFacts::default())?
+                    .into_iter()
+                    .map(|outcome| outcome.status),
+            );
         }
         Ok(statuses)
     }

@@ -8,10 +8,9 @@ use crate::cross_shard_transfer::table::CrossShardTransfer;
 use bytes::{Bytes, BytesMut};
 use fen_api::replies;
 use fen_book::clearing::{self, Step, clearing_account, is_clearing, step_id};
-use fen_book::purpose::PaymentStep;
 use fen_book::{
-    AccountId, Amount, Command, CreateTransferStatus as Status, Reply, Timestamp, Transfer, TransferFlags,
-    TransferId,
+    AccountId, Amount, Command, CreateTransferStatus as Status, CrossShardFacts, PaymentStep, Reply,
+    Timestamp, Transfer, TransferFlags, TransferId,
 };
 use std::collections::BTreeMap;
 use std::io;
@@ -46,14 +45,15 @@ impl ShardLedger {
         }
         self.open_missing_clearing_accounts(proposal, &clearing)?;
         let due = requested.iter().zip(&legs).filter(|(transfer, _)| steps::pays_due_receivable(transfer));
-        let due = due.map(|(_, leg)| leg.id).collect();
         // Other legs keep their original id, which already identifies what they reverse.
         let renamed_legs = legs.iter().zip(requested).filter(|(leg, transfer)| leg.id != transfer.id);
-        self.mark_reversals(renamed_legs.map(|(leg, transfer)| (leg.id, transfer)));
-        if has_arrivals {
-            self.storage.allow_cross_shard_steps();
-        }
-        let outcomes = self.post_with_receivable_payments(proposal, &legs, due)?;
+        let facts = CrossShardFacts {
+            allows_steps: has_arrivals,
+            payment_steps: self.reversal_steps(renamed_legs.map(|(leg, transfer)| (leg.id, transfer))),
+            claim_payments: due.map(|(_, leg)| leg.id).collect(),
+            ..CrossShardFacts::default()
+        };
+        let outcomes = self.post_transfers(proposal, &legs, &facts)?;
         if allows_short_response && let Some(response) = AllAccepted::from_outcomes(requested, &outcomes) {
             return Ok(Bytes::copy_from_slice(response.as_bytes()));
         }
@@ -93,8 +93,8 @@ impl ShardLedger {
             }
         }
         if !aborted.is_empty() {
-            self.storage.set_cross_shard_payment_steps(aborted);
-            self.timestamp_and_apply(proposal, &Command::Pulse)?;
+            let facts = CrossShardFacts { payment_steps: aborted, ..CrossShardFacts::default() };
+            self.apply_with_facts(proposal, &Command::Pulse, &facts)?;
         }
         let mut response = BytesMut::with_capacity(requested.len() * size_of::<LegDecision>());
         for transfer in requested {
@@ -155,8 +155,11 @@ impl ShardLedger {
     ) -> io::Result<()> {
         for id in contested {
             if self.cross_shard_transfers().get(*id).is_none() {
-                self.storage.set_cross_shard_payment_steps(BTreeMap::from([(*id, PaymentStep::GivenUp)]));
-                self.timestamp_and_apply(proposal, &Command::Pulse)?;
+                let facts = CrossShardFacts {
+                    payment_steps: BTreeMap::from([(*id, PaymentStep::GivenUp)]),
+                    ..CrossShardFacts::default()
+                };
+                self.apply_with_facts(proposal, &Command::Pulse, &facts)?;
             }
         }
         Ok(())
@@ -196,7 +199,7 @@ impl ShardLedger {
         let outcomes = if self.storage.book().behaviour().avoids_step_id_collisions() {
             self.post_or_void_with_derived_ids(proposal, Step::LegEnd, ends)?
         } else {
-            self.post_transfers(proposal, &ends)?
+            self.post_transfers(proposal, &ends, &CrossShardFacts::default())?
         };
         Ok(replies::encode_reply(&Reply::Transfers(outcomes)))
     }

@@ -5,8 +5,6 @@ use crate::snapshot::{
     CONTENTS_PREFIX_BYTES, SnapshotContents, SnapshotPageEntry, SnapshotSegmentEntry, parse_contents_length,
 };
 use bytes::Bytes;
-use fen_book::snapshot::Table;
-use fen_ledger::checkpoint;
 use fen_raft::{SnapshotMetadata, SnapshotPart, StateSnapshotContent};
 use fen_store::checkpoint::{CheckpointError, PAGE_BYTES, PageId};
 use fen_store::journal::{Journal, JournalError};
@@ -83,14 +81,8 @@ pub fn unpack_snapshot(
         crate::replace_snapshot_mark(&mut header, copy.mark())?;
     }
     let mut store = target_dir.open_checkpoint_store()?;
-    let tables = contents.pages.iter().map(|page| page.id.table);
-    let mut draft = checkpoint::draft(&mut store, tables).map_err(from_checkpoint_error)?;
+    let mut draft = store.begin_draft().map_err(from_checkpoint_error)?;
     let mut page = vec![0; PAGE_BYTES];
-    // If this page is corrupt, the hash check below rejects it before the new checkpoint is completed.
-    if let Some(index) = contents.pages.iter().position(|page| page.id.table == Table::Behaviour.number()) {
-        content.read(offset + (index * PAGE_BYTES) as u64, &mut page)?;
-        checkpoint::select_page_format(&mut draft, &page);
-    }
     for SnapshotPageEntry { id, hash } in &contents.pages {
         content.read(offset, &mut page)?;
         if SnapshotPart::from_content(&page).hash != *hash {

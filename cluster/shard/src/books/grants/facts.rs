@@ -10,7 +10,7 @@ use fen_access::Principal;
 use fen_access::day_sums::DailyTotalKind;
 use fen_book::clearing::{Step, step_id};
 use fen_book::customer::CustomerRecord;
-use fen_book::loan::order::{LoanAction, LoanId, LoanOperation};
+use fen_book::loan::order::{LoanAction, LoanId, LoanOperation, PaymentDirection};
 use fen_book::loan::product::ProductId;
 use fen_book::pendings::Pending;
 use fen_book::purpose::rule::SpendingRule;
@@ -175,10 +175,7 @@ impl AuthorisationFacts for ShardLedger {
         let LoanAction::Reverse { event_id } = order.act else { return None };
         let (loans, accounts) = (self.storage.book().loans(), self.storage.book().accounts());
         let (event, _) = loans.applied_operation(event_id, accounts)?;
-        if !matches!(
-            event.act,
-            LoanAction::Disburse(_) | LoanAction::Refund { .. } | LoanAction::Chargeback { .. }
-        ) {
+        if event.act.payment_direction() != Some(PaymentDirection::PaidOut) {
             return None;
         }
         let own_account = || loans.loan(event.loan_id, accounts).map(|loan| loan.account_id);
