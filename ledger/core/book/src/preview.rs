@@ -7,13 +7,19 @@
 //! command writes. It also copies the products and the open chunk of the journal, which is at most 14 MiB.
 
 use crate::agreement::command::AgreementCommand;
-use crate::loan::command::LoanCommand;
-use crate::loan::order::{LoanId, LoanOperation};
+use crate::loan::command::{LoanCommand, LoanReply};
+use crate::loan::order::{LoanAction, LoanId, LoanOperation, Reschedule};
 use crate::loan::view::LoanView;
 use crate::{
-    Account, AccountId, Book, Command, Prefetch, RecordNumber, Reply, Timestamp, Transfer, TransferFlags,
+    Account, AccountId, Book, BusinessDate, Command, Prefetch, RecordNumber, Reply, Timestamp, Transfer,
+    TransferFlags, TransferId,
 };
+use fen_loans::status::LoanStatus;
+use fen_terms::Day;
 use std::collections::BTreeSet;
+
+/// The first id that is tried for the event of [`Book::preview_reschedule`], whose caller supplies none.
+const FIRST_PREVIEW_EVENT_ID: u128 = 1 << 126;
 
 /// What a command would do if it were executed now. `L` is the form of the loans.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -77,6 +83,43 @@ impl Book {
             accounts: account_ids.into_iter().filter_map(|id| self.account(id)).collect(),
             loans: loan_ids.into_iter().filter_map(|id| read_loan(&self, id)).collect(),
         }
+    }
+
+    /// Returns a loan as it would be after a rescheduling that is effective on a date, by default the business
+    /// date. Nothing changes.
+    ///
+    /// # Errors
+    /// Returns the status with which the rescheduling would be rejected.
+    pub fn preview_reschedule(
+        &self,
+        loan_id: LoanId,
+        change: Reschedule,
+        effective_on: Option<Day>,
+    ) -> Result<LoanView, LoanStatus> {
+        if !self.loans.holds(loan_id) {
+            return Err(LoanStatus::LoanNotFound);
+        }
+        // Nothing is prefetched, so only the ids that the book itself holds can conflict.
+        let is_unused = |id: &u128| {
+            self.loans.register.events.find_slot(*id).is_none()
+                && self.journal_tail.find(TransferId::new(*id)).is_none()
+                && self.pendings.get(TransferId::new(*id)).is_none()
+        };
+        let operation = LoanOperation {
+            id: (FIRST_PREVIEW_EVENT_ID..u128::MAX).find(is_unused).unwrap_or(FIRST_PREVIEW_EVENT_ID),
+            loan_id,
+            effective_on: BusinessDate::new(effective_on.unwrap_or(self.loans.today()).number()),
+            act: LoanAction::Reschedule(change),
+        };
+        let body = LoanCommand::Orders(vec![operation]).encode();
+        let read_loan: ReadLoan<LoanView> = |book, id| book.loans.view(id, &book.accounts);
+        let mut preview =
+            self.clone().into_preview(&Command::Loans(&body), self.clock, &Prefetch::empty(), read_loan);
+        let Reply::Loans(LoanReply::Orders(outcomes)) = preview.reply else {
+            unreachable!("loan events are answered with their outcomes")
+        };
+        let status = outcomes[0].status;
+        preview.loans.pop().filter(|_| status == LoanStatus::Created).ok_or(status)
     }
 }
 

@@ -14,11 +14,10 @@ use fen_loans::status::LoanStatus;
 impl Book {
     /// Returns whether a loan event with an explicit date is expected to be accepted.
     pub fn is_loan_event_acceptable(&self, operation: &LoanOperation) -> bool {
-        match self.preview_loan_event(operation) {
-            Ok(_) => true,
-            // A shard obtains more of a product's limits before it logs the loan.
-            Err(status) => [LoanStatus::ExceedsBorrowers, LoanStatus::ExceedsExposure].contains(&status),
-        }
+        // A shard obtains more of a product's limits before it logs the loan.
+        self.loan_event_rejection(operation).is_none_or(|status| {
+            [LoanStatus::ExceedsBorrowers, LoanStatus::ExceedsExposure].contains(&status)
+        })
     }
 
     /// Returns whether an operation opens a deposit and is expected to be accepted.

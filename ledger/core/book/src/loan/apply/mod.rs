@@ -5,14 +5,13 @@ mod look_ahead;
 mod payer;
 mod posting;
 mod precalculation;
-mod preview;
 mod repricing;
 mod sale;
 
 use crate::Book;
 use crate::account::{Account, AccountFlags};
 use crate::bank_ids::Originator;
-use crate::context::CommandContext;
+use crate::context::{CommandContext, CrossShardFacts};
 use crate::loan::command::{DECODE_INVARIANT_MESSAGE, LoanCommand, LoanOperationDecoder, LoanReply};
 use crate::loan::order::{ALL_AMOUNTS_DUE, LoanAction, LoanOperation};
 use crate::loan::plan::{CompactLoanDestination, LoanPlan, LoanPlanner, LoanRegisterUpdate, LoanRejection};
@@ -184,6 +183,20 @@ impl Book {
             },
             Err(rejection) => rejected_outcome(rejection, timestamp),
         }
+    }
+
+    /// Returns the status with which planning would reject a client's event, if it were the latest one.
+    pub(crate) fn loan_event_rejection(&self, operation: &LoanOperation) -> Option<LoanStatus> {
+        let planner = LoanPlanner {
+            loans: &self.loans,
+            accounts: &self.accounts,
+            account_restrictions: &self.account_restrictions,
+            cross_shard: &CrossShardFacts::default(),
+            initiator: Originator::Client,
+            sequence: u64::MAX,
+            precalculated_repayment: None,
+        };
+        planner.plan(operation).err().map(|(status, _)| status)
     }
 
     /// Resolves a repayment of the amount due to a concrete amount. If the account has less and the product

@@ -11,7 +11,7 @@ use crate::bank_ids::Originator;
 use crate::context::CommandContext;
 use crate::customer::spending_change::SpendingChange;
 use crate::home::customer_id_of;
-use crate::loan::order::{LoanAction, LoanOperation};
+use crate::loan::order::{LoanAction, LoanOperation, PaymentDirection};
 use crate::loan::plan::LoanPlan;
 use crate::payment::plan::{PaymentToCheck, PlanningView};
 use crate::quantity::{AccountId, AccountSlot, Amount, Code, Timestamp, TransferId};
@@ -38,13 +38,7 @@ impl Book {
         plan: &LoanPlan,
         initiator: Originator,
     ) -> Option<VoluntaryPayment> {
-        let repays = matches!(
-            operation.act,
-            LoanAction::Repay { .. }
-                | LoanAction::Prepay { .. }
-                | LoanAction::Recover { .. }
-                | LoanAction::Settle { .. }
-        );
+        let repays = operation.act.payment_direction() == Some(PaymentDirection::Collected);
         let (payer, moved) =
             plan.external_account_change.filter(|_| repays && initiator == Originator::Client)?;
         let account = self.accounts.get(payer);

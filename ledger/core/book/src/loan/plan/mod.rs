@@ -120,7 +120,7 @@ pub(crate) struct LoanPlanner<'a> {
     pub(crate) cross_shard: &'a CrossShardFacts,
     /// The initiator of the operation.
     pub(crate) initiator: Originator,
-    /// The operation's sequence number, which orders loan events by arrival: its timestamp, or `u64::MAX` in a preview.
+    /// The operation's sequence number, which orders loan events by arrival: its timestamp, or `u64::MAX` if it is only planned.
     pub(crate) sequence: u64,
     /// A loan's repayment that day-end has calculated ahead.
     pub(crate) precalculated_repayment: Option<(LoanSlot, &'a PrecalculatedRepayment)>,
