@@ -4,7 +4,7 @@
 //! **Invariants.** Any two machines generate the same batches from the same [`Workload`], in any order; no
 //! batch depends on another. Only integer arithmetic is used.
 
-use fen_cluster::route::{Home, SLOTS, home};
+use fen_book::home::{Home, SLOTS, home};
 use fen_ledger::{
     Account, AccountFlags, AccountId, Amount, Code, EVENTS_MAX, LedgerCode, Transfer, TransferFlags,
     TransferId,

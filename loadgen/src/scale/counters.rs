@@ -5,8 +5,6 @@ use super::pace::ScheduledSendResult;
 use crate::error::{LoadError, LoadResult};
 use crate::measure::{INDEXING_INTERVAL, coarse_process_cpu_time, cpu_by_thread, process_cpu, sealing_cpu};
 use std::collections::BTreeMap;
-use std::io::{self, Read as _, Write as _};
-use std::net::{SocketAddr, TcpStream};
 use std::path::PathBuf;
 use std::time::{Duration, Instant};
 
@@ -102,7 +100,9 @@ pub(super) fn scrape_node_counters(cluster: &ScaleCluster) -> LoadResult<Vec<[f6
     let node = |index| {
         let address = cluster.processes.node_details(index).3;
         let error = |reason: String| LoadError::ChildProcess(format!("metrics of node {address}: {reason}"));
-        let page = fetch_metrics_page(address).map_err(|reason| error(reason.to_string()))?;
+        let response =
+            fen_http::get_blocking(&format!("http://{address}/metrics"), SCRAPE_TIMEOUT, usize::MAX);
+        let (_, page) = response.map_err(|reason| error(reason.to_string()))?;
         let mut values = [0.0; 3];
         for (value, name) in values.iter_mut().zip(COUNTER_METRIC_NAMES) {
             *value = parse_metric_value(&page, name).ok_or_else(|| error(format!("{name} is missing")))?;
@@ -110,17 +110,6 @@ pub(super) fn scrape_node_counters(cluster: &ScaleCluster) -> LoadResult<Vec<[f6
         Ok(values)
     };
     (0..cluster.processes.node_count()).map(node).collect()
-}
-
-fn fetch_metrics_page(address: SocketAddr) -> io::Result<String> {
-    let mut stream = TcpStream::connect_timeout(&address, SCRAPE_TIMEOUT)?;
-    stream.set_read_timeout(Some(SCRAPE_TIMEOUT))?;
-    stream.write_all(
-        format!("GET /metrics HTTP/1.1\r\nHost: {address}\r\nConnection: close\r\n\r\n").as_bytes(),
-    )?;
-    let mut page = String::new();
-    stream.read_to_string(&mut page)?;
-    Ok(page)
 }
 
 /// Returns the value of a metric that has no labels.

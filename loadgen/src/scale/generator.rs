@@ -230,7 +230,7 @@ impl<'a> ClusterLoadGenerator<'a> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use fen_cluster::route::{Home, home};
+    use fen_book::home::{Home, home};
 
     #[test]
     fn every_shard_gets_equally_many_accounts_from_its_slots() {

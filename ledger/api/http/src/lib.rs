@@ -5,7 +5,7 @@
 
 use http_body_util::{BodyExt as _, Full, Limited};
 use hyper::body::{Body, Bytes};
-use hyper::{Request, Response};
+use hyper::{Request, Response, StatusCode};
 use hyper_rustls::{HttpsConnector, HttpsConnectorBuilder};
 use hyper_util::client::legacy::connect::HttpConnector;
 use hyper_util::client::legacy::{self, Client};
@@ -94,6 +94,22 @@ impl<B: Body<Data: Send, Error: Into<BoxError>> + Send + Unpin + 'static> HttpCl
         };
         tokio::time::timeout(timeout, exchange).await.unwrap_or(Err(HttpError::Timeout(timeout)))
     }
+}
+
+/// Fetches the status and text of a plain `http://` URL, for callers outside an async runtime.
+///
+/// # Errors
+/// Returns an error if there is no complete response of at most `bytes_max` bytes within `timeout`.
+pub fn get_blocking(
+    url: &str,
+    timeout: Duration,
+    bytes_max: usize,
+) -> Result<(StatusCode, String), Box<dyn Error + Send + Sync>> {
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
+    let client: HttpClient = HttpClient::new(RootCertStore::empty(), None, None)?;
+    let request = Request::get(url).body(Full::default())?;
+    let (head, body) = runtime.block_on(client.send(request, timeout, bytes_max))?.into_parts();
+    Ok((head.status, String::from_utf8_lossy(&body?).into_owned()))
 }
 
 /// A request that got no complete response.
