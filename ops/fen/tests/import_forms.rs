@@ -168,7 +168,6 @@ fn statement_imports_identically_in_every_encoding() {
         ("unchanged", rows.as_bytes().to_vec()),
         ("with a byte order mark", format!("\u{feff}{rows}").into_bytes()),
         ("Unicode text", utf16(&format!("\u{feff}{excel}"))),
-        ("UTF-16 without a byte order mark", utf16(&excel)),
         ("CR line endings", rows.replace('\n', "\r").into_bytes()),
         ("sep=", format!("sep=;\r\n{rows}").into_bytes()),
         ("commas", rows.replace(',', ".").replace(';', ",").into_bytes()),
@@ -187,8 +186,10 @@ fn statement_imports_identically_in_every_encoding() {
         assert_eq!(imported.summary["balances"]["breaks"], json!(0), "{name}");
     }
     let fixture = ImportFixture::new();
-    let imported = fixture.import(&map, &[&windows]);
-    assert!(imported.errors.contains("file.encoding = \"windows-1252\""), "{}", imported.errors);
+    for unstated in [&windows, &utf16(&excel)] {
+        let imported = fixture.import(&map, &[unstated]);
+        assert!(imported.errors.contains("file.encoding = \"windows-1252\""), "{}", imported.errors);
+    }
     let explicit_map = map + "[file]\nencoding = \"windows-1252\"\n";
     assert_eq!(fixture.import(&explicit_map, &[&windows]).exit_code, 0);
     assert_eq!(fixture.amounts(7), [-1_550, 125_000]);
@@ -233,10 +234,10 @@ fn rows_imported_as_latin_1_are_found_by_their_old_key() {
     let plain = decimal_comma_mapping();
     assert_eq!(fixture.import(&plain, &[mojibake.as_bytes()]).summary["posted"], json!(2));
     let latin = format!("{plain}[file]\nencoding = \"latin-1\"\n");
-    for map in [&plain, &latin] {
-        let imported = fixture.import(map, &[rows.as_bytes()]);
-        assert_eq!((imported.exit_code, &imported.summary["present"]), (0, &json!(2)), "{}", imported.errors);
-    }
+    let imported = fixture.import(&latin, &[rows.as_bytes()]);
+    assert!(imported.errors.contains("is UTF-8, not the stated windows-1252"), "{}", imported.errors);
+    let imported = fixture.import(&plain, &[rows.as_bytes()]);
+    assert_eq!((imported.exit_code, &imported.summary["present"]), (0, &json!(2)), "{}", imported.errors);
     assert_eq!(fixture.amounts(7), [-150, 200]);
 }
 

@@ -7,7 +7,7 @@ use fen_accounting::rates::ExchangeRates;
 use fen_connection::Connection;
 use fen_credit::Model;
 use fen_ledger::{Ledger, Timestamp};
-use fen_tabular::{TextEncoding, TextReader, read_document};
+use fen_tabular::{TextEncoding, TextReader, missing_byte_order_mark, read_document};
 use fen_terms::Currency;
 use fen_workflows::files::{DuplicatePolicy, FileSubmission, LoadedPaymentFileRules, PaymentFiles};
 use serde_json::{Value, json};
@@ -38,7 +38,7 @@ fn text_variants(text: &str) -> Vec<ResavedVariant<'static>> {
     vec![
         ("a UTF-8 byte order mark", marked.clone().into_bytes(), ""),
         ("UTF-16", utf16(&marked, u16::to_le_bytes), ""),
-        ("big-endian UTF-16 without a byte order mark", utf16(text, u16::to_be_bytes), ""),
+        ("big-endian UTF-16 without a byte order mark", utf16(text, u16::to_be_bytes), "UTF-8"),
         ("CRLF line endings", text.replace('\n', "\r\n").into_bytes(), ""),
         ("old line ends", text.replace('\n', "\r").into_bytes(), ""),
         ("no trailing newline", text.trim_end().as_bytes().to_vec(), ""),
@@ -57,7 +57,8 @@ struct CsvSheet {
 impl CsvSheet {
     fn read(bytes: &[u8]) -> Self {
         let mut text = String::new();
-        TextReader::new(bytes, Some(TextEncoding::WINDOWS_1252)).read_to_string(&mut text).unwrap();
+        let encoding = std::str::from_utf8(bytes).is_err().then_some(TextEncoding::WINDOWS_1252);
+        TextReader::new(bytes, encoding).read_to_string(&mut text).unwrap();
         let (delimiter, decimal_separator) = if text.contains(';') { (';', ',') } else { (',', '.') };
         let lines: Vec<Vec<String>> =
             text.lines().map(|line| line.split(delimiter).map(str::to_owned).collect()).collect();
@@ -223,9 +224,13 @@ fn resaved_payment_files_pay_the_same() {
         ("payments/spreadsheet.csv", "payments/spreadsheet.toml"),
     ] {
         let (clean, rules) = (sample(name), rules(with));
-        compare(name, &clean, CsvSheet::read(&clean).variants(), |bytes| {
-            execute_file(&sample_ledger(), bytes, &rules)
-        });
+        let mut variants = CsvSheet::read(&clean).variants();
+        // The variants are Unicode, so they need a mark where the rules state the original's legacy encoding.
+        for (_, bytes, _) in &mut variants {
+            let mark = missing_byte_order_mark(bytes, Some(TextEncoding::WINDOWS_1252));
+            *bytes = [mark, &bytes[..]].concat();
+        }
+        compare(name, &clean, variants, |bytes| execute_file(&sample_ledger(), bytes, &rules));
     }
     let (loans, loan_rules) = (sample("payments/loans.csv"), rules("payments/loans.toml"));
     let (clean, collect) = (sample("payments/payments.ndjson"), rules("payments/collect.toml"));
@@ -286,7 +291,7 @@ const ACCOUNT: &str = "Buchungstag;Verwendungszweck;Buchungstext;Betrag;Saldo;Nu
                        02.03.2026;Miete März;Dauerauftrag;-650,00;1350,00;7001\n\
                        05.03.2026;Gehalt;Gehalt;2100,50;3450,50;7002\n";
 
-const MAPPING: &str = "namespace = \"bank\"\nkey = [\"Nummer\"]\n[file]\nencoding = \"windows-1252\"\n[ledger]\nnumber = 978\n\
+const MAPPING: &str = "namespace = \"bank\"\nkey = [\"Nummer\"]\n[ledger]\nnumber = 978\n\
                        [date]\ncolumn = \"Buchungstag\"\nformat = \"%d.%m.%Y\"\n[amount]\ncolumn = \"Betrag\"\ndecimals = 2\n\
                        [account]\nname = \"DE89 3704 0044 0532 0130 00\"\ncode = 1\n[[contra]]\nname = \"others\"\nnumber = 1\n\
                        code = 100\n[[code]]\nnumber = 1\n[balance]\ncolumn = \"Saldo\"\nopening = \"from the first row\"\n";

@@ -277,10 +277,6 @@ pub trait ItemSource {
 
     /// Returns the file's format, which is known once the header has been read.
     fn format(&self) -> PaymentFileFormat;
-
-    /// Sets whether the CPUs are shared with other work. If so, the file is parsed on one thread instead of
-    /// several.
-    fn set_cpu_contended(&mut self, _is_shared: bool) {}
 }
 
 impl<S: ItemSource + ?Sized> ItemSource for Box<S> {
@@ -290,9 +286,5 @@ impl<S: ItemSource + ?Sized> ItemSource for Box<S> {
 
     fn format(&self) -> PaymentFileFormat {
         (**self).format()
-    }
-
-    fn set_cpu_contended(&mut self, is_contended: bool) {
-        (**self).set_cpu_contended(is_contended);
     }
 }

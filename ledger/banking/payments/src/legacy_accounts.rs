@@ -90,10 +90,6 @@ impl<S: ItemSource> ItemSource for AccountResolvingSource<'_, S> {
     fn format(&self) -> PaymentFileFormat {
         self.source.format()
     }
-
-    fn set_cpu_contended(&mut self, is_contended: bool) {
-        self.source.set_cpu_contended(is_contended);
-    }
 }
 
 #[cfg(test)]

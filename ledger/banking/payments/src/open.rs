@@ -1,21 +1,21 @@
 //! Detects a file's format from its first bytes.
 
 use crate::csv::CsvFile;
-use crate::iso::parallel::ParallelParser;
+use crate::iso::initiation::PaymentInitiationParser;
 use crate::item::{FileElement, FileHeader, ItemSource};
 use crate::ndjson::NdjsonFile;
 use crate::reason::FileError;
 use crate::rules::PaymentFileRules;
 use crate::values::excerpt;
 use fen_messages::message;
-use fen_tabular::{NotTextError, TextEncoding, TextReader};
-use std::io::{Cursor, Read};
+use fen_tabular::{NotTextError, TextEncoding, TextReader, missing_byte_order_mark, peek_text};
+use std::io::{self, Cursor, Read};
 
 /// Number of bytes inspected to detect the format.
 const SNIFF_BYTES: u64 = 512;
 
-/// The optional UTF-8 byte order mark, which is not part of the text.
-const UTF8_BOM: &[u8] = b"\xef\xbb\xbf";
+/// Number of bytes inspected to find the encoding of a stored file.
+const STORED_SAMPLE_BYTES: u64 = 1 << 20;
 
 /// Opens an item source for a file in any supported format.
 ///
@@ -28,26 +28,41 @@ pub fn open<'a>(
     open_boxed(Box::new(file), rules)
 }
 
+/// Opens the stored copy of a file, which an earlier release may have accepted without a byte-order mark.
+pub(crate) fn open_stored<'a>(
+    mut file: impl Read + 'a,
+    rules: &'a PaymentFileRules,
+) -> Result<Box<dyn ItemSource + 'a>, FileError> {
+    let start = read_start(&mut file, STORED_SAMPLE_BYTES)?;
+    let stated = declared_encoding(&peek_text(&start)).ok().flatten().or(rules.encoding());
+    open(missing_byte_order_mark(&start, stated).chain(Cursor::new(start)).chain(file), rules)
+}
+
+fn read_start(file: &mut impl Read, bytes_max: u64) -> Result<Vec<u8>, FileError> {
+    let mut start = Vec::new();
+    let read_error = |error: io::Error| FileError::malformed("byte 0", error.to_string());
+    file.take(bytes_max).read_to_end(&mut start).map_err(read_error)?;
+    Ok(start)
+}
+
 /// Takes a boxed reader, so that the parsers are compiled once. They read in large blocks.
 fn open_boxed<'a>(
     mut file: Box<dyn Read + 'a>,
     rules: &'a PaymentFileRules,
 ) -> Result<Box<dyn ItemSource + 'a>, FileError> {
-    let mut start = Vec::new();
-    let read_error = |error: std::io::Error| FileError::malformed("byte 0", error.to_string());
-    file.by_ref().take(SNIFF_BYTES).read_to_end(&mut start).map_err(read_error)?;
+    let start = read_start(&mut file, SNIFF_BYTES)?;
     if let Some(message) = NotTextError::detect(&start) {
         return Err(FileError::malformed("byte 0", message.to_string()));
     }
-    let mut text = String::new();
-    // A file starts with ASCII characters, whatever its encoding.
-    let _truncated = TextReader::new(&start[..], Some(TextEncoding::WINDOWS_1252)).read_to_string(&mut text);
+    let text = peek_text(&start).into_owned();
+    let input = Cursor::new(start).chain(file);
     if let Some(error) = unsupported_format(&text) {
         return Err(error);
     }
     let first = text.trim_start().chars().next();
     if first == Some('<') {
-        return open_xml(start, declared_encoding(&text)?, file, rules);
+        let xml = TextReader::new(input, declared_encoding(&text)?);
+        return Ok(Box::new(PaymentInitiationParser::open(xml, rules)?));
     }
     // Detects a comment, or a code fence copied from a chat, above the JSON lines.
     let mut lines = text.lines().map(str::trim).filter(|line| !line.is_empty());
@@ -56,7 +71,6 @@ fn open_boxed<'a>(
         let message = format!("'{}' is not a JSON object like the lines below it", excerpt(preamble));
         return Err(FileError::malformed("line 1", message).with_help("remove this line"));
     }
-    let input = Cursor::new(start).chain(file);
     Ok(match first {
         None => {
             return Err(FileError::malformed("byte 0", message!("error-file-is-empty"))
@@ -111,25 +125,6 @@ pub fn declared_encoding(text: &str) -> Result<Option<TextEncoding>, FileError> 
         None => Err(FileError::malformed("line 1", format!("unknown encoding '{}'", excerpt(label)))
             .with_help(message!("error-save-file-as-utf-8"))),
     }
-}
-
-/// Opens an XML message. Messages are UTF-8, with or without a byte order mark. Programs that use another
-/// encoding either declare it or write UTF-16.
-fn open_xml<'a>(
-    start: Vec<u8>,
-    declared: Option<TextEncoding>,
-    file: Box<dyn Read + 'a>,
-    rules: &'a PaymentFileRules,
-) -> Result<Box<dyn ItemSource + 'a>, FileError> {
-    let utf8: Box<dyn Read + 'a> = if declared.is_some() || start.contains(&0) {
-        Box::new(TextReader::new(Cursor::new(start).chain(file), declared))
-    } else {
-        let bom_len = u64::from(start.starts_with(UTF8_BOM)) * UTF8_BOM.len() as u64;
-        let mut start = Cursor::new(start);
-        start.set_position(bom_len);
-        Box::new(start.chain(file))
-    };
-    ParallelParser::open(utf8, rules)
 }
 
 /// Reads a file's header and format name on a best-effort basis, for the response to a rejected file.

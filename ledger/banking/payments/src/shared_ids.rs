@@ -88,10 +88,6 @@ impl<S: ItemSource> ItemSource for RepeatedIdMarkingSource<S> {
     fn format(&self) -> PaymentFileFormat {
         self.source.format()
     }
-
-    fn set_cpu_contended(&mut self, is_contended: bool) {
-        self.source.set_cpu_contended(is_contended);
-    }
 }
 
 #[cfg(test)]

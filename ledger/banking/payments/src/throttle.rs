@@ -1,5 +1,5 @@
-//! Throttles a file while other clients are paying: it is parsed on one thread, has fewer commands in flight,
-//! and leaves the CPUs and the ledger idle a third of the time.
+//! Throttles a file while other clients are paying: it has fewer commands in flight, and leaves the CPUs
+//! and the ledger idle a third of the time.
 //!
 //! Other traffic is detected when the ledger's command count grows by more than the file's own commands.
 //! Without other traffic, a file runs at full speed.
@@ -91,7 +91,6 @@ impl<S: ItemSource> ItemSource for ThrottledSource<'_, S> {
         self.element_count += 1;
         if self.element_count.is_multiple_of(FILE_ELEMENTS_BETWEEN_PAUSES) {
             self.throttle.observe_command_count((self.read_command_count)());
-            self.source.set_cpu_contended(self.throttle.is_contended());
             self.throttle.pause_if_contended(self.read_command_count);
         }
         self.source.next_element()

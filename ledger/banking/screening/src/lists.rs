@@ -105,6 +105,15 @@ impl SanctionsList {
         Self::parse_with_encoding(file, None)
     }
 
+    /// Parses a registered file, which an earlier release may have accepted as UTF-16 without a byte-order mark.
+    ///
+    /// # Errors
+    /// See [`parse`](Self::parse).
+    pub fn parse_stored(file: &[u8]) -> Result<Self, ListError> {
+        let list = Self::parse(&[fen_tabular::missing_byte_order_mark(file, None), file].concat())?;
+        Ok(Self { hash: format!("{:x}", Sha256::digest(file)), ..list })
+    }
+
     /// Like [`parse`](Self::parse), with the encoding of a bank's own list. The default is UTF-8, and a legacy
     /// encoding is never guessed. Published lists ignore `encoding`.
     ///

@@ -17,7 +17,7 @@ pub fn read_document_file(path: &Path) -> io::Result<String> {
     read_document(File::open(path)?)
 }
 
-/// Reads an entire text in UTF-8 or UTF-16, with or without a byte order mark and with any line endings.
+/// Reads an entire text in UTF-8, or in UTF-16 with a byte order mark, with any line endings.
 ///
 /// # Errors
 /// Returns an error if reading fails or the text has another encoding.

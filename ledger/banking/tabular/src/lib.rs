@@ -33,6 +33,7 @@
 
 mod amount;
 mod document;
+mod legacy;
 mod lines;
 mod name;
 mod number;
@@ -42,10 +43,11 @@ mod text;
 
 pub use amount::{AmountError, AmountErrorKind, AmountFormat, SeparatorDetector, Separators};
 pub use document::{TomlError, confusable_hint, from_toml, read_document, read_document_file};
+pub use legacy::missing_byte_order_mark;
 pub use name::{canonical_name, is_total_label, normalize_preserving_case, same_name};
 pub use number::{
     IntegerFormat, is_scientific_notation, pad_with_zeros, parse_formatted_integer, strip_leading_zeros,
 };
 pub use spreadsheet::escape_formula_cell;
 pub use table::{AmbiguousColumnError, HeaderRow, TableConfig, TableError, TableReader, TableRow};
-pub use text::{EncodingError, NotTextError, TextEncoding, TextReader};
+pub use text::{EncodingError, NotTextError, TextEncoding, TextReader, peek_text};

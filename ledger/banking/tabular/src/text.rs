@@ -3,11 +3,12 @@
 //! A byte-order mark selects the encoding, else the stated one applies, else UTF-8. Invalid bytes are an error
 //! that names their line: no legacy encoding is guessed, and no character is replaced.
 //!
-//! Unicode without a mark is recognised in two cases, because stored files and the ids of imported rows depend
-//! on it: UTF-16, by its zero bytes, and UTF-8 for which a legacy encoding is stated.
+//! Two mistakes leave every byte valid, and are errors too: UTF-16 without a mark, and UTF-8 for which a legacy
+//! encoding is stated. The second would change the ids that are derived from texts, and post a payment twice.
 
 use crate::lines::LineCounter;
 use encoding_rs::{Decoder, DecoderResult, Encoding};
+use std::borrow::Cow;
 use std::fmt;
 use std::io::{self, BufRead as _, BufReader, Cursor, Read};
 
@@ -46,6 +47,19 @@ impl TextEncoding {
     pub fn name(self) -> &'static str {
         self.0.name()
     }
+
+    /// Returns whether this is a legacy encoding and `bytes` are evidently UTF-8 instead. The last character may be
+    /// truncated.
+    pub(crate) fn is_contradicted_by(self, bytes: &[u8]) -> bool {
+        if self == Self::UTF_8 || !self.0.is_ascii_compatible() || bytes.is_ascii() {
+            return false;
+        }
+        let is_utf_8 = std::str::from_utf8(bytes).err().is_none_or(|error| error.error_len().is_none());
+        // An accidental UTF-8 sequence is rare in single-byte encodings, but not in double-byte ones.
+        let characters_min = if self.0.is_single_byte() { 1 } else { 4 };
+        let complete_characters = bytes.utf8_chunks().flat_map(|chunk| chunk.valid().chars());
+        is_utf_8 && complete_characters.filter(|character| !character.is_ascii()).count() >= characters_min
+    }
 }
 
 impl fmt::Display for TextEncoding {
@@ -62,13 +76,21 @@ pub struct EncodingError {
     pub line: u64,
     /// The encoding used to read the text.
     pub encoding: TextEncoding,
+    is_utf_8: bool,
 }
 
 impl EncodingError {
     /// Returns the error message without the line number. A caller that lets the user state the encoding appends
     /// how.
     pub fn message(self) -> String {
-        format!("the text is not {}; save the file as UTF-8", self.encoding)
+        if self.is_utf_8 {
+            format!(
+                "the text is UTF-8, not the stated {}; save the file with a byte-order mark",
+                self.encoding
+            )
+        } else {
+            format!("the text is not {}; save the file as UTF-8", self.encoding)
+        }
     }
 
     /// Extracts the encoding error from an I/O error of [`TextReader`], if it contains one.
@@ -116,6 +138,11 @@ impl NotTextError {
     }
 }
 
+/// Decodes the start of a file well enough to recognise its format by ASCII markers, whatever its encoding.
+pub fn peek_text(bytes: &[u8]) -> Cow<'_, str> {
+    encoding_rs::UTF_8.decode(bytes).0
+}
+
 /// Reads text in any encoding as UTF-8 without a byte-order mark. An I/O error wraps an [`EncodingError`] if
 /// the text is in a different encoding, or a [`NotTextError`] if the file is not text.
 ///
@@ -135,7 +162,7 @@ pub struct TextReader<R> {
 }
 
 impl<R: Read> TextReader<R> {
-    /// Reads `reader` in the stated encoding, or UTF-8 by default, unless the text is recognisably Unicode.
+    /// Reads `reader` in the stated encoding, or UTF-8 by default, unless it starts with a byte-order mark.
     pub fn new(reader: R, encoding: Option<TextEncoding>) -> Self {
         Self {
             reader: BufReader::new(reader),
@@ -166,11 +193,6 @@ impl<R: Read> TextReader<R> {
         if let Some(error) = self.is_first_chunk.then(|| NotTextError::detect(&self.input)).flatten() {
             return Err(io::Error::new(io::ErrorKind::InvalidData, error));
         }
-        if let Some(encoding) = self.unicode_without_mark() {
-            self.decoder = encoding.new_decoder();
-        }
-        self.is_first_chunk = false;
-        self.is_ascii_so_far &= self.input.is_ascii();
         self.is_eof = (size as u64) < bytes_min;
 
         self.output.set_position(0);
@@ -180,23 +202,21 @@ impl<R: Read> TextReader<R> {
         let (result, _, written) =
             self.decoder.decode_to_utf8_without_replacement(&self.input, output, self.is_eof);
         output.truncate(written);
-        self.input.clear();
-        let (line, encoding) = (self.line_counter.advance(output), TextEncoding(self.decoder.encoding()));
-        self.error = (result != DecoderResult::InputEmpty).then_some(EncodingError { line, encoding });
-        Ok(())
-    }
 
-    /// Returns the Unicode encoding that replaces the stated one from the current chunk on, if any.
-    fn unicode_without_mark(&self) -> Option<&'static Encoding> {
-        let stated = self.decoder.encoding();
-        if !self.is_ascii_so_far || !stated.is_ascii_compatible() {
-            return None;
+        let encoding = TextEncoding(self.decoder.encoding());
+        let is_utf_16 = self.is_first_chunk && output.iter().take(2).any(|byte| *byte == 0);
+        let is_utf_8 = self.is_ascii_so_far && encoding.is_contradicted_by(&self.input);
+        if is_utf_16 || is_utf_8 {
+            let valid_bytes = if is_utf_16 { 0 } else { Encoding::ascii_valid_up_to(output) };
+            output.truncate(valid_bytes);
         }
-        // An accidental UTF-8 sequence is rare in single-byte encodings, but not in double-byte ones.
-        let characters_min = if stated.is_single_byte() { 1 } else { 4 };
-        let utf_16 = if self.is_first_chunk { detect_utf_16(&self.input) } else { None };
-        utf_16
-            .or_else(|| (count_utf_8_characters(&self.input) >= characters_min).then_some(encoding_rs::UTF_8))
+        let line = self.line_counter.advance(output);
+        let is_invalid = result != DecoderResult::InputEmpty || is_utf_16 || is_utf_8;
+        self.error = is_invalid.then_some(EncodingError { line, encoding, is_utf_8 });
+        self.is_first_chunk = false;
+        self.is_ascii_so_far &= self.input.is_ascii();
+        self.input.clear();
+        Ok(())
     }
 }
 
@@ -211,28 +231,6 @@ impl<R: Read> Read for TextReader<R> {
         }
         self.output.read(buffer)
     }
-}
-
-/// Recognises UTF-16, whose digits, delimiters and line endings have a zero in every other byte. No other text has zeros.
-fn detect_utf_16(bytes: &[u8]) -> Option<&'static Encoding> {
-    let pairs = bytes.chunks_exact(2).take(2_048);
-    let zeros = |position: usize| pairs.clone().filter(|pair| pair[position] == 0).count();
-    let is_high_byte = |high, low| zeros(high) * 8 > pairs.len() && zeros(low) * 10 < zeros(high);
-    if is_high_byte(1, 0) {
-        Some(encoding_rs::UTF_16LE)
-    } else {
-        is_high_byte(0, 1).then_some(encoding_rs::UTF_16BE)
-    }
-}
-
-/// Counts the non-ASCII characters, or returns 0 if the bytes are not UTF-8. The last character may be truncated.
-fn count_utf_8_characters(bytes: &[u8]) -> usize {
-    let valid = match std::str::from_utf8(bytes) {
-        Ok(text) if text.is_ascii() => 0,
-        Ok(text) => text.len(),
-        Err(error) => error.error_len().map_or(error.valid_up_to(), |_| 0),
-    };
-    bytes[..valid].iter().filter(|byte| **byte >= 0xc0).count()
 }
 
 #[cfg(test)]
@@ -255,27 +253,34 @@ mod tests {
     const SAMPLE_TEXT: &str = "Datum;Betrag\r\n01.03.2025;1,50 €;Bäckerei Groß\r\n";
 
     #[test]
-    fn unicode_overrides_the_configured_encoding() {
+    fn byte_order_mark_overrides_the_configured_encoding() {
+        let marked = format!("\u{feff}{SAMPLE_TEXT}");
         for configured in [None, Some("utf-8"), Some("latin-1"), Some("gb18030")] {
-            assert_eq!(
-                read(format!("\u{feff}{SAMPLE_TEXT}").as_bytes(), configured).as_deref(),
-                Ok(SAMPLE_TEXT)
-            );
+            assert_eq!(read(marked.as_bytes(), configured).as_deref(), Ok(SAMPLE_TEXT));
             for to_bytes in [u16::to_le_bytes, u16::to_be_bytes] {
-                assert_eq!(
-                    read(&utf_16(&format!("\u{feff}{SAMPLE_TEXT}"), to_bytes), configured).as_deref(),
-                    Ok(SAMPLE_TEXT)
-                );
-                assert_eq!(read(&utf_16(SAMPLE_TEXT, to_bytes), configured).as_deref(), Ok(SAMPLE_TEXT));
+                assert_eq!(read(&utf_16(&marked, to_bytes), configured).as_deref(), Ok(SAMPLE_TEXT));
             }
         }
+    }
+
+    #[test]
+    fn unicode_without_a_mark_is_rejected_unless_it_is_stated_or_stored() {
         let chinese = "日期,金额,摘要\n2025-03-01,12.50,工资\n";
-        assert_eq!(read(&utf_16(chinese, u16::to_le_bytes), None).as_deref(), Ok(chinese));
-        assert_eq!(read(&utf_16(chinese, u16::to_le_bytes), Some("utf-16le")).as_deref(), Ok(chinese));
-        let late = "x".repeat(200_000) + SAMPLE_TEXT;
-        assert_eq!(read(late.as_bytes(), Some("latin-1")).as_deref(), Ok(&*late));
-        assert_eq!(read(chinese.as_bytes(), Some("gb18030")).as_deref(), Ok(chinese));
-        assert_eq!(read(SAMPLE_TEXT.as_bytes(), Some("latin-1")).as_deref(), Ok(SAMPLE_TEXT));
+        let late = "x\n".repeat(100_000) + SAMPLE_TEXT;
+        for (text, bytes, actual, configured, line) in [
+            (SAMPLE_TEXT, utf_16(SAMPLE_TEXT, u16::to_le_bytes), "utf-16le", None, 1),
+            (SAMPLE_TEXT, utf_16(SAMPLE_TEXT, u16::to_be_bytes), "utf-16be", Some("latin-1"), 1),
+            (chinese, utf_16(chinese, u16::to_le_bytes), "utf-16le", None, 1),
+            (SAMPLE_TEXT, SAMPLE_TEXT.into(), "utf-8", Some("latin-1"), 2),
+            (late.as_str(), late.clone().into_bytes(), "utf-8", Some("latin-1"), 100_002),
+            (chinese, chinese.into(), "utf-8", Some("gb18030"), 1),
+        ] {
+            let error = read(&bytes, configured).unwrap_err();
+            assert_eq!((error.line, error.is_utf_8), (line, actual == "utf-8"), "{error}");
+            assert_eq!(read(&bytes, Some(actual)).as_deref(), Ok(text));
+            let mark = crate::missing_byte_order_mark(&bytes, configured.and_then(TextEncoding::from_label));
+            assert_eq!(read(&[mark, &bytes[..]].concat(), configured).as_deref(), Ok(text));
+        }
     }
 
     #[test]

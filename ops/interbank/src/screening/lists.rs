@@ -100,7 +100,7 @@ impl SanctionsListRegistry {
         let manifest =
             records.last().map(|record| self.read_manifest(record)).transpose()?.unwrap_or_default();
         let read = |RegisteredSanctionsList { hash, .. }: &RegisteredSanctionsList| {
-            let list = SanctionsList::parse(&self.read(hash)?).ok();
+            let list = SanctionsList::parse_stored(&self.read(hash)?).ok();
             list.filter(|list| list.hash == *hash).ok_or_else(|| self.hash_mismatch_error(hash))
         };
         let lists = manifest.lists.values().map(read).collect::<Result<_, _>>()?;

@@ -13,7 +13,7 @@ use crate::item::{FileElement, ItemSource, PayerTexts, PaymentItem};
 use crate::item_outcomes::OutcomeFile;
 use crate::ledger::{PaymentLedger, known_accounts};
 use crate::legacy_accounts::AccountResolvingSource;
-use crate::open::open;
+use crate::open::open_stored;
 use crate::reason::{FileError, Reason};
 use crate::run::{FileRun, RunError, RunResult, discard_lost_outcomes, run};
 use crate::shared_ids::{RepeatedIdHashes, RepeatedIdMarkingSource};
@@ -168,7 +168,7 @@ impl StoredFile {
     pub(super) fn open_original_file(&self) -> Result<Box<dyn ItemSource + '_>, FileStoreError> {
         let path = self.directory.join("file");
         let file = encrypted::read(&path).map_err(io_error_at(&path))?;
-        Ok(open(BufReader::with_capacity(1 << 20, file), &self.rules)?)
+        Ok(open_stored(BufReader::with_capacity(1 << 20, file), &self.rules)?)
     }
 
     /// Erases the payer texts of one payment or of all payments. The local copy of the file is deleted (the

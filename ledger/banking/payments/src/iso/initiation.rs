@@ -14,7 +14,7 @@ use super::namespace::format_for_namespace;
 use super::schema::{
     ContentModel, ElementTag, OpenElementState, PAIN_001_ROOT, PAIN_008_ROOT, SchemaVersion,
 };
-use super::xml::{XmlFragment, XmlReader, XmlToken};
+use super::xml::{XmlReader, XmlToken};
 use crate::item::{
     ControlSum, FileElement, FileHeader, ItemOperation, ItemSource, PayerTexts, PaymentBlock, PaymentDetails,
     PaymentFileFormat, PaymentItem,
@@ -36,11 +36,8 @@ const NAME_CHARS_MAX: usize = 140;
 /// The maximum number of remittance lines stored per payment.
 const REMITTANCE_LINES_MAX: usize = 64;
 
-/// The nesting depth of items: root, message, block.
-const ITEM_ELEMENT_DEPTH: usize = 3;
-
 /// Block-level values that apply to all items of the block.
-#[derive(Clone, Default, PartialEq, Debug)]
+#[derive(Default)]
 struct PaymentBlockDefaults {
     account: Option<Result<u128, ItemError>>,
     execution_date: Option<Day>,
@@ -64,17 +61,6 @@ struct PartialPaymentItem {
     currency: Option<Result<Currency, ItemError>>,
 }
 
-/// The parser state between two items: everything needed to parse the next one.
-#[derive(Clone, PartialEq, Debug)]
-pub(super) struct ResumeState {
-    format: PaymentFileFormat,
-    namespace_prefix: String,
-    enclosing_element_names: Vec<String>,
-    open_elements: Vec<OpenElementState>,
-    block: PaymentBlock,
-    block_defaults: PaymentBlockDefaults,
-}
-
 /// A parser for `pain.001` and `pain.008`. See the module documentation.
 pub struct PaymentInitiationParser<'a, R> {
     xml: XmlReader<R>,
@@ -83,8 +69,6 @@ pub struct PaymentInitiationParser<'a, R> {
     open_elements: Vec<OpenElementState>,
     /// The namespace prefix of the message, including its colon.
     namespace_prefix: String,
-    /// The qualified names of the root, the message and its last block.
-    enclosing_element_names: Vec<String>,
     /// The element whose children are being read: an account, a purpose or a party.
     parent_tag: ElementTag,
     header: Option<Box<FileHeader>>,
@@ -120,7 +104,6 @@ impl<'a, R: Read> PaymentInitiationParser<'a, R> {
             return Err(xml.format_error(format!("the root is <{}>, not <Document>", excerpt(local))));
         }
         let prefix = if prefix.is_empty() { String::new() } else { format!("{prefix}:") };
-        let enclosing_element_names = vec![xml.name().to_owned()];
         let parts = if matches!(format, PaymentFileFormat::CreditTransfer(_)) {
             PAIN_001_ROOT
         } else {
@@ -132,7 +115,6 @@ impl<'a, R: Read> PaymentInitiationParser<'a, R> {
             format,
             open_elements: vec![OpenElementState::new(ContentModel::Sequence(parts), ElementTag::None)],
             namespace_prefix: prefix,
-            enclosing_element_names,
             parent_tag: ElementTag::None,
             header: None,
             block: PaymentBlock::default(),
@@ -141,23 +123,6 @@ impl<'a, R: Read> PaymentInitiationParser<'a, R> {
             is_block_pending: false,
             is_in_block: false,
             item_count: 0,
-        })
-    }
-
-    /// Returns the parser state if the parser is between two items and has consumed all of its input.
-    pub(super) fn resume_state(&self) -> Option<ResumeState> {
-        let is_between_items = self.xml.has_ended()
-            && self.xml.text().trim().is_empty()
-            && self.open_elements.len() == ITEM_ELEMENT_DEPTH
-            && self.is_in_block
-            && !self.is_block_pending;
-        is_between_items.then(|| ResumeState {
-            format: self.format,
-            namespace_prefix: self.namespace_prefix.clone(),
-            enclosing_element_names: self.enclosing_element_names.clone(),
-            open_elements: self.open_elements.clone(),
-            block: self.block.clone(),
-            block_defaults: self.block_defaults.clone(),
         })
     }
 
@@ -211,11 +176,6 @@ impl<'a, R: Read> PaymentInitiationParser<'a, R> {
         }
         if has_text {
             return Err(self.format_error("unexpected text between elements"));
-        }
-        let depth = self.open_elements.len();
-        if depth < ITEM_ELEMENT_DEPTH {
-            self.enclosing_element_names.truncate(depth);
-            self.enclosing_element_names.push(self.xml.name().to_owned());
         }
         self.open_elements.push(OpenElementState::new(part.content, part.tag));
         match part.tag {
@@ -587,41 +547,6 @@ impl<'a, R: Read> PaymentInitiationParser<'a, R> {
             }
         }
         item
-    }
-}
-
-impl<'a, R: Read> PaymentInitiationParser<'a, XmlFragment<R>> {
-    /// Resumes parsing between two items, at byte `offset` of the file, after `item_count` items.
-    pub(super) fn resume(
-        (file, offset): (R, u64),
-        rules: &'a PaymentFileRules,
-        state: ResumeState,
-        item_count: u64,
-    ) -> Result<Self, FileError> {
-        let ResumeState {
-            format,
-            namespace_prefix,
-            enclosing_element_names,
-            open_elements,
-            block,
-            block_defaults,
-        } = state;
-        Ok(Self {
-            xml: XmlReader::resume_at(&enclosing_element_names, file, offset)?,
-            rules,
-            format,
-            open_elements,
-            namespace_prefix,
-            enclosing_element_names,
-            parent_tag: ElementTag::None,
-            header: None,
-            block,
-            block_defaults,
-            current_item: None,
-            is_block_pending: false,
-            is_in_block: true,
-            item_count,
-        })
     }
 }
 

@@ -6,7 +6,6 @@
 
 pub mod initiation;
 mod namespace;
-pub mod parallel;
 mod schema;
 pub mod writer;
 pub mod xml;

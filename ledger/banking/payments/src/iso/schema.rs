@@ -441,7 +441,7 @@ pub(super) struct OpenElementState {
     pub(super) tag: ElementTag,
     /// The index of the next expected child.
     next_child_index: usize,
-    /// The number of occurrences of that child so far, capped at one for unbounded children.
+    /// The number of occurrences of that child so far.
     child_occurrences: u16,
 }
 
@@ -465,11 +465,10 @@ impl OpenElementState {
         let (mut index, mut count) = (self.next_child_index, self.child_occurrences);
         while let Some(part) = parts.get(index) {
             if part.name == name && is_in_schema_version(part, version) {
-                if count >= part.max_occurs {
+                if count >= part.max_occurs && part.max_occurs != UNBOUNDED {
                     return Err(SchemaError::TooMany { name: part.name, max: part.max_occurs });
                 }
-                (self.next_child_index, self.child_occurrences) =
-                    (index, if part.max_occurs == UNBOUNDED { 1 } else { count.saturating_add(1) });
+                (self.next_child_index, self.child_occurrences) = (index, count.saturating_add(1));
                 return Ok(*part);
             }
             if !is_choice && count < min_occurs(part, version) {

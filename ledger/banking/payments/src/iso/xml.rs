@@ -8,10 +8,11 @@
 
 use crate::reason::FileError;
 use fen_messages::{LocalizableMessage, message};
+use fen_tabular::EncodingError;
 use quick_xml::events::attributes::AttrError;
 use quick_xml::events::{BytesStart, Event};
 use quick_xml::{Reader, XmlVersion};
-use std::io::{self, BufReader, Chain, Cursor, Read};
+use std::io::{self, BufReader, Read};
 
 /// Maximum nesting depth. The messages have at most 15 levels.
 pub(crate) const XML_DEPTH_MAX: usize = 32;
@@ -43,26 +44,6 @@ pub struct XmlReader<R> {
     depth: usize,
     has_root: bool,
     is_started: bool,
-    has_ended: bool,
-    /// Offset added to the underlying reader's position.
-    base_offset: u64,
-}
-
-/// A document fragment, prefixed with the start tags that are open where it begins.
-pub(crate) type XmlFragment<R> = Chain<Cursor<Vec<u8>>, R>;
-
-impl<R: Read> XmlReader<XmlFragment<R>> {
-    /// Resumes reading at byte `offset` of a document, inside the given elements.
-    pub(crate) fn resume_at(names: &[String], file: R, offset: u64) -> Result<Self, FileError> {
-        let tags = names.iter().fold(String::new(), |tags, name| tags + "<" + name + ">");
-        let base = offset.wrapping_sub(u64::try_from(tags.len()).unwrap_or(0));
-        let mut xml = Self::new(Cursor::new(tags.into_bytes()).chain(file));
-        xml.base_offset = base;
-        for _tag in names {
-            xml.next()?;
-        }
-        Ok(xml)
-    }
 }
 
 impl<R: Read> XmlReader<R> {
@@ -83,19 +64,12 @@ impl<R: Read> XmlReader<R> {
             depth: 0,
             has_root: false,
             is_started: false,
-            has_ended: false,
-            base_offset: 0,
         }
-    }
-
-    /// Returns whether the input was read to the end and did not stop in the middle of a tag.
-    pub(crate) fn has_ended(&self) -> bool {
-        self.has_ended
     }
 
     /// Returns the current byte offset.
     pub fn byte_offset(&self) -> u64 {
-        self.base_offset.wrapping_add(self.reader.buffer_position())
+        self.reader.buffer_position()
     }
 
     /// Returns the qualified name of the most recently opened element.
@@ -117,6 +91,16 @@ impl<R: Read> XmlReader<R> {
         FileError::malformed(format!("byte {}", self.byte_offset()), message)
     }
 
+    fn read_error(&self, error: &quick_xml::Error) -> FileError {
+        const HELP: &str = "or name its encoding in the XML declaration";
+        if let quick_xml::Error::Io(error) = error
+            && let Some(error) = EncodingError::from_io_error(error)
+        {
+            return FileError::malformed(format!("line {}", error.line), error.message()).with_help(HELP);
+        }
+        self.format_error(message!("error-malformed-xml", error))
+    }
+
     /// Advances to the next tag.
     ///
     /// # Errors
@@ -132,10 +116,7 @@ impl<R: Read> XmlReader<R> {
             let mut buffer = std::mem::take(&mut self.buffer);
             let step = match self.reader.read_event_into(&mut buffer) {
                 Ok(event) => self.handle_event(event).map_err(|error| self.format_error(error.to_string())),
-                Err(error @ quick_xml::Error::Encoding(_)) => Err(self
-                    .format_error(message!("error-malformed-xml", error))
-                    .with_help("save the file as UTF-8, or name its encoding in the XML declaration")),
-                Err(error) => Err(self.format_error(message!("error-malformed-xml", error))),
+                Err(error) => Err(self.read_error(&error)),
             };
             self.buffer = buffer;
             self.is_started = true;
@@ -217,7 +198,6 @@ impl<R> XmlReader<R> {
             Event::PI(_) => return Err(XmlError::ProcessingInstruction),
             Event::Empty(_) => return Err(XmlError::UnexpandedElement),
             Event::Eof => {
-                self.has_ended = true;
                 if self.depth > 0 {
                     return Err(XmlError::Truncated);
                 }
