@@ -30,8 +30,7 @@ use fen_book::{AccountId, LimitChange, TransferId};
 use fen_node::directory::command_content::{CommandContent, GatewayAuthorisationFacts};
 use fen_node::directory::{Directory, batch_split};
 use fen_raft::GroupId;
-use fen_shard::books::WRONG_SHARD_RESPONSE;
-use fen_shard::books::grants::preview::{DUPLICATE_RESPONSE, encode_access_preview_query};
+use fen_shard::books::grants::preview::encode_access_preview_query;
 use fen_shard::caller::{Caller, CommandDailyLimitShare};
 use fen_shard::command_subjects::{self, LoanEventDetails, ReservationDetails};
 use fen_shard::kind;
@@ -456,14 +455,10 @@ impl Gateway {
         for (group, body) in parts {
             let command = encode_access_preview_query(&[], kind_number, &body);
             let query = ShardQuery::IsDuplicate(wire::PackedLoanCommand { command });
-            queries.push(async move { self.read_shard(group, &query, call).await });
+            queries.push(async move { self.read_message::<bool>(group, &query, call).await });
         }
-        for response in join_all(queries).await {
-            let response = response?;
-            if &response[..] == WRONG_SHARD_RESPONSE {
-                return Err(ServeError::Busy);
-            }
-            if &response[..] != DUPLICATE_RESPONSE {
+        for is_duplicate in join_all(queries).await {
+            if !is_duplicate? {
                 return Ok(false);
             }
         }

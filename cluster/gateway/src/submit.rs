@@ -33,7 +33,7 @@ use fen_raft::GroupId;
 use fen_shard::caller::Caller;
 use fen_shard::command_subjects::iter_packed_records;
 use fen_shard::kind;
-use fen_shard::setting_requests::{attach_request_id, check_id_was_accepted};
+use fen_shard::setting_requests::attach_request_id;
 use fen_shard::slot_check::wrap_command;
 use futures_util::future::{BoxFuture, Either, join_all};
 use prost::Message;
@@ -326,9 +326,6 @@ impl Gateway {
             self.confirm_if_single_shard(&directory, call).await?;
         }
         let responses = self.submit_sub_batches(kind::SET_LIMITS, parts, call).await?;
-        for (_events, response) in &responses {
-            check_id_was_accepted(response)?;
-        }
         let results = merge_responses(events, &responses, |part: wire::Results| part.results)?;
         Ok(wire::Results { results })
     }
@@ -370,7 +367,6 @@ impl Gateway {
         let tasks = parts.into_iter().map(|ShardPart { group, positions, body }| async move {
             let command = attach_request_id(PackedCommand { kind: T::KIND, body: body.into() }, request_id);
             let (response, _leader) = self.submit_to_shard(group, command.kind, command.body, call).await?;
-            check_id_was_accepted(&response)?;
             Ok((positions, response))
         });
         let responses: Vec<(Vec<usize>, Bytes)> =
@@ -410,7 +406,8 @@ fn reports_missing_reservation(status: u32) -> bool {
 
 /// Notes that a shard has executed its part of the caller's request, or may have.
 fn record_possible_execution<T>(response: &Result<T, ServeError>) {
-    if response.as_ref().err().is_none_or(ServeError::is_outcome_unknown) {
+    if response.as_ref().err().is_none_or(|error| error.is_outcome_unknown() || error.needs_new_request_id())
+    {
         Caller::record_current_execution();
     }
 }
