@@ -1,9 +1,9 @@
-//! Reports that can be requested through `fen exec`. **A new report needs only an entry in the table below**:
+//! Reports that can be requested through `fen exec`. **A report is one entry in the table below**:
 //! its op, its REST path, its subject (which determines who may request it), its parameters, its result type,
 //! how the results of several shards are merged, and the function that computes it from a book. The
 //! `fen exec` commands, the REST API and its description, forwarding between nodes, authorisation, the audit
 //! stream and `connection.run_report(...)` in every tool are derived from that entry. A new result type also
-//! needs a line in `owner.rs`.
+//! needs a line in `owner.rs`, and the gateway's `routed_reports.rs` selects the shards to ask.
 //!
 //! An in-process ledger and a cluster return the same results: a gateway forwards the request to the
 //! shards and merges their results.
