@@ -35,13 +35,13 @@ pub use fen_book::customer::{Customer, CustomerRecord};
 pub use fen_book::deposit::product::{Charges, DepositProduct};
 pub use fen_book::deposit::sweep::Sweep;
 pub use fen_book::deposit::view::DepositView;
-pub use fen_book::purpose::register::{AccountHold, AccountRestrictions};
-pub use fen_book::purpose::rule::SpendingRule;
 pub use fen_book::receivables::order::{
     LatePaymentTerms, ReceivableAction, ReceivableAssignment, ReceivableOperation,
 };
 pub use fen_book::receivables::status::ReceivableStatus;
 pub use fen_book::receivables::view::{AssignmentView, ReceivableHolding, ReceivableView};
+pub use fen_book::restriction::register::{AccountHold, AccountRestrictions};
+pub use fen_book::restriction::rule::SpendingRule;
 pub use fen_deposits::{
     AnnualRate, DepositStatus, DepositTerms, InterestPostingSchedule, PostingEvery, Term, Tier, TierRule,
     Withholding,

@@ -31,8 +31,10 @@ pub struct Checkpoint<'a> {
     pub header: &'a [u8],
     /// The checkpoint depends on all journal chunks with a lower number than this.
     pub chunk: u32,
-    /// Pages of tables outside the book. They replace all existing such pages.
+    /// Pages of tables outside the book. They replace all existing such pages, except the unchanged ones.
     pub beside: &'a [(PageId, Vec<u8>)],
+    /// Selects the existing pages outside the book that are kept.
+    pub is_unchanged: &'a dyn Fn(PageId) -> bool,
 }
 
 /// Writes one checkpoint from the pages that follow its start message. Returns `false` if the pages stop
@@ -46,31 +48,17 @@ pub fn write(
     store: &mut PageStore,
     checkpoint: &Checkpoint<'_>,
     work: &Receiver<CheckpointWork>,
-    journal: (&Journal, &Receiver<u32>),
-    disk_space: &DiskSpace,
-) -> Result<bool, CheckpointError> {
-    write_keeping_unchanged_pages(store, (checkpoint, &|_page| false), work, journal, disk_space)
-}
-
-/// Like [`write()`], but keeps the existing pages outside the book that `is_unchanged` selects.
-///
-/// # Errors
-/// See [`write()`].
-pub fn write_keeping_unchanged_pages(
-    store: &mut PageStore,
-    (checkpoint, is_unchanged): (&Checkpoint<'_>, &dyn Fn(PageId) -> bool),
-    work: &Receiver<CheckpointWork>,
-    (journal, sealed): (&Journal, &Receiver<u32>),
+    journal: &Journal,
+    sealed: &Receiver<u32>,
     disk_space: &DiskSpace,
 ) -> Result<bool, CheckpointError> {
     let is_replaced = |id: &PageId| {
-        (id.table >= FIRST_NON_BOOK_TABLE && !is_unchanged(*id))
+        (id.table >= FIRST_NON_BOOK_TABLE && !(checkpoint.is_unchanged)(*id))
             || Table::REWRITTEN_BY_EVERY_CHECKPOINT.iter().any(|table| table.number() == id.table)
     };
     let mut stale_pages: BTreeSet<PageId> =
         store.current().pages().map(|(id, _)| id).filter(is_replaced).collect();
     let is_full = |error: &CheckpointError| matches!(error, CheckpointError::DiskFull { .. });
-    let Ok(CheckpointWork::Pages(first)) = work.recv() else { return Ok(false) };
     let mut draft = store.begin_draft()?;
     let mut put = |id: PageId, bytes: &[u8]| {
         stale_pages.remove(&id);
@@ -80,9 +68,8 @@ pub fn write_keeping_unchanged_pages(
         let Some(done) = put(*id, bytes) else { return Ok(false) };
         done?;
     }
-    let mut next = Ok(CheckpointWork::Pages(first));
     loop {
-        match next {
+        match work.recv() {
             Ok(CheckpointWork::Pages(pages)) => {
                 for page in pages {
                     let id = PageId { table: page.table.number(), page: page.page };
@@ -93,7 +80,6 @@ pub fn write_keeping_unchanged_pages(
             Ok(CheckpointWork::End) => break,
             Ok(CheckpointWork::Begin(_)) | Err(_) => return Ok(false),
         }
-        next = work.recv();
     }
     for id in stale_pages {
         draft.remove(id);
@@ -130,9 +116,14 @@ impl CheckpointThread {
         lower_priority();
         while let Ok(next) = work.recv() {
             let CheckpointWork::Begin(header) = next else { continue };
-            let checkpoint = Checkpoint { header: header.as_bytes(), chunk: header.book.chunk, beside: &[] };
-            let journal = (&*self.journal, &self.sealed_chunk_receiver);
-            match write(&mut self.store, &checkpoint, work, journal, &self.disk_space) {
+            let checkpoint = Checkpoint {
+                header: header.as_bytes(),
+                chunk: header.book.chunk,
+                beside: &[],
+                is_unchanged: &|_| false,
+            };
+            let sealed = &self.sealed_chunk_receiver;
+            match write(&mut self.store, &checkpoint, work, &self.journal, sealed, &self.disk_space) {
                 Ok(true) => {
                     // Also retain the log for the previous generation, so that a corrupt latest checkpoint
                     // can be repaired.

@@ -8,10 +8,10 @@ use fen_book::microfinance::{
     CROSS_SHARD_GUARANTEE_PAYMENT_CODE, CROSS_SHARD_REFUND_CODE, PROVISION_CODE, TAKINGS_DISBURSEMENT_CODE,
     TAKINGS_REFUND_CODE, TAKINGS_REPAYMENT_CODE, TAKINGS_SHARE_CODE, TAKINGS_WRITE_OFF_CODE,
 };
-use fen_book::purpose::RULE_REMAINDER_TRANSFER_CODE;
 use fen_book::receivables::{
     CLAIM_DUE_PAYMENT_CODE, DISCOUNT_CODE, RECOURSE_CODE, SALE_CODE, is_discount_income_account,
 };
+use fen_book::restriction::RULE_REMAINDER_TRANSFER_CODE;
 use fen_book::{AccountId, Transfer};
 
 /// The descriptions of the bank's own postings, by transfer code.

@@ -7,7 +7,7 @@ use std::time::{SystemTime, UNIX_EPOCH};
 
 /// The format version that this release writes, and the only one that it reads. Replaying an older format's
 /// log would now produce a different journal, because the journal records more than it used to.
-pub const LEDGER_FORMAT_VERSION: u32 = 2;
+pub const DATA_FORMAT: u32 = 2;
 const FORMAT_FILE_NAME: &str = "FORMAT";
 const FORMAT_FILE_BYTES_MAX: u64 = 4096;
 
@@ -30,18 +30,18 @@ fn parse_format_file(text: &str) -> LedgerResult<u64> {
         ));
     };
     match version.trim().parse::<u32>() {
-        Ok(LEDGER_FORMAT_VERSION) => {}
-        Ok(version) if version < LEDGER_FORMAT_VERSION => {
+        Ok(DATA_FORMAT) => {}
+        Ok(version) if version < DATA_FORMAT => {
             let text = format!(
                 "it has format {version} from an older release, but this release reads format \
-                 {LEDGER_FORMAT_VERSION}: export it with the release that wrote it (fen export), and import the \
+                 {DATA_FORMAT}: export it with the release that wrote it (fen export), and import the \
                  result"
             );
             return Err(LedgerError::cannot_open(text));
         }
         Ok(version) => {
             let text = format!(
-                "it has format {version}, but this release supports up to {LEDGER_FORMAT_VERSION}: use a newer release"
+                "it has format {version}, but this release supports up to {DATA_FORMAT}: use a newer release"
             );
             return Err(LedgerError::cannot_open(text));
         }
@@ -59,7 +59,7 @@ fn parse_format_file(text: &str) -> LedgerResult<u64> {
 fn create_format_file(disk: &dyn Disk) -> LedgerResult<u64> {
     let since_epoch = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
     let ledger_identity = u64::try_from(since_epoch.as_nanos() & u128::from(u64::MAX)).unwrap_or(1).max(1);
-    let text = format!("fen ledger, format {LEDGER_FORMAT_VERSION}\nidentity {ledger_identity:016x}\n");
+    let text = format!("fen ledger, format {DATA_FORMAT}\nidentity {ledger_identity:016x}\n");
     text_file::replace(disk, FORMAT_FILE_NAME, &text).map_err(LedgerError::cannot_open)?;
     Ok(ledger_identity)
 }

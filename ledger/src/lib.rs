@@ -165,7 +165,7 @@ pub use fen_book::{
     QueryFilter, Reply, SetLimitStatus, TIMESTAMP_MAX, TimeoutSeconds, Timestamp, TimestampedStatus,
     Transfer, TransferFlags, TransferId, TransferOutcomeWithBalances,
 };
-pub use format::LEDGER_FORMAT_VERSION as DATA_FORMAT;
+pub use format::DATA_FORMAT;
 pub use future_days::allow_future_days;
 pub use loan_postings::{bank_account, control_role, loan_posting};
 pub use outcomes::{AllCreated, RejectedEvents};

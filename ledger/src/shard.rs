@@ -13,7 +13,7 @@ use fen_book::pages::LoadedPage;
 use fen_book::snapshot::{Header, Restore, StoredIndexSource, Table, TablePage};
 use fen_book::{
     AccountId, Behaviour, Book, Chunk, Command, CrossShardFacts, DayEndTask, Prefetch, QueryFilter,
-    ReferencedKeys, Reply, ShardSplitSide, Timestamp, Transfer, TransferFlags, TransferId,
+    ReferencedKeys, Reply, RestoreError, ShardSplitSide, Timestamp, Transfer, TransferFlags, TransferId,
 };
 use fen_store::checkpoint::{CheckpointError, CorruptionMarker, Generation, PageId, PageStore, PageVisitor};
 use fen_store::journal::{Journal, JournalError};
@@ -99,7 +99,7 @@ impl Shard {
         indexes: Option<&Arc<dyn StoredIndexSource>>,
     ) -> LedgerResult<Self> {
         let restored = Self::restore_all_tables(store, journal, indexes, &mut |page, _| {
-            Err(format!("table {} is unknown to this release", page.table))
+            Err(RestoreError::UnknownTable { table: page.table }.into())
         });
         restored.map_err(|error| {
             if let LedgerError::CorruptHistory(message) = error {
@@ -170,8 +170,8 @@ impl Shard {
         }
         let mut visit = |id: PageId, page: LoadedPage<'_>| match page {
             page if id.table < FIRST_NON_BOOK_TABLE => restore.add_loaded_page(id.table, id.page, page),
-            LoadedPage::Plain(bytes) => Ok(others(id, bytes)?),
-            LoadedPage::Columns(columns) => Ok(others(id, &columns.to_bytes())?),
+            LoadedPage::Plain(bytes) => others(id, bytes),
+            LoadedPage::Columns(columns) => others(id, &columns.to_bytes()),
         };
         let loaded = generation.load_packed_where(&|id| !skipped.contains(id.table, id.page), &mut visit);
         loaded.map_err(|error| checkpoint_load_error(&error))?;

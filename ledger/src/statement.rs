@@ -260,7 +260,7 @@ fn read_statement_tail(book: &Book, request: &StatementQuery) -> LedgerResult<Op
 /// does not belong to this statement.
 pub fn statement(history: &impl HistorySource, request: &StatementQuery) -> LedgerResult<Option<Statement>> {
     if let Period::Valued { first, last } = request.period {
-        return by_value::page_by_value_date(history, request, (first, last));
+        return by_value::page_by_value_date(history, request, first, last);
     }
     let owned_request = *request;
     let tail_part = history.look(move |book| read_statement_tail(book, &owned_request))??;

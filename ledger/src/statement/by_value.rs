@@ -77,7 +77,8 @@ impl ValueDatePage {
 pub(super) fn page_by_value_date(
     history: &impl HistorySource,
     request: &StatementQuery,
-    (first, last): (BusinessDate, BusinessDate),
+    first: BusinessDate,
+    last: BusinessDate,
 ) -> LedgerResult<Option<Statement>> {
     let account_id = request.account_id;
     // Reject a cursor that does not belong to this statement.

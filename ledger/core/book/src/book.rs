@@ -9,8 +9,8 @@ use crate::journal::tail::Tail;
 use crate::loan::loans::Loans;
 use crate::payment::pendings::Pendings;
 use crate::payment_files::Batches;
-use crate::purpose::register::AccountRestrictionRegister;
 use crate::quantity::{AccountSlot, Timestamp};
+use crate::restriction::register::AccountRestrictionRegister;
 
 impl Book {
     /// Returns the active behaviour version.

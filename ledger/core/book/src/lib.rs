@@ -18,7 +18,7 @@
 //! | [`collections`], [`microfinance`], [`decision`], [`deposit`], [`receivables`], [`payment_files`] | debt collection; takings loans and security; credit decisions; interest-bearing accounts; claims; files and standing instructions |
 //! | [`loan`] | the loan register, loan operations and day-end, on the calculations of [`fen_loans`] |
 //! | `account_opening`, `payment` | opening accounts; transfers, reservations and reversals |
-//! | [`purpose`], [`customer`] | spending rules and holds; customer records and limits |
+//! | [`restriction`], [`customer`] | spending rules and holds; customer records and limits |
 //! | [`accounts`], [`journal`], `context`, [`status`], [`pages`] and others | the tables, records and statuses that all subjects share |
 
 #![deny(clippy::arithmetic_side_effects, clippy::as_conversions, clippy::float_arithmetic)]
@@ -67,12 +67,12 @@ mod payment;
 pub mod payment_files;
 pub mod prefetch;
 pub mod preview;
-pub mod purpose;
 pub mod read;
 pub mod receivables;
 mod referenced_keys;
 mod remote_security;
 mod restored_index;
+pub mod restriction;
 pub mod retirement;
 mod shard_split;
 pub mod slots;
@@ -109,6 +109,7 @@ pub use quantity::{
 };
 pub use read::{AccountJournalEntry, AccountWithReservations, TimestampRange};
 pub use referenced_keys::ReferencedKeys;
+pub use restriction as purpose;
 pub use status::{CreateAccountStatus, CreateTransferStatus, SetLimitStatus};
 pub use transfer::{Transfer, TransferFlags};
 
@@ -123,8 +124,8 @@ use crate::microfinance::MicrofinanceRegister;
 use crate::packed::SpillArea;
 use crate::payment::pendings::Pendings;
 use crate::payment_files::Batches;
-use crate::purpose::register::AccountRestrictionRegister;
 use crate::receivables::register::Receivables;
+use crate::restriction::register::AccountRestrictionRegister;
 use crate::retirement::RecordRetirementState;
 use fen_loans::control::TransferLeg;
 use fen_primitives::{bank_ids, codec, layout};

@@ -24,10 +24,10 @@ use crate::microfinance::MicrofinanceRegister;
 use crate::pages::{LoadedPage, PAGE_BYTES, PagedTable, Record, page_bytes, per_page};
 use crate::payment_files::Batches;
 use crate::pendings::{Pending, Pendings};
-use crate::purpose::register::AccountRestrictionRegister;
 use crate::quantity::{AccountId, Timestamp};
 use crate::receivables::register::{ReceivableTables, Receivables};
 use crate::restored_index::{RestoreIndexBuilder, THREADED_INDEX_ENTRIES_MIN};
+use crate::restriction::register::AccountRestrictionRegister;
 use crate::retirement::{
     PageSource, PageSourceError, RecordRetirementState, RetiredRecordListError, SkippedPages, TieredTables,
     is_retirement_metadata_table,
@@ -166,7 +166,7 @@ impl Book {
         pages.extend(split_bytes_into_pages(Table::Loans, &loans));
         pages.extend(split_bytes_into_pages(Table::Batches, &self.payment_files.to_bytes()));
         pages.extend(split_bytes_into_pages(Table::Deposits, &self.deposits.to_bytes()));
-        pages.extend(split_bytes_into_pages(Table::Purposes, &self.account_restrictions.to_bytes()));
+        pages.extend(split_bytes_into_pages(Table::Restrictions, &self.account_restrictions.to_bytes()));
         pages.extend(split_bytes_into_pages(Table::Decisions, &self.credit_decisions.to_bytes()));
         pages.extend(split_bytes_into_pages(Table::Collections, &self.collections.to_bytes()));
         pages.extend(split_bytes_into_pages(
@@ -416,7 +416,7 @@ impl Restore {
             Some(Table::LoanTerms) => self.loan_tables.terms_blobs.blocks.restore_page(bytes),
             Some(Table::Batches) => self.payment_file_bytes.extend_from_slice(bytes),
             Some(Table::Deposits) => self.deposit_bytes.extend_from_slice(bytes),
-            Some(Table::Purposes) => self.restriction_bytes.extend_from_slice(bytes),
+            Some(Table::Restrictions) => self.restriction_bytes.extend_from_slice(bytes),
             Some(Table::Microfinance) => self.microfinance_bytes.extend_from_slice(bytes),
             Some(Table::Decisions) => self.decision_bytes.extend_from_slice(bytes),
             Some(Table::DecisionRecords) => self.decision_records.restore_page(bytes),

@@ -39,7 +39,7 @@ pub enum Table {
     /// Closing balances of deposits.
     DepositSteps = 17,
     /// Spending rules and holds, as bytes.
-    Purposes = 18,
+    Restrictions = 18,
     /// The table of amounts by value date, for deposits whose interest does not compound.
     ValueDays = 19,
     /// The models and policies used in decisions, as bytes.
@@ -89,7 +89,7 @@ impl Table {
         (15, Table::Deposits),
         (16, Table::DepositRecords),
         (17, Table::DepositSteps),
-        (18, Table::Purposes),
+        (18, Table::Restrictions),
         (19, Table::ValueDays),
         (30, Table::Decisions),
         (31, Table::DecisionRecords),
@@ -116,7 +116,7 @@ impl Table {
         Table::Batches,
         Table::Behaviour,
         Table::Deposits,
-        Table::Purposes,
+        Table::Restrictions,
         Table::Decisions,
         Table::Microfinance,
         Table::Receivables,

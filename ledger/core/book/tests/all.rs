@@ -35,9 +35,9 @@ mod openings;
 mod payment_restrictions;
 mod payment_steps;
 mod published_scenarios;
-mod purpose;
 #[path = "random_bank/main.rs"]
 mod random_bank;
 mod receivables;
+mod restriction;
 mod split_memory;
 mod world;

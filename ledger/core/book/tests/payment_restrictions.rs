@@ -8,10 +8,10 @@ use fen_book::agreement::command::{AgreementAction, AgreementCommand, AgreementO
 use fen_book::customer::{CustomerRecord, CustomerState};
 use fen_book::loan::command::{LoanCommand, LoanReply};
 use fen_book::loan::order::{LoanAction, LoanOperation, Opening};
-use fen_book::purpose::rule::SpendingRule;
 use fen_book::receivables::order::{
     LatePaymentTerms, ReceivableAction, ReceivableAssignment, ReceivableOperation,
 };
+use fen_book::restriction::rule::SpendingRule;
 use fen_book::reversal::{reversal_id, reversal_id_after_rejections};
 use fen_book::snapshot::Restore;
 use fen_book::transfer::EXCHANGE_CODE;

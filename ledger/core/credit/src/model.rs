@@ -7,7 +7,6 @@ use crate::schema::{Feature, FeatureKind, FeatureSchema, FeatureValues};
 use crate::scorecard::Scorecard;
 use crate::value::{FeatureValue, Points};
 use crate::{lightgbm, scorecard};
-use std::borrow::Cow;
 
 /// The maximum file size, enough for 1,000 trees of 4,096 leaves.
 pub const FILE_BYTES_MAX: usize = 512 << 20;
@@ -130,14 +129,8 @@ impl Model {
 }
 
 /// Decodes a file as saved by any editor: with a byte-order mark, in UTF-16, or with any line endings.
-pub(crate) fn decode_text(bytes: &[u8]) -> Result<Cow<'_, str>, FileError> {
-    // Fast path: almost all files are plain UTF-8, and a model may be large.
-    if let Ok(text) = std::str::from_utf8(bytes)
-        && !text.contains(['\0', '\r'])
-    {
-        return Ok(Cow::Borrowed(text.strip_prefix('\u{feff}').unwrap_or(text)));
-    }
-    fen_tabular::read_document(bytes).map(Cow::Owned).map_err(|error| {
+pub(crate) fn decode_text(bytes: &[u8]) -> Result<String, FileError> {
+    fen_tabular::read_document(bytes).map_err(|error| {
         let (line, message) = match fen_tabular::EncodingError::from_io_error(&error) {
             Some(error) => (usize::try_from(error.line).unwrap_or(usize::MAX), error.message()),
             None => (1, error.to_string()),

@@ -168,7 +168,7 @@ pub fn verify_record(
     }
     let consent_id =
         claims.consent.id().ok_or_else(|| malformed("its consent is neither a UUID nor a number"))?;
-    check_consent(&claims, source, (customer, now))?;
+    check_consent(&claims, source, customer, now)?;
     for (name, value) in &claims.facts {
         add_json_feature(reader, name, value.get());
     }
@@ -179,7 +179,8 @@ pub fn verify_record(
 fn check_consent(
     claims: &Claims,
     source: &TrustedDataSource,
-    (customer, now): (&str, u64),
+    customer: &str,
+    now: u64,
 ) -> Result<(), SharedRecordError> {
     if claims.sub != customer {
         return Err(SharedRecordError::OtherCustomer(claims.sub.clone()));

@@ -86,7 +86,8 @@ impl InterestTotals {
         &mut self,
         from: Day,
         annual_rate: AnnualRate,
-        (amount, interest): (&BigInt, &BigInt),
+        amount: &BigInt,
+        interest: &BigInt,
         scale: &InterestDenominator,
     ) {
         let Some(breakdown) = &mut self.breakdown else { return };
@@ -181,7 +182,8 @@ impl RoundingPeriod<'_> {
                     sums.record_breakdown_line(
                         start,
                         AnnualRate::ZERO,
-                        (&amount, &BigInt::ZERO),
+                        &amount,
+                        &BigInt::ZERO,
                         self.interest_denominator,
                     );
                 }
@@ -332,7 +334,7 @@ impl RoundingPeriod<'_> {
             let rate = rates.get(index).or(rates.last()).map_or(AnnualRate::ZERO, |tier| tier.annual_rate);
             let interest = &part * self.interest_denominator.interest_numerator(rate, ticks);
             if part.sign() != Sign::NoSign {
-                sums.record_breakdown_line(day, rate, (&part, &interest), self.interest_denominator);
+                sums.record_breakdown_line(day, rate, &part, &interest, self.interest_denominator);
             }
             (index, interest)
         });
@@ -367,7 +369,8 @@ impl RoundingPeriod<'_> {
             sums.record_breakdown_line(
                 day,
                 overdraft.annual_rate,
-                (&charged, &interest),
+                &charged,
+                &interest,
                 self.interest_denominator,
             );
             sums.overdraft_interest += interest;

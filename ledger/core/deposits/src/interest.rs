@@ -2,7 +2,7 @@
 
 use crate::annual::{AnnualYield, AverageBalance, DAYS_PER_YEAR};
 use crate::flow::BalanceTimeline;
-use crate::posting::{Posting, PostingKind};
+use crate::posting::{InterestPosting, PostingKind};
 use crate::settle::{DepositPostings, WithdrawalSource, calculate_postings, early_withdrawal_movement};
 use crate::status::DepositStatus;
 use crate::terms::{Backdated, Compounding, Deposit, Movement, ReversedPayment};
@@ -14,7 +14,7 @@ use std::borrow::Cow;
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
 pub struct Interest {
     /// All postings in date order.
-    pub postings: Vec<Posting>,
+    pub postings: Vec<InterestPosting>,
     /// Interest net of clawbacks, before tax and penalties, in minor units.
     pub total_interest: i128,
     /// The balance after all movements and postings, in minor units.
@@ -55,8 +55,11 @@ pub fn interest_with_reversals(
         - sum_postings_of_kind(&lines, PostingKind::TakenBack);
     let part = early_withdrawal_movement(deposit);
     let all_movements: Vec<Movement> = deposit.movements.iter().copied().chain(part).collect();
-    let balance =
-        all_movements.iter().map(|movement| movement.amount).chain(lines.iter().map(Posting::signed)).sum();
+    let balance = all_movements
+        .iter()
+        .map(|movement| movement.amount)
+        .chain(lines.iter().map(InterestPosting::signed))
+        .sum();
     // Withdrawn interest was never part of the principal.
     let drawn = drawn.into_iter().map(|(on, amount)| Movement { on, amount, booked_on: None });
     let flow = BalanceTimeline::from_movements(all_movements.into_iter().chain(drawn));
@@ -70,7 +73,7 @@ pub fn interest_with_reversals(
 ///
 /// # Errors
 /// Returns the first status that explains why the interest cannot be calculated.
-pub fn interest_on_principal(deposit: &Deposit) -> Result<Vec<Posting>, DepositStatus> {
+pub fn interest_on_principal(deposit: &Deposit) -> Result<Vec<InterestPosting>, DepositStatus> {
     validate_and_calculate_postings(deposit, WithdrawalSource::Principal)
 }
 
@@ -81,14 +84,14 @@ pub fn interest_on_principal(deposit: &Deposit) -> Result<Vec<Posting>, DepositS
 pub fn postings_withdrawing_interest_first(
     deposit: &Deposit,
     reversals: &[ReversedPayment],
-) -> Result<Vec<Posting>, DepositStatus> {
+) -> Result<Vec<InterestPosting>, DepositStatus> {
     validate_and_calculate_postings(deposit, WithdrawalSource::InterestFirst(reversals))
 }
 
 fn validate_and_calculate_postings(
     deposit: &Deposit,
     withdrawals: WithdrawalSource<'_>,
-) -> Result<Vec<Posting>, DepositStatus> {
+) -> Result<Vec<InterestPosting>, DepositStatus> {
     deposit.check_terms()?;
     let terms = deposit.terms.with_dated_introductory_rates(deposit.opened_on);
     if let Cow::Owned(terms) = terms {
@@ -97,18 +100,8 @@ fn validate_and_calculate_postings(
     Ok(calculate_postings(deposit, &deposit.movements, withdrawals)?.postings)
 }
 
-fn sum_postings_of_kind(lines: &[Posting], kind: PostingKind) -> i128 {
+fn sum_postings_of_kind(lines: &[InterestPosting], kind: PostingKind) -> i128 {
     lines.iter().filter(|line| line.what == kind).map(|line| line.amount).sum()
-}
-
-/// Calculates the postings as the ledger did before behaviour version 5: within the limits of [`interest()`],
-/// and only if withdrawals do not exceed deposits.
-///
-/// # Errors
-/// Same as [`interest()`].
-pub fn interest_on_principal_before_version_5(deposit: &Deposit) -> Result<Vec<Posting>, DepositStatus> {
-    deposit.check()?;
-    Ok(calculate_postings(deposit, &deposit.movements, WithdrawalSource::PrincipalOnly)?.postings)
 }
 
 /// Returns the postings as they were made when due, plus a correction for the effect of each backdated entry.
@@ -129,13 +122,14 @@ fn postings_with_corrections(
     let mut days: Vec<Day> = deposit.movements.iter().filter_map(late_booking_day).collect();
     days.sort_unstable();
     days.dedup();
-    let mut lines: Vec<Posting> = Vec::new();
+    let mut lines: Vec<InterestPosting> = Vec::new();
     let mut planned = postings(&known(None))?;
     let mut since = deposit.opened_on;
     for day in days {
         lines.extend(planned.postings.iter().filter(|line| line.on >= since && line.on < day));
         planned = postings(&known(Some(day)))?;
-        let due: Vec<Posting> = planned.postings.iter().filter(|line| line.on < day).copied().collect();
+        let due: Vec<InterestPosting> =
+            planned.postings.iter().filter(|line| line.on < day).copied().collect();
         let missing = |kind| sum_postings_of_kind(&due, kind) - sum_postings_of_kind(&lines, kind);
         let interest = missing(PostingKind::Interest) - missing(PostingKind::TakenBack);
         let corrections = [
@@ -144,7 +138,7 @@ fn postings_with_corrections(
             (PostingKind::Tax, missing(PostingKind::Tax)),
             (PostingKind::Penalty, missing(PostingKind::Penalty)),
         ];
-        let corrections = corrections.map(|(kind, amount)| Posting { on: day, what: kind, amount });
+        let corrections = corrections.map(|(kind, amount)| InterestPosting { on: day, what: kind, amount });
         lines.extend(corrections.into_iter().filter(|line| line.amount != 0));
         since = day;
     }

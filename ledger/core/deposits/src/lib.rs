@@ -37,6 +37,7 @@ mod flow;
 mod grid;
 mod interest;
 mod interval;
+pub mod legacy;
 mod posting;
 mod rate;
 mod running;
@@ -51,10 +52,9 @@ pub use breakdown_line::{BREAKDOWN_SCALE, BreakdownLine};
 pub use codec::TIERS_MAX;
 pub use count::DepositDayCount;
 pub use interest::{
-    Interest, interest, interest_on_principal, interest_on_principal_before_version_5,
-    interest_with_reversals, postings_withdrawing_interest_first,
+    Interest, interest, interest_on_principal, interest_with_reversals, postings_withdrawing_interest_first,
 };
-pub use posting::{Posting as InterestPosting, PostingKind};
+pub use posting::{InterestPosting, PostingKind};
 pub use rate::{AnnualRate, RoundingUnit};
 pub use running::{EarnedInPeriod, PostingPeriodBoundary, PreTaxInterestAndTax, RunningDeposit};
 pub use status::{CHANGES_MAX, COMPOUNDINGS_MAX, CORRECTIONS_MAX, DepositStatus, MOVEMENTS_MAX};

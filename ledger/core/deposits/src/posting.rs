@@ -18,7 +18,7 @@ named! {
 
 /// One posting on a deposit account.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
-pub struct Posting {
+pub struct InterestPosting {
     /// The booking date.
     pub on: Day,
     /// The posting type.
@@ -27,7 +27,7 @@ pub struct Posting {
     pub amount: i128,
 }
 
-impl Posting {
+impl InterestPosting {
     /// Returns the signed change to the balance.
     pub const fn signed(&self) -> i128 {
         match self.what {

@@ -4,7 +4,7 @@ use crate::accrual::{EarnedPeriodInterest, RoundingPeriod, simple_interest};
 use crate::count::DepositDayCount;
 use crate::flow::{BalanceTimeline, NonEarningInterest};
 use crate::interval::{DepositInterval, IntervalResult, PostedInterestAndTax, total_withholding_tax};
-use crate::posting::{Posting, PostingKind};
+use crate::posting::{InterestPosting, PostingKind};
 use crate::rate::AnnualRate;
 use crate::status::DepositStatus;
 use crate::terms::{
@@ -45,7 +45,7 @@ impl WithdrawalSource<'_> {
 #[derive(Default, Debug)]
 pub(crate) struct DepositPostings {
     /// All postings in date order.
-    pub(crate) postings: Vec<Posting>,
+    pub(crate) postings: Vec<InterestPosting>,
     /// The parts of withdrawals that came from paid interest, in date order.
     pub(crate) withdrawn_interest: Vec<(Day, i128)>,
     /// The overdraft interest included in the total. Never positive.
@@ -244,7 +244,7 @@ pub(crate) struct TermDepositCalculator<'a> {
     posts_interest_at_end: bool,
     /// The balances still on deposit, as if the rest had never been deposited.
     balance_timeline: BalanceTimeline,
-    postings: Vec<Posting>,
+    postings: Vec<InterestPosting>,
     withdrawn_interest: Vec<(Day, i128)>,
     /// Paid interest that does not earn interest.
     non_earning_interest: NonEarningInterest,
@@ -335,7 +335,9 @@ impl<'a> TermDepositCalculator<'a> {
             if amount > balance {
                 // Any amount beyond the principal is paid interest that has compounded.
                 let paid = match withdrawals {
-                    WithdrawalSource::InterestFirst(_) => self.postings.iter().map(Posting::signed).sum(),
+                    WithdrawalSource::InterestFirst(_) => {
+                        self.postings.iter().map(InterestPosting::signed).sum()
+                    }
                     WithdrawalSource::Principal => i128::MAX,
                     WithdrawalSource::PrincipalOnly => 0,
                 };
@@ -368,7 +370,10 @@ impl<'a> TermDepositCalculator<'a> {
                 before,
             )?;
             if withdraws_interest_first {
-                paid.book_net_interest(withdrawal.withdrawn_on, settled.iter().map(Posting::signed).sum());
+                paid.book_net_interest(
+                    withdrawal.withdrawn_on,
+                    settled.iter().map(InterestPosting::signed).sum(),
+                );
             }
             self.postings.extend(settled);
             planned = planned_rest;
@@ -422,7 +427,7 @@ impl<'a> TermDepositCalculator<'a> {
             MaturedOn::Deposit => (0, non_earning_interest),
             // Posted interest also earns interest after maturity, so it is added to the principal.
             MaturedOn::DepositAndInterest => (
-                self.postings.iter().map(Posting::signed).sum::<i128>() - withdrawn_interest,
+                self.postings.iter().map(InterestPosting::signed).sum::<i128>() - withdrawn_interest,
                 non_earning_interest.capitalised(),
             ),
         };
@@ -499,7 +504,7 @@ pub(crate) fn visit_interest_periods(
         })?;
         if let (Some(ending_withdrawal), Some(early)) = (ending_withdrawal, deposit.terms.early) {
             let terms =
-                early_withdrawal_terms(&deposit.terms, early, (opened_on, ending_withdrawal.withdrawn_on));
+                early_withdrawal_terms(&deposit.terms, early, opened_on, ending_withdrawal.withdrawn_on);
             new_deposit_interval(
                 &terms,
                 &ending_withdrawal.balance_timeline,
@@ -524,9 +529,9 @@ fn settle_early_withdrawal(
     on: Day,
     amount: i128,
     before: i128,
-) -> Result<Vec<Posting>, DepositStatus> {
+) -> Result<Vec<InterestPosting>, DepositStatus> {
     let Some(early) = deposit.terms.early else { return Ok(Vec::new()) };
-    let terms = early_withdrawal_terms(&deposit.terms, early, (deposit.opened_on, on));
+    let terms = early_withdrawal_terms(&deposit.terms, early, deposit.opened_on, on);
     let earned = interest_posted_before(
         &calculate_interval(&terms, part, deposit.opened_on, on, true)?.postings,
         None,
@@ -534,10 +539,11 @@ fn settle_early_withdrawal(
     let difference = earned - before;
     let tax = total_withholding_tax(&deposit.terms, difference).ok_or(DepositStatus::AmountTooLarge)?;
     let penalty = forfeited_interest(deposit, early, on, amount)?;
-    let interest = Posting { on, what: PostingKind::Interest, amount: difference.max(0) };
-    let clawback = Posting { on, what: PostingKind::TakenBack, amount: difference.min(0).saturating_neg() };
-    let tax = Posting { on, what: PostingKind::Tax, amount: tax };
-    let penalty = Posting { on, what: PostingKind::Penalty, amount: penalty };
+    let interest = InterestPosting { on, what: PostingKind::Interest, amount: difference.max(0) };
+    let clawback =
+        InterestPosting { on, what: PostingKind::TakenBack, amount: difference.min(0).saturating_neg() };
+    let tax = InterestPosting { on, what: PostingKind::Tax, amount: tax };
+    let penalty = InterestPosting { on, what: PostingKind::Penalty, amount: penalty };
     Ok([interest, clawback, tax, penalty].into_iter().filter(|line| line.amount != 0).collect())
 }
 
@@ -545,7 +551,8 @@ fn settle_early_withdrawal(
 fn early_withdrawal_terms(
     terms: &DepositTerms,
     early: EarlyWithdrawalTerms,
-    (opened_on, on): (Day, Day),
+    opened_on: Day,
+    on: Day,
 ) -> DepositTerms {
     let mut terms = terms.clone();
     let annual_rate = match early.way {
@@ -587,14 +594,14 @@ fn forfeited_interest(
     simple_interest(&terms, amount, on, ticks).ok_or(DepositStatus::AmountTooLarge)
 }
 
-fn to_nonzero_postings(postings: &[PostedInterestAndTax]) -> Vec<Posting> {
+fn to_nonzero_postings(postings: &[PostedInterestAndTax]) -> Vec<InterestPosting> {
     iter_posting_lines(postings.iter()).collect()
 }
 
 /// Converts interest results to posting lines, omitting zero amounts.
 fn iter_posting_lines<'p>(
     postings: impl Iterator<Item = &'p PostedInterestAndTax>,
-) -> impl Iterator<Item = Posting> {
+) -> impl Iterator<Item = InterestPosting> {
     let lines = postings.flat_map(|posted| {
         let PostedInterestAndTax {
             posted_on: on,
@@ -602,9 +609,9 @@ fn iter_posting_lines<'p>(
             tax,
         } = *posted;
         [
-            Posting { on, what: PostingKind::Interest, amount: credit_interest },
-            Posting { on, what: PostingKind::Interest, amount: overdraft_interest },
-            Posting { on, what: PostingKind::Tax, amount: tax },
+            InterestPosting { on, what: PostingKind::Interest, amount: credit_interest },
+            InterestPosting { on, what: PostingKind::Interest, amount: overdraft_interest },
+            InterestPosting { on, what: PostingKind::Tax, amount: tax },
         ]
     });
     lines.filter(|line| line.amount != 0)

@@ -128,6 +128,9 @@ quantity! {
 }
 quantity! {
     /// The business date, in days since 1970-01-01. It is advanced by day-end, not by a clock.
+    ///
+    /// This is a field of commands and records, so it can hold any number, and zero means "absent". Calculations use
+    /// [`fen_terms::Day`], which is always a valid date.
     BusinessDate(i32)
 }
 quantity! {

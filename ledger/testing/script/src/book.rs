@@ -4,8 +4,8 @@ use crate::{LoanQuery, LoanQueryResult, Subject};
 use fen_book::deposit::view::DepositView;
 use fen_book::loan::view::LoanView;
 use fen_book::microfinance::view::{LoanSecurityView, TakingsLoanView};
-use fen_book::purpose::register::AccountRestrictions;
 use fen_book::receivables::view::ReceivableView;
+use fen_book::restriction::register::AccountRestrictions;
 use fen_book::{
     Account, AccountFilter, AccountFlags, AccountId, AccountWithReservations, BalancesAfterEntry, Behaviour,
     Book, Command, Prefetch, QueryFilter, Reply, Timestamp, Transfer, TransferId,

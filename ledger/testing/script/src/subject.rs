@@ -6,8 +6,8 @@ use fen_book::loan::quote::PayoffQuote;
 use fen_book::loan::status::LoanStatus;
 use fen_book::loan::view::LoanView;
 use fen_book::microfinance::view::{LoanSecurityView, TakingsLoanView};
-use fen_book::purpose::register::AccountRestrictions;
 use fen_book::receivables::view::ReceivableView;
+use fen_book::restriction::register::AccountRestrictions;
 use fen_book::{
     Account, AccountFilter, AccountId, AccountWithReservations, BalancesAfterEntry, Book, Command,
     QueryFilter, Reply, Timestamp, Transfer, TransferId,

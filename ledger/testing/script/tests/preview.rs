@@ -6,8 +6,8 @@
 use fen_book::deposit::view::DepositView;
 use fen_book::loan::command::LoanCommand;
 use fen_book::microfinance::view::{LoanSecurityView, TakingsLoanView};
-use fen_book::purpose::register::AccountRestrictions;
 use fen_book::receivables::view::ReceivableView;
+use fen_book::restriction::register::AccountRestrictions;
 use fen_book::{
     Account, AccountFilter, AccountId, AccountWithReservations, BalancesAfterEntry, Command, QueryFilter,
     Reply, Timestamp, Transfer, TransferId,

@@ -280,7 +280,8 @@ impl Decisions {
         &mut self,
         account: AccountId,
         decision: &CreditDecision,
-        (timestamp, day): (Timestamp, i32),
+        timestamp: Timestamp,
+        day: i32,
     ) {
         let policy_index = self.policy_indices.get(&decision.policy).copied().unwrap_or_else(|| {
             let position = to_u32(self.policies.len());

@@ -3,13 +3,13 @@
 use crate::Book;
 use crate::account::Account;
 use crate::home::{Home, Slot, home};
-use crate::purpose::RULE_REMAINDER_TRANSFER_CODE;
-use crate::purpose::register::SpendingRuleRemainderPayment;
 use crate::quantity::{AccountId, Amount, BusinessDate, Code, TransferId};
 use crate::receivables::register::{Receivables, day_from_number};
-use crate::receivables::tables::{Assignment, FLAG_VALUE_DATED, Hand};
+use crate::receivables::tables::{Assignment, AssignmentKind, FLAG_VALUE_DATED};
 use crate::receivables::view::{ReceivableHolding, ReceivableView, assignment_view};
 use crate::receivables::{CLAIM_DUE_PAYMENT_CODE, RECOURSE_CODE};
+use crate::restriction::RULE_REMAINDER_TRANSFER_CODE;
+use crate::restriction::register::SpendingRuleRemainderPayment;
 use crate::transfer::{Transfer, TransferFlags, VALUE_DATE_USER_DATA_MARKER};
 use fen_loans::classes::Classes;
 
@@ -104,9 +104,11 @@ impl Book {
             }
             let payment = self.build_sale_payment(&assignment);
             let code = match assignment.kind() {
-                Some(Hand::Paid) => CLAIM_DUE_PAYMENT_CODE,
-                Some(Hand::Returned) => RECOURSE_CODE,
-                Some(Hand::Confirmed | Hand::Passed | Hand::Sold) | None => return Some(payment),
+                Some(AssignmentKind::Paid) => CLAIM_DUE_PAYMENT_CODE,
+                Some(AssignmentKind::Returned) => RECOURSE_CODE,
+                Some(AssignmentKind::Confirmed | AssignmentKind::Passed | AssignmentKind::Sold) | None => {
+                    return Some(payment);
+                }
             };
             let (user_data_64, user_data_32) = if assignment.has_state_flag(FLAG_VALUE_DATED) {
                 (VALUE_DATE_USER_DATA_MARKER, assignment.assigned_on.cast_unsigned())
@@ -127,7 +129,7 @@ impl Book {
     /// Returns whether day-end has ordered a cross-shard payment for a receivable that is not settled yet.
     pub fn awaits_day_end_payments(&self) -> bool {
         let is_awaited = |assignment: Assignment| {
-            matches!(assignment.kind(), Some(Hand::Paid | Hand::Returned))
+            matches!(assignment.kind(), Some(AssignmentKind::Paid | AssignmentKind::Returned))
                 && self.serves_claims_of(self.receivables.claim_at(assignment.claim_index).debtor)
         };
         self.receivables.in_flight_assignments().any(is_awaited)

@@ -3,7 +3,7 @@
 
 use super::order::ReceivableAssignment;
 use super::register::Receivables;
-use super::tables::{Assignment, FLAG_PAYMENT_IN_FLIGHT, FLAG_PAYMENT_REJECTED, Hand};
+use super::tables::{Assignment, AssignmentKind, FLAG_PAYMENT_IN_FLIGHT, FLAG_PAYMENT_REJECTED};
 use crate::payment::reversal::rejected_attempts_before;
 use crate::quantity::{Amount, TransferId};
 
@@ -15,7 +15,7 @@ impl Receivables {
             let is_done =
                 !sale.has_state_flag(FLAG_PAYMENT_REJECTED) && !sale.has_state_flag(FLAG_PAYMENT_IN_FLIGHT);
             let is_same = (sale.amount, sale.price) == (reversal.amount, reversal.price);
-            sale.kind() == Some(Hand::Sold)
+            sale.kind() == Some(AssignmentKind::Sold)
                 && is_done
                 && is_same
                 && (sale.from, sale.to) == (reversal.to, reversal.from)

@@ -31,7 +31,7 @@ pub(crate) const FLAG_FOLLOWS_REJECTION: u16 = 64;
 
 named! {
     /// The way in which a part changed holders.
-    Hand {
+    AssignmentKind {
         /// The debtor confirmed the claim.
         Confirmed = 1, "confirmed";
         /// The part was assigned.
@@ -125,7 +125,7 @@ pub(crate) struct Assignment {
     /// The index, plus one, of the claim's next assignment.
     pub(crate) next_assignment_link: u32,
     pub(crate) assigned_on: i32,
-    /// The kind of assignment, as the number of a `Hand`.
+    /// The kind of assignment, as the number of an [`AssignmentKind`].
     pub(crate) kind: u16,
     /// The assignment's flags: a bit set of [`FLAG_WITH_RECOURSE`], [`FLAG_PAYMENT_IN_FLIGHT`], [`FLAG_PAYMENT_REJECTED`],
     /// [`FLAG_BOUGHT_BY_BANK`], [`FLAG_VALUE_DATED`], [`FLAG_CANCELS_DISCOUNT`], [`FLAG_FOLLOWS_REJECTION`].
@@ -137,8 +137,8 @@ impl Assignment {
         self.flags & state != 0
     }
 
-    pub(crate) fn kind(&self) -> Option<Hand> {
-        u8::try_from(self.kind).ok().and_then(Hand::from_number)
+    pub(crate) fn kind(&self) -> Option<AssignmentKind> {
+        u8::try_from(self.kind).ok().and_then(AssignmentKind::from_number)
     }
 }
 

@@ -2,12 +2,12 @@
 
 use super::order::LatePaymentTerms;
 use super::register::day_from_number;
-use super::tables::{Assignment, FLAG_PAYMENT_IN_FLIGHT, FLAG_PAYMENT_REJECTED, FLAG_WITH_RECOURSE, Hand};
+use super::tables::{Assignment, FLAG_PAYMENT_IN_FLIGHT, FLAG_PAYMENT_REJECTED, FLAG_WITH_RECOURSE};
 use crate::quantity::{AccountId, Amount, LedgerCode};
 use fen_loans::classes::Class;
 use fen_terms::Day;
 
-pub use super::tables::Hand as How;
+pub use super::tables::AssignmentKind;
 
 /// The current state of a receivable.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -57,7 +57,7 @@ pub struct AssignmentView {
     /// The assignment's id. For a payment, this is the transfer's id.
     pub id: u128,
     /// The kind of assignment.
-    pub how: How,
+    pub how: AssignmentKind,
     /// The previous holder.
     pub from: AccountId,
     /// The new holder, or the debtor if the part was paid.
@@ -79,7 +79,7 @@ pub struct AssignmentView {
 pub(crate) fn assignment_view(assignment: &Assignment) -> AssignmentView {
     AssignmentView {
         id: assignment.id,
-        how: assignment.kind().unwrap_or(Hand::Passed),
+        how: assignment.kind().unwrap_or(AssignmentKind::Passed),
         from: assignment.from,
         to: assignment.to,
         amount: Amount::new(assignment.amount),

@@ -24,29 +24,31 @@ impl Book {
     ) -> Option<Vec<AgreementOperation>> {
         let inquiries = match action {
             Action::AddGuarantee { loan_id, guarantor, amount } => self.guarantee_or_pledge_inquiries(
-                (account, *loan_id),
+                account,
+                *loan_id,
                 *guarantor,
                 SecurityProviderRole::Guarantor,
                 *amount,
             ),
             Action::PledgeCollateral { loan_id, owner, collateral_id, amount } => self
                 .guarantee_or_pledge_inquiries(
-                    (account, *loan_id),
+                    account,
+                    *loan_id,
                     *owner,
                     SecurityProviderRole::CollateralOwner(*collateral_id),
                     *amount,
                 ),
             Action::CallGuarantee { loan_id, guarantor, .. } => {
                 self.microfinance.security_by_loan.get(loan_id)?.guarantees.get(guarantor)?;
-                self.funds_inquiries((account, *loan_id), &[*guarantor], SecurityProviderRole::Guarantor)
+                self.funds_inquiries(account, *loan_id, &[*guarantor], SecurityProviderRole::Guarantor)
             }
             Action::CallGroup { loan_id, .. } => {
                 let members = self
                     .microfinance
                     .group_members_of(self.microfinance.security_by_loan.get(loan_id)?.liable_group_leader?);
-                self.funds_inquiries((account, *loan_id), members, SecurityProviderRole::GroupMember)
+                self.funds_inquiries(account, *loan_id, members, SecurityProviderRole::GroupMember)
             }
-            Action::SecureByGroup { loan_id } => self.arrears_inquiries((account, *loan_id)),
+            Action::SecureByGroup { loan_id } => self.arrears_inquiries(account, *loan_id),
             Action::SetGroup { members } => self.group_inquiries(account, members),
             Action::Disburse { .. }
             | Action::Repay { .. }
@@ -63,12 +65,13 @@ impl Book {
 
     fn guarantee_or_pledge_inquiries(
         &self,
-        ids: (AccountId, LoanId),
+        account: AccountId,
+        loan_id: LoanId,
         party: AccountId,
         role: SecurityProviderRole,
         amount: Amount,
     ) -> SecurityInquiries {
-        let loan = self.find_securable_loan(ids).ok().filter(|loan| loan.debt.is_positive())?;
+        let loan = self.find_securable_loan(account, loan_id).ok().filter(|loan| loan.debt.is_positive())?;
         let amount = Money::from_amount(amount).filter(|amount| amount.is_positive())?;
         let link = loan.security_link(party, role);
         self.security_link_amounts(&link)
@@ -80,19 +83,21 @@ impl Book {
     /// number 0, which the party never applies and only responds to with a report.
     fn funds_inquiries(
         &self,
-        ids: (AccountId, LoanId),
+        account: AccountId,
+        loan_id: LoanId,
         parties: &[AccountId],
         role: SecurityProviderRole,
     ) -> SecurityInquiries {
-        let loan = self.find_securable_loan(ids).ok().filter(|loan| loan.overdue.is_positive())?;
+        let loan =
+            self.find_securable_loan(account, loan_id).ok().filter(|loan| loan.overdue.is_positive())?;
         let inquiry = |party: &AccountId| {
             (*party, Payload::LinkRequest(loan.security_link(*party, role), SecurityLinkRequest::default()))
         };
         Some(parties.iter().map(inquiry).collect())
     }
 
-    fn arrears_inquiries(&self, ids: (AccountId, LoanId)) -> SecurityInquiries {
-        let loan = self.find_securable_loan(ids).ok().filter(|loan| loan.debt.is_positive())?;
+    fn arrears_inquiries(&self, account: AccountId, loan_id: LoanId) -> SecurityInquiries {
+        let loan = self.find_securable_loan(account, loan_id).ok().filter(|loan| loan.debt.is_positive())?;
         let leader = self.microfinance.group_leader_of(loan.account_id)?;
         let group = self
             .microfinance

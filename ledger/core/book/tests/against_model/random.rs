@@ -615,7 +615,7 @@ fn random_commands_match_the_model() {
         let missing = CreateTransferStatus::ALL.iter().filter(|status| {
             !statuses.contains_key(status)
                 && !CreateTransferStatus::MULTI_SHARD_REJECTIONS.contains(status)
-                // The model has no spending rules; `purpose.rs` tests each of their rejections.
+                // The model has no spending rules; `restriction.rs` tests each of their rejections.
                 && !CreateTransferStatus::RESTRICTION_REJECTIONS.contains(status)
         });
         assert!(multi_member_chain_ends > 0);

@@ -4,10 +4,10 @@ use super::{Bank, CASH, LEDGER, RESERVE, SAVINGS, day, terms};
 use fen_book::agreement::command::AgreementAction;
 use fen_book::agreement::status::AgreementStatus as Status;
 use fen_book::deposit::product::{Charges, DepositRole, deposit_control_account};
-use fen_book::purpose::rule::SpendingRule;
 use fen_book::receivables::CLAIM_DUE_PAYMENT_CODE;
 use fen_book::receivables::order::{LatePaymentTerms, ReceivableAction, ReceivableOperation};
 use fen_book::receivables::status::ReceivableStatus;
+use fen_book::restriction::rule::SpendingRule;
 use fen_book::{Account, AccountFlags, AccountId, Amount, Behaviour, Code, Command, Transfer, TransferId};
 use fen_deposits::{Compounding, DepositTerms, PostingEvery, Term};
 

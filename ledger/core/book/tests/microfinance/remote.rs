@@ -10,8 +10,8 @@ use fen_book::home::{Home, SLOTS, ShardSplitSide, Slots, home};
 use fen_book::loan::control::Role;
 use fen_book::loan::order::LoanAction;
 use fen_book::microfinance::{CollateralKind, MicrofinanceAction as Action};
-use fen_book::purpose::rule::SpendingRule;
 use fen_book::read::security_differences::{SecurityDifferenceKind, find_security_differences};
+use fen_book::restriction::rule::SpendingRule;
 use fen_book::{
     AccountId, Amount, BusinessDate, Command, LedgerCode, Reply, Transfer, TransferFlags, TransferId,
 };

@@ -10,10 +10,10 @@ use fen_book::decision::{CreditDecision, DecisionCause, DecisionOutcome};
 use fen_book::deposit::product::{Charges, DepositProduct};
 use fen_book::deposit::sweep::Sweep;
 use fen_book::loan::order::{LoanAction, Opening, OriginationData};
-use fen_book::purpose::rule::SpendingRule;
 use fen_book::receivables::order::{
     LatePaymentTerms, ReceivableAction, ReceivableAssignment, ReceivableOperation,
 };
+use fen_book::restriction::rule::SpendingRule;
 use fen_book::{AccountId, Amount, Behaviour, BusinessDate, Code, Command, LedgerCode, TransferId};
 use fen_deposits::{
     AfterMaturity, AnnualRate, Backdated, BalanceRule, Booked, ChangeRule, Compounding, DepositDayCount,

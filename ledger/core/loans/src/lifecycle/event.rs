@@ -239,7 +239,7 @@ impl LoanLifecycle<'_> {
             }
             EventKind::Restructure { first_due_on, periods, rate, period } => {
                 let days_past_due = self.days_past_due(on);
-                self.restructure(first_due_on, (periods, period), rate, on)?;
+                self.restructure(first_due_on, periods, period, rate, on)?;
                 self.start_probation(on, days_past_due);
             }
             EventKind::Reamortise => {

@@ -40,7 +40,8 @@ impl LoanLifecycle<'_> {
     pub(crate) fn restructure(
         &mut self,
         first_due_on: Day,
-        (periods, period): (u16, Option<Period>),
+        periods: u16,
+        period: Option<Period>,
         new_rate: Option<Percent>,
         on: Day,
     ) -> Result<(), LoanStatus> {

@@ -27,7 +27,7 @@ const READ_AHEAD_PACKED_RUNS: usize = 256;
 type PageRun<'g> = Vec<(PageId, &'g PageLocation)>;
 
 /// A callback that receives each page. Returning an error stops the read.
-pub type PageVisitor<'v> = dyn FnMut(PageId, &[u8]) -> Result<(), String> + 'v;
+pub type PageVisitor<'v> = dyn FnMut(PageId, &[u8]) -> Result<(), PageSourceError> + 'v;
 
 /// Like [`PageVisitor`], for a callback that accepts column-packed pages.
 pub type LoadedPageVisitor<'v> = dyn FnMut(PageId, LoadedPage<'_>) -> Result<(), PageSourceError> + 'v;
@@ -126,10 +126,10 @@ impl Generation {
     ) -> Result<(), CheckpointError> {
         let mut unpacked = BlockAlignedBuffer::zeroed(PAGE_BYTES);
         self.load_pages(is_wanted, READ_AHEAD_RUNS, &mut |id, page| match page {
-            LoadedPage::Plain(bytes) => Ok(visit(id, bytes)?),
+            LoadedPage::Plain(bytes) => visit(id, bytes),
             LoadedPage::Columns(columns) => {
                 columns.unpack_into(unpacked.as_mut_slice());
-                Ok(visit(id, unpacked.as_slice())?)
+                visit(id, unpacked.as_slice())
             }
         })
     }

@@ -429,7 +429,7 @@ fn visitor_error_aborts_load() {
     let disk = MemoryDisk::new();
     let mut store = open(&disk).unwrap();
     write(&mut store).unwrap();
-    let error = store.load(&mut |_, _| Err("no such table".to_owned())).unwrap_err();
+    let error = store.load(&mut |_, _| Err("no such table".into())).unwrap_err();
     assert_eq!(error.to_string(), "page 0 of table 1: no such table");
 }
 

@@ -15,7 +15,7 @@ use crate::status::agreement::AgreementStatus as Status;
 use crate::transfer::{Transfer, TransferFlags};
 use fen_deposits::{
     Compounding, Deposit, DepositStatus, InterestPosting, MaturedOn, Movement, PostingKind,
-    PostingPeriodBoundary, interest_on_principal, interest_on_principal_before_version_5,
+    PostingPeriodBoundary, interest_on_principal, legacy,
 };
 use fen_terms::Day;
 
@@ -150,7 +150,7 @@ impl Book {
         if self.behaviour().pays_interest_on_any_balance() {
             interest_on_principal(deposit)
         } else {
-            interest_on_principal_before_version_5(deposit)
+            legacy::interest_on_principal_before_v5(deposit)
         }
     }
 

@@ -111,18 +111,18 @@ impl Book {
     /// Returns the part of an account's balance that may be swept.
     fn sweepable_amount(&self, slot: AccountSlot) -> i128 {
         let account = self.accounts.get(slot);
-        let agreements = self.account_restrictions.get(slot);
+        let restrictions = self.account_restrictions.get(slot);
         let customer = self.account_restrictions.customers.owner_of(account.id);
         let is_dormant =
             self.deposits.is_dormant(slot) && self.behaviour().protects_dormant_accounts_from_sweeps();
         let is_blocked = is_dormant
             || account.flags.contains(AccountFlags::CLOSED)
-            || agreements.is_some_and(|agreements| agreements.rule.is_some())
+            || restrictions.is_some_and(|restrictions| restrictions.rule.is_some())
             || customer.is_some_and(|customer| customer.record.state != CustomerState::Active);
         if is_blocked {
             return 0;
         }
-        let holds = agreements.into_iter().flat_map(|agreements| agreements.holds.values());
+        let holds = restrictions.into_iter().flat_map(|restrictions| restrictions.holds.values());
         let held = holds.map(|held| saturating_signed_amount(held.amount)).fold(0, i128::saturating_add);
         available_balance(account).saturating_sub(held).max(0)
     }

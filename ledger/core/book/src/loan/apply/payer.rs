@@ -92,7 +92,7 @@ impl Book {
 
     /// Counts the voluntary part of a repayment as the payer's spending.
     pub(super) fn add_repayment_to_spending(&mut self, voluntary: &VoluntaryPayment, timestamp: Timestamp) {
-        self.count_operation_as_spending((voluntary.payer, voluntary.payee), voluntary.amount, timestamp);
+        self.count_operation_as_spending(voluntary.payer, voluntary.payee, voluntary.amount, timestamp);
     }
 
     /// Reverses the spending that was counted for a repayment when that repayment is reversed.

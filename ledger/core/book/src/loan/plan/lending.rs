@@ -55,7 +55,8 @@ impl LoanPlanner<'_> {
         operation: &LoanOperation,
         opening: &Opening,
         amount: Money,
-        (draw_date, today): (Day, Day),
+        draw_date: Day,
+        today: Day,
     ) -> Result<LoanPlan, Status> {
         let product = self.product_open_for_lending(opening.product_id)?;
         let existing = self.loans.loan(operation.loan_id, self.accounts);

@@ -14,8 +14,8 @@ use crate::home::home;
 use crate::loan::loans::{LoanEvaluation, Loans};
 use crate::loan::order::{LoanAction, LoanOperation, PaymentDirection, event_kind};
 use crate::loan::register::LoanSlot;
-use crate::purpose::register::AccountRestrictionRegister;
 use crate::quantity::{AccountId, AccountSlot, Timestamp};
+use crate::restriction::register::AccountRestrictionRegister;
 use fen_loans::allocation::InAdvance;
 use fen_loans::compact::{CompactLoanChange, CompactLoanState, CompactRepayment, PrecalculatedRepayment};
 use fen_loans::control::{Position, Role, control_account};
@@ -217,11 +217,11 @@ impl LoanPlanner<'_> {
         if let LoanAction::OpenLine(opening) = &operation.act {
             self.plan_credit_line(operation, opening, amount, today)
         } else if let LoanAction::Disburse(opening) = &operation.act {
-            self.plan_draw(operation, opening, amount, (on, today))
+            self.plan_draw(operation, opening, amount, on, today)
         } else if let LoanAction::Reverse { event_id } = &operation.act {
             self.plan_reversal(operation, *event_id, today)
         } else {
-            self.plan_event(operation, amount, (on, today))
+            self.plan_event(operation, amount, on, today)
         }
     }
 
@@ -352,7 +352,8 @@ impl LoanPlanner<'_> {
         &self,
         operation: &LoanOperation,
         amount: Money,
-        (on, today): (Day, Day),
+        on: Day,
+        today: Day,
     ) -> Result<LoanPlan, Status> {
         let slot = self.loans.register.slot_of(operation.loan_id).ok_or(Status::LoanNotFound)?;
         let agreement = self.loans.register.agreement(slot);
@@ -380,7 +381,7 @@ impl LoanPlanner<'_> {
                 new_state: compact,
                 next_processing_day,
                 unbilled_before_and_after: unbilled,
-            }) = self.plan_compact_repayment(slot, amount, *in_advance, (on, today))?
+            }) = self.plan_compact_repayment(slot, amount, *in_advance, on, today)?
         {
             let target = CompactLoanDestination::Existing(slot);
             let register_update =
@@ -419,7 +420,8 @@ impl LoanPlanner<'_> {
         slot: LoanSlot,
         amount: Money,
         advance_payment_rule: Option<InAdvance>,
-        (value_date, today): (Day, Day),
+        value_date: Day,
+        today: Day,
     ) -> Result<Option<CompactLoanChange>, Status> {
         let register = &self.loans.register;
         let repayment = CompactRepayment {

@@ -57,12 +57,13 @@ impl Book {
 
     pub(super) fn call_guarantee(
         &mut self,
-        ids: (AccountId, LoanId),
+        account: AccountId,
+        loan_id: LoanId,
         guarantor: AccountId,
         after: Timestamp,
         context: &CommandContext<'_>,
     ) -> OperationResult {
-        let loan = self.find_securable_loan(ids)?;
+        let loan = self.find_securable_loan(account, loan_id)?;
         let link = loan.security_link(guarantor, SecurityProviderRole::Guarantor);
         let liability = self.guarantor_liability(&link).ok_or(Status::GuaranteeNotFound)?;
         let callable = self.funded_guarantee_amount(guarantor, loan.id, liability)
@@ -74,11 +75,12 @@ impl Book {
 
     pub(super) fn call_group_guarantee(
         &mut self,
-        ids: (AccountId, LoanId),
+        account: AccountId,
+        loan_id: LoanId,
         mut after: Timestamp,
         context: &CommandContext<'_>,
     ) -> OperationResult {
-        let loan = self.find_securable_loan(ids)?;
+        let loan = self.find_securable_loan(account, loan_id)?;
         let leader = self
             .microfinance
             .security_by_loan

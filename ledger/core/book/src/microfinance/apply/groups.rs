@@ -95,8 +95,8 @@ impl Book {
         }
     }
 
-    pub(super) fn secure_by_group(&mut self, ids: (AccountId, LoanId)) -> OperationResult {
-        let loan = self.find_securable_loan(ids)?;
+    pub(super) fn secure_by_group(&mut self, account: AccountId, loan_id: LoanId) -> OperationResult {
+        let loan = self.find_securable_loan(account, loan_id)?;
         let leader = self.microfinance.group_leader_of(loan.account_id).ok_or(Status::GroupNotFound)?;
         let is_secured = self
             .microfinance

@@ -96,32 +96,30 @@ impl Book {
                 self.disburse_takings_loan(account, *loan_id, *product_id, terms, after)
             }
             Action::Repay { loan_id, amount, .. } => {
-                self.repay_takings_loan((account, *loan_id), *amount, after, context)
+                self.repay_takings_loan(account, *loan_id, *amount, after, context)
             }
-            Action::WriteOff { loan_id } => self.write_off_takings_loan((account, *loan_id), after),
+            Action::WriteOff { loan_id } => self.write_off_takings_loan(account, *loan_id, after),
             Action::AddGuarantee { loan_id, guarantor, amount } => {
-                self.add_guarantee((account, *loan_id), *guarantor, *amount)
+                self.add_guarantee(account, *loan_id, *guarantor, *amount)
             }
             Action::ReleaseGuarantee { loan_id, guarantor } => {
-                self.release_guarantee((account, *loan_id), *guarantor)
+                self.release_guarantee(account, *loan_id, *guarantor)
             }
             Action::CallGuarantee { loan_id, guarantor, .. } => {
-                self.call_guarantee((account, *loan_id), *guarantor, after, context)
+                self.call_guarantee(account, *loan_id, *guarantor, after, context)
             }
             Action::PutCollateral { collateral_id, kind, value } => {
                 self.put_collateral((account, *collateral_id), *kind, *value)
             }
             Action::PledgeCollateral { loan_id, owner, collateral_id, amount } => {
-                self.pledge_collateral((account, *loan_id), (*owner, *collateral_id), *amount)
+                self.pledge_collateral(account, *loan_id, (*owner, *collateral_id), *amount)
             }
             Action::ReleaseCollateral { loan_id, owner, collateral_id } => {
-                self.release_collateral((account, *loan_id), (*owner, *collateral_id))
+                self.release_collateral(account, *loan_id, (*owner, *collateral_id))
             }
             Action::SetGroup { members } => self.set_group(account, members),
-            Action::SecureByGroup { loan_id } => self.secure_by_group((account, *loan_id)),
-            Action::CallGroup { loan_id, .. } => {
-                self.call_group_guarantee((account, *loan_id), after, context)
-            }
+            Action::SecureByGroup { loan_id } => self.secure_by_group(account, *loan_id),
+            Action::CallGroup { loan_id, .. } => self.call_group_guarantee(account, *loan_id, after, context),
             Action::SetCoverPolicy { product_id, policy } => self.set_cover_policy(*product_id, *policy),
             Action::Message(message) => {
                 self.receive_security_message(account, message, after, context);

@@ -11,8 +11,8 @@ use crate::microfinance::security::{
     Collateral, CollateralKey, Guarantee, LoanSecurity, RETAINED_VALUATIONS_MAX, SECURITIES_PER_LOAN_MAX,
 };
 use crate::microfinance::{CollateralKind, MicrofinanceStatus as Status, ProvisionCoverPolicy};
-use crate::purpose::register::HOLDS_MAX;
 use crate::quantity::{AccountId, Amount, LedgerCode};
+use crate::restriction::register::HOLDS_MAX;
 use crate::status::agreement::AgreementStatus;
 use fen_loans::money::Money;
 use fen_loans::product::ProductId;
@@ -24,7 +24,8 @@ impl Book {
     /// Finds a loan of either kind that belongs to an account.
     pub(crate) fn find_securable_loan(
         &self,
-        (account, id): (AccountId, LoanId),
+        account: AccountId,
+        id: LoanId,
     ) -> Result<SecuredLoanSummary, AgreementStatus> {
         let exposure = self.secured_loan_summary(id).filter(|exposure| exposure.account_id == account);
         exposure.ok_or(AgreementStatus::Loan(LoanStatus::LoanNotFound))
@@ -156,11 +157,12 @@ impl Book {
 
     pub(super) fn add_guarantee(
         &mut self,
-        ids: (AccountId, LoanId),
+        account: AccountId,
+        loan_id: LoanId,
         guarantor: AccountId,
         amount: Amount,
     ) -> OperationResult {
-        let (loan, amount) = (self.find_securable_loan(ids)?, require_positive(amount)?);
+        let (loan, amount) = (self.find_securable_loan(account, loan_id)?, require_positive(amount)?);
         let guarantees =
             self.microfinance.security_by_loan.get(&loan.id).map(|security| &security.guarantees);
         if let Some(existing) = guarantees.and_then(|guarantees| guarantees.get(&guarantor)) {
@@ -194,10 +196,11 @@ impl Book {
 
     pub(super) fn release_guarantee(
         &mut self,
-        ids: (AccountId, LoanId),
+        account: AccountId,
+        loan_id: LoanId,
         guarantor: AccountId,
     ) -> OperationResult {
-        let loan = self.find_securable_loan(ids)?;
+        let loan = self.find_securable_loan(account, loan_id)?;
         let security = self.microfinance.security_by_loan.get_mut(&loan.id);
         let guarantee = security.and_then(|security| security.guarantees.remove(&guarantor));
         let guarantee = guarantee.ok_or(Status::GuaranteeNotFound)?;
@@ -234,11 +237,12 @@ impl Book {
 
     pub(super) fn pledge_collateral(
         &mut self,
-        ids: (AccountId, LoanId),
+        account: AccountId,
+        loan_id: LoanId,
         key: CollateralKey,
         amount: Amount,
     ) -> OperationResult {
-        let (loan, amount) = (self.find_securable_loan(ids)?, require_positive(amount)?);
+        let (loan, amount) = (self.find_securable_loan(account, loan_id)?, require_positive(amount)?);
         let pledges = self.microfinance.security_by_loan.get(&loan.id).map(|security| &security.pledges);
         if let Some(existing) = pledges.and_then(|pledges| pledges.get(&key)) {
             require(*existing == amount, Status::SecurityHasDifferentAmount)?;
@@ -262,10 +266,11 @@ impl Book {
 
     pub(super) fn release_collateral(
         &mut self,
-        ids: (AccountId, LoanId),
+        account: AccountId,
+        loan_id: LoanId,
         key: CollateralKey,
     ) -> OperationResult {
-        let loan = self.find_securable_loan(ids)?;
+        let loan = self.find_securable_loan(account, loan_id)?;
         let security = self.microfinance.security_by_loan.get_mut(&loan.id);
         security.and_then(|security| security.pledges.remove(&key)).ok_or(Status::PledgeNotFound)?;
         self.schedule_relief_for_collateral(key);

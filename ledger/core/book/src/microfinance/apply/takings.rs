@@ -151,7 +151,8 @@ impl Book {
     /// Finds a takings loan of an account.
     fn find_takings_loan_key(
         &self,
-        (account, loan_id): (AccountId, LoanId),
+        account: AccountId,
+        loan_id: LoanId,
     ) -> Result<TakingsLoanKey, AgreementStatus> {
         let key = self.microfinance.takings_loans_by_id.get(&loan_id).copied();
         let key = key.filter(|key| self.accounts.slot_of(account) == Some(key.0));
@@ -162,12 +163,13 @@ impl Book {
     /// so the account's spending rule and the customer's limits apply to it.
     pub(super) fn repay_takings_loan(
         &mut self,
-        ids: (AccountId, LoanId),
+        account: AccountId,
+        loan_id: LoanId,
         amount: Amount,
         after: Timestamp,
         context: &CommandContext<'_>,
     ) -> OperationResult {
-        let key = self.find_takings_loan_key(ids)?;
+        let key = self.find_takings_loan_key(account, loan_id)?;
         let (loan, amount, today) =
             (self.microfinance.loan(key), require_positive(amount)?, self.loans.today());
         require(amount <= loan.amount_owed(), Status::ExceedsOwed)?;
@@ -187,7 +189,7 @@ impl Book {
             {
                 return Err(AgreementStatus::Payment(status));
             }
-            self.count_operation_as_spending((key.0, payee), voluntary, after.plus(1));
+            self.count_operation_as_spending(key.0, payee, voluntary, after.plus(1));
         }
         self.post_takings_repayment(key, key.0, amount, after);
         Ok(())
@@ -213,10 +215,11 @@ impl Book {
 
     pub(super) fn write_off_takings_loan(
         &mut self,
-        ids: (AccountId, LoanId),
+        account: AccountId,
+        loan_id: LoanId,
         after: Timestamp,
     ) -> OperationResult {
-        let key = self.find_takings_loan_key(ids)?;
+        let key = self.find_takings_loan_key(account, loan_id)?;
         let loan = self.microfinance.loan(key);
         require(loan.repaid_at_write_off.is_none(), AgreementStatus::Exists)?;
         require(loan.amount_owed().is_positive(), Status::NothingOwed)?;

@@ -5,9 +5,9 @@ mod client;
 mod cross_shard;
 mod customer;
 mod exists;
-mod purpose;
 mod request;
 mod resolution;
+mod restriction;
 mod spending;
 mod transfer;
 mod view;
@@ -21,8 +21,8 @@ use crate::transfer::{Transfer, TransferFlags};
 
 pub(crate) use cross_shard::plan_payment_resolution;
 pub use exists::first_difference;
-pub(crate) use purpose::PaymentToCheck;
 pub(crate) use request::TransferRequest;
+pub(crate) use restriction::PaymentToCheck;
 pub(crate) use spending::SpendingKind;
 pub(crate) use view::{PendingState, PlannedChainChanges, PlanningView};
 

@@ -19,8 +19,8 @@ use crate::payment::pendings::Pending;
 use crate::payment::reversal::{
     REVERSAL_ATTEMPTS_MAX, earlier_attempt_ids, is_reversal, previous_attempt_id, reversed_payment_id,
 };
-use crate::purpose::RULE_REMAINDER_TRANSFER_CODE;
 use crate::quantity::{Amount, Timestamp, TransferId};
+use crate::restriction::RULE_REMAINDER_TRANSFER_CODE;
 use crate::status::CreateTransferStatus as Status;
 use crate::transfer::{CLAIM_DUE_PAYMENT_CODE, RECOURSE_CODE, Transfer, TransferFlags};
 use fen_loans::codes::{DAY_END_CODE, EVENT_CODE};

@@ -11,8 +11,8 @@ use crate::customer::Customer;
 use crate::home::{Home, customer_id_of, home};
 use crate::payment::pendings::Pending;
 use crate::payment::plan::{AccountPlan, BalanceEffect, TransferPlan};
-use crate::purpose::register::AccountRestrictions;
 use crate::quantity::{AccountId, AccountSlot, Amount, Timestamp, TransferId};
+use crate::restriction::register::AccountRestrictions;
 use crate::transfer::{Transfer, TransferFlags};
 use fen_loans::money::Money;
 use std::collections::BTreeMap;
@@ -100,8 +100,9 @@ impl PlannedChainChanges {
             Some(account) => *account,
             None => *book.accounts.get(slot),
         };
-        let has_agreements = account(self, plan.spending_account()).flags.contains(AccountFlags::RESTRICTED);
-        if has_agreements && book.behaviour().counts_chain_members_sequentially() {
+        let has_restrictions =
+            account(self, plan.spending_account()).flags.contains(AccountFlags::RESTRICTED);
+        if has_restrictions && book.behaviour().counts_chain_members_sequentially() {
             self.add_planned_spending(book, plan);
         }
         let mut debit = account(self, plan.debit);

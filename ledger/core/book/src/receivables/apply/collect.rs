@@ -13,15 +13,15 @@ use crate::day_end_task::DayEndTask;
 use crate::home::{Home, home};
 use crate::loan::order::{LoanAction, LoanOperation, Opening};
 use crate::loan::timestamps::TIMESTAMPS_PER_EVENT;
-use crate::purpose::register::AccountRestrictions;
 use crate::quantity::{AccountId, Amount, BusinessDate, Code, Timestamp, TransferId};
 use crate::receivables::order::LatePaymentTerms;
 use crate::receivables::register::day_from_number;
 use crate::receivables::tables::{
-    Assignment, Claim, ClaimPart, FLAG_FOLLOWS_REJECTION, FLAG_PAYMENT_IN_FLIGHT, FLAG_PAYMENT_REJECTED,
-    FLAG_VALUE_DATED, Hand,
+    Assignment, AssignmentKind, Claim, ClaimPart, FLAG_FOLLOWS_REJECTION, FLAG_PAYMENT_IN_FLIGHT,
+    FLAG_PAYMENT_REJECTED, FLAG_VALUE_DATED,
 };
 use crate::receivables::{CLAIM_DUE_PAYMENT_CODE, RECOURSE_CODE};
+use crate::restriction::register::AccountRestrictions;
 use crate::status::CreateTransferStatus;
 use crate::transfer::Transfer;
 use fen_loans::control::ROLES;
@@ -37,7 +37,7 @@ const TIMESTAMPS_PER_DAY_END_WORK_UNIT: u64 = 64;
 /// A payment for one part of a claim.
 struct ClaimPartPayment {
     claim_index: u32,
-    assignment_kind: Hand,
+    assignment_kind: AssignmentKind,
     holder: AccountId,
     payer: AccountId,
     guarantor_link: u32,
@@ -180,7 +180,7 @@ impl Book {
             before = after;
             let due = ClaimPartPayment {
                 claim_index,
-                assignment_kind: Hand::Paid,
+                assignment_kind: AssignmentKind::Paid,
                 holder,
                 payer: claim.debtor,
                 guarantor_link,
@@ -196,7 +196,7 @@ impl Book {
                 let total_paid = amount.saturating_add(late.penalty_on(amount));
                 let recourse = ClaimPartPayment {
                     claim_index,
-                    assignment_kind: Hand::Returned,
+                    assignment_kind: AssignmentKind::Returned,
                     holder,
                     payer,
                     guarantor_link,
@@ -229,7 +229,7 @@ impl Book {
         self.receivables
             .assignments_of(claim_index)
             .filter(|payment| {
-                payment.kind() == Some(Hand::Returned)
+                payment.kind() == Some(AssignmentKind::Returned)
                     && payment.has_state_flag(FLAG_PAYMENT_REJECTED)
                     && self.is_bank_account(payment.from)
             })
@@ -293,7 +293,7 @@ impl Book {
             let payer = claim.debtor;
             let due = ClaimPartPayment {
                 claim_index,
-                assignment_kind: Hand::Paid,
+                assignment_kind: AssignmentKind::Paid,
                 holder,
                 payer,
                 guarantor_link,
@@ -399,7 +399,7 @@ impl Book {
                 amount: Amount::new(due.total_paid),
                 user_data_128: claim.id,
                 ledger: claim.ledger,
-                code: Code::new(if due.assignment_kind == Hand::Paid {
+                code: Code::new(if due.assignment_kind == AssignmentKind::Paid {
                     CLAIM_DUE_PAYMENT_CODE
                 } else {
                     RECOURSE_CODE

@@ -13,10 +13,10 @@ use crate::Book;
 use crate::account::AccountFlags;
 use crate::context::CommandContext;
 use crate::payment::plan::{PaymentToCheck, PlanningView};
-use crate::purpose::register::AccountRestrictions;
 use crate::quantity::{AccountId, AccountSlot, Amount, Timestamp};
 use crate::receivables::order::ReceivableAssignment;
 use crate::receivables::tables::Assignment;
+use crate::restriction::register::AccountRestrictions;
 use crate::status::CreateTransferStatus;
 use crate::status::agreement::AgreementStatus;
 use crate::status::receivable::ReceivableStatus as Status;
@@ -31,15 +31,16 @@ impl Book {
     /// check commitments.
     fn must_check_promise_to_pay_restrictions(&self, slot: AccountSlot) -> bool {
         let account = self.accounts.get(slot);
-        let has_agreements = account.flags.contains(AccountFlags::RESTRICTED)
+        let has_restrictions = account.flags.contains(AccountFlags::RESTRICTED)
             || self.account_restrictions.customers.restricted_state(account.id).is_some();
-        has_agreements && self.behaviour().checks_receivable_parties()
+        has_restrictions && self.behaviour().checks_receivable_parties()
     }
 
     /// Returns the reason why the customer may not commit to this amount: they could not pay it now.
     pub(super) fn check_payment_commitment(
         &self,
-        (slot, payee): (AccountSlot, AccountId),
+        slot: AccountSlot,
+        payee: AccountId,
         amount: Amount,
         timestamp: Timestamp,
         context: &CommandContext<'_>,
@@ -62,12 +63,13 @@ impl Book {
     /// Counts a commitment as a payment. The amount that later falls due is not counted again.
     pub(super) fn count_commitment_as_spending(
         &mut self,
-        commitment: (AccountSlot, AccountId),
+        slot: AccountSlot,
+        payee: AccountId,
         amount: Amount,
         timestamp: Timestamp,
     ) {
-        if self.must_check_promise_to_pay_restrictions(commitment.0) {
-            self.count_operation_as_spending(commitment, amount, timestamp);
+        if self.must_check_promise_to_pay_restrictions(slot) {
+            self.count_operation_as_spending(slot, payee, amount, timestamp);
         }
     }
 
@@ -96,7 +98,7 @@ impl Book {
         }
         let is_commitment = request.with_recourse;
         is_commitment
-            .then(|| self.check_payment_commitment((slot, request.to), request.amount, timestamp, context))
+            .then(|| self.check_payment_commitment(slot, request.to, request.amount, timestamp, context))
             .flatten()
     }
 
@@ -104,7 +106,7 @@ impl Book {
     pub(super) fn count_recourse_liability(&mut self, request: &ReceivableAssignment, timestamp: Timestamp) {
         let slot = self.accounts.slot_of(request.from).filter(|_| request.with_recourse);
         if let Some(slot) = slot {
-            self.count_commitment_as_spending((slot, request.to), request.amount, timestamp);
+            self.count_commitment_as_spending(slot, request.to, request.amount, timestamp);
         }
     }
 

@@ -17,7 +17,7 @@ use crate::receivables::order::{
 };
 use crate::receivables::register::{ClaimPartFilter, day_from_number};
 use crate::receivables::tables::{
-    Assignment, Claim, FLAG_PAYMENT_IN_FLIGHT, FLAG_PAYMENT_REJECTED, FLAG_WITH_RECOURSE, Hand,
+    Assignment, AssignmentKind, Claim, FLAG_PAYMENT_IN_FLIGHT, FLAG_PAYMENT_REJECTED, FLAG_WITH_RECOURSE,
     NO_PROCESSING_DAY,
 };
 use crate::receivables::{AMOUNT_MAX, CLAIM_PARTS_MAX};
@@ -71,7 +71,7 @@ impl Book {
                         self.assign_claim_part(
                             claim_index,
                             passing,
-                            Hand::Passed,
+                            AssignmentKind::Passed,
                             (Amount::ZERO, 0),
                             timestamp,
                         );
@@ -170,8 +170,9 @@ impl Book {
         {
             return AgreementStatus::Loan(LoanStatus::TermMissing);
         }
-        let promise = (slot, request.supplier);
-        if let Some(rejection) = self.check_payment_commitment(promise, request.amount, timestamp, context) {
+        if let Some(rejection) =
+            self.check_payment_commitment(slot, request.supplier, request.amount, timestamp, context)
+        {
             return AgreementStatus::Payment(rejection);
         }
         let held =
@@ -199,11 +200,11 @@ impl Book {
             amount,
             claim_index,
             assigned_on,
-            kind: u16::from(Hand::Confirmed.number()),
+            kind: u16::from(AssignmentKind::Confirmed.number()),
             ..Assignment::default()
         });
         self.receivables.add_claim_share(claim_index, request.supplier, 0, 0, amount);
-        self.count_commitment_as_spending(promise, request.amount, timestamp);
+        self.count_commitment_as_spending(slot, request.supplier, request.amount, timestamp);
         AgreementStatus::Receivable(Status::Created)
     }
 
@@ -322,7 +323,7 @@ impl Book {
         request: &ReceivableAssignment,
         price: Option<Amount>,
     ) -> Status {
-        let kind = if price.is_some() { Hand::Sold } else { Hand::Passed };
+        let kind = if price.is_some() { AssignmentKind::Sold } else { AssignmentKind::Passed };
         if existing.has_state_flag(FLAG_PAYMENT_REJECTED) {
             Status::IdAlreadyFailed
         } else if self.receivables.claim_at(existing.claim_index).id != id {
@@ -345,7 +346,7 @@ impl Book {
         &mut self,
         claim_index: u32,
         request: &ReceivableAssignment,
-        kind: Hand,
+        kind: AssignmentKind,
         (price, state): (Amount, u16),
         timestamp: Timestamp,
     ) {
@@ -378,12 +379,12 @@ impl Book {
         let is_bank = [existing.from, existing.to].map(|account| {
             self.is_bank_account(account) || self.holder_account_moved_by_split(account).is_some()
         });
-        if existing.kind() == Some(Hand::Sold) && is_bank[1] {
+        if existing.kind() == Some(AssignmentKind::Sold) && is_bank[1] {
             self.receivables.mark_bought_by_bank(assignment);
         }
         let may_cancel = is_bank[0] && self.behaviour().cancels_discount_of_reversed_sale();
         if may_cancel
-            && existing.kind() == Some(Hand::Sold)
+            && existing.kind() == Some(AssignmentKind::Sold)
             && self.receivables.find_reversed_sale_payment(&existing).is_some()
         {
             self.receivables.mark_cancels_discount(assignment);
@@ -425,11 +426,11 @@ impl Book {
                 continue;
             }
             let guarantor = match existing.kind() {
-                Some(Hand::Paid) => {
+                Some(AssignmentKind::Paid) => {
                     self.receivables.reduce_outstanding_amount(claim_index, amount);
                     continue;
                 }
-                Some(Hand::Returned) => self.receivables.previous_guarantor(guarantor),
+                Some(AssignmentKind::Returned) => self.receivables.previous_guarantor(guarantor),
                 _ if existing.has_state_flag(FLAG_WITH_RECOURSE) => {
                     self.receivables.intern_guarantor(from, guarantor)
                 }
@@ -454,7 +455,7 @@ impl Book {
             self.assign_claim_part(
                 claim_index,
                 request,
-                Hand::Sold,
+                AssignmentKind::Sold,
                 (price, FLAG_PAYMENT_IN_FLIGHT),
                 timestamp,
             );
@@ -470,7 +471,7 @@ impl Book {
         match paid.first().map(|outcome| outcome.status) {
             // A ledger that is rebuilt from its feed sees the payment before the operation.
             Some(CreateTransferStatus::Created | CreateTransferStatus::Exists) => {
-                self.assign_claim_part(claim_index, request, Hand::Sold, (price, 0), timestamp);
+                self.assign_claim_part(claim_index, request, AssignmentKind::Sold, (price, 0), timestamp);
                 created
             }
             Some(rejection) => AgreementStatus::Payment(rejection),

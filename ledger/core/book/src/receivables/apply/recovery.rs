@@ -6,7 +6,7 @@
 use super::collect::LatePenalty;
 use crate::Book;
 use crate::loan::bank_days::explicit_value_date;
-use crate::receivables::tables::{Assignment, Hand};
+use crate::receivables::tables::{Assignment, AssignmentKind};
 use crate::receivables::{CLAIM_DUE_PAYMENT_CODE, RECOURSE_CODE};
 use crate::transfer::Transfer;
 
@@ -25,8 +25,8 @@ impl Book {
     /// Returns the payment's assignment, and the guarantor link of the part that it pays.
     fn plan_recovered_payment(&self, payment: &Transfer) -> Option<(Assignment, u32)> {
         let kind = match payment.code.get() {
-            CLAIM_DUE_PAYMENT_CODE => Hand::Paid,
-            RECOURSE_CODE => Hand::Returned,
+            CLAIM_DUE_PAYMENT_CODE => AssignmentKind::Paid,
+            RECOURSE_CODE => AssignmentKind::Returned,
             _ => return None,
         };
         let claim_index = self.receivables.find_claim_index(payment.user_data_128)?;
@@ -43,7 +43,7 @@ impl Book {
             LatePenalty::for_payment_on(&claim, on).max_amount_payable_after_penalty(price, price);
         let parts = self.receivables.parts_of(claim_index).filter(|part| {
             (part.holder, part.reserving_assignment_link) == (holder, 0)
-                && (kind == Hand::Paid
+                && (kind == AssignmentKind::Paid
                     || self.receivables.guarantors_of(part.guarantor_link).next() == Some(payer))
         });
         // A holder has a part for each guarantor, and receives a payment for each. Choose the smallest one that covers it.

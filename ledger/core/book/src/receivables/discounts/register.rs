@@ -5,8 +5,8 @@ use crate::payment::reversal::rejected_attempts_before;
 use crate::quantity::{AccountId, TransferId};
 use crate::receivables::register::Receivables;
 use crate::receivables::tables::{
-    Assignment, FLAG_BOUGHT_BY_BANK, FLAG_CANCELS_DISCOUNT, FLAG_PAYMENT_IN_FLIGHT, FLAG_PAYMENT_REJECTED,
-    Hand,
+    Assignment, AssignmentKind, FLAG_BOUGHT_BY_BANK, FLAG_CANCELS_DISCOUNT, FLAG_PAYMENT_IN_FLIGHT,
+    FLAG_PAYMENT_REJECTED,
 };
 use std::collections::{BTreeMap, VecDeque};
 
@@ -39,11 +39,11 @@ impl Receivables {
             {
                 continue;
             }
-            if assignment.from == holder && assignment.kind() != Some(Hand::Confirmed) {
+            if assignment.from == holder && assignment.kind() != Some(AssignmentKind::Confirmed) {
                 move_reversed_part_to_front(&mut held, &assignment);
                 reduce_parts_oldest_first(&mut held, assignment.amount);
             }
-            if assignment.to == holder && assignment.kind() != Some(Hand::Paid) {
+            if assignment.to == holder && assignment.kind() != Some(AssignmentKind::Paid) {
                 let discount = if assignment.has_state_flag(FLAG_BOUGHT_BY_BANK) {
                     assignment.amount.saturating_sub(assignment.price)
                 } else {
@@ -95,13 +95,22 @@ impl Receivables {
             let gain = match (assignment.kind(), side) {
                 // Recognise the rest of the discount, plus any excess of the price over the amount, or less
                 // any shortfall.
-                (Some(Hand::Sold | Hand::Paid | Hand::Returned), 0) => {
+                (Some(AssignmentKind::Sold | AssignmentKind::Paid | AssignmentKind::Returned), 0) => {
                     released_discount.saturating_add(price_excess)
                 }
-                (Some(Hand::Passed), 0) => released_discount,
+                (Some(AssignmentKind::Passed), 0) => released_discount,
                 // The party liable under recourse also pays the part's penalty interest.
-                (Some(Hand::Returned), _) => price_excess.saturating_neg(),
-                (Some(Hand::Confirmed | Hand::Passed | Hand::Sold | Hand::Paid) | None, _) => 0,
+                (Some(AssignmentKind::Returned), _) => price_excess.saturating_neg(),
+                (
+                    Some(
+                        AssignmentKind::Confirmed
+                        | AssignmentKind::Passed
+                        | AssignmentKind::Sold
+                        | AssignmentKind::Paid,
+                    )
+                    | None,
+                    _,
+                ) => 0,
             };
             if before == after && gain == 0 {
                 continue;

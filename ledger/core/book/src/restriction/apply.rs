@@ -8,10 +8,12 @@ use crate::context::CommandContext;
 use crate::customer::spending_change::SpendingChange;
 use crate::day_end_task::DayEndTask;
 use crate::home::{Home, Slots, customer_id_of, home};
-use crate::purpose::RULE_REMAINDER_TRANSFER_CODE;
-use crate::purpose::register::{AccountHold, AccountRestrictions, HOLDS_MAX, SpendingRuleRemainderPayment};
-use crate::purpose::rule::SpendingRule;
 use crate::quantity::{AccountId, AccountSlot, Amount, Code, Timestamp, TransferId};
+use crate::restriction::RULE_REMAINDER_TRANSFER_CODE;
+use crate::restriction::register::{
+    AccountHold, AccountRestrictions, HOLDS_MAX, SpendingRuleRemainderPayment,
+};
+use crate::restriction::rule::SpendingRule;
 use crate::status::agreement::AgreementStatus as Status;
 use crate::transfer::Transfer;
 use fen_terms::Day;
@@ -60,7 +62,7 @@ impl Book {
         if self
             .account_restrictions
             .get(slot)
-            .is_some_and(|agreements| agreements.rule.as_ref() == Some(rule))
+            .is_some_and(|restrictions| restrictions.rule.as_ref() == Some(rule))
         {
             return Status::Exists;
         }
@@ -70,9 +72,9 @@ impl Book {
         }
         let spending_counted_after =
             if resets_spending { self.journal_tail.last_transfer_timestamp() } else { Timestamp::ZERO };
-        self.update_account_restrictions(slot, |agreements| {
-            let holds = core::mem::take(&mut agreements.holds);
-            *agreements = AccountRestrictions {
+        self.update_account_restrictions(slot, |restrictions| {
+            let holds = core::mem::take(&mut restrictions.holds);
+            *restrictions = AccountRestrictions {
                 rule: Some(rule.clone()),
                 holds,
                 spending_counted_after,
@@ -84,12 +86,12 @@ impl Book {
 
     pub(crate) fn end_spending_rule(&mut self, account_id: AccountId) -> Status {
         let Some(slot) = self.accounts.slot_of(account_id) else { return Status::AccountNotFound };
-        if self.account_restrictions.get(slot).is_none_or(|agreements| agreements.rule.is_none()) {
+        if self.account_restrictions.get(slot).is_none_or(|restrictions| restrictions.rule.is_none()) {
             return Status::RuleNotFound;
         }
-        self.update_account_restrictions(slot, |agreements| {
-            let holds = core::mem::take(&mut agreements.holds);
-            *agreements = AccountRestrictions { holds, ..AccountRestrictions::default() };
+        self.update_account_restrictions(slot, |restrictions| {
+            let holds = core::mem::take(&mut restrictions.holds);
+            *restrictions = AccountRestrictions { holds, ..AccountRestrictions::default() };
         });
         Status::Created
     }
@@ -102,7 +104,7 @@ impl Book {
         released_by: &[AccountId],
     ) -> Status {
         let Some(slot) = self.accounts.slot_of(account_id) else { return Status::AccountNotFound };
-        let existing_holds = self.account_restrictions.get(slot).map(|agreements| &agreements.holds);
+        let existing_holds = self.account_restrictions.get(slot).map(|restrictions| &restrictions.holds);
         match existing_holds.and_then(|holds| holds.get(&reference)) {
             Some(held) if held.amount != amount => return Status::ExistsWithDifferentAmount,
             Some(held) if held.released_by != released_by => return Status::ExistsWithDifferentParties,
@@ -115,9 +117,9 @@ impl Book {
             }
             None => {}
         }
-        self.update_account_restrictions(slot, |agreements| {
+        self.update_account_restrictions(slot, |restrictions| {
             let released_by = released_by.to_vec();
-            agreements
+            restrictions
                 .holds
                 .insert(reference, AccountHold { amount, released_by, approvals: BTreeMap::new() });
         });
@@ -135,7 +137,7 @@ impl Book {
     ) -> Status {
         let Some(slot) = self.accounts.slot_of(account_id) else { return Status::AccountNotFound };
         let held =
-            self.account_restrictions.get(slot).and_then(|agreements| agreements.holds.get(&reference));
+            self.account_restrictions.get(slot).and_then(|restrictions| restrictions.holds.get(&reference));
         let Some(held) = held else { return Status::HoldNotFound };
         if left > held.amount {
             return Status::ExceedsHold;
@@ -158,10 +160,10 @@ impl Book {
         if is_released && self.behaviour().remembers_released_holds() {
             self.account_restrictions.released_holds.insert((slot, reference));
         }
-        self.update_account_restrictions(slot, |agreements| {
+        self.update_account_restrictions(slot, |restrictions| {
             if is_released {
-                agreements.holds.remove(&reference);
-            } else if let Some(held) = agreements.holds.get_mut(&reference) {
+                restrictions.holds.remove(&reference);
+            } else if let Some(held) = restrictions.holds.get_mut(&reference) {
                 held.approvals = if is_approved { BTreeMap::new() } else { approvals };
                 held.amount = if is_approved { left } else { held.amount };
             }
@@ -190,18 +192,18 @@ impl Book {
         Status::Created
     }
 
-    /// Updates an account's agreements and sets the flag that makes payment planning check them.
+    /// Updates an account's restrictions and sets the flag that makes payment planning check them.
     pub(crate) fn update_account_restrictions(
         &mut self,
         slot: AccountSlot,
         change: impl FnOnce(&mut AccountRestrictions),
     ) {
-        let has_agreements =
+        let has_restrictions =
             self.account_restrictions.update_restrictions(slot, change) || self.deposits.is_dormant(slot);
         let account = self.accounts.get_mut(slot);
-        let has_agreements =
-            has_agreements || self.account_restrictions.customers.owner_of(account.id).is_some();
-        account.flags = if has_agreements {
+        let has_restrictions =
+            has_restrictions || self.account_restrictions.customers.owner_of(account.id).is_some();
+        account.flags = if has_restrictions {
             account.flags.with(AccountFlags::RESTRICTED)
         } else {
             account.flags.without(AccountFlags::RESTRICTED)
@@ -214,15 +216,17 @@ impl Book {
             self.account_restrictions.customers.record_customer_spending_change(change);
         }
         if self.account_restrictions.get(change.account_slot).is_some() {
-            self.account_restrictions
-                .update_restrictions(change.account_slot, |agreements| agreements.record_spending(change));
+            self.account_restrictions.update_restrictions(change.account_slot, |restrictions| {
+                restrictions.record_spending(change)
+            });
         }
     }
 
     /// Counts a payment made by a loan operation or promised by a receivable operation.
     pub(crate) fn count_operation_as_spending(
         &mut self,
-        (payer, payee): (AccountSlot, AccountId),
+        payer: AccountSlot,
+        payee: AccountId,
         amount: Amount,
         timestamp: Timestamp,
     ) {
@@ -287,11 +291,11 @@ impl Book {
             }
             // The transfer is attempted only once, whatever the result, so an account that rejects it cannot
             // block day-end.
-            self.account_restrictions.update_restrictions(slot, |agreements| {
-                let Some(rule) = &mut agreements.rule else { return };
+            self.account_restrictions.update_restrictions(slot, |restrictions| {
+                let Some(rule) = &mut restrictions.rule else { return };
                 if is_deferred {
                     to = rule.rest_to;
-                    (agreements.day, agreements.spent_today) = (Some(starting_day), 0);
+                    (restrictions.day, restrictions.spent_today) = (Some(starting_day), 0);
                 } else {
                     to = rule.rest_to.take();
                 }

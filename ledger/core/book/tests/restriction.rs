@@ -5,7 +5,7 @@ use fen_book::agreement::command::{AgreementAction, AgreementCommand, AgreementO
 use fen_book::agreement::status::AgreementStatus as Status;
 use fen_book::customer::{CustomerRecord, CustomerState};
 use fen_book::loan::command::LoanCommand;
-use fen_book::purpose::rule::SpendingRule;
+use fen_book::restriction::rule::SpendingRule;
 use fen_book::snapshot::Restore;
 use fen_book::{
     Account, AccountFlags, AccountId, Amount, Behaviour, Book, BusinessDate, Code, Command,

@@ -60,13 +60,13 @@ impl PlanningView<'_> {
         if let Some(status) = self.payer_rejection(payment) {
             return Some(status);
         }
-        let agreements = self.restrictions_of(slot)?;
-        if !agreements.holds.is_empty()
-            && exceeds_holds(debit, amount, agreements.holds.values().map(|held| held.amount))
+        let restrictions = self.restrictions_of(slot)?;
+        if !restrictions.holds.is_empty()
+            && exceeds_holds(debit, amount, restrictions.holds.values().map(|held| held.amount))
         {
             return Some(Status::ExceedsHolds);
         }
-        let rule = agreements.rule.as_ref()?;
+        let rule = restrictions.rule.as_ref()?;
         if !rule.allows_payee(payee, code) {
             return Some(Status::PayeeNotAllowed);
         }
@@ -81,13 +81,13 @@ impl PlanningView<'_> {
         if rule.payment_max.is_some_and(|limit| amount > limit) {
             return Some(Status::ExceedsPaymentMax);
         }
-        if exceeds(rule.day_max, agreements.amount_spent_on(today)) {
+        if exceeds(rule.day_max, restrictions.amount_spent_on(today)) {
             return Some(Status::ExceedsDayMax);
         }
-        if exceeds(rule.total_max, agreements.spent) {
+        if exceeds(rule.total_max, restrictions.spent) {
             return Some(Status::ExceedsTotalMax);
         }
-        let count = agreements.payments.saturating_add(payments).saturating_add(1);
+        let count = restrictions.payments.saturating_add(payments).saturating_add(1);
         rule.payments_max.is_some_and(|limit| count > limit).then_some(Status::ExceedsPaymentsMax)
     }
 }
