@@ -9,10 +9,10 @@ use crate::deposit::sweep::Sweep;
 use crate::deposit::value_date::Correction;
 use crate::layout;
 use crate::microfinance::MicrofinanceAction;
-use crate::purpose::register::PARTIES_MAX;
-use crate::purpose::rule::SpendingRule;
 use crate::quantity::{AccountId, Amount, BusinessDate, TransferId};
 use crate::receivables::order::ReceivableOperation;
+use crate::restriction::register::PARTIES_MAX;
+use crate::restriction::rule::SpendingRule;
 use fen_terms::Day;
 
 /// An operation on one account.
