@@ -8,27 +8,8 @@ use crate::statement::LINES_MAX;
 use fen_book::loan::codes::{DAY_END_CODE, EVENT_CODE};
 use fen_book::loan::control::Role;
 use fen_book::loan::order::LoanId;
+use fen_book::operations::WriteOperation;
 use fen_book::{AccountId, QueryFilter, Timestamp, Transfer};
-
-/// Event names, indexed by operation number.
-const LOAN_EVENT_NAMES: [&str; 16] = [
-    "line opened",
-    "disbursed",
-    "repaid",
-    "prepaid",
-    "charged",
-    "waived",
-    "reversed",
-    "charged back",
-    "refunded",
-    "rescheduled",
-    "charged off",
-    "written off",
-    "recovered",
-    "sold",
-    "debt waived",
-    "settled by agreement",
-];
 
 /// Returns the name of the loan event or day-end that posted a transfer, or `None` if the transfer is
 /// unrelated to loans.
@@ -38,7 +19,10 @@ pub fn loan_posting(transfer: &Transfer) -> Option<&'static str> {
         return Some("day-end");
     }
     let operation = code.checked_sub(EVENT_CODE).filter(|operation| *operation > 0 && code < DAY_END_CODE)?;
-    Some(LOAN_EVENT_NAMES.get(usize::from(operation) - 1).copied().unwrap_or("loan event"))
+    Some(
+        WriteOperation::from_loan_event_number(operation)
+            .map_or("loan event", |event| event.spec().posting_name),
+    )
 }
 
 /// Returns the number of a bank account that an import opened through its mapping, or `None` for any other

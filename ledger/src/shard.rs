@@ -169,7 +169,7 @@ impl Shard {
             restore.use_stored_indexes(indexes);
         }
         let mut visit = |id: PageId, page: LoadedPage<'_>| match page {
-            page if id.table < FIRST_NON_BOOK_TABLE => restore.add_loaded_page(id.table, id.page, page),
+            page if id.table < FIRST_NON_BOOK_TABLE => Ok(restore.add_loaded_page(id.table, id.page, page)?),
             LoadedPage::Plain(bytes) => others(id, bytes),
             LoadedPage::Columns(columns) => others(id, &columns.to_bytes()),
         };

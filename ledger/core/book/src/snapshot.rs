@@ -29,7 +29,7 @@ use crate::receivables::register::{ReceivableTables, Receivables};
 use crate::restored_index::{RestoreIndexBuilder, THREADED_INDEX_ENTRIES_MIN};
 use crate::restriction::register::AccountRestrictionRegister;
 use crate::retirement::{
-    PageSource, PageSourceError, RecordRetirementState, RetiredRecordListError, SkippedPages, TieredTables,
+    PageSource, RecordRetirementState, RetiredRecordListError, SkippedPages, TieredTables,
     is_retirement_metadata_table,
 };
 use crate::tail::Tail;
@@ -285,22 +285,18 @@ impl Restore {
             let (found, supported) = (header.version, SNAPSHOT_VERSION);
             return Err(RestoreError::UnsupportedFormat { found, supported });
         }
-        Ok(Self::from_header_unchecked(header))
-    }
-
-    fn from_header_unchecked(header: &Header) -> Self {
         let loan_counts = LoanTableRecordCounts {
             loans: header.loans,
             events: header.loan_events,
             operation_blob_blocks: header.loan_order_lines,
             terms_blob_blocks: header.loan_terms_lines,
         };
-        Self {
+        Ok(Self {
             header: *header,
             account_index_builder: RestoreIndexBuilder::for_id_count(header.accounts),
             loan_tables: LoanTables::for_record_counts(loan_counts),
             ..Self::default()
-        }
+        })
     }
 
     /// Leaves the retired records in `source`, the checkpoint that is being restored. Call it before the first
@@ -351,7 +347,7 @@ impl Restore {
     /// # Errors
     /// Returns an error if the page has an unknown table, is out of order or has the wrong size.
     pub fn add_page_bytes(&mut self, table: u16, page: u32, bytes: &[u8]) -> Result<(), RestoreError> {
-        self.add_page(table, page, LoadedPage::Plain(bytes))
+        self.add_loaded_page(table, page, LoadedPage::Plain(bytes))
     }
 
     /// Like [`Restore::add_page_bytes`], but keeps a column-packed page in that form.
@@ -363,11 +359,7 @@ impl Restore {
         table: u16,
         page: u32,
         loaded: LoadedPage<'_>,
-    ) -> Result<(), PageSourceError> {
-        Ok(self.add_page(table, page, loaded)?)
-    }
-
-    fn add_page(&mut self, table: u16, page: u32, loaded: LoadedPage<'_>) -> Result<(), RestoreError> {
+    ) -> Result<(), RestoreError> {
         if let LoadedPage::Plain(bytes) = loaded
             && bytes.len() != PAGE_BYTES
         {

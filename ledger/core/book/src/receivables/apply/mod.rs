@@ -68,13 +68,7 @@ impl Book {
                         if let Some(rejection) = self.assignment_rejection(passing, timestamp, context) {
                             return AgreementStatus::Payment(rejection);
                         }
-                        self.assign_claim_part(
-                            claim_index,
-                            passing,
-                            AssignmentKind::Passed,
-                            (Amount::ZERO, 0),
-                            timestamp,
-                        );
+                        self.assign_claim_part(claim_index, passing, None, 0, timestamp);
                         self.count_recourse_liability(passing, timestamp);
                         Status::Created
                     }
@@ -341,22 +335,23 @@ impl Book {
         }
     }
 
-    /// Assigns a part of a claim to its new holder, or reserves it until its payment has arrived.
+    /// Assigns a part of a claim to its new holder, or reserves it until its payment has arrived. A sale has a price.
     fn assign_claim_part(
         &mut self,
         claim_index: u32,
         request: &ReceivableAssignment,
-        kind: AssignmentKind,
-        (price, state): (Amount, u16),
+        price: Option<Amount>,
+        state: u16,
         timestamp: Timestamp,
     ) {
+        let kind = if price.is_some() { AssignmentKind::Sold } else { AssignmentKind::Passed };
         let recourse = if request.with_recourse { FLAG_WITH_RECOURSE } else { 0 };
         let assignment = self.receivables.append_assignment_to_history(Assignment {
             id: request.id,
             from: request.from,
             to: request.to,
             amount: request.amount.get(),
-            price: price.get(),
+            price: price.unwrap_or_default().get(),
             claim_index,
             assigned_on: self.business_date_at(timestamp).number(),
             kind: u16::from(kind.number()),
@@ -452,13 +447,7 @@ impl Book {
         let created = AgreementStatus::Receivable(Status::Created);
         let is_local = |account| self.accounts.slot_of(account).is_some();
         if !is_local(request.from) || !is_local(request.to) {
-            self.assign_claim_part(
-                claim_index,
-                request,
-                AssignmentKind::Sold,
-                (price, FLAG_PAYMENT_IN_FLIGHT),
-                timestamp,
-            );
+            self.assign_claim_part(claim_index, request, Some(price), FLAG_PAYMENT_IN_FLIGHT, timestamp);
             return created;
         }
         let payment = self.build_sale_payment(&Assignment::for_sale(claim_index, request, price));
@@ -471,7 +460,7 @@ impl Book {
         match paid.first().map(|outcome| outcome.status) {
             // A ledger that is rebuilt from its feed sees the payment before the operation.
             Some(CreateTransferStatus::Created | CreateTransferStatus::Exists) => {
-                self.assign_claim_part(claim_index, request, AssignmentKind::Sold, (price, 0), timestamp);
+                self.assign_claim_part(claim_index, request, Some(price), 0, timestamp);
                 created
             }
             Some(rejection) => AgreementStatus::Payment(rejection),
