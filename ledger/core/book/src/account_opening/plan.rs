@@ -4,9 +4,12 @@ use crate::account::{Account, AccountFlags};
 use crate::account_opening::AccountOpening;
 use crate::bank_ids::Originator;
 use crate::outcome::TimestampedStatus;
-use crate::payment::plan::{AccountPlan, AccountRejection, PlanningView, TransferRequest, reject};
+use crate::payment::plan::{
+    AccountPlan, AccountRejection, PlanningView, TransferRequest, first_difference, reject,
+};
 use crate::quantity::{AccountSlot, Amount, Timestamp};
 use crate::status::{CreateAccountStatus as Status, CreateTransferStatus};
+use crate::transfer::Transfer;
 
 /// One event of `create_accounts`, or of `open_accounts` with its additional fields, together with its
 /// timestamp.
@@ -117,20 +120,37 @@ fn existing_account_rejection(
     existing: &Account,
     internal_flags: AccountFlags,
 ) -> AccountRejection {
-    let account = request.account;
-    let existing_flags = existing.flags.without(internal_flags);
+    let stored = Account { flags: existing.flags.without(internal_flags), ..*existing };
+    match first_different_field(request.account, &stored) {
+        Some(status) => reject(status, request.timestamp),
+        None => TimestampedStatus { timestamp: existing.timestamp, status: Status::Exists },
+    }
+}
+
+fn first_different_field(account: &Account, existing: &Account) -> Option<Status> {
     let rules = [
-        (account.flags != existing_flags, Status::ExistsWithDifferentFlags),
+        (account.flags != existing.flags, Status::ExistsWithDifferentFlags),
         (account.user_data_128 != existing.user_data_128, Status::ExistsWithDifferentUserData128),
         (account.user_data_64 != existing.user_data_64, Status::ExistsWithDifferentUserData64),
         (account.user_data_32 != existing.user_data_32, Status::ExistsWithDifferentUserData32),
         (account.ledger != existing.ledger, Status::ExistsWithDifferentLedger),
         (account.code != existing.code, Status::ExistsWithDifferentCode),
     ];
-    let difference = rules.into_iter().find_map(|(is_violated, status)| is_violated.then_some(status));
-    match difference {
-        Some(status) => reject(status, request.timestamp),
-        None => TimestampedStatus { timestamp: existing.timestamp, status: Status::Exists },
+    rules.into_iter().find_map(|(is_violated, status)| is_violated.then_some(status))
+}
+
+impl AccountOpening {
+    /// Returns whether this request has been applied, given the account as a lookup returns it, its limit, and the
+    /// transfer with [`Self::transfer_id`]. For an opening whose records are in different books.
+    pub fn is_applied(&self, existing: &Account, limit: Amount, transfer: Option<&Transfer>) -> bool {
+        let requested = self.opening_balance_transfer(&self.account);
+        let is_posted = !self.has_debit_and_credit_balance()
+            && transfer.is_some_and(|transfer| first_difference(&requested, transfer).is_none());
+        self.account.reserved == 0
+            && self.reserved == [0; 3]
+            && first_different_field(&self.account, existing).is_none()
+            && (self.limit.is_zero() || self.limit == limit)
+            && (!self.has_balance() || is_posted)
     }
 }
 

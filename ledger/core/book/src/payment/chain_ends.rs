@@ -29,6 +29,25 @@ pub struct ChainEnd {
 
 const _: () = assert!(size_of::<ChainEnd>() == 48);
 
+impl ChainEnd {
+    /// Returns whether the event either posts or voids, and has no other flag.
+    pub fn has_valid_flags(&self) -> bool {
+        [TransferFlags::POST_PENDING_TRANSFER, TransferFlags::VOID_PENDING_TRANSFER].contains(&self.flags)
+    }
+
+    /// Returns the post or void that resolves a chain of one transfer.
+    pub fn to_transfer(&self) -> Transfer {
+        let is_void = self.flags.contains(TransferFlags::VOID_PENDING_TRANSFER);
+        Transfer {
+            id: self.id,
+            pending_id: self.pending_id,
+            amount: if is_void { Amount::ZERO } else { Amount::MAX },
+            flags: self.flags,
+            ..Transfer::default()
+        }
+    }
+}
+
 impl Book {
     /// Resolves each event's chain with one linked chain of posts or voids; see [`ChainEnd`].
     pub(crate) fn resolve_pending_chains(
@@ -84,16 +103,14 @@ impl Book {
     /// Returns the linked posts or voids that resolve a chain. If nothing is pending, returns a single
     /// transfer that will be rejected.
     fn build_chain_posts_or_voids(&self, event: &ChainEnd) -> Vec<Transfer> {
-        let is_void = event.flags.contains(TransferFlags::VOID_PENDING_TRANSFER);
         let make_transfer = |pending_id: TransferId, offset: u128, flags: TransferFlags| Transfer {
             id: TransferId::new(event.id.get().wrapping_add(offset)),
             pending_id,
-            amount: if is_void { Amount::ZERO } else { Amount::MAX },
             flags,
-            ..Transfer::default()
+            ..event.to_transfer()
         };
         let Some(pending) = self.pendings.get(event.pending_id) else {
-            return vec![make_transfer(event.pending_id, 0, event.flags)];
+            return vec![event.to_transfer()];
         };
         let pendings: Vec<&Pending> = self.pendings.in_linked_chain(pending.chain).collect();
         let last = pendings.len().saturating_sub(1);
@@ -112,8 +129,7 @@ fn precheck_chain_resolution(
     event: &ChainEnd,
     timestamp: Timestamp,
 ) -> Option<TimestampedStatus<CreateTransferStatus>> {
-    let flags = event.flags;
-    if flags != TransferFlags::POST_PENDING_TRANSFER && flags != TransferFlags::VOID_PENDING_TRANSFER {
+    if !event.has_valid_flags() {
         return Some(reject(CreateTransferStatus::FlagsAreMutuallyExclusive, timestamp));
     }
     let existing = view.find_record(event.id)?;
@@ -121,7 +137,7 @@ fn precheck_chain_resolution(
     if existing.flags.contains(TransferFlags::BURNED) {
         return reject_with(CreateTransferStatus::IdAlreadyFailed);
     }
-    if existing.flags.without(TransferFlags::LINKED) != flags {
+    if existing.flags.without(TransferFlags::LINKED) != event.flags {
         return reject_with(CreateTransferStatus::ExistsWithDifferentFlags);
     }
     let id_range = event.id.get()..event.id.get().saturating_add(u128::try_from(EVENTS_MAX).unwrap_or(0));

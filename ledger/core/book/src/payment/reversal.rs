@@ -62,7 +62,7 @@ pub fn reversed_bank_payment_id(transfer: &Transfer) -> Option<TransferId> {
 
 /// Returns the number of rejected attempts to reverse `payment` before the attempt with this id, or `None` if
 /// the id is not such an attempt.
-pub(crate) fn rejected_attempts_before(id: TransferId, payment: TransferId) -> Option<u64> {
+pub fn rejected_attempts_before(id: TransferId, payment: TransferId) -> Option<u64> {
     let mut attempts = 0..if may_be_reversal_id(id) { REVERSAL_ATTEMPTS_MAX } else { 0 };
     attempts.find(|rejected| reversal_id_after_rejections(payment, *rejected) == id)
 }

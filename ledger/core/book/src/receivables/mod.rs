@@ -19,6 +19,7 @@
 mod apply;
 mod back_links;
 pub(crate) mod discounts;
+pub mod holder;
 pub mod order;
 mod packing;
 mod queries;

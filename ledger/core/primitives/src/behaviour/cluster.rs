@@ -121,6 +121,8 @@ rules! {
     requires_roles since V7;
     /// Only accountants post to the general ledger, and a teller's role covers only customers' accounts and cash.
     separates_duties since V7;
+    /// An upgrade from before version 6 keeps the clearing accounts in the trial balance and the journal of the open day.
+    keeps_gross_clearing_on_upgrade_day since V7;
     /// A role that is limited to some currencies cannot withdraw a consent, which belongs to none.
     reserves_consents_for_all_ledgers since V7;
 }

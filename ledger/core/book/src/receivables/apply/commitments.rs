@@ -14,6 +14,7 @@ use crate::account::AccountFlags;
 use crate::context::CommandContext;
 use crate::payment::plan::{PaymentToCheck, PlanningView};
 use crate::quantity::{AccountId, AccountSlot, Amount, Timestamp};
+use crate::receivables::holder::HolderStanding;
 use crate::receivables::order::ReceivableAssignment;
 use crate::receivables::tables::Assignment;
 use crate::restriction::register::AccountRestrictions;
@@ -84,17 +85,13 @@ impl Book {
             .accounts
             .slot_of(request.from)
             .filter(|slot| self.must_check_promise_to_pay_restrictions(*slot))?;
-        if self.deposits.is_dormant(slot) {
-            return Some(CreateTransferStatus::DebitAccountIsDormant);
-        }
-        if !self.account_restrictions.customers.may_pay(request.from) {
-            return Some(CreateTransferStatus::CustomerMayNotPay);
-        }
-        // A hold on an amount applies only to money. A recourse liability, however, is collected when due,
-        // regardless of the balance at that time.
-        let held = self.amount_on_hold(slot);
-        if held == u128::MAX || (held > 0 && request.with_recourse) {
-            return Some(CreateTransferStatus::ExceedsHolds);
+        let standing = HolderStanding {
+            is_dormant: self.deposits.is_dormant(slot),
+            may_pay: self.account_restrictions.customers.may_pay(request.from),
+            held: self.amount_on_hold(slot),
+        };
+        if let Some(rejection) = standing.rejection(request) {
+            return Some(rejection);
         }
         let is_commitment = request.with_recourse;
         is_commitment
