@@ -19,7 +19,7 @@ use crate::disk_reports::{DiskReport, PeerDiskReports};
 use crate::plan::{BalancerView, ReconcilerPlan};
 use crate::poll_interval::ShardPollInterval;
 use crate::router::ShardRouter;
-use crate::upgrade::SERVED_BEHAVIOUR_MIN;
+use crate::upgrade::{SERVED_BEHAVIOUR_MIN, UpgradeStep};
 use balancer::BalancerTimers;
 use bytes::Bytes;
 use data_encoding::HEXLOWER;
@@ -199,6 +199,7 @@ impl ReconcilerRound<'_> {
             |node: &&u64| !voters.contains(*node) && !self.cluster_directory.departing_nodes.contains(*node);
         let learners: Vec<u64> = self.cluster_directory.nodes.keys().filter(is_learner).copied().collect();
         self.reconcile_group_membership(GroupId::DIRECTORY, &voters, &learners).await;
+        let upgrade_step = self.cluster_directory.next_upgrade_step();
         let mut blocked_changes = Vec::new();
         for shard in &self.cluster_directory.shards {
             if self.shards_without_quorum.contains(&shard.group) {
@@ -217,7 +218,9 @@ impl ReconcilerRound<'_> {
             }
             // Do not act on state that came from another site's log, or wait again for a leader that has not responded.
             if self.router.read_only_reason().is_none() && self.leaders_by_group.contains_key(&shard.group) {
-                self.activate_behaviour(shard).await;
+                if upgrade_step != Some(UpgradeStep::FinishSplit) {
+                    self.activate_behaviour(shard).await;
+                }
                 if shard.behaviour_version >= SERVED_BEHAVIOUR_MIN {
                     self.propagate_grants(shard).await;
                     self.register_products(shard).await;
@@ -229,11 +232,10 @@ impl ReconcilerRound<'_> {
         }
         if self.router.read_only_reason().is_none() {
             self.resume_day_ends().await;
-            if self.cluster_directory.are_shards_activated() {
+            if upgrade_step != Some(UpgradeStep::RaiseVersion) {
                 self.advance_split().await;
             }
-            blocked_changes
-                .extend(self.cluster_directory.next_upgrade_step().map(|step| format!("upgrade: {step}")));
+            blocked_changes.extend(upgrade_step.map(|step| format!("upgrade: {step}")));
         }
         self.record_data_dir_ids().await;
         for node in &self.cluster_directory.departing_nodes {

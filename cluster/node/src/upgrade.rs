@@ -7,8 +7,8 @@
 //! ```text
 //! step             taken by          logged in
 //! RaiseVersion     this module       the directory
-//! ActivateShards   the reconciler    each shard, then the directory; transfers between shards resume after it
 //! FinishSplit      the reconciler    as for any split
+//! ActivateShards   the reconciler    each shard, then the directory; transfers between shards resume after it
 //! ConvertData      `ids`             each shard: forwarding records, then a mark
 //!                  `customer_file`   each shard: customer records; a node then destroys its file
 //!                  this module       the directory: the upgrade is complete
@@ -17,11 +17,14 @@
 //! at any point. Until the last entry, no client request is served ([`NodeContext::wait_until_upgraded`]), no day is closed
 //! and no split starts. No other code therefore has to ask which version is active, except the state machines, for replay.
 //!
+//! A split finishes under the old rules. Its new shard accepts no activation before it has taken over, so the two shards
+//! would otherwise divide one ledger by different rules, and the new one would start to serve under the old ones.
+//!
 //! No node is asked for its consent, because one that is down may never return. An earlier release cannot rejoin: it
 //! shares no protocol version with this one.
 //!
 //! **Limits.** The upgrade needs a quorum of every shard. A standby takes no step. It is upgraded by its primary's log, or
-//! after its promotion.
+//! after its promotion. A fenced site is never upgraded.
 //!
 //! Tested on released data in `ops/fen/tests/kept.rs`, and with crashes by `fen-sim --upgrade`.
 
@@ -54,8 +57,8 @@ const CLIENT_WAIT_MAX: Duration = Duration::from_secs(5);
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum UpgradeStep {
     RaiseVersion,
-    ActivateShards,
     FinishSplit,
+    ActivateShards,
     ConvertData,
 }
 
@@ -63,8 +66,8 @@ impl fmt::Display for UpgradeStep {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
             Self::RaiseVersion => "raising the behaviour version",
-            Self::ActivateShards => "activating the behaviour version on every shard",
             Self::FinishSplit => "finishing the shard split in progress",
+            Self::ActivateShards => "activating the behaviour version on every shard",
             Self::ConvertData => "recording the ids of loans and importing the nodes' customer files",
         })
     }
@@ -76,12 +79,9 @@ impl Directory {
         self.upgraded_version >= SERVED_BEHAVIOUR_MIN
     }
 
-    /// Returns whether every shard applies new entries under the rules of this release.
+    /// Returns whether every shard applies new entries under the rules of this release. Once true, it stays true.
     pub fn are_shards_activated(&self) -> bool {
-        let is_served = |version: u16| version >= SERVED_BEHAVIOUR_MIN;
-        self.is_upgraded()
-            || is_served(self.behaviour_version)
-                && self.shards.iter().all(|shard| is_served(shard.behaviour_version))
+        self.is_upgraded() || self.next_upgrade_step() == Some(UpgradeStep::ConvertData)
     }
 
     /// Returns the next step, or `None` if the upgrade is complete or there is no cluster yet.
@@ -90,10 +90,10 @@ impl Directory {
             None
         } else if self.behaviour_version < SERVED_BEHAVIOUR_MIN {
             Some(UpgradeStep::RaiseVersion)
-        } else if !self.are_shards_activated() {
-            Some(UpgradeStep::ActivateShards)
         } else if self.split_in_progress.is_some() {
             Some(UpgradeStep::FinishSplit)
+        } else if self.shards.iter().any(|shard| shard.behaviour_version < SERVED_BEHAVIOUR_MIN) {
+            Some(UpgradeStep::ActivateShards)
         } else {
             Some(UpgradeStep::ConvertData)
         }
@@ -120,6 +120,11 @@ impl NodeContext {
                 "this standby has the data of an earlier release: upgrade its primary, or run fen cluster promote",
             ));
         }
+        if router.site_fence().is_some() {
+            return Err(ServeError::not_ready(
+                "this fenced site keeps the data of an earlier release: it serves only its status and fen cluster fence --lost",
+            ));
+        }
         router
             .wait_for_directory(Directory::is_upgraded, deadline.min(Instant::now() + CLIENT_WAIT_MAX))
             .await;
@@ -139,7 +144,7 @@ impl NodeContext {
                 customer_file::wait_for_imports(self).await;
                 DirectoryChange::UpgradeCompleted { version }
             }
-            Some(UpgradeStep::ActivateShards | UpgradeStep::FinishSplit) | None => return Ok(()),
+            Some(UpgradeStep::FinishSplit | UpgradeStep::ActivateShards) | None => return Ok(()),
         };
         router.submit_directory_change(&change, Instant::now() + REQUEST_TIMEOUT).await?;
         tracing::info!(?change, "upgrade");
@@ -149,6 +154,10 @@ impl NodeContext {
 
 /// Runs until the node stops.
 pub async fn run(context: Arc<NodeContext>) {
+    // The simulation runs nodes that support only an earlier version, to put old data into states that no fixture has.
+    if context.shard_router.supported_versions().behaviour_version_max < SERVED_BEHAVIOUR_MIN {
+        return;
+    }
     tokio::join!(take_steps_as_leader(&context), customer_file::import_whenever_present(&context));
 }
 
@@ -184,34 +193,33 @@ impl FailureLog {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::directory::{NodeEntry, SplitChange};
+    use crate::directory::NodeEntry;
 
     #[test]
-    fn steps_follow_from_the_directory_and_a_split_ends_before_the_conversion() {
+    fn steps_follow_from_the_directory_and_a_split_ends_before_any_shard_is_activated() {
         let mut directory = Directory::default();
         assert_eq!(directory.next_upgrade_step(), None);
         assert!(!directory.is_upgraded() && !directory.are_shards_activated());
         let (version, node) =
             (SERVED_BEHAVIOUR_MIN, NodeEntry { peer_address: "h:1".into(), client_address: "h:2".into() });
+        let activated = |group| DirectoryChange::ShardBehaviourVersionReached { group, version };
         for (change, next) in [
             (
                 DirectoryChange::Found { nodes: [(1, node)].into(), shards: 2, replicas: 0 },
                 UpgradeStep::RaiseVersion,
             ),
             (DirectoryChange::AddShard { group: 3, nodes: vec![1], from: 1 }, UpgradeStep::RaiseVersion),
-            (DirectoryChange::RaiseBehaviour { version }, UpgradeStep::ActivateShards),
-            (
-                DirectoryChange::ShardBehaviourVersionReached { group: 1, version },
-                UpgradeStep::ActivateShards,
-            ),
-            (DirectoryChange::ShardBehaviourVersionReached { group: 2, version }, UpgradeStep::FinishSplit),
+            (DirectoryChange::RaiseBehaviour { version }, UpgradeStep::FinishSplit),
+            (DirectoryChange::OpenNewShard { group: 3 }, UpgradeStep::FinishSplit),
+            (DirectoryChange::SplitDone { group: 3 }, UpgradeStep::ActivateShards),
+            (activated(1), UpgradeStep::ActivateShards),
+            (activated(2), UpgradeStep::ActivateShards),
+            (activated(3), UpgradeStep::ConvertData),
         ] {
             directory.apply_change(change).unwrap();
             assert_eq!(directory.next_upgrade_step(), Some(next));
+            assert_eq!(directory.are_shards_activated(), next == UpgradeStep::ConvertData);
         }
-        directory.apply_change(DirectoryChange::Split { group: 3, change: SplitChange::Cancel }).unwrap();
-        directory.apply_change(DirectoryChange::SplitDone { group: 3 }).unwrap();
-        assert_eq!(directory.next_upgrade_step(), Some(UpgradeStep::ConvertData));
         directory.apply_change(DirectoryChange::UpgradeCompleted { version }).unwrap();
         assert!(directory.is_upgraded() && directory.next_upgrade_step().is_none());
     }
