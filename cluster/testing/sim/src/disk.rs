@@ -203,3 +203,33 @@ impl File for DiskSessionFile {
         self.session.run_disk_operation(|_| self.file.allocate(size))
     }
 }
+
+/// Returns the paths in a real directory, in order.
+pub(crate) fn sorted_entries(directory: &Path) -> io::Result<Vec<PathBuf>> {
+    let entries = std::fs::read_dir(directory)?;
+    let mut paths = entries.map(|entry| Ok(entry?.path())).collect::<io::Result<Vec<_>>>()?;
+    paths.sort();
+    Ok(paths)
+}
+
+/// Returns an in-memory disk with the contents of a real directory.
+pub(crate) fn load_directory(source: &Path) -> io::Result<MemoryDisk> {
+    let disk = MemoryDisk::new();
+    copy_to_disk(source, &disk, Path::new(""))?;
+    Ok(disk)
+}
+
+fn copy_to_disk(source: &Path, disk: &MemoryDisk, target: &Path) -> io::Result<()> {
+    for path in sorted_entries(source)? {
+        let copy = target.join(path.file_name().unwrap_or_default());
+        if path.is_dir() {
+            disk.create_dir(&copy)?;
+            copy_to_disk(&path, disk, &copy)?;
+        } else {
+            let file = disk.create(&copy)?;
+            file.write_at(&std::fs::read(&path)?, 0)?;
+            file.sync()?;
+        }
+    }
+    disk.sync_dir(target)
+}

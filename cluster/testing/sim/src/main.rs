@@ -15,6 +15,7 @@
 //! fen-sim --partition          one link is cut; fails if payments stop or a working replica is replaced
 //! fen-sim --batch-rounds       large batches; fails if aggregators save few messages or lost ones keep delaying them
 //! fen-sim --upgrade compat/0.3.0/cross-shard.tar.xz    upgrades released data, with crashes after each log entry
+//! fen-sim --upgrade compat/0.3.0/cross-shard.tar.xz --split    the same with a shard split in progress
 //! fen-sim --nodes 100 --shards 256    messages and bytes per transfer in a cluster of this size
 //! ```
 
@@ -77,9 +78,12 @@ struct SimOptions {
     /// All shards send large batches; fails if aggregators save few messages or lost nodes keep delaying healthy shards.
     #[arg(long, conflicts_with_all = ["seeds", "minutes", "sites", "scripts", "failures", "growth", "stall", "outage", "partition"])]
     batch_rounds: bool,
-    /// Upgrades the released cluster in this archive, with crashes after each log entry; fails if the books differ.
+    /// Upgrades the released cluster, backup or standby in this archive, with crashes after each log entry; fails if the books differ.
     #[arg(long, value_name = "ARCHIVE", conflicts_with_all = ["seeds", "minutes", "sites", "scripts", "failures", "growth", "stall", "outage", "partition", "batch_rounds"])]
     upgrade: Option<PathBuf>,
+    /// The old release of `--upgrade` stops during a shard split.
+    #[arg(long, requires = "upgrade")]
+    split: bool,
     /// Counts the messages and bytes per transfer in a cluster of this many nodes, without faults.
     #[arg(long, requires = "shards", value_parser = clap::value_parser!(u64).range(3..=256))]
     nodes: Option<u64>,
@@ -131,9 +135,8 @@ fn main() -> ExitCode {
             None if options.partition => partition::run(seed),
             None if options.batch_rounds => batch_rounds::run(seed),
             None if options.failures => failures::run(seed),
-            None => {
-                released_cluster.map_or_else(|| scripts::run(seed), |archive| upgrade::run(seed, &archive))
-            }
+            None => released_cluster
+                .map_or_else(|| scripts::run(seed), |archive| upgrade::run(seed, &archive, options.split)),
         };
         entropy::set_seed(seed);
         if options.log {

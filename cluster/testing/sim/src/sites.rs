@@ -12,6 +12,7 @@ mod checks;
 pub mod recovery;
 
 use crate::clients::{ClientContext, ClientHistory, SimClient};
+use crate::disk::load_directory;
 use crate::marks;
 use crate::rng::Rng;
 use crate::run::{RunOutcome, accounts_by_shard};
@@ -23,7 +24,6 @@ use fen_api::wire::cluster_server::Cluster;
 use fen_cluster::{Config, NodeResourceLimits, TimingConfig, backup};
 use fen_store::disk::{Disk, MemoryDisk};
 use fen_store::log_archive;
-use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
@@ -95,24 +95,6 @@ fn copy_file(from: &MemoryDisk, path: &Path, to: &MemoryDisk) {
     }
     to.create_dir(path.parent().unwrap_or(Path::new(""))).expect("the copy's disk has no injected faults");
     log_archive::write_file_atomically(to, path, &bytes, 1).expect("the copy's disk has no injected faults");
-}
-
-/// Loads a real directory into an in-memory disk.
-fn import_directory(from: &Path, into: &MemoryDisk, directory: &Path) -> io::Result<()> {
-    let mut entries = std::fs::read_dir(from.join(directory))?.collect::<io::Result<Vec<_>>>()?;
-    entries.sort_by_key(std::fs::DirEntry::file_name);
-    for entry in entries {
-        let path = directory.join(entry.file_name());
-        if entry.file_type()?.is_dir() {
-            into.create_dir(&path)?;
-            import_directory(from, into, &path)?;
-        } else {
-            let file = into.create(&path)?;
-            file.write_at(&std::fs::read(entry.path())?, 0)?;
-            file.sync()?;
-        }
-    }
-    into.sync_dir(directory)
 }
 
 impl TwoSiteRun {
@@ -222,8 +204,8 @@ impl TwoSiteRun {
         for (index, config) in configs.iter().enumerate() {
             // The standby's clock started later.
             standby_site.hosts[index].clock.set_skew_ms(primary_uptime_ms);
-            import_directory(&config.data_dir, &standby_site.hosts[index].disk, Path::new(""))
-                .map_err(|error| error.to_string())?;
+            standby_site.hosts[index].disk =
+                load_directory(&config.data_dir).map_err(|error| error.to_string())?;
         }
         Ok(standby_site)
     }

@@ -2,23 +2,29 @@
 //!
 //! A first run without faults yields the expected books. Each further run starts from the same data, and crashes once the
 //! upgrade has written one more log entry than in the run before. Every run must end at the newest version, pass
-//! verification and have the same books. The nodes' customer files are not on the simulated disk, so they take no part.
+//! verification and have the same books.
+//!
+//! A restored backup, a promoted standby and a cluster with a split in progress (`released.rs`) share most steps with that
+//! case. To save time, they take all their crashes in one run.
+//!
+//! The nodes' customer files are not on the simulated disk. `ops/fen/tests/kept/customers.rs` interrupts their import.
+
+mod released;
 
 use crate::oracle::verification_errors;
 use crate::payments::run_scenario;
 use crate::sim_cluster::SimCluster;
-use crate::trace::RunTrace;
 use fen_api::wire;
 use fen_api::wire::cluster_server::Cluster;
 use fen_api::wire::ledger_server::Ledger;
 use fen_book::Behaviour;
-use fen_cluster::{Config, Node};
-use fen_store::disk::{Disk as _, MemoryDisk};
+use fen_cluster::Node;
+use released::ReleasedCluster;
+use serde_json::Value;
 use std::collections::BTreeMap;
-use std::path::{Path, PathBuf};
-use std::process::{Command, ExitCode};
+use std::path::Path;
+use std::process::ExitCode;
 use std::time::Duration;
-use std::{fs, io};
 use tokio::time::{Instant, sleep};
 use tonic::{Request, Status};
 
@@ -30,6 +36,10 @@ const POLL_INTERVAL: Duration = Duration::from_millis(1);
 const SETTLING_TIME: Duration = Duration::from_secs(5);
 /// More log entries than the upgrade of any released data writes.
 const ENTRIES_MAX: u64 = 100;
+/// The entries that the elections write when all nodes start: one for the directory and for each of two shards.
+const ELECTION_ENTRIES: u64 = 3;
+/// The code of the accounts between two shards, of which a split adds some.
+const CLEARING_ACCOUNT_CODE: u64 = 1;
 /// The query whose response describes the books.
 const BOOKS_QUERY: &str = r#"{"op":"query_accounts","filter":{"limit":1000}}"#;
 
@@ -39,72 +49,6 @@ enum Crash {
     AllNodes,
     /// The directory's leader, which drives the upgrade, stays down until it is complete.
     Leader,
-}
-
-/// The unpacked data of a released cluster.
-struct ReleasedCluster {
-    /// Each node's configuration and disk.
-    nodes: Vec<(Config, MemoryDisk)>,
-    /// The payments that clients were sending when the cluster was killed. Which of them survive depends on the elections.
-    interrupted_requests: Vec<String>,
-}
-
-fn sorted_entries(directory: &Path) -> io::Result<Vec<PathBuf>> {
-    let mut paths =
-        fs::read_dir(directory)?.map(|entry| Ok(entry?.path())).collect::<io::Result<Vec<_>>>()?;
-    paths.sort();
-    Ok(paths)
-}
-
-fn copy_to_disk(source: &Path, disk: &MemoryDisk, target: &Path) -> io::Result<()> {
-    for path in sorted_entries(source)? {
-        let copy = target.join(path.file_name().unwrap_or_default());
-        if path.is_dir() {
-            disk.create_dir(&copy)?;
-            copy_to_disk(&path, disk, &copy)?;
-        } else {
-            let file = disk.create(&copy)?;
-            file.write_at(&fs::read(&path)?, 0)?;
-            file.sync()?;
-        }
-    }
-    disk.sync_dir(target)
-}
-
-impl ReleasedCluster {
-    fn unpack(archive: &Path) -> io::Result<Self> {
-        let root = tempfile::tempdir()?;
-        if !Command::new("tar").arg("-xJf").arg(archive).arg("-C").arg(root.path()).status()?.success() {
-            return Err(io::Error::other("tar cannot unpack it"));
-        }
-        let (mut nodes, mut interrupted_requests) = (Vec::new(), Vec::new());
-        for path in sorted_entries(&root.path().join("cluster"))? {
-            if path.extension().is_some_and(|extension| extension == "toml") {
-                let (config, disk) = (Config::read(&path).map_err(io::Error::other)?, MemoryDisk::new());
-                copy_to_disk(&path.with_extension(""), &disk, Path::new(""))?;
-                nodes.push((config, disk));
-            }
-        }
-        for path in sorted_entries(root.path())? {
-            if path.file_name().is_some_and(|name| name.to_string_lossy().starts_with("payments-")) {
-                interrupted_requests.extend(fs::read_to_string(path)?.lines().map(str::to_owned));
-            }
-        }
-        Ok(Self { nodes, interrupted_requests })
-    }
-
-    async fn start(&self, seed: u64) -> SimCluster {
-        let first = &self.nodes[0].0;
-        let mut cluster =
-            SimCluster::build(seed, self.nodes.len() as u64, 0, first.limits.clone(), RunTrace::start(false));
-        cluster.cluster_id.clone_from(&first.cluster_id);
-        for (host, (config, disk)) in cluster.hosts.iter_mut().zip(&self.nodes) {
-            host.disk = disk.durable_copy();
-            cluster.stored_peer_addresses.insert(config.node_id, config.peer_address);
-        }
-        start_all(&mut cluster).await;
-        cluster
-    }
 }
 
 /// Starts the nodes. None is connected until all are running, so that no step is taken unobserved.
@@ -207,6 +151,46 @@ async fn verify(node: &Node) -> Result<(), String> {
     if problems.is_empty() { Ok(()) } else { Err(problems.join("; ")) }
 }
 
+/// Crashes all nodes until the upgrade is complete, and returns how often. Each start may write one entry more than the one
+/// before, until the directory has a new state, because a step that the directory has not recorded is repeated.
+async fn crash_repeatedly(cluster: &mut SimCluster) -> Result<u64, String> {
+    let (mut seen, mut entries) = (Vec::new(), 1);
+    for crashes in 0..ENTRIES_MAX {
+        if !run_until_entry(cluster, ELECTION_ENTRIES + entries).await? {
+            return Ok(crashes);
+        }
+        entries += 1;
+        for directory in running_nodes(cluster).map(|node| node.context().shard_router.directory()) {
+            if !seen.contains(&directory) {
+                seen.push(directory);
+                entries = 1;
+            }
+        }
+        inject(cluster, Crash::AllNodes).await;
+    }
+    Err(format!("the upgrade is incomplete after {ENTRIES_MAX} crashes"))
+}
+
+/// Completes the upgrade with all nodes, checks the result, and returns the books.
+async fn complete(cluster: &mut SimCluster, data: &ReleasedCluster) -> Result<String, String> {
+    for index in 0..cluster.hosts.len() {
+        cluster.start(index).await;
+    }
+    run_until_entry(cluster, u64::MAX).await?;
+    let node = running_nodes(cluster).next().ok_or("no node is running")?;
+    let execute = async |json: &str| {
+        let request = || Request::new(wire::JsonCommandRequest { json: json.to_owned() });
+        retry(async || Ledger::execute(node.gateway(), request()).await).await.map(|reply| reply.json)
+    };
+    for request in &data.interrupted_requests {
+        execute(request).await?;
+    }
+    sleep(SETTLING_TIME).await;
+    check_versions(cluster).await?;
+    verify(node).await?;
+    execute(BOOKS_QUERY).await
+}
+
 /// Upgrades the data, with a crash after that many entries. Returns the books, and whether the crash point was reached.
 async fn upgrade(
     data: &ReleasedCluster,
@@ -220,52 +204,76 @@ async fn upgrade(
         inject(&mut cluster, crash).await;
         run_until_entry(&cluster, u64::MAX).await?;
     }
-    for index in 0..cluster.hosts.len() {
-        cluster.start(index).await;
-    }
-    run_until_entry(&cluster, u64::MAX).await?;
-    let node = running_nodes(&cluster).next().ok_or("no node is running")?;
-    let execute = async |json: &str| {
-        let request = || Request::new(wire::JsonCommandRequest { json: json.to_owned() });
-        retry(async || Ledger::execute(node.gateway(), request()).await).await.map(|reply| reply.json)
-    };
-    for request in &data.interrupted_requests {
-        execute(request).await?;
-    }
-    sleep(SETTLING_TIME).await;
-    check_versions(&cluster).await?;
-    verify(node).await?;
-    Ok((execute(BOOKS_QUERY).await?, has_crashed))
+    Ok((complete(&mut cluster, data).await?, has_crashed))
 }
 
-/// Runs all crash points and reports whether they passed.
-pub fn run(seed: u64, archive: &Path) -> ExitCode {
-    let data = match ReleasedCluster::unpack(archive) {
-        Ok(data) => data,
-        Err(error) => return run_scenario(async { Err(format!("{}: {error}", archive.display())) }),
-    };
-    let (mut expected, mut has_more) = (None, true);
-    let crash_points =
-        (1..=ENTRIES_MAX).flat_map(|entries| [Crash::AllNodes, Crash::Leader].map(|crash| (entries, crash)));
-    for (entries, crash) in [(u64::MAX, Crash::AllNodes)].into_iter().chain(crash_points) {
-        let result = run_scenario(async {
-            let outcome = upgrade(&data, seed, entries, crash).await;
-            let (books, has_crashed) =
-                outcome.map_err(|error| format!("{crash:?} after {entries} entries: {error}"))?;
-            has_more = has_crashed || expected.is_none();
-            let expected = expected.get_or_insert_with(|| books.clone());
-            if books == *expected {
+/// Runs a scenario on a runtime of its own, so that no task of an earlier one takes part.
+fn run_alone<T>(scenario: impl Future<Output = Result<T, String>>) -> Result<T, ExitCode> {
+    let mut value = None;
+    let code = run_scenario(async { scenario.await.map(|result| value = Some(result)) });
+    value.ok_or(code)
+}
+
+/// Runs the upgrade once for every crash point.
+fn crash_once_at_each_entry(data: &ReleasedCluster, seed: u64, expected: &str) -> Result<(), ExitCode> {
+    for entries in 1..=ENTRIES_MAX {
+        for crash in [Crash::AllNodes, Crash::Leader] {
+            let has_crashed = run_alone(async {
+                let outcome = upgrade(data, seed, entries, crash).await;
+                let (books, has_crashed) =
+                    outcome.map_err(|error| format!("{crash:?} after {entries} entries: {error}"))?;
+                if books == expected {
+                    return Ok(has_crashed);
+                }
+                Err(format!("{crash:?} after {entries} entries: the books are {books}, not {expected}"))
+            })?;
+            if !has_crashed {
+                println!("the upgrade survived crashes after each of its {} log entries", entries - 1);
                 return Ok(());
             }
-            Err(format!("{crash:?} after {entries} entries: the books are {books}, not {expected}"))
-        });
-        if result != ExitCode::SUCCESS {
-            return result;
-        }
-        if !has_more {
-            println!("the upgrade survived crashes after each of its {} log entries", entries - 1);
-            return ExitCode::SUCCESS;
         }
     }
-    run_scenario(async { Err(format!("the upgrade writes more than {ENTRIES_MAX} log entries")) })
+    run_alone(async { Err(format!("the upgrade writes more than {ENTRIES_MAX} log entries")) })
+}
+
+/// Returns the accounts in the books, without those that depend on the number of shards.
+fn accounts_except_clearing(books: &str) -> Result<Vec<Value>, String> {
+    let books: Value = serde_json::from_str(books).map_err(|error| error.to_string())?;
+    let accounts = books["results"].as_array().ok_or_else(|| format!("the query failed: {books}"))?;
+    Ok(accounts.iter().filter(|account| account["code"] != CLEARING_ACCOUNT_CODE).cloned().collect())
+}
+
+/// Runs the upgrade once, with all crash points.
+async fn crash_throughout(data: &ReleasedCluster, seed: u64) -> Result<String, String> {
+    let mut cluster = data.start(seed).await;
+    let crashes = crash_repeatedly(&mut cluster).await?;
+    if crashes == 0 {
+        return Err("the upgrade completed before the first crash".to_owned());
+    }
+    println!("the upgrade completed after {crashes} crashes");
+    complete(&mut cluster, data).await
+}
+
+fn run_all(seed: u64, archive: &Path, has_split: bool) -> Result<(), ExitCode> {
+    let mut data = run_alone(ReleasedCluster::unpack(archive, seed))?;
+    let (expected, _) = run_alone(upgrade(&data, seed, u64::MAX, Crash::AllNodes))?;
+    if has_split {
+        run_alone(data.begin_split(seed))?;
+    } else if data.is_opened_in_place {
+        return crash_once_at_each_entry(&data, seed, &expected);
+    }
+    run_alone(async {
+        let books = crash_throughout(&data, seed).await?;
+        let is_same = if has_split {
+            accounts_except_clearing(&books)? == accounts_except_clearing(&expected)?
+        } else {
+            books == expected
+        };
+        if is_same { Ok(()) } else { Err(format!("the books are {books}, not {expected}")) }
+    })
+}
+
+/// Runs all crash points and reports whether they passed. With `has_split`, the old release stops during a shard split.
+pub fn run(seed: u64, archive: &Path, has_split: bool) -> ExitCode {
+    run_all(seed, archive, has_split).err().unwrap_or(ExitCode::SUCCESS)
 }

@@ -67,9 +67,28 @@ fn lost_shard_is_reconciled_with_the_others() {
     simulate(&["--recovery", "27"]);
 }
 
+fn fixture(name: &str) -> String {
+    format!("{}/../../../compat/{name}.tar.xz", env!("CARGO_MANIFEST_DIR"))
+}
+
 #[test]
 fn released_clusters_are_upgraded_despite_crashes_at_every_step() {
     for data in ["0.1.0/cluster", "0.2.0/cluster", "0.3.0/cross-shard", "0.4.0/cross-shard"] {
-        simulate(&["--upgrade", &format!("{}/../../../compat/{data}.tar.xz", env!("CARGO_MANIFEST_DIR"))]);
+        simulate(&["--upgrade", &fixture(data)]);
     }
+}
+
+#[test]
+fn restored_backup_is_upgraded_despite_crashes() {
+    simulate(&["--upgrade", &fixture("0.2.0/backup")]);
+}
+
+#[test]
+fn promoted_standby_is_upgraded_despite_crashes() {
+    simulate(&["--upgrade", &fixture("0.3.0/standby")]);
+}
+
+#[test]
+fn split_in_progress_is_finished_despite_crashes_and_changes_no_balance() {
+    simulate(&["--upgrade", &fixture("0.3.0/cross-shard"), "--split"]);
 }

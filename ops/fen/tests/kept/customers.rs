@@ -4,7 +4,7 @@
 use super::recorded::{assert_matches, query, release_directories};
 use super::{DevClusterProcess, unpack_fixture_to_temp_dir};
 use crate::nodes::fen;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
 /// The first node's client port, which is stored in the fixture.
@@ -85,20 +85,66 @@ fn released_customer_backups_are_restored() {
     }
 }
 
+fn customer_file_dir(directory: &Path, node: u64) -> PathBuf {
+    directory.join(format!("cluster/node-{node}/customers"))
+}
+
+/// The upgrade does not wait for a node that starts late.
+fn wait_for_imports(directory: &Path) {
+    let deadline = Instant::now() + Duration::from_mins(1);
+    while (1..=3).any(|node| customer_file_dir(directory, node).exists()) {
+        assert!(Instant::now() < deadline, "the nodes' customer files were not imported");
+        std::thread::sleep(Duration::from_millis(100));
+    }
+}
+
+/// Gives the nodes their old files again, as kills leave them: before a file is destroyed, after its keys are renamed, and
+/// after they are removed.
+fn interrupt_imports(original: &Path, directory: &Path) {
+    for (node, keys_name) in [(1, Some("keys")), (2, Some("keys.discarded")), (3, None)] {
+        let (from, to) = (customer_file_dir(original, node), customer_file_dir(directory, node));
+        std::fs::create_dir(&to).unwrap();
+        std::fs::copy(from.join("records"), to.join("records")).unwrap();
+        if let Some(name) = keys_name {
+            std::fs::copy(from.join("keys"), to.join(name)).unwrap();
+        }
+    }
+}
+
+/// Checks that an import which is repeated after later changes undoes none of them, and loses no other record.
+fn assert_repeated_import_changes_nothing(release: &Path, directory: &Path, cluster: DevClusterProcess) {
+    let target = ["--endpoint", &format!("127.0.0.1:{PORT}")];
+    for change in ["customer 2 --name Renamed", "customer 3 --name Returned", "customer erase 4"] {
+        run(directory, &format!("{change} {}", target.join(" ")));
+    }
+    let read = |customer: u64| {
+        let response = query(directory, &format!("customer {customer} --json"), &target);
+        serde_json::from_str::<serde_json::Value>(&response).unwrap()["details"].to_string()
+    };
+    let expected = [1, 2, 3, 4, 5, 6].map(read);
+    assert!(expected[1].contains("Renamed") && expected[2].contains("Returned"), "{expected:?}");
+    assert!(!expected[3].contains("Madrid") && expected[4].contains("Lagos"), "{expected:?}");
+    drop(cluster);
+    interrupt_imports(unpack_fixture_to_temp_dir(release, "customers").path(), directory);
+    let _cluster = DevClusterProcess::start(directory, &PORT.to_string());
+    wait_for_imports(directory);
+    assert_eq!([1, 2, 3, 4, 5, 6].map(read), expected);
+}
+
 #[test]
 fn every_node_of_a_released_cluster_returns_its_customer_records_after_the_upgrade() {
     for release in release_directories() {
-        let directory = unpack_fixture_to_temp_dir(&release, "customers");
-        let _cluster = DevClusterProcess::start(directory.path(), &PORT.to_string());
+        let fixture = unpack_fixture_to_temp_dir(&release, "customers");
+        let directory = fixture.path();
+        let has_local_files = customer_file_dir(directory, 1).exists();
+        let cluster = DevClusterProcess::start(directory, &PORT.to_string());
         for port in PORT..PORT + 3 {
             let target = ["--endpoint", &format!("127.0.0.1:{port}")];
-            assert_records(&release.join("customers-cluster.txt"), directory.path(), &target);
+            assert_records(&release.join("customers-cluster.txt"), directory, &target);
         }
-        // The upgrade does not wait for a node that starts late.
-        let deadline = Instant::now() + Duration::from_mins(1);
-        while (1..=3).any(|node| directory.path().join(format!("cluster/node-{node}/customers")).exists()) {
-            assert!(Instant::now() < deadline, "the nodes' customer files were not imported");
-            std::thread::sleep(Duration::from_millis(100));
+        if has_local_files {
+            wait_for_imports(directory);
+            assert_repeated_import_changes_nothing(&release, directory, cluster);
         }
     }
 }

@@ -6,14 +6,14 @@
 
 use super::{ShardRecords, check_recovered_is_prefix, export_disk, read_live_records};
 use crate::clients::BANK_ACCOUNT;
-use crate::sites::{CLOCK_TOLERANCE_MS, TwoSiteRun, import_directory};
+use crate::disk::load_directory;
+use crate::sites::{CLOCK_TOLERANCE_MS, TwoSiteRun};
 use fen_api::wire;
 use fen_api::wire::cluster_server::Cluster;
 use fen_cluster::backup::{self, RecoveredShard, ShardRecoveryRequest};
 use fen_cluster::clock::ProposalClock as _;
 use fen_cluster::{ArchiveConfig, Config};
 use fen_raft::GroupId;
-use fen_store::disk::MemoryDisk;
 use std::path::Path;
 use std::time::Duration;
 use tokio::task::JoinHandle;
@@ -89,9 +89,7 @@ impl TwoSiteRun {
         };
         let recovered =
             backup::recover_shard(&directory.join("backup"), &request).map_err(|error| error.to_string())?;
-        let disk = MemoryDisk::new();
-        import_directory(&data, &disk, Path::new("")).map_err(|error| error.to_string())?;
-        self.sites[0].hosts[index].disk = disk;
+        self.sites[0].hosts[index].disk = load_directory(&data).map_err(|error| error.to_string())?;
         Ok(recovered)
     }
 
