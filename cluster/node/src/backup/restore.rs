@@ -21,8 +21,6 @@ use crate::log_archive::read_file;
 use fen_api::wire;
 use fen_base::config::Config;
 use fen_base::environment::open_archive_with_key_file;
-use fen_book::snapshot::Table;
-use fen_ledger::checkpoint;
 use fen_raft::{GroupId, SnapshotMetadata};
 use fen_shard::shard_dir::ShardDir;
 use fen_shard::skipped::FailedCommand;
@@ -479,13 +477,7 @@ pub(super) fn unpack_backup(
         on_progress(segment.size_bytes);
     }
     let mut store = target.open_checkpoint_store().map_err(io_error)?;
-    let tables = contents.pages.iter().map(|page| page.id.table);
-    let mut draft =
-        checkpoint::draft(&mut store, tables).map_err(|error| io_error(io::Error::other(error)))?;
-    // If this page is corrupt, the hash check below rejects it before the new checkpoint is completed.
-    if let Some(page) = contents.pages.iter().find(|page| page.id.table == Table::Behaviour.number()) {
-        checkpoint::select_page_format(&mut draft, &backup_dir.read(&backup_dir.page_path(page.hash))?);
-    }
+    let mut draft = store.begin_draft().map_err(|error| io_error(io::Error::other(error)))?;
     for page in &contents.pages {
         let path = backup_dir.page_path(page.hash);
         let mut bytes = backup_dir.read(&path)?;

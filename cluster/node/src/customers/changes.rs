@@ -23,7 +23,7 @@ use fen_base::error::ServeError;
 use fen_base::peer_request::PeerRequest;
 use fen_customers::CustomerRequest;
 use fen_raft::GroupId;
-use fen_shard::customer_records::{CustomerRecordId, VERSION_CONFLICT_RESPONSE};
+use fen_shard::customer_records::CustomerRecordId;
 use fen_shard::kind;
 use fen_shard::setting_order::OrderingToken;
 use plan::{changed_record_ids, plan_change, recorded_outcome};
@@ -123,8 +123,9 @@ impl NodeContext {
             kind: kind::CUSTOMER_RECORDS,
             body: plan.command.encode(),
         });
-        let response =
-            self.shard_router.request_from_leader(group, &request, Instant::now() + COMMIT_TIMEOUT).await?;
-        if response.bytes == VERSION_CONFLICT_RESPONSE { Err(ServeError::Busy) } else { Ok(()) }
+        self.shard_router
+            .request_from_leader(group, &request, Instant::now() + COMMIT_TIMEOUT)
+            .await
+            .map(drop)
     }
 }

@@ -194,7 +194,10 @@ impl ReconciliationAttempt<'_> {
         let aligned = &mut words.as_mut_bytes()[..body.len()];
         aligned.copy_from_slice(&body);
         self.commands.push(PackedCommand { kind, body });
-        self.shard_ledger.apply(self.shard_ledger.shard().book().clock().get(), kind, aligned)
+        let outcome =
+            self.shard_ledger.apply(self.shard_ledger.shard().book().clock().get(), kind, aligned)?;
+        // A command that is rejected as a whole has no results.
+        Ok(outcome.unwrap_or_default())
     }
 
     fn has_record(&self, id: TransferId) -> io::Result<bool> {

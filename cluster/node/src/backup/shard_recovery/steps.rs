@@ -13,6 +13,7 @@
 
 use crate::directory::Directory;
 use fen_base::entry_batch::{self, PackedCommand};
+use fen_base::peer_request::split_outcomes;
 use fen_book::home::{Home, home};
 use fen_book::reversal::reversed_payment_id;
 use fen_book::{AccountId, Amount, CreateTransferStatus, Transfer, TransferId};
@@ -128,8 +129,7 @@ impl<'a> LostShardStepCollector<'a> {
             self.add_steps_from_outcomes(machine.books(), command, time);
             self.day_end_payments.extend(day_end_payments_in(command).map(|payment| (time, payment)));
         }
-        let responses =
-            entry_batch::split_responses(machine.apply(position, batch, ResponseRecipient::Client)?.0);
+        let responses = split_outcomes(machine.apply(position, batch, ResponseRecipient::Client)?.0);
         for (command, response) in commands.iter().zip(responses.unwrap_or_default()) {
             let body = command.body.get(steps::STEP_HEADER_BYTES..).unwrap_or_default();
             if command.kind == kind::END_LEG_ON_TARGET {
@@ -142,7 +142,8 @@ impl<'a> LostShardStepCollector<'a> {
                 let (source, target) = steps::decode_source_and_target(&command.body);
                 let requested = decode_unaligned_records::<Transfer>(body);
                 // A step that was skipped or sent to the wrong shard has no decisions.
-                let decisions = decode_decisions(&response, requested.iter()).unwrap_or_default();
+                let decisions =
+                    decode_decisions(&response.unwrap_or_default(), requested.iter()).unwrap_or_default();
                 for (transfer, decision) in requested.into_iter().zip(decisions) {
                     if is_accepted(&decision) && self.is_on_lost_shard(transfer.debit_account_id, source) {
                         let (amount, reversed_post) =
