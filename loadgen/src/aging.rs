@@ -107,7 +107,7 @@ pub fn run_aging_benchmark(plan: &AgingPlan, progress: &dyn ProgressObserver) ->
     let young_path = (plan.years > 2).then(|| directory.path().join("young"));
     if let Some(young_path) = &young_path {
         report.paired_throughput_ratio =
-            Some(compare_old_and_new_throughput(plan, (&mut bank, &ledger), young_path, progress)?);
+            Some(compare_old_and_new_throughput(plan, &mut bank, &ledger, young_path, progress)?);
     }
     bank.verify_ledger(&ledger)?;
     report.problems = bank.problems;
@@ -156,7 +156,8 @@ pub fn run_aging_benchmark(plan: &AgingPlan, progress: &dyn ProgressObserver) ->
 /// throughput divided by the new one's.
 fn compare_old_and_new_throughput(
     plan: &AgingPlan,
-    (old_bank, old_ledger): (&mut AgingBank, &Ledger),
+    old_bank: &mut AgingBank,
+    old_ledger: &Ledger,
     path: &Path,
     progress: &dyn ProgressObserver,
 ) -> LoadResult<f64> {

@@ -1,8 +1,17 @@
-//! A child process of the benchmark, which reports to it line by line.
+//! A child process of the benchmark, which reads its task as JSON from standard input and reports line by line.
 
 use crate::error::{LoadError, LoadResult};
-use std::io::{BufRead as _, BufReader, Lines, Write as _};
+use serde::Serialize;
+use serde::de::DeserializeOwned;
+use std::io::{BufRead as _, BufReader, Lines};
+use std::path::Path;
 use std::process::{Child, ChildStdout, Command, Stdio};
+
+/// In a child process, reads the task that [`ChildProcess::start`] sent.
+pub(crate) fn read_task<T: DeserializeOwned>() -> LoadResult<T> {
+    serde_json::from_reader(std::io::stdin())
+        .map_err(|error| LoadError::ChildProcess(format!("invalid task: {error}")))
+}
 
 /// A child process that is killed on drop.
 pub(crate) struct ChildProcess {
@@ -11,14 +20,15 @@ pub(crate) struct ChildProcess {
 }
 
 impl ChildProcess {
-    /// Starts a command with `input` as its standard input.
-    pub(crate) fn start(command: &mut Command, input: &str) -> LoadResult<Self> {
+    /// Starts a hidden subcommand of `fen bench`, and sends it a task.
+    pub(crate) fn start(program: &Path, subcommand: &str, task: &impl Serialize) -> LoadResult<Self> {
         let error = |error| LoadError::ChildProcess(format!("cannot start a child process: {error}"));
-        let mut child = command.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().map_err(error)?;
-        let (mut stdin, stdout) =
-            child.stdin.take().zip(child.stdout.take()).expect("both streams are piped");
+        let mut command = Command::new(program);
+        command.args(["bench", subcommand]).stdin(Stdio::piped()).stdout(Stdio::piped());
+        let mut child = command.spawn().map_err(error)?;
+        let (stdin, stdout) = child.stdin.take().zip(child.stdout.take()).expect("both streams are piped");
         let process = Self { child, output: BufReader::new(stdout).lines() };
-        stdin.write_all(input.as_bytes()).map_err(error)?;
+        serde_json::to_writer(stdin, task).map_err(std::io::Error::from).map_err(error)?;
         Ok(process)
     }
 

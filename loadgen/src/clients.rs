@@ -7,7 +7,7 @@
 //! **Invariants.** No batch number is sent by two processes. A process ends when its supervisor drops it.
 
 use crate::ProgressObserver;
-use crate::child::ChildProcess;
+use crate::child::{ChildProcess, read_task};
 use crate::deployment::Deployment;
 use crate::drive::{self, DriveResult, LoadConfig, SentBatches};
 use crate::error::{LoadError, LoadResult};
@@ -18,7 +18,6 @@ use fen_api::Client;
 use serde::{Deserialize, Serialize};
 use std::io::Write as _;
 use std::path::{Path, PathBuf};
-use std::process::Command;
 use std::sync::Mutex;
 use std::time::{Duration, Instant};
 
@@ -103,9 +102,7 @@ fn supervise_client_process(
     task: &ClientTask,
     watch: &dyn ProgressObserver,
 ) -> LoadResult<DriveResult> {
-    let task = serde_json::to_string(task).map_err(|error| client_process_error(&error.to_string()))?;
-    let mut process =
-        ChildProcess::start(Command::new(program).args(["bench", "transfers", "--part", "client"]), &task)?;
+    let mut process = ChildProcess::start(program, "client-process", task)?;
     while let Some(line) = process.read_line()? {
         match serde_json::from_str(&line).map_err(|_| client_process_error(&line))? {
             ClientMessage::Progress(count) => watch.done(count),
@@ -142,10 +139,7 @@ fn write_message(message: &ClientMessage) -> LoadResult<()> {
 /// # Errors
 /// Returns an error if the task cannot be read or the cluster does not respond.
 pub fn run_client_process(client: &dyn Fn(&ClientTask) -> LoadResult<Client>) -> LoadResult<()> {
-    let mut line = String::new();
-    std::io::stdin().read_line(&mut line).map_err(|error| client_process_error(&error.to_string()))?;
-    let task: ClientTask = serde_json::from_str(&line)
-        .map_err(|error| client_process_error(&format!("invalid task: {error}")))?;
+    let task: ClientTask = read_task()?;
     let cluster =
         ClusterTarget::connect_with_dedicated_connections(task.dedicated_connection_count, &|| {
             client(&task)

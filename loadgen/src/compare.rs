@@ -4,20 +4,9 @@
 //! comparison should use three runs of each.
 
 use crate::error::{LoadError, LoadResult};
+use crate::measure::{ratio_or_zero, to_f64};
 use crate::report::{RunReport, format_thousands, rate_unit};
 use std::fmt::Write as _;
-use std::path::Path;
-
-/// Reads a report printed by `fen bench --json` from the last non-empty line of a file.
-///
-/// # Errors
-/// Returns [`LoadError::File`] if the file contains no report.
-pub fn read_run_report(path: &Path) -> LoadResult<RunReport> {
-    let fault = |error| LoadError::File { path: path.to_owned(), error };
-    let text = std::fs::read_to_string(path).map_err(fault)?;
-    let last = text.lines().rev().find(|line| !line.trim().is_empty()).unwrap_or_default();
-    serde_json::from_str(last).map_err(|error| fault(std::io::Error::other(format!("no report: {error}"))))
-}
 
 /// A metric's values in the two benchmark runs that are being compared.
 #[derive(Clone, PartialEq, Debug)]
@@ -49,17 +38,17 @@ type MetricFn = fn(&RunReport) -> Option<f64>;
 /// Returns the name of each metric to compare, and the function that reads it from a report.
 fn metric_extractors() -> [(&'static str, MetricFn); 15] {
     [
-        ("per second", |report| report.transfers_per_second.map(crate::measure::to_f64)),
+        ("per second", |report| report.transfers_per_second.map(to_f64)),
         ("p50 ms", |report| report.latency_ms.map(|latency| latency.p50)),
         ("p90 ms", |report| report.latency_ms.map(|latency| latency.p90)),
         ("p99 ms", |report| report.latency_ms.map(|latency| latency.p99)),
         ("max ms", |report| report.latency_ms.map(|latency| latency.max)),
-        ("CPU us per event", cpu_us_per_event),
-        ("client CPU us per event", client_cpu_us_per_event),
+        ("CPU us per event", |report| microseconds_per_event(report.cpu_seconds, report)),
+        ("client CPU us per event", |report| microseconds_per_event(report.cpu_client_seconds, report)),
         ("disk bytes per event", |report| some_if_positive(report.disk_bytes_per_record)),
         ("written bytes per event", |report| report.written_bytes_per_record),
         ("network bytes per event", |report| report.network_bytes_per_record),
-        ("memory MiB", |report| some_if_positive(crate::measure::to_f64(report.rss_bytes) / 1_048_576.0)),
+        ("memory MiB", |report| some_if_positive(to_f64(report.rss_bytes) / 1_048_576.0)),
         ("memory bytes per account", |report| some_if_positive(report.rss_bytes_per_account)),
         ("failover outage ms", |report| report.failover_outage_ms),
         ("startup ms", |report| report.startup_ms),
@@ -71,18 +60,8 @@ fn some_if_positive(value: f64) -> Option<f64> {
     (value > 0.0).then_some(value)
 }
 
-fn cpu_us_per_event(report: &RunReport) -> Option<f64> {
-    some_if_positive(crate::measure::ratio_or_zero(
-        report.cpu_seconds * 1e6,
-        crate::measure::to_f64(report.measured_transfers),
-    ))
-}
-
-fn client_cpu_us_per_event(report: &RunReport) -> Option<f64> {
-    some_if_positive(crate::measure::ratio_or_zero(
-        report.cpu_client_seconds * 1e6,
-        crate::measure::to_f64(report.measured_transfers),
-    ))
+fn microseconds_per_event(seconds: f64, report: &RunReport) -> Option<f64> {
+    some_if_positive(ratio_or_zero(seconds * 1e6, to_f64(report.measured_transfers)))
 }
 
 /// Returns every metric that both reports contain.
@@ -100,39 +79,31 @@ pub fn compared_metrics(first: &RunReport, second: &RunReport) -> Vec<ComparedMe
 /// Returns the parameters that differ between the runs. A ratio may reflect these instead of a change in the
 /// program.
 pub fn differing_parameters(first: &RunReport, second: &RunReport) -> Vec<(&'static str, String, String)> {
-    let machine = |report: &RunReport| format!("{} x {}", report.machine.cpu_count, report.machine.cpu_model);
-    let parameters: [(&'static str, String, String); 17] = [
-        ("scenario", first.scenario.clone(), second.scenario.clone()),
-        ("commit", first.commit.clone(), second.commit.clone()),
-        ("build", first.build_profile.clone(), second.build_profile.clone()),
-        ("setting", first.setup_description.clone(), second.setup_description.clone()),
-        ("seed", first.seed.to_string(), second.seed.to_string()),
-        ("replicas", first.replicas.to_string(), second.replicas.to_string()),
-        ("shards", first.shards.to_string(), second.shards.to_string()),
-        ("accounts", format_thousands(first.accounts), format_thousands(second.accounts)),
-        ("loans", format_thousands(first.loans), format_thousands(second.loans)),
-        ("batch", first.batch_size.to_string(), second.batch_size.to_string()),
-        ("clients", first.clients.to_string(), second.clients.to_string()),
-        ("in flight", first.in_flight_per_client.to_string(), second.in_flight_per_client.to_string()),
-        (
-            "ids, distribution",
-            format!("{}, {}", first.id_scheme, first.account_distribution),
-            format!("{}, {}", second.id_scheme, second.account_distribution),
-        ),
-        ("filled fields", first.has_random_user_data.to_string(), second.has_random_user_data.to_string()),
-        (
-            "all loans due on one day",
-            first.all_loans_due_same_day.to_string(),
-            second.all_loans_due_same_day.to_string(),
-        ),
-        (
-            "connections",
-            first.connections.unwrap_or(0).to_string(),
-            second.connections.unwrap_or(0).to_string(),
-        ),
-        ("machine", machine(first), machine(second)),
-    ];
-    parameters.into_iter().filter(|(_, first, second)| first != second).collect()
+    let pairs = parameters(first).into_iter().zip(parameters(second));
+    let pairs = pairs.map(|((name, first), (_, second))| (name, first, second));
+    pairs.filter(|(_, first, second)| first != second).collect()
+}
+
+fn parameters(report: &RunReport) -> [(&'static str, String); 17] {
+    [
+        ("scenario", report.scenario.clone()),
+        ("commit", report.commit.clone()),
+        ("build", report.build_profile.clone()),
+        ("setting", report.setup_description.clone()),
+        ("seed", report.seed.to_string()),
+        ("replicas", report.replicas.to_string()),
+        ("shards", report.shards.to_string()),
+        ("accounts", format_thousands(report.accounts)),
+        ("loans", format_thousands(report.loans)),
+        ("batch", report.batch_size.to_string()),
+        ("clients", report.clients.to_string()),
+        ("in flight", report.in_flight_per_client.to_string()),
+        ("ids, distribution", format!("{}, {}", report.id_scheme, report.account_distribution)),
+        ("filled fields", report.has_random_user_data.to_string()),
+        ("all loans due on one day", report.all_loans_due_same_day.to_string()),
+        ("connections", report.connections.unwrap_or(0).to_string()),
+        ("machine", format!("{} x {}", report.machine.cpu_count, report.machine.cpu_model)),
+    ]
 }
 
 /// Checks that both reports are verified and that their rates have the same unit.
@@ -222,8 +193,8 @@ mod tests {
         let path = directory.path().join("run.json");
         std::fs::write(&path, format!("a word before\n{}\n\n", sample_report(7, 1.0).to_json().unwrap()))
             .unwrap();
-        assert_eq!(read_run_report(&path).unwrap().transfers_per_second, Some(7));
+        assert_eq!(crate::cost::read_report(&path).unwrap().transfers_per_second, Some(7));
         std::fs::write(&path, "nothing").unwrap();
-        assert!(read_run_report(&path).unwrap_err().to_string().contains("no report"));
+        assert!(crate::cost::read_report(&path).unwrap_err().to_string().contains("is not a report"));
     }
 }

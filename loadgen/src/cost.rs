@@ -423,7 +423,7 @@ pub fn input_sensitivities(capacity: &CapacityModel, prices: &Prices) -> Vec<Inp
 }
 
 fn read_file(path: &Path) -> LoadResult<String> {
-    std::fs::read_to_string(path).map_err(|error| LoadError::File { path: path.to_owned(), error })
+    fen_tabular::read_document_file(path).map_err(|error| LoadError::File { path: path.to_owned(), error })
 }
 
 /// Reads a price file.
@@ -431,8 +431,7 @@ fn read_file(path: &Path) -> LoadResult<String> {
 /// # Errors
 /// Returns an error if the file cannot be read, or if a field is missing, unknown or not a positive number.
 pub fn read_prices(path: &Path) -> LoadResult<Prices> {
-    let text = fen_tabular::read_document_file(path)
-        .map_err(|error| LoadError::File { path: path.to_owned(), error })?;
+    let text = read_file(path)?;
     let invalid = |message: String| LoadError::InvalidParameter(format!("{}: {message}", path.display()));
     let prices: Prices = fen_tabular::from_toml(&text).map_err(|error| invalid(error.to_string()))?;
     let usage = &prices.usage;

@@ -371,7 +371,7 @@ impl LoadDriver<'_> {
             ..AccountFilter::default()
         };
         let started = Instant::now();
-        self.target.count_statement_entries(&filter)?;
+        self.target.connection().account_transfers(filter)?;
         timing.record_response(self.start.elapsed(), started.elapsed(), 0);
         Ok(())
     }

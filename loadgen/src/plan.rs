@@ -6,9 +6,11 @@ use crate::machine::Machine;
 use crate::report::RunReport;
 use crate::stream::CommandStream;
 use crate::workload::{AccountDistribution, CrossShardMix, IdScheme, RecordFields, TransferMix, Workload};
+use clap::ValueEnum;
 use fen_book::agreement::command::AGREEMENT_OPERATIONS_MAX;
 use fen_book::loan::command::LOAN_OPERATIONS_MAX;
 use fen_ledger::EVENTS_MAX;
+use serde::{Deserialize, Serialize};
 use std::ops::Range;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
@@ -20,15 +22,19 @@ pub(crate) const SHENZHEN_MIGRANT_POPULATION: u64 = 11_679_400;
 const TRANSFERS_MAX: u64 = 100_000_000_000;
 
 /// The contents and format of the file that the payment file scenario generates.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+#[derive(Clone, Copy, PartialEq, Eq, Debug, ValueEnum, Serialize, Deserialize)]
 pub enum GeneratedPaymentFileKind {
     /// Loan disbursements, as CSV.
+    #[value(name = "csv")]
     DisbursementCsv,
     /// Loan disbursements, as pain.001.001.09.
+    #[value(name = "pain.001")]
     DisbursementPain001,
     /// Instalment collections, as CSV.
+    #[value(name = "collection")]
     CollectionCsv,
     /// Instalment collections, as pain.008.001.08.
+    #[value(name = "pain.008")]
     CollectionPain008,
 }
 
@@ -45,7 +51,7 @@ impl GeneratedPaymentFileKind {
 }
 
 /// A benchmark scenario.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub enum Scenario {
     /// Large batches of transfers at maximum throughput.
     Transfers,
@@ -100,6 +106,11 @@ impl Scenario {
         matches!(self, Self::Transfers | Self::SingleTransfers | Self::Mixed | Self::Restart | Self::Failover)
     }
 
+    /// Returns whether the scenario can run on an existing cluster: it kills no process and closes no business day.
+    pub(crate) const fn can_share_a_cluster(self) -> bool {
+        matches!(self, Self::Transfers | Self::SingleTransfers | Self::Mixed | Self::Receivables)
+    }
+
     /// Returns whether the scenario involves loans.
     pub const fn has_loans(self) -> bool {
         matches!(self, Self::Disburse | Self::Repay | Self::DayEnd | Self::PaymentFile | Self::CityMonth)
@@ -107,7 +118,7 @@ impl Scenario {
 }
 
 /// Whether the ledger under test runs in the client's process or in server processes.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub enum LedgerHosting {
     /// The ledger runs in the client's process if it has one replica, and in server processes otherwise.
     Embedded,
@@ -118,7 +129,7 @@ pub enum LedgerHosting {
 }
 
 /// The constraint on the balances of a transfer workload's accounts.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub enum BalanceRule {
     /// Balances may have any sign and size, as in TigerBeetle's benchmark.
     Unlimited,
@@ -127,7 +138,7 @@ pub enum BalanceRule {
 }
 
 /// The scenario, deployment and load parameters of one `fen bench` run.
-#[derive(Clone, PartialEq, Eq, Debug)]
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct BenchmarkPlan {
     /// The scenario to run.
     pub scenario: Scenario,
@@ -366,9 +377,6 @@ impl BenchmarkPlan {
                 "in the decisions scenario each client waits for every response: omit --in-flight".to_owned(),
             );
         }
-        if self.all_loans_due_same_day && self.scenario != Scenario::DayEnd {
-            return invalid("--all-due applies only to day-end".to_owned());
-        }
         self.validate_cluster_parameters()?;
         if self.commands_per_second.is_some_and(|rate| !(1..=10_000_000).contains(&rate)) {
             return invalid("--rate must be 1 to 10,000,000 commands per second".to_owned());
@@ -397,20 +405,6 @@ impl BenchmarkPlan {
         }
         if !(1..=64).contains(&self.client_processes) {
             return invalid("--processes must be 1 to 64");
-        }
-        let is_transfer_scenario =
-            matches!(self.scenario, Scenario::Transfers | Scenario::SingleTransfers | Scenario::Mixed);
-        if self.fixed_duration().is_some() && !is_transfer_scenario {
-            return invalid("--duration applies only to transfers, singles, mixed and scale");
-        }
-        if self.balance_rule == BalanceRule::OverdraftLimit && !is_transfer_scenario {
-            return invalid("--balance-limits applies only to transfers, singles and mixed");
-        }
-        if self.client_processes > 1 && !is_transfer_scenario {
-            return invalid(
-                "multiple client processes are supported only for transfers, singles and mixed: omit \
-                 --processes",
-            );
         }
         Ok(())
     }

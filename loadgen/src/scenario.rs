@@ -12,7 +12,7 @@ mod saving;
 
 use crate::deployment::{Deployment, RunEnvironment};
 use crate::drive::DriveResult;
-use crate::error::{LoadError, LoadResult};
+use crate::error::LoadResult;
 use crate::measure::{disk_bytes, process_cpu, ratio_or_zero, to_f64};
 use crate::plan::events_per_batch_max;
 pub use crate::plan::{BenchmarkPlan, Scenario};
@@ -28,16 +28,18 @@ use std::time::Duration;
 /// # Errors
 /// Returns an error if the data directory, the ledger, a process or the cluster fails. Mismatches between the
 /// ledger and the acknowledged results are listed in the report instead.
+///
+/// # Panics
+/// Panics if a scenario that needs its own ledger is given an existing cluster.
 pub fn run_scenario(
     plan: &BenchmarkPlan,
     host: RunEnvironment<'_>,
     progress: &dyn crate::ProgressObserver,
 ) -> LoadResult<RunReport> {
-    if let Some(reason) = reason_for_own_ledger(plan.scenario).filter(|_| host.external_cluster.is_some()) {
-        return Err(LoadError::InvalidParameter(format!(
-            "this scenario {reason}, so it needs its own ledger: omit --endpoint"
-        )));
-    }
+    assert!(
+        host.external_cluster.is_none() || plan.scenario.can_share_a_cluster(),
+        "a scenario that kills processes or closes business days needs its own ledger"
+    );
     plan.validate()?;
     if plan.scenario == Scenario::Restart && plan.is_embedded() {
         return restart::run_restart_scenario(plan, host.fen_binary, progress);
@@ -77,21 +79,6 @@ pub fn run_scenario(
         measure_disk_usage(&mut report, data_dir.path(), records);
     }
     Ok(report)
-}
-
-/// Returns why a scenario cannot run on an existing cluster, or `None` if it can.
-fn reason_for_own_ledger(scenario: Scenario) -> Option<&'static str> {
-    match scenario {
-        Scenario::Transfers | Scenario::SingleTransfers | Scenario::Mixed | Scenario::Receivables => None,
-        Scenario::Restart | Scenario::Failover => Some("kills processes"),
-        Scenario::Disburse
-        | Scenario::Repay
-        | Scenario::DayEnd
-        | Scenario::CityMonth
-        | Scenario::PaymentFile
-        | Scenario::InterestPosting
-        | Scenario::LoanDecisions => Some("closes business days"),
-    }
 }
 
 /// A scenario's plan, the ledger on which it runs, and the receiver of its progress.

@@ -12,8 +12,8 @@ use fen_book::receivables::status::ReceivableStatus;
 use fen_cluster::local::LocalCluster;
 use fen_connection::Connection;
 use fen_ledger::{
-    Account, AccountFilter, AccountId, Body, CreateAccountStatus, CreateTransferStatus, Ledger, LoanCommand,
-    LoanReply, Reply, TimestampedStatus, Transfer, TransferId,
+    Account, AccountId, Body, CreateAccountStatus, CreateTransferStatus, Ledger, LoanCommand, LoanReply,
+    Reply, TimestampedStatus, Transfer, TransferId,
 };
 use std::time::{Duration, Instant};
 use tokio::runtime::Handle;
@@ -157,14 +157,6 @@ pub trait Target: Sync {
     /// Returns an error if the ledger or the cluster fails.
     fn transfers(&self, ids: &[TransferId]) -> LoadResult<Vec<Option<Transfer>>> {
         Ok(self.connection().transfers(ids.to_vec())?)
-    }
-
-    /// Returns the number of an account's entries that match a filter.
-    ///
-    /// # Errors
-    /// Returns an error if the ledger or the cluster fails.
-    fn count_statement_entries(&self, filter: &AccountFilter) -> LoadResult<usize> {
-        Ok(self.connection().account_transfers(*filter)?.len())
     }
 }
 

@@ -4,6 +4,7 @@
 //! **Invariants.** Any two machines generate the same batches from the same [`Workload`], in any order; no
 //! batch depends on another. Only integer arithmetic is used.
 
+use clap::ValueEnum;
 use fen_book::home::{Home, SLOTS, home};
 use fen_ledger::{
     Account, AccountFlags, AccountId, Amount, Code, EVENTS_MAX, LedgerCode, Transfer, TransferFlags,
@@ -56,7 +57,7 @@ impl WorkloadRng {
 }
 
 /// The scheme for generating transfer ids.
-#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize, ValueEnum)]
 pub enum IdScheme {
     /// Increasing with time, like UUID version 7.
     Time,
@@ -75,14 +76,11 @@ impl IdScheme {
 }
 
 /// The distribution from which a transfer's accounts are chosen.
-#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize, ValueEnum)]
 pub enum AccountDistribution {
     /// All accounts are equally likely.
     Uniform,
-    /// The k-th most popular account is chosen about 1/k as often as the first (Zipf's law with exponent
-    /// one). Each octave of ranks (1, 2-3, 4-7 and so on) is equally likely, which matches the law to within
-    /// a few percent without floating point. Of a million accounts, the hottest gets a twentieth of all
-    /// debits.
+    /// The k-th most popular account is chosen about 1/k as often as the first (Zipf's law).
     Zipf,
 }
 
@@ -98,6 +96,8 @@ impl AccountDistribution {
     fn sample_account_number(self, random: &mut WorkloadRng, accounts: u64) -> u64 {
         match self {
             Self::Uniform => random.next_below(accounts),
+            // Each octave of ranks (1, 2-3, 4-7 and so on) is equally likely, which matches the law to within a few
+            // percent without floating point. Of a million accounts, the hottest gets a twentieth of all debits.
             Self::Zipf => loop {
                 let octave = random.next_below(u64::from(accounts.ilog2()) + 1);
                 let rank = (1 << octave) + random.next_below(1 << octave);
@@ -111,22 +111,12 @@ impl AccountDistribution {
 }
 
 /// Whether the user data and transfer codes of generated records are random or constant.
-#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize, ValueEnum)]
 pub enum RecordFields {
     /// Random values, as in TigerBeetle's benchmark. They are indexed and do not compress.
     Filled,
     /// Zero user data and a constant code, which is Fen's cheapest case.
     Zero,
-}
-
-impl RecordFields {
-    /// Returns the name used on the command line and in reports.
-    pub const fn name(self) -> &'static str {
-        match self {
-            Self::Filled => "filled",
-            Self::Zero => "zero",
-        }
-    }
 }
 
 /// Returns random values for the three user-data fields.

@@ -1,6 +1,7 @@
 //! The parameters of the scale-out benchmark.
 
 use crate::error::{LoadError, LoadResult};
+use clap::ValueEnum;
 use fen_book::loan::command::LOAN_OPERATIONS_MAX;
 use fen_cluster::config::CrossShardConfig;
 use fen_cluster::peer_request::Priority;
@@ -16,7 +17,7 @@ const NODES_CPU_BUDGET_PERCENT: u32 = 60;
 const DEFAULT_QUOTA_PERCENT_MAX: u32 = 10;
 
 /// The kind of operations that the scale-out benchmark sends to each shard.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+#[derive(Clone, Copy, PartialEq, Eq, Debug, ValueEnum)]
 pub enum ScaleWorkload {
     /// Transfers between two accounts of the shard.
     Transfers,
@@ -41,22 +42,25 @@ impl ScaleWorkload {
 }
 
 /// Whether to measure resource usage per operation, the highest rate under a CPU quota, or both.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+#[derive(Clone, Copy, PartialEq, Eq, Debug, ValueEnum)]
 pub enum ScaleMeasurementMethod {
     /// The accounting method: measures the busiest node's resource usage per operation.
+    #[value(name = "accounting")]
     UsagePerOperation,
     /// The capped method: searches for the highest rate within the p99 limit, with a CPU quota on every node.
+    #[value(name = "capped")]
     RateUnderCpuQuota,
     /// Measures both the usage per operation and the rate under a CPU quota, on the same cluster.
     Both,
 }
 
 /// The way in which the CPU quota is enforced.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+#[derive(Clone, Copy, PartialEq, Eq, Debug, ValueEnum)]
 pub enum CpuQuotaMechanism {
     /// A cgroup per node if one can be created, otherwise pausing with SIGSTOP.
     Auto,
     /// Pausing each node with SIGSTOP while it is over its quota.
+    #[value(name = "pause")]
     PauseWithSigstop,
 }
 

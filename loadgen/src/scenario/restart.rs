@@ -8,7 +8,7 @@
 
 use super::{BenchmarkPlan, measure_disk_usage};
 use crate::check::ExpectedLedger;
-use crate::child::ChildProcess;
+use crate::child::{ChildProcess, read_task};
 use crate::drive::{LoadConfig, drive_load, open_accounts};
 use crate::error::{LoadError, LoadResult};
 use crate::measure::read_resident_memory;
@@ -17,67 +17,39 @@ use crate::report::{RunReport, rate_per_second};
 use crate::run_dir::RunDir;
 use crate::{NoProgress, ProgressObserver};
 use fen_ledger::Ledger;
+use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 use std::io::Write as _;
-use std::path::Path;
-use std::process::Command;
+use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
 const SETUP_DESCRIPTION: &str = "client and ledger in one process, which is killed with SIGKILL; a new process reopens the data directory";
 
 /// The role of a child process in the restart scenario.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum RestartRole {
+#[derive(Clone, Copy, Serialize, Deserialize)]
+enum RestartRole {
     /// Sends batches until it is killed.
     SendLoad,
     /// Reopens the killed process's data directory and serves one query.
     Reopen,
 }
 
-/// Starts `program` as a child process of the restart scenario, with the plan's parameters.
-fn start_child_process(
-    program: &Path,
-    plan: &BenchmarkPlan,
-    part: RestartRole,
-    data_dir: &Path,
-) -> LoadResult<ChildProcess> {
-    let part = match part {
-        RestartRole::SendLoad => "load",
-        RestartRole::Reopen => "reopen",
-    };
-    let mut command = Command::new(program);
-    command.args(["bench", plan.scenario.name(), "--part", part]).arg("--data").arg(data_dir);
-    let numbers = [
-        ("--accounts", plan.accounts),
-        ("--transfers", plan.transfers),
-        ("--batch", u64::from(plan.batch_size)),
-        ("--clients", u64::from(plan.clients)),
-        ("--in-flight", u64::from(plan.in_flight)),
-        ("--rejected", u64::from(plan.rejected_percent)),
-        ("--seed", plan.seed),
-    ];
-    for (name, number) in numbers {
-        command.args([name, &number.to_string()]);
-    }
-    command.args([
-        "--ids",
-        plan.id_scheme.name(),
-        "--hot",
-        plan.account_distribution.name(),
-        "--fields",
-        plan.record_fields.name(),
-    ]);
-    ChildProcess::start(&mut command, "")
+#[derive(Serialize, Deserialize)]
+struct RestartTask {
+    role: RestartRole,
+    plan: BenchmarkPlan,
+    data_dir: PathBuf,
 }
 
-/// The entry point of the restart scenario's child processes: sends load until it is killed, or reopens the ledger.
+/// Runs as a child process of the restart scenario: sends load until it is killed, or reopens the ledger.
 ///
 /// # Errors
-/// Returns an error if the ledger fails.
-pub fn run_child_process_role(part: RestartRole, plan: &BenchmarkPlan, data_dir: &Path) -> LoadResult<()> {
-    match part {
-        RestartRole::SendLoad => send_batches_until_killed(plan, data_dir),
-        RestartRole::Reopen => reopen_and_report(plan, data_dir),
+/// Returns an error if the task cannot be read or the ledger fails.
+pub fn run_child_process() -> LoadResult<()> {
+    let RestartTask { role, plan, data_dir } = read_task()?;
+    match role {
+        RestartRole::SendLoad => send_batches_until_killed(&plan, &data_dir),
+        RestartRole::Reopen => reopen_and_report(&plan, &data_dir),
     }
 }
 
@@ -163,15 +135,18 @@ pub(super) fn run_restart_scenario(
     let data_dir = RunDir::open(plan.data_dir.as_deref())?;
     let mut report = plan.initial_report(data_dir.path());
     SETUP_DESCRIPTION.clone_into(&mut report.setup_description);
-    let load = start_child_process(program, plan, RestartRole::SendLoad, data_dir.path())?;
-    let acknowledged = run_load_then_kill(plan, load, progress)?;
+    let start = |role| {
+        let task = RestartTask { role, plan: plan.clone(), data_dir: data_dir.path().to_owned() };
+        ChildProcess::start(program, "restart-process", &task)
+    };
+    let acknowledged = run_load_then_kill(plan, start(RestartRole::SendLoad)?, progress)?;
     report.measured_transfers =
         u64::try_from(acknowledged.batches.len()).unwrap_or(0) * u64::from(plan.batch_size);
     report.elapsed_seconds = acknowledged.elapsed.as_secs_f64();
 
     progress.step("restart", 1);
     let started = Instant::now();
-    let mut reopened = start_child_process(program, plan, RestartRole::Reopen, data_dir.path())?;
+    let mut reopened = start(RestartRole::Reopen)?;
     let line = reopened.read_line()?.unwrap_or_default();
     report.startup_ms = Some(started.elapsed().as_secs_f64() * 1_000.0);
     reopened.wait();

@@ -10,18 +10,21 @@ mod scale;
 use crate::connect::ClusterArgs;
 use crate::exit::{Exit, Failure, print_result, print_text};
 use crate::progress;
-use clap::{Args, Subcommand, ValueEnum};
+use clap::{Args, Subcommand};
 use fen_api::Client;
 use fen_loadgen::aging::{self, AgingPlan};
 use fen_loadgen::clients::ClientTask;
 use fen_loadgen::deployment::{ExternalCluster, RunEnvironment};
 use fen_loadgen::overload::{self, OverloadPlan};
-use fen_loadgen::scenario::restart::{self, RestartRole};
+use fen_loadgen::scenario::restart;
 use fen_loadgen::scenario::{self, BenchmarkPlan, Scenario};
-use fen_loadgen::workload::RecordFields;
-use fen_loadgen::{LoadError, ProgressObserver, clients, compare, html};
+use fen_loadgen::workload::IdScheme;
+use fen_loadgen::{LoadError, ProgressObserver, clients, compare, cost, html};
 use indicatif::ProgressBar;
-use plan::{LoadArguments, TransferIdScheme};
+use plan::{
+    AccountOptions, CommonOptions, DayEndOptions, LoanOptions, PaymentFileOptions, PlanOptions,
+    ReceivableOptions, SizeOptions, ThroughputOptions, TransferOptions,
+};
 use serde::Serialize;
 use std::fmt::Display;
 use std::path::{Path, PathBuf};
@@ -56,38 +59,43 @@ pub(crate) struct Arguments {
 #[derive(Subcommand, Debug)]
 enum BenchCommand {
     /// Large batches, as fast as possible.
-    Transfers(TransferRunArguments),
+    Transfers(RunArguments<ThroughputOptions>),
     /// Many clients, each with one transfer at a time.
-    Singles(TransferRunArguments),
+    Singles(RunArguments<ThroughputOptions>),
     /// Transfers, reservations with their posts and voids, look-ups and statements together.
-    Mixed(TransferRunArguments),
+    Mixed(RunArguments<ThroughputOptions>),
     /// Kill a process under load, and measure how soon another one serves its ledger.
-    Restart(TransferRunArguments),
+    Restart(RunArguments<TransferOptions>),
     /// Kill the leader of three nodes under load.
-    Failover(TransferRunArguments),
+    Failover(RunArguments<TransferOptions>),
     /// Disburse microloans, one to each borrower.
-    Disburse(RunArguments),
+    Disburse(RunArguments<LoanOptions>),
     /// Every borrower pays the first instalment when it is due.
-    Repay(RunArguments),
+    Repay(RunArguments<LoanOptions>),
     /// Close half a month day by day, with a thirtieth of the loans due each day, while transfers run.
-    DayEnd(RunArguments),
+    DayEnd(RunArguments<DayEndOptions>),
     /// Post a quarter's interest to every account while transfers run; change the rate before and after.
-    Interest(RunArguments),
+    Interest(RunArguments<AccountOptions>),
     /// Process a payment file, then another one beside single transfers.
-    Batch(RunArguments),
+    Batch(RunArguments<PaymentFileOptions>),
     /// A month of a city, scaled by --loans.
     ///
     /// It has a salary day, evenings of shopping, 900,000 loans disbursed a day among 11,679,400 borrowers, day-ends, and with
     /// --replicas 3 a leader killed on salary day.
-    Shenzhen(RunArguments),
+    Shenzhen(RunArguments<LoanOptions>),
     /// Assign parts of the receivables on 1,000 buyers.
-    Receivables(RunArguments),
+    Receivables(RunArguments<ReceivableOptions>),
     /// Decide loans by a model of 1,200 features and 300 trees, and disburse each in the same call.
-    Decisions(RunArguments),
+    Decisions(RunArguments<SizeOptions>),
     /// The same load per shard on clusters of --nodes processes, one shard each.
     Scale(scale::ScaleArguments),
     /// The CPU time of disbursements and repayments on 1 shard and on --shards (8), with the same number of nodes.
-    Shards(LoadArguments),
+    Shards {
+        #[command(flatten)]
+        common: CommonOptions,
+        #[command(flatten)]
+        loans: LoanOptions,
+    },
     /// Years of a microloan bank with a constant open portfolio: memory, throughput and restart time per year.
     Aging(AgingArguments),
     /// Offer a leader three times its capacity.
@@ -104,40 +112,26 @@ enum BenchCommand {
         #[arg(long, value_name = "FILE.html")]
         report: Option<PathBuf>,
     },
+    /// Send a share of the load of a run with --processes.
+    #[command(hide = true)]
+    ClientProcess,
+    /// Hold the ledger that `restart` kills or reopens.
+    #[command(hide = true)]
+    RestartProcess,
 }
 
 #[derive(Args, Debug)]
-struct RunArguments {
+struct RunArguments<O: PlanOptions> {
     #[command(flatten)]
-    load: LoadArguments,
-    /// Test a running cluster, by its nodes' client addresses. The test's transfers remain in the ledger; use another --seed for each test.
-    #[arg(long, value_name = "ADDRESS", value_delimiter = ',')]
-    #[arg(conflicts_with_all = ["replicas", "shards", "data", "server", "tls", "cross_shard"])]
-    endpoint: Vec<String>,
-    /// With --endpoint: the directory with authority.pem, client.pem and client.key. Without it the connection is not encrypted.
-    #[arg(long, value_name = "DIR", requires = "endpoint")]
-    certificates: Option<PathBuf>,
+    common: CommonOptions,
+    #[command(flatten)]
+    options: O,
     /// Keep the ledger in this directory, which must be new or empty.
     #[arg(long, value_name = "DIR")]
     data: Option<PathBuf>,
     /// Write a self-contained HTML page with charts.
     #[arg(long, value_name = "FILE.html")]
     report: Option<PathBuf>,
-}
-
-#[derive(Args, Debug)]
-struct TransferRunArguments {
-    #[command(flatten)]
-    run: RunArguments,
-    /// The user-data fields and the code of transfers [default: filled].
-    #[arg(long, value_enum)]
-    fields: Option<TransferFieldsMode>,
-    /// The clients' connections to servers [default: own; shared with more than 256 clients].
-    #[arg(long, value_enum)]
-    connections: Option<ConnectionSharing>,
-    /// Run as one process of a multi-process scenario.
-    #[arg(long, value_enum, hide = true)]
-    part: Option<BenchProcessRole>,
 }
 
 #[derive(Args, Debug)]
@@ -150,7 +144,7 @@ struct AgingArguments {
     loans: Option<u64>,
     /// Transfer ids: rising with time, or random.
     #[arg(long, value_enum, default_value = "time")]
-    ids: TransferIdScheme,
+    ids: IdScheme,
     /// Keep the ledger in this directory, which must be new or empty.
     #[arg(long, value_name = "DIR")]
     data: Option<PathBuf>,
@@ -167,29 +161,6 @@ struct OverloadArguments {
     /// Keep the ledger in this directory, which must be new or empty.
     #[arg(long, value_name = "DIR")]
     data: Option<PathBuf>,
-}
-
-#[derive(Clone, Copy, PartialEq, Eq, Debug, ValueEnum)]
-enum TransferFieldsMode {
-    /// Random values, as in TigerBeetle's benchmark.
-    Filled,
-    /// Zero user data and a constant code: the cheapest case.
-    Zero,
-}
-
-#[derive(Clone, Copy, PartialEq, Eq, Debug, ValueEnum)]
-enum ConnectionSharing {
-    /// One connection for each client.
-    Own,
-    /// Four connections for all clients, whose small requests are merged.
-    Shared,
-}
-
-#[derive(Clone, Copy, PartialEq, Eq, Debug, ValueEnum)]
-enum BenchProcessRole {
-    Load,
-    Reopen,
-    Client,
 }
 
 /// Runs the command.
@@ -215,67 +186,42 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
             write_html_report(options.report.as_deref(), || report.render_html_page())?;
             Ok(exit)
         }
-        BenchCommand::Shards(options) => {
-            let defaults =
+        BenchCommand::Shards { common, loans } => {
+            let mut plan =
                 BenchmarkPlan { replicas: 3, shards: 8, ..BenchmarkPlan::for_scenario(Scenario::Repay) };
-            let (plan, program) = (options.apply_to(defaults), current_program()?);
-            plan.validate()?;
+            common.apply_to(&mut plan);
+            loans.apply_to(&mut plan);
+            let program = current_program()?;
             let report = with_progress(|bar| scenario::compare_shards(&plan, &program, bar))?;
             print_report(&report, report.verified, json)
         }
         BenchCommand::Aging(options) => options.run(json),
         BenchCommand::Overload(options) => options.run(json),
         BenchCommand::Compare { first, second, report } => compare_reports(first, second, report.as_deref()),
+        BenchCommand::ClientProcess => {
+            let client = |task: &ClientTask| connect(&task.addresses, task.certificates.as_deref());
+            Ok(clients::run_client_process(&client).map(|()| Exit::Success)?)
+        }
+        BenchCommand::RestartProcess => Ok(restart::run_child_process().map(|()| Exit::Success)?),
     }
 }
 
-impl RunArguments {
-    fn plan(&self, scenario: Scenario) -> BenchmarkPlan {
-        BenchmarkPlan {
-            data_dir: self.data.clone(),
-            ..self.load.apply_to(BenchmarkPlan::for_scenario(scenario))
-        }
-    }
-
+impl<O: PlanOptions> RunArguments<O> {
     fn run(&self, scenario: Scenario, json: bool) -> Result<Exit, Failure> {
-        self.run_plan(&self.plan(scenario), json)
-    }
-
-    fn run_plan(&self, plan: &BenchmarkPlan, json: bool) -> Result<Exit, Failure> {
-        plan.validate()?;
-        let (certificates, program) = (self.certificates.as_deref(), current_program()?);
-        let client = || connect(&self.endpoint, certificates);
-        let cluster = ExternalCluster { addresses: &self.endpoint, certificates, client_factory: &client };
+        let mut plan = BenchmarkPlan { data_dir: self.data.clone(), ..BenchmarkPlan::for_scenario(scenario) };
+        self.common.apply_to(&mut plan);
+        self.options.apply_to(&mut plan);
+        let addresses = self.options.endpoint().map_or(&[][..], |options| &options.endpoint[..]);
+        let certificates = self.options.endpoint().and_then(|options| options.certificates.as_deref());
+        let (client, program) = (|| connect(addresses, certificates), current_program()?);
+        let cluster = ExternalCluster { addresses, certificates, client_factory: &client };
         let environment = RunEnvironment {
             fen_binary: &program,
-            external_cluster: (!self.endpoint.is_empty()).then_some(cluster),
+            external_cluster: (!addresses.is_empty()).then_some(cluster),
         };
-        let report = with_progress(|bar| scenario::run_scenario(plan, environment, bar))?;
+        let report = with_progress(|bar| scenario::run_scenario(&plan, environment, bar))?;
         write_html_report(self.report.as_deref(), || html::render_report_page(&report))?;
         print_report(&report, report.verified, json)
-    }
-}
-
-impl TransferRunArguments {
-    fn run(&self, scenario: Scenario, json: bool) -> Result<Exit, Failure> {
-        let mut plan = self.run.plan(scenario);
-        if self.fields == Some(TransferFieldsMode::Zero) {
-            plan.record_fields = RecordFields::Zero;
-        }
-        if let Some(sharing) = self.connections {
-            plan.has_connection_per_client = sharing == ConnectionSharing::Own;
-        }
-        match (self.part, &self.run.data) {
-            (Some(BenchProcessRole::Client), _) => clients::run_client_process(&connect_for_task)?,
-            (Some(BenchProcessRole::Load), Some(data)) => {
-                restart::run_child_process_role(RestartRole::SendLoad, &plan, data)?;
-            }
-            (Some(BenchProcessRole::Reopen), Some(data)) => {
-                restart::run_child_process_role(RestartRole::Reopen, &plan, data)?;
-            }
-            _ => return self.run.run_plan(&plan, json),
-        }
-        Ok(Exit::Success)
     }
 }
 
@@ -285,7 +231,7 @@ impl AgingArguments {
         let plan = AgingPlan {
             years: self.years.unwrap_or(defaults.years),
             loans: self.loans.unwrap_or(defaults.loans),
-            has_random_ids: self.ids == TransferIdScheme::Random,
+            has_random_ids: self.ids == IdScheme::Random,
             data_dir: self.data.clone(),
         };
         let report = with_progress(|bar| aging::run_aging_benchmark(&plan, bar))?;
@@ -329,7 +275,7 @@ fn write_html_report(path: Option<&Path>, page: impl FnOnce() -> String) -> Resu
 
 /// Compares two reports side by side.
 fn compare_reports(first: &Path, second: &Path, page: Option<&Path>) -> Result<Exit, Failure> {
-    let (first, second) = (compare::read_run_report(first)?, compare::read_run_report(second)?);
+    let (first, second) = (cost::read_report(first)?, cost::read_report(second)?);
     compare::check_comparable(&first, &second)?;
     write_html_report(page, || html::comparison_page(&first, &second))?;
     print_text(&compare::format_comparison(&first, &second))
@@ -341,10 +287,6 @@ fn connect(addresses: &[String], certificates: Option<&Path>) -> Result<Client, 
     let options =
         reach.options_for_long_job().map_err(|failure| LoadError::InvalidParameter(failure.to_string()))?;
     Ok(Client::new(addresses, options)?)
-}
-
-fn connect_for_task(task: &ClientTask) -> Result<Client, LoadError> {
-    connect(&task.addresses, task.certificates.as_deref())
 }
 
 /// Converts a load generator error to a command failure.

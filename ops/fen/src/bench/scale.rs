@@ -12,16 +12,16 @@ pub(super) struct ScaleArguments {
     nodes: Vec<u16>,
     /// The operations that each shard receives.
     #[arg(long, value_enum, default_value = "transfers")]
-    workload: WorkloadName,
+    workload: ScaleWorkload,
     /// The measurements to take.
     #[arg(long, value_enum, default_value = "both")]
-    method: MethodArgument,
+    method: ScaleMeasurementMethod,
     /// Each node's share of one CPU in a capped run [default: 10, or less if the machine is too small].
     #[arg(long, value_name = "PERCENT")]
     quota: Option<u32>,
     /// How the quota is enforced.
     #[arg(long, value_enum, default_value = "auto")]
-    cap: CpuCapMethod,
+    cap: CpuQuotaMechanism,
     /// The p99 latency limit of a capped run [default: 2000].
     #[arg(long, value_name = "MS")]
     p99_ms: Option<u64>,
@@ -59,55 +59,12 @@ enum PriorityName {
     Normal,
 }
 
-#[derive(Clone, Copy, PartialEq, Eq, Debug, ValueEnum)]
-enum WorkloadName {
-    /// Transfers within a shard.
-    Transfers,
-    /// Transfers to all other shards.
-    CrossShard,
-    /// Disbursements, a payment file, repayments, look-ups and day-end.
-    Loans,
-    /// Transfers to one account: the control, which must not scale.
-    HotMerchant,
-}
-
-#[derive(Clone, Copy, PartialEq, Eq, Debug, ValueEnum)]
-enum MethodArgument {
-    /// The busiest node's CPU, bytes, messages and flushes per operation.
-    Accounting,
-    /// The highest rate with an equal CPU quota per node.
-    Capped,
-    /// Both, on the same cluster.
-    Both,
-}
-
-#[derive(Clone, Copy, PartialEq, Eq, Debug, ValueEnum)]
-enum CpuCapMethod {
-    /// A new cgroup per node if possible, otherwise pausing.
-    Auto,
-    /// Pause each node while it is over its quota.
-    Pause,
-}
-
 impl ScaleArguments {
     pub(super) fn plan(&self) -> ScalePlan {
-        let workload = match self.workload {
-            WorkloadName::Transfers => ScaleWorkload::Transfers,
-            WorkloadName::CrossShard => ScaleWorkload::CrossShard,
-            WorkloadName::Loans => ScaleWorkload::Loans,
-            WorkloadName::HotMerchant => ScaleWorkload::HotMerchant,
-        };
-        let defaults = ScalePlan::for_workload(workload, self.nodes.clone());
+        let defaults = ScalePlan::for_workload(self.workload, self.nodes.clone());
         ScalePlan {
-            method: match self.method {
-                MethodArgument::Accounting => ScaleMeasurementMethod::UsagePerOperation,
-                MethodArgument::Capped => ScaleMeasurementMethod::RateUnderCpuQuota,
-                MethodArgument::Both => ScaleMeasurementMethod::Both,
-            },
-            cpu_cap_mechanism: match self.cap {
-                CpuCapMethod::Auto => CpuQuotaMechanism::Auto,
-                CpuCapMethod::Pause => CpuQuotaMechanism::PauseWithSigstop,
-            },
+            method: self.method,
+            cpu_cap_mechanism: self.cap,
             accounts_per_shard: self.accounts.unwrap_or(defaults.accounts_per_shard),
             batch_size: self.batch.unwrap_or(defaults.batch_size),
             shard_commands_per_second: self.rate.unwrap_or(defaults.shard_commands_per_second),
