@@ -61,8 +61,7 @@ impl FileSubmission<'_> {
             linked_transfers_max: books.batch_limits().linked_transfers_max,
         };
         let file_store = FileStore::new(self.store_dir.to_owned());
-        let validated =
-            file_store.validate_and_store(books, path, (&rules, self.rules_toml), &submission, &mut |_| {});
+        let validated = file_store.validate_and_store(books, path, &rules, &submission, &mut |_| {});
         Ok(validated.map_err(|error| payment_file_run_error(&error))?.registry_record)
     }
 

@@ -102,7 +102,7 @@ impl FileStore {
         &self,
         books: &B,
         path: &Path,
-        (rules, rules_text): (&PaymentFileRules, &str),
+        rules: &PaymentFileRules,
         submission: &Submission<'_>,
         on_progress: &mut dyn FnMut(u64),
     ) -> Result<FileInspection, FileStoreError> {
@@ -116,8 +116,7 @@ impl FileStore {
             read_command_count: &|| books.command_count(),
             existing_accounts: &|ids| known_accounts(books, ids),
         };
-        let inspected =
-            write_staging_directory(&draft, path, (rules, rules_text), submission, &queries, on_progress);
+        let inspected = write_staging_directory(&draft, path, rules, submission, &queries, on_progress);
         let has_no_day = books.business_date().is_ok_and(|known| known.is_none());
         let inspected =
             inspected.map(|inspected| if has_no_day { inspected.for_new_ledger(rules) } else { inspected });

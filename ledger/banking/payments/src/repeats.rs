@@ -32,7 +32,6 @@ use crate::shared_ids::repeated_id_qualifier;
 use fen_book::payment_files::{BatchEntry, BatchFile};
 use parties::is_same_party;
 use remote::find_in_remote_files;
-use std::collections::BTreeSet;
 use window::DuplicateMatchWindow;
 
 /// Two otherwise identical payments, one of which has no date, are duplicates if they are fewer than this
@@ -106,7 +105,7 @@ struct DuplicateMatch {
     position: u64,
     is_amount_changed: bool,
     /// The index of the earlier file.
-    earlier_file_index: u32,
+    earlier_file_index: usize,
     /// Whether the earlier file has already paid it.
     is_paid: bool,
     earlier_amount: u128,
@@ -128,6 +127,8 @@ struct FileOverlap {
     equal_amount_count: u64,
     /// Whether any matching item has an explicit id.
     has_explicit_id: bool,
+    /// Whether the earlier file or its outcomes are not stored locally.
+    is_remote: bool,
     /// Items that are duplicates only if the files are the same list.
     probable_duplicates: Vec<DuplicateMatch>,
 }
@@ -170,7 +171,7 @@ pub fn find_duplicate_payments<'a>(
     if files.is_empty() {
         return Ok(DuplicateReport::default());
     }
-    let (mut found, mut remote_files) = (Vec::new(), BTreeSet::new());
+    let mut found = Vec::new();
     let mut overlaps = vec![FileOverlap::default(); files.len()];
     let (mut items, mut count) = (ItemReader::new(open()?), 0);
     loop {
@@ -179,7 +180,10 @@ pub fn find_duplicate_payments<'a>(
             break;
         }
         count += window.payments.len() as u64;
-        for ((entry, overlap), file_index) in files.iter().zip(&mut overlaps).zip(0_u32..) {
+        for ((entry, overlap), file_index) in files.iter().zip(&mut overlaps).zip(0..) {
+            if overlap.is_remote {
+                continue;
+            }
             let mut record = |confidence, duplicate| {
                 overlap.record_match(
                     confidence,
@@ -187,18 +191,13 @@ pub fn find_duplicate_payments<'a>(
                     &mut found,
                 );
             };
-            if !remote_files.contains(&file_index)
-                && !window.match_earlier_file(file_dir, entry, &mut record)?
-            {
-                remote_files.insert(file_index);
-            }
+            overlap.is_remote = !window.match_earlier_file(file_dir, entry, &mut record)?;
         }
     }
     merge_matches(&mut found, &mut overlaps, count);
-    let remote_files: Vec<u32> = remote_files.into_iter().rev().collect();
-    if !remote_files.is_empty() {
-        let (files, items) = ((&*files, &*remote_files), ItemReader::new(open()?));
-        let remote_matches = find_in_remote_files(ledger, files, inspected, items, (&found, &mut overlaps))?;
+    if overlaps.iter().any(|overlap| overlap.is_remote) {
+        let items = ItemReader::new(open()?);
+        let remote_matches = find_in_remote_files(ledger, &files, &mut overlaps, inspected, items, &found)?;
         found.extend(remote_matches);
         merge_matches(&mut found, &mut overlaps, count);
     }
@@ -240,7 +239,7 @@ fn build_report(
                 let DuplicateMatch { earlier_file_index, is_paid, is_amount_changed, earlier_amount, .. } =
                     found[index];
                 let earlier_message_id =
-                    files.get(earlier_file_index as usize).map(|entry| entry.file.message_id.clone());
+                    files.get(earlier_file_index).map(|entry| entry.file.message_id.clone());
                 let earlier_message_id = earlier_message_id.unwrap_or_default();
                 let earlier_amount = if is_amount_changed { earlier_amount } else { amount };
                 let (position, id) = (item_number, id());

@@ -61,6 +61,9 @@ pub struct PaymentFileRules {
     pub collect: CollectRule,
     /// Status reports.
     pub report: StatusReportRule,
+    /// The text that the rules were parsed from, which is stored with each file.
+    #[serde(skip)]
+    pub(crate) source_text: String,
 }
 
 /// Settings for status reports.
@@ -288,7 +291,7 @@ impl PaymentFileRules {
     pub fn parse(text: &str) -> Result<Self, RulesError> {
         let rules: Self = fen_tabular::from_toml(text).map_err(RulesError::Toml)?;
         rules.validate()?;
-        Ok(rules)
+        Ok(Self { source_text: text.to_owned(), ..rules })
     }
 
     /// Decodes a rules file in UTF-8 or UTF-16.

@@ -60,66 +60,136 @@ enum InstructionError {
     StartsInPast { first_on: Day, today: Day },
 }
 
-/// Registers the items of a file as standing instructions. A name that a spreadsheet has reformatted (`17`
-/// for `0017`) is matched to the existing instruction.
-///
-/// # Errors
-/// See [`RunError`]. Repeating the call resumes the work.
-pub fn register_standing_instructions(
-    books: &dyn PaymentLedger,
-    file_store: &FileStore,
-    remittance_store: &mut RemittanceStore,
-    (file, rules): (File, &PaymentFileRules),
-    (recurrence, today): (&Recurrence, Day),
-) -> Result<RegistrationSummary, RunError> {
-    let mut source = open(BufReader::new(file), rules)?;
-    let (mut summary, mut text_writer) =
-        (RegistrationSummary::default(), InstructionTextWriter::begin(file_store.directory())?);
-    let existing = books.standing_instructions(InstructionFilter::All)?.found.into_iter();
-    let mut existing: HashMap<String, Vec<Instruction>> =
-        existing.fold(HashMap::new(), |mut existing, instruction| {
-            existing.entry(normalize_id(&instruction.name)).or_default().push(instruction);
-            existing
-        });
-    while let Some(element) = source.next_element()? {
-        let format = source.format();
-        let FileElement::Item(item) = &element else {
-            text_writer.append(&element, format)?;
-            continue;
-        };
-        let name = item.id_in_file().unwrap_or_default();
-        let mut requested = match item_to_instruction(item, recurrence, rules, today) {
-            Ok(requested) => requested,
-            Err(error) => {
-                summary.rejected.push((name.to_owned(), error.to_string()));
+/// The standing instructions of a ledger on a business date.
+pub struct StandingInstructions<'a> {
+    /// The ledger, whose registry holds the instructions.
+    pub books: &'a dyn PaymentLedger,
+    /// The store of each day's file.
+    pub file_store: &'a FileStore,
+    /// The instructions' remittance texts.
+    pub remittance_store: &'a mut RemittanceStore,
+    /// The rules for reading and executing files.
+    pub rules: &'a PaymentFileRules,
+    /// The business date.
+    pub today: Day,
+}
+
+impl StandingInstructions<'_> {
+    /// Registers the items of a file as standing instructions. A name that a spreadsheet has reformatted (`17`
+    /// for `0017`) is matched to the existing instruction.
+    ///
+    /// # Errors
+    /// See [`RunError`]. Repeating the call resumes the work.
+    pub fn register(&mut self, file: File, recurrence: &Recurrence) -> Result<RegistrationSummary, RunError> {
+        let Self { books, file_store, rules, today, .. } = *self;
+        let mut source = open(BufReader::new(file), rules)?;
+        let (mut summary, mut text_writer) =
+            (RegistrationSummary::default(), InstructionTextWriter::begin(file_store.directory())?);
+        let existing = books.standing_instructions(InstructionFilter::All)?.found.into_iter();
+        let mut existing: HashMap<String, Vec<Instruction>> =
+            existing.fold(HashMap::new(), |mut existing, instruction| {
+                existing.entry(normalize_id(&instruction.name)).or_default().push(instruction);
+                existing
+            });
+        while let Some(element) = source.next_element()? {
+            let format = source.format();
+            let FileElement::Item(item) = &element else {
+                text_writer.append(&element, format)?;
+                continue;
+            };
+            let name = item.id_in_file().unwrap_or_default();
+            let mut requested = match item_to_instruction(item, recurrence, rules, today) {
+                Ok(requested) => requested,
+                Err(error) => {
+                    summary.rejected.push((name.to_owned(), error.to_string()));
+                    continue;
+                }
+            };
+            let same_name = existing.entry(normalize_id(name)).or_default();
+            let is_match = |existing: &&Instruction| is_same_payment(existing, &requested);
+            if let Some(existing) = same_name
+                .iter()
+                .find(is_match)
+                .filter(|_| same_name.iter().all(|existing| existing.name != name))
+            {
+                requested.name.clone_from(&existing.name);
+            }
+            let name = &*requested.name.clone();
+            same_name.push(requested.clone());
+            let status = books.registry(&BatchOperation::Instruct(Box::new(requested)))?.outcome.status;
+            summary.created += u64::from(status == BatchStatus::Created);
+            summary.existing += u64::from(status == BatchStatus::Exists);
+            if !matches!(status, BatchStatus::Created | BatchStatus::Exists) {
+                summary.rejected.push((name.to_owned(), status.to_string()));
                 continue;
             }
-        };
-        let same_name = existing.entry(normalize_id(name)).or_default();
-        let is_match = |existing: &&Instruction| is_same_payment(existing, &requested);
-        if let Some(existing) =
-            same_name.iter().find(is_match).filter(|_| same_name.iter().all(|existing| existing.name != name))
-        {
-            requested.name.clone_from(&existing.name);
+            // If an earlier call was interrupted before storing the texts, this call stores them.
+            let is_stored = status == BatchStatus::Exists
+                && self.remittance_store.remittance_for_instruction(name).is_some();
+            if item.payer_texts.is_some() && !is_stored {
+                text_writer.append(&element, format)?;
+            }
         }
-        let name = &*requested.name.clone();
-        same_name.push(requested.clone());
-        let status = books.registry(&BatchOperation::Instruct(Box::new(requested)))?.outcome.status;
-        summary.created += u64::from(status == BatchStatus::Created);
-        summary.existing += u64::from(status == BatchStatus::Exists);
-        if !matches!(status, BatchStatus::Created | BatchStatus::Exists) {
-            summary.rejected.push((name.to_owned(), status.to_string()));
-            continue;
-        }
-        // If an earlier call was interrupted before storing the texts, this call stores them.
-        let is_stored =
-            status == BatchStatus::Exists && remittance_store.remittance_for_instruction(name).is_some();
-        if item.payer_texts.is_some() && !is_stored {
-            text_writer.append(&element, format)?;
+        summary.remittance_location = text_writer.finish()?;
+        Ok(summary)
+    }
+
+    /// Registers one payment file for each date on which standing instructions are due, up to the business date.
+    /// Returns the next such date after it.
+    ///
+    /// # Errors
+    /// See [`RunError`]. Repeating the call resumes the work.
+    pub fn register_due_files(&mut self) -> Result<Option<Day>, RunError> {
+        let Self { books, today, .. } = *self;
+        loop {
+            let current = books.standing_instructions(InstructionFilter::OfDay)?;
+            let started = Day::from_number(current.begun.get()).filter(|_| !current.found.is_empty());
+            if let Some(day) = started {
+                self.register_file_for_day(day, &current.found)?;
+            }
+            let next = current.next_on.and_then(|next| Day::from_number(next.get()));
+            let Some(due) = next.filter(|next| *next <= today) else { return Ok(next) };
+            books.registry(&BatchOperation::Begin { day: BusinessDate::new(due.number()) })?;
         }
     }
-    summary.remittance_location = text_writer.finish()?;
-    Ok(summary)
+
+    /// Generates and enters one day's file, unless it is already stored locally or has finished.
+    fn register_file_for_day(&mut self, day: Day, due_instructions: &[Instruction]) -> Result<(), RunError> {
+        let Self { books, file_store, rules, .. } = *self;
+        let message_id = format!("STANDING-{day}");
+        let key = FileIds::new(INITIATING_PARTY, &message_id).key();
+        let entry = books.batches(Some(&message_id))?.into_iter().find(|entry| entry.file.key == key);
+        if entry.is_some_and(|entry| entry.state.has_ended() || file_store.open_entry(&entry).is_ok()) {
+            return Ok(());
+        }
+        let path = file_store.draft_path(&format!("{message_id}.ndjson"))?;
+        let disk_error = |error| FileStoreError::Io(path.clone(), error);
+        let mut out = BufWriter::new(std::fs::File::create(&path).map_err(disk_error)?);
+        write_due_instructions(&mut out, &message_id, due_instructions).map_err(disk_error)?;
+        let submission = Submission {
+            submitted_by: INITIATING_PARTY,
+            default_message_id: None,
+            today: day,
+            local_time: (day, 0),
+            linked_transfers_max: books.batch_limits().linked_transfers_max,
+            skips_duplicates: false,
+        };
+        let inspection = file_store.validate_and_store(books, &path, rules, &submission, &mut |_| {});
+        std::fs::remove_file(&path).map_err(disk_error)?;
+        // No instruction that needs approval was accepted, so the day's total needs none either.
+        let file = BatchFile { needs_release: false, ..inspection?.registry_record };
+        let mut texts = |item: &PaymentItem| -> Option<PayerTexts> {
+            Some(self.remittance_store.remittance_for_instruction(item.id_in_file()?)?.payer_texts)
+        };
+        file_store.open_stored(&file)?.rewrite_remittance_texts(file.acceptance, &mut texts)?;
+        let reply = books.registry(&BatchOperation::Enter(Box::new(file)))?;
+        let status = reply.outcome.status;
+        if matches!(status, BatchStatus::Created | BatchStatus::Exists) {
+            return Ok(());
+        }
+        let message = format!("the day's standing instructions were not entered: {status}");
+        Err(FileError::with_reason(Reason::MessageDuplicate, message_id, message).into())
+    }
 }
 
 /// Returns whether two instructions pay the same payee or loan in the same currency, regardless of source
@@ -166,77 +236,6 @@ fn item_to_instruction(
         given_by: recurrence.created_by.clone(),
         cancelled_by: String::new(),
     })
-}
-
-/// Registers one payment file for each date on which standing instructions are due, up to the business date.
-/// Returns the next such date after it.
-///
-/// # Errors
-/// See [`RunError`]. Repeating the call resumes the work.
-pub fn register_due_instruction_files(
-    books: &dyn PaymentLedger,
-    file_store: &FileStore,
-    remittance_store: &mut RemittanceStore,
-    (rules, rules_text): (&PaymentFileRules, &str),
-    today: Day,
-) -> Result<Option<Day>, RunError> {
-    loop {
-        let current = books.standing_instructions(InstructionFilter::OfDay)?;
-        let started = Day::from_number(current.begun.get()).filter(|_| !current.found.is_empty());
-        if let Some(day) = started {
-            register_file_for_day(
-                (books, file_store),
-                remittance_store,
-                (rules, rules_text),
-                (day, &current.found),
-            )?;
-        }
-        let next = current.next_on.and_then(|next| Day::from_number(next.get()));
-        let Some(due) = next.filter(|next| *next <= today) else { return Ok(next) };
-        books.registry(&BatchOperation::Begin { day: BusinessDate::new(due.number()) })?;
-    }
-}
-
-/// Generates and enters one day's file, unless it is already stored locally or has finished.
-fn register_file_for_day(
-    (books, file_store): (&dyn PaymentLedger, &FileStore),
-    remittance_store: &mut RemittanceStore,
-    rules: (&PaymentFileRules, &str),
-    (day, due_instructions): (Day, &[Instruction]),
-) -> Result<(), RunError> {
-    let message_id = format!("STANDING-{day}");
-    let key = FileIds::new(INITIATING_PARTY, &message_id).key();
-    let entry = books.batches(Some(&message_id))?.into_iter().find(|entry| entry.file.key == key);
-    if entry.is_some_and(|entry| entry.state.has_ended() || file_store.open_entry(&entry).is_ok()) {
-        return Ok(());
-    }
-    let path = file_store.draft_path(&format!("{message_id}.ndjson"))?;
-    let disk_error = |error| FileStoreError::Io(path.clone(), error);
-    let mut out = BufWriter::new(std::fs::File::create(&path).map_err(disk_error)?);
-    write_due_instructions(&mut out, &message_id, due_instructions).map_err(disk_error)?;
-    let submission = Submission {
-        submitted_by: INITIATING_PARTY,
-        default_message_id: None,
-        today: day,
-        local_time: (day, 0),
-        linked_transfers_max: books.batch_limits().linked_transfers_max,
-        skips_duplicates: false,
-    };
-    let inspection = file_store.validate_and_store(books, &path, rules, &submission, &mut |_| {});
-    std::fs::remove_file(&path).map_err(disk_error)?;
-    // No instruction that needs approval was accepted, so the day's total needs none either.
-    let file = BatchFile { needs_release: false, ..inspection?.registry_record };
-    let mut texts = |item: &PaymentItem| -> Option<PayerTexts> {
-        Some(remittance_store.remittance_for_instruction(item.id_in_file()?)?.payer_texts)
-    };
-    file_store.open_stored(&file)?.rewrite_remittance_texts(file.acceptance, &mut texts)?;
-    let reply = books.registry(&BatchOperation::Enter(Box::new(file)))?;
-    let status = reply.outcome.status;
-    if matches!(status, BatchStatus::Created | BatchStatus::Exists) {
-        return Ok(());
-    }
-    let message = format!("the day's standing instructions were not entered: {status}");
-    Err(FileError::with_reason(Reason::MessageDuplicate, message_id, message).into())
 }
 
 fn write_due_instructions(

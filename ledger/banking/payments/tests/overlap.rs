@@ -105,9 +105,7 @@ impl Bank {
             skips_duplicates: false,
         };
         let rules = PaymentFileRules::parse(rules_text).unwrap();
-        store
-            .validate_and_store(&self.books(), &path, (&rules, rules_text), &submission, &mut |_| {})
-            .unwrap()
+        store.validate_and_store(&self.books(), &path, &rules, &submission, &mut |_| {}).unwrap()
     }
 
     /// Replaces the ledger with that of a bank that stopped earlier, and keeps the stored files.

@@ -18,7 +18,7 @@ use std::path::Path;
 pub(super) fn write_staging_directory(
     draft: &Path,
     path: &Path,
-    (rules, rules_text): (&PaymentFileRules, &str),
+    rules: &PaymentFileRules,
     submission: &Submission<'_>,
     books: &LedgerQueries<'_>,
     on_progress: &mut dyn FnMut(u64),
@@ -46,7 +46,7 @@ pub(super) fn write_staging_directory(
     let BatchFile { items, sum, ledger, .. } = inspected.registry_record;
     let totals = format_totals(items, sum, ledger);
     let parts = [
-        ("rules.toml", rules_text.as_bytes()),
+        ("rules.toml", rules.source_text.as_bytes()),
         (TOTALS_FILE, totals.as_bytes()),
         (REPEATED_IDS_FILE, &shared[..]),
         (DUPLICATES_FILE, &duplicates[..]),

@@ -4,6 +4,7 @@
 
 use crate::values::excerpt;
 use ContentModel::{Any, Choice, Sequence, Text};
+use std::ops::RangeInclusive;
 
 /// Identifies the elements whose values Fen reads.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -138,10 +139,10 @@ const fn optional(name: &'static str, content: ContentModel, tag: ElementTag) ->
 const fn repeated_element(
     name: &'static str,
     content: ContentModel,
-    (min_occurs, max_occurs): (u16, u16),
+    occurs: RangeInclusive<u16>,
     tag: ElementTag,
 ) -> ElementDecl {
-    ElementDecl { min_occurs, max_occurs, ..required(name, content, tag) }
+    ElementDecl { min_occurs: *occurs.start(), max_occurs: *occurs.end(), ..required(name, content, tag) }
 }
 
 const fn optional_in_latest_version_only(name: &'static str, content: ContentModel) -> ElementDecl {
@@ -163,7 +164,7 @@ const fn ignored_element(name: &'static str) -> ElementDecl {
 }
 
 const fn ignored_repeated_element(name: &'static str, max: u16) -> ElementDecl {
-    repeated_element(name, Any, (0, max), ElementTag::None)
+    repeated_element(name, Any, 0..=max, ElementTag::None)
 }
 
 /// The maximum length of a date, which may include a time zone: `2026-03-02+01:00`.
@@ -182,7 +183,7 @@ const CREDIT_TRANSFER_INITIATION: &[ElementDecl] = &[
     repeated_element(
         "PmtInf",
         Sequence(CREDIT_TRANSFER_BLOCK_ELEMENTS),
-        (1, UNBOUNDED),
+        1..=UNBOUNDED,
         ElementTag::PaymentBlock,
     ),
     since_second_version(ignored_repeated_element("SplmtryData", UNBOUNDED)),
@@ -193,7 +194,7 @@ const DIRECT_DEBIT_INITIATION: &[ElementDecl] = &[
     repeated_element(
         "PmtInf",
         Sequence(DIRECT_DEBIT_BLOCK_ELEMENTS),
-        (1, UNBOUNDED),
+        1..=UNBOUNDED,
         ElementTag::PaymentBlock,
     ),
     since_second_version(ignored_repeated_element("SplmtryData", UNBOUNDED)),
@@ -202,7 +203,7 @@ const DIRECT_DEBIT_INITIATION: &[ElementDecl] = &[
 const GROUP_HEADER: &[ElementDecl] = &[
     required("MsgId", Text(35), ElementTag::MessageId),
     required("CreDtTm", Text(40), ElementTag::CreationDateTime),
-    repeated_element("Authstn", Choice(AUTHORISATION_ELEMENTS), (0, 2), ElementTag::None),
+    repeated_element("Authstn", Choice(AUTHORISATION_ELEMENTS), 0..=2, ElementTag::None),
     required("NbOfTxs", Text(15), ElementTag::NumberOfTransactions),
     optional("CtrlSum", Text(20), ElementTag::ControlSum),
     required("InitgPty", Sequence(PARTY_ELEMENTS), ElementTag::Initiator),
@@ -230,7 +231,7 @@ const ORGANISATION_ID_ELEMENTS: &[ElementDecl] = &[
     first_version_only(optional("BICOrBEI", Text(11), ElementTag::PartyId)),
     since_second_version(optional("AnyBIC", Text(11), ElementTag::PartyId)),
     since_second_version(optional("LEI", Text(20), ElementTag::PartyId)),
-    repeated_element("Othr", Sequence(GENERIC_PARTY_ID_ELEMENTS), (0, UNBOUNDED), ElementTag::None),
+    repeated_element("Othr", Sequence(GENERIC_PARTY_ID_ELEMENTS), 0..=UNBOUNDED, ElementTag::None),
 ];
 
 const GENERIC_PARTY_ID_ELEMENTS: &[ElementDecl] = &[
@@ -259,7 +260,7 @@ const CREDIT_TRANSFER_BLOCK_ELEMENTS: &[ElementDecl] = &[
     optional("ChrgBr", Text(4), ElementTag::None),
     optional("ChrgsAcct", Sequence(ACCOUNT_ELEMENTS), ElementTag::AgentOrChargesAccount),
     ignored_element("ChrgsAcctAgt"),
-    repeated_element("CdtTrfTxInf", Sequence(CREDIT_TRANSFER_TRANSACTION), (1, UNBOUNDED), ElementTag::Item),
+    repeated_element("CdtTrfTxInf", Sequence(CREDIT_TRANSFER_TRANSACTION), 1..=UNBOUNDED, ElementTag::Item),
 ];
 
 const DIRECT_DEBIT_BLOCK_ELEMENTS: &[ElementDecl] = &[
@@ -280,7 +281,7 @@ const DIRECT_DEBIT_BLOCK_ELEMENTS: &[ElementDecl] = &[
     optional("ChrgsAcct", Sequence(ACCOUNT_ELEMENTS), ElementTag::AgentOrChargesAccount),
     ignored_element("ChrgsAcctAgt"),
     optional("CdtrSchmeId", Any, ElementTag::CreditorScheme),
-    repeated_element("DrctDbtTxInf", Sequence(DIRECT_DEBIT_TRANSACTION), (1, UNBOUNDED), ElementTag::Item),
+    repeated_element("DrctDbtTxInf", Sequence(DIRECT_DEBIT_TRANSACTION), 1..=UNBOUNDED, ElementTag::Item),
 ];
 
 const DATE_OR_DATE_TIME_ELEMENTS: &[ElementDecl] = &[
@@ -399,8 +400,8 @@ const DIRECT_DEBIT_TRANSACTION: &[ElementDecl] = &[
 ];
 
 const REMITTANCE_ELEMENTS: &[ElementDecl] = &[
-    repeated_element("Ustrd", Text(140), (0, UNBOUNDED), ElementTag::UnstructuredRemittance),
-    repeated_element("Strd", Sequence(STRUCTURED_REMITTANCE_ELEMENTS), (0, UNBOUNDED), ElementTag::None),
+    repeated_element("Ustrd", Text(140), 0..=UNBOUNDED, ElementTag::UnstructuredRemittance),
+    repeated_element("Strd", Sequence(STRUCTURED_REMITTANCE_ELEMENTS), 0..=UNBOUNDED, ElementTag::None),
 ];
 
 const STRUCTURED_REMITTANCE_ELEMENTS: &[ElementDecl] = &[
@@ -411,7 +412,7 @@ const STRUCTURED_REMITTANCE_ELEMENTS: &[ElementDecl] = &[
     ignored_element("Invcee"),
     since_second_version(ignored_element("TaxRmt")),
     since_second_version(ignored_element("GrnshmtRmt")),
-    repeated_element("AddtlRmtInf", Text(140), (0, 3), ElementTag::Remittance),
+    repeated_element("AddtlRmtInf", Text(140), 0..=3, ElementTag::Remittance),
 ];
 
 const CREDITOR_REFERENCE: &[ElementDecl] =

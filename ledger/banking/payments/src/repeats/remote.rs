@@ -15,10 +15,11 @@ const LOOKUP_BATCH_SIZE: usize = 4_096;
 /// Queries the ledger for the items not matched locally, under the ids they would have in remote files.
 pub(super) fn find_in_remote_files(
     ledger: &dyn PaymentLedger,
-    (files, remote_files): (&[BatchEntry], &[u32]),
+    files: &[BatchEntry],
+    overlaps: &mut [FileOverlap],
     inspected: &FileInspection,
     mut items: ItemReader<'_>,
-    (found, overlaps): (&[DuplicateMatch], &mut [FileOverlap]),
+    found: &[DuplicateMatch],
 ) -> Result<Vec<DuplicateMatch>, RunError> {
     let is_new = |(position, _): &(u64, PaymentItem)| {
         found.binary_search_by_key(position, |duplicate| duplicate.position).is_err()
@@ -30,17 +31,13 @@ pub(super) fn find_in_remote_files(
             return Ok(remote_matches);
         }
         batch.retain(is_new);
-        for file_index in remote_files {
-            let (Some(entry), Some(overlap)) =
-                (files.get(*file_index as usize), overlaps.get_mut(*file_index as usize))
-            else {
-                continue;
-            };
+        let newest_first = files.iter().zip(&mut *overlaps).enumerate().rev();
+        for (file_index, (entry, overlap)) in newest_first.filter(|(_, (_, overlap))| overlap.is_remote) {
             let before = remote_matches.len();
             for (confidence, duplicate) in find_in_ledger(ledger, entry, inspected, &batch)? {
                 overlap.record_match(
                     confidence,
-                    DuplicateMatch { earlier_file_index: *file_index, ..duplicate },
+                    DuplicateMatch { earlier_file_index: file_index, ..duplicate },
                     &mut remote_matches,
                 );
             }

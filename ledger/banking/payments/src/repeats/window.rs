@@ -41,6 +41,23 @@ impl UnmatchedItems {
     }
 }
 
+/// The search of one earlier file.
+struct EarlierFileSearch<'a> {
+    file_dir: &'a FileStore,
+    entry: &'a BatchEntry,
+    /// The items that no payment of this file has matched yet.
+    free: UnmatchedItems,
+    /// The file's outcomes, which are opened at the first match.
+    outcomes: Option<OutcomeFile>,
+}
+
+/// The item of a window that matches an earlier payment.
+#[derive(Clone, Copy)]
+struct MatchedSlot {
+    slot: usize,
+    confidence: MatchConfidence,
+}
+
 /// A window of the new file's items, sorted by their matching key.
 pub(super) struct DuplicateMatchWindow {
     pub(super) payments: Vec<IndexedPayment>,
@@ -74,35 +91,24 @@ impl DuplicateMatchWindow {
         found: &mut dyn FnMut(MatchConfidence, DuplicateMatch),
     ) -> Result<bool, RunError> {
         let Ok(mut runs) = file_dir.open_or_build_index(entry) else { return Ok(false) };
-        let mut outcomes: Option<OutcomeFile> = None;
+        let mut search =
+            EarlierFileSearch { file_dir, entry, free: self.unmatched_items.clone(), outcomes: None };
         // Each payment of the earlier file matches at most one in the new file. Match equal amounts first.
-        let (mut free, mut others) = (self.unmatched_items.clone(), Vec::new());
+        let mut others = Vec::new();
         while let Some(run) = runs.next(&self.filter)? {
             for previous in run {
-                let Some(matched) = self.best_match(&previous, entry, &mut free, true) else {
-                    others.extend(self.best_match(&previous, entry, &mut free, false).map(|_| previous));
+                let Some(matched) = self.best_match(&previous, &mut search, true) else {
+                    others.extend(self.best_match(&previous, &mut search, false).map(|_| previous));
                     continue;
                 };
-                if !self.record_match(
-                    file_dir,
-                    entry,
-                    (&previous, matched),
-                    (&mut free, &mut outcomes),
-                    found,
-                )? {
+                if !self.record_match(&mut search, &previous, matched, found)? {
                     return Ok(false);
                 }
             }
         }
         for previous in others {
-            if let Some(matched) = self.best_match(&previous, entry, &mut free, false)
-                && !self.record_match(
-                    file_dir,
-                    entry,
-                    (&previous, matched),
-                    (&mut free, &mut outcomes),
-                    found,
-                )?
+            if let Some(matched) = self.best_match(&previous, &mut search, false)
+                && !self.record_match(&mut search, &previous, matched, found)?
             {
                 return Ok(false);
             }
@@ -115,10 +121,10 @@ impl DuplicateMatchWindow {
     fn best_match(
         &self,
         previous: &IndexedPayment,
-        entry: &BatchEntry,
-        free: &mut UnmatchedItems,
+        search: &mut EarlierFileSearch<'_>,
         has_same_amount: bool,
-    ) -> Option<(MatchConfidence, usize)> {
+    ) -> Option<MatchedSlot> {
+        let EarlierFileSearch { entry, free, .. } = search;
         let min_amount = if has_same_amount { previous.amount } else { 0 };
         let from =
             self.payments.partition_point(|other| (other.hash, other.amount) < (previous.hash, min_amount));
@@ -141,8 +147,8 @@ impl DuplicateMatchWindow {
                 (previous.execution_date, entry.file.first_on.get()),
             );
             match match_confidence(days, payment.amount == previous.amount) {
-                Some(MatchConfidence::Certain) => return Some((MatchConfidence::Certain, slot)),
-                Some(confidence) => likely = likely.or(Some((confidence, slot))),
+                Some(confidence @ MatchConfidence::Certain) => return Some(MatchedSlot { slot, confidence }),
+                Some(confidence) => likely = likely.or(Some(MatchedSlot { slot, confidence })),
                 None => {}
             }
             slot = free.first_unmatched_from(slot + 1);
@@ -154,12 +160,12 @@ impl DuplicateMatchWindow {
     /// payment's outcome is not available locally.
     fn record_match(
         &mut self,
-        file_dir: &FileStore,
-        entry: &BatchEntry,
-        (previous, (confidence, slot)): (&IndexedPayment, (MatchConfidence, usize)),
-        (free, outcomes): (&mut UnmatchedItems, &mut Option<OutcomeFile>),
+        search: &mut EarlierFileSearch<'_>,
+        previous: &IndexedPayment,
+        MatchedSlot { slot, confidence }: MatchedSlot,
         found: &mut dyn FnMut(MatchConfidence, DuplicateMatch),
     ) -> Result<bool, RunError> {
+        let EarlierFileSearch { file_dir, entry, free, outcomes } = search;
         if outcomes.is_none() {
             *outcomes = file_dir.open_local_outcomes(entry)?;
         }

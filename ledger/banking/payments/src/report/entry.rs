@@ -16,7 +16,9 @@ use std::io::{self, Write};
 pub(super) fn write_statement_entry<W: Write>(
     writer: &mut XmlWriter<W>,
     line: &StatementLine,
-    (is_credit, amount, ledger): (bool, u128, u32),
+    is_credit: bool,
+    amount: u128,
+    ledger: u32,
     details: Option<&RemittanceInfo>,
 ) -> io::Result<()> {
     let transfer = &line.transfer;

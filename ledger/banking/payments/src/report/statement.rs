@@ -125,7 +125,8 @@ pub fn write_with_context<E>(
     let (from, requested_to) = request.period;
     let is_closed = requested_to < context.today;
     let to = if is_closed { requested_to } else { context.today };
-    let id = statement_id(request, (from.min(to), to, is_closed), &scanned);
+    let from = from.min(to);
+    let id = statement_id(request, from, to, is_closed, &scanned);
     let mut writer = XmlWriter::start_message(out, request.kind.name(), message)?;
     writer.open("GrpHdr")?;
     writer.write_text_element("MsgId", &message_id(&id, request.created_at))?;
@@ -135,7 +136,7 @@ pub fn write_with_context<E>(
     writer.write_text_element("Id", &id)?;
     writer.write_text_element("CreDtTm", request.created_at)?;
     writer.open("FrToDt")?;
-    writer.write_text_element("FrDtTm", &format!("{}T00:00:00", from.min(to)))?;
+    writer.write_text_element("FrDtTm", &format!("{from}T00:00:00"))?;
     writer.write_text_element("ToDtTm", &format!("{to}T23:59:59"))?;
     writer.close()?;
     writer.open("Acct")?;
@@ -143,18 +144,14 @@ pub fn write_with_context<E>(
     writer.write_text_element("Ccy", currency_code(ledger))?;
     writer.close()?;
     if is_statement {
-        write_balance(&mut writer, ("OPBD", from.min(to)), &scanned.opening_balances, ledger)?;
-        write_balance(
-            &mut writer,
-            (if is_closed { "CLBD" } else { "ITBD" }, to),
-            &scanned.closing_balances,
-            ledger,
-        )?;
+        write_balance(&mut writer, "OPBD", from, &scanned.opening_balances, ledger)?;
+        let closing_kind = if is_closed { "CLBD" } else { "ITBD" };
+        write_balance(&mut writer, closing_kind, to, &scanned.closing_balances, ledger)?;
     }
-    write_transaction_summary(&mut writer, (credits, debits), ledger)?;
+    write_transaction_summary(&mut writer, credits, debits, ledger)?;
     for_each_entry(pages, scanned.entry_count, |line, credit, amount| {
         let details = context.payment_details.remittance_for_statement_line(line);
-        write_statement_entry(&mut writer, line, (credit, amount, ledger), details.as_ref())
+        write_statement_entry(&mut writer, line, credit, amount, ledger, details.as_ref())
             .map_err(StatementError::from)
     })?;
     writer.finish()?;
@@ -173,7 +170,9 @@ fn own_account_name(details: RemittanceInfo, is_credit: bool) -> String {
 /// Returns a 34-character id unique to this statement, prefixed with its period for readability.
 fn statement_id(
     request: &StatementRequest<'_>,
-    (from, to, is_closed): (Day, Day, bool),
+    from: Day,
+    to: Day,
+    is_closed: bool,
     scanned: &StatementAccount,
 ) -> String {
     let StatementAccount { account, opening_balances, closing_balances, entry_count } = scanned;
@@ -253,7 +252,8 @@ fn require_balances<E>(reported: Option<Balances>) -> Result<Balances, Statement
 
 fn write_balance<W: Write>(
     writer: &mut XmlWriter<W>,
-    (kind, date): (&str, Day),
+    kind: &str,
+    date: Day,
     balances: &Balances,
     ledger: u32,
 ) -> io::Result<()> {
@@ -268,7 +268,8 @@ fn write_balance<W: Write>(
 
 fn write_transaction_summary<W: Write>(
     writer: &mut XmlWriter<W>,
-    (credits, debits): (DebitOrCreditTotals, DebitOrCreditTotals),
+    credits: DebitOrCreditTotals,
+    debits: DebitOrCreditTotals,
     ledger: u32,
 ) -> io::Result<()> {
     let money = |sum| crate::values::format_money(sum, ledger);

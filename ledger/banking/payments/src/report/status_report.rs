@@ -35,7 +35,8 @@ const ADDITIONAL_INFO_CHARACTERS_MAX: usize = 105;
 /// Returns an error if writing to `out` fails.
 pub fn write_rejection(
     out: impl Write,
-    (head, format): (&FileHeader, &str),
+    head: &FileHeader,
+    format: &str,
     rules: &PaymentFileRules,
     error: &FileError,
     created: &str,
@@ -124,7 +125,7 @@ pub fn write(
                 let is_single_posting = item.operation != ItemOperation::Repay
                     || !stored_file.rules.collect.allows_partial_or_retry();
                 let id = is_single_posting.then(|| stored_file.ids.item_id(&item, position));
-                self::write_item_status(&mut writer, &item, &outcome, (id, is_accepted))?;
+                write_item_status(&mut writer, &item, &outcome, id, is_accepted)?;
             }
         }
         Ok(())
@@ -209,7 +210,8 @@ fn write_item_status<W: Write>(
     writer: &mut XmlWriter<W>,
     item: &PaymentItem,
     outcome: &ItemOutcome,
-    (id, is_accepted): (Option<u128>, bool),
+    id: Option<u128>,
+    is_accepted: bool,
 ) -> std::io::Result<()> {
     let status = outcome.status.iso_status();
     writer.open("TxInfAndSts")?;

@@ -59,8 +59,7 @@ fn paid_by_day(text: &str, hour: u16, past: &str) -> [u128; 4] {
         skips_duplicates: false,
     };
     let store = FileStore::new(directory.path().join("files"));
-    let inspection =
-        store.validate_and_store(&books, &path, (&rules, &rules_text), &submission, &mut |_| {}).unwrap();
+    let inspection = store.validate_and_store(&books, &path, &rules, &submission, &mut |_| {}).unwrap();
     books.registry(&BatchOperation::Enter(Box::new(inspection.registry_record))).unwrap();
     DAYS.map(|day| {
         let entry = books.batches(None).unwrap().remove(0);
@@ -111,7 +110,7 @@ fn status_report_version_follows_the_file_unless_configured() {
             (fen_payments::item::FileHeader::default(), PaymentFileRules::parse(rules).unwrap());
         let error = FileError::with_reason(fen_payments::reason::Reason::CountWrong, "", "a count is wrong");
         let mut out = Vec::new();
-        status_report::write_rejection(&mut out, (&head, format), &rules, &error, "2026-12-11T09:00:00Z")
+        status_report::write_rejection(&mut out, &head, format, &rules, &error, "2026-12-11T09:00:00Z")
             .unwrap();
         assert!(
             String::from_utf8(out).unwrap().contains(&format!("xsd:pain.002.001.{expected}\"")),
