@@ -229,8 +229,9 @@ pub struct Directory {
     #[serde(default)]
     #[serde(rename = "closed_through")]
     pub last_closed_day: Option<i32>,
-    /// The last day that was closed before behaviour version 6. Up to that day, the trial balance and the journal
-    /// keep the entries of the clearing accounts, because the bank may have posted them already.
+    /// The last day that began before behaviour version 6, or that was closed before it if release 0.4.0 raised the
+    /// version. Up to that day, the trial balance and the journal keep the entries of the clearing accounts, because the
+    /// bank may have posted them already.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[serde(rename = "gross_clearing_through")]
     pub last_gross_clearing_day: Option<i32>,

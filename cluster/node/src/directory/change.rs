@@ -377,7 +377,9 @@ impl Directory {
     fn raise_behaviour(&mut self, version: u16) {
         let (old, new) = (Behaviour::new(self.behaviour_version), Behaviour::new(version));
         if new.reads_consistent_cuts() && !old.reads_consistent_cuts() {
-            self.last_gross_clearing_day = self.last_closed_day;
+            // The open day may already have transfers that were reported under the old rule.
+            let open_days = i32::from(new.keeps_gross_clearing_on_upgrade_day());
+            self.last_gross_clearing_day = self.last_closed_day.map(|day| day.saturating_add(open_days));
         }
         if new.separates_duties() && !old.separates_duties() {
             self.access_control.convert_teller_services();
