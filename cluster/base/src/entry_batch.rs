@@ -9,8 +9,8 @@
 //! command: kind u16, prefix length u16, body length u32, original length u32, 4 zeros, body, zeros up to a multiple of 16
 //! ```
 //!
-//! The original length is zero unless the body is compressed (`entry_batch/compression.rs`), which requires behaviour
-//! version 6. The prefix is the part of such a body that precedes its records, and is stored unchanged. The size limit applies to the uncompressed entry.
+//! The original length is zero unless the body is compressed (`entry_batch/compression.rs`). The prefix is the part of
+//! such a body that precedes its records, and is stored unchanged. The size limit applies to the uncompressed entry.
 //!
 //! A standby site appends replicated entries unchanged except for the version number and the 4 zeros, which
 //! then hold the low bytes of the entry's index in the primary's log. See `shard/machine/followed.rs`.
@@ -76,31 +76,24 @@ fn padded_len(bytes: usize) -> usize {
     bytes.next_multiple_of(HEADER_BYTES)
 }
 
-/// Builds one entry batch from commands.
+/// Builds one entry batch from commands, and compresses the large ones.
 #[derive(Debug)]
 pub struct EntryBatchPacker {
     bytes: BytesMut,
     command_count: u16,
     /// The entry's size without compression.
     uncompressed_size_bytes: usize,
-    is_compression_enabled: bool,
 }
 
 impl Default for EntryBatchPacker {
     fn default() -> Self {
         let mut bytes = BytesMut::with_capacity(4_096);
         bytes.put_bytes(0, HEADER_BYTES);
-        Self { bytes, command_count: 0, uncompressed_size_bytes: HEADER_BYTES, is_compression_enabled: false }
+        Self { bytes, command_count: 0, uncompressed_size_bytes: HEADER_BYTES }
     }
 }
 
 impl EntryBatchPacker {
-    /// Sets whether large commands are compressed.
-    #[must_use]
-    pub fn with_compression(self, is_compression_enabled: bool) -> Self {
-        Self { is_compression_enabled, ..self }
-    }
-
     /// Returns whether a command with a body of this size still fits.
     pub fn has_capacity_for(&self, body_bytes: usize) -> bool {
         usize::from(self.command_count) < COMMANDS_PER_ENTRY_MAX
@@ -128,7 +121,7 @@ impl EntryBatchPacker {
         let prefix_bytes = if has_prefix { RECORD_PREFIX_BYTES } else { 0 };
         let (prefix, records) = command.body.split_at(prefix_bytes.into());
         self.bytes.put_slice(prefix);
-        if self.is_compression_enabled && compression::append_compressed(records, &mut self.bytes) {
+        if compression::append_compressed(records, &mut self.bytes) {
             self.bytes[start + 2] = prefix_bytes;
             self.bytes[start + 8..start + 12].copy_from_slice(&encode(command.body.len()));
         } else {
@@ -146,7 +139,7 @@ impl EntryBatchPacker {
         self.finish_with_log_time(0)
     }
 
-    /// Returns the encoded entry batch with a log time, which earlier releases ignore.
+    /// Returns the encoded entry batch with a log time.
     pub fn finish_with_log_time(mut self, log_time: u64) -> Bytes {
         self.bytes[8..16].copy_from_slice(&log_time.to_le_bytes());
         self.bytes[0..2].copy_from_slice(&ENTRY_BATCH_VERSION.to_le_bytes());
@@ -341,7 +334,7 @@ mod tests {
     fn compressed_commands_keep_their_content_and_count_with_their_original_size() {
         let command = |bytes: usize| PackedCommand { kind: 7, body: Bytes::from(vec![9; bytes]) };
         let commands = [command(3), command(BODY_BYTES_MAX - 4_096), command(128)];
-        let mut packer = EntryBatchPacker::default().with_compression(true);
+        let mut packer = EntryBatchPacker::default();
         for command in &commands {
             packer.add_command(command);
         }
@@ -363,7 +356,7 @@ mod tests {
                 kind: 7,
                 body: std::iter::repeat_n(0xff, header_bytes).chain(records).collect(),
             };
-            let mut packer = EntryBatchPacker::default().with_compression(true);
+            let mut packer = EntryBatchPacker::default();
             packer.add_command(&command);
             let entry_batch = packer.finish();
             assert_eq!(unpack_entry_batch(entry_batch.clone()).unwrap(), [command]);

@@ -1,5 +1,5 @@
 //! The messages of a read from a consistent cut of several shards; see `gateway/snapshot_read.rs`. They are
-//! sent only between nodes, and only once behaviour version 6 is active.
+//! sent only between nodes.
 
 use fen_api::wire;
 use prost::Message;

@@ -3,12 +3,11 @@
 //! Between nodes, a query is the length of its name, the name and the client's message.
 
 use super::cut::{CutRequest, InFlightTransfers, PastDayRequest};
-use super::decode_request_message;
+use super::encoding::PeerEncoding;
 use super::error::PeerRequestError;
 use bytes::{Buf as _, BufMut as _, Bytes, BytesMut};
 use fen_api::wire;
 use fen_json::report::{Report, ReportDocument, ReportDocuments};
-use prost::Message;
 
 /// The cost of a query. One that scans every account or loan, or much of history, is slow on a large book.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -19,33 +18,17 @@ enum QueryCost {
     BlocksStateMachine,
 }
 
-/// The parameters of a query. They are encoded only when the query is sent to another node.
-trait QueryMessage: Sized {
-    fn put(&self, bytes: &mut BytesMut);
-    fn parse(bytes: Bytes) -> Result<Self, PeerRequestError>;
-}
-
-impl<M: Message + Default> QueryMessage for M {
-    fn put(&self, bytes: &mut BytesMut) {
-        self.encode(bytes).expect("a growable buffer cannot run out of capacity");
-    }
-
-    fn parse(bytes: Bytes) -> Result<Self, PeerRequestError> {
-        decode_request_message(bytes)
-    }
-}
-
-/// A report request. Between nodes it is a [`wire::JsonCommandRequest`] with the line that `fen exec` accepts.
+/// A report request. Between nodes it is the line that `fen exec` accepts.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct ShardReportRequest(pub Box<Report>);
 
-impl QueryMessage for ShardReportRequest {
-    fn put(&self, bytes: &mut BytesMut) {
-        wire::JsonCommandRequest { json: self.0.to_request_line() }.put(bytes);
+impl PeerEncoding for ShardReportRequest {
+    fn put_into(&self, bytes: &mut BytesMut) {
+        self.0.to_request_line().put_into(bytes);
     }
 
-    fn parse(bytes: Bytes) -> Result<Self, PeerRequestError> {
-        let report = Report::from_line(&wire::JsonCommandRequest::parse(bytes)?.json)
+    fn take_from(bytes: &mut Bytes) -> Result<Self, PeerRequestError> {
+        let report = Report::from_line(&String::take_from(bytes)?)
             .map_err(|error| PeerRequestError::InvalidReport { field: error.field, reason: error.reason })?;
         Ok(Self(Box::new(report)))
     }
@@ -60,22 +43,19 @@ pub struct SlotCheckedQuery {
     pub query: Box<ShardQuery>,
 }
 
-impl QueryMessage for SlotCheckedQuery {
-    fn put(&self, bytes: &mut BytesMut) {
+impl PeerEncoding for SlotCheckedQuery {
+    fn put_into(&self, bytes: &mut BytesMut) {
         bytes.put_u32_le(self.slot_count);
-        self.query.encode(bytes);
+        self.query.put_into(bytes);
     }
 
-    fn parse(mut bytes: Bytes) -> Result<Self, PeerRequestError> {
-        if bytes.len() < 5 {
-            return Err(PeerRequestError::TruncatedQuery);
-        }
-        let slot_count = bytes.get_u32_le();
+    fn take_from(bytes: &mut Bytes) -> Result<Self, PeerRequestError> {
+        let slot_count = bytes.try_get_u32_le()?;
         // Nesting would make the depth of the recursion depend on the input.
-        if bytes[1..].starts_with(b"SlotChecked") {
+        if bytes.starts_with(b"\x0bSlotChecked") {
             return Err(PeerRequestError::UnknownQueryName("SlotChecked".to_owned()));
         }
-        Ok(Self { slot_count, query: Box::new(ShardQuery::decode(bytes)?) })
+        Ok(Self { slot_count, query: Box::new(ShardQuery::take_from(bytes)?) })
     }
 }
 
@@ -121,15 +101,14 @@ macro_rules! queries {
             fn put_message(&self, bytes: &mut BytesMut) {
                 match self {
                     $(Self::$name $(($request))? => {
-                        $(QueryMessage::put($request, bytes);)?
+                        $($request.put_into(bytes);)?
                     })*
                 }
             }
 
-            #[allow(unused_variables, reason = "some queries have no message")]
-            fn by_name(name: &str, message: Bytes) -> Result<Self, PeerRequestError> {
+            fn by_name(name: &str, message: &mut Bytes) -> Result<Self, PeerRequestError> {
                 match name {
-                    $(stringify!($name) => Ok(Self::$name $((<$message as QueryMessage>::parse(message)?))?),)*
+                    $(stringify!($name) => Ok(Self::$name $((<$message>::take_from(message)?))?),)*
                     _ => Err(PeerRequestError::UnknownQueryName(name.to_owned())),
                 }
             }
@@ -152,7 +131,7 @@ queries! {
     Quick Positions(ids: wire::Ids);
     /// The amounts that this shard's customers have reserved for accounts on other shards. Returns
     /// [`wire::AccountsWithPendingTransfers`] with only those amounts set. A reservation that a split carried over is
-    /// listed under its hold's id, which earlier releases need, and again at the end under its original id.
+    /// listed under its original id.
     Quick ReservedFor(ids: wire::Ids);
     /// Returns [`wire::Accounts`].
     Slow QueryAccounts(filter: wire::QueryFilter);
@@ -301,17 +280,22 @@ impl ShardQuery {
     fn without_slot_check(&self) -> &Self {
         if let Self::SlotChecked(checked) = self { &checked.query } else { self }
     }
+}
 
-    pub(super) fn encode(&self, bytes: &mut BytesMut) {
+impl PeerEncoding for ShardQuery {
+    fn put_into(&self, bytes: &mut BytesMut) {
         let name = self.name();
         bytes.put_u8(u8::try_from(name.len()).expect("query names fit in one length byte"));
         bytes.put_slice(name.as_bytes());
         self.put_message(bytes);
     }
 
-    pub(super) fn decode(mut bytes: Bytes) -> Result<Self, PeerRequestError> {
-        let length = bytes.try_get_u8().ok().map(usize::from).filter(|length| *length <= bytes.len());
-        let name = bytes.split_to(length.ok_or(PeerRequestError::TruncatedQuery)?);
+    fn take_from(bytes: &mut Bytes) -> Result<Self, PeerRequestError> {
+        let length = usize::from(bytes.try_get_u8()?);
+        if length > bytes.len() {
+            return Err(PeerRequestError::Truncated);
+        }
+        let name = bytes.split_to(length);
         Self::by_name(&String::from_utf8_lossy(&name), bytes)
     }
 }
@@ -319,20 +303,22 @@ impl ShardQuery {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use prost::Message as _;
+
+    fn decode(mut bytes: Bytes) -> Result<ShardQuery, PeerRequestError> {
+        ShardQuery::take_from(&mut bytes)
+    }
 
     #[test]
     fn query_is_identified_by_its_name() {
         let mut bytes = BytesMut::new();
-        ShardQuery::Portfolio.encode(&mut bytes);
+        ShardQuery::Portfolio.put_into(&mut bytes);
         assert_eq!(&bytes[..], b"\x09Portfolio");
         assert_eq!(
-            ShardQuery::decode(Bytes::from_static(b"\x05Alien")),
+            decode(Bytes::from_static(b"\x05Alien")),
             Err(PeerRequestError::UnknownQueryName("Alien".to_owned()))
         );
-        assert_eq!(
-            ShardQuery::decode(Bytes::from_static(b"\x09Port")),
-            Err(PeerRequestError::TruncatedQuery)
-        );
+        assert_eq!(decode(Bytes::from_static(b"\x09Port")), Err(PeerRequestError::Truncated));
     }
 
     #[test]
@@ -341,8 +327,8 @@ mod tests {
             |query| ShardQuery::SlotChecked(SlotCheckedQuery { slot_count: 7, query: Box::new(query) });
         let round_trip = |query: &ShardQuery| {
             let mut bytes = BytesMut::new();
-            query.encode(&mut bytes);
-            ShardQuery::decode(bytes.freeze())
+            query.put_into(&mut bytes);
+            decode(bytes.freeze())
         };
         for query in [ShardQuery::Portfolio, ShardQuery::AuditBehind(7), ShardQuery::BusinessDate] {
             let checked = check(query.clone());
@@ -356,16 +342,16 @@ mod tests {
     #[test]
     fn report_is_sent_as_its_request_line() {
         let named_query = |line: &str| {
-            let message = wire::JsonCommandRequest { json: line.to_owned() }.encode_to_vec();
+            let message = line.to_owned().encode_length_delimited_to_vec();
             Bytes::from([b"\x06Report", &message[..]].concat())
         };
         let (query, expected) =
             (ShardQuery::from(Report::Models(())), named_query(r#"{"op":"lookup_models"}"#));
         let mut bytes = BytesMut::new();
-        query.encode(&mut bytes);
+        query.put_into(&mut bytes);
         assert_eq!(bytes, expected);
-        assert_eq!(ShardQuery::decode(expected), Ok(query));
-        let unknown = ShardQuery::decode(named_query(r#"{"op":"lookup_aliens"}"#));
+        assert_eq!(decode(expected), Ok(query));
+        let unknown = decode(named_query(r#"{"op":"lookup_aliens"}"#));
         assert!(matches!(unknown, Err(PeerRequestError::InvalidReport { field, .. }) if field == "op"));
     }
 }
