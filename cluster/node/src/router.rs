@@ -35,7 +35,7 @@ use fen_base::entry_batch::PackedCommand;
 use fen_base::error::ServeError;
 use fen_base::peer_request::{self, PeerRequest, Priority};
 use fen_base::traces;
-use fen_net::{LinkPool, NetError, NodeId, StreamKind};
+use fen_net::{Link, LinkPool, NetError, NodeId, StreamKind};
 use fen_raft::{GroupId, ReplicationGroup};
 use fen_shard::caller::Caller;
 use fen_shard::proposer::Proposer;
@@ -529,6 +529,13 @@ impl ShardRouter {
         holder.map_or(self.node, NodeId)
     }
 
+    /// Returns the link for requests to a node, unless it is not in the cluster directory.
+    fn link_to_member(&self, node: NodeId) -> Option<Link> {
+        let directory = self.directory();
+        let address = &directory.node_entry(node)?.peer_address;
+        Some(self.peer_connections.link_to(node, address, StreamKind::ForwardedRequests))
+    }
+
     async fn send_to_node(
         &self,
         target: NodeId,
@@ -555,10 +562,7 @@ impl ShardRouter {
                 }
                 return Ok(response);
             }
-            let directory = self.directory();
-            let entry = directory.node_entry(target).ok_or(ServeError::NotLeader(None))?;
-            let link =
-                self.peer_connections.link_to(target, &entry.peer_address, StreamKind::ForwardedRequests);
+            let link = self.link_to_member(target).ok_or(ServeError::NotLeader(None))?;
             let mut encoded = match read {
                 Some(read) => self.encode_request(&read.attach_to_request(request)),
                 None => self.encode_request(&attach_caller(request)),
@@ -566,9 +570,9 @@ impl ShardRouter {
             if needs_ordering_token(request) {
                 // Boxed so that the future of a payment stays small.
                 encoded =
-                    Box::pin(self.attach_ordering_token((target, &link), group, encoded, timeout)).await?;
+                    Box::pin(self.attach_ordering_token(target, &link, group, encoded, timeout)).await?;
             }
-            match self.forward_to_peer((target, &link), group, encoded, timeout).await {
+            match self.forward_to_peer(target, &link, group, encoded, timeout).await {
                 Ok(response) => self.decode_response(response),
                 Err(NetError::Overloaded) => Err(ServeError::Busy),
                 Err(error) => Err(ServeError::peer_unreachable(error)),

@@ -97,8 +97,6 @@ pub struct ShardLedger {
     cached_parsed_caller: (String, RequesterAndApprover),
     /// The grants in effect at this log position.
     access_grants: ShardGrants,
-    /// The leader's clock for the command being applied.
-    leader_timestamp: u64,
     settled_transfers: Vec<SettledTransfer>,
 }
 
@@ -129,10 +127,6 @@ impl ShardLedger {
         cross_shard_transfers: CrossShardTable,
         slot_ownership: Option<SlotOwnership>,
     ) -> Self {
-        let (behaviour_version_max, clock_slew) =
-            (ReleaseVersions::CURRENT.behaviour_version_max, ClockSlew::default());
-        let (current_caller, cached_parsed_caller, access_grants, leader_timestamp, settled_transfers) =
-            Default::default();
         let mut ledger = Self {
             shard_number,
             storage,
@@ -142,13 +136,12 @@ impl ShardLedger {
             id_forwarding_records: ForwardingRecords::default(),
             lending_quotas: LendingQuotas::default(),
             setting_results: SettingResults::default(),
-            behaviour_version_max,
-            clock_slew,
-            current_caller,
-            cached_parsed_caller,
-            access_grants,
-            leader_timestamp,
-            settled_transfers,
+            behaviour_version_max: ReleaseVersions::CURRENT.behaviour_version_max,
+            clock_slew: ClockSlew::default(),
+            current_caller: grants::CallerEntry::default(),
+            cached_parsed_caller: (String::new(), RequesterAndApprover::default()),
+            access_grants: ShardGrants::default(),
+            settled_transfers: Vec::new(),
         };
         ledger.cross_shard_transfers.compact();
         ledger.apply_slot_ownership();
@@ -381,8 +374,7 @@ impl ShardLedger {
         body: &[u8],
         mut facts: CrossShardFacts,
     ) -> io::Result<CommandOutcome> {
-        self.leader_timestamp = proposed_time_ns;
-        if let Some(rejection) = self.access_rejection(number, body)? {
+        if let Some(rejection) = self.access_rejection(proposed_time_ns, number, body)? {
             return Ok(Err(rejection));
         }
         if let Some(response) = self.deferred_day_end_response(number, body) {
@@ -404,7 +396,7 @@ impl ShardLedger {
         body: &[u8],
         facts: &CrossShardFacts,
     ) -> io::Result<CommandOutcome> {
-        let counts = self.command_limit_usage(number, body);
+        let counts = self.command_limit_usage(proposed_time_ns, number, body);
         let outcome = match command {
             LedgerCommand::CrossShard(step) => {
                 Ok(self.apply_cross_shard_step(proposed_time_ns, step, body)?)
@@ -420,7 +412,7 @@ impl ShardLedger {
             LedgerCommand::Book => Ok(self.apply_book_command(proposed_time_ns, number, body, facts)?),
         };
         if let Ok(response) = &outcome {
-            self.record_usage(counts, number, response);
+            self.record_usage(proposed_time_ns, counts, number, response);
         }
         self.cross_shard_transfers.void_expired(self.storage.book());
         self.cross_shard_transfers.compact();

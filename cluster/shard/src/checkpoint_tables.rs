@@ -104,7 +104,7 @@ pub fn restore_ledger(
         unknown => Err(CheckpointTableError::UnknownTable(unknown)),
     };
     let restored = Shard::restore_with_other_tables(store, journal.clone(), &mut |page, bytes| {
-        restore_page(page, bytes).map_err(|error| error.to_string())
+        Ok(restore_page(page, bytes)?)
     });
     let mut shard = restored.map_err(|error| {
         if matches!(error, LedgerError::CorruptHistory(_)) {

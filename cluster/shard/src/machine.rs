@@ -33,7 +33,7 @@ use crate::skipped::{FailedCommand, ShardFailures, quarantined_item};
 use crate::snapshot::{CheckpointRequest, CheckpointStage, ClearingAccountIndex, ShardSnapshot, install};
 use aligned_buffer::AlignedBuffer;
 use bytes::{Bytes, BytesMut};
-use checkpoint_writer::{CheckpointWriteProgress, CheckpointWriter};
+use checkpoint_writer::{CheckpointContents, CheckpointWriteProgress, CheckpointWriter};
 use fen_api::wire::ClearingSnapshot;
 use fen_base::entry_batch::{self, PackedCommand};
 use fen_base::environment::ApplyObserver;
@@ -64,6 +64,14 @@ pub fn shard_dir(group: u32) -> PathBuf {
 
 /// A one-off read of a shard, run on the state machine's thread.
 type StateMachineReadFn = Box<dyn FnOnce(&ShardMachine) + Send>;
+
+/// The parts of a [`ShardMachine`] that its proposer uses outside the state machine's thread.
+pub struct MachineHandles {
+    pub(crate) hints: Arc<ProposerHints>,
+    pub(crate) cross_shard_tracker: Arc<CrossShardTracker>,
+    pub(crate) journal: Arc<Journal>,
+    pub(crate) failed_commands: ShardFailures,
+}
 
 /// The replicated state machine of one shard.
 pub struct ShardMachine {
@@ -122,7 +130,7 @@ impl ShardMachine {
         disk_space: &DiskSpace,
     ) -> io::Result<Self> {
         let journal = Arc::new(shard_directory.open_journal()?);
-        Self::open_with_journal(number, behaviour_max, executor, (shard_directory, journal), disk_space)
+        Self::open_with_journal(number, behaviour_max, executor, shard_directory, journal, disk_space)
             .inspect(Self::release_memory_after_split)
     }
 
@@ -138,7 +146,8 @@ impl ShardMachine {
         shard_number: u32,
         behaviour_version_max: u16,
         executor: Executor,
-        (shard_directory, journal): (ShardDir, Arc<Journal>),
+        shard_directory: ShardDir,
+        journal: Arc<Journal>,
         disk_space: &DiskSpace,
     ) -> io::Result<Self> {
         let mut store = shard_directory.open_checkpoint_store()?;
@@ -246,9 +255,14 @@ impl ShardMachine {
         self
     }
 
-    /// Returns the state that the proposer reads, which every applied entry updates.
-    pub fn proposer_hints(&self) -> Arc<ProposerHints> {
-        self.proposer_hints.clone()
+    /// Returns what the machine shares with its proposer.
+    pub fn handles(&self) -> MachineHandles {
+        MachineHandles {
+            hints: self.proposer_hints.clone(),
+            cross_shard_tracker: self.cross_shard_tracker.clone(),
+            journal: self.shard().journal().clone(),
+            failed_commands: self.failed_commands.clone(),
+        }
     }
 
     /// Returns the tracker of pending cross-shard steps and their outcomes.
@@ -308,7 +322,8 @@ impl ShardMachine {
     /// Applies an entry's commands, tracking the index of the current one in `command_index`.
     fn apply_commands(
         &mut self,
-        (entry, timestamp): (u64, u64),
+        entry: u64,
+        timestamp: u64,
         commands: &[PackedCommand],
         recipient: ResponseRecipient,
         command_index: &mut u32,
@@ -495,7 +510,8 @@ impl StateMachine for ShardMachine {
         self.shard_ledger.shard_mut().set_repairer(self.repairer.clone());
         let applied = catch_unwind(AssertUnwindSafe(|| {
             self.apply_commands(
-                (position.index, entry_batch.timestamp),
+                position.index,
+                entry_batch.timestamp,
                 &commands,
                 recipient,
                 &mut command_index,
@@ -557,9 +573,14 @@ impl StateMachine for ShardMachine {
         if let Some(backup_request) = &mut self.backup_checkpoint_request {
             backup_request.on_checkpoint_started(meta.position);
         }
-        let customers = self.shard_ledger.customer_records_mut().freeze();
-        let beside = (extra_pages, self.shard_ledger.id_records_mut().take_page_changes(), customers);
-        self.checkpoint_writer.begin_checkpoint((&frozen, pages), header, beside, meta)?;
+        let contents = CheckpointContents {
+            header,
+            journal_chunk_number: frozen.book.chunk,
+            extra_pages,
+            customer_records: self.shard_ledger.customer_records_mut().freeze(),
+            forwarding_record_pages: self.shard_ledger.id_records_mut().take_page_changes(),
+        };
+        self.checkpoint_writer.begin_checkpoint(contents, pages, meta)?;
         Ok(CheckpointProgress::NextStepReady)
     }
 
@@ -609,12 +630,12 @@ impl StateMachine for ShardMachine {
         let shared = (self.proposer_hints.clone(), self.cross_shard_tracker.clone());
         let (observer, repairer, failures) =
             (self.apply_observer.take(), self.repairer.take(), self.failed_commands.clone());
-        let books = (next, journal);
         let opened = Self::open_with_journal(
             self.shard_number,
             self.behaviour_version_max,
             self.executor.clone(),
-            books,
+            next,
+            journal,
             &self.disk_space,
         )?;
         let opened =

@@ -21,6 +21,7 @@ use crate::carried_reservation_cache::CarriedReservationCache;
 use crate::cross_shard_transfer::steps;
 use crate::cross_shard_transfer::tracker::CrossShardTracker;
 use crate::kind;
+use crate::machine::MachineHandles;
 use crate::new_ids::{IdAnnouncementGuard, PendingCreationIds};
 use crate::proposer_hints::ProposerHints;
 use crate::setting_order::{OrderingToken, SettingOrder, setting_subjects};
@@ -41,7 +42,6 @@ use fen_lookup::Lookup;
 use fen_net::NodeId;
 use fen_raft::{Executor, ReplicationGroup, StateSnapshot};
 use fen_store::disk_space::DiskSpace;
-use fen_store::journal::Journal;
 use queue::CommandQueues;
 use snapshots::ShardSnapshotCoordinator;
 use std::path::{Path, PathBuf};
@@ -64,8 +64,6 @@ const PULSE_INTERVAL_MAX: Duration = Duration::from_secs(1);
 
 /// How long an unused snapshot is retained. It pins pages on disk.
 const SNAPSHOT_RETENTION: Duration = Duration::from_mins(1);
-
-type RetainedSnapshot = Arc<Mutex<Option<(Instant, StateSnapshot)>>>;
 
 struct QueuedCommand {
     command: PackedCommand,
@@ -136,14 +134,14 @@ pub struct ProposerState {
     /// The node's data directory, if it is on a real local disk.
     data_dir: Option<PathBuf>,
     /// The snapshot from which another replica is repairing its ledger state.
-    retained_snapshot: RetainedSnapshot,
+    retained_snapshot: Mutex<Option<(Instant, StateSnapshot)>>,
     audit_cache: AuditCache,
     carried_reservation_cache: CarriedReservationCache,
     snapshot_coordinator: ShardSnapshotCoordinator,
     clearing_totals: ClearingTally,
     ids_pending_creation: PendingCreationIds,
-    repair_signal: Arc<Notify>,
-    page_scrub_signal: Arc<Notify>,
+    repair_signal: Notify,
+    page_scrub_signal: Notify,
     /// Used to avoid proposing commands that are known to fail.
     failed_commands: ShardFailures,
     archive_check: ArchiveCheck,
@@ -155,64 +153,50 @@ impl Proposer {
     /// fail on this shard's replicas.
     pub fn start(
         raft_group: ReplicationGroup<ShardMachine>,
-        state_machine_hints: Arc<ProposerHints>,
-        cross_shard_tracker: Arc<CrossShardTracker>,
-        (node, NodeEnvironment { clock, executor, secondary_index_dir: data_dir, .. }): (
-            NodeId,
-            NodeEnvironment,
-        ),
-        (disk_space, secondary_indexes, journal): (DiskSpace, Option<Weak<Lookup>>, Arc<Journal>),
-        failed_commands: ShardFailures,
+        machine: MachineHandles,
+        node: NodeId,
+        environment: &NodeEnvironment,
+        disk_space: DiskSpace,
+        secondary_indexes: Option<Weak<Lookup>>,
     ) -> Self {
         let (client_command_queue, commands) = mpsc::channel(QUEUE_COMMANDS_MAX);
         let (cross_shard_step_queue, steps) = mpsc::channel(QUEUE_COMMANDS_MAX);
         let queued = CommandQueues::new(commands, steps, |queued: &QueuedCommand| queued.command.body.len());
         tokio::spawn(run_batcher(
             raft_group.clone(),
-            clock.clone(),
+            environment.clock.clone(),
             queued,
-            (disk_space.clone(), node),
-            state_machine_hints.clone(),
+            disk_space.clone(),
+            node,
+            machine.hints.clone(),
         ));
-        let memory_budget = Arc::new(Semaphore::new(PENDING_KIB_MAX));
-        let (retained_snapshot, snapshot_coordinator) =
-            (RetainedSnapshot::default(), ShardSnapshotCoordinator::default());
-        let audit_cache = AuditCache::default();
-        let archive_check = ArchiveCheck::new(journal, executor.clone());
         let proposer = Self(Arc::new(ProposerState {
             raft_group,
             client_command_queue,
-            memory_budget,
+            memory_budget: Arc::new(Semaphore::new(PENDING_KIB_MAX)),
             cross_shard_step_queue,
             cross_shard_memory_budget: Arc::new(Semaphore::new(PENDING_STEP_KIB_MAX)),
-            state_machine_hints,
-            cross_shard_tracker,
-            clock,
-            executor,
+            state_machine_hints: machine.hints,
+            cross_shard_tracker: machine.cross_shard_tracker,
+            clock: environment.clock.clone(),
+            executor: environment.executor.clone(),
             secondary_indexes,
             disk_space,
             node,
-            data_dir,
-            retained_snapshot,
-            audit_cache,
+            data_dir: environment.secondary_index_dir.clone(),
+            retained_snapshot: Mutex::default(),
+            audit_cache: AuditCache::default(),
             carried_reservation_cache: CarriedReservationCache::default(),
-            snapshot_coordinator,
+            snapshot_coordinator: ShardSnapshotCoordinator::default(),
             clearing_totals: ClearingTally::default(),
             ids_pending_creation: PendingCreationIds::default(),
-            repair_signal: Arc::default(),
-            page_scrub_signal: Arc::default(),
-            failed_commands,
-            archive_check,
+            repair_signal: Notify::new(),
+            page_scrub_signal: Notify::new(),
+            failed_commands: machine.failed_commands,
+            archive_check: ArchiveCheck::new(machine.journal, environment.executor.clone()),
             setting_order: Arc::default(),
         }));
-        tokio::spawn(advance_clock_when_idle(
-            proposer.client_command_queue.downgrade(),
-            proposer.raft_group.clone(),
-            proposer.state_machine_hints.clone(),
-            proposer.clock.clone(),
-            proposer.disk_space.clone(),
-            (proposer.retained_snapshot.clone(), proposer.audit_cache.clone()),
-        ));
+        tokio::spawn(advance_clock_when_idle(Arc::downgrade(&proposer.0), PollTick::new(proposer.now())));
         proposer
     }
 
@@ -515,50 +499,60 @@ fn disk_full_error(node: NodeId) -> ServeError {
     ServeError::DiskFull(ErrorDetail::new(ErrorCause::NodeDiskFull { node: node.0 }, reason))
 }
 
-/// Advances the book's clock when no other commands do.
-async fn advance_clock_when_idle(
-    queue: mpsc::WeakSender<QueuedCommand>,
-    group: ReplicationGroup<ShardMachine>,
-    hints: Arc<ProposerHints>,
-    clock: Arc<dyn ProposalClock>,
-    disk: DiskSpace,
-    (retained, audit_cache): (RetainedSnapshot, AuditCache),
-) {
-    let poll_tick = PollTick::new(clock.now());
-    loop {
-        let time_to_expiry = Duration::from_nanos(hints.next_expiry().saturating_sub(clock.now()));
+impl ProposerState {
+    /// Frees the caches that are no longer used.
+    fn evict_expired(&self) {
+        self.retained_snapshot
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner)
+            .take_if(|(requested_at, _)| requested_at.elapsed() > SNAPSHOT_RETENTION);
+        self.audit_cache.evict_expired();
+    }
+
+    fn time_to_expiry(&self) -> Duration {
+        Duration::from_nanos(self.state_machine_hints.next_expiry().saturating_sub(self.clock.now()))
+    }
+
+    /// Queues a clock pulse if a reservation has expired, and returns the receiver of its response.
+    fn queue_due_pulse(&self) -> Option<oneshot::Receiver<Result<Bytes, ServeError>>> {
+        if !self.time_to_expiry().is_zero()
+            || !self.raft_group.status().is_leader
+            || self.disk_space.has_waiters()
+        {
+            return None;
+        }
+        let (reply, response) = oneshot::channel();
+        let pulse = QueuedCommand {
+            command: PackedCommand { kind: kind::PULSE, body: Bytes::new() },
+            principal: None,
+            queued_at: Instant::now(),
+            required_term: None,
+            waiter: ResponseWaiter {
+                reply,
+                _memory_permit: None,
+                _snapshot_exclusion_guard: None,
+                id_announcement: None,
+            },
+        };
+        // If the queue is full, its commands advance the clock anyway.
+        self.client_command_queue.try_send(pulse).is_ok().then_some(response)
+    }
+}
+
+/// Advances the book's clock when no other commands do. It does not keep the proposer alive while it waits.
+async fn advance_clock_when_idle(proposer: Weak<ProposerState>, poll_tick: PollTick) {
+    while let Some(time_to_expiry) = proposer.upgrade().map(|proposer| proposer.time_to_expiry()) {
         if time_to_expiry > PULSE_INTERVAL_MAX {
             poll_tick.sleep_at_most(PULSE_INTERVAL_MAX).await;
         } else {
             tokio::time::sleep(time_to_expiry.max(PULSE_INTERVAL_MIN)).await;
         }
-        retained
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner)
-            .take_if(|(requested_at, _)| requested_at.elapsed() > SNAPSHOT_RETENTION);
-        audit_cache.evict_expired();
-        let Some(queue) = queue.upgrade() else { return };
-        if hints.next_expiry() <= clock.now() && group.status().is_leader && !disk.has_waiters() {
-            let command = PackedCommand { kind: kind::PULSE, body: Bytes::new() };
-            let (response, done) = oneshot::channel();
-            // If the queue is full, its commands advance the clock anyway.
-            if queue
-                .try_send(QueuedCommand {
-                    command,
-                    principal: None,
-                    queued_at: Instant::now(),
-                    required_term: None,
-                    waiter: ResponseWaiter {
-                        reply: response,
-                        _memory_permit: None,
-                        _snapshot_exclusion_guard: None,
-                        id_announcement: None,
-                    },
-                })
-                .is_ok()
-            {
-                drop(done.await);
-            }
+        let pulse = proposer.upgrade().and_then(|proposer| {
+            proposer.evict_expired();
+            proposer.queue_due_pulse()
+        });
+        if let Some(response) = pulse {
+            drop(response.await);
         }
     }
 }

@@ -289,16 +289,23 @@ impl ShardReader<'_> {
         let Ok(LoanCommand::Orders(orders)) = LoanCommand::decode(&orders.command) else {
             return Err(ServeError::invalid_input("the command does not contain loan events"));
         };
-        respond_with_json(self.read_state(move |shard| shard.books().loan_event_details(&orders)).await?)
+        let now = self.proposer.now();
+        respond_with_json(
+            self.read_state(move |shard| shard.books().facts_at(now).loan_event_details(&orders)).await?,
+        )
     }
 
     async fn read_reservations(&self, ids: wire::Ids) -> Result<Bytes, ServeError> {
         let ids: Vec<TransferId> = decode_ids(&ids)?.into_iter().map(TransferId::new).collect();
-        respond_with_json(self.read_state(move |shard| shard.books().reservation_details(&ids)).await?)
+        let now = self.proposer.now();
+        respond_with_json(
+            self.read_state(move |shard| shard.books().facts_at(now).reservation_details(&ids)).await?,
+        )
     }
 
     async fn preview_authorisation(&self, preview: wire::PackedLoanCommand) -> Result<Bytes, ServeError> {
-        self.read_state(move |shard| shard.books().preview_access(&preview.command)).await??;
+        let now = self.proposer.now();
+        self.read_state(move |shard| shard.books().preview_access(&preview.command, now)).await??;
         Ok(Bytes::new())
     }
 
@@ -464,17 +471,11 @@ impl ShardReader<'_> {
         });
         let (mut found, holds) = read.await?;
         let carried = self.find_carried_reservations(holds).await?.require_complete()?;
-        let original = |hold: &wire::OpenPendingTransfer| {
-            let id = carried.original_id(TransferId::new(records::u128_from_wire(hold.id)))?;
-            Some(wire::OpenPendingTransfer {
-                id: records::u128_to_wire(id.get()),
-                amount: hold.amount,
-                expires_at: hold.expires_at,
-            })
-        };
-        for position in &mut found {
-            let originals: Vec<_> = position.pendings.iter().filter_map(original).collect();
-            position.pendings.extend(originals);
+        for reserved in found.iter_mut().flat_map(|position| &mut position.pendings) {
+            if let Some(original) = carried.original_id(TransferId::new(records::u128_from_wire(reserved.id)))
+            {
+                reserved.id = records::u128_to_wire(original.get());
+            }
         }
         Ok(encode_protobuf(&wire::AccountsWithPendingTransfers { found }))
     }

@@ -14,8 +14,8 @@ use fen_api::records::{self, PackedResult, RECORD_BYTES, RESULT_BYTES};
 use fen_book::clearing::is_clearing;
 use fen_book::command::kind;
 use fen_book::home::{self, Home, SlotRoute};
-use fen_book::purpose::RULE_REMAINDER_TRANSFER_CODE;
 use fen_book::receivables::CLAIM_DUE_PAYMENT_CODE;
+use fen_book::restriction::RULE_REMAINDER_TRANSFER_CODE;
 use fen_book::reversal::reversed_bank_payment_id;
 use fen_book::{
     Account, AccountFlags, AccountId, AccountOpening, Behaviour, ChainEnd, CreateTransferStatus, LimitChange,

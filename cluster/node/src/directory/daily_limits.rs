@@ -107,7 +107,8 @@ impl Directory {
         &self,
         by: &str,
         command: &mut BatchOperation,
-        (payment_file_registry, daily_file_totals): (&Batches, &DailyTotals),
+        payment_file_registry: &Batches,
+        daily_file_totals: &DailyTotals,
         now: u64,
     ) -> Result<Option<FileDailyLimitUsage>, AccessDenial> {
         let requesters = RequesterAndApprover::parse(by);

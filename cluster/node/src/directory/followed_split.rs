@@ -167,7 +167,7 @@ mod tests {
     #[test]
     fn a_standby_on_other_nodes_ends_with_the_primarys_slots() {
         let (mut primary, mut standby) = (sample_directory(1..=4), sample_directory(7..=9));
-        standby.standby = Some(Standby::from_backup(("north", "c0"), "archive".into(), ([(0, 1)].into(), 1)));
+        standby.standby = Some(Standby::from_backup("north", "c0", "archive".into(), [(0, 1)].into(), 1));
         let split = |group, change| DirectoryChange::Split { group, change };
         let log = [
             DirectoryChange::AddShard { group: 3, nodes: vec![4, 1], from: 2 },

@@ -297,17 +297,20 @@ impl DirectoryMachine {
         let (length, rest) = rest.split_first().ok_or_else(truncated)?;
         let (requester, command) = rest.split_at_checked(usize::from(*length)).ok_or_else(truncated)?;
         let mut command = BatchOperation::decode(command).map_err(newer_release_error)?;
-        let (requester, submitted) =
-            (String::from_utf8_lossy(requester), (&self.payment_file_registry, &self.submitted_daily_totals));
-        let authorised = self.cluster_directory.authorise_registry_command(
-            &requester,
-            &command,
-            &self.payment_file_registry,
-        );
+        let requester = String::from_utf8_lossy(requester);
+        let (directory, registry) = (&self.cluster_directory, &self.payment_file_registry);
         let now = timestamp.max(self.last_registry_timestamp + 1);
-        match authorised
-            .and_then(|()| self.cluster_directory.check_daily_limit(&requester, &mut command, submitted, now))
-        {
+        let authorised =
+            directory.authorise_registry_command(&requester, &command, registry).and_then(|()| {
+                directory.check_daily_limit(
+                    &requester,
+                    &mut command,
+                    registry,
+                    &self.submitted_daily_totals,
+                    now,
+                )
+            });
+        match authorised {
             Ok(file) => {
                 let reply = self.apply_registry_command(&command, timestamp);
                 if let Some(file) = file.filter(|_| reply.outcome.status == BatchStatus::Created) {

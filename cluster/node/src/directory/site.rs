@@ -58,7 +58,7 @@ pub struct Standby {
     started_round_log_time: Option<u64>,
     /// Whether `primary_log_indexes` is the final cut, at which every shard stops following.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub(crate) has_replication_ended: bool,
+    pub has_replication_ended: bool,
     /// The user who requested promotion, and when, in milliseconds since the Unix epoch.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[serde(rename = "asked")]
@@ -89,9 +89,11 @@ pub struct Standby {
 impl Standby {
     /// Creates a standby restored from a backup that covers these log entries and this log time.
     pub(crate) fn from_backup(
-        (site_name, primary_cluster_id): (&str, &str),
+        site_name: &str,
+        primary_cluster_id: &str,
         primary_archive_path: PathBuf,
-        (primary_log_indexes, replicated_log_time): (BTreeMap<u32, u64>, u64),
+        primary_log_indexes: BTreeMap<u32, u64>,
+        replicated_log_time: u64,
     ) -> Self {
         let (site_name, primary_cluster_id) = (site_name.to_owned(), primary_cluster_id.to_owned());
         Self {

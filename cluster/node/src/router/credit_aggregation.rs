@@ -24,7 +24,7 @@ pub(super) use open_rounds::OpenRounds;
 use super::{PEER_TIMEOUT, ShardRouter};
 use bytes::Bytes;
 use fen_base::error::ServeError;
-use fen_net::{NodeId, StreamKind};
+use fen_net::NodeId;
 use fen_raft::GroupId;
 use futures_util::future::join_all;
 use messages::{decode_decisions, decompress_step, encode_decisions};
@@ -52,7 +52,7 @@ impl ShardRouter {
         let decisions = if aggregator == self.node {
             self.aggregate_credits(shard, request).await
         } else {
-            self.send_credit_message((aggregator, shard), &CreditMessage::Aggregate(request), timeout).await?
+            self.send_credit_message(aggregator, shard, &CreditMessage::Aggregate(request), timeout).await?
         };
         for (target, _) in targets.iter().zip(&decisions).filter(|(_, decision)| decision.is_some()) {
             self.recent_shard_outages.record_response(*target);
@@ -113,7 +113,7 @@ impl ShardRouter {
             let submitted = tokio::time::timeout(timeout, self.submit_credits(shard, steps));
             submitted.await.map_err(|_elapsed| ServeError::timed_out())
         } else {
-            self.send_credit_message((leader, shard), &CreditMessage::Deliver(steps), timeout).await
+            self.send_credit_message(leader, shard, &CreditMessage::Deliver(steps), timeout).await
         };
         let decisions = result.unwrap_or_else(|error| {
             tracing::debug!(shard = shard.0, %error, "cannot deliver aggregated credits; their sources will retry");
@@ -138,15 +138,14 @@ impl ShardRouter {
 
     async fn send_credit_message(
         &self,
-        (node, shard): (NodeId, GroupId),
+        node: NodeId,
+        shard: GroupId,
         message: &CreditMessage,
         timeout: Duration,
     ) -> Result<DecisionList, ServeError> {
-        let directory = self.directory();
-        let entry = directory.node_entry(node).ok_or(ServeError::NotLeader(None))?;
-        let link = self.peer_connections.link_to(node, &entry.peer_address, StreamKind::ForwardedRequests);
+        let link = self.link_to_member(node).ok_or(ServeError::NotLeader(None))?;
         let encoded = message.encode(self.peer_clock_monitor.log_time().latest());
-        let response = self.forward_to_peer((node, &link), shard, encoded, timeout).await;
+        let response = self.forward_to_peer(node, &link, shard, encoded, timeout).await;
         decode_decisions(self.decode_response(response.map_err(ServeError::peer_unreachable)?)?)
             .filter(|decisions| decisions.len() == message.step_count())
             .ok_or_else(|| ServeError::malformed("cannot decode the decisions on aggregated credits"))

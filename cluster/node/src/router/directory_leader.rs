@@ -66,7 +66,7 @@ impl ShardRouter {
         if needs_ordering_token(request) {
             let link = self.peer_connections.link_to(node, address, StreamKind::ForwardedRequests);
             encoded =
-                self.attach_ordering_token((node, &link), GroupId::DIRECTORY, encoded, PEER_TIMEOUT).await?;
+                self.attach_ordering_token(node, &link, GroupId::DIRECTORY, encoded, PEER_TIMEOUT).await?;
         }
         self.request_directory_node(node, address, encoded).await
     }
@@ -79,7 +79,7 @@ impl ShardRouter {
         request: Bytes,
     ) -> Result<Bytes, ServeError> {
         let link = self.peer_connections.link_to(node, address, StreamKind::ForwardedRequests);
-        let result = self.forward_to_peer((node, &link), GroupId::DIRECTORY, request, PEER_TIMEOUT).await;
+        let result = self.forward_to_peer(node, &link, GroupId::DIRECTORY, request, PEER_TIMEOUT).await;
         self.decode_response(result.map_err(ServeError::peer_unreachable)?)
     }
 }

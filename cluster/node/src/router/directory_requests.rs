@@ -3,6 +3,7 @@
 use super::backoff::RetryBackoff;
 use super::directory::{AdvertisedAddress, DirectoryRequestError};
 use super::peers::late_commands::delay_setting_after_pause;
+use super::peers::request_on_link;
 use super::{PEER_TIMEOUT, ShardRouter};
 use crate::access::attach_requester_to_change;
 use crate::directory::DirectoryChange;
@@ -107,14 +108,7 @@ impl ShardRouter {
             self.serve_directory_request(PeerRequest::GetSupportedVersions).await?
         } else {
             let link = self.peer_connections.link_to(node, address, StreamKind::ForwardedRequests);
-            let result = fen_raft::forward_to_leader(
-                &link,
-                GroupId::DIRECTORY,
-                PeerRequest::GetSupportedVersions.encode(),
-                PEER_TIMEOUT,
-            )
-            .await;
-            peer_request::decode_response(result.map_err(ServeError::peer_unreachable)?)?
+            request_on_link(&link, &PeerRequest::GetSupportedVersions, PEER_TIMEOUT).await?
         };
         let disk: DiskReport = peer_request::decode_message(response.clone())?;
         let release: wire::NodeVersionInfo = peer_request::decode_message(response)?;
@@ -163,13 +157,6 @@ impl ShardRouter {
 
     async fn request_versions_at_address(&self, node: NodeId, address: &str) -> Result<Bytes, ServeError> {
         let link = self.peer_connections.link_to_address(node, address, StreamKind::ForwardedRequests);
-        let result = fen_raft::forward_to_leader(
-            &link,
-            GroupId::DIRECTORY,
-            PeerRequest::GetSupportedVersions.encode(),
-            PEER_TIMEOUT,
-        )
-        .await;
-        peer_request::decode_response(result.map_err(ServeError::peer_unreachable)?)
+        request_on_link(&link, &PeerRequest::GetSupportedVersions, PEER_TIMEOUT).await
     }
 }

@@ -12,7 +12,7 @@ use fen_api::node_reports::NodeReport;
 use fen_base::entry_batch::PackedCommand;
 use fen_base::error::ServeError;
 use fen_base::peer_request::{self, PeerRequest, ShardQuery};
-use fen_net::{NodeId, PeerRejection, StreamKind};
+use fen_net::{Link, NodeId, PeerRejection, StreamKind};
 use fen_raft::{ForwardHandler, ForwardHandlerError, GroupId};
 use fen_shard::caller::{Caller, LoggedIdentity};
 use fen_shard::kind::PULSE;
@@ -162,14 +162,7 @@ impl ShardRouter {
             return Ok(self.recent_activity().build_node_report().await);
         }
         let link = self.peer_connections.link_to(node, address, StreamKind::ForwardedRequests);
-        let result = fen_raft::forward_to_leader(
-            &link,
-            GroupId::DIRECTORY,
-            PeerRequest::GetNodeReport.encode(),
-            REPORT_TIMEOUT,
-        )
-        .await;
-        match peer_request::decode_response(result.map_err(ServeError::peer_unreachable)?) {
+        match request_on_link(&link, &PeerRequest::GetNodeReport, REPORT_TIMEOUT).await {
             Ok(response) => peer_request::decode_message(response).map(Some),
             Err(ServeError::InvalidRequest(_)) => Ok(None),
             Err(error) => Err(error),
@@ -182,6 +175,16 @@ impl ShardRouter {
         self.peer_clock_monitor.log_time().observe(log_time.unwrap_or_default());
         peer_request::decode_response(response)
     }
+}
+
+/// Sends a request about the node at the other end of a link, without a log time and never through a relay.
+pub(super) async fn request_on_link(
+    link: &Link,
+    request: &PeerRequest,
+    timeout: Duration,
+) -> Result<Bytes, ServeError> {
+    let result = fen_raft::forward_to_leader(link, GroupId::DIRECTORY, request.encode(), timeout).await;
+    peer_request::decode_response(result.map_err(ServeError::peer_unreachable)?)
 }
 
 /// Returns an error message if the replicas that accept this node cannot form a quorum.

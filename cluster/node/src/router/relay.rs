@@ -19,7 +19,7 @@
 //! **Limits.** Raft messages and clock probes are not relayed: a follower that is cut off from its leader falls behind. A
 //! request that was sent on the broken link can arrive after its relayed retry, until TCP closes that connection. Requests
 //! whose late copy could [undo a later change](can_undo_later_change) are therefore relayed only after that, unless they carry an
-//! ordering token, as they do from behaviour version 6.
+//! ordering token.
 
 use super::peers::late_commands::can_undo_later_change;
 use super::{LEADER_POLL_INTERVAL, PEER_TIMEOUT, ShardRouter};
@@ -27,7 +27,7 @@ use bytes::{Buf, BufMut, Bytes, BytesMut};
 use fen_api::node_reports::EventKind;
 use fen_base::error::ServeError;
 use fen_base::peer_request::{self, PeerRequest};
-use fen_net::{Link, NetError, NodeId, StreamKind};
+use fen_net::{Link, NetError, NodeId};
 use fen_raft::GroupId;
 use futures_util::future::join_all;
 use std::collections::BTreeMap;
@@ -164,7 +164,8 @@ impl ShardRouter {
     /// so that the caller can retry on the next one.
     pub(super) async fn forward_to_peer(
         &self,
-        (target, link): (NodeId, &Link),
+        target: NodeId,
+        link: &Link,
         group: GroupId,
         request: Bytes,
         timeout: Duration,
@@ -229,12 +230,10 @@ impl ShardRouter {
         request: Bytes,
         timeout: Duration,
     ) -> Result<Bytes, NetError> {
-        let directory = self.directory();
-        let Some(entry) = directory.node_entry(target) else {
+        let Some(link) = self.link_to_member(target) else {
             let reason = "it is not in the cluster".to_owned();
             return Err(NetError::Unreachable { peer: target.to_string(), reason });
         };
-        let link = self.peer_connections.link_to(target, &entry.peer_address, StreamKind::ForwardedRequests);
         fen_raft::forward_to_leader(&link, group, request, timeout).await
     }
 

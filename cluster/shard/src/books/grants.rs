@@ -57,6 +57,15 @@ pub(super) enum CallerEntryError {
     InvalidName,
 }
 
+/// The circumstances in which a command is authorised.
+#[derive(Clone, Copy)]
+struct Submission<'a> {
+    callers: &'a RequesterAndApprover,
+    /// The number of grant changes that the admitting gateway knew.
+    grants_version: u32,
+    proposed_time_ns: u64,
+}
+
 impl CallerEntry {
     pub(crate) fn encode(grants_version: u32, name: &str) -> Bytes {
         if name.is_empty() {
@@ -121,18 +130,23 @@ impl ShardLedger {
     }
 
     /// Returns the error for a command that its callers are not authorised for, or `None` if they are.
-    pub(super) fn access_rejection(&self, number: u16, body: &[u8]) -> io::Result<Option<ServeError>> {
+    pub(super) fn access_rejection(
+        &self,
+        proposed_time_ns: u64,
+        number: u16,
+        body: &[u8],
+    ) -> io::Result<Option<ServeError>> {
         let anonymous = RequesterAndApprover::default();
         let callers =
             if self.current_caller.name.is_empty() { &anonymous } else { &self.cached_parsed_caller.1 };
-        self.access_rejection_for(callers, self.current_caller.grants_version, number, body)
+        let grants_version = self.current_caller.grants_version;
+        self.access_rejection_for(Submission { callers, grants_version, proposed_time_ns }, number, body)
     }
 
-    /// Like [`ShardLedger::access_rejection`], for the given callers and the grants version that admitted them.
+    /// Like [`ShardLedger::access_rejection`], for other callers than the current ones.
     fn access_rejection_for(
         &self,
-        callers: &RequesterAndApprover,
-        grants_version: u32,
+        submission: Submission<'_>,
         number: u16,
         body: &[u8],
     ) -> io::Result<Option<ServeError>> {
@@ -143,14 +157,16 @@ impl ShardLedger {
         if fen_raft::mutations::is_injected(fen_raft::mutations::InjectableBug::GrantsOfGateway) {
             return Ok(None);
         }
-        Ok(match self.authorize_command(callers, number, body)? {
+        Ok(match self.authorize_command(submission, number, body)? {
             Some(_) if !self.access_grants.has_complete_grants_for_shard(self.shard_number) => {
                 Some(ServeError::Busy)
             }
             None | Some(Ok(())) => None,
-            Some(Err(_)) if grants_version > self.access_grants.version() => Some(ServeError::Busy),
+            Some(Err(_)) if submission.grants_version > self.access_grants.version() => {
+                Some(ServeError::Busy)
+            }
             Some(Err(AccessDenial::NeedsApproval { .. })) if self.is_duplicate(number, body)? => None,
-            Some(Err(_)) if self.is_approved_duplicate(callers, number, body)? => None,
+            Some(Err(_)) if self.is_approved_duplicate(submission, number, body)? => None,
             Some(Err(rejection)) => Some(ServeError::from_denial(&rejection)),
         })
     }
@@ -158,7 +174,7 @@ impl ShardLedger {
     /// Authorises a command. Returns `None` for the cluster's internal commands.
     fn authorize_command(
         &self,
-        callers: &RequesterAndApprover,
+        submission: Submission<'_>,
         number: u16,
         body: &[u8],
     ) -> io::Result<Option<Result<(), AccessDenial>>> {
@@ -167,7 +183,7 @@ impl ShardLedger {
             let events: &[Transfer] = steps::borrow_aligned_records(body).map_err(invalid_entry_error)?;
             // Payments that a ledger initiated are submitted by the cluster itself and need no authorisation.
             let is_ordered = events.iter().all(|event| event.flags.contains(LEDGER_INITIATED_FLAG));
-            return Ok((!is_ordered).then(|| self.authorize_with_check(callers, records)));
+            return Ok((!is_ordered).then(|| self.authorize_with_check(submission, records)));
         }
         if number > kind::RESERVE_ON_SOURCE {
             return Ok(None);
@@ -175,11 +191,11 @@ impl ShardLedger {
         if number == book::LOANS {
             return Ok(match LoanCommand::decode(body) {
                 Ok(LoanCommand::Orders(orders)) => Some(
-                    self.authorize_with_check(callers, |authoriser| authoriser.check_loan_events(&orders)),
+                    self.authorize_with_check(submission, |authoriser| authoriser.check_loan_events(&orders)),
                 ),
                 // The cluster also closes days on its own, once an operator has requested it.
                 Ok(LoanCommand::DayEnd { .. }) if !self.current_caller.name.is_empty() => {
-                    Some(self.authorize_with_check(callers, |authoriser| {
+                    Some(self.authorize_with_check(submission, |authoriser| {
                         authoriser
                             .permissions
                             .check_role(authoriser.principal, Operation::CloseDay)
@@ -196,21 +212,26 @@ impl ShardLedger {
             | Command::CreateTransfersWithBalances(_)
             | Command::OpenAccounts(_)
             | Command::SetLimits(_)
-            | Command::EndChains(_) => Some(self.authorize_with_check(callers, records)),
+            | Command::EndChains(_) => Some(self.authorize_with_check(submission, records)),
             Command::Agreements(command) => match AgreementCommand::decode(command) {
                 // Gateways never accept a settlement or a security message from a client.
                 Ok(AgreementCommand::Orders(orders)) if orders.iter().all(is_receivable_settlement) => None,
                 Ok(AgreementCommand::Orders(orders)) if self.are_consent_copies(&orders) => None,
-                Ok(AgreementCommand::Orders(orders)) => Some(
-                    self.authorize_with_check(callers, |authoriser| authoriser.authorise_agreements(&orders)),
-                ),
-                Ok(AgreementCommand::Lend(loans)) => Some(self.authorize_with_check(callers, |authoriser| {
-                    let decisions: Vec<AgreementOperation> =
-                        loans.iter().map(DecidedLoan::to_decision_operation).collect();
-                    authoriser.authorise_agreements(&decisions)?;
-                    let orders: Vec<LoanOperation> = loans.iter().map(|loan| loan.order.clone()).collect();
-                    authoriser.check_loan_events(&orders)
-                })),
+                Ok(AgreementCommand::Orders(orders)) => {
+                    Some(self.authorize_with_check(submission, |authoriser| {
+                        authoriser.authorise_agreements(&orders)
+                    }))
+                }
+                Ok(AgreementCommand::Lend(loans)) => {
+                    Some(self.authorize_with_check(submission, |authoriser| {
+                        let decisions: Vec<AgreementOperation> =
+                            loans.iter().map(DecidedLoan::to_decision_operation).collect();
+                        authoriser.authorise_agreements(&decisions)?;
+                        let orders: Vec<LoanOperation> =
+                            loans.iter().map(|loan| loan.order.clone()).collect();
+                        authoriser.check_loan_events(&orders)
+                    }))
+                }
                 // Products come from the cluster directory.
                 Ok(AgreementCommand::PutProduct(_)) | Err(_) => None,
             },
@@ -232,16 +253,17 @@ impl ShardLedger {
 
     fn authorize_with_check(
         &self,
-        callers: &RequesterAndApprover,
+        submission: Submission<'_>,
         check: impl Fn(CommandAuthoriser<'_>) -> Result<(), AccessDenial>,
     ) -> Result<(), AccessDenial> {
         let behaviour_version = Behaviour::new(self.behaviour());
-        self.access_grants.authorize(callers, |permissions, principal, eyes| {
+        let facts = self.facts_at(submission.proposed_time_ns);
+        self.access_grants.authorize(submission.callers, |permissions, principal, eyes| {
             check(CommandAuthoriser {
                 permissions,
                 principal,
                 approval_role: eyes,
-                authorisation_facts: self,
+                authorisation_facts: &facts,
                 behaviour_version,
             })
         })
@@ -251,17 +273,19 @@ impl ShardLedger {
     /// total already includes it.
     fn is_approved_duplicate(
         &self,
-        callers: &RequesterAndApprover,
+        submission: Submission<'_>,
         number: u16,
         body: &[u8],
     ) -> io::Result<bool> {
-        if callers.approver.is_none()
+        if submission.callers.approver.is_none()
             || !self.storage.book().behaviour().recognises_retries_on_executing_shard()
         {
             return Ok(false);
         }
-        let requester = RequesterAndApprover { requester: callers.requester.clone(), approver: None };
-        let decision = self.authorize_command(&requester, number, body)?;
+        let requester =
+            RequesterAndApprover { requester: submission.callers.requester.clone(), approver: None };
+        let decision =
+            self.authorize_command(Submission { callers: &requester, ..submission }, number, body)?;
         Ok(matches!(decision, Some(Err(AccessDenial::NeedsApproval { .. })))
             && self.is_duplicate(number, body)?)
     }

@@ -8,7 +8,7 @@ use bytes::{Bytes, BytesMut};
 use fen_api::records::{self, PackedResult};
 use fen_api::replies;
 use fen_book::clearing::{self, NO_TRANSFER, Step, clearing_account, is_clearing, step_id};
-use fen_book::purpose::rule::SpendingRule;
+use fen_book::restriction::rule::SpendingRule;
 use fen_book::{
     AccountId, Amount, Command, CreateTransferStatus as Status, CrossShardFacts, PaymentStep, RemotePayee,
     TimestampedStatus, Transfer, TransferFlags, TransferId,

@@ -7,7 +7,7 @@ use fen_book::customer::CustomerRecord;
 use fen_book::home::{Home, home};
 use fen_book::loan::order::{LoanId, LoanOperation};
 use fen_book::loan::product::ProductId;
-use fen_book::purpose::rule::SpendingRule;
+use fen_book::restriction::rule::SpendingRule;
 use fen_book::{Account, AccountFlags, AccountId, Amount, LedgerCode, TransferId};
 use serde::{Deserialize, Serialize};
 

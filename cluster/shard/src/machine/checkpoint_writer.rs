@@ -13,7 +13,7 @@ use crate::setting_requests::SETTING_RESULTS_TABLE_ID;
 use crossbeam_channel::{Receiver, Sender, TryRecvError, TrySendError, bounded, unbounded};
 use fen_book::snapshot::TablePage;
 use fen_ledger::checkpoint::{self, CheckpointWork};
-use fen_ledger::shard::{CheckpointHeader, Shard};
+use fen_ledger::shard::Shard;
 use fen_raft::{BackgroundWorker, Executor, SnapshotMetadata};
 use fen_store::checkpoint::{Generation, PageId, PageStore};
 use fen_store::disk_space::DiskSpace;
@@ -34,14 +34,19 @@ pub(super) struct CheckpointWriter {
     in_progress: Option<CheckpointInProgress>,
 }
 
+/// Everything in a checkpoint except the book's pages, which are handed over in steps.
+pub(super) struct CheckpointContents {
+    pub(super) header: Vec<u8>,
+    pub(super) journal_chunk_number: u32,
+    pub(super) extra_pages: Vec<(PageId, Vec<u8>)>,
+    pub(super) forwarding_record_pages: ForwardingPageChanges,
+    /// The frozen customer records. The writer encodes them, because they can be large.
+    pub(super) customer_records: CustomerRecords,
+}
+
 /// A checkpoint job for the writer.
 struct CheckpointJob {
-    header: Vec<u8>,
-    journal_chunk_number: u32,
-    extra_pages: Vec<(PageId, Vec<u8>)>,
-    forwarding_record_pages: ForwardingPageChanges,
-    /// The frozen customer records. The writer encodes them, because they can be large.
-    customer_records: CustomerRecords,
+    contents: CheckpointContents,
     work_receiver: Receiver<CheckpointWork>,
     result_sender: Sender<io::Result<Arc<Generation>>>,
 }
@@ -104,45 +109,43 @@ impl CheckpointWriter {
     ) -> io::Result<Self> {
         // The resident records in the last checkpoint that this writer wrote. Its first checkpoint encodes all of them.
         let mut previous = CustomerRecords::default();
-        let work = move |mut job: CheckpointJob| {
+        let work = move |CheckpointJob { mut contents, work_receiver, result_sender }| {
             let unchanged_settings = remove_stored_pages(
-                &mut job.extra_pages,
+                &mut contents.extra_pages,
                 SETTING_RESULTS_TABLE_ID,
                 has_page_in(store.current()),
             );
             let mut customers =
-                job.customer_records.page_changes_since(&previous, has_page_in(store.current()));
-            previous = job.customer_records.without_paged_texts();
-            match job.customer_records.changed_text_pages() {
-                Ok(pages) => job.extra_pages.extend(pages),
+                contents.customer_records.page_changes_since(&previous, has_page_in(store.current()));
+            previous = contents.customer_records.without_paged_texts();
+            match contents.customer_records.changed_text_pages() {
+                Ok(pages) => contents.extra_pages.extend(pages),
                 Err(error) => {
-                    drop(job.result_sender.send(Err(error)));
+                    drop(result_sender.send(Err(error)));
                     return;
                 }
             }
-            job.extra_pages.append(&mut job.forwarding_record_pages.pages_to_write);
-            job.extra_pages.append(&mut customers.pages_to_write);
+            contents.extra_pages.append(&mut contents.forwarding_record_pages.pages_to_write);
+            contents.extra_pages.append(&mut customers.pages_to_write);
             let is_unchanged = |id: PageId| match id.table {
                 id_records::FORWARDING_RECORDS_TABLE_ID => {
-                    job.forwarding_record_pages.unchanged_pages.contains(&id.page)
+                    contents.forwarding_record_pages.unchanged_pages.contains(&id.page)
                 }
                 customer_records::CUSTOMER_RECORDS_TABLE_ID => customers.keeps_page(id.page),
-                customer_records::PAYMENT_TEXTS_TABLE_ID => job.customer_records.keeps_text_page(id.page),
+                customer_records::PAYMENT_TEXTS_TABLE_ID => {
+                    contents.customer_records.keeps_text_page(id.page)
+                }
                 SETTING_RESULTS_TABLE_ID => unchanged_settings.contains(&id.page),
                 _rewritten => false,
             };
             let request = checkpoint::Checkpoint {
-                header: &job.header,
-                chunk: job.journal_chunk_number,
-                beside: &job.extra_pages,
+                header: &contents.header,
+                chunk: contents.journal_chunk_number,
+                beside: &contents.extra_pages,
+                is_unchanged: &is_unchanged,
             };
-            let written = checkpoint::write_keeping_unchanged_pages(
-                &mut store,
-                (&request, &is_unchanged),
-                &job.work_receiver,
-                (&journal, &sealed),
-                &disk_space,
-            );
+            let written =
+                checkpoint::write(&mut store, &request, &work_receiver, &journal, &sealed, &disk_space);
             let result = match written {
                 Ok(true) => Ok(store.current()),
                 Ok(false) => Err(io::Error::other(
@@ -151,51 +154,35 @@ impl CheckpointWriter {
                 Err(error) => Err(io::Error::other(error)),
             };
             // If the state machine is gone, the checkpoint is still valid.
-            drop(job.result_sender.send(result));
+            drop(result_sender.send(result));
         };
         let writer = executor.spawn_background("fen-checkpoint", 1, work)?;
         Ok(Self { writer, may_block: executor.may_block_on_workers(), in_progress: None })
     }
 
-    /// Starts a checkpoint of a frozen shard, given its frozen header and first pages. `header` is the header
-    /// that is written to disk.
+    /// Starts a checkpoint of a frozen shard, given its first pages.
     pub(super) fn begin_checkpoint(
         &mut self,
-        (frozen, pages): (&CheckpointHeader, Vec<TablePage>),
-        header: Vec<u8>,
-        (extra_pages, forwarding_record_pages, customer_records): (
-            Vec<(PageId, Vec<u8>)>,
-            ForwardingPageChanges,
-            CustomerRecords,
-        ),
+        contents: CheckpointContents,
+        first_pages: Vec<TablePage>,
         snapshot_metadata: SnapshotMetadata,
     ) -> io::Result<()> {
         let (page_sender, work_receiver) =
             if self.may_block { bounded(QUEUED_CHECKPOINT_STEPS_MAX) } else { unbounded() };
-        let (done_sender, result_receiver) = bounded(1);
-        let journal_chunk_number = frozen.book.chunk;
-        let deferred_job = CheckpointJob {
-            header,
-            journal_chunk_number,
-            extra_pages,
-            forwarding_record_pages,
-            customer_records,
-            work_receiver,
-            result_sender: done_sender,
-        };
+        let (result_sender, result_receiver) = bounded(1);
+        let journal_chunk_number = contents.journal_chunk_number;
+        let job = CheckpointJob { contents, work_receiver, result_sender };
         let deferred_job = if self.may_block {
-            self.writer.send(deferred_job)?;
+            self.writer.send(job)?;
             None
         } else {
-            Some(Box::new(deferred_job))
+            Some(Box::new(job))
         };
-        let unsent_work_item = Some(CheckpointWork::Pages(pages));
-        let pages = Some(page_sender);
         self.in_progress = Some(CheckpointInProgress {
             snapshot_metadata,
             journal_chunk_number,
-            page_sender: pages,
-            unsent_work_item,
+            page_sender: Some(page_sender),
+            unsent_work_item: Some(CheckpointWork::Pages(first_pages)),
             deferred_job,
             result_receiver,
             finished_generation: None,

@@ -85,7 +85,8 @@ impl JournalChunkSealer {
             let result = disk_space.retry_while_full(JournalError::is_full, || {
                 seal_within(
                     std::mem::take(&mut delay),
-                    (&hurry_receiver, &next_chunk_record_count),
+                    &hurry_receiver,
+                    &next_chunk_record_count,
                     &mut last_seal_cpu_time,
                     &journal,
                     &chunk,
@@ -223,7 +224,8 @@ fn start_index_merger(
 /// Seals a chunk, and makes use of `delay` as `seal_schedule` describes.
 fn seal_within(
     delay: Duration,
-    (hurry, next_chunk_record_count): (&Receiver<()>, &AtomicUsize),
+    hurry: &Receiver<()>,
+    next_chunk_record_count: &AtomicUsize,
     last_seal_cpu_time: &mut Duration,
     journal: &Arc<Journal>,
     chunk: &Arc<Chunk>,

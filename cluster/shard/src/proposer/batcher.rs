@@ -60,7 +60,8 @@ pub(super) async fn run_batcher(
     group: ReplicationGroup<ShardMachine>,
     clock: Arc<dyn ProposalClock>,
     mut queue: CommandQueues<QueuedCommand>,
-    (disk, node): (DiskSpace, NodeId),
+    disk: DiskSpace,
+    node: NodeId,
     hints: Arc<ProposerHints>,
 ) {
     let in_flight = Arc::new(Semaphore::new(ENTRY_BATCHES_MAX));
@@ -98,8 +99,7 @@ pub(super) async fn run_batcher(
             first.waiter.respond(Err(disk_full_error(node)));
             continue;
         }
-        let packer = EntryBatchPacker::default().with_compression(true);
-        let mut builder = BatchBuilder::from_first_command(first, packer);
+        let mut builder = BatchBuilder::from_first_command(first);
         let mut small_permit = if builder.is_small() {
             let was_idle = small_slot.try_lock().is_ok();
             let last_commit = small_slot.clone().lock_owned().await;
@@ -170,9 +170,9 @@ struct BatchBuilder {
 }
 
 impl BatchBuilder {
-    fn from_first_command(first: QueuedCommand, packer: EntryBatchPacker) -> Self {
+    fn from_first_command(first: QueuedCommand) -> Self {
         let mut builder = Self {
-            packer,
+            packer: EntryBatchPacker::default(),
             waiters: Vec::new(),
             client_command_count: 0,
             command_bytes: 0,
@@ -393,7 +393,7 @@ mod tests {
         }
         let mut queue =
             CommandQueues::new(clients, steps, |queued: &QueuedCommand| queued.command.body.len());
-        let mut builder = BatchBuilder::from_first_command(command(first_bytes), EntryBatchPacker::default());
+        let mut builder = BatchBuilder::from_first_command(command(first_bytes));
         let started = Instant::now();
         builder.fill_until_batch_ready(&mut queue, 3, Duration::from_millis(last_commit_ms)).await;
         (builder.client_command_count, started.elapsed().as_millis())
@@ -403,10 +403,7 @@ mod tests {
     fn setting_binds_its_entry_batch_to_the_term_of_its_admission() {
         let (queued, _caller) = queued_command(kind::SET_LIMITS, 32);
         let setting = QueuedCommand { required_term: Some(3), ..queued };
-        assert_eq!(
-            BatchBuilder::from_first_command(setting, EntryBatchPacker::default()).required_term,
-            Some(3)
-        );
+        assert_eq!(BatchBuilder::from_first_command(setting).required_term, Some(3));
     }
 
     #[tokio::test(start_paused = true)]
@@ -449,8 +446,7 @@ mod tests {
         }
         let mut queue =
             CommandQueues::new(clients, steps, |queued: &QueuedCommand| queued.command.body.len());
-        let (mut builder, started) =
-            (BatchBuilder::from_first_command(first, EntryBatchPacker::default()), Instant::now());
+        let (mut builder, started) = (BatchBuilder::from_first_command(first), Instant::now());
         builder.fill_with_credits(&mut queue, &CreditRoundProgress::default()).await;
         (builder.client_command_count, started.elapsed().as_millis())
     }
@@ -519,7 +515,7 @@ mod tests {
         }
         let queue = CommandQueues::new(clients, steps, |queued: &QueuedCommand| queued.command.body.len());
         let (clock, disk) = (Arc::new(SystemClock), DiskSpace::default());
-        tokio::spawn(run_batcher(group.clone(), clock, queue, (disk, NODE), Arc::default()));
+        tokio::spawn(run_batcher(group.clone(), clock, queue, disk, NODE, Arc::default()));
         let mut outcomes = Vec::new();
         for (account, caller) in callers {
             let error = caller.await.unwrap().err();
@@ -556,7 +552,7 @@ mod tests {
         hints.set_fence_error(&fenced);
         let queue = CommandQueues::new(clients, steps, |queued: &QueuedCommand| queued.command.body.len());
         let (clock, disk) = (Arc::new(SystemClock), DiskSpace::default());
-        tokio::spawn(run_batcher(group.clone(), clock, queue, (disk, NODE), hints));
+        tokio::spawn(run_batcher(group.clone(), clock, queue, disk, NODE, hints));
         assert_eq!(caller.await.unwrap(), Err(fenced));
 
         let (pulse, caller) = queued_command(kind::PULSE, 0);

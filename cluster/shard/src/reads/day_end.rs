@@ -4,8 +4,8 @@
 use bytes::Bytes;
 use fen_base::error::{ServeError, malformed_response};
 use fen_book::loan::bank_days::explicit_value_date;
-use fen_book::purpose::RULE_REMAINDER_TRANSFER_CODE;
 use fen_book::receivables::{CLAIM_DUE_PAYMENT_CODE, RECOURSE_CODE};
+use fen_book::restriction::RULE_REMAINDER_TRANSFER_CODE;
 use fen_book::{Book, BusinessDate, Transfer};
 use prost::Message;
 

@@ -92,7 +92,7 @@ mod tests {
             .apply_change(DirectoryChange::Found { nodes: [(1, node)].into(), shards: 2, replicas: 0 })
             .unwrap();
         directory.behaviour_version = behaviour_version;
-        directory.standby = Some(Standby::from_backup(("north", "c0"), "archive".into(), (cut_at(10), 10)));
+        directory.standby = Some(Standby::from_backup("north", "c0", "archive".into(), cut_at(10), 10));
         assert!(submit(
             &mut machine,
             SiteChange::Promote { by: None, at: 5, accept_data_loss: false, is_switchover: false }

@@ -12,8 +12,7 @@ fn sample_standby_directory() -> Directory {
     directory
         .apply_change(DirectoryChange::Found { nodes: [(1, entry)].into(), shards: 1, replicas: 0 })
         .unwrap();
-    directory.standby =
-        Some(Standby::from_backup(("north", "c0ffee"), "archive".into(), ([(0, 7)].into(), 70)));
+    directory.standby = Some(Standby::from_backup("north", "c0ffee", "archive".into(), [(0, 7)].into(), 70));
     directory
 }
 

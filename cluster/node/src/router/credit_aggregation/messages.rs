@@ -44,7 +44,7 @@ pub struct AddressedCredits {
 impl AddressedCredits {
     /// Compresses the body of an `in` step.
     pub fn new(destination: CreditDestination, body: Bytes) -> Self {
-        let mut packer = EntryBatchPacker::default().with_compression(true);
+        let mut packer = EntryBatchPacker::default();
         packer.add_command(&PackedCommand { kind: APPLY_LEG_ON_TARGET, body });
         Self { destination, step: packer.finish() }
     }

@@ -86,12 +86,14 @@ impl ShardRouter {
     /// Obtains an ordering token from a peer, and prefixes an encoded request for that peer with it.
     pub(in crate::router) async fn attach_ordering_token(
         &self,
-        peer: (NodeId, &Link),
+        peer: NodeId,
+        link: &Link,
         group: GroupId,
         request: Bytes,
         timeout: Duration,
     ) -> Result<Bytes, ServeError> {
-        match self.forward_to_peer(peer, group, Bytes::from_static(&[TOKEN_REQUEST_TAG]), timeout).await {
+        match self.forward_to_peer(peer, link, group, Bytes::from_static(&[TOKEN_REQUEST_TAG]), timeout).await
+        {
             Ok(response) => Ok(prepend_token(&self.decode_response(response)?, &request)),
             Err(NetError::Overloaded) => Err(ServeError::Busy),
             Err(error) => Err(ServeError::peer_unreachable(error)),

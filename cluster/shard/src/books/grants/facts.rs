@@ -13,11 +13,17 @@ use fen_book::customer::CustomerRecord;
 use fen_book::loan::order::{LoanAction, LoanId, LoanOperation, PaymentDirection};
 use fen_book::loan::product::ProductId;
 use fen_book::pendings::Pending;
-use fen_book::purpose::rule::SpendingRule;
+use fen_book::restriction::rule::SpendingRule;
 use fen_book::{AccountId, Amount, LedgerCode, TransferId};
 use std::collections::BTreeMap;
 
-impl ShardLedger {
+/// A shard's ledger at a time of the leader's clock, which determines the day until there is a business date.
+pub(crate) struct LedgerFacts<'a> {
+    ledger: &'a ShardLedger,
+    now_ns: u64,
+}
+
+impl LedgerFacts<'_> {
     /// Returns the details that a gateway needs to authorise loan events, as far as this shard knows them.
     pub(crate) fn loan_event_details(&self, orders: &[LoanOperation]) -> Vec<LoanEventDetails> {
         let details = |order: &LoanOperation| {
@@ -32,6 +38,13 @@ impl ShardLedger {
     pub(crate) fn reservation_details(&self, pendings: &[TransferId]) -> Vec<Option<ReservationDetails>> {
         pendings.iter().map(|pending| ReservationDetails::look_up_open_reservation(*pending, self)).collect()
     }
+}
+
+impl ShardLedger {
+    /// Returns the facts for a command that the leader proposes at this time.
+    pub(crate) fn facts_at(&self, now_ns: u64) -> LedgerFacts<'_> {
+        LedgerFacts { ledger: self, now_ns }
+    }
 
     pub(super) fn customer_record_of_account(&self, account: AccountId) -> Option<CustomerRecord> {
         let (_, customer) = self.storage.book().restrictions_and_customer(account)?;
@@ -44,7 +57,7 @@ fn reserved_amount(open: &Pending) -> (LedgerCode, Amount) {
     (open.transfer.ledger, open.transfer.amount)
 }
 
-impl AuthorisationFacts for ShardLedger {
+impl AuthorisationFacts for LedgerFacts<'_> {
     fn loan_ledger_and_product(
         &self,
         order: &LoanOperation,
@@ -53,7 +66,7 @@ impl AuthorisationFacts for ShardLedger {
         if specified_product != 0 {
             return (self.ledger_of_product(specified_product), specified_product);
         }
-        let (loans, accounts) = (self.storage.book().loans(), self.storage.book().accounts());
+        let (loans, accounts) = (self.ledger.storage.book().loans(), self.ledger.storage.book().accounts());
         let event =
             || order.act.referenced_event_id().and_then(|event| loans.applied_operation(event, accounts));
         let loan_id =
@@ -63,21 +76,21 @@ impl AuthorisationFacts for ShardLedger {
     }
 
     fn ledger_of_product(&self, product_id: ProductId) -> u32 {
-        self.storage.book().loans().product(product_id).map_or(0, |product| product.ledger.get())
+        self.ledger.storage.book().loans().product(product_id).map_or(0, |product| product.ledger.get())
     }
 
     fn product_of_loan(&self, loan_id: LoanId) -> ProductId {
-        let (loans, accounts) = (self.storage.book().loans(), self.storage.book().accounts());
+        let (loans, accounts) = (self.ledger.storage.book().loans(), self.ledger.storage.book().accounts());
         // Collections also apply to takings loans, which are not in the loan register.
-        let of_case = || self.storage.book().collections().case(loan_id).map(|case| case.product_id);
+        let of_case = || self.ledger.storage.book().collections().case(loan_id).map(|case| case.product_id);
         let product_id =
             loans.loan(loan_id, accounts).map(|loan| loans.product_of(&loan).id).or_else(of_case);
         product_id.filter(|id| loans.product(*id).is_some()).unwrap_or(0)
     }
 
     fn amount_moved_by(&self, order: &LoanOperation) -> Amount {
-        let (loans, accounts) = (self.storage.book().loans(), self.storage.book().accounts());
-        let counts_changes = self.storage.book().behaviour().counts_loan_changes_towards_limits();
+        let (loans, accounts) = (self.ledger.storage.book().loans(), self.ledger.storage.book().accounts());
+        let counts_changes = self.ledger.storage.book().behaviour().counts_loan_changes_towards_limits();
         let view_of = |loan| counts_changes.then(|| loans.view(loan, accounts)).flatten();
         if matches!(order.act, LoanAction::Reschedule(_)) {
             let owed = view_of(order.loan_id)
@@ -103,17 +116,17 @@ impl AuthorisationFacts for ShardLedger {
     }
 
     fn ledger_of(&self, account: AccountId) -> LedgerCode {
-        let accounts = self.storage.book().accounts();
+        let accounts = self.ledger.storage.book().accounts();
         accounts.slot_of(account).map_or_else(LedgerCode::default, |slot| accounts.get(slot).ledger)
     }
 
     fn bank_account(&self, account: AccountId) -> Option<BankAccount> {
-        let accounts = self.storage.book().accounts();
+        let accounts = self.ledger.storage.book().accounts();
         BankAccount::of(accounts.get(accounts.slot_of(account)?))
     }
 
     fn reservation_payers(&self, pending: TransferId, whole_chain: bool) -> Vec<AccountId> {
-        let pendings = self.storage.book().pendings();
+        let pendings = self.ledger.storage.book().pendings();
         let Some(open) = pendings.get(pending).or_else(|| pendings.get(step_id(pending, Step::Hold))) else {
             return Vec::new();
         };
@@ -122,13 +135,13 @@ impl AuthorisationFacts for ShardLedger {
     }
 
     fn reservation(&self, pending: TransferId) -> (LedgerCode, Amount) {
-        let pendings = self.storage.book().pendings();
+        let pendings = self.ledger.storage.book().pendings();
         let open = pendings.get(pending).or_else(|| pendings.get(step_id(pending, Step::Hold)));
         open.map_or_else(Default::default, reserved_amount)
     }
 
     fn linked_reservation_totals(&self, pending: TransferId) -> Vec<(LedgerCode, Amount)> {
-        let pendings = self.storage.book().pendings();
+        let pendings = self.ledger.storage.book().pendings();
         let Some(open) = pendings.get(pending) else { return vec![self.reservation(pending)] };
         let mut sums: BTreeMap<LedgerCode, Amount> = BTreeMap::new();
         for (ledger, amount) in pendings.in_linked_chain(open.chain).map(reserved_amount) {
@@ -139,7 +152,7 @@ impl AuthorisationFacts for ShardLedger {
     }
 
     fn currencies_of_changed_limits(&self, account: AccountId, record: &CustomerRecord) -> Vec<LedgerCode> {
-        let existing = self.customer_record_of_account(account);
+        let existing = self.ledger.customer_record_of_account(account);
         let limits = |record: &CustomerRecord| (record.ledger, customer_limit_amounts(record));
         let is_limited =
             |record: &&CustomerRecord| customer_limit_amounts(record).iter().any(Option::is_some);
@@ -150,19 +163,20 @@ impl AuthorisationFacts for ShardLedger {
     }
 
     fn relaxes_restrictions(&self, account: AccountId, record: &CustomerRecord) -> bool {
-        self.customer_record_of_account(account)
+        self.ledger
+            .customer_record_of_account(account)
             .is_some_and(|existing| relaxes_customer_restrictions(&existing, record))
-            && !self.access_grants.has_teller_set_limits(owning_customer_id(account))
+            && !self.ledger.access_grants.has_teller_set_limits(owning_customer_id(account))
     }
 
     fn relaxes_rule(&self, account: AccountId, rule: &SpendingRule) -> bool {
-        let today = self.day_for_daily_totals(self.leader_timestamp);
-        let current = self.storage.book().restrictions_and_customer(account);
+        let today = self.ledger.day_for_daily_totals(self.now_ns);
+        let current = self.ledger.storage.book().restrictions_and_customer(account);
         current.is_some_and(|(current, _)| rule_changes::relaxes_spending_rule(&current, rule, today))
     }
 
     fn funds_free_of_holds(&self, account: AccountId) -> Option<u128> {
-        let book = self.storage.book();
+        let book = self.ledger.storage.book();
         let (restrictions, _) =
             book.restrictions_and_customer(account).filter(|(agreed, _)| !agreed.holds.is_empty())?;
         let held = restrictions.holds.values().map(|hold| hold.amount.get()).fold(0, u128::saturating_add);
@@ -173,7 +187,7 @@ impl AuthorisationFacts for ShardLedger {
 
     fn debit_of_payout_reversal(&self, order: &LoanOperation) -> Option<(AccountId, Amount)> {
         let LoanAction::Reverse { event_id } = order.act else { return None };
-        let (loans, accounts) = (self.storage.book().loans(), self.storage.book().accounts());
+        let (loans, accounts) = (self.ledger.storage.book().loans(), self.ledger.storage.book().accounts());
         let (event, _) = loans.applied_operation(event_id, accounts)?;
         if event.act.payment_direction() != Some(PaymentDirection::PaidOut) {
             return None;
@@ -184,9 +198,9 @@ impl AuthorisationFacts for ShardLedger {
     }
 
     fn daily_limit_usage(&self, principal: &Principal, ledger: u32, kind: DailyTotalKind) -> u128 {
-        let day = self.day_for_daily_totals(self.leader_timestamp);
-        self.access_grants.unapproved_daily_totals().total_for(
-            self.access_grants.resolve_person_alias(principal),
+        let day = self.ledger.day_for_daily_totals(self.now_ns);
+        self.ledger.access_grants.unapproved_daily_totals().total_for(
+            self.ledger.access_grants.resolve_person_alias(principal),
             day,
             ledger,
             kind,

@@ -58,7 +58,12 @@ impl ShardLedger {
 
     /// Returns the per-event amounts that a command would add to a user's daily total, and the customer
     /// limits that it would set.
-    pub(in crate::books) fn command_limit_usage(&self, number: u16, body: &[u8]) -> CommandLimitUsage {
+    pub(in crate::books) fn command_limit_usage(
+        &self,
+        proposed_time: u64,
+        number: u16,
+        body: &[u8],
+    ) -> CommandLimitUsage {
         let mut usage_of = CommandLimitUsage::default();
         if self.current_caller.name.is_empty()
             || !self.access_grants.is_enforced()
@@ -67,17 +72,18 @@ impl ShardLedger {
             return usage_of;
         }
         let has_daily_limit = self.access_grants.accountable_person(&self.cached_parsed_caller.1).is_some();
+        let facts = &self.facts_at(proposed_time);
         match number {
             book::LOANS if has_daily_limit => {
                 if let Ok(LoanCommand::Orders(orders)) = LoanCommand::decode(body) {
                     usage_of.moved_amounts_by_event =
-                        index_amounts_by_event(amounts_moved_by_loan_events(&orders, self));
+                        index_amounts_by_event(amounts_moved_by_loan_events(&orders, facts));
                 }
             }
             book::AGREEMENTS => match AgreementCommand::decode(body) {
                 Ok(AgreementCommand::Orders(orders)) => {
                     usage_of.moved_amounts_by_event = if has_daily_limit {
-                        index_amounts_by_event(amounts_moved_by_agreements(&orders, self))
+                        index_amounts_by_event(amounts_moved_by_agreements(&orders, facts))
                     } else {
                         Vec::new()
                     };
@@ -87,7 +93,7 @@ impl ShardLedger {
                 Ok(AgreementCommand::Lend(loans)) if has_daily_limit => {
                     let orders: Vec<LoanOperation> = loans.into_iter().map(|loan| loan.order).collect();
                     usage_of.moved_amounts_by_event =
-                        index_amounts_by_event(amounts_moved_by_loan_events(&orders, self));
+                        index_amounts_by_event(amounts_moved_by_loan_events(&orders, facts));
                 }
                 Ok(AgreementCommand::Lend(_) | AgreementCommand::PutProduct(_)) | Err(_) => {}
             },
@@ -98,13 +104,13 @@ impl ShardLedger {
                 if has_daily_limit =>
             {
                 usage_of.moved_amounts_by_event =
-                    index_amounts_by_event(amounts_moved_by_records(number, body, self));
+                    index_amounts_by_event(amounts_moved_by_records(number, body, facts));
                 if number == kind::RESERVE_ON_SOURCE {
                     self.omit_centrally_counted_transfers(&mut usage_of.moved_amounts_by_event, body);
                 }
             }
             book::END_CHAINS if has_daily_limit => {
-                usage_of.moved_amounts_by_event = amounts_moved_by_chain_ends(body, self);
+                usage_of.moved_amounts_by_event = amounts_moved_by_chain_ends(body, facts);
             }
             _moves_nothing => {}
         }
@@ -142,6 +148,7 @@ impl ShardLedger {
     /// Records the events that took effect. Duplicates were already counted the first time.
     pub(in crate::books) fn record_usage(
         &mut self,
+        proposed_time: u64,
         usage_of: CommandLimitUsage,
         number: u16,
         response: &[u8],
@@ -159,7 +166,7 @@ impl ShardLedger {
             return;
         };
         let (day, done) =
-            (self.day_for_daily_totals(self.leader_timestamp), which_events_were_applied(number, response));
+            (self.day_for_daily_totals(proposed_time), which_events_were_applied(number, response));
         for (index, (ledger, kind, amount)) in usage_of.moved_amounts_by_event {
             if done.get(index) == Some(&true) {
                 self.access_grants.unapproved_daily_totals_mut().add(&person, day, (ledger, kind), amount);

@@ -4,7 +4,7 @@
 //! A query holds the command's kind and the length of its caller entry as little-endian `u16`s, then the
 //! caller entry and the command's body.
 
-use super::{CallerEntry, ShardLedger};
+use super::{CallerEntry, ShardLedger, Submission};
 use fen_access::shard_grants::RequesterAndApprover;
 use fen_base::error::ServeError;
 use std::io;
@@ -25,10 +25,11 @@ fn decode_access_preview_query(query: &[u8]) -> Option<(CallerEntry, u16, &[u8])
 
 impl ShardLedger {
     /// Returns the error with which this shard would reject the command as a whole, if any.
-    pub(crate) fn preview_access(&self, query: &[u8]) -> Result<(), ServeError> {
+    pub(crate) fn preview_access(&self, query: &[u8], proposed_time_ns: u64) -> Result<(), ServeError> {
         let rejection = self.preview(query, |caller, number, body| {
-            let callers = RequesterAndApprover::parse(&caller.name);
-            self.access_rejection_for(&callers, caller.grants_version, number, body)
+            let callers = &RequesterAndApprover::parse(&caller.name);
+            let submission = Submission { callers, grants_version: caller.grants_version, proposed_time_ns };
+            self.access_rejection_for(submission, number, body)
         })?;
         rejection.map_or(Ok(()), Err)
     }

@@ -2,8 +2,8 @@
 //! replacement needs the same approval as ending the rule.
 
 use fen_book::Amount;
-use fen_book::purpose::register::AccountRestrictions;
-use fen_book::purpose::rule::SpendingRule;
+use fen_book::restriction::register::AccountRestrictions;
+use fen_book::restriction::rule::SpendingRule;
 
 /// Returns whether `new` relaxes the account's current rule on business date `today`. A new rule starts with
 /// nothing spent, so its totals are compared with what remains of the current ones.

@@ -344,6 +344,18 @@ fn small_payments_count_towards_the_daily_limit() {
 }
 
 #[test]
+fn idle_shard_previews_a_payment_against_the_totals_of_the_current_day() {
+    let mut bank = with_limited_teller(COUNT_ALL_AMOUNTS_BEHAVIOUR_MIN);
+    for _ in 0..2 {
+        bank.submit_payment("person/clerk", 500, 0).unwrap();
+    }
+    let (caller, payment) = (CallerEntry::encode(0, "person/clerk"), bank.next_sample_transfer(1));
+    let query = preview::encode_access_preview_query(&caller, book::CREATE_TRANSFERS, payment.as_bytes());
+    assert!(matches!(bank.ledger.preview_access(&query, bank.now), Err(ServeError::NeedsApproval(_))));
+    assert_eq!(bank.ledger.preview_access(&query, bank.now + NANOSECONDS_PER_DAY), Ok(()));
+}
+
+#[test]
 fn posting_a_reservation_counts_against_the_poster() {
     for (behaviour, counts) in
         [(COUNT_ALL_AMOUNTS_BEHAVIOUR_MIN - 1, false), (COUNT_ALL_AMOUNTS_BEHAVIOUR_MIN, true)]

@@ -14,10 +14,10 @@ use crate::trace::RunTrace;
 use fen_api::{records, wire};
 use fen_book::agreement::command::{AgreementAction, AgreementCommand};
 use fen_book::agreement::status::AgreementStatus;
-use fen_book::purpose::rule::SpendingRule;
 use fen_book::receivables::order::ReceivableAction;
 use fen_book::receivables::status::ReceivableStatus;
-use fen_book::receivables::view::{How, ReceivableView};
+use fen_book::receivables::view::{AssignmentKind, ReceivableView};
+use fen_book::restriction::rule::SpendingRule;
 use fen_book::{Account, AccountFlags, AccountId, CreateTransferStatus as Status, Transfer, TransferId};
 use fen_cluster::directory::Directory;
 use fen_cluster::shard::cross_shard_transfer::steps;
@@ -70,12 +70,13 @@ fn receivable_gain_range(claim: &ReceivableView, holder: AccountId) -> (i128, i1
     let held: i128 = held.map(|holding| signed(holding.amount)).sum();
     let (mut gain, mut discounts) = (held, 0);
     for assignment in claim.handovers.iter().filter(|item| !item.has_failed) {
-        let has_price = matches!(assignment.how, How::Sold | How::Paid | How::Returned);
+        let has_price =
+            matches!(assignment.how, AssignmentKind::Sold | AssignmentKind::Paid | AssignmentKind::Returned);
         let value = signed(if has_price { assignment.price } else { assignment.amount });
-        if assignment.from == holder && assignment.how != How::Confirmed {
+        if assignment.from == holder && assignment.how != AssignmentKind::Confirmed {
             gain += value;
         }
-        if assignment.to == holder && assignment.how != How::Paid {
+        if assignment.to == holder && assignment.how != AssignmentKind::Paid {
             gain -= value;
             discounts += (signed(assignment.amount) - value).max(0);
         }
@@ -87,8 +88,9 @@ fn receivable_gain_range(claim: &ReceivableView, holder: AccountId) -> (i128, i1
 /// receivable.
 fn losses_and_gains_of(claim: &ReceivableView, holder: AccountId) -> (i128, i128) {
     let signed = |amount: fen_book::Amount| i128::try_from(amount.get()).unwrap_or(i128::MAX);
-    let priced =
-        claim.handovers.iter().filter(|item| matches!(item.how, How::Sold | How::Paid | How::Returned));
+    let priced = claim.handovers.iter().filter(|item| {
+        matches!(item.how, AssignmentKind::Sold | AssignmentKind::Paid | AssignmentKind::Returned)
+    });
     priced.filter(|item| !item.has_failed).fold((0, 0), |(losses, gains), item| {
         let premium = signed(item.price) - signed(item.amount);
         let gain = premium * (i128::from(item.from == holder) - i128::from(item.to == holder));
@@ -233,23 +235,23 @@ fn replay_receivable(
             continue;
         }
         let amount = assignment.amount.get();
-        if assignment.how != How::Confirmed {
+        if assignment.how != AssignmentKind::Confirmed {
             let from = held.entry(assignment.from).or_default();
             *from = from.checked_sub(amount).ok_or("a holder assigned more than it held")?;
         }
-        if assignment.how == How::Paid {
+        if assignment.how == AssignmentKind::Paid {
             paid += amount;
         } else {
             *held.entry(assignment.to).or_default() += amount;
         }
         trace.record_coverage(match assignment.how {
-            How::Confirmed => "receivable confirmed",
-            How::Passed => "receivable partly assigned",
-            How::Sold => "receivable partly sold",
-            How::Paid => "receivable paid at maturity",
-            How::Returned => "recourse on a receivable paid",
+            AssignmentKind::Confirmed => "receivable confirmed",
+            AssignmentKind::Passed => "receivable partly assigned",
+            AssignmentKind::Sold => "receivable partly sold",
+            AssignmentKind::Paid => "receivable paid at maturity",
+            AssignmentKind::Returned => "recourse on a receivable paid",
         });
-        if matches!(assignment.how, How::Sold | How::Paid | How::Returned) {
+        if matches!(assignment.how, AssignmentKind::Sold | AssignmentKind::Paid | AssignmentKind::Returned) {
             let (debit_account_id, credit_account_id) = (assignment.to, assignment.from);
             add_to_posted_sums(
                 balances,
