@@ -198,7 +198,7 @@ impl RemittanceTextStore {
                 Bytes::new()
             }
             RemittanceTextsRequest::ListFileNames(peer_digest, after) => {
-                if self.digest_of_stored_names()? == peer_digest {
+                if peer_digest == self.digest_of_stored_names()? {
                     return Ok(Bytes::new());
                 }
                 let names = self.list_stored_names()?;
@@ -563,7 +563,8 @@ mod tests {
         current_digest();
         erase(0);
         let digest = current_digest();
-        let compare = || store.handle_request(RemittanceTextsRequest::ListFileNames(digest, String::new()));
+        let compare =
+            || store.handle_request(RemittanceTextsRequest::ListFileNames(digest.to_vec(), String::new()));
         assert!(compare().unwrap().is_empty());
         assert_eq!(store.erased_ranges(7).unwrap(), [(0, 4)]);
 

@@ -343,7 +343,7 @@ impl ShardStarter {
             self.router.clone(),
             self.environment.executor.clone(),
             id,
-            journal.clone(),
+            journal,
         );
         let log_time = self.router.clocks().log_time().clone();
         let machine = machine
@@ -351,8 +351,8 @@ impl ShardStarter {
             .with_repairer(repairer)
             .with_log_time(log_time);
         let failures = self.router.failed_command_registry().for_shard(shard.group);
-        let machine = machine.with_failures(failures.clone());
-        let hints = machine.proposer_hints();
+        let machine = machine.with_failures(failures);
+        let handles = machine.handles();
         let tracker = machine.shared_cross_shard_outcomes();
         let group = ReplicationGroup::start(&self.group_context(), id, machine).await?;
         self.raft_groups.add(group.clone());
@@ -371,9 +371,9 @@ impl ShardStarter {
             .secondary_index_dir
             .as_ref()
             .map(|data| Arc::new(Lookup::new(&shard_path(data))));
-        let node_environment = (self.config.node_id(), self.environment.clone());
-        let files = (self.log_writer.disk_space().clone(), lookup.as_ref().map(Arc::downgrade), journal);
-        let proposer = Proposer::start(group, hints, tracker.clone(), node_environment, files, failures);
+        let (node, disk_space) = (self.config.node_id(), self.log_writer.disk_space().clone());
+        let indexes = lookup.as_ref().map(Arc::downgrade);
+        let proposer = Proposer::start(group, handles, node, &self.environment, disk_space, indexes);
         self.router.start_serving_shard(id, proposer.clone());
         if let Some(lookup) = lookup {
             let previous = index_tasks.remove(&id);

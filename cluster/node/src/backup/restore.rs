@@ -146,7 +146,7 @@ fn initial_standby_state(
     let reached = starts.values().map(|start| start.latest_log_time).max().unwrap_or_default();
     let positions =
         starts.into_iter().map(|(group, start)| (group, start.last_backed_up_log_index)).collect();
-    Ok(Standby::from_backup((site, &manifest.source_cluster_id), archive.to_owned(), (positions, reached)))
+    Ok(Standby::from_backup(site, &manifest.source_cluster_id, archive.to_owned(), positions, reached))
 }
 
 /// Checks that a standby's node can read the primary's archive with its own backup key.

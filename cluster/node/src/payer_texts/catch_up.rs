@@ -69,7 +69,7 @@ impl SyncPeer<'_> {
                 .send_texts_request(
                     self.node,
                     self.address,
-                    &RemittanceTextsRequest::ListFileNames(local_digest, after.clone()),
+                    &RemittanceTextsRequest::ListFileNames(local_digest.to_vec(), after.clone()),
                 )
                 .await?;
             let lines = String::from_utf8_lossy(&lines).into_owned();
