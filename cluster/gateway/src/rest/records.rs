@@ -35,11 +35,12 @@ pub(super) async fn post_packed_transfers(
 }
 
 async fn submit(gateway: &Gateway, kind: u16, headers: &HeaderMap, FullBody(records): FullBody) -> Response {
-    match gateway.submit_records(kind, records, &call_from_headers(headers)).await {
-        Ok((results, leader)) => {
+    let call = call_from_headers(headers);
+    match gateway.submit_records(kind, records, &call).await {
+        Ok(results) => {
             let mut response =
                 ([(header::CONTENT_TYPE, "application/octet-stream")], results).into_response();
-            let leader = gateway.remote_leader_address(leader).and_then(|address| address.parse().ok());
+            let leader = gateway.leader_hint(&call).and_then(|address| address.parse().ok());
             if let Some(leader) = leader {
                 response.headers_mut().insert(LEADER_ADDRESS_METADATA_KEY, leader);
             }
