@@ -74,15 +74,18 @@ class Site:
         files = " ".join(f"node-{node}.toml" for node in nodes)
         must(f"fen cluster issue --authority {self.root}/authority {files}", self.folder)
         must("fen cluster issue --authority authority --client operator", self.root)
-        # As `fen cluster prepare` does. The previous release creates no key.
-        for key in self.root.glob("authority/backup.key"):
-            shutil.copy(key, self.root / "operator")
+        self.give_backup_key_to_operator()
         self.start(*nodes)
         must(f"fen cluster init --shards {shards} {files}", self.folder)
         self.await_health()
         self.fen(f"account open {CASH} --currency JPY --bank")
         for customer in CUSTOMERS:
             self.fen(f"account open {customer} --currency JPY")
+
+    def give_backup_key_to_operator(self) -> None:
+        """Copies the backup key as `fen cluster prepare` does. Release 0.4.0 creates none."""
+        for key in self.root.glob("authority/backup.key"):
+            shutil.copy(key, self.root / "operator")
 
     def start(self, *nodes: int) -> None:
         """Starts nodes, and waits until they listen."""
@@ -402,7 +405,7 @@ def second_site(root: Path, _previous: Path | None) -> None:
 
 
 def upgrade(root: Path, previous: Path | None) -> None:
-    """Upgrade.md: stops the previous release, and starts the new one while one node stays down."""
+    """Upgrade.md: stops all nodes, and starts the new release on two. The third is rejected until it has it too."""
     if previous is None:
         raise CheckFailed("the drill `upgrade` needs --previous")
     page, bank, installed = Runbook("Upgrade", root), Site(root, "bank", 1), Path(shutil.which("fen") or "")
@@ -413,15 +416,18 @@ def upgrade(root: Path, previous: Path | None) -> None:
         shutil.copy(program, installed)
 
     install(previous)
-    bank.create(range(1, 4), shards=2)
+    bank.create(range(1, 4), shards=2, more=archive_section(root / "archive"))
     payments = business()
     bank.pay(payments)
-    Runbook("Backup", root).run(bank, "fen cluster backup /backup")
     before = bank.status()["behaviour"]
     page.run(bank, "fen cluster status --endpoint")
+    Runbook("Backup", root).run(bank, "fen cluster backup /backup")
     bank.stop()
     bank.start(3)
     install(current)
+    # A node with a log archive does not start without the backup key.
+    page.run(bank, "fen cluster issue")
+    bank.give_backup_key_to_operator()
     bank.start(1, 2)
     log = bank.folder / "node-3.log"
     until("the old node is told to upgrade", lambda: "install the newer release" in log.read_text())
@@ -433,11 +439,12 @@ def upgrade(root: Path, previous: Path | None) -> None:
     bank.pay(payments)
     bank.start(3)
     bank.await_health()
-    page.run(bank, "fen verify")
-    page.run(bank, "fen cluster restart")
     require(bank.status()["behaviour"] > before, "the behaviour version is raised")
+    page.run(bank, "fen verify")
+    Runbook("Backup", root).run(bank, "fen cluster backup /backup")
     page.run(bank, "fen cluster rebalance --dry-run")
     page.run(bank, "fen cluster rebalance --resume")
+    page.run(bank, "fen cluster restart")
     bank.expect_balances(payments)
     bank.fen("verify")
     bank.stop()
