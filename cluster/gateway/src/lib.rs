@@ -40,6 +40,7 @@ mod history;
 mod id_states;
 mod initiators;
 mod ledger;
+mod legacy_clearing;
 pub mod listener;
 mod loan_event_ids;
 mod loans;
@@ -88,8 +89,8 @@ use fen_node::directory::Directory;
 use fen_node::router::ShardRouter;
 use fen_shard::caller::Caller;
 use futures_util::future::Either;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 use tokio::time::Instant;
 use tonic::Status;
@@ -108,6 +109,7 @@ pub struct Gateway {
     node_context: Arc<NodeContext>,
     id_location_cache: location_cache::LocationCache,
     day_end_status_cache: day_end_status::DayEndStatusCache,
+    legacy_clearing_cache: Arc<OnceLock<legacy_clearing::ClearingAccounts>>,
     transfer_merger: submit::TransferMerger,
     batching_rounds: submit::BatchRounds,
     pause_detector: PauseDetector,
@@ -256,6 +258,7 @@ impl Gateway {
             node_context,
             id_location_cache: location_cache::LocationCache::default(),
             day_end_status_cache: day_end_status::DayEndStatusCache::default(),
+            legacy_clearing_cache: Arc::default(),
             transfer_merger: submit::TransferMerger::default(),
             batching_rounds: submit::BatchRounds::default(),
             pause_detector: PauseDetector::default(),
@@ -281,11 +284,15 @@ impl Gateway {
         self.router().read_latest_directory(call.deadline).await
     }
 
-    /// Returns the leader's client address if the leader is another node.
-    fn remote_leader_address(&self, leader: Option<NodeId>) -> Option<String> {
-        let leader = leader.filter(|leader| *leader != self.node_context.node_id)?;
+    /// Returns the client address of the leader that executed a call's write, so that the client can save a hop next time.
+    /// Returns `None` if that is this node, or if the cluster has several shards.
+    fn leader_hint(&self, call: &CallContext) -> Option<String> {
+        let leader = call.last_write_leader().filter(|leader| *leader != self.node_context.node_id)?;
         let directory = self.directory();
-        directory.node_entry(leader).map(|entry| entry.client_address.clone())
+        directory
+            .node_entry(leader)
+            .filter(|_| directory.shards.len() == 1)
+            .map(|entry| entry.client_address.clone())
     }
 }
 

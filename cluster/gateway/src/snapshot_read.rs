@@ -21,6 +21,7 @@
 //!
 //! **Limits.** A cut needs shards that accept writes. Tested in `tests/cross_shard.rs`.
 
+use super::legacy_clearing::{ClearingAccounts, take_clearing_accounts};
 use super::new_shards::gather;
 use super::placement::{indexes_by_shard, shard_of_customer, shards_of_home};
 use super::scatter::decode_by_shard;
@@ -35,7 +36,6 @@ use fen_base::peer_request::cut::{
     CutRequest, InFlightTransfer, InFlightTransfers, PastDayRequest, ShardStateAtCut,
 };
 use fen_base::peer_request::{self, PeerRequest, ShardQuery};
-use fen_book::clearing::is_clearing;
 use fen_book::home::{Home, SLOTS, Slot, Slots};
 use fen_book::{AccountId, Amount, EVENTS_MAX};
 use fen_ledger::reports::TrialBalanceLine;
@@ -141,7 +141,7 @@ impl Gateway {
             // A day that was closed before clearing accounts were netted keeps its original amounts.
             let is_final = request.as_of.is_some_and(|day| Some(day) <= directory.last_gross_clearing_day);
             if !is_final {
-                net_clearing_accounts(&mut parts);
+                net_clearing_accounts(&mut parts, self.legacy_clearing_accounts(directory, call).await?)?;
             }
             return Ok(parts);
         };
@@ -151,7 +151,7 @@ impl Gateway {
 
     /// Returns each shard's part of the trial balance of a past day. One version of the directory assigns all
     /// slots, so each customer is counted once, even during a split.
-    async fn past_general_ledger_parts(
+    pub(super) async fn past_general_ledger_parts(
         &self,
         directory: &Directory,
         day: i32,
@@ -221,7 +221,14 @@ impl Gateway {
             // A shard with a full disk cannot append the entry that completes the cut, but the ledger must stay
             // readable.
             Err(ServeError::DiskFull(_)) => Ok(None),
-            result => result.map(Some),
+            Err(error) => Err(error),
+            Ok(mut cut) => {
+                let legacy = self.legacy_clearing_accounts(&directory, call).await?;
+                if let Some(first) = cut.values_mut().next() {
+                    first.accounts.extend(legacy.into_values());
+                }
+                Ok(Some(cut))
+            }
         }
     }
 
@@ -372,29 +379,30 @@ fn replace_balance_component(
 }
 
 /// Replaces the parts of each clearing account with their difference, so that a cross-shard transfer counts once.
-/// The difference is the money in transit: transfers that only one of the two shards had booked.
-fn net_clearing_accounts(parts: &mut [(GroupId, wire::ShardGeneralLedger)]) {
-    let mut clearing: BTreeMap<u128, (wire::Account, u128, u128)> = BTreeMap::new();
-    for (_, part) in parts.iter_mut() {
-        for account in
-            part.own.extract_if(.., |account| is_clearing(AccountId::new(u128_from_wire(account.id))))
-        {
-            let (_, debits, credits) = clearing.entry(u128_from_wire(account.id)).or_insert((account, 0, 0));
-            *debits = debits.saturating_add(u128_from_wire(account.debits_posted));
-            *credits = credits.saturating_add(u128_from_wire(account.credits_posted));
+/// The difference is the money in transit: transfers that only one of the two shards had booked. It is added to the
+/// `legacy` turnover.
+fn net_clearing_accounts(
+    parts: &mut [(GroupId, wire::ShardGeneralLedger)],
+    legacy: ClearingAccounts,
+) -> Result<(), ServeError> {
+    let clearing = take_clearing_accounts(parts.iter_mut().map(|(_, part)| part))?;
+    let (_, first) = parts.first_mut().ok_or_else(malformed_response)?;
+    for (id, account) in clearing {
+        let [debits, credits] = [account.debits_posted, account.credits_posted].map(u128_from_wire);
+        if debits == credits {
+            continue;
         }
-    }
-    let unsettled = clearing.into_values().filter(|(_, debits, credits)| debits != credits);
-    let lines = unsettled.map(|(account, debits, credits)| {
-        let code = u16::try_from(account.code).unwrap_or_default();
-        let mut line =
-            TrialBalanceLine { ledger: account.ledger, code, accounts: 1, ..TrialBalanceLine::default() };
+        let mut line = TrialBalanceLine {
+            ledger: account.ledger,
+            code: u16::try_from(account.code).unwrap_or_default(),
+            accounts: u64::from(!legacy.contains_key(&id)),
+            ..TrialBalanceLine::default()
+        };
         line.debits.add(Amount::new(debits.saturating_sub(credits)));
         line.credits.add(Amount::new(credits.saturating_sub(debits)));
         (line.debit_balances, line.credit_balances) = (line.debits, line.credits);
-        reports::encode_general_ledger_line(&line)
-    });
-    if let Some((_, first)) = parts.first_mut() {
-        first.lines.extend(lines);
+        first.lines.push(reports::encode_general_ledger_line(&line));
     }
+    first.own.extend(legacy.into_values());
+    Ok(())
 }

@@ -9,6 +9,8 @@ mod cross_shard;
 mod customers;
 #[path = "kept/encrypted.rs"]
 mod encrypted;
+#[path = "kept/general_ledger.rs"]
+mod general_ledger;
 #[path = "kept/in_flight.rs"]
 mod in_flight;
 #[path = "kept/interbank.rs"]
@@ -84,24 +86,6 @@ const RECORDED_CLUSTER_DIGEST: &str = "ccc496a3ca6d14e9250f09f690208e87e97b489c0
 /// The digest of the same books once the nodes have upgraded them. It covers the behaviour version, and changes with it.
 const UPGRADED_CLUSTER_DIGEST: &str = "be617295d12501e7a068efb262831a9e2548b6ece7c1a198078f4d51e574f942";
 
-/// Returns a recorded response of a cluster with the changes that its upgrade makes. Besides the digest, the current trial
-/// balance loses the clearing accounts of releases before 0.4.0, so that the chart no longer uses their code.
-fn upgraded_response(query: &str, recorded: &str) -> String {
-    const CLEARING_CODE: u64 = 1;
-    let Ok(mut response) = serde_json::from_str::<serde_json::Value>(recorded) else {
-        return recorded.to_owned();
-    };
-    if query == "trial-balance --json" {
-        response["lines"].as_array_mut().unwrap().retain(|line| line["code"] != CLEARING_CODE);
-    } else if let Some(codes) = response.get_mut("unused_codes").and_then(serde_json::Value::as_array_mut) {
-        codes.retain(|code| *code != CLEARING_CODE);
-        codes.insert(0, CLEARING_CODE.into());
-    } else {
-        return recorded.replace(RECORDED_CLUSTER_DIGEST, UPGRADED_CLUSTER_DIGEST);
-    }
-    response.to_string()
-}
-
 /// Replays the queries recorded with a release and compares the responses. `location` holds the arguments
 /// that locate the ledger. Queries about payment files and the audit trail run only if `files` is given.
 fn replay_queries(release: &Path, name: &str, directory: &Path, location: &[&str], files: Option<&str>) {
@@ -114,7 +98,10 @@ fn replay_queries(release: &Path, name: &str, directory: &Path, location: &[&str
             continue;
         }
         let (input, expected): (Vec<&str>, Vec<&str>) = lines.partition(|line| line.starts_with("> "));
-        let upgraded: Vec<String> = expected.iter().map(|line| upgraded_response(query, line)).collect();
+        let upgraded: Vec<String> = expected
+            .iter()
+            .map(|line| line.replace(RECORDED_CLUSTER_DIGEST, UPGRADED_CLUSTER_DIGEST))
+            .collect();
         let expected =
             if name == "cluster" { upgraded.iter().map(String::as_str).collect() } else { expected };
         let arguments =
@@ -197,6 +184,10 @@ fn released_cluster_starts_and_responds_unchanged() {
         let _cluster = DevClusterProcess::start(directory.path(), PORT);
         let endpoint = format!("127.0.0.1:{PORT}");
         replay_queries(&release, "cluster", directory.path(), &["--endpoint", &endpoint], Some("files"));
+        // Release 0.1.0 had no general ledger.
+        if !release.ends_with("0.1.0") {
+            general_ledger::check_day_of_upgrade(directory.path(), &endpoint);
+        }
     }
 }
 

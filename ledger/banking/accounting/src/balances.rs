@@ -15,6 +15,9 @@ use fen_ledger::search::{Bounds, SEARCH_LIMIT_MAX};
 use fen_ledger::{AccountSearch, Direction, Period, StatementQuery};
 use fen_terms::Day;
 
+/// The account code of the clearing accounts between shards.
+pub(crate) const CLEARING_ACCOUNT_CODE: u16 = 1;
+
 /// The key that maps a ledger account to an account of the chart.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub enum ChartMappingKey {

@@ -10,7 +10,7 @@
 
 mod cross_shard;
 
-use crate::balances::{ChartMappingKey, accounts_with_code, changes_posted_balances};
+use crate::balances::{CLEARING_ACCOUNT_CODE, ChartMappingKey, accounts_with_code, changes_posted_balances};
 use crate::chart::Chart;
 use crate::days::{ensure_day_closed, to_business_date};
 use crate::error::AccountingError;
@@ -26,9 +26,6 @@ use fen_ledger::{Period, Total, Transfer};
 use fen_messages::message;
 use fen_terms::{Currency, Day};
 use std::collections::{BTreeMap, HashMap};
-
-/// The account code of the clearing accounts between shards.
-const CLEARING_ACCOUNT_CODE: u16 = 1;
 
 /// Totals by ledger and account code.
 type TotalsByAccountCode = BTreeMap<(u32, u16), DebitsAndCredits>;
