@@ -252,8 +252,7 @@ pub fn read(bytes: &[u8], encoding: Option<TextEncoding>) -> Result<Vec<BankStat
 
 /// Returns whether a file is XML or contains SWIFT fields, and so is not CSV even if it is malformed.
 pub fn has_known_format(bytes: &[u8]) -> bool {
-    // The markers are ASCII, and every byte is valid in this encoding.
-    let text = decode_text(bytes, Some(TextEncoding::WINDOWS_1252)).unwrap_or_default();
+    let text = fen_tabular::peek_text(bytes);
     let content =
         text.trim_start_matches(|ch: char| ch == '\u{feff}' || ch.is_whitespace() || ch.is_control());
     content.starts_with('<') || mt940::looks_like_mt940(content)
