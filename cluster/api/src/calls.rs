@@ -1,7 +1,9 @@
 //! Client calls for overdraft limits, account openings, transfers that return balances, linked chains of pending
 //! transfers, account positions, queries, loans, and arbitrary JSON commands.
 
-use crate::client::{Client, call, decode_found_transfers, id_to_wire};
+use crate::client::{
+    Client, call, decode_found_accounts, decode_found_transfers, require_one_result_per_event,
+};
 use crate::error::ClientError;
 use crate::identified_calls::{agreement_command_needs_id, line_needs_id};
 use crate::services::{new_cluster_client, new_ledger_client};
@@ -15,15 +17,6 @@ use fen_book::{
     LimitChange, OpeningStatus, QueryFilter, SetLimitStatus, TimestampedStatus, Transfer,
     TransferOutcomeWithBalances,
 };
-
-fn require_one_result_per_event<T>(decoded: Option<Vec<T>>, count: usize) -> Result<Vec<T>, ClientError> {
-    let decoded = decoded.ok_or(ClientError::Garbled("status not supported by this release"))?;
-    if decoded.len() == count {
-        Ok(decoded)
-    } else {
-        Err(ClientError::Garbled("expected one result per event"))
-    }
-}
 
 impl Client {
     /// Like [`Client::archive`], but stores the archives under a directory that exists on every node.
@@ -44,13 +37,10 @@ impl Client {
         let transfers: Vec<_> = transfers.iter().map(records::encode_transfer_request).collect();
         let count = transfers.len();
         let message = wire::CreateTransfersRequest { transfers };
+        let reply =
+            call!(self.submit_with_retry, new_ledger_client.create_transfers_with_balances(message)).await?;
         require_one_result_per_event(
-            call!(self.submit_with_retry, new_ledger_client.create_transfers_with_balances(message))
-                .await?
-                .receipts
-                .iter()
-                .map(replies::decode_transfer_receipt)
-                .collect(),
+            reply.receipts.iter().map(replies::decode_transfer_receipt).collect(),
             count,
         )
     }
@@ -63,13 +53,9 @@ impl Client {
         let message = wire::OpenAccountsRequest {
             openings: openings.iter().map(records::encode_account_opening).collect(),
         };
+        let reply = call!(self.submit_with_retry, new_ledger_client.open_accounts(message)).await?;
         require_one_result_per_event(
-            call!(self.submit_with_retry, new_ledger_client.open_accounts(message))
-                .await?
-                .openings
-                .iter()
-                .map(replies::decode_account_opening_result)
-                .collect(),
+            reply.openings.iter().map(replies::decode_account_opening_result).collect(),
             openings.len(),
         )
     }
@@ -98,13 +84,9 @@ impl Client {
         let message = wire::ResolvePendingChainsRequest {
             ends: ends.iter().map(records::encode_chain_resolution).collect(),
         };
+        let reply = call!(self.submit_with_retry, new_ledger_client.end_chains(message)).await?;
         require_one_result_per_event(
-            call!(self.submit_with_retry, new_ledger_client.end_chains(message))
-                .await?
-                .results
-                .iter()
-                .map(replies::decode_chain_result)
-                .collect(),
+            reply.results.iter().map(replies::decode_chain_result).collect(),
             ends.len(),
         )
     }
@@ -114,38 +96,24 @@ impl Client {
         &self,
         ids: &[AccountId],
     ) -> Result<Vec<Option<AccountWithReservations>>, ClientError> {
-        let message = wire::Ids { ids: ids.iter().map(|id| id_to_wire(id.get())).collect() };
-        let found: Result<_, _> = call!(self.call_with_retry, new_ledger_client.lookup_positions(message))
-            .await?
-            .found
-            .iter()
-            .map(records::decode_account_position)
-            .collect();
+        let message = wire::Ids::new(ids.iter().map(|id| id.get()));
+        let reply = call!(self.call_with_retry, new_ledger_client.lookup_positions(message)).await?;
+        let found: Result<_, _> = reply.found.iter().map(records::decode_account_position).collect();
         found.map_err(|_| ClientError::Garbled("invalid account record"))
     }
 
     /// Returns the accounts that match a filter, across all shards.
     pub async fn query_accounts(&self, filter: &QueryFilter) -> Result<Vec<Account>, ClientError> {
         let message = records::encode_query_filter(filter);
-        let accounts: Result<_, _> = call!(self.call_with_retry, new_ledger_client.query_accounts(message))
-            .await?
-            .found
-            .iter()
-            .filter_map(|found| found.account.as_ref())
-            .map(records::decode_account)
-            .collect();
-        accounts.map_err(|_| ClientError::Garbled("invalid account record"))
+        let found = call!(self.call_with_retry, new_ledger_client.query_accounts(message)).await?;
+        Ok(decode_found_accounts(&found)?.into_iter().flatten().collect())
     }
 
     /// Returns the transfers that match a filter, across all shards.
     pub async fn query_transfers(&self, filter: &QueryFilter) -> Result<Vec<Transfer>, ClientError> {
         let message = records::encode_query_filter(filter);
-        Ok(decode_found_transfers(
-            &call!(self.call_with_retry, new_ledger_client.query_transfers(message)).await?,
-        )?
-        .into_iter()
-        .flatten()
-        .collect())
+        let found = call!(self.call_with_retry, new_ledger_client.query_transfers(message)).await?;
+        Ok(decode_found_transfers(&found)?.into_iter().flatten().collect())
     }
 
     /// Submits a loan product, loan events or an end-of-day step. An event that was already accepted returns
@@ -185,24 +153,15 @@ impl Client {
 
     /// Returns loans as of the business date, in the JSON format of `fen exec`.
     pub async fn lookup_loans(&self, ids: &[LoanId]) -> Result<Vec<Option<String>>, ClientError> {
-        let message = wire::Ids { ids: ids.iter().map(|id| id_to_wire(*id)).collect() };
-        Ok(call!(self.call_with_retry, new_ledger_client.lookup_loans(message))
-            .await?
-            .found
-            .into_iter()
-            .map(|found| found.json)
-            .collect())
+        let message = wire::Ids::new(ids.iter().copied());
+        let reply = call!(self.call_with_retry, new_ledger_client.lookup_loans(message)).await?;
+        Ok(reply.found.into_iter().map(|found| found.json).collect())
     }
 
     /// Returns the ids of an account's loans and credit lines, including those not yet drawn.
     pub async fn account_loan_ids(&self, account: AccountId) -> Result<Vec<LoanId>, ClientError> {
-        let message = wire::Ids { ids: vec![id_to_wire(account.get())] };
-        Ok(call!(self.call_with_retry, new_ledger_client.loans_of(message))
-            .await?
-            .ids
-            .into_iter()
-            .map(|id| records::u128_from_wire(Some(id)))
-            .collect())
+        let message = wire::Ids::new([account.get()]);
+        Ok(call!(self.call_with_retry, new_ledger_client.loans_of(message)).await?.to_vec())
     }
 
     /// Executes any `fen exec` command given as JSON, and returns the line that `fen exec` would print.
@@ -219,9 +178,6 @@ impl Client {
 
     /// Returns the trial balance: the debit and credit totals of each ledger (currency), across all shards.
     pub async fn trial_balance(&self) -> Result<wire::TrialBalance, ClientError> {
-        let request = |channel| async move {
-            new_ledger_client(channel).get_trial_balance(wire::TrialBalanceRequest {}).await
-        };
-        self.call_with_retry(request).await
+        call!(self.call_with_retry, new_ledger_client.get_trial_balance(wire::TrialBalanceRequest {})).await
     }
 }

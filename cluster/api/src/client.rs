@@ -11,7 +11,7 @@ mod admin;
 mod ledger_calls;
 mod retry;
 
-pub(crate) use ledger_calls::{decode_found_transfers, id_to_wire};
+pub(crate) use ledger_calls::{decode_found_accounts, decode_found_transfers, require_one_result_per_event};
 pub(crate) use retry::is_retryable;
 
 use crate::batching::Batcher;

@@ -12,7 +12,8 @@ use fen_connection::{
 };
 use fen_ledger::Body;
 use std::sync::atomic::{AtomicUsize, Ordering};
-use std::sync::{Arc, Condvar, Mutex, PoisonError};
+use std::sync::mpsc::{self, RecvTimeoutError};
+use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Instant;
 use tokio::runtime::{Handle, Runtime};
 use tokio::sync::oneshot;
@@ -233,7 +234,7 @@ impl ClusterConnection {
 
 impl Connection for ClusterConnection {
     fn submit(&self, command: Body) -> Result<PendingReply, ConnectionError> {
-        let (sender, receiver) = ReplySender::new_pair();
+        let (sender, receiver) = mpsc::sync_channel(1);
         let is_small =
             matches!(&command, Body::Transfers(transfers) if transfers.len() <= SMALL_COMMAND_TRANSFERS_MAX);
         let client = if is_small { self.clients[0].clone() } else { self.client().clone() };
@@ -248,11 +249,12 @@ impl Connection for ClusterConnection {
                 // that reflects the ledger's actual state.
                 drop(previous.await);
             }
-            sender.send_reply(client.execute_command(command).await.map_err(ConnectionError::from));
+            // The caller may have dropped the receiver.
+            drop(sender.send(client.execute_command(command).await.map_err(ConnectionError::from)));
             // Signalling completion fails if no later command is waiting, which is harmless.
             let _send_result = done.map(|done: oneshot::Sender<()>| done.send(()));
         });
-        Ok(PendingReply::Remote(Box::new(receiver)))
+        Ok(PendingReply::Remote(Box::new(ReplyReceiver(receiver))))
     }
 
     fn read(&self, query: Query) -> Result<QueryResponse, ConnectionError> {
@@ -312,55 +314,21 @@ impl Connection for ClusterConnection {
     }
 }
 
-type ReplyResult = Result<Reply, ConnectionError>;
-type ReplySlot = Arc<(Mutex<Option<ReplyResult>>, Condvar)>;
-
-/// The sending half of a one-shot channel for a command's reply. If it is dropped without a reply, the receiver gets an
-/// error.
-struct ReplySender(ReplySlot);
-
-/// The receiving half of a one-shot channel for a command's reply. The waiting thread sleeps, because spinning would
-/// take CPU time from nodes on the same machine.
-struct ReplyReceiver(ReplySlot);
-
-impl ReplySender {
-    fn new_pair() -> (Self, ReplyReceiver) {
-        let slot = ReplySlot::default();
-        (Self(Arc::clone(&slot)), ReplyReceiver(slot))
-    }
-
-    fn send_reply(&self, reply: ReplyResult) {
-        let (slot, condvar) = &*self.0;
-        slot.lock().unwrap_or_else(PoisonError::into_inner).get_or_insert(reply);
-        condvar.notify_one();
-    }
-}
-
-impl Drop for ReplySender {
-    fn drop(&mut self) {
-        self.send_reply(Err(ConnectionError::Unreachable(
-            "internal error: the task ended without a response".to_owned(),
-        )));
-    }
-}
+/// The receiver of a command's reply.
+struct ReplyReceiver(mpsc::Receiver<Result<Reply, ConnectionError>>);
 
 impl RemoteReplyHandle for ReplyReceiver {
     fn wait_until(&self, deadline: Option<Instant>) -> Result<Option<Reply>, ConnectionError> {
-        let (slot, condvar) = &*self.0;
-        let mut reply = slot.lock().unwrap_or_else(PoisonError::into_inner);
-        loop {
-            if let Some(reply) = reply.take() {
-                return reply.map(Some);
-            }
-            let Some(deadline) = deadline else {
-                reply = condvar.wait(reply).unwrap_or_else(PoisonError::into_inner);
-                continue;
-            };
-            let remaining = deadline.saturating_duration_since(Instant::now());
-            if remaining.is_zero() {
-                return Ok(None);
-            }
-            reply = condvar.wait_timeout(reply, remaining).unwrap_or_else(PoisonError::into_inner).0;
+        let received = match deadline {
+            Some(deadline) => self.0.recv_timeout(deadline.saturating_duration_since(Instant::now())),
+            None => self.0.recv().map_err(RecvTimeoutError::from),
+        };
+        match received {
+            Ok(reply) => reply.map(Some),
+            Err(RecvTimeoutError::Timeout) => Ok(None),
+            Err(RecvTimeoutError::Disconnected) => Err(ConnectionError::Unreachable(
+                "internal error: the task ended without a response".to_owned(),
+            )),
         }
     }
 }

@@ -135,11 +135,11 @@ fields! {
         |amount| u128_to_wire(amount.get()),
         |wire_value| Ok(Self::new(u128_from_wire(*wire_value)));
     AccountId as wire::Uint128:
-        |id| u128_to_wire(id.get()).unwrap_or_default(),
-        |wire_value| Ok(Self::new(u128_from_wire(Some(*wire_value))));
+        |id| id.get().into(),
+        |wire_value| Ok(Self::new(u128::from(*wire_value)));
     Amount as wire::Uint128:
-        |amount| u128_to_wire(amount.get()).unwrap_or_default(),
-        |wire_value| Ok(Self::new(u128_from_wire(Some(*wire_value))));
+        |amount| amount.get().into(),
+        |wire_value| Ok(Self::new(u128::from(*wire_value)));
     Timestamp as u64: |timestamp| timestamp.get(), |wire_value| Ok(Self::new(*wire_value));
     RecordNumber as u64: |number| number.get(), |wire_value| Ok(Self::new(*wire_value));
     BusinessDate as i32: |date| date.get(), |wire_value| Ok(Self::new(*wire_value));

@@ -2,7 +2,7 @@
 //! progress, and standing instructions (recurring payments).
 
 use crate::MESSAGE_BYTES_MAX;
-use crate::client::{Client, call, id_to_wire};
+use crate::client::{Client, call};
 use crate::error::ClientError;
 use crate::mapping::{FieldError, MessageField, message_mappings};
 use crate::records::{u128_from_wire, u128_to_wire};
@@ -287,7 +287,7 @@ impl Client {
     ) -> Result<LoanEventAmounts, ClientError> {
         let message = wire::LoanEventAmountsRequest {
             loan: u128_to_wire(loan),
-            events: events.iter().map(|event| id_to_wire(*event)).collect(),
+            events: events.iter().map(|event| (*event).into()).collect(),
         };
         let response = call!(self.call_with_retry, new_payment_files_client.moved(message)).await?;
         if response.amounts.len() != events.len() {

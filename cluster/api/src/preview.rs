@@ -14,7 +14,7 @@ use crate::{records, replies, wire};
 use data_encoding::BASE64;
 use fen_book::command::kind;
 use fen_book::loan::command::LoanCommand;
-use fen_book::{CreateAccountStatus, CreateTransferStatus, Reply, TimestampedStatus};
+use fen_book::{CreateAccountStatus, CreateTransferStatus, Reply};
 use fen_ledger::Body;
 use prost::Message as _;
 use serde_json::{Value, json};
@@ -88,18 +88,19 @@ fn decode_records<T: FromBytes>(bytes: &[u8]) -> Option<Vec<T>> {
 
 /// The inverse of [`replies::encode_reply`].
 fn decode_reply(command: &Body, bytes: &[u8]) -> Option<Reply> {
-    fn packed<S>(bytes: &[u8], status: fn(u16) -> Option<S>) -> Option<Vec<TimestampedStatus<S>>> {
-        each(&records::unpack_results(bytes)?, |result| {
-            Some(TimestampedStatus { timestamp: result.timestamp, status: status(result.status)? })
-        })
-    }
     fn each<M, T>(messages: &[M], decode: impl Fn(&M) -> Option<T>) -> Option<Vec<T>> {
         messages.iter().map(decode).collect()
     }
 
     Some(match command {
-        Body::Accounts(_) => Reply::Accounts(packed(bytes, CreateAccountStatus::from_number)?),
-        Body::Transfers(_) => Reply::Transfers(packed(bytes, CreateTransferStatus::from_number)?),
+        Body::Accounts(_) => Reply::Accounts(records::decode_outcomes(
+            &records::unpack_results(bytes)?,
+            CreateAccountStatus::from_number,
+        )?),
+        Body::Transfers(_) => Reply::Transfers(records::decode_outcomes(
+            &records::unpack_results(bytes)?,
+            CreateTransferStatus::from_number,
+        )?),
         Body::TransfersWithBalances(_) => Reply::Receipts(each(
             &wire::TransferReceipts::decode(bytes).ok()?.receipts,
             replies::decode_transfer_receipt,

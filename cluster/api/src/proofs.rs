@@ -4,7 +4,7 @@
 //! Each shard has its own Merkle tree and therefore its own digest. Only the party that signs a digest holds the
 //! signing key; the cluster never does.
 
-use crate::client::{Client, call, id_to_wire};
+use crate::client::{Client, call};
 use crate::error::ClientError;
 use crate::mapping::{MessageField as _, message_mappings};
 use crate::services::new_history_client;
@@ -27,7 +27,8 @@ pub fn encode_ledger_totals(ledger: u32, totals: &LedgerTotals) -> wire::LedgerT
     wire::LedgerTotals { ledger, ..totals.to_wire() }
 }
 
-fn decode_ledger_totals(message: &wire::LedgerTotals) -> Option<(u32, LedgerTotals)> {
+/// Decodes the totals of one ledger (currency). Returns `None` if the message is invalid.
+pub fn decode_ledger_totals(message: &wire::LedgerTotals) -> Option<(u32, LedgerTotals)> {
     Some((message.ledger, LedgerTotals::from_wire(message).ok()?))
 }
 
@@ -127,8 +128,7 @@ impl Client {
         size: u64,
         request: wire::InclusionProofRequest,
     ) -> Result<wire::InclusionProofReply, ClientError> {
-        let message =
-            wire::InclusionProofRequest { shard, transfer_id: Some(id_to_wire(id)), size, ..request };
+        let message = wire::InclusionProofRequest { shard, transfer_id: Some(id.into()), size, ..request };
         call!(self.call_with_retry, new_history_client.prove_inclusion(message)).await
     }
 

@@ -10,7 +10,7 @@ use bytes::{Bytes, BytesMut};
 use fen_book::{
     Account, AccountFilter, AccountId, AccountOpening, AccountWithReservations, Amount, Balances,
     BalancesAfterEntry, ChainEnd, CreateAccountStatus, CreateTransferStatus, LimitChange, OpenPending,
-    QueryFilter, Timestamp, Transfer, TransferId,
+    QueryFilter, Timestamp, TimestampedStatus, Transfer, TransferId,
 };
 use fen_ledger::amounts::omitted_amount;
 use zerocopy::{FromBytes, IntoBytes};
@@ -64,6 +64,16 @@ message_mappings! {
     encode_chain_resolution: ChainEnd as PendingChainResolution { id, pending_id, flags } ..ChainEnd::default();
 
     Balances as Balances { debits_pending, debits_posted, credits_pending, credits_posted };
+}
+
+/// Decodes the results of an account lookup or query.
+pub fn decode_found_accounts(message: &wire::Accounts) -> Result<Vec<Option<Account>>, FieldError> {
+    message.found.iter().map(|found| found.account.as_ref().map(decode_account).transpose()).collect()
+}
+
+/// Decodes the results of a transfer lookup or query.
+pub fn decode_found_transfers(message: &wire::Transfers) -> Result<Vec<Option<Transfer>>, FieldError> {
+    message.found.iter().map(|found| found.transfer.as_ref().map(decode_transfer).transpose()).collect()
 }
 
 /// Encodes an account's balances after one of its transfers.
@@ -142,14 +152,9 @@ pub enum EventError {
     OutOfRange(FieldError),
 }
 
-/// Encodes the amount of a request, in which zero differs from an absent amount.
-fn explicit_amount(amount: Amount) -> wire::Uint128 {
-    u128_to_wire(amount.get()).unwrap_or_default()
-}
-
-/// Encodes a request for a transfer.
+/// Encodes a request for a transfer, in which an amount of zero differs from an absent one.
 pub fn encode_transfer_request(transfer: &Transfer) -> wire::Transfer {
-    wire::Transfer { amount: Some(explicit_amount(transfer.amount)), ..encode_transfer(transfer) }
+    wire::Transfer { amount: Some(transfer.amount.get().into()), ..encode_transfer(transfer) }
 }
 
 /// Decodes a request for a transfer. Only a post or a void may omit its amount.
@@ -162,12 +167,12 @@ pub fn decode_transfer_request(message: &wire::Transfer) -> Result<Transfer, Eve
 /// Encodes a change to an account's overdraft limit.
 pub fn encode_limit_change(change: &LimitChange) -> wire::OverdraftLimitChange {
     let account_id = u128_to_wire(change.account_id.get());
-    wire::OverdraftLimitChange { account_id, limit: Some(explicit_amount(change.limit)) }
+    wire::OverdraftLimitChange { account_id, limit: Some(change.limit.get().into()) }
 }
 
 /// Decodes a change to an account's overdraft limit.
 pub fn decode_limit_change(message: &wire::OverdraftLimitChange) -> Result<LimitChange, EventError> {
-    let limit = Amount::new(u128_from_wire(Some(message.limit.ok_or(EventError::MissingAmount("limit"))?)));
+    let limit = Amount::new(message.limit.ok_or(EventError::MissingAmount("limit"))?.into());
     Ok(LimitChange { account_id: AccountId::new(u128_from_wire(message.account_id)), limit })
 }
 
@@ -224,6 +229,17 @@ pub fn unpack_results(bytes: &[u8]) -> Option<Vec<PackedResult>> {
         Some(PackedResult { timestamp, status: u16::from_le_bytes(*status) })
     };
     bytes.chunks_exact(RESULT_BYTES).map(result).collect()
+}
+
+/// Decodes the statuses of packed results. Returns `None` if this release does not know one.
+pub fn decode_outcomes<S>(
+    results: &[PackedResult],
+    status: fn(u16) -> Option<S>,
+) -> Option<Vec<TimestampedStatus<S>>> {
+    let outcome = |result: &PackedResult| {
+        Some(TimestampedStatus { timestamp: result.timestamp, status: status(result.status)? })
+    };
+    results.iter().map(outcome).collect()
 }
 
 /// Converts packed account results to a message.

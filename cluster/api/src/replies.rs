@@ -130,13 +130,9 @@ fn encode_chain_result(chain_outcome: &ChainOutcome) -> wire::PendingChainResult
 
 fn encode_loan_reply(reply: &LoanReply) -> Bytes {
     match reply {
-        // A loan product's rejection statuses have names but no numbers, so every rejection is sent as 1.
         LoanReply::Product(outcome) => {
-            let name = outcome.status.name();
-            let number = u16::from(name != "created");
-            encode_message(&wire::LoanCommandReply {
-                results: vec![to_wire_result(outcome.timestamp, number, name)],
-                day_end: None,
+            encode_outcomes_as_protobuf(std::slice::from_ref(outcome), |status: &ProductStatus| {
+                (status.number(), status.name())
             })
         }
         LoanReply::Orders(outcomes) => {
@@ -217,18 +213,18 @@ pub fn decode_loan_reply(command: &LoanCommand, reply: &wire::LoanCommandReply) 
 }
 
 /// Decodes the result of a loan event. Returns `None` if this release does not know its status.
-fn decode_loan_outcome(message: &wire::Result) -> Option<TimestampedStatus<LoanStatus>> {
+pub fn decode_loan_outcome(message: &wire::Result) -> Option<TimestampedStatus<LoanStatus>> {
     decode_outcome(message.timestamp, message.status, LoanStatus::from_number)
 }
 
 /// Decodes the result of a loan product command, whose status is identified by name instead of by number.
-fn decode_loan_product_outcome(message: &wire::Result) -> Option<TimestampedStatus<ProductStatus>> {
+pub fn decode_loan_product_outcome(message: &wire::Result) -> Option<TimestampedStatus<ProductStatus>> {
     let status = ProductStatus::from_name(&message.name)?;
     Some(TimestampedStatus { timestamp: Timestamp::new(message.timestamp), status })
 }
 
 /// Decodes the result of one step of day-end, the process that closes a business date.
-fn decode_day_end_reply(message: &wire::DayEndStepResult) -> Option<DayEndReply> {
+pub fn decode_day_end_reply(message: &wire::DayEndStepResult) -> Option<DayEndReply> {
     Some(DayEndReply {
         outcome: decode_loan_outcome(message.result.as_ref()?)?,
         is_done: message.is_done,

@@ -1,6 +1,6 @@
 //! Wire conversions and client calls for account and loan statements.
 
-use crate::client::{Client, call, id_to_wire};
+use crate::client::{Client, call};
 use crate::error::ClientError;
 use crate::mapping::{FieldError, MessageField as _, decode_field, message_mappings};
 use crate::services::new_ledger_client;
@@ -155,7 +155,7 @@ impl Client {
         limit: u32,
     ) -> Result<Vec<Transfer>, ClientError> {
         let message = wire::LoanStatementRequest {
-            loan_id: Some(id_to_wire(loan)),
+            loan_id: Some(loan.into()),
             newest_first: direction.is_reversed(),
             limit,
         };

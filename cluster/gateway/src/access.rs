@@ -38,7 +38,10 @@ pub(super) fn may_merge_calls(directory: &Directory, caller: &Caller) -> bool {
 }
 
 /// Turns a denial into the caller's error, and records it for the audit log.
-fn enforce_access_decision(caller: &Caller, decision: Result<(), AccessDenial>) -> Result<(), ServeError> {
+pub(super) fn enforce_access_decision(
+    caller: &Caller,
+    decision: Result<(), AccessDenial>,
+) -> Result<(), ServeError> {
     let Err(rejection) = decision else { return Ok(()) };
     let detail = ErrorDetail::from(&rejection);
     caller.record_rejection(detail.message.clone());

@@ -6,13 +6,14 @@ use super::{CallContext, Gateway, LookupOption, malformed_response};
 use crate::cross_shard_transfers;
 use bytes::Bytes;
 use fen_access::Operation;
-use fen_api::{ErrorCause, records, wire};
+use fen_api::{ErrorCause, proofs, records, wire};
 use fen_base::error::ServeError;
 use fen_base::peer_request::{self, ShardQuery};
 use fen_book::clearing::{Step, is_clearing, step_id};
 use fen_book::home::{self, Home};
 use fen_book::{AccountId, EVENTS_MAX, Transfer, TransferId};
 use fen_json::report::{Report, ReportDocuments};
+use fen_ledger::LedgerTotals;
 use fen_node::router::gather::ShardResponses;
 use fen_raft::GroupId;
 use std::collections::{BTreeMap, BTreeSet};
@@ -129,7 +130,7 @@ impl Gateway {
                 let mut by_leg_id: BTreeMap<u128, &wire::OpenPendingTransfer> = BTreeMap::new();
                 for reserved in &shard_result.pendings {
                     let id = TransferId::new(records::u128_from_wire(reserved.id));
-                    // The original of a reservation that a split carried over follows its hold, and replaces it here.
+                    // A reservation that a split carried over has its original id, and its leg derives from its hold.
                     for hold in [id, step_id(id, Step::Hold)] {
                         by_leg_id.insert(step_id(hold, Step::Leg).get(), reserved);
                     }
@@ -500,27 +501,19 @@ fn order_and_limit<T>(records: &mut Vec<T>, reversed: bool, limit: u32) {
 
 /// Sums the totals of one ledger across all shards.
 fn sum_totals(parts: &[wire::LedgerTotals]) -> Option<wire::LedgerTotals> {
-    let first = parts.first()?;
-    let total = |field: fn(&wire::LedgerTotals) -> &String| {
-        parts.iter().map(|part| field(part).parse::<fen_ledger::Total>().ok()).try_fold(
-            fen_ledger::Total::default(),
-            |mut sum, part| {
-                sum.include(part?);
-                Some(sum)
-            },
-        )
-    };
-    let own_accounts = parts.iter().map(|part| part.own_accounts).max().unwrap_or(0);
-    let customers: u64 = parts.iter().map(|part| part.accounts - part.own_accounts.min(part.accounts)).sum();
-    Some(wire::LedgerTotals {
-        ledger: first.ledger,
-        accounts: customers + own_accounts,
-        debits_posted: total(|part| &part.debits_posted)?.to_string(),
-        credits_posted: total(|part| &part.credits_posted)?.to_string(),
-        debits_pending: total(|part| &part.debits_pending)?.to_string(),
-        credits_pending: total(|part| &part.credits_pending)?.to_string(),
-        own_accounts,
-    })
+    let mut sum = LedgerTotals::default();
+    for part in parts {
+        let (_ledger, totals) = proofs::decode_ledger_totals(part)?;
+        sum.accounts += part.accounts.saturating_sub(part.own_accounts);
+        sum.debits_posted.include(totals.debits_posted);
+        sum.credits_posted.include(totals.credits_posted);
+        sum.debits_pending.include(totals.debits_pending);
+        sum.credits_pending.include(totals.credits_pending);
+    }
+    // Each shard has a part of the bank's own accounts, which count once.
+    let own_accounts = parts.iter().map(|part| part.own_accounts).max()?;
+    sum.accounts += own_accounts;
+    Some(wire::LedgerTotals { own_accounts, ..proofs::encode_ledger_totals(parts[0].ledger, &sum) })
 }
 
 /// Adds one shard's part of an account, if it has one, to the sum of the other shards' parts.

@@ -11,8 +11,9 @@ use fen_base::error::ServeError;
 use fen_book::agreement::command::AgreementOperation;
 use fen_book::agreement::status::AgreementStatus;
 use fen_book::customer::CustomerState;
+use fen_book::receivables::holder::HolderStanding;
 use fen_book::receivables::order::{ReceivableAction, ReceivableOperation};
-use fen_book::reversal::{REVERSAL_ATTEMPTS_MAX, reversal_id_after_rejections};
+use fen_book::reversal::rejected_attempts_before;
 use fen_book::{AccountId, CreateTransferStatus as Status, TransferId};
 use fen_json::agreement_reply::{AgreementsResponse, DepositResponse};
 use fen_json::receivables::AssignmentResponse;
@@ -28,47 +29,42 @@ struct ReceivableParties {
 }
 
 impl ReceivableParties {
-    /// Returns the customer's state if it restricts them.
-    fn restricting_customer_state(&self, account: AccountId) -> Option<&str> {
-        let customer = self.agreements_by_account.get(&account)?.customer.as_ref()?;
-        Some(customer.state.as_str()).filter(|state| *state != CustomerState::Active.name())
+    fn customer_state(&self, account: AccountId) -> Option<&str> {
+        Some(&self.agreements_by_account.get(&account)?.customer.as_ref()?.state)
+    }
+
+    fn standing(&self, holder: AccountId) -> HolderStanding {
+        let holds = self.agreements_by_account.get(&holder).into_iter().flat_map(|found| &found.holds);
+        HolderStanding {
+            is_dormant: self.dormant_accounts.contains(&holder),
+            may_pay: self.customer_state(holder).is_none_or(|state| state == CustomerState::Active.name()),
+            held: holds
+                .map(|hold| hold.held_minor_units().unwrap_or(u128::MAX))
+                .fold(0, u128::saturating_add),
+        }
     }
 
     /// Returns the reason to reject an operation, checking in the same order as a single shard does.
     fn rejection_status(&self, operation: &ReceivableOperation) -> Option<Status> {
-        let recipient = operation.act.new_holder()?;
-        if self.restricting_customer_state(recipient) == Some(CustomerState::Closed.name()) {
+        if self.customer_state(operation.act.new_holder()?) == Some(CustomerState::Closed.name()) {
             return Some(Status::CustomerIsClosed);
         }
         let assignment = operation.act.assignment()?;
-        if self.dormant_accounts.contains(&assignment.from) {
-            return Some(Status::DebitAccountIsDormant);
-        }
-        if self.restricting_customer_state(assignment.from).is_some() {
-            return Some(Status::CustomerMayNotPay);
-        }
-        let holds = self
-            .agreements_by_account
-            .get(&assignment.from)
-            .map_or(&[][..], |agreement| agreement.holds.as_slice());
-        let is_held = holds.iter().any(|hold| assignment.with_recourse || hold.held_minor_units().is_none());
-        is_held.then_some(Status::ExceedsHolds)
+        self.standing(assignment.from).rejection(assignment)
     }
 }
 
 /// Returns whether a sale reverses another one, as defined by [`fen_book::reversal`].
 fn is_reversal_of(operation: &ReceivableOperation, sale: &AssignmentResponse) -> bool {
     let ReceivableAction::Sell { passing: assignment, price } = &operation.act else { return false };
-    let is_opposite = sale.how == "sold"
+    let reverses =
+        |sale_id| rejected_attempts_before(TransferId::new(assignment.id), TransferId::new(sale_id));
+    sale.how == "sold"
         && sale.status == "done"
         && (sale.amount.0, sale.price.0) == (assignment.amount.get(), price.get())
         && sale.from_account_id == assignment.to.to_string()
-        && sale.to_account_id == assignment.from.to_string();
-    let sale_id = sale.id.parse().ok().filter(|_| is_opposite).map(TransferId::new);
-    sale_id.is_some_and(|sale_id| {
-        (0..REVERSAL_ATTEMPTS_MAX)
-            .any(|attempt| reversal_id_after_rejections(sale_id, attempt).get() == assignment.id)
-    })
+        && sale.to_account_id == assignment.from.to_string()
+        && sale.id.parse().ok().and_then(reverses).is_some()
 }
 
 /// Indexes a report's results by their account.

@@ -3,7 +3,6 @@
 use bytes::Bytes;
 use fen_api::{records, wire};
 use fen_book::CreateTransferStatus;
-use fen_net::NodeId;
 
 /// The outcome of one event.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -38,9 +37,10 @@ fn outcomes_from_status_names<'a>(names: impl Iterator<Item = &'a str>) -> Vec<E
     names.map(outcome).collect()
 }
 
-impl EventOutcomes for (Bytes, Option<NodeId>) {
+/// Packed results.
+impl EventOutcomes for Bytes {
     fn outcomes(&self) -> Vec<EventOutcome> {
-        let results = records::unpack_results(&self.0).unwrap_or_default();
+        let results = records::unpack_results(self).unwrap_or_default();
         let statuses = results.iter().map(|result| CreateTransferStatus::from_number(result.status));
         outcomes_from_status_names(statuses.map(|status| status.map_or("", CreateTransferStatus::name)))
     }

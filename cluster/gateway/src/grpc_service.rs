@@ -25,16 +25,14 @@ impl CallContext {
 }
 
 impl Gateway {
-    /// Like [`CallContext::respond`], for a write. With a single shard, the response names the leader, so that the
-    /// client can save a hop next time.
+    /// Like [`CallContext::respond`], for a write. The response has the [leader hint](Self::leader_hint).
     pub(super) fn respond_to_write<T>(
         &self,
         result: Result<T, ServeError>,
         call: &CallContext,
     ) -> RpcReply<T> {
         let mut response = call.respond(result)?;
-        let leader = call.last_write_leader().filter(|_| self.directory().shards.len() == 1);
-        if let Some(address) = self.remote_leader_address(leader).and_then(|address| address.parse().ok()) {
+        if let Some(address) = self.leader_hint(call).and_then(|address| address.parse().ok()) {
             response.metadata_mut().insert(LEADER_ADDRESS_METADATA_KEY, address);
         }
         Ok(response)

@@ -2,25 +2,20 @@
 
 use super::feed::{ChangeFeed, OutagePolicy};
 use super::grpc_service::{RpcReply, accept};
-use super::{ExecuteError, Gateway, malformed_response, to_grpc_status};
+use super::submit::unpack_results;
+use super::{ExecuteError, Gateway, to_grpc_status};
 use bytes::{BufMut, Bytes, BytesMut};
 use fen_api::feed::{FEED_ERRORS_METADATA_KEY, MISSING_SHARDS_METADATA_KEY};
-use fen_api::records::{self, PackedResult};
 use fen_api::wire::ledger_server::Ledger;
-use fen_api::{ErrorCause, reports, wire};
+use fen_api::{ErrorCause, records, reports, wire};
 use fen_base::error::ServeError;
 use fen_base::peer_request;
-use fen_net::NodeId;
 use fen_shard::kind;
 use futures_util::stream::{self, BoxStream};
 use std::fmt::Display;
 use tonic::metadata::AsciiMetadataValue;
 use tonic::{Request, Response, Status};
 use zerocopy::IntoBytes;
-
-fn unpack_results((packed, _leader): (Bytes, Option<NodeId>)) -> Result<Vec<PackedResult>, ServeError> {
-    records::unpack_results(&packed).ok_or_else(malformed_response)
-}
 
 /// Converts the error that ends a feed. If the feed follows, the status lists its missing shards.
 fn feed_error_status(error: ServeError, feed: &ChangeFeed, follows: bool) -> Status {
@@ -63,8 +58,10 @@ impl Ledger for Gateway {
     ) -> RpcReply<wire::Results> {
         let (message, call) = accept(request);
         let accounts = pack_messages(&message.accounts, "accounts", records::decode_account)?;
-        let results =
-            self.submit_records(kind::CREATE_ACCOUNTS, accounts, &call).await.and_then(unpack_results);
+        let results = self
+            .submit_records(kind::CREATE_ACCOUNTS, accounts, &call)
+            .await
+            .and_then(|packed| unpack_results(&packed));
         self.respond_to_write(results.map(|results| records::encode_account_results(&results)), &call)
     }
 
@@ -74,8 +71,10 @@ impl Ledger for Gateway {
     ) -> RpcReply<wire::Results> {
         let (message, call) = accept(request);
         let transfers = pack_messages(&message.transfers, "transfers", records::decode_transfer_request)?;
-        let results =
-            self.submit_records(kind::CREATE_TRANSFERS, transfers, &call).await.and_then(unpack_results);
+        let results = self
+            .submit_records(kind::CREATE_TRANSFERS, transfers, &call)
+            .await
+            .and_then(|packed| unpack_results(&packed));
         self.respond_to_write(results.map(|results| records::encode_transfer_results(&results)), &call)
     }
 
@@ -89,7 +88,7 @@ impl Ledger for Gateway {
             }
         };
         let reply = self.submit_records(kind_number, batch.records, &call).await;
-        self.respond_to_write(reply.map(|(results, _leader)| wire::PackedResults { results }), &call)
+        self.respond_to_write(reply.map(|results| wire::PackedResults { results }), &call)
     }
 
     async fn create_transfers_with_balances(

@@ -309,7 +309,7 @@ impl Gateway {
             ));
         }
         let mut contested = Vec::new();
-        for (response, _leader) in try_join_all(submissions).await? {
+        for response in try_join_all(submissions).await? {
             let results = records::unpack_results(&response).ok_or_else(malformed_response)?;
             let in_use = rejected.iter().zip(results).filter(|(_, result)| !burned.contains(&result.status));
             contested.extend(in_use.map(|(event, _)| event.pending_id));

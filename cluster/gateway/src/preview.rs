@@ -5,17 +5,18 @@
 //!
 //! **Limit.** A command that the gateway would split, or check against other shards, is rejected with `spans_shards`.
 
+use super::access::enforce_access_decision;
 use super::consents::check_withdrawal_accounts;
 use super::customer_closing::account_of_customer_closure;
 use super::microfinance::reject_security_messages;
 use super::new_shards::with_slot_check;
 use super::placement::{self, shard_of_customer};
 use super::{CallContext, Gateway};
+use fen_access::Operation;
 use fen_access::check::{ApprovalRole, EffectivePermissions};
-use fen_access::{AccessDenial, Operation};
 use fen_api::preview::{Preview, decode_response, encode_request};
 use fen_api::records;
-use fen_base::error::{ErrorDetail, ServeError, malformed_response};
+use fen_base::error::{ServeError, malformed_response};
 use fen_base::peer_request::ShardQuery;
 use fen_book::agreement::command::{AgreementAction, AgreementCommand, AgreementOperation};
 use fen_book::agreement::lending::DecidedLoan;
@@ -307,12 +308,7 @@ impl Gateway {
             decision = decision.and(exposure.map_or(Ok(()), Err));
         }
         caller.record_authorisation(access.grants_version(), None);
-        decision.map_err(|denial| {
-            let detail = ErrorDetail::from(&denial);
-            caller.record_rejection(detail.message.clone());
-            let needs_approval = matches!(denial, AccessDenial::NeedsApproval { .. });
-            if needs_approval { ServeError::NeedsApproval(detail) } else { ServeError::Forbidden(detail) }
-        })
+        enforce_access_decision(&caller, decision)
     }
 
     /// Removes the records that the caller's grants would hide in a lookup.

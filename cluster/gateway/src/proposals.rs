@@ -10,17 +10,15 @@
 
 use super::effects::AffectedObjects;
 use super::{CallContext, Gateway, current_principal};
-use bytes::Bytes;
 use fen_access::access::AccessCommand;
 use fen_access::check::ApprovalRole;
 use fen_access::proposal::{Proposal, ProposalState};
 use fen_access::request::{AccessReply, ProposalEffect, ProposalView};
 use fen_access::role::Permission;
 use fen_access::{AccessChange, AccessControl, Operation, Principal};
+use fen_api::ErrorCause;
 use fen_api::request_id::RequestId;
-use fen_api::{ErrorCause, records};
 use fen_base::error::ServeError;
-use fen_book::{CreateAccountStatus, CreateTransferStatus};
 use fen_json::effects::KnownState;
 use fen_node::access::known_grants_version;
 use fen_node::directory::command_content::{CommandContent, DecodedProposal, GatewayAuthorisationFacts};
@@ -519,28 +517,15 @@ impl Gateway {
                 let receipts = self.submit_with_receipts(records, call).await?.receipts;
                 summarize_statuses(receipts.into_iter().map(|receipt| receipt.name))
             }
-            DecodedProposal::PackedRecords(number, records) => {
-                self.submit_approved_records(number, records, call).await?
+            DecodedProposal::PackedRecords(kind::CREATE_ACCOUNTS, records) => {
+                let outcomes = self.submit_accounts(records, call).await?;
+                summarize_statuses(outcomes.iter().map(|outcome| outcome.status.to_string()))
+            }
+            DecodedProposal::PackedRecords(_transfers, records) => {
+                let outcomes = self.submit_transfers(records, call).await?;
+                summarize_statuses(outcomes.iter().map(|outcome| outcome.status.to_string()))
             }
         })
-    }
-
-    async fn submit_approved_records(
-        &self,
-        number: u16,
-        records: Bytes,
-        call: &CallContext,
-    ) -> Result<ProposalOutcome, ServeError> {
-        let (response, _leader) = self.submit_records(number, records, call).await?;
-        let results = records::unpack_results(&response).ok_or_else(super::malformed_response)?;
-        let name = |status: u16| {
-            if number == kind::CREATE_ACCOUNTS {
-                CreateAccountStatus::from_number(status).map(|status| status.to_string())
-            } else {
-                CreateTransferStatus::from_number(status).map(|status| status.to_string())
-            }
-        };
-        Ok(summarize_statuses(results.into_iter().map(|result| name(result.status).unwrap_or_default())))
     }
 }
 

@@ -74,9 +74,8 @@ fn is_paid(status: CreateTransferStatus) -> bool {
 
 /// Decodes the response to a [`ShardQuery::ReceivablePayments`].
 fn decode_payments(response: Bytes) -> Result<Vec<Transfer>, ServeError> {
-    let due: wire::Transfers = peer_request::decode_message(response)?;
-    let due = due.found.iter().filter_map(|found| found.transfer.as_ref()).map(records::decode_transfer);
-    due.collect::<Result<_, _>>().map_err(|_| malformed_response())
+    let due = records::decode_found_transfers(&peer_request::decode_message(response)?);
+    Ok(due.map_err(|_| malformed_response())?.into_iter().flatten().collect())
 }
 
 /// Removes the payments that were ordered at the end of a day after `through`.
@@ -535,7 +534,7 @@ impl Gateway {
 mod tests {
     use super::*;
     use fen_book::Code;
-    use fen_book::purpose::RULE_REMAINDER_TRANSFER_CODE;
+    use fen_book::restriction::RULE_REMAINDER_TRANSFER_CODE;
 
     #[test]
     fn day_end_chunk_waits_for_sales_only_if_they_may_hide_its_own_payments() {

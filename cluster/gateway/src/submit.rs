@@ -14,7 +14,7 @@ use super::shard_parts::{RoutedOperation, ShardPart, encode_by_shard};
 use super::{CallContext, Gateway, as_current_caller, malformed_response};
 use crate::cross_shard_transfers;
 use bytes::Bytes;
-use fen_api::records::{self, RECORD_BYTES};
+use fen_api::records::{self, PackedResult, RECORD_BYTES};
 use fen_api::request_id::RequestId;
 use fen_api::wire;
 use fen_base::entry_batch::PackedCommand;
@@ -23,8 +23,10 @@ use fen_base::peer_request::{self, BATCH_JOB_OPERATIONS_MIN};
 use fen_book::clearing::is_clearing;
 use fen_book::home::{Home, SlotRoute, home, slot_route};
 use fen_book::reversal::reversed_payment_id;
-use fen_book::{Account, AccountOpening, CreateTransferStatus, EVENTS_MAX, LimitChange, Transfer};
-use fen_net::NodeId;
+use fen_book::{
+    Account, AccountOpening, CreateAccountStatus, CreateTransferStatus, EVENTS_MAX, LimitChange,
+    TimestampedStatus, Transfer,
+};
 use fen_node::access::record_rejection;
 use fen_node::directory::Directory;
 use fen_node::directory::batch_split::{self, BatchError, SubBatchesByShard};
@@ -39,9 +41,6 @@ use futures_util::future::{BoxFuture, Either, join_all};
 use prost::Message;
 use tokio_util::task::AbortOnDropHandle;
 
-/// A response's bytes and the node that produced it.
-type SubmitReply = Result<(Bytes, Option<NodeId>), ServeError>;
-
 impl Gateway {
     /// Submits accounts or transfers as packed records and returns packed results.
     pub(super) fn submit_records<'a>(
@@ -49,7 +48,7 @@ impl Gateway {
         kind_number: u16,
         records: Bytes,
         call: &'a CallContext,
-    ) -> BoxFuture<'a, SubmitReply> {
+    ) -> BoxFuture<'a, Result<Bytes, ServeError>> {
         Box::pin(async move {
             let events = records.len() / RECORD_BYTES;
             if records.len() != events * RECORD_BYTES {
@@ -73,12 +72,32 @@ impl Gateway {
         })
     }
 
+    /// Like [`Self::submit_records`] for accounts, with decoded results.
+    pub(super) async fn submit_accounts(
+        &self,
+        records: Bytes,
+        call: &CallContext,
+    ) -> Result<Vec<TimestampedStatus<CreateAccountStatus>>, ServeError> {
+        let results = unpack_results(&self.submit_records(kind::CREATE_ACCOUNTS, records, call).await?)?;
+        records::decode_outcomes(&results, CreateAccountStatus::from_number).ok_or_else(malformed_response)
+    }
+
+    /// Like [`Self::submit_records`] for transfers, with decoded results.
+    pub(super) async fn submit_transfers(
+        &self,
+        records: Bytes,
+        call: &CallContext,
+    ) -> Result<Vec<TimestampedStatus<CreateTransferStatus>>, ServeError> {
+        let results = unpack_results(&self.submit_records(kind::CREATE_TRANSFERS, records, call).await?)?;
+        records::decode_outcomes(&results, CreateTransferStatus::from_number).ok_or_else(malformed_response)
+    }
+
     async fn submit_authorized_records(
         &self,
         kind_number: u16,
         records: Bytes,
         call: &CallContext,
-    ) -> SubmitReply {
+    ) -> Result<Bytes, ServeError> {
         let events = records.len() / RECORD_BYTES;
         let directory = self.directory();
         check_daily_limit_covers_shards(&directory)?;
@@ -95,16 +114,14 @@ impl Gateway {
         let reply = match &directory.shards[..] {
             [] => return Err(ServeError::not_bootstrapped()),
             [only] if !directory.may_use_clearing_accounts() => {
-                let (bytes, leader) =
-                    self.submit_to_shard(GroupId(only.group), kind_number, records, call).await?;
-                (bytes, Some(leader))
+                self.submit_to_shard(GroupId(only.group), kind_number, records, call).await?
             }
             _several if kind_number == kind::CREATE_ACCOUNTS => {
                 let (parts, applied) =
                     self.split_new_accounts(&directory, kind_number, &records, call).await?;
                 let mut responses = self.submit_sub_batches(kind_number, parts, call).await?;
                 responses.push(retries::pack_account_results(&applied));
-                (batch_split::merge_results(events, &responses).ok_or_else(malformed_response)?, None)
+                batch_split::merge_results(events, &responses).ok_or_else(malformed_response)?
             }
             _several => {
                 let routes = self.route_posts_and_voids(&directory, &records, call).await?;
@@ -123,14 +140,14 @@ impl Gateway {
                     results.iter().map(|result| u32::from(result.status)).collect()
                 };
                 self.consume_unmatched_event_ids(&routes, statuses, call).await?;
-                (results, None)
+                results
             }
         };
         if creates_bank_account {
             self.confirm_no_shard_added(&directory, call).await?;
         }
         if needs.after_missing_reservation {
-            let results = records::unpack_results(&reply.0).ok_or_else(malformed_response)?;
+            let results = unpack_results(&reply)?;
             if results.iter().any(|result| reports_missing_reservation(u32::from(result.status))) {
                 self.confirm_if_single_shard(&directory, call).await?;
             }
@@ -145,14 +162,14 @@ impl Gateway {
         kind_number: u16,
         body: Bytes,
         call: &CallContext,
-    ) -> Result<(Bytes, NodeId), ServeError> {
+    ) -> Result<Bytes, ServeError> {
         let slot_count = Caller::current_assumed_slot_count(group);
         let command = wrap_command(PackedCommand { kind: kind_number, body }, slot_count);
         let response = self.transfer_merger.submit(self.router(), group, command, call.deadline).await;
         record_possible_execution(&response);
         let response = response.inspect_err(record_rejection)?;
         call.record_leader(response.leader);
-        Ok((response.bytes, response.leader))
+        Ok(response.bytes)
     }
 
     pub(super) async fn submit_sub_batches(
@@ -366,8 +383,7 @@ impl Gateway {
         };
         let tasks = parts.into_iter().map(|ShardPart { group, positions, body }| async move {
             let command = attach_request_id(PackedCommand { kind: T::KIND, body: body.into() }, request_id);
-            let (response, _leader) = self.submit_to_shard(group, command.kind, command.body, call).await?;
-            Ok((positions, response))
+            Ok((positions, self.submit_to_shard(group, command.kind, command.body, call).await?))
         });
         let responses: Vec<(Vec<usize>, Bytes)> =
             join_all(tasks).await.into_iter().collect::<Result<_, ServeError>>()?;
@@ -395,6 +411,11 @@ impl SingleShardChecks {
         }
         checks
     }
+}
+
+/// Unpacks the results of accounts or transfers.
+pub(super) fn unpack_results(packed: &[u8]) -> Result<Vec<PackedResult>, ServeError> {
+    records::unpack_results(packed).ok_or_else(malformed_response)
 }
 
 /// Returns whether a shard found no reservation for a post or void, possibly in an earlier attempt.

@@ -202,9 +202,11 @@ impl Gateway {
     /// Returns a replica's audit of its own ledger, retrying failed requests until `until`.
     async fn audit_replica(
         &self,
-        (node, group): (NodeId, GroupId),
+        node: NodeId,
+        group: GroupId,
         shard_query: &ShardQuery,
-        (until, deadline): (Instant, Instant),
+        until: Instant,
+        deadline: Instant,
     ) -> Result<Bytes, ServeError> {
         loop {
             let result = self.router().query_replica(node, group, shard_query, deadline).await;
@@ -224,9 +226,8 @@ impl Gateway {
             let after_index = self.choose_comparison_log_index(group, round, deadline).await;
             let shard_query = &after_index.map_or(ShardQuery::Audit, ShardQuery::AuditBehind);
             let requests = holders.iter().map(|node| async move {
-                let replica = (NodeId(*node), group);
                 let audit = self
-                    .audit_replica(replica, shard_query, (caught_up_by, deadline))
+                    .audit_replica(NodeId(*node), group, shard_query, caught_up_by, deadline)
                     .await
                     .and_then(peer_request::decode_message::<wire::ReplicaVerification>);
                 audit.map(|audit| wire::ReplicaVerification { group: group.0, node: *node, ..audit }).map_err(

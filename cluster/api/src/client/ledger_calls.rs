@@ -22,7 +22,7 @@ use futures_util::stream::FuturesUnordered;
 use std::time::Duration;
 use tokio::time::Instant;
 use tonic::Request;
-use tonic::metadata::{Ascii, MetadataValue};
+use tonic::metadata::MetadataValue;
 
 /// Timeout of a request that merges several calls, if the cluster may have several shards, one of which could be down.
 /// Capped at a third of the client's timeout.
@@ -42,8 +42,10 @@ impl Client {
             packed,
         ))
         .await?;
-        let mut outcomes =
-            unpack_outcomes(submitted.results, accounts.len(), CreateAccountStatus::from_number)?;
+        let mut outcomes = require_one_result_per_event(
+            records::decode_outcomes(&submitted.results, CreateAccountStatus::from_number),
+            accounts.len(),
+        )?;
         if submitted.was_retried {
             let look_up = |events: Vec<Account>| async move {
                 let ids: Vec<AccountId> = events.into_iter().map(|event| event.id).collect();
@@ -60,8 +62,10 @@ impl Client {
         transfers: &[Transfer],
     ) -> Result<Vec<TimestampedStatus<CreateTransferStatus>>, ClientError> {
         let submitted = self.submit_with_merging(transfers).await?;
-        let mut outcomes =
-            unpack_outcomes(submitted.results, transfers.len(), CreateTransferStatus::from_number)?;
+        let mut outcomes = require_one_result_per_event(
+            records::decode_outcomes(&submitted.results, CreateTransferStatus::from_number),
+            transfers.len(),
+        )?;
         if submitted.was_retried {
             let look_up = |events: Vec<Transfer>| async move {
                 let ids: Vec<TransferId> = events.into_iter().map(|event| event.id).collect();
@@ -133,7 +137,7 @@ impl Client {
 
     /// Returns the current state of the accounts.
     pub async fn lookup_accounts(&self, ids: &[AccountId]) -> Result<Vec<Option<Account>>, ClientError> {
-        let message = wire::Ids { ids: ids.iter().map(|id| id_to_wire(id.get())).collect() };
+        let message = wire::Ids::new(ids.iter().map(|id| id.get()));
         decode_found_accounts(&call!(self.call_with_retry, new_ledger_client.lookup_accounts(message)).await?)
     }
 
@@ -149,9 +153,9 @@ impl Client {
     async fn lookup_accounts_in_mode(
         &self,
         ids: &[AccountId],
-        read_mode: &'static str,
+        read_mode: &str,
     ) -> Result<Vec<Option<Account>>, ClientError> {
-        let message = wire::Ids { ids: ids.iter().map(|id| id_to_wire(id.get())).collect() };
+        let message = wire::Ids::new(ids.iter().map(|id| id.get()));
         let send = |connection| {
             let request = lookup_request(&message, read_mode);
             async move { new_ledger_client(connection).lookup_accounts(request).await }
@@ -161,7 +165,7 @@ impl Client {
 
     /// Returns the transfers with these ids.
     pub async fn lookup_transfers(&self, ids: &[TransferId]) -> Result<Vec<Option<Transfer>>, ClientError> {
-        let message = wire::Ids { ids: ids.iter().map(|id| id_to_wire(id.get())).collect() };
+        let message = wire::Ids::new(ids.iter().map(|id| id.get()));
         decode_found_transfers(
             &call!(self.call_with_retry, new_ledger_client.lookup_transfers(message)).await?,
         )
@@ -203,12 +207,18 @@ impl Client {
         ids: &[TransferId],
         required: Option<AccountId>,
     ) -> Result<Vec<Option<Transfer>>, ClientError> {
-        let message = wire::Ids { ids: ids.iter().map(|id| id_to_wire(id.get())).collect() };
         let mode = required.map_or("available".to_owned(), |account| format!("available={}", account.get()));
-        let mode: MetadataValue<Ascii> = mode.parse().expect("the value is printable ASCII");
+        self.lookup_transfers_in_mode(ids, &mode).await
+    }
+
+    async fn lookup_transfers_in_mode(
+        &self,
+        ids: &[TransferId],
+        read_mode: &str,
+    ) -> Result<Vec<Option<Transfer>>, ClientError> {
+        let message = wire::Ids::new(ids.iter().map(|id| id.get()));
         let send = |connection| {
-            let mut request = Request::new(message.clone());
-            request.metadata_mut().insert(READ_CONSISTENCY_METADATA_KEY, mode.clone());
+            let request = lookup_request(&message, read_mode);
             async move { new_ledger_client(connection).lookup_transfers(request).await }
         };
         decode_found_transfers(&self.call_with_retry(send).await?)
@@ -219,12 +229,7 @@ impl Client {
         &self,
         ids: &[TransferId],
     ) -> Result<Vec<TransferIdState>, ClientError> {
-        let message = wire::Ids { ids: ids.iter().map(|id| id_to_wire(id.get())).collect() };
-        let send = |connection| {
-            let request = lookup_request(&message, "id-states");
-            async move { new_ledger_client(connection).lookup_transfers(request).await }
-        };
-        let entries = decode_found_transfers(&self.call_with_retry(send).await?)?;
+        let entries = self.lookup_transfers_in_mode(ids, "id-states").await?;
         if entries.len() != ids.len() {
             return Err(ClientError::Garbled("expected one result per id"));
         }
@@ -243,23 +248,14 @@ impl Client {
         &self,
         ids: &[TransferId],
     ) -> Result<Vec<Option<Transfer>>, ClientError> {
-        let message = wire::Ids { ids: ids.iter().map(|id| id_to_wire(id.get())).collect() };
-        let send = |connection| {
-            let request = lookup_request(&message, "internal");
-            async move { new_ledger_client(connection).lookup_transfers(request).await }
-        };
-        decode_found_transfers(&self.call_with_retry(send).await?)
+        self.lookup_transfers_in_mode(ids, "internal").await
     }
 
     /// Returns an account's transfers.
     pub async fn account_transfers(&self, filter: &AccountFilter) -> Result<Vec<Transfer>, ClientError> {
         let message = records::encode_account_filter(filter);
-        Ok(decode_found_transfers(
-            &call!(self.call_with_retry, new_ledger_client.get_account_transfers(message)).await?,
-        )?
-        .into_iter()
-        .flatten()
-        .collect())
+        let found = call!(self.call_with_retry, new_ledger_client.get_account_transfers(message)).await?;
+        Ok(decode_found_transfers(&found)?.into_iter().flatten().collect())
     }
 
     /// Returns an account and its open pending transfers, read atomically.
@@ -270,10 +266,9 @@ impl Client {
         let message =
             wire::AccountWithPendingTransfersRequest { account_id: records::u128_to_wire(id.get()) };
         let position = call!(self.call_with_retry, new_ledger_client.get_position(message)).await?;
-        let account = position.account.as_ref().map(records::decode_account).transpose();
-        let account = account.map_err(|_| ClientError::Garbled("invalid account record"))?;
-        let pendings = position.pendings.iter().map(records::decode_open_pending_transfer).collect();
-        Ok(account.map(|account| (account, pendings)))
+        let position = records::decode_account_position(&position)
+            .map_err(|_| ClientError::Garbled("invalid account record"))?;
+        Ok(position.map(|position| (position.account, position.pendings)))
     }
 }
 
@@ -316,44 +311,33 @@ impl BatchSender for Client {
     }
 }
 
-pub(crate) fn id_to_wire(id: u128) -> wire::Uint128 {
-    records::u128_to_wire(id).unwrap_or_default()
-}
-
 /// Builds a lookup request whose `fen-read` header is `read_mode`.
-fn lookup_request(ids: &wire::Ids, read_mode: &'static str) -> Request<wire::Ids> {
+fn lookup_request(ids: &wire::Ids, read_mode: &str) -> Request<wire::Ids> {
     let mut request = Request::new(ids.clone());
-    request.metadata_mut().insert(READ_CONSISTENCY_METADATA_KEY, MetadataValue::from_static(read_mode));
+    let read_mode = read_mode.parse().expect("the value is printable ASCII");
+    request.metadata_mut().insert(READ_CONSISTENCY_METADATA_KEY, read_mode);
     request
 }
 
-fn decode_found_accounts(message: &wire::Accounts) -> Result<Vec<Option<Account>>, ClientError> {
-    let decode = |found: &wire::FoundAccount| found.account.as_ref().map(records::decode_account).transpose();
-    let accounts: Result<Vec<_>, _> = message.found.iter().map(decode).collect();
-    accounts.map_err(|_| ClientError::Garbled("invalid account record"))
+pub(crate) fn decode_found_accounts(message: &wire::Accounts) -> Result<Vec<Option<Account>>, ClientError> {
+    records::decode_found_accounts(message).map_err(|_| ClientError::Garbled("invalid account record"))
 }
 
 pub(crate) fn decode_found_transfers(
     message: &wire::Transfers,
 ) -> Result<Vec<Option<Transfer>>, ClientError> {
-    let decode =
-        |found: &wire::FoundTransfer| found.transfer.as_ref().map(records::decode_transfer).transpose();
-    let transfers: Result<_, _> = message.found.iter().map(decode).collect();
-    transfers.map_err(|_| ClientError::Garbled("invalid transfer record"))
+    records::decode_found_transfers(message).map_err(|_| ClientError::Garbled("invalid transfer record"))
 }
 
-fn unpack_outcomes<S>(
-    results: Vec<PackedResult>,
+/// Checks that a response has one result for each event, and that all could be decoded.
+pub(crate) fn require_one_result_per_event<T>(
+    decoded: Option<Vec<T>>,
     count: usize,
-    status: impl Fn(u16) -> Option<S>,
-) -> Result<Vec<TimestampedStatus<S>>, ClientError> {
-    if results.len() != count {
-        return Err(ClientError::Garbled("expected one result per event"));
+) -> Result<Vec<T>, ClientError> {
+    let decoded = decoded.ok_or(ClientError::Garbled("status not supported by this release"))?;
+    if decoded.len() == count {
+        Ok(decoded)
+    } else {
+        Err(ClientError::Garbled("expected one result per event"))
     }
-    let outcome = |result: PackedResult| {
-        let status = status(result.status)?;
-        Some(TimestampedStatus { timestamp: result.timestamp, status })
-    };
-    let outcomes: Option<_> = results.into_iter().map(outcome).collect();
-    outcomes.ok_or(ClientError::Garbled("status not supported by this release"))
 }

@@ -222,10 +222,10 @@ impl Client {
             let (mut index, mut connection) = self.node_or_preferred(schedule.own_next_node);
             let remaining = deadline.saturating_duration_since(Instant::now());
             connection.server_side_timeout = server_side_timeout(remaining);
-            let timeouts = (probe_timeout, attempt_timeout.min(remaining));
+            let limit = attempt_timeout.min(remaining);
             let result = tokio::select! {
                 biased;
-                result = self.run_attempt(&mut index, &connection, timeouts, &mut *call) => result,
+                result = self.run_attempt(&mut index, &connection, probe_timeout, limit, &mut *call) => result,
                 () = self.shared.first_contact_timeout.wait_for_timeout(&connection, started) => None,
             };
             self.shared.first_contact_timeout.record_if_node_responded(result.as_ref());
@@ -297,7 +297,8 @@ impl Client {
         &self,
         node_index: &mut usize,
         connection: &AuthChannel,
-        (probe_timeout, attempt_timeout): (Duration, Duration),
+        probe_timeout: Duration,
+        attempt_timeout: Duration,
         call: &mut (dyn FnMut(AuthChannel) -> AttemptFuture<'call> + Send),
     ) -> Option<Result<Response<AnyReply>, Status>> {
         // Probe a node that has not responded yet before sending it the request: if the request had to be repeated, the

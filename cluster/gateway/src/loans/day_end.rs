@@ -123,7 +123,7 @@ impl Gateway {
         if round.is_none_or(|round| !round.includes(group)) {
             self.pay_for_receivables_of_shard(group, call).await?;
         }
-        let (response, _leader) = self.submit_to_shard(group, kind::LOANS, body, call).await?;
+        let response = self.submit_to_shard(group, kind::LOANS, body, call).await?;
         let reply: wire::LoanCommandReply = peer_request::decode_message(response)?;
         reply.day_end.ok_or_else(malformed_response)
     }

@@ -6,26 +6,12 @@ use crate::{CallContext, Gateway, malformed_response};
 use bytes::Bytes;
 use fen_api::{records, wire};
 use fen_base::error::ServeError;
-use fen_book::{Amount, ChainEnd, CreateTransferStatus as Status, Transfer, TransferFlags};
+use fen_book::{ChainEnd, CreateTransferStatus as Status, Transfer};
 use fen_node::directory::batch_split;
 use fen_shard::command_subjects;
 use fen_shard::kind;
 use std::collections::{BTreeMap, BTreeSet};
 use zerocopy::IntoBytes;
-
-/// Returns the transfer that ends a chain of one, or `None` if the event is invalid.
-fn as_transfer(end: &ChainEnd) -> Option<Transfer> {
-    let posts = end.flags == TransferFlags::POST_PENDING_TRANSFER;
-    let is_valid = (posts || end.flags == TransferFlags::VOID_PENDING_TRANSFER) && end.reserved == [0; 7];
-    let amount = if posts { Amount::MAX } else { Amount::ZERO };
-    is_valid.then(|| Transfer {
-        id: end.id,
-        pending_id: end.pending_id,
-        amount,
-        flags: end.flags,
-        ..Transfer::default()
-    })
-}
 
 fn as_chain_result(result: records::PackedResult) -> Option<wire::PendingChainResult> {
     let status = Status::from_number(result.status)?;
@@ -47,10 +33,9 @@ impl Gateway {
         let routes = self.route_chain_ends(&directory, body, call).await?;
         let (mut chains, mut cross_shard) = (Vec::new(), BTreeMap::new());
         for (index, end) in command_subjects::iter_packed_records::<ChainEnd>(body).enumerate() {
-            if let Some(transfer) =
-                as_transfer(&end).filter(|_| routes.cross_shard_pending_ids.contains(&end.pending_id))
-            {
-                cross_shard.insert(index, transfer);
+            let is_valid = end.has_valid_flags() && end.reserved == [0; 7];
+            if is_valid && routes.cross_shard_pending_ids.contains(&end.pending_id) {
+                cross_shard.insert(index, end.to_transfer());
             } else {
                 chains.push(end);
             }

@@ -12,8 +12,8 @@ use fen_api::records::{self, PackedResult};
 use fen_api::wire;
 use fen_base::error::{ServeError, malformed_response};
 use fen_book::{
-    Account, AccountFlags, AccountOpening, AccountWithReservations, CreateAccountStatus,
-    CreateTransferStatus, Timestamp, Transfer, TransferId, first_difference,
+    Account, AccountFlags, AccountOpening, CreateAccountStatus, CreateTransferStatus, Timestamp, Transfer,
+    TransferId,
 };
 use fen_node::directory::Directory;
 use fen_node::directory::batch_split::{
@@ -57,25 +57,6 @@ fn chains_across_shards(
         start += chain.len();
     }
     chains
-}
-
-/// Returns whether an existing account and the transfer with the opening's transfer id are what the opening requests.
-fn matches_opening(
-    opening: &AccountOpening,
-    existing: &AccountWithReservations,
-    transfer: Option<&Transfer>,
-) -> bool {
-    let fields = |account: &Account| {
-        let user_data = (account.user_data_128, account.user_data_64, account.user_data_32);
-        (account.flags, account.ledger, account.code, account.reserved, user_data)
-    };
-    let requested_transfer = opening.opening_balance_transfer(&opening.account);
-    let is_posted = !opening.has_debit_and_credit_balance()
-        && transfer.is_some_and(|transfer| first_difference(&requested_transfer, transfer).is_none());
-    fields(&opening.account) == fields(&existing.account)
-        && opening.reserved == [0; 3]
-        && (opening.limit.is_zero() || opening.limit == existing.limit)
-        && (!opening.has_balance() || is_posted)
 }
 
 impl Gateway {
@@ -142,7 +123,7 @@ impl Gateway {
         for ((events, first), position) in chains.into_iter().zip(&positions) {
             if let Some(existing) =
                 records::decode_account_position(position).map_err(ServeError::malformed)?
-                && matches_opening(&first, &existing, transfers.get(&first.transfer_id))
+                && first.is_applied(&existing.account, existing.limit, transfers.get(&first.transfer_id))
             {
                 applied.insert(events.start, (existing.account.timestamp, CreateAccountStatus::Exists));
                 for event in events.skip(1) {
