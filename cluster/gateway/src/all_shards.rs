@@ -54,7 +54,7 @@ impl Gateway {
             found[index].account = None;
         }
         if let Some(scope) = self.caller_reading_scope(Operation::ReadAccounts) {
-            let is_in_scope = |account: &wire::Account| scope.allows_ledger_and_product(account.ledger, 0);
+            let is_in_scope = |account: &wire::Account| scope.allows_ledger(account.ledger);
             for found in &mut found {
                 found.account = found.account.take().filter(is_in_scope);
             }
@@ -86,7 +86,7 @@ impl Gateway {
         self.restore_payer_reservation_ids(ids, &mut found, call).await?;
         if let Some(scope) = self.caller_reading_scope(Operation::ReadAccounts) {
             let is_out_of_scope = |found: &&mut wire::AccountWithPendingTransfers| {
-                found.account.is_some_and(|account| !scope.allows_ledger_and_product(account.ledger, 0))
+                found.account.is_some_and(|account| !scope.allows_ledger(account.ledger))
             };
             found
                 .iter_mut()
@@ -335,7 +335,7 @@ impl Gateway {
             }
         }
         if let Some(scope) = self.caller_reading_scope(Operation::ReadSums) {
-            ledgers.retain(|ledger, _| scope.allows_ledger_and_product(*ledger, 0));
+            ledgers.retain(|ledger, _| scope.allows_ledger(*ledger));
         }
         let ledgers = ledgers.into_values().map(|parts| sum_totals(&parts));
         Ok(wire::TrialBalance { ledgers: ledgers.collect::<Option<_>>().ok_or_else(malformed_response)? })

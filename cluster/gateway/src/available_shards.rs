@@ -62,7 +62,7 @@ impl Gateway {
         let mut found = self.lookup_available_bank_accounts(ids, call).await?;
         if let Some(scope) = self.caller_reading_scope(Operation::ReadAccounts) {
             for found in &mut found {
-                found.account.take_if(|account| !scope.allows_ledger_and_product(account.ledger, 0));
+                found.account.take_if(|account| !scope.allows_ledger(account.ledger));
             }
         }
         for (indexes, accounts) in join_all(lookups).await {

@@ -161,7 +161,7 @@ impl NodeConsoleHost {
     }
 }
 
-/// Extracts a node's status from its report. A node of an earlier release responds without a report.
+/// Extracts a node's status from its report. A node that has no report yet counts as responsive.
 fn status_from_report(
     node: u64,
     report: &Result<Option<NodeReport>, ServeError>,

@@ -339,8 +339,7 @@ impl Gateway {
             for home in self.home_shards(u128::from(*customer) << 64)? {
                 let part: wire::ShardAccountSearchResult = self.read_message(home, &query, call).await?;
                 for account in part.accounts {
-                    found =
-                        Some(found.unwrap_or(false) || scope.allows_ledger_and_product(account.ledger, 0));
+                    found = Some(found.unwrap_or(false) || scope.allows_ledger(account.ledger));
                 }
             }
             Ok::<_, ServeError>(found.map(|is_visible| (*customer, is_visible)))

@@ -305,7 +305,7 @@ impl Gateway {
         }
         let (mut accounts, next) = paginate_results(found, request.newest_first, request.limit);
         if let Some(scope) = &scope {
-            accounts.retain(|account| scope.allows_ledger_and_product(account.ledger, 0));
+            accounts.retain(|account| scope.allows_ledger(account.ledger));
         }
         Ok(wire::FoundAccounts { accounts, next })
     }
@@ -463,9 +463,8 @@ impl Gateway {
         for mut head in decode_parts::<wire::MerkleTreeHead>(responses)? {
             // A root hash reveals no customer data, but currency totals are returned only to callers who may
             // read them.
-            head.ledgers.retain(|totals| {
-                scope.as_ref().is_none_or(|scope| scope.allows_ledger_and_product(totals.ledger, 0))
-            });
+            head.ledgers
+                .retain(|totals| scope.as_ref().is_none_or(|scope| scope.allows_ledger(totals.ledger)));
             heads.push(wire::MerkleTreeHead { identity: self.shard_identity(head.shard), ..head });
         }
         Ok(wire::MerkleTreeHeads { heads })

@@ -321,7 +321,7 @@ impl Gateway {
         let scope = self.caller_reading_scope(Operation::ReadAccounts);
         preview.accounts.retain(|account| {
             has_role(Operation::ReadAccounts)
-                && scope.as_ref().is_none_or(|scope| scope.allows_ledger_and_product(account.ledger.get(), 0))
+                && scope.as_ref().is_none_or(|scope| scope.allows_ledger(account.ledger.get()))
         });
         let scope = self.caller_reading_scope(Operation::ReadTransfers);
         preview.postings.retain(|posting| {

@@ -54,7 +54,7 @@ impl Gateway {
         }
         let mut scope = ReadingScope { cluster_directory, principal, operation, visible_loan_products: None };
         let is_hidden = |(ledger, product)| {
-            scope.allows_ledger_and_product(ledger, 0) && !scope.allows_ledger_and_product(ledger, product)
+            scope.allows_ledger(ledger) && !scope.allows_ledger_and_product(ledger, product)
         };
         if scope.loan_products().any(is_hidden) {
             let visible = scope.readable_loan_products().into_iter();
@@ -105,6 +105,11 @@ impl ReadingScope {
         matches!(coverage, Some(ScopeCheckResult::WithinScope | ScopeCheckResult::AboveLimit(_)))
     }
 
+    /// Returns whether data of this ledger that belongs to no product may be read.
+    pub(super) fn allows_ledger(&self, ledger: u32) -> bool {
+        self.allows_ledger_and_product(ledger, 0)
+    }
+
     /// Returns the loan products that may be read.
     pub(super) fn readable_loan_products(&self) -> Vec<u128> {
         let mut visible: Vec<u128> = self
@@ -126,7 +131,7 @@ impl ReadingScope {
         if ledger == 0 {
             self.permissions().is_some_and(covers_all_ledgers)
         } else {
-            self.allows_ledger_and_product(ledger, 0)
+            self.allows_ledger(ledger)
         }
     }
 
@@ -137,7 +142,7 @@ impl ReadingScope {
             let product = self.visible_loan_products.as_ref().zip(product_of_control_account(account));
             product.is_none_or(|(visible, product)| visible.contains(&product))
         };
-        self.allows_ledger_and_product(transfer.ledger, 0)
+        self.allows_ledger(transfer.ledger)
             && is_visible(transfer.debit_account_id)
             && is_visible(transfer.credit_account_id)
     }
@@ -149,7 +154,7 @@ impl ReadingScope {
         let is_hidden = |entry: &ProductEntry| {
             let product = entry.id.parse().unwrap_or(0);
             is_requested(entry.ledger)
-                && self.allows_ledger_and_product(entry.ledger, 0)
+                && self.allows_ledger(entry.ledger)
                 && !self.allows_ledger_and_product(entry.ledger, product)
         };
         if self.visible_loan_products.is_some() && self.cluster_directory.products.iter().any(is_hidden) {
@@ -169,7 +174,7 @@ impl ReadingScope {
         let scope_error = |target: String| self.out_of_scope_error(&target);
         let granted_ledgers = self.permitted_ledgers();
         match (requested.filter(|ledger| *ledger != 0), granted_ledgers.as_deref()) {
-            (Some(ledger), _) if self.allows_ledger_and_product(ledger, 0) => Ok(Some(ledger)),
+            (Some(ledger), _) if self.allows_ledger(ledger) => Ok(Some(ledger)),
             (Some(ledger), _) => Err(scope_error(format!("ledger {ledger}"))),
             (None, None) => Ok(None),
             (None, Some([only])) => Ok(Some(*only)),

@@ -44,7 +44,7 @@ fn audit_subject(report: &Report) -> String {
 fn redact_customer_limits(scope: &ReadingScope, document: ReportDocument) -> Option<ReportDocument> {
     let mut agreements: AgreementsResponse = document.into_value().ok()?;
     if let Some(customer) =
-        agreements.customer.as_mut().filter(|customer| !scope.allows_ledger_and_product(customer.ledger, 0))
+        agreements.customer.as_mut().filter(|customer| !scope.allows_ledger(customer.ledger))
     {
         customer.ledger = 0;
         (customer.day_max, customer.year_max, customer.balance_max, customer.owed_max) = Default::default();
@@ -98,9 +98,9 @@ impl Gateway {
         });
         let ledgers = self.fetch_account_currencies(accounts.collect(), call).await?;
         let is_in_scope = |owner: ReportOwner| match owner {
-            ReportOwner::Ledger(ledger) => scope.allows_ledger_and_product(ledger, 0),
+            ReportOwner::Ledger(ledger) => scope.allows_ledger(ledger),
             ReportOwner::Account(account) => {
-                ledgers.get(&account).is_some_and(|ledger| scope.allows_ledger_and_product(*ledger, 0))
+                ledgers.get(&account).is_some_and(|ledger| scope.allows_ledger(*ledger))
             }
             ReportOwner::LoanProduct(product) => scope.allows_loans_of(product),
         };
@@ -241,7 +241,7 @@ impl Gateway {
         }
         let mut lines = balance.into_lines();
         if let Some(scope) = self.caller_reading_scope(Operation::ReadSums) {
-            lines.retain(|line| scope.allows_ledger_and_product(line.ledger, 0));
+            lines.retain(|line| scope.allows_ledger(line.ledger));
         }
         Ok(wire::GeneralLedger { lines: lines.iter().map(reports::encode_general_ledger_line).collect() })
     }
