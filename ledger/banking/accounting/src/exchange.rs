@@ -204,7 +204,7 @@ pub fn plan_revaluation(
             position.foreign_amount.add_totals(&earned.foreign_amount);
             position.base_currency_cost.add_totals(&earned.base_currency_value.reversed());
         }
-        all.push(revalue_position(position, rates, (day, is_closed))?);
+        all.push(revalue_position(position, rates, day, is_closed)?);
     }
     Ok(all)
 }
@@ -212,7 +212,8 @@ pub fn plan_revaluation(
 fn revalue_position(
     position: CurrencyPosition,
     rates: &ExchangeRates,
-    (day, is_closed): (Day, bool),
+    day: Day,
+    is_closed: bool,
 ) -> Result<PositionRevaluation, AccountingError> {
     let base_currency = rates.base_currency();
     let (side, amount) = position.foreign_amount.net_balance();

@@ -18,7 +18,7 @@ use fen_book::Amount;
 use fen_connection::Connection;
 use fen_messages::message;
 use fen_terms::Day;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// Returns the foreign-currency income and expenses of a period, keyed by ledger and chart index and valued
 /// in minor units of the functional currency.
@@ -31,11 +31,23 @@ pub fn translated_income(
     rates: &ExchangeRates,
     (first, last): (Day, Day),
 ) -> Result<ChartTotals, AccountingError> {
-    let mut days: Vec<Day> = rates.rate_change_dates().filter(|day| *day > first && *day <= last).collect();
-    days.sort_unstable();
-    days.dedup();
-    let mut totals = ChartTotals::new();
-    add_translated_period_income(connection, chart, rates, (first, &days, last), &mut totals)?;
+    let mut earned = income_statement_totals(connection, chart, first, last)?;
+    earned.retain(|(ledger, _), _| *ledger != chart.currency.number());
+    let changes: BTreeSet<Day> =
+        rates.rate_change_dates().filter(|day| *day > first && *day <= last).collect();
+    let middle = changes.iter().nth(changes.len() / 2).filter(|_| !earned.is_empty());
+    let Some(middle) = middle else {
+        for ((ledger, _), sum) in &mut earned {
+            *sum = translate_net_amount(rates, *ledger, sum, first)?;
+        }
+        return Ok(earned);
+    };
+    // Halving the period skips the long stretches without foreign income.
+    let mut totals =
+        translated_income(connection, chart, rates, (first, middle.plus_days(-1).unwrap_or(first)))?;
+    for (key, value) in translated_income(connection, chart, rates, (*middle, last))? {
+        totals.entry(key).or_default().add_totals(&value);
+    }
     Ok(totals)
 }
 
@@ -146,39 +158,6 @@ pub fn unclosed_income(
         }
     }
     Ok(all)
-}
-
-/// Adds the translated income of a period in which the rates change on the dates in `changes`.
-fn add_translated_period_income(
-    connection: &dyn Connection,
-    chart: &Chart,
-    rates: &ExchangeRates,
-    (first, changes, last): (Day, &[Day], Day),
-    totals: &mut ChartTotals,
-) -> Result<(), AccountingError> {
-    let functional_ledger = chart.currency.number();
-    let mut earned = income_statement_totals(connection, chart, first, last)?;
-    earned.retain(|(ledger, _), _| *ledger != functional_ledger);
-    if earned.is_empty() {
-        return Ok(());
-    }
-    let Some(middle) = changes.get(changes.len() / 2) else {
-        for ((ledger, chart_index), sum) in earned {
-            let value = translate_net_amount(rates, ledger, &sum, first)?;
-            totals.entry((ledger, chart_index)).or_default().add_totals(&value);
-        }
-        return Ok(());
-    };
-    let (before, after) = changes.split_at(changes.len() / 2);
-    let previous_day = middle.plus_days(-1).unwrap_or(first);
-    add_translated_period_income(connection, chart, rates, (first, before, previous_day), totals)?;
-    add_translated_period_income(
-        connection,
-        chart,
-        rates,
-        (*middle, after.get(1..).unwrap_or_default(), last),
-        totals,
-    )
 }
 
 /// Translates a net amount into the functional currency, keeping its side. Days before a currency's first

@@ -152,7 +152,7 @@ pub fn build_day_journal(
         day.plus_days(-1).map(|before| trial_balance_totals(books, before)).transpose()?.unwrap_or_default();
     let closing = trial_balance_totals(books, day)?;
     if let Err(mismatch) = tally.check_against_trial_balance(&opening, &closing, false) {
-        // On a day that was closed before behaviour version 6, the trial balance counts both records of a
+        // On a day that began before behaviour version 6, the trial balance counts both records of a
         // cross-shard transfer, and so does the journal.
         if has_clearing
             && let Ok((unpaired, _)) = sum_day_postings(books, chart, day, false)
