@@ -4,7 +4,7 @@
 use crate::accounts::ImportedAccounts;
 use crate::error::ImportError;
 use crate::mapping::Mapping;
-use crate::progress::{ImportProgress, ProgressEvent, ProgressReader};
+use crate::progress::{ImportProgress, ProgressEvent};
 use crate::report::SkippedLine;
 use crate::row::{DirectionIndicator, FileConventions, ImportRow, MinusSignInference};
 use crate::row_error::BadRow;
@@ -16,10 +16,8 @@ use data_encoding::HEXLOWER;
 use fen_tabular::{SeparatorDetector, Separators};
 use fen_terms::shown::{count, plural};
 use sha2::{Digest as _, Sha256};
-use std::cell::RefCell;
 use std::fs;
 use std::path::{Path, PathBuf};
-use std::rc::Rc;
 
 /// The number of invalid rows that are listed. The rest are only counted.
 const BAD_ROWS_LISTED_MAX: usize = 20;
@@ -60,22 +58,17 @@ pub(crate) fn check_files(
     let size = files.iter().filter_map(|path| fs::metadata(path).ok()).map(|metadata| metadata.len()).sum();
     let signs = detect_separators(files, mapping)?;
     progress(ProgressEvent::Checking { bytes: size });
-    let hash = Rc::new(RefCell::new(Sha256::new()));
-    let mut pass = FirstPass::new(mapping, spool_directory);
+    let (mut hash, mut pass) = (Sha256::new(), FirstPass::new(mapping, spool_directory));
+    let mut on_read = |bytes: &[u8]| {
+        hash.update(bytes);
+        progress(ProgressEvent::Advanced(bytes.len() as u64));
+    };
     for path in files {
-        let wrap_reader = {
-            let (hash, progress) = (Rc::clone(&hash), Rc::clone(progress));
-            move |file| -> Box<dyn std::io::Read> {
-                Box::new(ProgressReader::new(file, progress, move |chunk: &[u8]| {
-                    hash.borrow_mut().update(chunk);
-                }))
-            }
-        };
-        pass.read_file(path, SourceFile::open(path, mapping, signs, pass.row_count, wrap_reader)?)?;
+        pass.read_file(path, SourceFile::open(path, mapping, signs, pass.row_count, &mut on_read)?)?;
     }
     progress(ProgressEvent::Finished);
     let mut fingerprint = Sha256::new();
-    fingerprint.update(hash.borrow_mut().finalize_reset());
+    fingerprint.update(hash.finalize());
     fingerprint.update(mapping_text.as_bytes());
     pass.finish(mapping, HEXLOWER.encode(&fingerprint.finalize()[..8]))
 }
@@ -87,7 +80,7 @@ fn detect_separators(files: &[PathBuf], mapping: &Mapping) -> Result<Option<Sepa
     }
     let mut seen = SeparatorDetector::default();
     for path in files {
-        SourceFile::open(path, mapping, None, 0, |file| Box::new(file))?.scan_separators(&mut seen);
+        SourceFile::open(path, mapping, None, 0, &mut |_| {})?.scan_separators(&mut seen);
     }
     seen.separators().map_err(|[point, comma]| {
         ImportError::rejected(format!(
@@ -233,8 +226,8 @@ impl FirstPass {
             })
         };
         let fee_contra = mapping.fee.as_ref().and_then(|fee| fee.contra.as_ref());
-        let fee_contra = fee_contra
-            .and_then(|record_bad_row| mapping.contra.iter().position(|rule| rule.name == *record_bad_row));
+        let fee_contra =
+            fee_contra.and_then(|name| mapping.contra.iter().position(|rule| rule.name == *name));
         let convention = FileConventions {
             debit_minus_meaning: minus(&self.debit_sign_inference, "")?,
             fee_minus_meaning: minus(&self.fee_sign_inference, "fees: ")?,

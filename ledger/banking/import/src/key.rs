@@ -33,7 +33,7 @@ pub(crate) struct RowKey {
     /// The raw text in the file, if it differs.
     pub(crate) raw: Option<Box<str>>,
     /// Alternative keys, joined by a separator: that of release 0.2.0, and variants with different trailing
-    /// decimal zeros.
+    /// decimal zeros or with ASCII digits.
     pub(crate) alternatives: Box<str>,
 }
 
@@ -267,13 +267,15 @@ impl KeyFormat {
             .map(|column| self.normalize_key_cell(*column, row.cell(*column), row_date))
             .collect();
         let normalized: Vec<&str> = cells.iter().map(|cell| &*cell.normalized).collect();
+        let text = normalized.join(&KEY_SEPARATOR.to_string());
         let others = [
             build_key_variant(&cells, KeyCell::legacy),
             build_key_variant(&cells, KeyCell::with_trailing_zeros_toggled),
+            with_ascii_digits(&text),
         ];
         let others: Vec<Box<str>> = others.into_iter().flatten().collect();
         RowKey {
-            text: normalized.join(&KEY_SEPARATOR.to_string()).into(),
+            text: text.into(),
             raw: build_key_variant(&cells, KeyCell::raw_value_if_different),
             alternatives: others.join(&TEXT_SEPARATOR.to_string()).into(),
         }
@@ -319,6 +321,14 @@ impl KeyFormat {
             None => (legacy, None),
         }
     }
+}
+
+/// Replaces the full-width digits that a Chinese or Japanese keyboard types. Returns `None` if there are none.
+fn with_ascii_digits(text: &str) -> Option<Box<str>> {
+    let ascii_digit =
+        |character: char| char::from_digit(u32::from(character).checked_sub(u32::from('０'))?, 10);
+    text.chars().find_map(ascii_digit)?;
+    Some(text.chars().map(|character| ascii_digit(character).unwrap_or(character)).collect())
 }
 
 /// A cell of a key.
@@ -405,6 +415,13 @@ mod tests {
         }
         let timed = parse_row_keys("Datum;Text;Betrag;Nr\n01.03.2025 10:15;Bäcker;-1,50;1\n");
         assert!(timed[0].text.starts_with("01.03.2025 10:15"), "the time distinguishes rows");
+    }
+
+    #[test]
+    fn row_with_full_width_digits_is_looked_up_with_ascii_ones() {
+        let keys =
+            parse_row_keys("Datum;Text;Betrag;Nr\n01.03.2025;a;-1,50;7001\n01.03.2025;a;-1,50;７００１\n");
+        assert!(keys[1].spreadsheet_key_variants().contains(&keys[0].text.to_string()));
     }
 
     #[test]

@@ -40,11 +40,25 @@ pub(crate) struct ParsedRow {
 
 /// A reader of one file's rows.
 pub(crate) struct SourceFile<'m> {
-    table: TableReader<Box<dyn Read>>,
+    table: TableReader<ObservedFile<'m>>,
     parser: RowParser<'m>,
     row_count: u64,
     skipped_row_count: u64,
     checks: RowChecks,
+}
+
+/// A file that shows its bytes to a callback as they are read.
+struct ObservedFile<'a> {
+    file: File,
+    on_read: &'a mut dyn FnMut(&[u8]),
+}
+
+impl Read for ObservedFile<'_> {
+    fn read(&mut self, buffer: &mut [u8]) -> std::io::Result<usize> {
+        let size = self.file.read(buffer)?;
+        (self.on_read)(&buffer[..size]);
+        Ok(size)
+    }
 }
 
 /// Parses cells into values.
@@ -63,22 +77,23 @@ struct RowParser<'m> {
 }
 
 impl<'m> SourceFile<'m> {
-    /// Opens a file and locates the mapping's columns. `wrap_reader` observes the bytes as they are read, and
+    /// Opens a file and locates the mapping's columns. `on_read` observes the bytes as they are read, and
     /// `row_count` is the number of rows read from earlier files.
     pub(crate) fn open(
         path: &Path,
         mapping: &'m Mapping,
         signs: Option<Separators>,
         row_count: u64,
-        wrap_reader: impl FnOnce(File) -> Box<dyn Read>,
+        on_read: &'m mut dyn FnMut(&[u8]),
     ) -> Result<Self, ImportError> {
         let file = File::open(path).map_err(|error| {
             ImportError::unreachable(format!("{}: cannot be opened: {error}", path.display()))
                 .with_help("check the path and the file's permissions")
         })?;
-        let table = TableReader::open(wrap_reader(file), &table_config(mapping)).map_err(|error| {
-            ImportError::rejected(format!("{}: {}", path.display(), table_error_message(&error)))
-        })?;
+        let table =
+            TableReader::open(ObservedFile { file, on_read }, &table_config(mapping)).map_err(|error| {
+                ImportError::rejected(format!("{}: {}", path.display(), table_error_message(&error)))
+            })?;
         if mapping.file.header && table.header().is_empty() {
             return Err(ImportError::rejected(format!("{}: the file is empty", path.display()))
                 .with_help("save the file again, or download it from the bank again"));
@@ -221,7 +236,7 @@ impl RowParser<'_> {
         };
         let (amount, side) = self.parse_amount_and_side(row, &form)?;
         self.reject_truncated_key(row)?;
-        let parse_row = ImportRow {
+        let parsed = ImportRow {
             number,
             line: row.line(),
             export_index: row.section(),
@@ -243,7 +258,7 @@ impl RowParser<'_> {
         // Do this last, so that a title above the rows does not create an account.
         let account_index =
             accounts.find_or_add(&normalize_preserving_case(name), ledger, || self.account_ids(name))?;
-        Ok(ImportRow { account_index, ..parse_row })
+        Ok(ImportRow { account_index, ..parsed })
     }
 
     /// Rejects a row if a spreadsheet has truncated a value in one of its key columns.
