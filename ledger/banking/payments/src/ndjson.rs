@@ -24,6 +24,9 @@ use std::io::{BufRead, BufReader, Read, Take};
 /// Maximum line length.
 const LINE_BYTES_MAX: u64 = 64 << 10;
 
+/// The fields of [`HeaderLine`].
+const HEADER_FIELDS: [&str; 6] = ["message_id", "initiator", "created", "items", "sum", "all_or_nothing"];
+
 /// The header line as it appears in the file.
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -170,6 +173,9 @@ impl<'a, R: Read> NdjsonFile<'a, R> {
         let mut texts: [Option<String>; ITEM_FIELDS.len()] = Default::default();
         for (name, value) in fields {
             let field = rows::field_index(&name).ok_or_else(|| {
+                if HEADER_FIELDS.contains(&name.as_str()) {
+                    return format_error(format!("'{name}' is a field of the header, which must be the first line and have a 'message_id'"));
+                }
                 format_error(format!(
                     "unknown field '{}'; valid fields are {}",
                     crate::values::excerpt(&name),
@@ -178,9 +184,9 @@ impl<'a, R: Read> NdjsonFile<'a, R> {
             })?;
             let text = match value {
                 Value::String(text) => text,
-                Value::Number(line_number) if line_number.is_u64() => line_number.to_string(),
-                Value::Number(line_number) if is_exact_as_float(&line_number.to_string()) => {
-                    pad_decimals(line_number.to_string())
+                Value::Number(number) if number.is_u64() => number.to_string(),
+                Value::Number(number) if is_exact_as_float(&number.to_string()) => {
+                    pad_decimals(number.to_string())
                 }
                 Value::Null => String::new(),
                 Value::Bool(_) | Value::Number(_) | Value::Array(_) | Value::Object(_) => {

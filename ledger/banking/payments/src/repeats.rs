@@ -349,14 +349,23 @@ impl<'a> ItemReader<'a> {
     }
 }
 
-/// Decides whether two payments with the same id and payee are the same, from their specified dates and the
-/// dates on which their files were accepted.
-fn match_confidence(
-    ((specified, on), (other_specified, other_on)): ((Option<i32>, i32), (Option<i32>, i32)),
-    has_same_amount: bool,
-) -> Option<MatchConfidence> {
-    let days_apart = (specified.unwrap_or(on) - other_specified.unwrap_or(other_on)).abs();
-    let is_date_flexible = has_same_amount && (specified.is_none() || other_specified.is_none());
+/// The date of a payment: its own, or else the date on which its file was accepted.
+#[derive(Clone, Copy)]
+struct PaymentDate {
+    day: i32,
+    is_specified: bool,
+}
+
+impl PaymentDate {
+    fn new(specified: Option<i32>, accepted_on: i32) -> Self {
+        Self { day: specified.unwrap_or(accepted_on), is_specified: specified.is_some() }
+    }
+}
+
+/// Decides from their dates whether two payments with the same id and payee are the same.
+fn match_confidence(one: PaymentDate, other: PaymentDate, has_same_amount: bool) -> Option<MatchConfidence> {
+    let days_apart = (one.day - other.day).abs();
+    let is_date_flexible = has_same_amount && !(one.is_specified && other.is_specified);
     match days_apart {
         0 => Some(MatchConfidence::Certain),
         _ if is_date_flexible && days_apart < DUPLICATE_WINDOW_DAYS => Some(MatchConfidence::Certain),
@@ -373,7 +382,11 @@ mod tests {
     fn dates_determine_duplicate_confidence() {
         let (monday, tuesday, next_week, next_month) = (20_000, 20_001, 20_007, 20_028);
         let confidence_of = |specified: Option<i32>, on, other, has_same_amount| {
-            match_confidence(((specified, on), (other, monday)), has_same_amount)
+            match_confidence(
+                PaymentDate::new(specified, on),
+                PaymentDate::new(other, monday),
+                has_same_amount,
+            )
         };
         assert_eq!(confidence_of(None, tuesday, None, true), Some(MatchConfidence::Certain));
         assert_eq!(confidence_of(Some(tuesday), tuesday, None, true), Some(MatchConfidence::Certain));

@@ -146,6 +146,8 @@ fn resaved_ndjson_parses_identically() {
     }
     let array = format!("[{}]", NDJSON.lines().skip(1).collect::<Vec<_>>().join(",\n"));
     assert!(items(array.as_bytes(), "").unwrap_err().message.contains("a single JSON array"));
+    let header_without_id = items(br#"{"initiator": "Anna"}"#, "").unwrap_err();
+    assert!(header_without_id.message.contains("have a 'message_id'"), "{header_without_id}");
 }
 
 #[test]

@@ -1,13 +1,13 @@
 //! Finds the payments of earlier files that are not stored locally, by querying the ledger for their ids.
 
-use super::{DuplicateMatch, FileOverlap, ItemReader, MatchConfidence, match_confidence};
+use super::{DuplicateMatch, FileOverlap, ItemReader, MatchConfidence, PaymentDate, match_confidence};
 use crate::file_store::FileInspection;
 use crate::ids::FileIds;
 use crate::item::{ItemOperation, PaymentItem};
 use crate::item_hash::hash_id;
 use crate::ledger::PaymentLedger;
 use crate::run::RunError;
-use fen_book::payment_files::{BatchEntry, BatchFile};
+use fen_book::payment_files::BatchEntry;
 
 /// Number of ids per ledger query.
 const LOOKUP_BATCH_SIZE: usize = 4_096;
@@ -48,11 +48,6 @@ pub(super) fn find_in_remote_files(
     }
 }
 
-/// Returns an item's date: its own, or else the date on which its file was accepted.
-fn item_day_number(item: &PaymentItem, file: &BatchFile) -> i32 {
-    item.execution_date.map_or(file.first_on.get(), fen_terms::Day::number)
-}
-
 /// Queries the ledger for items under the ids that they would have in a remote file.
 fn find_in_ledger(
     ledger: &dyn PaymentLedger,
@@ -64,8 +59,10 @@ fn find_in_ledger(
     // The ledger does not record the date specified by an item of the earlier file, but none is later than
     // that file's last date.
     let confidence = |item: &PaymentItem, has_same_amount| {
-        let on = item_day_number(item, &inspected.registry_record).max(last);
-        match_confidence(((item.execution_date.map(|_| on), on), (Some(last), last)), has_same_amount)
+        let specified = item.execution_date.map(fen_terms::Day::number);
+        let date = PaymentDate::new(specified, inspected.registry_record.first_on.get());
+        let earlier = PaymentDate { day: last, is_specified: true };
+        match_confidence(PaymentDate { day: date.day.max(last), ..date }, earlier, has_same_amount)
     };
     let mut candidates: Vec<&(u64, PaymentItem)> =
         items.iter().filter(|(_, item)| confidence(item, true).is_some()).collect();

@@ -1,6 +1,6 @@
 //! Compares a window of the new file's items with the payment index of a file that is stored locally.
 
-use super::{DuplicateMatch, ItemReader, MatchConfidence, match_confidence};
+use super::{DuplicateMatch, ItemReader, MatchConfidence, PaymentDate, match_confidence};
 use crate::file_store::FileStore;
 use crate::item_outcomes::OutcomeFile;
 use crate::outcome::{IsoStatus, ItemOutcome};
@@ -142,11 +142,9 @@ impl DuplicateMatchWindow {
         let (mut slot, mut likely) = (free.first_unmatched_from(from), None);
         for _ in 0..DATE_MATCH_CANDIDATES_MAX {
             let Some(payment) = self.payments.get(slot).filter(|other| is_candidate(other)) else { break };
-            let days = (
-                (payment.execution_date, self.default_execution_date),
-                (previous.execution_date, entry.file.first_on.get()),
-            );
-            match match_confidence(days, payment.amount == previous.amount) {
+            let date = PaymentDate::new(payment.execution_date, self.default_execution_date);
+            let earlier = PaymentDate::new(previous.execution_date, entry.file.first_on.get());
+            match match_confidence(date, earlier, payment.amount == previous.amount) {
                 Some(confidence @ MatchConfidence::Certain) => return Some(MatchedSlot { slot, confidence }),
                 Some(confidence) => likely = likely.or(Some(MatchedSlot { slot, confidence })),
                 None => {}

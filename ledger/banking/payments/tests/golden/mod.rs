@@ -233,7 +233,8 @@ fn rejection_report_matches_golden_file() {
     let mut out = Vec::new();
     status_report::write_rejection(
         &mut out,
-        (&header, format),
+        &header,
+        format,
         &PaymentFileRules::default(),
         &error,
         REPORT_CREATION_TIME,
@@ -330,14 +331,15 @@ fn interrupted_standing_instruction_run_resumes_and_pays_once() {
     // The second store is on another machine and recreates the last day's file.
     let stores = ["here", "there"].map(|name| FileStore::new(dir.path().join(name)));
     for (store, expected_files) in stores.iter().zip([2, 1]) {
-        let next = standing::register_due_instruction_files(
-            &bank,
-            store,
-            &mut store.payer_texts(),
-            (&rules, ""),
+        let remittance_store = &mut store.payer_texts();
+        let mut instructions = standing::StandingInstructions {
+            books: &bank,
+            file_store: store,
+            remittance_store,
+            rules: &rules,
             today,
-        )
-        .unwrap();
+        };
+        let next = instructions.register_due_files().unwrap();
         assert_eq!(next, Day::parse("2026-03-03"));
         let entries = bank.batches(None).unwrap();
         assert_eq!(entries.len(), 2);
