@@ -168,8 +168,8 @@ pub(crate) enum InterbankConfigError {
 impl InterbankConfig {
     /// Reads and checks a configuration file.
     pub(crate) fn read(file: &Path) -> Result<Self, InterbankError> {
-        let text =
-            std::fs::read_to_string(file).map_err(|error| InterbankError::invalid(file.display(), error))?;
+        let text = fen_tabular::read_document_file(file)
+            .map_err(|error| InterbankError::invalid(file.display(), error))?;
         Self::parse(&text, file.parent().unwrap_or(Path::new(".")))
             .map_err(|error| InterbankError::invalid(file.display(), error))
     }

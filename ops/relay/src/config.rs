@@ -182,7 +182,7 @@ fn redact_toml_error(text: &str, error: &toml::de::Error) -> RelayConfigError {
 impl RelayConfig {
     /// Reads and validates a configuration file.
     pub(crate) fn read(file: &Path) -> Result<Self, RelayError> {
-        let text = std::fs::read_to_string(file)
+        let text = fen_tabular::read_document_file(file)
             .map_err(|error| RelayError::usage(format!("{}: {error}", file.display())))?;
         let dir = file.parent().unwrap_or(Path::new("."));
         Self::parse(&text, dir).map_err(|error| RelayError::usage(format!("{}: {error}", file.display())))

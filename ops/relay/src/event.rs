@@ -4,7 +4,8 @@
 //! same id no matter which relay sends it. Personal text and the names of callers are included only if the
 //! target opts in.
 
-use crate::config::{BalanceThreshold, EventFilter};
+use crate::config::EventFilter;
+use crate::thresholds::CrossedThreshold;
 use fen_api::wire;
 use fen_json::reply::JsonResponse as _;
 use fen_json::{parse_id, report, write_json_string};
@@ -214,16 +215,16 @@ impl RelayEventBuilder {
     /// Builds the event for a transfer that moved a balance across a threshold.
     pub(crate) fn threshold_event(
         &self,
-        transfer: (u32, &str, &Transfer),
-        mark: (&str, &BalanceThreshold),
-        balance: i128,
+        change: &wire::FeedChange,
+        record: &Transfer,
+        crossed: &CrossedThreshold,
     ) -> Option<RelayEvent> {
         const BALANCE_CROSSED_EVENT_TYPE: &str = "fen.balance.crossed";
-        let ((shard, position, record), (name, level)) = (transfer, mark);
+        let CrossedThreshold { name, threshold: level, balance } = crossed;
         if !self.event_filter.matches_type(BALANCE_CROSSED_EVENT_TYPE) {
             return None;
         }
-        let event_position = EventPosition::for_shard(shard, position);
+        let event_position = EventPosition::for_shard(change.shard, &change.position);
         let parts = EventFields {
             kind: BALANCE_CROSSED_EVENT_TYPE.into(),
             subject: format!("accounts/{}", level.account),

@@ -192,10 +192,10 @@ impl EventReader {
                 }
             }
         };
-        let transfer = (message.shard, message.position.as_str(), record);
-        events.extend(outcome.crossed.iter().filter_map(|mark| {
-            self.event_builder.threshold_event(transfer, (&mark.name, &mark.threshold), mark.balance)
-        }));
+        let crossed = outcome.crossed.iter();
+        events.extend(
+            crossed.filter_map(|crossed| self.event_builder.threshold_event(message, record, crossed)),
+        );
         if let Some(reason) = outcome.gap_reason {
             let number = record_number_before(message.shard, &message.position);
             let gap =

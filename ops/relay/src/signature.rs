@@ -51,7 +51,7 @@ fn parse_key(line: &str) -> Result<hmac::Key, KeyError> {
 impl SigningKeys {
     /// Reads keys from a file, one per line.
     pub(crate) fn read(file: &Path) -> Result<Self, KeyFileError> {
-        let text = std::fs::read_to_string(file).map_err(KeyError::Read);
+        let text = fen_tabular::read_document_file(file).map_err(KeyError::Read);
         text.and_then(|text| Self::parse(&text))
             .map_err(|source| KeyFileError { path: file.to_owned(), source })
     }

@@ -51,7 +51,7 @@ impl SchemeProfile {
             return Self::parse(text);
         }
         let unreadable = |source| ProfileError::Unreadable { path: name_or_path.to_owned(), source };
-        Self::parse(&std::fs::read_to_string(name_or_path).map_err(unreadable)?)
+        Self::parse(&fen_tabular::read_document_file(name_or_path.as_ref()).map_err(unreadable)?)
     }
 
     /// Parses a profile. With `extends = "NAME"` it overrides the keys of a built-in profile.
