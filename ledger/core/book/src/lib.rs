@@ -109,7 +109,6 @@ pub use quantity::{
 };
 pub use read::{AccountJournalEntry, AccountWithReservations, TimestampRange};
 pub use referenced_keys::ReferencedKeys;
-pub use restriction as purpose;
 pub use status::{CreateAccountStatus, CreateTransferStatus, SetLimitStatus};
 pub use transfer::{Transfer, TransferFlags};
 

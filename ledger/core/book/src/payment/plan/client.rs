@@ -22,7 +22,7 @@ use crate::outcome::TIMESTAMPS_PER_TRANSFER_WITH_TAKINGS;
 use crate::payment::clearing::is_clearing;
 use crate::payment::reversal::reversed_payment_id;
 use crate::quantity::{AccountSlot, TransferId};
-use crate::receivables::tables::Hand;
+use crate::receivables::tables::AssignmentKind;
 use crate::status::CreateTransferStatus as Status;
 use crate::transfer::{EXCHANGE_CODE, Transfer, TransferFlags, is_cross_shard_day_end_payment};
 
@@ -183,7 +183,7 @@ impl PlanningView<'_> {
         }
         let claims = &self.book.receivables;
         if let Some((_, sale)) = claims.find_assignment(payment.get())
-            && sale.kind() == Some(Hand::Sold)
+            && sale.kind() == Some(AssignmentKind::Sold)
             && self.book.accounts.serves(claims.claim_at(sale.claim_index).debtor)
         {
             let id = request.transfer.id;
