@@ -228,7 +228,7 @@ fn render_chart(chart: &Chart<'_>, shape: ChartKind) -> Markup {
                     }
                     @for (index, series) in chart.series.iter().enumerate() {
                         @match shape {
-                            ChartKind::Line => (render_series_line(chart, &bounds, (index, series), scale)),
+                            ChartKind::Line => (render_series_line(chart, &bounds, index, series, scale)),
                             ChartKind::Bars | ChartKind::StackedBars => (render_series_bars(chart, &bounds, index, scale, shape)),
                         }
                     }
@@ -268,7 +268,8 @@ fn render_x_axis(chart: &Chart<'_>, bounds: &[LabelColumn]) -> Markup {
 fn render_series_line(
     chart: &Chart<'_>,
     bounds: &[LabelColumn],
-    (index, series): (usize, &Series),
+    index: usize,
+    series: &Series,
     scale: AxisScale,
 ) -> Markup {
     let line = svg_path_data(bounds, series, scale);

@@ -139,7 +139,8 @@ impl Session {
     /// Returns the error page if the query fails.
     pub(crate) async fn cached_history_lookup<T: Send + Sync + 'static>(
         &self,
-        (name, started_at): (String, Instant),
+        name: String,
+        started_at: Instant,
         query: impl Fn(&dyn Connection) -> Result<T, ConnectionError> + Send + Sync + 'static,
     ) -> Result<CachedAggregate<T>, Error> {
         let compute: AggregateFn = Arc::new(move |books| Ok(Arc::new(query(books)?)));

@@ -98,15 +98,28 @@ impl Browser {
     }
 
     /// Selects a file in a form of the page and submits it.
-    pub async fn upload(&mut self, page: &Page, action: &str, (name, content): (&str, &str)) -> Page {
+    pub async fn upload(&mut self, page: &Page, action: &str, file: (&str, &str)) -> Page {
+        self.submit_with_file(page, action, &[], "file", file).await
+    }
+
+    /// Like [`Self::submit`], with a file of this name and content in the field `file_field`.
+    pub async fn submit_with_file(
+        &mut self,
+        page: &Page,
+        action: &str,
+        fields: &[(&str, &str)],
+        file_field: &str,
+        (name, content): (&str, &str),
+    ) -> Page {
         let mut body = String::new();
-        for (field, value) in page.hidden(action) {
+        let fields = fields.iter().map(|(field, value)| ((*field).to_owned(), (*value).to_owned()));
+        for (field, value) in page.hidden(action).into_iter().chain(fields) {
             let _ =
                 write!(body, "--X\r\nContent-Disposition: form-data; name=\"{field}\"\r\n\r\n{value}\r\n");
         }
         let _ = write!(
             body,
-            "--X\r\nContent-Disposition: form-data; name=\"file\"; filename=\"{name}\"\r\n\r\n{content}\r\n--X--\r\n"
+            "--X\r\nContent-Disposition: form-data; name=\"{file_field}\"; filename=\"{name}\"\r\n\r\n{content}\r\n--X--\r\n"
         );
         let request = Request::post(action).header(header::CONTENT_TYPE, "multipart/form-data; boundary=X");
         self.send(request, body).await

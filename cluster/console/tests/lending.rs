@@ -3,10 +3,13 @@
 
 use crate::browser::Browser;
 use crate::staff::{assert_shows, balance, bank, submit_and_follow};
+use fen_accounting::exchange::ExchangeOrder;
+use fen_accounting::rates::ExchangeRates;
 use fen_connection::Connection;
 use fen_console::{EmbeddedHost, LoginStore, routes};
 use fen_customers::CustomerStore;
-use fen_ledger::Ledger;
+use fen_ledger::{AccountId, BusinessDate, Ledger, TransferId};
+use fen_terms::{Currency, Day};
 use std::path::Path;
 use std::sync::Arc;
 
@@ -20,8 +23,8 @@ fn bank_with_arrears() -> Arc<Ledger> {
             "annual_rate":"12","periods":12,"effective_on":"2026-03-02"}"#,
     );
     assert!(reply.unwrap().contains("created"));
-    let through = fen_terms::Day::parse("2026-04-11").unwrap();
-    connection.run_day_end(fen_book::BusinessDate::new(through.number())).unwrap();
+    let through = Day::parse("2026-04-11").unwrap();
+    connection.run_day_end(BusinessDate::new(through.number())).unwrap();
     ledger
 }
 
@@ -55,7 +58,7 @@ async fn loan_is_quoted_partly_waived_and_settled() {
     let ledger = bank_with_arrears();
     let mut officer = Browser::for_ledger(ledger.clone());
     let quote = officer.open("/console/loans/5/quote?on=2026-05-02").await;
-    assert_shows(&quote, &["Payoff on 2026-05-02", "Principal 12,000.00"]);
+    assert_shows(&quote, &["Settlement amount on 2026-05-02", "Principal 12,000.00"]);
     assert_eq!(officer.open("/console/loans/5/quote?on=soon").await.status, 400);
     assert_eq!(officer.open("/console/loans/6/quote").await.status, 404);
     let loan = officer.open("/console/loans/5").await;
@@ -270,4 +273,84 @@ async fn file_check_warns_if_a_payee_is_not_the_account_holder() {
             "{text}"
         );
     }
+}
+
+#[tokio::test]
+async fn month_with_currency_positions_is_closed_only_after_its_revaluation() {
+    const RATES: &str = "currency,rate,date\nUSD,7.00,2026-03-01\nUSD,7.20,2026-03-31\n";
+    let (ledger, directory) = (bank(), tempfile::tempdir().unwrap());
+    let books: &dyn Connection = &*ledger;
+    let day = |text| Day::parse(text).unwrap();
+    let close_days = |through| books.run_day_end(BusinessDate::new(day(through).number())).unwrap();
+    close_days("2026-03-01");
+    books.execute_line(r#"{"op":"create_accounts","events":[{"id":1003,"ledger":840,"code":1}]}"#).unwrap();
+    let [payer, payee] = [1001, 1003].map(|id| books.account(AccountId::new(id)).unwrap().unwrap());
+    let rates = ExchangeRates::parse(Currency::from_code("CNY").unwrap(), RATES.as_bytes()).unwrap();
+    let order = ExchangeOrder { id: TransferId::new(70), payer, payee, amount: 70_000, margin_ppm: 0 };
+    order.plan(&rates, day("2026-03-02")).unwrap().execute(books).unwrap();
+    close_days("2026-03-31");
+    let chart = include_str!("../../../ops/examples/gl/small-bank.toml");
+    std::fs::write(directory.path().join("chart.toml"), chart).unwrap();
+
+    let mut accountant = browser_with_files(ledger.clone(), directory.path());
+    let page = accountant.open("/console/?as=accounts").await;
+    let (action, through) = ("/console/periods", [("through", "2026-03-31")]);
+    for (file, reason) in [
+        (("", ""), "currency positions on 2026-03-31, which must be valued"),
+        (("rates.csv", "USD;7.20"), "rates.csv: "),
+    ] {
+        let rejected = accountant.submit_with_file(&page, action, &through, "rates", file).await;
+        assert_eq!(rejected.status, 422);
+        assert_shows(&rejected, &[reason]);
+    }
+    // The revaluation has a value date in March, so it also shows that March was still open.
+    let closed = accountant.submit_with_file(&page, action, &through, "rates", ("rates.csv", RATES)).await;
+    assert_shows(
+        &accountant.open(&closed.redirect_location.unwrap()).await,
+        &["value date of 2026-03-31 or earlier", "Posted the missing revaluation of 2026-03-31."],
+    );
+    assert_shows(
+        &accountant.open("/console/income-statement?from=2026-03-02&to=2026-03-31").await,
+        &["-20.00"],
+    );
+}
+
+#[tokio::test]
+async fn calculator_shows_the_instalments_and_cost_of_a_loan_under_the_product() {
+    let ledger = bank();
+    let books: &dyn Connection = &*ledger;
+    for line in [
+        r#"{"op":"put_product","id":"103","ledger":156,"annual_rate":"12","periods":12,"amount_max":"1200000",
+            "period":{"unit":"month","every":1},"interest_accrual":"per_period","day_count":"30/360",
+            "fees":{"disbursement":{"percent":"2"},"instalment":{"percent":"1"}}}"#,
+        r#"{"op":"disburse","id":"50","loan_id":"5","account_id":"1001","product_id":"103","amount":"1200000",
+            "effective_on":"2026-03-02"}"#,
+    ] {
+        let reply = books.execute_line(line).unwrap();
+        assert!(reply.contains("created"), "{reply}");
+    }
+    let loan = books.loan(5).unwrap().unwrap();
+    assert_eq!(loan.instalments[1].due.total().0, 107_685);
+    let calculator = Browser::for_ledger(ledger.clone()).open("/console/schedule?product=103").await;
+    assert_shows(
+        &calculator,
+        &["10.66 1,076.85", &format!("Annualised cost {} %", loan.annual_cost.unwrap())],
+    );
+}
+
+#[tokio::test]
+async fn contact_note_has_the_length_limit_of_the_command_line() {
+    let directory = tempfile::tempdir().unwrap();
+    let mut collector = browser_with_files(bank_with_arrears(), directory.path());
+    let customer = collector.open("/console/customers/1001").await;
+    submit_and_follow(&mut collector, &customer, "/console/customers/1001/details", &[("name", "Li Na")])
+        .await;
+    let (case, action) = (collector.open("/console/collections/5").await, "/console/collections/5/note");
+    let rejected = collector.submit(&case, action, &[("text", &"x".repeat(1_801))]).await;
+    assert_eq!(rejected.status, 422);
+    assert_shows(&rejected, &["must be 1 to 1800 bytes"]);
+    assert_shows(
+        &submit_and_follow(&mut collector, &case, action, &[("text", "Pays on Friday")]).await,
+        &["Pays on Friday"],
+    );
 }

@@ -6,9 +6,11 @@ use crate::browser::{Browser, Page};
 use fen_connection::{Connection, ConnectionError, ErrorCode, RejectedRequest};
 use fen_console::{EmbeddedHost, LoginStore, routes};
 use fen_customers::{
-    CustomerDetails, CustomerFile, CustomerReply, CustomerRequest, CustomerStore, ErasureGuard,
+    CustomerDetails, CustomerFile, CustomerReply, CustomerRequest, CustomerStore, DetailField, ErasureGuard,
 };
 use fen_ledger::{AccountId, Ledger, Timestamp};
+use fen_paper::SentStatementDirectory;
+use std::collections::BTreeSet;
 use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 
@@ -600,4 +602,53 @@ async fn duplicate_identity_number_needs_confirmation() {
     let page = teller.open("/console/customers").await;
     let again = teller.submit(&page, "/console/accounts", &fields).await;
     assert_shows(&again, &["This identity number already belongs to a customer", "Wang Wei"]);
+}
+
+/// A customer file that has lost the keys of its records, and so reads none of them.
+struct LostKeys(CustomerStore);
+
+impl CustomerFile for LostKeys {
+    fn execute(&self, request: CustomerRequest) -> Result<CustomerReply, ConnectionError> {
+        if matches!(request, CustomerRequest::Read(_)) {
+            return Ok(CustomerReply::Details(None));
+        }
+        self.0.execute(request)
+    }
+}
+
+#[tokio::test]
+async fn unreadable_customer_is_erased_despite_a_balance_and_leaves_no_mailed_statement() {
+    let directory = tempfile::tempdir().unwrap();
+    let customers = Arc::new(LostKeys(CustomerStore::new(directory.path().join("customers"), 0)));
+    let store: &dyn CustomerFile = &customers.0;
+    store
+        .upsert_customers(vec![(1001, CustomerDetails::default().with(DetailField::Name, "Li Na"))])
+        .unwrap();
+    let outbox = SentStatementDirectory(directory.path().join("sent"));
+    std::fs::create_dir(&outbox.0).unwrap();
+    outbox.register(directory.path()).unwrap();
+    outbox.record_customers_in_file("march.csv", &BTreeSet::from([1001])).unwrap();
+    std::fs::write(outbox.0.join("march.csv"), "Li Na").unwrap();
+
+    let host = EmbeddedHost::without_login(bank()).with_files_directory(directory.path());
+    let host = host.with_customer_file(customers.clone());
+    let mut teller = Browser::new(routes(Arc::new(host), Arc::new(LoginStore::default())));
+    let page = teller.open("/console/customers/1001").await;
+    assert_shows(&page, &["1,000.00"]);
+    submit_and_follow(&mut teller, &page, "/console/customers/1001/erase", &[]).await;
+    assert!(store.lookup_details(1001).unwrap().is_none());
+    assert_eq!(std::fs::read_to_string(outbox.0.join("march.csv")).unwrap(), "");
+}
+
+#[tokio::test]
+async fn unreadable_rules_are_not_replaced_by_the_defaults() {
+    let directory = tempfile::tempdir().unwrap();
+    std::fs::create_dir(directory.path().join("rules.toml")).unwrap();
+    let host = EmbeddedHost::without_login(bank()).with_files_directory(directory.path());
+    let mut teller = Browser::new(routes(Arc::new(host), Arc::new(LoginStore::default())));
+    let page = teller.open("/console/files").await;
+    let rejected =
+        teller.upload(&page, "/console/files/check", ("salaries.ndjson", SALARY_PAYMENT_FILE)).await;
+    assert_eq!(rejected.status, 422);
+    assert_shows(&rejected, &["rules.toml: "]);
 }

@@ -22,14 +22,12 @@ pub(crate) enum ArgumentError {
     #[error("{}", translate!("cli-batch-expected-day-week-or-month-or-multiple"))]
     StandingOrderPeriod,
     #[error("{}", translate!("cli-account-is-not-iso-4217-code-such", code, listed_on = Currency::ISO_4217_LIST_DATE))]
-    UnknownAccountCurrency { code: String },
+    UnknownCurrency { code: String },
     #[error(
         "{}",
         translate!("cli-account-was-replaced-by", currency, successor, currency_to_use = successor)
     )]
     ReplacedCurrency { currency: Currency, successor: Currency },
-    #[error("{}", translate!("cli-collections-unknown-currency", code))]
-    UnknownCollectionsCurrency { code: String },
     #[error("{}", translate!("cli-microfinance-invalid-percent", text))]
     Percent { text: String },
     #[error("{}", translate!("cli-receivable-is-not-rate-like-3-6", text))]

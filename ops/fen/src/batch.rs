@@ -33,9 +33,8 @@ use fen_ledger::{Clock as _, SystemClock};
 use fen_payments::file_store::FileStoreError;
 use fen_payments::ids::FileIds;
 use fen_payments::ledger::LedgerError;
-use fen_workflows::files::{
-    DuePaymentWork, FileProgressEvent, LoadedPaymentFileRules, PaymentFilesError, ReportFormat,
-};
+use fen_payments::rules::PaymentFileRules;
+use fen_workflows::files::{DuePaymentWork, FileProgressEvent, PaymentFilesError, ReportFormat};
 use indicatif::ProgressBar;
 use serde_json::Value;
 use std::fs::{self, File};
@@ -240,13 +239,13 @@ fn unknown_payment_file_failure(id: &str) -> Failure {
 }
 
 /// Loads the processing rules for a file.
-pub(crate) fn load_processing_rules(path: Option<&Path>) -> Result<LoadedPaymentFileRules, Failure> {
-    let Some(path) = path else { return Ok(LoadedPaymentFileRules::default()) };
+pub(crate) fn load_processing_rules(path: Option<&Path>) -> Result<PaymentFileRules, Failure> {
+    let Some(path) = path else { return Ok(PaymentFileRules::default()) };
     let bytes = fs::read(path).map_err(|error| {
         Failure::unreachable(translate!("cli-batch-cannot-be-read", path = path.display(), error))
             .with_help(text!("cli-batch-check-path-of-rules-file"))
     })?;
-    LoadedPaymentFileRules::parse_rules(&bytes).map_err(|reason| {
+    PaymentFileRules::decode(&bytes).and_then(|text| PaymentFileRules::parse(&text)).map_err(|reason| {
         Failure::usage(format!("{}: {reason}", path.display()))
             .with_help(text!("cli-batch-ops-examples-batch-toml-explains-every-key"))
     })
@@ -477,7 +476,7 @@ fn run_due_files_command(arguments: &RunDueFilesArguments, json: bool) -> Result
 /// stored on another machine or cannot be resumed is reported and skipped, so it does not block the others.
 pub(crate) fn execute_due_payment_files(
     bank: &LedgerWithPaymentFiles,
-    rules: &LoadedPaymentFileRules,
+    rules: &PaymentFileRules,
     json: bool,
 ) -> Result<(Exit, Option<BusinessDate>), Failure> {
     let mut exit = Exit::Success;

@@ -9,25 +9,25 @@ pub(crate) use file::{CUSTOMER_FILE_DIR, open_customer_file};
 use crate::books::LedgerArguments;
 use crate::exit::{Exit, Failure, print_text};
 use crate::i18n;
-use crate::ids::parse_id_or_iban;
+use crate::ids::{parse_currency, parse_id_or_iban};
 use crate::loan::{LoanResponse, format_rate_and_annual_cost};
 use crate::microfinance::takings::format_takings_loans;
-use crate::order::{parse_amount, submit_account_action};
+use crate::order::{invalid_amount_failure, rejection_failure};
 use crate::print::{self, Table};
 use clap::{Args, Subcommand};
-use fen_book::agreement::command::AgreementAction;
-use fen_book::customer::{CustomerRecord, CustomerState};
-use fen_book::{AccountId, Amount, LedgerCode};
-use fen_connection::{Connection, report_query};
+use fen_book::AccountId;
+use fen_book::customer::CustomerState;
+use fen_connection::report_query;
 use fen_customers::{CustomerDetails, DetailField};
-use fen_json::agreement_reply::{AgreementsResponse, CustomerResponse, DepositResponse, HoldResponse};
+use fen_json::agreement_reply::{AgreementsResponse, DepositResponse, HoldResponse};
 use fen_json::microfinance::TakingsLoanResponse;
 use fen_json::reply::JsonResponse as _;
 use fen_json::responses::MinorUnits;
 use fen_ledger::Account;
 use fen_terms::Currency;
+use fen_workflows::customer::{self, RecordChange, RecordChangeError};
 use fen_workflows::loan::next_due_date_and_amount;
-use fen_workflows::{customer, takings};
+use fen_workflows::takings;
 use serde_json::{Value, json};
 
 /// Show a customer's name, accounts, deposits, loans and limits. Options change name, contacts, status and limits first.
@@ -80,8 +80,8 @@ struct CustomerChangeArguments {
     #[arg(long, value_name = "LEVEL")]
     level: Option<u8>,
     /// The currency of the limits [default: that of the accounts, if they have only one].
-    #[arg(long, value_name = "CODE")]
-    currency: Option<String>,
+    #[arg(long, value_name = "CODE", value_parser = parse_currency)]
+    currency: Option<Currency>,
     /// The most that may be paid to others per day, such as 10000.00; `none` removes the limit.
     #[arg(long, value_name = "AMOUNT")]
     day_max: Option<String>,
@@ -103,91 +103,37 @@ struct CustomerChangeArguments {
 }
 
 impl CustomerChangeArguments {
-    /// Returns the specified limits: per day, per year, on the balance and on debt.
-    fn limit_arguments(&self) -> [Option<&str>; 4] {
-        [&self.day_max, &self.year_max, &self.balance_max, &self.owed_max].map(Option::as_deref)
-    }
-
-    fn has_limits(&self) -> bool {
-        self.limit_arguments().iter().any(Option::is_some)
-    }
-
-    fn is_empty(&self) -> bool {
-        self.state.is_none()
-            && self.level.is_none()
-            && self.currency.is_none()
-            && self.shares_facts.is_none()
-            && self.reference.is_none()
-            && !self.has_limits()
-    }
-
-    /// Returns the record with the changes applied, or `None` if nothing changes.
-    fn apply_to(
-        &self,
-        current: Option<&CustomerResponse>,
-        accounts: &[Account],
-    ) -> Result<Option<CustomerRecord>, Failure> {
-        if self.is_empty() {
-            return Ok(None);
+    fn to_record_change(&self) -> RecordChange<'_> {
+        RecordChange {
+            state: self.state.as_deref().and_then(CustomerState::from_name),
+            level: self.level,
+            currency: self.currency,
+            day_max: self.day_max.as_deref(),
+            year_max: self.year_max.as_deref(),
+            balance_max: self.balance_max.as_deref(),
+            owed_max: self.owed_max.as_deref(),
+            shares_facts: self.shares_facts,
+            reference: self.reference,
         }
-        let before = customer::stored_or_default_record(current)?;
-        let mut record = CustomerRecord {
-            state: self.state.as_deref().and_then(CustomerState::from_name).unwrap_or(before.state),
-            level: self.level.unwrap_or(before.level),
-            shares_facts: self.shares_facts.unwrap_or(before.shares_facts),
-            reference: self.reference.unwrap_or(before.reference),
-            ..before
-        };
-        if let Some(code) = &self.currency {
-            let currency = Currency::from_code(&code.to_uppercase())
-                .ok_or_else(|| Failure::usage(translate!("cli-customer-is-not-iso-4217-code-such", code)))?;
-            record.ledger = LedgerCode::new(currency.number());
-        }
-        if self.has_limits() && record.ledger.is_zero() {
-            record.ledger = customer::only_currency(accounts).ok_or_else(|| {
-                Failure::usage(text!("cli-customer-customer-accounts-are-in-several-currencies"))
+    }
+}
+
+impl From<RecordChangeError> for Failure {
+    fn from(error: RecordChangeError) -> Self {
+        match error {
+            RecordChangeError::NoAccount => Self::not_found(text!("cli-customer-status-needs-account")),
+            RecordChangeError::SeveralCurrencies => {
+                Self::usage(text!("cli-customer-customer-accounts-are-in-several-currencies"))
                     .with_help(text!("cli-customer-specify-currency-of-limits-with-currency"))
-            })?;
-        }
-        let limits =
-            [&mut record.day_max, &mut record.year_max, &mut record.balance_max, &mut record.owed_max];
-        for (limit, text) in limits.into_iter().zip(self.limit_arguments()) {
-            match text {
-                Some("none") => *limit = None,
-                Some(text) => *limit = Some(Amount::new(parse_amount(text, record.ledger.get())?)),
-                None => {}
             }
+            RecordChangeError::InvalidAmount { text, ledger } => invalid_amount_failure(&text, ledger),
+            RecordChangeError::Unsettled(obligation) => file::unsettled_obligation_failure(&obligation)
+                .with_help(text!("cli-customer-settle-balance-first")),
+            RecordChangeError::Rejected(outcome) => rejection_failure(&outcome.status),
+            RecordChangeError::Read(error) => error.into(),
+            RecordChangeError::Command(error) => Self::from(error).after_sending(None),
         }
-        Ok((current.is_none() || record != before).then_some(record))
     }
-}
-
-/// Returns the agreements on the given accounts.
-fn fetch_account_agreements(
-    connection: &dyn Connection,
-    accounts: &[Account],
-) -> Result<Vec<Option<AgreementsResponse>>, Failure> {
-    Ok(connection.run_report(report_query::Rules(accounts.iter().map(|account| account.id).collect()))?)
-}
-
-fn find_customer_record(agreed: &[Option<AgreementsResponse>]) -> Option<&CustomerResponse> {
-    agreed.iter().flatten().find_map(|agreed| agreed.customer.as_ref())
-}
-
-/// Stores a customer record on all of the customer's accounts.
-fn store_record(
-    connection: &dyn Connection,
-    accounts: &[Account],
-    record: &CustomerRecord,
-) -> Result<(), Failure> {
-    for account in accounts {
-        submit_account_action(
-            connection,
-            account.id.get(),
-            AgreementAction::SetCustomer(Box::new(record.clone())),
-        )?;
-    }
-    Ok(())
 }
 
 /// Runs the command.
@@ -202,6 +148,7 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     let connection = arguments.books.open()?;
     let customer = customer::customer_number(arguments.customer.unwrap_or_default());
     let accounts = customer::customer_accounts(connection.as_ref(), customer)?;
+    arguments.changes.to_record_change().apply(connection.as_ref(), &accounts)?;
     let customer_file = file::open_customer_file(&arguments.books)?;
     if let Some(specified) = arguments.details.specified_details() {
         file::report_lagging_nodes(&customer_file.upsert_customers(vec![(customer, specified)])?);
@@ -212,20 +159,7 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
         return Err(Failure::not_found(translate!("cli-customer-customer-does-not-exist", customer))
             .with_help(text!("cli-customer-fen-search-accounts-lists-accounts")));
     }
-    let mut account_agreements = fetch_account_agreements(connection.as_ref(), &accounts)?;
-    if let Some(record) = arguments.changes.apply_to(find_customer_record(&account_agreements), &accounts)? {
-        if arguments.changes.state.as_deref() == Some("closed") {
-            // A closed customer can neither pay nor be paid, so any balance or debt would remain forever.
-            if let Some(unsettled_item) =
-                customer::first_unsettled_obligation(connection.as_ref(), &accounts)?
-            {
-                return Err(file::unsettled_obligation_failure(&unsettled_item)
-                    .with_help(text!("cli-customer-settle-balance-first")));
-            }
-        }
-        store_record(connection.as_ref(), &accounts, &record)?;
-        account_agreements = fetch_account_agreements(connection.as_ref(), &accounts)?;
-    }
+    let account_agreements = customer::account_agreements(connection.as_ref(), &accounts)?;
     let deposits =
         connection.run_report(report_query::Deposits(accounts.iter().map(|account| account.id).collect()))?;
     let deposits = deposits.into_iter().flatten().collect();
@@ -272,7 +206,7 @@ impl CustomerReport {
         let loans: Vec<&LoanResponse> = self.loans.iter().map(|(_, loan)| loan).collect();
         let mut output = json!({"customer": self.customer.to_string(), "accounts": accounts, "loans": loans,
             "deposits": self.deposits});
-        if let Some(record) = find_customer_record(&self.account_agreements) {
+        if let Some(record) = customer::find_record(&self.account_agreements) {
             output["record"] = json!(record);
         }
         if !self.takings_loans.is_empty() {
@@ -297,7 +231,7 @@ impl CustomerReport {
 
     /// Formats the customer's status and limits. Empty if there is no record.
     fn format_status_and_limits(&self) -> String {
-        let Some(record) = find_customer_record(&self.account_agreements) else { return String::new() };
+        let Some(record) = customer::find_record(&self.account_agreements) else { return String::new() };
         let ledger = record.ledger;
         let money = |minor: Option<MinorUnits<u128>>| {
             Some(format!("{} {}", print::unsigned_money(ledger, minor?.0), print::currency(ledger)))

@@ -13,9 +13,9 @@ use fen_book::loan::status::LoanStatus;
 use fen_json::report;
 use fen_json::report::format_business_date;
 use fen_ledger::reports::DayEndStatus;
+use fen_payments::rules::PaymentFileRules;
 use fen_terms::Day;
 use fen_workflows::day_end::close_days;
-use fen_workflows::files::LoadedPaymentFileRules;
 use serde::Serialize;
 use std::path::PathBuf;
 
@@ -102,16 +102,12 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
 
 fn close_business_days(
     bank: &LedgerWithPaymentFiles,
-    rules: &LoadedPaymentFileRules,
+    rules: &PaymentFileRules,
     through: Option<Day>,
     json: bool,
 ) -> Result<Exit, Failure> {
     let status = bank.ledger.day_end_status()?;
     let through = match (through, status.business_date) {
-        (Some(day), _) if day.number() <= 0 => {
-            return Err(Failure::rejected(translate!("cli-day-end-is-before-1970-01-02", day))
-                .with_help(text!("cli-day-end-check-year")));
-        }
         (Some(day), _) => BusinessDate::new(day.number()),
         (None, Some(current_date)) => current_date,
         (None, None) => {

@@ -391,7 +391,7 @@ fn write_statements(
                 outbox
                     .record_customers_in_file(&name, &document.named_customers)
                     .map_err(file_failure(&outbox.0))?;
-                document.send(&address, (format, &bytes), &context.settings)?;
+                document.send(&address, format, &bytes, &context.settings)?;
                 std::fs::rename(&path, &sent).map_err(file_failure(&outbox.0))?;
                 mailed += 1;
             }

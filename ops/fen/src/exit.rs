@@ -189,11 +189,6 @@ impl Failure {
         Self { write_outcome: Some(Box::new(WriteOutcome::Succeeded)), ..self }
     }
 
-    /// Returns whether the ledger rejected an event with this status.
-    pub(crate) fn has_status(&self, status: &str) -> bool {
-        self.rejection_status.as_deref() == Some(status)
-    }
-
     /// Returns the line that `FEN_JSON_ERRORS` adds to standard error. Without an error code, the exit code is
     /// named.
     pub(crate) fn to_json(&self) -> serde_json::Value {

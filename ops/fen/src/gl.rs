@@ -81,6 +81,14 @@ impl ChartArguments {
             .map_err(|errors| rejected_file(path, &errors))
     }
 
+    fn read_optional_rates(
+        &self,
+        chart: &Chart,
+        path: Option<&Path>,
+    ) -> Result<Option<ExchangeRates>, Failure> {
+        path.map(|path| self.read_rates(chart, path)).transpose()
+    }
+
     /// Returns the chart and ledger arguments, for commands printed for copy and paste.
     fn to_command_line(&self) -> String {
         let chart = crate::print::shell_quote(&self.chart.display().to_string());

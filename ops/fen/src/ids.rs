@@ -1,8 +1,8 @@
-//! Parsers for ids, dates and names on the command line.
+//! Parsers for ids, dates, currencies and names on the command line.
 
 use crate::argument_error::ArgumentError;
 use clap::builder::{StringValueParser, TypedValueParser};
-use fen_terms::Day;
+use fen_terms::{Currency, Day};
 
 /// Parses an id in decimal, `0x` hexadecimal or UUID form, or an account's IBAN. For use as a `value_parser`.
 pub(crate) fn parse_id_or_iban(text: &str) -> Result<u128, ArgumentError> {
@@ -14,6 +14,12 @@ pub(crate) fn parse_id_or_iban(text: &str) -> Result<u128, ArgumentError> {
 /// Parses a date. For use as a `value_parser`.
 pub(crate) fn parse_day(text: &str) -> Result<Day, ArgumentError> {
     Day::parse(text).ok_or_else(|| ArgumentError::Date { text: text.to_owned() })
+}
+
+/// Parses an ISO 4217 code in either case. For use as a `value_parser`.
+pub(crate) fn parse_currency(code: &str) -> Result<Currency, ArgumentError> {
+    Currency::from_code(&code.to_uppercase())
+        .ok_or_else(|| ArgumentError::UnknownCurrency { code: code.to_owned() })
 }
 
 /// Parses a user's name, as a `value_parser`. Surrounding whitespace is trimmed so that it cannot make one

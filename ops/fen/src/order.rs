@@ -72,18 +72,18 @@ pub(crate) fn require_response_for_id<T>(
 
 /// Returns a successful outcome unchanged, and converts a rejection to a failure with a remedy.
 pub(crate) fn require_success(outcome: CommandOutcome) -> Result<CommandOutcome, Failure> {
-    if outcome.is_success() {
-        return Ok(outcome);
-    }
-    let status = &outcome.status;
+    if outcome.is_success() { Ok(outcome) } else { Err(rejection_failure(&outcome.status)) }
+}
+
+/// Returns the failure for a status with which the ledger rejected an event.
+pub(crate) fn rejection_failure(status: &str) -> Failure {
     let rejection = i18n::rejection_message(status).map_or_else(|| status.replace('_', " "), str::to_owned);
     let failure =
         Failure::rejected(translate!("cli-common-rejected-rejection", rejection)).with_status(status);
-    let help = i18n::remedy_for_status(status);
-    Err(match help {
+    match i18n::remedy_for_status(status) {
         Some(help) => failure.with_help(help),
         None => failure,
-    })
+    }
 }
 
 /// Prints an outcome: the message, or the ids and result as JSON.
@@ -176,11 +176,14 @@ pub(crate) fn require_account_ledger(connection: &dyn Connection, id: u128) -> R
 
 /// Parses an amount in major units of a ledger's currency, such as `1234.50`, and returns it in minor units.
 pub(crate) fn parse_amount(text: &str, ledger: u32) -> Result<u128, Failure> {
-    formatting::parse_amount(text, ledger).ok_or_else(|| {
-        let example = formatting::example_amount(ledger);
-        Failure::usage(translate!("cli-common-invalid-amount-in", text, currency = print::currency(ledger)))
-            .with_help(translate!("cli-common-use-format-digits-and-decimal-point-without", example))
-    })
+    formatting::parse_amount(text, ledger).ok_or_else(|| invalid_amount_failure(text, ledger))
+}
+
+/// Returns the failure for a text that is not an amount in a ledger's currency.
+pub(crate) fn invalid_amount_failure(text: &str, ledger: u32) -> Failure {
+    let example = formatting::example_amount(ledger);
+    Failure::usage(translate!("cli-common-invalid-amount-in", text, currency = print::currency(ledger)))
+        .with_help(translate!("cli-common-use-format-digits-and-decimal-point-without", example))
 }
 
 /// Generates an unused short id for an account. `find_unused` chooses among several candidates.

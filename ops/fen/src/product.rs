@@ -129,12 +129,13 @@ fn product_term_warnings(product: &Value) -> Vec<String> {
         .collect()
 }
 
-/// Lists the terms that the file leaves to each loan.
+/// Lists the terms that each loan must set.
 fn describe_omitted_terms(fields: &Value) -> String {
     let Some(product) = parse_product(fields) else { return String::new() };
     let terms = list_product_terms(&product);
-    let per_loan =
-        terms.iter().filter(|term| fields[term.name].is_null() && term.source == TermSource::SetPerLoan);
+    let per_loan = terms.iter().filter(|term| {
+        fields[term.name].is_null() && term.value.is_none() && term.source == TermSource::SetPerLoan
+    });
     let descriptions: Vec<String> = per_loan.map(show::describe_per_loan_term).collect();
     if descriptions.is_empty() {
         return String::new();

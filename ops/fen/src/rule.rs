@@ -8,9 +8,9 @@ use crate::order::{
     submit_account_action, view_hint,
 };
 use crate::print;
-use clap::{Args, Subcommand};
+use clap::{ArgGroup, Args, Subcommand};
 use fen_book::agreement::command::AgreementAction;
-use fen_book::purpose::rule::SpendingRule;
+use fen_book::restriction::rule::SpendingRule;
 use fen_book::{AccountId, Amount, Code};
 use fen_connection::{Connection, report_query};
 use fen_json::agreement_reply::AgreementsResponse;
@@ -49,6 +49,8 @@ enum RuleCommand {
 
 /// Set an account's spending rule. It replaces the present one, and counts spending from zero.
 #[derive(Args, Debug)]
+#[command(group = ArgGroup::new("conditions").required(true).multiple(true)
+    .args(["payees", "payee_codes", "from", "until", "payment_max", "day_max", "total_max", "payments_max"]))]
 struct SetSpendingRuleArguments {
     #[command(flatten)]
     one: AccountArguments,
@@ -170,10 +172,6 @@ fn set_spending_rule(request: &SetSpendingRuleArguments, json: bool) -> Result<E
         payments_max: request.payments_max,
         rest_to: request.rest_to.map(AccountId::new),
     };
-    if rule == SpendingRule::default() {
-        return Err(Failure::usage(text!("cli-rule-rule-has-no-conditions"))
-            .with_help(text!("cli-rule-specify-allowed-payees")));
-    }
     let outcome = submit_account_action(connection.as_ref(), *id, AgreementAction::SetRule(Box::new(rule)))?;
     let name = print::format_id(*id);
     let next = view_hint(&format!("rule show {name}"), books);

@@ -11,8 +11,8 @@ use clap::Args;
 use fen_json::terms::parse_loan_terms;
 use fen_json::{FieldError, parse};
 use fen_tabular::read_document;
-use fen_terms::{AnnualCost, Currency, Money, Schedule, schedule};
-use fen_workflows::loan::annual_cost;
+use fen_terms::{AnnualCost, Currency, Money, Schedule};
+use fen_workflows::loan::{LoanEstimate, estimate_loan};
 use std::fmt::Write as _;
 use std::io::Read as _;
 
@@ -50,12 +50,11 @@ pub(crate) fn run(arguments: &Arguments) -> Result<Exit, Failure> {
             .with_help(text!("cli-schedule-fen-schedule-help-shows-example-terms"))
     })?;
     let (terms, currency) = parse_loan_terms(&json).map_err(|invalid| invalid_terms(&invalid))?;
-    let schedule = schedule(&terms).map_err(|status| {
+    let LoanEstimate { schedule, annual_cost: cost } = estimate_loan(&terms, None).map_err(|status| {
         Failure::rejected(format!("{}: {status}", status.field()))
             .with_status(status.name())
             .with_help(i18n::remedy_for_invalid_terms("loan", status.name(), status.help()))
     })?;
-    let cost = annual_cost(&terms, &schedule);
     print_text(&if arguments.table {
         render_schedule_table(&schedule, currency, cost)
     } else {

@@ -225,7 +225,7 @@ fn describe_payment(transfer: &Transfer) -> String {
             event = i18n::translate_name(event)
         );
     }
-    let is_late = transfer.code.get() == fen_book::purpose::BACKDATED_ENTRY_CODE;
+    let is_late = transfer.code.get() == fen_book::restriction::BACKDATED_ENTRY_CODE;
     let is_short = reference != 0 && !is_late && u64::try_from(reference).is_ok();
     let reference =
         if is_short { translate!("cli-statement-reference-reference", reference) } else { String::new() };

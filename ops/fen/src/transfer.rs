@@ -11,7 +11,7 @@ use crate::order::{
 };
 use crate::print;
 use clap::Args;
-use fen_book::{Transfer, TransferFlags, TransferId};
+use fen_book::{Transfer, TransferFlags};
 use fen_connection::Connection;
 use fen_workflows::order::{self, CommandError};
 use fen_workflows::payment;
@@ -59,7 +59,7 @@ struct PaymentArguments {
     #[arg(long, value_name = "ID", value_parser = parse_id_or_iban)]
     id: Option<u128>,
     /// The bank's own code for this kind of payment.
-    #[arg(long, value_name = "CODE", default_value_t = 1, value_parser = clap::value_parser!(u16).range(1..))]
+    #[arg(long, value_name = "CODE", default_value_t = payment::DEFAULT_PAYMENT_CODE, value_parser = clap::value_parser!(u16).range(1..))]
     code: u16,
     /// A reference number, such as that of an invoice.
     #[arg(long, value_name = "REFERENCE", value_parser = parse_id_or_iban)]
@@ -193,8 +193,7 @@ fn submit_payment_transfer(
 
 /// Looks up a reservation by id.
 fn require_reservation(connection: &dyn Connection, id: u128) -> Result<Transfer, Failure> {
-    let found = connection.transfer(TransferId::new(id))?;
-    found.filter(|transfer| transfer.flags.contains(TransferFlags::PENDING)).ok_or_else(|| {
+    payment::find_reservation(connection, id)?.ok_or_else(|| {
         Failure::not_found(translate!(
             "cli-transfer-there-is-no-reservation",
             reservation = print::format_id(id)

@@ -7,9 +7,10 @@ use fen_accounting::rates::ExchangeRates;
 use fen_connection::Connection;
 use fen_credit::Model;
 use fen_ledger::{Ledger, Timestamp};
+use fen_payments::rules::PaymentFileRules;
 use fen_tabular::{TextEncoding, TextReader, missing_byte_order_mark, read_document};
 use fen_terms::Currency;
-use fen_workflows::files::{DuplicatePolicy, FileSubmission, LoadedPaymentFileRules, PaymentFiles};
+use fen_workflows::files::{DuplicatePolicy, FileSubmission, PaymentFiles};
 use serde_json::{Value, json};
 use std::fmt::Debug;
 use std::fs;
@@ -183,11 +184,7 @@ fn sample_ledger() -> Ledger {
 
 /// Executes a payment file and returns the account totals, or the reason why the file or one of its items
 /// would be rejected.
-fn execute_file(
-    ledger: &Ledger,
-    file: &[u8],
-    rules: &LoadedPaymentFileRules,
-) -> Result<Vec<(u128, u128)>, String> {
+fn execute_file(ledger: &Ledger, file: &[u8], rules: &PaymentFileRules) -> Result<Vec<(u128, u128)>, String> {
     let directory = tempfile::tempdir().unwrap();
     let path = directory.path().join("file");
     fs::write(&path, file).unwrap();
@@ -217,7 +214,8 @@ fn execute_file(
 
 #[test]
 fn resaved_payment_files_pay_the_same() {
-    let rules = |name: &str| LoadedPaymentFileRules::parse_rules(&sample(name)).unwrap();
+    let rules =
+        |name: &str| PaymentFileRules::parse(&PaymentFileRules::decode(&sample(name)).unwrap()).unwrap();
     for (name, with) in [
         ("payments/salaries.csv", "payments/salaries.toml"),
         ("payments/loans.csv", "payments/loans.toml"),
@@ -256,7 +254,7 @@ fn resaved_payment_files_pay_the_same() {
             "",
         ));
         compare(name, &clean, variants, |bytes| {
-            execute_file(&sample_ledger(), bytes, &LoadedPaymentFileRules::default())
+            execute_file(&sample_ledger(), bytes, &PaymentFileRules::default())
         });
     }
 }

@@ -146,6 +146,10 @@ fn invalid_commands_are_rejected_without_posting() {
         ("reverse 5", 1, "there is no payment or loan event 5"),
         ("loan repay 5 due", 1, "loan 5 does not exist"),
         ("customer 5", 1, "customer 5 does not exist"),
+        ("customer 5 --name Li --state blocked", 1, "this customer has none"),
+        ("customer 1001 --state closed", 1, "account 1001 is not settled"),
+        ("customer 1001 --day-max 1,000", 2, "invalid amount '1,000' in CNY"),
+        ("rule set 1001", 2, "--payment-max"),
         ("loan disburse 1001 1000.00 --product 102 --on 2026-09-01", 1, "state --periods"),
         ("product show 5", 1, "product 5 does not exist"),
         ("account open --currency XYZ", 2, "not an ISO 4217 code"),
@@ -243,7 +247,7 @@ fn repayment_and_write_off_can_be_reversed() {
     assert!(settled.contains("principal 27,634.54, interest 98.06, overpayment 7.40."), "{settled}");
     run_suggested_command(&settled, "to reverse it");
     let all = fixture.run_ok("loan repay 5 all");
-    assert!(all.contains("payoff amount today: 0.00"), "{all}");
+    assert!(all.contains("settlement amount today: 0.00"), "{all}");
     let more = fixture.run_ok("loan repay 5 7.50");
     assert!(more.contains("7.50 CNY is owed to the customer"), "{more}");
     assert!(

@@ -64,7 +64,8 @@ fn widen_to_i128(value: u64) -> i128 {
 
 /// Renders a chart with one line for all nodes combined.
 pub(super) fn render_all_nodes_chart(
-    (title, format_value): (&str, MetricFormatter),
+    title: &str,
+    format_value: MetricFormatter,
     reports: &[(u64, NodeReport)],
     extract: impl Fn(&[MetricsSample]) -> u64,
     join: impl Fn(u64, u64) -> u64,
@@ -76,12 +77,13 @@ pub(super) fn render_all_nodes_chart(
         )
     };
     let series = [Series { name: String::new(), values: minutes.iter().map(combined_value).collect() }];
-    render_minute_chart((title, format_value), &minutes, &series)
+    render_minute_chart(title, format_value, &minutes, &series)
 }
 
 /// Renders a chart with one line per node.
 pub(super) fn per_node_chart(
-    (title, format_value): (&str, MetricFormatter),
+    title: &str,
+    format_value: MetricFormatter,
     node: &str,
     reports: &[(u64, NodeReport)],
     extract: impl Fn(&[MetricsSample]) -> u64,
@@ -94,11 +96,12 @@ pub(super) fn per_node_chart(
             .map(|minute| widen_to_i128(metric_for_minute(report, *minute, &extract)))
             .collect(),
     };
-    render_minute_chart((title, format_value), &minutes, &reports.iter().map(node_series).collect::<Vec<_>>())
+    render_minute_chart(title, format_value, &minutes, &reports.iter().map(node_series).collect::<Vec<_>>())
 }
 
 fn render_minute_chart(
-    (title, format_value): (&str, MetricFormatter),
+    title: &str,
+    format_value: MetricFormatter,
     minutes: &[u64],
     series: &[Series],
 ) -> Markup {

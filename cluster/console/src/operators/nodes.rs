@@ -115,9 +115,9 @@ fn format_node_ids(nodes: &[u64]) -> String {
 fn render_last_hour_charts(messages: &Operators, cluster_report: &ClusterReport) -> Markup {
     let (reports, node) = (&cluster_report.reports, messages.node);
     html! {
-        (hour::per_node_chart((messages.memory_hour, count), node, reports, |samples| hour::max_over_samples(samples, |sample| sample.memory_bytes >> 20)))
-        (hour::per_node_chart((messages.entries_hour, hour::format_tenths), node, reports, |samples| hour::rate_per_second_tenths(samples, |sample| sample.entries)))
-        (hour::render_all_nodes_chart((messages.lag_hour, count), reports, |samples| hour::max_over_samples(samples, |sample| sample.lag_entries), u64::max))
+        (hour::per_node_chart(messages.memory_hour, count, node, reports, |samples| hour::max_over_samples(samples, |sample| sample.memory_bytes >> 20)))
+        (hour::per_node_chart(messages.entries_hour, hour::format_tenths, node, reports, |samples| hour::rate_per_second_tenths(samples, |sample| sample.entries)))
+        (hour::render_all_nodes_chart(messages.lag_hour, count, reports, |samples| hour::max_over_samples(samples, |sample| sample.lag_entries), u64::max))
     }
 }
 

@@ -41,8 +41,8 @@ fn cluster_overview(session: &Session, messages: &Operators, cluster_report: &Cl
             (render_key_metrics(&current_metrics(messages, cluster_report)))
         }
         div #hour.charts data-live {
-            (hour::render_all_nodes_chart((messages.transfers_hour, hour::format_tenths), &cluster_report.reports, transfers_per_second_tenths, |left, right| left + right))
-            (hour::render_all_nodes_chart((messages.p99_hour, count), &cluster_report.reports, |samples| worst_p99_latency_us(samples).div_ceil(1_000), u64::max))
+            (hour::render_all_nodes_chart(messages.transfers_hour, hour::format_tenths, &cluster_report.reports, transfers_per_second_tenths, |left, right| left + right))
+            (hour::render_all_nodes_chart(messages.p99_hour, count, &cluster_report.reports, |samples| worst_p99_latency_us(samples).div_ceil(1_000), u64::max))
         }
     }
 }

@@ -172,7 +172,7 @@ pub(super) async fn account_page(
     );
     let (cash, lookup) = tokio::join!(
         cash::internal_account_choices(&session, view.account_position.account.ledger.get()),
-        session.cached_history_lookup((name, started), move |connection| look_up_opener_and_requesters(
+        session.cached_history_lookup(name, started, move |connection| look_up_opener_and_requesters(
             connection, account, &lines
         ))
     );

@@ -15,7 +15,7 @@ use crate::session::Session;
 use axum::extract::Path;
 use fen_access::role::Permission;
 use fen_book::agreement::command::AgreementAction;
-use fen_book::purpose::rule::SpendingRule;
+use fen_book::restriction::rule::SpendingRule;
 use fen_book::{Account, AccountId, Amount, Code};
 use fen_connection::{Connection, ConnectionError};
 use fen_json::agreement_reply::DepositProductResponse;

@@ -8,9 +8,10 @@ use fen_api::ClusterConnection;
 use fen_book::BusinessDate;
 use fen_book::payment_files::BatchEntry;
 use fen_connection::Connection;
+use fen_payments::rules::PaymentFileRules;
 use fen_payments::run_at_low_priority;
 use fen_workflows::day_end::{self, DayEndProgress};
-use fen_workflows::files::{LoadedPaymentFileRules, PaymentFiles};
+use fen_workflows::files::PaymentFiles;
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -127,7 +128,7 @@ impl BackgroundJobs {
         &self,
         session: &Session,
         directory: PathBuf,
-        import_rules: LoadedPaymentFileRules,
+        import_rules: PaymentFileRules,
         last_date_to_close: BusinessDate,
     ) -> bool {
         let (connection, jobs) = (sequential_connection(session), self.clone());

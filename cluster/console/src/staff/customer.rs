@@ -154,24 +154,9 @@ async fn duplicate_identity_warnings(
     details: &CustomerDetails,
     own_number: u64,
 ) -> Vec<Markup> {
-    const DUPLICATE_IDENTITIES_MAX: usize = 10;
-    let plain = |text: &str| {
-        text.chars().filter(|character| character.is_alphanumeric()).collect::<String>().to_lowercase()
-    };
-    let identity = plain(details.get(DetailField::IdentityNumber));
-    if identity.is_empty() {
-        return Vec::new();
-    }
-    let query = identity.clone();
-    let found = session
-        .query_customer_file(move |file| file.find_by_name(&query, DUPLICATE_IDENTITIES_MAX))
-        .await
-        .ok()
-        .flatten();
-    let duplicates = found.into_iter().flatten().filter(|found| {
-        let mut numbers = found.details.get(DetailField::IdentityNumber).split([',', ';']);
-        found.customer != own_number && numbers.any(|number| plain(number) == identity)
-    });
+    let identity = details.get(DetailField::IdentityNumber).to_owned();
+    let found = session.query_customer_file(move |file| customer::find_by_identity(file, &identity)).await;
+    let duplicates = found.ok().flatten().into_iter().flatten().filter(|found| found.customer != own_number);
     let warnings = duplicates.map(|found| {
         let label = format!("{} · {}", found.details.get(DetailField::Name), found.customer);
         let link = show::render_link(&format!("/console/customers/{}", found.customer), &label);

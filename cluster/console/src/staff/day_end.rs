@@ -17,6 +17,7 @@ use fen_book::payment_files::{BatchEntry, BatchState};
 use fen_ledger::InvalidRequest;
 use fen_ledger::future_days::check_day_to_close;
 use fen_terms::shown::count;
+use fen_workflows::files::is_runnable;
 use maud::{Markup, html};
 
 pub(super) async fn day_end_page(session: Session, Extension(jobs): Extension<BackgroundJobs>) -> PageResult {
@@ -62,13 +63,7 @@ pub(super) async fn day_end_page(session: Session, Extension(jobs): Extension<Ba
 /// Renders a preview of what closing the business date does.
 fn render_day_end_preview(session: &Session, today: Option<BusinessDate>, files: &[BatchEntry]) -> Markup {
     let strings = &session.messages().staff_pages;
-    let is_due = |entry: &&BatchEntry| {
-        let is_active = matches!(
-            entry.state,
-            BatchState::GoesOn | BatchState::Waits | BatchState::Posts | BatchState::Voids
-        );
-        is_active && today.is_none_or(|today| entry.next_on <= today)
-    };
+    let is_due = |entry: &&BatchEntry| is_runnable(entry) && today.is_none_or(|today| entry.next_on <= today);
     let due: Vec<BatchEntry> = files.iter().filter(is_due).cloned().collect();
     let unreleased = files.iter().filter(|entry| entry.state == BatchState::AwaitsRelease).count();
     html! {

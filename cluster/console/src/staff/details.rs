@@ -10,7 +10,11 @@ use crate::posted::{PostedForm, redirect_with_flash};
 use crate::session::Session;
 use axum::extract::Path;
 use fen_access::role::Permission;
-use fen_customers::{CustomerDetails, CustomerReply, CustomerRequest, DetailField, ErasureGuard};
+use fen_connection::ConnectionError;
+use fen_customers::{
+    CustomerDetails, CustomerFile, CustomerReply, CustomerRequest, DetailField, ErasureGuard,
+};
+use fen_paper::SentStatementDirectory;
 use fen_workflows::customer::{self, UnsettledObligation};
 use maud::{Markup, html};
 
@@ -93,7 +97,8 @@ pub(super) fn render(session: &Session, customer: u64, details: Option<&Customer
                     summary { (strings.change) }
                     (render_details_form(session, customer, details.unwrap_or(&empty), FormInput::default()))
                 }
-                @if details.is_some() && session.has_permission(Permission::Lend) {
+                // A record whose key is lost has no details to show, and must be erased too.
+                @if session.has_permission(Permission::Lend) {
                     details name="act" { summary { (strings.erase) } (render_erase_customer_form(session, customer)) }
                 }
             }))
@@ -154,6 +159,16 @@ pub(super) async fn update_customer_details(
     }
 }
 
+/// Empties the copies of mailed statements and letters that name an erased customer.
+pub(super) fn truncate_erased_documents(
+    files_directory: Option<&std::path::Path>,
+    customers: &dyn CustomerFile,
+) -> Result<(), ConnectionError> {
+    let Some(directory) = files_directory else { return Ok(()) };
+    SentStatementDirectory::truncate_erased_files_in_all(directory, customers)
+        .map_err(|error| ConnectionError::Unreachable(error.to_string()))
+}
+
 /// Erases a customer who has no remaining balances or loans at the bank.
 pub(super) async fn erase_customer(Path(customer_param): Path<String>, posted: PostedForm) -> PageResult {
     let (session, strings) = (&posted.session, &posted.session.messages().customer_pages);
@@ -162,17 +177,14 @@ pub(super) async fn erase_customer(Path(customer_param): Path<String>, posted: P
     if let Some(page) = posted.response_if_already_processed(&back)? {
         return Ok(page);
     }
-    let unsettled = session
-        .query_ledger(move |connection| {
-            customer::first_unsettled_obligation(
-                connection,
-                &customer::customer_accounts(connection, number)?,
-            )
-        })
-        .await?;
-    let reason = match unsettled {
+    let (books, directory) = (session.ledger_connection.clone(), session.backend_host.files_directory());
+    let obstacle = session.query_customer_file(move |file| customer::erasure_obstacle(&*books, file, number));
+    let reason = match obstacle.await?.ok_or_else(Error::page_not_found)? {
         None => {
             customer_changes::submit(&posted, CustomerRequest::Erase(number)).await?;
+            session
+                .query_customer_file(move |file| truncate_erased_documents(directory.as_deref(), file))
+                .await?;
             posted.mark_processed();
             return Ok(redirect_with_flash(session, &back, &fill!(strings.erased, customer = number)));
         }

@@ -33,14 +33,15 @@ use fen_customers::payment_purpose_key;
 use fen_ledger::StatementLine;
 use fen_payments::file_store::{FileStoreError, format_registry_total};
 use fen_payments::ledger::LedgerError;
+use fen_payments::rules::PaymentFileRules;
 use fen_payments::run::RunError;
 use fen_payments::run_at_low_priority;
 use fen_payments::uploads::UploadDirectory;
 use fen_payments::values::currency_code;
 use fen_terms::shown::{count, decimal};
 use fen_workflows::files::{
-    DuplicatePolicy, FileSubmission, LoadedPaymentFileRules, PaymentFiles, PaymentFilesError, ReportFormat,
-    named_payees, payment_narrative,
+    DuplicatePolicy, FileSubmission, PaymentFiles, PaymentFilesError, ReportFormat, named_payees,
+    payment_narrative,
 };
 use fen_workflows::formatting::{format_id, format_percentage};
 use fen_workflows::order::new_id;
@@ -146,7 +147,7 @@ fn rule_set_choices(directory: &std::path::Path) -> Vec<(String, String)> {
 pub(super) fn load_payment_file_rules(
     directory: &std::path::Path,
     name: &str,
-) -> Result<LoadedPaymentFileRules, FormError> {
+) -> Result<PaymentFileRules, FormError> {
     let path = match name {
         "" => directory.join("rules.toml"),
         name if rule_set_choices(directory).iter().any(|(rule_name, _)| rule_name == name) => {
@@ -155,9 +156,13 @@ pub(super) fn load_payment_file_rules(
         _ => return Err(FormError::for_field("rules", MessageCatalog::current().staff_pages.no_such_rules)),
     };
     match std::fs::read(&path) {
-        Ok(bytes) => LoadedPaymentFileRules::parse_rules(&bytes)
+        Ok(bytes) => PaymentFileRules::decode(&bytes)
+            .and_then(|text| PaymentFileRules::parse(&text))
             .map_err(|message| FormError::for_field("rules", format!("{}: {message}", path.display()))),
-        Err(_) if name.is_empty() => Ok(LoadedPaymentFileRules::default()),
+        // Any other error must not replace the bank's limits and approvals with the defaults.
+        Err(error) if name.is_empty() && error.kind() == std::io::ErrorKind::NotFound => {
+            Ok(PaymentFileRules::default())
+        }
         Err(error) => Err(FormError::for_field("rules", format!("{}: {error}", path.display()))),
     }
 }

@@ -9,6 +9,7 @@ use crate::layout::{self, MessageSeverity};
 use crate::posted::{PostedForm, redirect_with_flash};
 use axum::http::StatusCode;
 use axum::response::{IntoResponse, Response};
+use fen_accounting::AccountingError;
 use fen_book::{Account, AccountId};
 use fen_connection::{Connection, ConnectionError};
 use fen_json::FieldError;
@@ -62,6 +63,19 @@ impl From<Error> for ActionError {
 impl From<FieldError> for ActionError {
     fn from(error: FieldError) -> Self {
         CommandError::from(error).into()
+    }
+}
+
+impl From<AccountingError> for ActionError {
+    fn from(error: AccountingError) -> Self {
+        match error {
+            AccountingError::Ledger(error) => error.into(),
+            AccountingError::Rejected { message, .. } => {
+                FormError::for_field("", message.render(MessageCatalog::current().language, str::to_owned))
+                    .into()
+            }
+            AccountingError::Corrupt(_) => FormError::for_field("", error.to_string()).into(),
+        }
     }
 }
 

@@ -15,7 +15,7 @@ use fen_book::Account;
 use fen_connection::Connection;
 use fen_terms::Rate;
 use fen_terms::shown::currency;
-use fen_workflows::disbursement::{Disbursement, LoanNumber};
+use fen_workflows::disbursement::{Disbursement, DisbursementLoanId};
 use fen_workflows::first_day::{FirstDateProblem, check_first_date};
 use fen_workflows::formatting::{format_balance, format_id, parse_id};
 use fen_workflows::loan::LoanResponse;
@@ -97,7 +97,7 @@ fn disburse(books: &dyn Connection, form: &PostedForm) -> Result<Done, ActionErr
     let percent =
         form.optional("rate", |form, field| input::parse_percent_field(field, form.field_text(field)))?;
     let rate = percent.map(if form.field_text("rate_per") == "day" { Rate::daily } else { Rate::annual });
-    let loan = LoanNumber::generate(books, account, id)?;
+    let loan = DisbursementLoanId::generate(books, account, id)?;
     let mut disbursement = Disbursement { id, loan, product, account, amount, rate, periods, value_date };
     let outcome = check_outcome(disbursement.send(books)?)?;
     let loan = disbursement.loan.value;

@@ -15,17 +15,15 @@ use crate::session::Session;
 use axum::extract::Path;
 use axum::response::IntoResponse;
 
-use fen_book::loan::bank_days::explicit_value_date;
 use fen_book::{AccountId, Transfer, TransferId};
 use fen_connection::LoanEventAmounts;
 use fen_ledger::Direction;
 use fen_terms::Day;
 use fen_terms::shown::{currency, money};
-use fen_workflows::formatting::{format_id, is_first_posting_of_loan_event, parse_id};
+use fen_workflows::formatting::{format_id, parse_id};
 use fen_workflows::loan::{InstalmentView, LoanResponse, MinorUnits, next_due_date_and_amount};
-use fen_workflows::payment::build_loan_event_reversal;
+use fen_workflows::loan_history::{PostedLoanEvent, daily_outstanding_principal, group_postings_into_events};
 use maud::{Markup, html};
-use std::collections::BTreeMap;
 use std::time::Instant;
 
 /// The maximum number of postings displayed.
@@ -33,47 +31,6 @@ const POSTINGS_MAX: u32 = 2_000;
 
 /// The maximum number of days in the chart.
 const CHART_DAYS_MAX: u32 = 60;
-
-/// An event with its postings. The first posting has the event's id.
-struct LoanPageEvent {
-    id: u128,
-    name: &'static str,
-    value_date: String,
-    postings: Vec<Transfer>,
-}
-
-/// Groups postings into events, in order.
-fn group_postings_into_events(postings: Vec<Transfer>) -> Vec<LoanPageEvent> {
-    let mut events: Vec<LoanPageEvent> = Vec::new();
-    for posting in postings {
-        let name = fen_ledger::loan_posting(&posting).unwrap_or_default();
-        let day = explicit_value_date(&posting).map_or_else(String::new, |day| day.to_string());
-        let is_same = |event: &LoanPageEvent| {
-            !is_first_posting_of_loan_event(&posting) && event.name == name && event.value_date == day
-        };
-        match events.last_mut().filter(|event| is_same(event)) {
-            Some(event) => event.postings.push(posting),
-            None => events.push(LoanPageEvent {
-                id: posting.id.get(),
-                name,
-                value_date: day,
-                postings: vec![posting],
-            }),
-        }
-    }
-    events
-}
-
-impl LoanPageEvent {
-    /// Returns the amount that moved between a customer and the bank, in either direction.
-    fn paid_amount(&self) -> u128 {
-        let is_control = |account| fen_ledger::control_role(account).is_some();
-        let is_paid = |posting: &&Transfer| {
-            is_control(posting.debit_account_id) != is_control(posting.credit_account_id)
-        };
-        self.postings.iter().filter(is_paid).map(|posting| posting.amount.get()).sum()
-    }
-}
 
 pub(super) async fn loan_page(session: Session, Path(loan_param): Path<String>) -> PageResult {
     let started = Instant::now();
@@ -100,7 +57,7 @@ pub(super) async fn loan_page(session: Session, Path(loan_param): Path<String>) 
     let ids: Vec<TransferId> = events.iter().map(|event| TransferId::new(event.id)).collect();
     let name = format!("requesters of loan {number}, {}", ids.len());
     let lookup = session
-        .cached_history_lookup((name, started), move |connection| connection.requested_by(ids.clone()))
+        .cached_history_lookup(name, started, move |connection| connection.requested_by(ids.clone()))
         .await
         .ok();
     let requesters =
@@ -190,7 +147,7 @@ fn render_loan_summary(strings: &Staff, view: &LoanWithCurrency) -> Markup {
 }
 
 /// Renders the outstanding principal: actual values up to today, then scheduled ones.
-fn principal_chart(strings: &Staff, view: &LoanWithCurrency, events: &[LoanPageEvent]) -> Markup {
+fn principal_chart(strings: &Staff, view: &LoanWithCurrency, events: &[PostedLoanEvent]) -> Markup {
     let ledger = view.ledger;
     let points = daily_outstanding_principal(&view.loan, events);
     if points.len() < 2 {
@@ -221,50 +178,6 @@ fn resample_at_equal_intervals(changes: &[(String, i128)]) -> Vec<(String, i128)
         Some((day.to_string(), *value))
     };
     (0..=days.div_ceil(step)).filter_map(sample).collect()
-}
-
-/// Returns the outstanding principal at the end of each day. Co-lenders' shares are not in the loan's own
-/// postings, so for such loans the series starts today.
-fn daily_outstanding_principal(loan: &LoanResponse, events: &[LoanPageEvent]) -> Vec<(String, i128)> {
-    let mut days: BTreeMap<String, i128> = BTreeMap::new();
-    for posting in events.iter().flat_map(|event| &event.postings) {
-        let day = explicit_value_date(posting).map_or_else(String::new, |day| day.to_string());
-        let is_principal = |account| fen_ledger::control_role(account) == Some("principal");
-        let minor = i128::try_from(posting.amount.get()).unwrap_or(i128::MAX);
-        *days.entry(day).or_default() += i128::from(is_principal(posting.debit_account_id)) * minor
-            - i128::from(is_principal(posting.credit_account_id)) * minor;
-    }
-    let mut sum = 0;
-    let past = days.into_iter().map(|(day, change)| {
-        sum += change;
-        (day, sum)
-    });
-    let mut points: Vec<(String, i128)> = past.collect();
-    let today = loan.balances.principal.0;
-    let is_co_funded =
-        events.iter().filter(|event| event.name == "disbursed").flat_map(|event| &event.postings).any(
-            |posting| {
-                fen_ledger::control_role(posting.credit_account_id).is_none()
-                    && fen_ledger::control_role(posting.debit_account_id) != Some("principal")
-            },
-        );
-    if is_co_funded || points.last().is_none_or(|(_, last)| *last != today) {
-        points.clear();
-    }
-    if points.last().is_none_or(|(day, _)| *day < loan.as_of) {
-        points.push((loan.as_of.clone(), today));
-    }
-    // Assume that overdue principal is paid with the next instalment.
-    let late = loan.instalments.iter().filter(|row| row.due_on < loan.as_of);
-    let mut remaining = today - late.map(|row| row.outstanding.principal.0).sum::<i128>();
-    for row in loan.instalments.iter().filter(|row| row.due_on >= loan.as_of) {
-        remaining -= row.outstanding.principal.0;
-        match points.last_mut().filter(|(day, _)| *day == row.due_on) {
-            Some((_, value)) => *value = remaining,
-            None => points.push((row.due_on.clone(), remaining)),
-        }
-    }
-    points
 }
 
 fn render_instalments(strings: &Staff, view: &LoanWithCurrency) -> Markup {
@@ -319,26 +232,23 @@ fn payment_timeliness_label(strings: &Staff, row: &InstalmentView) -> &'static s
 fn render_event_timeline(
     session: &Session,
     view: &LoanWithCurrency,
-    events: &[LoanPageEvent],
+    events: &[PostedLoanEvent],
     moved: &LoanEventAmounts,
     requesters: Option<&[Option<String>]>,
 ) -> Markup {
     let strings = &session.messages().staff_pages;
-    let exists = |id: u128| events.iter().any(|event| event.id == id);
     let rows = events.iter().enumerate().rev().map(|(index, event)| {
         let written_off = moved.amounts.get(index).copied().flatten();
         let amount = Some(event.paid_amount()).filter(|paid| *paid > 0).or(written_off);
         let amount = amount.map(|minor| money(view.ledger, i128::try_from(minor).unwrap_or(i128::MAX)));
-        // A reversal without an explicit id gets the bitwise complement of the event's id.
-        let is_reversed = exists(build_loan_event_reversal(event.id).0) || exists(!event.id);
-        let is_reversible = event.postings.first().is_some_and(is_first_posting_of_loan_event) && event.name != "reversed";
+        let is_reversed = event.is_reversed(events);
         [
 Cell::text(strings.day, show::render_date_cell(&event.value_date)),
 Cell::text(strings.event, html! { (show::localized_ledger_term(event.name)) @if is_reversed { " (" (strings.reversed) ")" } }),
 Cell::number(strings.amount, amount.unwrap_or_default()),
 Cell::text(strings.postings, render_postings(view.ledger, &event.postings)),
 Cell::text(strings.requested_by, requesters.map_or("…", |names| show::requester_name(names.get(index).and_then(Option::as_deref)))),
-Cell::text(strings.action, html! { @if is_reversible && !is_reversed { (loan_actions::render_event_reversal_form(session, &view.loan, event.id)) } }),
+Cell::text(strings.action, html! { @if event.is_reversible() && !is_reversed { (loan_actions::render_event_reversal_form(session, &view.loan, event.id)) } }),
 ]
     });
     layout::render_responsive_table(rows)

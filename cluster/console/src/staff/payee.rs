@@ -10,9 +10,8 @@ use crate::session::Session;
 use fen_book::{Account, AccountFlags, AccountId};
 use fen_connection::{Connection, ConnectionError};
 use fen_customers::{CustomerRequest, payment_purpose_key};
-use fen_ledger::{Period, TransferSearch};
 use fen_terms::shown::currency;
-use fen_workflows::customer;
+use fen_workflows::{customer, payment};
 use maud::{Markup, html};
 
 /// The maximum number of customers with a matching name whose accounts are considered.
@@ -84,20 +83,7 @@ pub(super) async fn new_payee_warnings(
     from: u128,
     to: u128,
 ) -> Result<Vec<Markup>, Error> {
-    let is_new = session.query_ledger(move |connection| {
-        let Some(payee) = connection.account(AccountId::new(to))? else { return Ok(false) };
-        let is_customer_account = payee.flags.contains(AccountFlags::DEBITS_MUST_NOT_EXCEED_CREDITS);
-        if customer::customer_number(from) == customer::customer_number(to) || !is_customer_account {
-            return Ok(false);
-        }
-        let search = TransferSearch {
-            debit_account_id: Some(AccountId::new(from)),
-            credit_account_id: Some(AccountId::new(to)),
-            limit: 1,
-            ..TransferSearch::default()
-        };
-        Ok(connection.find_transfers(search, Period::All, None)?.0.transfers.is_empty())
-    });
+    let is_new = session.query_ledger(move |connection| payment::is_new_payee(connection, from, to));
     let strings = &MessageCatalog::current().customer_pages;
     let warning = html! { (strings.new_payee) " " (show::account_with_holder(AccountId::new(to))) };
     Ok(if is_new.await? { vec![warning] } else { Vec::new() })

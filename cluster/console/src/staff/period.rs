@@ -1,15 +1,20 @@
 //! Closes a month or a quarter. Afterwards no entry can have a value date in that period.
 
-use super::forms::{Done, FormFieldKind, FormInput, PageResult, rejected_page, run_form};
-use crate::i18n::fill;
+use super::forms::{
+    ActionError, Done, FormError, FormFieldKind, FormInput, PageResult, rejected_page, run_form,
+};
+use crate::bank_settings::BankSettings;
+use crate::i18n::{MessageCatalog, fill};
 use crate::layout;
 use crate::posted::PostedForm;
 use crate::session::Session;
 use fen_access::role::Permission;
+use fen_accounting::Chart;
+use fen_accounting::rates::ExchangeRates;
 use fen_book::BusinessDate;
-use fen_book::agreement::command::AgreementAction;
+use fen_connection::Connection;
 use fen_terms::Day;
-use fen_workflows::order::change_agreement;
+use fen_workflows::period::{CloseError, PeriodEnd};
 use maud::{Markup, html};
 
 /// Returns the last day of the month before a business date.
@@ -31,26 +36,48 @@ pub(super) fn render_close_month_form(
     let fields = html! {
         p { (strings.close_month_help) }
         (input.render_required_field(strings.close_month_through, "through", FormFieldKind::Date, &initial))
+        label { span { (strings.close_month_rates) } input type="file" name="rates"; }
         button { (strings.close_month) }
     };
-    html! { h2 { (strings.close_month) } (layout::render_post_form(session, "/console/periods", &fields)) }
+    html! { h2 { (strings.close_month) } (layout::render_multipart_form(session, "/console/periods", &fields)) }
+}
+
+/// Parses the form's table of exchange rates, if it has one.
+fn parse_rates(form: &PostedForm, chart: Option<&Chart>) -> Result<Option<ExchangeRates>, FormError> {
+    let Some(file) = form.uploaded_file("rates") else { return Ok(None) };
+    let chart =
+        chart.ok_or_else(|| FormError::for_field("rates", MessageCatalog::current().reports.no_chart))?;
+    ExchangeRates::parse(chart.currency, &file.bytes).map(Some).map_err(|errors| {
+        let errors: Vec<String> = errors.iter().map(ToString::to_string).collect();
+        FormError::for_field("rates", format!("{}: {}", file.name, errors.join("; ")))
+    })
+}
+
+fn close_period(
+    books: &dyn Connection,
+    form: &PostedForm,
+    chart: Option<&Chart>,
+) -> Result<Done, ActionError> {
+    let strings = &MessageCatalog::current().customer_pages;
+    let (last_day, rates) = (form.date("through")?, parse_rates(form, chart)?);
+    let end = PeriodEnd { last_day, chart, rates: rates.as_ref() };
+    let closed = end.close(books).map_err(|error| match error {
+        CloseError::MissingRates => {
+            ActionError::from(FormError::for_field("rates", fill!(strings.positions_need_rates, last_day)))
+        }
+        CloseError::RevaluationRejected(error) | CloseError::Accounting(error) => error.into(),
+        CloseError::Command(error) => error.into(),
+    })?;
+    let mut sentences = vec![fill!(strings.month_closed, posted = last_day)];
+    sentences.extend(closed.is_revalued.then(|| fill!(strings.positions_revalued, last_day)));
+    sentences.extend(closed.omissions.iter().map(|omission| format!("{omission}.")));
+    Done::of(closed.outcome, "/console/?as=accounts", &sentences.join(" "))
 }
 
 pub(super) async fn close_accounting_period(posted: PostedForm) -> PageResult {
     let strings = &posted.session.messages().customer_pages;
-    let result = run_form(&posted, |books, form| {
-        let outcome = change_agreement(
-            books,
-            0,
-            None,
-            AgreementAction::ClosePeriod { through: form.date("through")? },
-        )?;
-        Done::of(
-            outcome,
-            "/console/?as=accounts",
-            &fill!(strings.month_closed, posted = form.field_text("through")),
-        )
-    });
+    let chart = BankSettings::current().chart_of_accounts.clone();
+    let result = run_form(&posted, move |books, form| close_period(books, form, chart.as_deref()));
     Ok(result.await?.unwrap_or_else(|error| {
         rejected_page(&posted, strings.close_month, "/console/", &error, |input| {
             render_close_month_form(&posted.session, None, input)

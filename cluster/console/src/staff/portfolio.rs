@@ -20,70 +20,15 @@ use fen_ledger::reports::{AGEING_BUCKETS, LoanGroupTotals, Portfolio, ProductPor
 use fen_terms::shown::{count, currency, money};
 use fen_workflows::customer;
 use fen_workflows::formatting::format_percentage;
+use fen_workflows::portfolio::{LoanTotalsInCurrency, totals_by_currency};
 use futures_util::future::try_join;
 use maud::{Markup, html};
-use std::collections::BTreeMap;
 
 /// The number of recent disbursements that are listed.
 const RECENT_DISBURSEMENTS_MAX: u32 = 10;
 
 /// The maximum number of months in the vintage chart.
 const CHART_MONTHS_MAX: usize = 24;
-
-/// The totals over a set of products in one currency.
-#[derive(Default)]
-struct LoanTotalsInCurrency {
-    ledger: u32,
-    borrower_count: u64,
-    open_loans: LoanGroupTotals,
-    written_off: LoanGroupTotals,
-    recovered: Money,
-    disbursed_amount: Money,
-    non_performing: Money,
-    by_risk_class: [LoanGroupTotals; 5],
-    by_days_past_due: [LoanGroupTotals; 8],
-    vintages: BTreeMap<(i32, u32), Vintage>,
-}
-
-fn add_portfolio_slice(sum: &mut LoanGroupTotals, other: &LoanGroupTotals) {
-    sum.loans += other.loans;
-    sum.principal += other.principal;
-    sum.provision += other.provision;
-}
-
-impl LoanTotalsInCurrency {
-    fn add_product(&mut self, product: &ProductPortfolio) {
-        self.ledger = product.ledger.get();
-        self.borrower_count += product.borrowers;
-        add_portfolio_slice(&mut self.open_loans, &product.open);
-        add_portfolio_slice(&mut self.written_off, &product.given_up);
-        self.recovered += product.recovered;
-        self.disbursed_amount += product.drawn;
-        self.non_performing += product.non_performing();
-        self.by_risk_class
-            .iter_mut()
-            .zip(&product.classes)
-            .for_each(|(sum, other)| add_portfolio_slice(sum, other));
-        self.by_days_past_due
-            .iter_mut()
-            .zip(&product.ageing)
-            .for_each(|(sum, other)| add_portfolio_slice(sum, other));
-        for (month, vintage) in &product.vintages {
-            let sum = self.vintages.entry(*month).or_default();
-            sum.loans += vintage.loans;
-            sum.drawn += vintage.drawn;
-            sum.principal += vintage.principal;
-            sum.principal_past_due_30 += vintage.principal_past_due_30;
-            sum.principal_past_due_90 += vintage.principal_past_due_90;
-            sum.written_off += vintage.written_off;
-        }
-    }
-}
-
-/// Returns whether a product has any approved or drawn loans.
-fn has_approved_or_drawn_loans(product: &ProductPortfolio) -> bool {
-    product.approved + product.drawn_loans > 0
-}
 
 pub(super) async fn portfolio_page(session: Session, query: PageQuery) -> PageResult {
     let strings = &session.messages().staff_pages;
@@ -120,13 +65,9 @@ pub(super) async fn portfolio_page(session: Session, query: PageQuery) -> PageRe
 pub(super) async fn render_overdue_counts(session: &Session) -> Result<Markup, Error> {
     let strings = &session.messages().staff_pages;
     let sum = session
-        .cached_aggregate("portfolio", FreshnessPolicy::UntilChanged, |by_currency| by_currency.portfolio())
+        .cached_aggregate("portfolio", FreshnessPolicy::UntilChanged, |connection| connection.portfolio())
         .await?;
     Ok(show::render_cached_aggregate("late", &sum, |portfolio| {
-        let mut by_currency: BTreeMap<u32, LoanTotalsInCurrency> = BTreeMap::new();
-        for product in &portfolio.products {
-            by_currency.entry(product.ledger.get()).or_default().add_product(product);
-        }
         let ages = |totals: &LoanTotalsInCurrency| {
             let late = AGEING_BUCKETS
                 .iter()
@@ -151,7 +92,7 @@ pub(super) async fn render_overdue_counts(session: &Session) -> Result<Markup, E
             };
             late.map(row).collect::<Vec<_>>()
         };
-        let rows: Vec<_> = by_currency.values().flat_map(ages).collect();
+        let rows: Vec<_> = totals_by_currency(&portfolio.products).iter().flat_map(ages).collect();
         if rows.is_empty() {
             html! { p { (session.messages().customer_pages.none_overdue) } }
         } else {
@@ -162,18 +103,13 @@ pub(super) async fn render_overdue_counts(session: &Session) -> Result<Markup, E
 
 /// Renders the portfolio of one product or of all products.
 fn render_portfolio(strings: &Staff, portfolio: &Portfolio, selected: Option<u128>) -> Markup {
-    let mut by_currency: BTreeMap<u32, LoanTotalsInCurrency> = BTreeMap::new();
     let is_selected =
         |product: &&ProductPortfolio| selected.is_none_or(|selected| product.product_id == selected);
-    for product in
-        portfolio.products.iter().filter(is_selected).filter(|product| has_approved_or_drawn_loans(product))
-    {
-        by_currency.entry(product.ledger.get()).or_default().add_product(product);
-    }
+    let by_currency = totals_by_currency(portfolio.products.iter().filter(is_selected));
     html! {
         p.quiet { (strings.as_of) " " (portfolio.as_of.map(show::format_business_date).unwrap_or_default()) }
         @if by_currency.is_empty() { p { (strings.no_loans) } }
-        @for totals in by_currency.values() { (render_totals(strings, totals)) }
+        @for totals in &by_currency { (render_totals(strings, totals)) }
         @if selected.is_none() && !portfolio.products.is_empty() {
             h2 { (strings.products) }
             (render_products_table(strings, &portfolio.products))

@@ -12,16 +12,15 @@ use crate::session::Session;
 use crate::sum_cache::{CachedAggregate, FreshnessPolicy};
 
 use axum::response::IntoResponse;
-use fen_connection::{Connection, ConnectionError};
+use fen_connection::{Connection, ConnectionError, StoredProduct};
 use fen_json::{FieldError, Json};
 use fen_terms::shown::{currency, decimal, money, unsigned_money};
-use fen_terms::{
-    Accrual, Amortisation, Currency, DayCount, InterestMethod, Money, Schedule, Terms, schedule,
-};
+use fen_terms::{Accrual, Amortisation, Currency, DayCount, InterestMethod, Money, Terms};
+use fen_workflows::calendar;
 use fen_workflows::formatting::{format_amount_for_input, format_id};
-use fen_workflows::loan::annual_cost;
+use fen_workflows::loan::{LoanEstimate, estimate_loan};
 use maud::{Markup, html};
-use serde_json::{Map, Value, json};
+use serde_json::{Value, json};
 use std::time::Duration;
 
 /// How long the product list is cached. Listing products makes the ledger scan every loan.
@@ -56,18 +55,10 @@ fn fetch_all_products(connection: &dyn Connection) -> Result<Vec<Value>, Connect
     let ids: Vec<u128> = connection.portfolio()?.products.iter().map(|product| product.product_id).collect();
     let mut found = Vec::new();
     for part in ids.chunks(PRODUCTS_PER_LOOKUP) {
-        found.extend(fetch_products_by_id(connection, part)?);
+        let stored = connection.products(part.to_vec())?.into_iter().flatten();
+        found.extend(stored.map(|stored| stored.version_and_terms_json));
     }
     Ok(found)
-}
-
-fn fetch_products_by_id(connection: &dyn Connection, ids: &[u128]) -> Result<Vec<Value>, ConnectionError> {
-    Ok(connection
-        .products(ids.to_vec())?
-        .into_iter()
-        .flatten()
-        .map(|stored| stored.version_and_terms_json)
-        .collect())
 }
 
 fn product_text_field<'a>(product: &'a Value, name: &str) -> &'a str {
@@ -172,10 +163,10 @@ pub(super) async fn products_page(session: Session) -> PageResult {
     Ok(layout::render_page(&session, strings.products, &body).into_response())
 }
 
-async fn load_product(session: &Session, product_param: &str) -> Result<Value, Error> {
+async fn load_product(session: &Session, product_param: &str) -> Result<StoredProduct, Error> {
     let number = parse_path_id(product_param)?;
     let found =
-        session.query_ledger(move |connection| fetch_products_by_id(connection, &[number])).await?.pop();
+        session.query_ledger(move |connection| connection.products(vec![number])).await?.pop().flatten();
     found.ok_or_else(|| {
         Error::not_found(fill!(session.messages().staff_pages.no_product, product = format_id(number)))
     })
@@ -188,7 +179,7 @@ pub(super) async fn product_page(
     actions: fn(&Session, &Value) -> Markup,
 ) -> PageResult {
     let strings = &session.messages().staff_pages;
-    let product = load_product(&session, &product_param).await?;
+    let product = load_product(&session, &product_param).await?.version_and_terms_json;
     let names_in = |list: &str| -> Vec<&str> {
         product[list].as_array().into_iter().flatten().filter_map(Value::as_str).collect()
     };
@@ -331,17 +322,14 @@ fn calculator_field_values(
 }
 
 /// Builds the terms in the format that `fen schedule` accepts.
-fn build_schedule_terms(
-    fields: &[(&'static str, String)],
-    product: Option<&Value>,
-) -> Result<(Terms, Currency), FieldError> {
+fn build_schedule_terms(fields: &[(&'static str, String)]) -> Result<(Terms, Currency), FieldError> {
     let text = |name: &str| {
         fields.iter().find(|(field_name, _)| *field_name == name).map_or("", |(_, text)| text.as_str())
     };
     let specified = |name: &str| Some(text(name)).filter(|text| !text.is_empty());
     let rate = if text("rate_per") == "day" { "daily_rate" } else { "annual_rate" };
     let unit = Currency::from_code(&text("currency").to_uppercase()).map_or(2, Currency::decimals);
-    let mut terms = json!({
+    let terms = json!({
         "principal": text("principal").replace(',', ""), "currency": text("currency").to_uppercase(), rate: text("rate"),
         "periods": specified("periods"), "period": {"unit": text("unit"), "every": specified("every")},
         "amortisation": text("amortisation"), "interest": text("interest"),
@@ -349,12 +337,6 @@ fn build_schedule_terms(
         "disbursed_on": text("disbursed_on"), "first_due_on": specified("first_due_on"),
         "rounding": {"mode": "half_even", "to": Money::new(1).display(unit).to_string()},
     });
-    let product_terms: Map<String, Value> = product.and_then(Value::as_object).cloned().unwrap_or_default();
-    for name in ["grace", "down_payment_percent", "flat_base"] {
-        if let Some(value) = product_terms.get(name) {
-            terms[name] = value.clone();
-        }
-    }
     fen_json::terms::parse_loan_terms(&to_json_with_string_numbers(&terms))
 }
 
@@ -381,20 +363,26 @@ pub(super) async fn calculator_page(session: Session, query: PageQuery) -> PageR
         "" => None,
         product_param => Some(load_product(&session, product_param).await?),
     };
-    let today = session.query_ledger(|connection| connection.day_end_status()).await?.business_date;
-    let today = today.map_or_else(|| "2026-03-02".to_owned(), show::format_business_date);
-    let fields = calculator_field_values(&query, product.as_ref(), &today);
-    let calculated = build_schedule_terms(&fields, product.as_ref())
-        .map_err(|error| (error.field, error.reason))
-        .and_then(|(terms, currency)| {
-            let found = schedule(&terms)
-                .map_err(|status| (status.field().to_owned(), format!("{status}: {}", status.help())))?;
-            Ok((terms, currency, found))
-        });
+    let today = show::format_business_date(session.query_ledger(calendar::business_date_or_today).await?);
+    let fields = calculator_field_values(
+        &query,
+        product.as_ref().map(|stored| &stored.version_and_terms_json),
+        &today,
+    );
+    let calculated = build_schedule_terms(&fields).map_err(|error| (error.field, error.reason)).and_then(
+        |(terms, currency)| {
+            let product = product.as_ref().and_then(|stored| stored.product.as_ref());
+            // A product's fees and rounding unit are in its own currency.
+            let estimate =
+                estimate_loan(&terms, product.filter(|product| product.ledger.get() == currency.number()))
+                    .map_err(|status| (status.field().to_owned(), format!("{status}: {}", status.help())))?;
+            Ok((currency, estimate))
+        },
+    );
     let body = html! {
         (calculator_form(strings, &fields, query_param(&query, "product")))
         @match &calculated {
-            Ok((terms, currency, found)) => (render_calculated_schedule(strings, terms, *currency, found)),
+            Ok((currency, estimate)) => (render_calculated_schedule(strings, *currency, estimate)),
             Err((field, reason)) => (layout::render_message(MessageSeverity::Error, &html! { p role="alert" { b { (show::localized_ledger_term(field)) } ": " (reason) } })),
         }
     };
@@ -433,10 +421,12 @@ fn calculator_form(strings: &Staff, fields: &[(&'static str, String)], product: 
     }
 }
 
-fn render_calculated_schedule(strings: &Staff, terms: &Terms, of: Currency, found: &Schedule) -> Markup {
-    let ledger = of.number();
+fn render_calculated_schedule(strings: &Staff, of: Currency, estimate: &LoanEstimate) -> Markup {
+    let (ledger, found) = (of.number(), &estimate.schedule);
     let sum = |money: Money| unsigned_money(ledger, money.get());
-    let cost = annual_cost(terms, found)
+    let cost = estimate
+        .annual_cost
+        .as_ref()
         .map_or_else(|| "-".to_owned(), |cost| format!("{} %", decimal(&cost.to_string())));
     let metrics = [
         (strings.total, html! { (sum(found.total)) " " small { (of) } }),

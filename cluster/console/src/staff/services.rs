@@ -8,6 +8,7 @@
 pub mod general_ledger;
 
 use super::background_jobs::lock_file_registration;
+use super::details::truncate_erased_documents;
 use super::files::load_payment_file_rules;
 use crate::host::User;
 use fen_access::role::Permission;
@@ -21,7 +22,7 @@ use fen_payments::ledger::LedgerError;
 use fen_payments::run::RunError;
 use fen_payments::run_at_low_priority;
 use fen_payments::uploads::UploadDirectory;
-use fen_workflows::customer::{self, UnsettledObligation};
+use fen_workflows::customer;
 use fen_workflows::files::{FileSubmission, PaymentFiles, PaymentFilesError};
 use fen_workflows::order::new_id;
 use std::path::{Path, PathBuf};
@@ -162,23 +163,16 @@ impl UserWorkflows {
 
     /// Erases a customer who has no balance and no open loan. Returns the nodes that have not erased them yet.
     pub fn erase_customer(&self, number: u64) -> Result<Vec<String>, ServiceError> {
-        let books = &*self.user.ledger_connection;
-        let obstacle = match customer::first_unsettled_obligation(
-            books,
-            &customer::customer_accounts(books, number)?,
-        )? {
-            Some(UnsettledObligation::Account(account)) => {
-                format!("account {account} has a balance or pending transfers")
-            }
-            Some(UnsettledObligation::Loan(loan)) => format!("loan {loan} is not repaid"),
-            None => {
-                let file = self.user.customer_file.as_deref();
-                return Ok(file
-                    .ok_or_else(|| ServiceError::invalid_request("there is no customer file"))?
-                    .erase(number)?);
-            }
-        };
-        Err(ServiceError::invalid_request(format!("customer {number} cannot be erased: {obstacle}")))
+        let file = self.user.customer_file.as_deref();
+        let file = file.ok_or_else(|| ServiceError::invalid_request("there is no customer file"))?;
+        if let Some(obstacle) = customer::erasure_obstacle(&*self.user.ledger_connection, file, number)? {
+            return Err(ServiceError::invalid_request(format!(
+                "customer {number} cannot be erased: {obstacle}"
+            )));
+        }
+        let lagging_nodes = file.erase(number)?;
+        truncate_erased_documents(self.payment_files_directory.as_deref(), file)?;
+        Ok(lagging_nodes)
     }
 
     /// Renders a document.

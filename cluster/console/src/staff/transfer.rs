@@ -29,9 +29,6 @@ use fen_workflows::reversal::{find_reversal, find_transfer_to_reverse};
 use maud::{Markup, html};
 use std::time::Instant;
 
-/// The transfer code for payments that a teller enters manually.
-const MANUAL_PAYMENT_CODE: u16 = 1;
-
 /// Submits the payment that a form describes. With `timeout_secs` it is a reservation, and 0 means until it is posted or released.
 async fn send(
     posted: &PostedForm,
@@ -54,7 +51,7 @@ async fn send(
             credit_account_id: payee,
             amount: form.amount("amount", ledger)?.get(),
             ledger,
-            code: MANUAL_PAYMENT_CODE,
+            code: payment::DEFAULT_PAYMENT_CODE,
             reference,
         };
         let transfer = match timeout_secs {
@@ -211,8 +208,8 @@ pub(super) async fn transfer_page(session: Session, Path(raw_id): Path<String>) 
 /// Renders the user who requested a payment. The lookup may scan far back in history, so the page does not
 /// wait for it.
 async fn render_requester(session: &Session, number: u128, started_at: Instant) -> Markup {
-    let lookup = session
-        .cached_history_lookup((format!("requester of {number}"), started_at), move |connection| {
+    let lookup =
+        session.cached_history_lookup(format!("requester of {number}"), started_at, move |connection| {
             Ok(connection.requested_by(vec![TransferId::new(number)])?.pop().flatten())
         });
     let Ok(lookup) = lookup.await else { return html! {} };
@@ -262,8 +259,7 @@ fn render_payment_reversal_form(session: &Session, transfer: &Transfer) -> Marku
 }
 
 fn find_reservation(connection: &dyn Connection, number: u128) -> Result<Transfer, ActionError> {
-    let found = connection.transfer(TransferId::new(number))?;
-    let found = found.filter(|transfer| transfer.flags.contains(TransferFlags::PENDING));
+    let found = payment::find_reservation(connection, number)?;
     let labels = &MessageCatalog::current().staff_pages;
     Ok(found.ok_or_else(|| {
         FormError::for_field("", fill!(labels.no_reservation, reservation = format_id(number)))

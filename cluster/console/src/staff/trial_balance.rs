@@ -142,7 +142,8 @@ type AccountsWithBalances = (Vec<(Account, Option<Balances>)>, Option<String>);
 
 fn fetch_trial_balance_accounts(
     connection: &dyn Connection,
-    (ledger, code): (u32, u16),
+    ledger: u32,
+    code: u16,
     as_of: Option<BusinessDate>,
     after: Option<String>,
 ) -> Result<AccountsWithBalances, ConnectionError> {
@@ -198,9 +199,7 @@ pub(super) async fn trial_balance_accounts_page(
     let as_of = parse_as_of_date(&requested)?;
     let after = Some(query_param(&requested, "after").to_owned()).filter(|after| !after.is_empty());
     let (found, next) = session
-        .query_ledger(move |connection| {
-            fetch_trial_balance_accounts(connection, (ledger, code), as_of, after)
-        })
+        .query_ledger(move |connection| fetch_trial_balance_accounts(connection, ledger, code, as_of, after))
         .await?;
     let day = query_param(&requested, "as_of");
     let row = |(account, balances): &(Account, Option<Balances>)| {

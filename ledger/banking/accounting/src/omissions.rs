@@ -2,7 +2,6 @@
 //! has cleared.
 
 use crate::balances::ChartMappingKey;
-use crate::business_year::BusinessYear;
 use crate::chart::{AccountKind, Chart};
 use crate::days::{current_business_date, to_business_date};
 use crate::error::AccountingError;
@@ -85,7 +84,7 @@ pub fn check_period_end(
     books: &dyn Connection,
     chart: &Chart,
     rates: Option<&ExchangeRates>,
-    BusinessYear { last_day, .. }: BusinessYear,
+    last_day: Day,
 ) -> Result<Vec<PeriodEndOmission>, AccountingError> {
     let mut omissions = Vec::new();
     if let Some(rates) = rates {

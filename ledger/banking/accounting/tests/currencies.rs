@@ -155,7 +155,7 @@ fn foreign_income_uses_transaction_date_rate() {
     let income = income_in_functional_currency(&books, &chart, &rates, days).unwrap();
     let fees = income.iter().find(|((_, index), _)| chart.accounts[*index].number == "4100").unwrap().1;
     assert_eq!((fees.net_balance().0, fees.net_balance().1.get()), (PostingSide::Credit, Some(70_000)));
-    assert_eq!(check_period_end(&books, &chart, Some(&rates), year(2026)).unwrap(), []);
+    assert_eq!(check_period_end(&books, &chart, Some(&rates), year(2026).last_day).unwrap(), []);
     close::plan_year_end_close(&books, &chart, year(2026), Some(&rates)).unwrap().execute(&books).unwrap();
     assert_eq!(balance(&books, internal::default_retained_earnings_account(base_currency, 3201).id), 75_000);
     assert_eq!(
@@ -181,7 +181,7 @@ fn missed_revaluation_is_reported_and_booked_into_the_closed_year() {
         .unwrap();
     close_days(&books, "2026-12-31");
     // The bank owes 995.00 dollars, and the rate has risen by 0.10.
-    let omissions = check_period_end(&books, &chart, Some(&rates), year(2026)).unwrap();
+    let omissions = check_period_end(&books, &chart, Some(&rates), year(2026).last_day).unwrap();
     assert!(
         matches!(
             omissions[..],
@@ -194,7 +194,7 @@ fn missed_revaluation_is_reported_and_booked_into_the_closed_year() {
     close_days(&books, "2027-01-10");
     let late = plan_revaluation(&books, &chart, &rates, last).unwrap();
     assert_eq!(post_revaluation(&books, base_currency, &late).unwrap(), 1);
-    assert_eq!(check_period_end(&books, &chart, Some(&rates), year(2026)).unwrap(), []);
+    assert_eq!(check_period_end(&books, &chart, Some(&rates), year(2026).last_day).unwrap(), []);
     let result = |first: &str, last: &str| {
         let mut sum = DebitsAndCredits::default();
         income_statement_totals(&books, &chart, day(first), day(last))

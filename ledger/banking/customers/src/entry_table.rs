@@ -360,7 +360,7 @@ impl EntryFileIndex {
                     let from = (row_index - first_new) * KEY_ENTRY_BYTES;
                     appended[from..from + KEY_ENTRY_BYTES].copy_from_slice(&entry);
                 } else {
-                    zero_erased_customer((keys, records), row_index, customer)?;
+                    zero_erased_customer(keys, records, row_index, customer)?;
                     keys.write_all_at(&entry, key_offset(row_index))?;
                 }
             }
@@ -375,11 +375,7 @@ impl EntryFileIndex {
 }
 
 /// Overwrites the previous content of an erased customer with zeros.
-fn zero_erased_customer(
-    (keys, records): (&File, &File),
-    row: usize,
-    customer: &SealedEntry,
-) -> io::Result<()> {
+fn zero_erased_customer(keys: &File, records: &File, row: usize, customer: &SealedEntry) -> io::Result<()> {
     if !customer.is_erased() {
         return Ok(());
     }

@@ -210,7 +210,8 @@ impl NameIndexChunk {
     fn find_matching_rows(
         &self,
         parts: &RequiredSubstrings<'_>,
-        (found, limit): (&AtomicUsize, usize),
+        found: &AtomicUsize,
+        limit: usize,
     ) -> Vec<u32> {
         let mut rows = Vec::new();
         for position in self.bigrams.candidates(&parts.bigram_columns) {
@@ -341,7 +342,7 @@ impl NameIndex {
         let (parts, found) = (RequiredSubstrings::new(texts), AtomicUsize::new(0));
         self.scan_in_parallel(&|chunk| {
             if found.load(Ordering::Relaxed) < limit {
-                chunk.find_matching_rows(&parts, (&found, limit))
+                chunk.find_matching_rows(&parts, &found, limit)
             } else {
                 Vec::new()
             }

@@ -55,7 +55,8 @@ impl CustomerDocument {
     fn build_email(
         &self,
         to: &str,
-        (format, file): (DocumentFormat, &[u8]),
+        format: DocumentFormat,
+        file: &[u8],
         settings: &DocumentSettings,
     ) -> String {
         let texts = DocumentLabels::of(self.language);
@@ -92,7 +93,8 @@ impl CustomerDocument {
     pub fn send(
         &self,
         to: &str,
-        file: (DocumentFormat, &[u8]),
+        format: DocumentFormat,
+        file: &[u8],
         settings: &DocumentSettings,
     ) -> Result<(), DocumentError> {
         let mail = &settings.mail;
@@ -114,10 +116,9 @@ impl CustomerDocument {
             .stdout(Stdio::null())
             .spawn()
             .map_err(|error| send_error(&error))?;
-        let written = child
-            .stdin
-            .take()
-            .map_or(Ok(()), |mut message| message.write_all(self.build_email(to, file, settings).as_bytes()));
+        let written = child.stdin.take().map_or(Ok(()), |mut message| {
+            message.write_all(self.build_email(to, format, file, settings).as_bytes())
+        });
         let status = child.wait().map_err(|error| send_error(&error))?;
         if !status.success() {
             return Err(send_error(&status));
@@ -152,7 +153,7 @@ mod tests {
         let document =
             CustomerDocument { title, file_name: "statement-1001".to_owned(), ..CustomerDocument::default() };
         let settings = DocumentSettings { bank: "Small Bank".to_owned(), ..DocumentSettings::default() };
-        let message = document.build_email("a@b.c", (DocumentFormat::Csv, &[7; 500]), &settings);
+        let message = document.build_email("a@b.c", DocumentFormat::Csv, &[7; 500], &settings);
         assert!(message.lines().all(|line| line.len() <= 100), "{message}");
         assert!(message.contains("filename=\"statement-1001.csv\"") && message.contains("To: a@b.c\r\n"));
         assert!(message.starts_with("Date: ") && message.contains(" +0000\r\nMessage-ID: <"), "{message}");

@@ -33,11 +33,22 @@ fn append_line(path: &Path, line: &str) -> io::Result<()> {
 }
 
 impl SentStatementDirectory {
-    /// Returns the directories that are registered in the bank's files directory.
+    /// Completes an erasure in every directory that is registered in the bank's files directory.
     ///
     /// # Errors
-    /// Returns an error if the list cannot be read.
-    pub fn registered_directories(files: &Path) -> io::Result<Vec<Self>> {
+    /// Same as [`Self::truncate_erased_customer_files`]. The error names the directory.
+    pub fn truncate_erased_files_in_all(files: &Path, customers: &dyn CustomerFile) -> io::Result<()> {
+        let with_path = |path: &Path, error: io::Error| {
+            io::Error::new(error.kind(), format!("{}: {error}", path.display()))
+        };
+        for outbox in Self::registered_directories(files).map_err(|error| with_path(files, error))? {
+            outbox.truncate_erased_customer_files(customers).map_err(|error| with_path(&outbox.0, error))?;
+        }
+        Ok(())
+    }
+
+    /// Returns the directories that are registered in the bank's files directory.
+    fn registered_directories(files: &Path) -> io::Result<Vec<Self>> {
         let list = read_if_present(&files.join(OUTBOX_LIST_FILE))?;
         Ok(list.lines().filter(|line| !line.is_empty()).map(|line| Self(line.into())).collect())
     }

@@ -390,7 +390,7 @@ fn draw_text_runs(
     for run in shaped.chunk_by(|one, other| one.1.face == other.1.face) {
         // A fallback font has only one weight, so simulate bold by stroking the glyph outlines.
         let is_synthetic_bold = style.is_bold && matches!(run[0].1.face, FontFaceId::Fallback(_));
-        document.draw_text((x, y), (style.size, style.grey), is_synthetic_bold, run);
+        document.draw_text((x, y), style.size, style.grey, is_synthetic_bold, run);
         x += run.iter().map(|(_, shaped)| shaped.advance * style.size).sum::<f32>();
     }
 }

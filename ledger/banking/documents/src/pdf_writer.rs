@@ -104,7 +104,8 @@ impl PdfDocument {
     pub(crate) fn draw_text(
         &mut self,
         (x, y): (f32, f32),
-        (size, grey): (f32, u8),
+        size: f32,
+        grey: u8,
         is_synthetic_bold: bool,
         run: &[(char, Glyph)],
     ) {
@@ -144,7 +145,7 @@ impl PdfDocument {
         for (face, used) in &self.fonts {
             let file = fonts.file(*face).ok_or_else(|| to_render_error("a font is missing"))?;
             let font = refs.next();
-            embed_font_subset(&mut pdf, &mut refs, font, used, (&file.data[..], file.face_index))?;
+            embed_font_subset(&mut pdf, &mut refs, font, used, &file.data[..], file.face_index)?;
             embedded.push((*face, font));
         }
         let mut kids = Vec::new();
@@ -176,7 +177,8 @@ fn embed_font_subset(
     refs: &mut PdfObjectIdAllocator,
     font: Ref,
     used: &UsedGlyphs,
-    (data, index): (&[u8], u32),
+    data: &[u8],
+    index: u32,
 ) -> Result<(), DocumentError> {
     let face = Face::parse(data, index).map_err(to_render_error)?;
     let subset = subsetter::subset(data, index, &used.remapper).map_err(to_render_error)?;

@@ -1,5 +1,6 @@
 //! A collector's work and the portfolio reports: lists, cases, assignments, promises to pay and reminders.
 
+use crate::calendar::business_date_or_today;
 use crate::input::field_error;
 use crate::order::{CommandError, CommandOutcome, execute_agreement_command};
 use fen_book::agreement::command::{
@@ -8,11 +9,12 @@ use fen_book::agreement::command::{
 use fen_book::collections::{CollectionAction, CollectionCaseOperation, LABEL_BYTES_MAX, is_valid_label};
 use fen_book::{AccountId, Amount, BusinessDate};
 use fen_connection::{Connection, ConnectionError, report_query};
+use fen_customers::{ContactNote, CustomerDetails};
 use fen_json::collections::{
     CollectionCase, LoansDueSoonQuery, PortfolioQuality, PortfolioQuery, RollRates, VintageCurves, WorkList,
     WorkListQuery,
 };
-use fen_json::report::TypedReportQuery;
+use fen_json::report::{TypedReportQuery, format_business_date};
 use fen_json::responses::Date;
 use fen_terms::Day;
 
@@ -111,6 +113,30 @@ pub fn vintage_curves(
 /// Returns the number of a loan's borrower in the customer file.
 pub fn borrower_customer_number(case: &CollectionCase) -> u64 {
     crate::customer::customer_number(case.account_id.0)
+}
+
+/// Builds the change to the borrower's record that adds a contact note, dated on the business date.
+///
+/// # Errors
+/// Returns an error if the author or the text is invalid, or the ledger request fails.
+pub fn contact_note_change(
+    books: &dyn Connection,
+    case: &CollectionCase,
+    id: u128,
+    author: &str,
+    text: &str,
+) -> Result<(u64, CustomerDetails), CommandError> {
+    let note = ContactNote {
+        id,
+        contacted_on: format_business_date(business_date_or_today(books)?),
+        loan_id: case.loan_id.0,
+        author: author.to_owned(),
+        text: text.to_owned(),
+    };
+    match note.validation_error() {
+        Some(error) => Err(field_error(error.field(), error.to_string()).into()),
+        None => Ok((borrower_customer_number(case), CustomerDetails::default().with_contact_note(&note))),
+    }
 }
 
 fn build_collection_command(case: &CollectionCase, act: CollectionAction) -> AgreementOperation {

@@ -78,7 +78,7 @@ impl<'b> DecisionService<'b> {
         };
         match (&self.recorder, &case.id) {
             (Some(recorder), Some(id)) => {
-                recorder.decide_and_record((case, id), &self.decider, &request, scratch)
+                recorder.decide_and_record(case, id, &self.decider, &request, scratch)
             }
             _ => Ok((self.decider.decide(&request, scratch), RecordedDecision::default())),
         }

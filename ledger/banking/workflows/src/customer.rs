@@ -1,14 +1,19 @@
 //! A customer's accounts, loans and record. The customer number is the upper half of their account ids.
 //! An account with a short id is its own customer.
 
+use crate::formatting::parse_amount;
 use crate::loan::{LoanResponse, MinorUnits};
-use crate::order::{CommandError, CommandOutcome, open_account, short_number_from_id};
+use crate::order::{CommandError, CommandOutcome, change_agreement, open_account, short_number_from_id};
+use fen_book::agreement::command::AgreementAction;
 use fen_book::customer::{CustomerRecord, CustomerState};
 use fen_book::{AccountFlags, Amount, LedgerCode, Transfer};
 use fen_connection::{Connection, ConnectionError, report_query};
-use fen_json::agreement_reply::CustomerResponse;
+use fen_customers::{CustomerFile, CustomerSearchHit, DetailField};
+use fen_json::agreement_reply::{AgreementsResponse, CustomerResponse};
 use fen_ledger::search::Bounds;
 use fen_ledger::{Account, AccountId, AccountSearch, Code, Direction, Period, TransferSearch};
+use fen_terms::Currency;
+use thiserror::Error;
 
 /// The transfer code of loan disbursements.
 const DISBURSEMENT_CODE: u16 = fen_book::loan::codes::EVENT_CODE + 2;
@@ -93,6 +98,30 @@ pub fn open_next_account(
     }
 }
 
+/// Returns the customers who have this identity number, whatever its case, spaces and punctuation.
+///
+/// # Errors
+/// Returns an error if the customer file does not respond.
+pub fn find_by_identity(
+    file: &dyn CustomerFile,
+    identity: &str,
+) -> Result<Vec<CustomerSearchHit>, ConnectionError> {
+    const MATCHES_MAX: usize = 10;
+    let plain = |text: &str| {
+        text.chars().filter(|character| character.is_alphanumeric()).collect::<String>().to_lowercase()
+    };
+    let identity = plain(identity);
+    let mut found = if identity.is_empty() { Vec::new() } else { file.find_by_name(&identity, MATCHES_MAX)? };
+    found.retain(|found| {
+        found
+            .details
+            .get(DetailField::IdentityNumber)
+            .split([',', ';'])
+            .any(|number| plain(number) == identity)
+    });
+    Ok(found)
+}
+
 /// Returns the loans of all accounts, each with its account's ledger.
 pub fn loans_with_ledgers(
     connection: &dyn Connection,
@@ -106,8 +135,150 @@ pub fn loans_with_ledgers(
     Ok(loans)
 }
 
+/// Returns the agreements on each account.
+///
+/// # Errors
+/// Returns the same errors as [`Connection::read`].
+pub fn account_agreements(
+    connection: &dyn Connection,
+    accounts: &[Account],
+) -> Result<Vec<Option<AgreementsResponse>>, ConnectionError> {
+    connection.run_report(report_query::Rules(accounts.iter().map(|account| account.id).collect()))
+}
+
+/// Returns the customer's status and limits from the agreements on their accounts.
+pub fn find_record(agreements: &[Option<AgreementsResponse>]) -> Option<&CustomerResponse> {
+    agreements.iter().flatten().find_map(|agreed| agreed.customer.as_ref())
+}
+
+/// A change of a customer's status and limits. `None` keeps a value. A limit is an amount in major units, or `none` to
+/// remove it.
+#[derive(Clone, Copy, Default, PartialEq, Eq, Debug)]
+pub struct RecordChange<'a> {
+    /// The status.
+    pub state: Option<CustomerState>,
+    /// The identification level.
+    pub level: Option<u8>,
+    /// The currency of the limits. The default is that of the accounts, if they have only one.
+    pub currency: Option<Currency>,
+    /// The most that may be paid to others per day.
+    pub day_max: Option<&'a str>,
+    /// The most that may be paid to others per calendar year.
+    pub year_max: Option<&'a str>,
+    /// The most that all accounts may hold together.
+    pub balance_max: Option<&'a str>,
+    /// The most that may be owed on accounts and loans together.
+    pub owed_max: Option<&'a str>,
+    /// Whether the customer agreed to data sharing.
+    pub shares_facts: Option<bool>,
+    /// The customer's number in the bank's other systems.
+    pub reference: Option<u128>,
+}
+
+/// The reason why a customer's status and limits were not changed.
+#[derive(Debug, Error)]
+pub enum RecordChangeError {
+    /// The record is stored with the customer's accounts, and there is none.
+    #[error("the customer has no account")]
+    NoAccount,
+    /// A limit has no currency, because the accounts are in several.
+    #[error("the customer's accounts are in several currencies")]
+    SeveralCurrencies,
+    /// A limit is not an amount in the currency of the limits.
+    #[error("'{text}' is not an amount")]
+    InvalidAmount {
+        /// The limit as entered.
+        text: String,
+        /// The currency.
+        ledger: u32,
+    },
+    /// The customer cannot be closed yet.
+    #[error(transparent)]
+    Unsettled(UnsettledObligation),
+    /// The ledger rejected the record.
+    #[error("rejected: {}", .0.status)]
+    Rejected(CommandOutcome),
+    /// A query failed, and nothing was changed.
+    #[error(transparent)]
+    Read(#[from] ConnectionError),
+    /// A command has no outcome. A retry is idempotent.
+    #[error(transparent)]
+    Command(#[from] CommandError),
+}
+
+impl RecordChange<'_> {
+    /// Stores the changed record on all of a customer's accounts. Does nothing if the record stays the same.
+    ///
+    /// # Errors
+    /// May return any [`RecordChangeError`].
+    pub fn apply(&self, books: &dyn Connection, accounts: &[Account]) -> Result<(), RecordChangeError> {
+        if *self == Self::default() {
+            return Ok(());
+        }
+        if accounts.is_empty() {
+            return Err(RecordChangeError::NoAccount);
+        }
+        let agreements = account_agreements(books, accounts)?;
+        let stored = find_record(&agreements);
+        let before = stored_or_default_record(stored)?;
+        let record = self.changed_record(&before, accounts)?;
+        if stored.is_some() && record == before {
+            return Ok(());
+        }
+        // A closed customer can neither pay nor be paid, so any balance or debt would remain forever.
+        if self.state == Some(CustomerState::Closed)
+            && let Some(obligation) = first_unsettled_obligation(books, accounts)?
+        {
+            return Err(RecordChangeError::Unsettled(obligation));
+        }
+        for account in accounts {
+            let action = AgreementAction::SetCustomer(Box::new(record.clone()));
+            let outcome = change_agreement(books, account.id.get(), None, action)?;
+            if !outcome.is_success() {
+                return Err(RecordChangeError::Rejected(outcome));
+            }
+        }
+        Ok(())
+    }
+
+    fn changed_record(
+        &self,
+        before: &CustomerRecord,
+        accounts: &[Account],
+    ) -> Result<CustomerRecord, RecordChangeError> {
+        let has_limits = self.day_max.or(self.year_max).or(self.balance_max).or(self.owed_max).is_some();
+        let ledger = match self.currency {
+            Some(currency) => LedgerCode::new(currency.number()),
+            None if has_limits && before.ledger.is_zero() => {
+                only_currency(accounts).ok_or(RecordChangeError::SeveralCurrencies)?
+            }
+            None => before.ledger,
+        };
+        let limit = |entered: Option<&str>, current: Option<Amount>| match entered {
+            None => Ok(current),
+            Some("none") => Ok(None),
+            Some(text) => {
+                parse_amount(text, ledger.get()).map(|minor| Some(Amount::new(minor))).ok_or_else(|| {
+                    RecordChangeError::InvalidAmount { text: text.to_owned(), ledger: ledger.get() }
+                })
+            }
+        };
+        Ok(CustomerRecord {
+            state: self.state.unwrap_or(before.state),
+            level: self.level.unwrap_or(before.level),
+            ledger,
+            day_max: limit(self.day_max, before.day_max)?,
+            year_max: limit(self.year_max, before.year_max)?,
+            balance_max: limit(self.balance_max, before.balance_max)?,
+            owed_max: limit(self.owed_max, before.owed_max)?,
+            shares_facts: self.shares_facts.unwrap_or(before.shares_facts),
+            reference: self.reference.unwrap_or(before.reference),
+        })
+    }
+}
+
 /// Returns a customer's stored record, or that of an active customer without limits if there is none.
-pub fn stored_or_default_record(stored: Option<&CustomerResponse>) -> Result<CustomerRecord, CommandError> {
+fn stored_or_default_record(stored: Option<&CustomerResponse>) -> Result<CustomerRecord, CommandError> {
     let invalid = |field: &str| CommandError::InvalidResponse(format!("the customer's {field} is invalid"));
     let limit = |field: fn(&CustomerResponse) -> Option<MinorUnits<u128>>| {
         stored.and_then(field).map(|minor| Amount::new(minor.0))
@@ -128,25 +299,39 @@ pub fn stored_or_default_record(stored: Option<&CustomerResponse>) -> Result<Cus
 }
 
 /// Returns the currency of a customer's accounts if they have only one. It is the default for the customer's limits.
-pub fn only_currency(accounts: &[Account]) -> Option<LedgerCode> {
+fn only_currency(accounts: &[Account]) -> Option<LedgerCode> {
     let ledger = accounts.first()?.ledger;
     accounts.iter().all(|account| account.ledger == ledger).then_some(ledger)
 }
 
 /// An obligation that prevents offboarding a customer.
-#[derive(Clone, PartialEq, Eq, Debug)]
+#[derive(Clone, PartialEq, Eq, Debug, Error)]
 pub enum UnsettledObligation {
     /// An account has a non-zero balance or pending transfers.
+    #[error("account {0} has a balance or pending transfers")]
     Account(AccountId),
     /// The loan with this id has not been repaid.
+    #[error("loan {0} is not repaid")]
     Loan(String),
 }
 
-/// Returns the customer's first unsettled obligation, if any.
+/// Returns the obligation that prevents erasing a customer, if any: a customer with funds or debts must remain
+/// identifiable. A record that cannot be read, because its key is lost, identifies nobody. It must be erased before the
+/// customer can be entered again, so nothing prevents that.
 ///
 /// # Errors
-/// Returns the same errors as [`Connection::read`].
-pub fn first_unsettled_obligation(
+/// Returns an error if the ledger or the customer file does not respond.
+pub fn erasure_obstacle(
+    connection: &dyn Connection,
+    file: &dyn CustomerFile,
+    customer: u64,
+) -> Result<Option<UnsettledObligation>, ConnectionError> {
+    let obligation = first_unsettled_obligation(connection, &customer_accounts(connection, customer)?)?;
+    Ok(if obligation.is_some() && file.lookup_details(customer)?.is_some() { obligation } else { None })
+}
+
+/// Returns the customer's first unsettled obligation, if any.
+fn first_unsettled_obligation(
     connection: &dyn Connection,
     accounts: &[Account],
 ) -> Result<Option<UnsettledObligation>, ConnectionError> {

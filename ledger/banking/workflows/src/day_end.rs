@@ -3,13 +3,15 @@
 //!
 //! If interrupted at any point, the same call resumes the work and produces the same ledger state.
 
-use crate::files::{DuePaymentWork, LoadedPaymentFileRules, PaymentFiles, PaymentFilesError};
+use crate::files::{DuePaymentWork, PaymentFiles, PaymentFilesError};
 use fen_book::BusinessDate;
 use fen_book::loan::command::{LoanCommand, LoanReply};
 use fen_book::loan::day_end::DayEndReply;
 use fen_book::loan::status::LoanStatus;
 use fen_connection::{Connection, ConnectionError};
+use fen_json::report::format_business_date;
 use fen_ledger::future_days::check_day_to_close;
+use fen_payments::rules::PaymentFileRules;
 
 /// The progress or final result of a day-end run.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
@@ -33,13 +35,13 @@ pub struct DayEndProgress {
 pub fn close_days_through(
     connection: &dyn Connection,
     payment_files: &PaymentFiles<'_>,
-    taken: &LoadedPaymentFileRules,
+    rules: &PaymentFileRules,
     through: BusinessDate,
     on_progress: &mut dyn FnMut(&DayEndProgress),
 ) -> Result<DayEndProgress, PaymentFilesError> {
     let mut state = (DayEndProgress::default(), on_progress);
     let run_files = |(progress, on_progress): &mut (DayEndProgress, &mut dyn FnMut(&DayEndProgress))| {
-        let next_due_on = execute_due_payment_files(payment_files, taken, progress)?;
+        let next_due_on = execute_due_payment_files(payment_files, rules, progress)?;
         on_progress(progress);
         Ok::<_, PaymentFilesError>(next_due_on)
     };
@@ -66,6 +68,12 @@ pub fn close_days<S, F: From<ConnectionError>>(
     run_files: impl Fn(&mut S) -> Result<Option<BusinessDate>, F>,
     on_chunk: impl Fn(&mut S, &DayEndReply),
 ) -> Result<DayEndReply, F> {
+    if through.get() <= 0 {
+        let day = format_business_date(through);
+        return Err(
+            ConnectionError::invalid_request(format!("{day} is before 1970-01-02: check the year")).into()
+        );
+    }
     // The ledger would reject only the last step, after earlier days and their payment files.
     check_day_to_close(through).map_err(|error| ConnectionError::Ledger(error.into()))?;
     let was_open = connection.day_end_status()?.business_date.is_none_or(|today| today <= through);
@@ -114,10 +122,10 @@ fn run_day_end_chunk(
 /// skipped, so it blocks nothing else.
 fn execute_due_payment_files(
     payment_files: &PaymentFiles<'_>,
-    taken: &LoadedPaymentFileRules,
+    rules: &PaymentFileRules,
     progress: &mut DayEndProgress,
 ) -> Result<Option<BusinessDate>, PaymentFilesError> {
-    payment_files.for_each_due_file(taken, |due| {
+    payment_files.for_each_due_file(rules, |due| {
         let entry = match due {
             DuePaymentWork::File(entry) => entry,
             DuePaymentWork::UnauthorisedInstructions(error) => {
@@ -160,6 +168,14 @@ mod tests {
         fn shard_count(&self) -> Option<usize> {
             None
         }
+    }
+
+    #[test]
+    fn day_before_the_first_business_date_is_rejected() {
+        let ledger = Ledger::in_memory(Timestamp::new(1_000));
+        let closed: Result<_, ConnectionError> =
+            close_days(&ledger, BusinessDate::new(0), &mut (), |()| Ok(None), |(), _| ());
+        assert!(closed.unwrap_err().to_string().contains("1970-01-01 is before 1970-01-02"));
     }
 
     #[test]

@@ -10,14 +10,14 @@ use fen_terms::{Day, Rate};
 
 /// The number of the loan that a disbursement opens or draws on.
 #[derive(Clone, Copy, Debug)]
-pub struct LoanNumber {
+pub struct DisbursementLoanId {
     /// The number.
     pub value: u128,
     /// The id from which the number was generated, unless the user chose it.
     seed: Option<u128>,
 }
 
-impl LoanNumber {
+impl DisbursementLoanId {
     /// Returns a number that the user chose.
     pub fn chosen(value: u128) -> Self {
         Self { value, seed: None }
@@ -41,7 +41,7 @@ pub struct Disbursement {
     /// The event's id, which is the idempotency key.
     pub id: u128,
     /// The loan.
-    pub loan: LoanNumber,
+    pub loan: DisbursementLoanId,
     /// The loan product.
     pub product: u128,
     /// The borrower's account.

@@ -7,8 +7,8 @@ use fen_book::agreement::command::AgreementAction;
 use fen_book::loan::event::ChargeKind;
 use fen_book::loan::order::{LoanAction, Opening};
 use fen_book::loan::product::SpecifiedTerms;
-use fen_book::purpose::register::PARTIES_MAX;
-use fen_book::purpose::rule::PAYEES_MAX;
+use fen_book::restriction::register::PARTIES_MAX;
+use fen_book::restriction::rule::PAYEES_MAX;
 use fen_book::{AccountId, Amount, BusinessDate};
 use fen_json::loans::business_date;
 use fen_json::{FieldError, FieldPath, Json, terms};
@@ -157,8 +157,8 @@ mod tests {
     use super::*;
     use fen_book::Code;
     use fen_book::loan::order::{LoanOperation, Reschedule};
-    use fen_book::purpose::rule::SpendingRule;
     use fen_book::receivables::order::ReceivableAction;
+    use fen_book::restriction::rule::SpendingRule;
     use fen_json::command::{ExecCommand, parse_command};
     use serde_json::{Value, json};
 

@@ -11,16 +11,19 @@
 //! | [`repayment`] | loan repayments |
 //! | [`collections`] | work lists, promises to pay, reminders and portfolio reports |
 //! | [`voucher`] | posting, reversing and listing manual journal vouchers |
+//! | [`period`] | revaluation, and closing a month, a quarter or a year |
 //! | [`disbursement`] | disbursing a loan, once, under a given or a generated number |
 //! | [`repricing`] | a new rate for all open loans of a product |
 //! | [`loan`] | a loan's components, next instalment and annual cost |
+//! | [`loan_history`] | a loan's events and principal over time, from its postings |
+//! | [`portfolio`] | the loan portfolio by currency |
 //! | [`receivable`] | the price of a discounted receivable |
 //! | [`takings`] | looking up loans that are repaid from takings |
 //! | [`agreement`] | an account's deposit and spending restrictions |
 //! | [`interest`] | how a deposit's interest was calculated |
 //! | [`language`] | localised dates, spelled-out amounts and ledger terms |
 //! | [`credit`] | credit decisions, recorded and disbursed in one call |
-//! | [`customer`] | a customer's accounts, loans, status and limits |
+//! | [`customer`] | a customer's accounts and loans, changes of status and limits, and the check before an erasure |
 //! | [`calendar`] | the local date, which applies until a ledger has a business date |
 //! | [`files`] | payment files: check, submit, approve, execute, report |
 //! | [`first_day`] | whether a new ledger may start on a given date |
@@ -44,8 +47,11 @@ pub mod interbank;
 pub mod interest;
 pub mod language;
 pub mod loan;
+pub mod loan_history;
 pub mod order;
 pub mod payment;
+pub mod period;
+pub mod portfolio;
 pub mod receivable;
 pub mod repayment;
 pub mod repricing;

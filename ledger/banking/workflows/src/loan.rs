@@ -4,17 +4,48 @@ pub use fen_json::loan_reply::{ComponentAmounts, InstalmentView, LoanResponse};
 pub use fen_json::responses::MinorUnits;
 
 use fen_book::AccountId;
-use fen_terms::{AnnualCost, Draw, Money, Schedule, Terms};
+use fen_book::loan::money::Money as SignedMoney;
+use fen_book::loan::product::Product;
+use fen_terms::{AnnualCost, Draw, Fee, Money, RowKind, Schedule, Terms, TermsStatus, schedule};
 
-/// Returns the borrower's annual cost of a loan, from all disbursements and each schedule row on its due
-/// date. Returns `None` if less is repaid than was lent.
-pub fn annual_cost(terms: &Terms, schedule: &Schedule) -> Option<AnnualCost> {
-    let single_draw = [Draw { on: terms.disbursed_on, amount: terms.principal }];
-    let draws = if terms.disbursements.is_empty() { &single_draw[..] } else { &terms.disbursements[..] };
-    let minor = |money: Money| i128::try_from(money.get()).ok();
-    let lent = draws.iter().map(|draw| Some((draw.on, -minor(draw.amount)?)));
-    let paid = schedule.instalments.iter().map(|row| Some((row.due, minor(row.total)?)));
-    AnnualCost::of(&lent.chain(paid).collect::<Option<Vec<_>>>()?)
+/// The schedule and the cost of a loan that is not disbursed.
+#[derive(Clone, Debug)]
+pub struct LoanEstimate {
+    /// The schedule.
+    pub schedule: Schedule,
+    /// The borrower's annual cost, from all disbursements and each schedule row on its due date. It is `None` if less
+    /// is repaid than was lent.
+    pub annual_cost: Option<AnnualCost>,
+}
+
+/// Calculates a loan on these terms. A product adds its rounding, grace periods, down payment and fees.
+///
+/// # Errors
+/// Returns the reason why the terms have no schedule.
+pub fn estimate_loan(terms: &Terms, product: Option<&Product>) -> Result<LoanEstimate, TermsStatus> {
+    let mut terms = terms.clone();
+    let signed = |money: Money| SignedMoney::new(i128::try_from(money.get()).unwrap_or(i128::MAX));
+    if let Some(product) = product {
+        terms.rounding = product.terms.rounding.unwrap_or(terms.rounding);
+        terms.grace = product.terms.grace.unwrap_or(terms.grace);
+        terms.down_payment = product.terms.down_payment.or(terms.down_payment);
+        terms.flat_base = product.terms.flat_base.unwrap_or(terms.flat_base);
+        if let Some(rule) = product.fees.instalment {
+            for row in schedule(&terms)?.instalments.iter().filter(|row| row.kind == RowKind::Instalment) {
+                let fee = rule.of(signed(row.principal) + signed(row.interest), &terms.rounding);
+                terms.fees.push(Fee { on: row.due, amount: Money::new(fee.get().unsigned_abs()) });
+            }
+        }
+    }
+    let schedule = schedule(&terms)?;
+    let lent = terms.draws().into_iter().map(|Draw { on, amount }| {
+        let withheld =
+            product.map(|product| product.fees.fee_withheld_from_draw(signed(amount), &terms.rounding));
+        (on, (withheld.unwrap_or_default() - signed(amount)).get())
+    });
+    let paid = schedule.instalments.iter().map(|row| (row.due, signed(row.total).get()));
+    let annual_cost = AnnualCost::of(&lent.chain(paid).collect::<Vec<_>>());
+    Ok(LoanEstimate { schedule, annual_cost })
 }
 
 /// A part of what is paid on a loan.

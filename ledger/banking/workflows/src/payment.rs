@@ -3,23 +3,26 @@
 //! **Invariant.** Every follow-up to a payment or reservation has an id derived from the original's id, so it
 //! executes once regardless of how often or by which client it is requested.
 
+use crate::customer::customer_number;
 use crate::order::{CommandError, CommandOutcome, execute_agreement_command, post_transfers};
 use fen_accounting::{AccountingError, exchange};
 use fen_book::agreement::command::{AgreementAction, AgreementOperation};
 use fen_book::deposit::{ACCRUED_CODE, INTEREST_CODE, PENALTY_CODE, TAX_CODE};
 use fen_book::loan::order::{LoanAction, LoanOperation};
-use fen_book::purpose::BACKDATED_ENTRY_CODE;
 use fen_book::receivables::order::{ReceivableAction, ReceivableAssignment, ReceivableOperation};
 use fen_book::receivables::{CLAIM_DUE_PAYMENT_CODE, DISCOUNT_CODE, RECOURSE_CODE, SALE_CODE};
+use fen_book::restriction::BACKDATED_ENTRY_CODE;
 use fen_book::reversal::{REVERSAL_ATTEMPTS_MAX, reversal_id_after_rejections, reversed_payment_id};
 use fen_book::{
-    AccountId, Amount, BusinessDate, Code, LedgerCode, TimeoutSeconds, Transfer, TransferFlags, TransferId,
+    AccountFlags, AccountId, Amount, BusinessDate, Code, LedgerCode, TimeoutSeconds, Transfer, TransferFlags,
+    TransferId,
 };
 use fen_connection::{Connection, ConnectionError, report_query};
+use fen_ledger::{Period, TransferSearch};
 use fen_payments::ids::{FileIds, derive_reversal_id};
 
 /// The transfer code of an ordinary payment.
-const DEFAULT_PAYMENT_CODE: u16 = 1;
+pub const DEFAULT_PAYMENT_CODE: u16 = 1;
 
 /// A payment order.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -70,6 +73,36 @@ impl PaymentOrder {
             ..self.to_transfer()
         })
     }
+}
+
+/// Returns whether a payment goes to another customer's account that the payer's account has never paid. Such a
+/// payment is worth confirming.
+///
+/// # Errors
+/// Same as [`Connection::read`].
+pub fn is_new_payee(books: &dyn Connection, from: u128, to: u128) -> Result<bool, ConnectionError> {
+    let Some(payee) = books.account(AccountId::new(to))? else { return Ok(false) };
+    let is_customer_account = payee.flags.contains(AccountFlags::DEBITS_MUST_NOT_EXCEED_CREDITS);
+    if customer_number(from) == customer_number(to) || !is_customer_account {
+        return Ok(false);
+    }
+    let search = TransferSearch {
+        debit_account_id: Some(AccountId::new(from)),
+        credit_account_id: Some(AccountId::new(to)),
+        limit: 1,
+        ..TransferSearch::default()
+    };
+    Ok(books.find_transfers(search, Period::All, None)?.0.transfers.is_empty())
+}
+
+/// Looks up a reservation, whether or not it is still open.
+///
+/// # Errors
+/// Same as [`Connection::read`].
+pub fn find_reservation(books: &dyn Connection, id: u128) -> Result<Option<Transfer>, ConnectionError> {
+    Ok(books
+        .transfer(TransferId::new(id))?
+        .filter(|transfer| transfer.flags.contains(TransferFlags::PENDING)))
 }
 
 /// Builds the transfer that resolves a reservation, and returns it with its id.
@@ -248,7 +281,7 @@ mod tests {
     use fen_accounting::late;
     use fen_book::deposit::{CHARGES_CODE, SWEEP_CODE};
     use fen_book::loan::codes::DAY_END_CODE;
-    use fen_book::purpose::RULE_REMAINDER_TRANSFER_CODE;
+    use fen_book::restriction::RULE_REMAINDER_TRANSFER_CODE;
     use fen_ledger::{Ledger, Timestamp};
     use fen_terms::Day;
     use serde_json::{Value, json};

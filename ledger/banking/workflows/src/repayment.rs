@@ -7,7 +7,9 @@ use crate::input::payer_account_id;
 use crate::order::{CommandError, CommandOutcome, submit_loan_event};
 use fen_book::Amount;
 use fen_book::loan::order::{ALL_AMOUNTS_DUE, LoanAction};
-use fen_connection::Connection;
+use fen_connection::{Connection, ConnectionError};
+use fen_ledger::Direction;
+use fen_ledger::statement::LINES_MAX;
 use fen_terms::Day;
 
 /// The amount to repay.
@@ -37,7 +39,7 @@ pub struct Repayment {
 }
 
 impl Repayment {
-    /// Sends the repayment. `payoff` is today's payoff amount in minor units. Paying that much settles the
+    /// Sends the repayment. `payoff` is today's settlement amount in minor units. Paying that much settles the
     /// loan, with no interest for future days.
     ///
     /// # Errors
@@ -68,4 +70,23 @@ impl Repayment {
     fn amount_if_already_executed(&self, books: &dyn Connection) -> Result<Option<u128>, CommandError> {
         Ok(books.moved(self.loan, vec![self.id])?.amounts.first().copied().flatten())
     }
+}
+
+/// Returns the amount that refunds a loan's whole overpayment of `overpaid` minor units. If the event `id` already did
+/// that, the overpayment has changed, so a retry gets the amount of the first attempt.
+///
+/// # Errors
+/// Same as [`Connection::read`].
+pub fn full_refund_amount(
+    books: &dyn Connection,
+    loan: u128,
+    id: Option<u128>,
+    overpaid: u128,
+) -> Result<u128, ConnectionError> {
+    let Some(id) = id else { return Ok(overpaid) };
+    let postings = books.loan_postings(loan, Direction::NewestFirst, LINES_MAX)?;
+    Ok(postings
+        .iter()
+        .find(|posting| posting.id.get() == id)
+        .map_or(overpaid, |posting| posting.amount.get()))
 }

@@ -3,7 +3,7 @@
 use crate::argument_error::ArgumentError;
 use crate::books::LedgerArguments;
 use crate::exit::{Exit, Failure};
-use crate::ids::parse_id_or_iban;
+use crate::ids::{parse_currency, parse_id_or_iban};
 use crate::order::{
     format_money, new_account_id, parse_amount, print_outcome_with_details, require_response,
     require_success, view_hint,
@@ -28,7 +28,7 @@ pub(crate) struct Arguments {
     #[arg(value_name = "ACCOUNT", value_parser = parse_id_or_iban)]
     account: Option<u128>,
     /// The currency's ISO 4217 code, such as CNY.
-    #[arg(long, value_name = "CODE", value_parser = parse_currency)]
+    #[arg(long, value_name = "CODE", value_parser = parse_current_currency)]
     currency: Currency,
     /// The bank's own code for this kind of account.
     #[arg(long, value_name = "CODE", default_value_t = 1, value_parser = clap::value_parser!(u16).range(1..))]
@@ -43,9 +43,8 @@ pub(crate) struct Arguments {
     books: LedgerArguments,
 }
 
-fn parse_currency(code: &str) -> Result<Currency, ArgumentError> {
-    let currency = Currency::from_code(&code.to_uppercase());
-    let currency = currency.ok_or_else(|| ArgumentError::UnknownAccountCurrency { code: code.to_owned() })?;
+fn parse_current_currency(code: &str) -> Result<Currency, ArgumentError> {
+    let currency = parse_currency(code)?;
     match currency.replaced_by() {
         Some(successor) => Err(ArgumentError::ReplacedCurrency { currency, successor }),
         None => Ok(currency),

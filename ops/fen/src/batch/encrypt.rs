@@ -41,11 +41,10 @@ pub(super) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
         Failure::unreachable(format!("{}: {error}", directory.display()))
             .with_help(text!("cli-batch-check-that-this-is-key-they-were"))
     };
-    let source = match (&arguments.key, &arguments.key_command) {
+    let source = match &arguments.key {
         // Later commands may run in a different working directory.
-        (Some(file), _) => KeySource::Key(std::path::absolute(file).map_err(io_failure)?),
-        (None, Some(command)) => KeySource::KeyCommand(command.clone()),
-        (None, None) => return Err(Failure::usage(text!("cli-batch-name-key-with-key-or-key-command"))),
+        Some(file) => KeySource::Key(std::path::absolute(file).map_err(io_failure)?),
+        None => KeySource::KeyCommand(arguments.key_command.clone().expect("clap requires it without --key")),
     };
     let (newly_encrypted, total) = encrypt_all(&directory, &source).map_err(io_failure)?;
     let output = serde_json::json!({"files": total, "encrypted_now": newly_encrypted});

@@ -70,13 +70,6 @@ pub(super) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     };
     let registered = files.submit(&submission);
     bar.finish_and_clear();
-    // Even if no item is new, an amount may differ from the one already paid, which must be reported.
-    let registered = registered.map_err(|error| {
-        let is_all_known = matches!(&error, PaymentFilesError::Store(FileStoreError::Rejected(error)) if error.reason == Reason::Duplicate);
-        let check = is_all_known.then(|| files.dry_run(path, &processing_rules, message_id.as_deref()).ok()).flatten();
-        let changed = check.map(|check| check.duplicates).filter(|repeats| repeats.changed_amount_count > 0);
-        changed.map_or(error, PaymentFilesError::DuplicatePayments)
-    });
     let registered = match registered {
         Ok(registered) => registered,
         Err(error) => {
@@ -169,12 +162,12 @@ fn report_rejection(
     let file =
         File::open(path).map_err(|error| Failure::unreachable(format!("{}: {error}", path.display())))?;
     let (mut head, format) =
-        fen_payments::open::read_header_best_effort(std::io::BufReader::new(file), processing_rules.rules());
+        fen_payments::open::read_header_best_effort(std::io::BufReader::new(file), processing_rules);
     if head.message_id.is_empty() {
         message_id.unwrap_or_default().clone_into(&mut head.message_id);
     }
     write_atomically(Some(report), |out| {
-        status_report::write_rejection(out, (&head, format), processing_rules.rules(), error, &utc_now())
+        status_report::write_rejection(out, &head, format, processing_rules, error, &utc_now())
             .map_err(|error| Failure::unreachable(format!("{}: {error}", report.display())))
     })
 }

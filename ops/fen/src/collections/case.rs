@@ -14,8 +14,7 @@ use fen_connection::Connection;
 use fen_customers::{ContactNote, CustomerDetails, DetailField};
 use fen_json::collections::{CollectionCase, PaymentPromise};
 use fen_terms::Day;
-use fen_workflows::calendar;
-use fen_workflows::{collections, input};
+use fen_workflows::collections;
 use serde_json::{Value, json};
 
 /// Show a loan's arrears, its borrower's contact details, the promises to pay and the contact notes.
@@ -160,24 +159,14 @@ pub(super) fn assign_cases(arguments: &AssignCaseArguments, json: bool) -> Resul
 pub(super) fn add_case_note(arguments: &CaseNoteArguments, json: bool) -> Result<Exit, Failure> {
     let books = arguments.books.open()?;
     let case = require_collection_case(books.as_ref(), arguments.loan)?;
-    let today = calendar::business_date_or_today(books.as_ref())?;
-    let note = ContactNote {
-        id: arguments.id.unwrap_or_else(order::new_id),
-        contacted_on: fen_json::report::format_business_date(today),
-        loan_id: arguments.loan,
-        author: arguments.author.clone(),
-        text: arguments.text.clone(),
-    };
-    if let Some(error) = note.validation_error() {
-        return Err(input::field_error(error.field(), error.to_string()).into());
-    }
+    let id = arguments.id.unwrap_or_else(order::new_id);
     let change =
-        (collections::borrower_customer_number(&case), CustomerDetails::default().with_contact_note(&note));
+        collections::contact_note_change(books.as_ref(), &case, id, &arguments.author, &arguments.text)?;
     let sent = customer::open_customer_file(&arguments.books)?.upsert_customers(vec![change]);
-    let missing = require_response_for_id(sent, note.id)?;
-    let document = json!({"id": note.id.to_string(), "missing": missing});
+    let missing = require_response_for_id(sent, id)?;
+    let document = json!({"id": id.to_string(), "missing": missing});
     let message = translate_line!("cli-collections-noted", loan = print::format_id(arguments.loan));
-    print_confirmation(&if json { to_json_line(&document)? } else { message }, &[("id", note.id)])?;
+    print_confirmation(&if json { to_json_line(&document)? } else { message }, &[("id", id)])?;
     Ok(Exit::Success)
 }
 

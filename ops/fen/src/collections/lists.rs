@@ -1,7 +1,6 @@
 //! `fen collections list`, `due` and `remind`.
 
 use super::selection::{LoanSelection, borrower_details, case_json, format_amount, format_next_due};
-use crate::argument_error::ArgumentError;
 use crate::books::LedgerArguments;
 use crate::customer;
 use crate::document::{self, DocumentOptions};
@@ -30,8 +29,8 @@ pub(super) struct WorkListArguments {
     #[arg(long, value_name = "AMOUNT")]
     amount_min: Option<String>,
     /// The currency of --amount-min, as an ISO 4217 code [default: that of the loans].
-    #[arg(long, value_name = "CODE", value_parser = parse_currency)]
-    currency: Option<u32>,
+    #[arg(long, value_name = "CODE", value_parser = crate::ids::parse_currency)]
+    currency: Option<fen_terms::Currency>,
     /// Put the largest outstanding principal first.
     #[arg(long)]
     by_amount: bool,
@@ -115,13 +114,6 @@ struct PageArguments {
     after: Option<ListCursor>,
 }
 
-fn parse_currency(code: &str) -> Result<u32, ArgumentError> {
-    let currency = fen_terms::Currency::from_code(&code.to_ascii_uppercase());
-    currency
-        .map(fen_terms::Currency::number)
-        .ok_or_else(|| ArgumentError::UnknownCollectionsCurrency { code: code.to_owned() })
-}
-
 /// Runs `fen collections list`.
 pub(super) fn list_overdue_loans(arguments: &WorkListArguments, json: bool) -> Result<Exit, Failure> {
     let books = arguments.books.open()?;
@@ -134,7 +126,8 @@ pub(super) fn list_overdue_loans(arguments: &WorkListArguments, json: bool) -> R
         let any_loan = WorkListQuery { principal_min: 1, limit: 1, after_cursor: None, ..query.clone() };
         let ledger =
             collections::overdue_loans(books.as_ref(), any_loan)?.loans.first().map(|case| case.ledger);
-        if let Some(ledger) = ledger.filter(|ledger| arguments.currency.is_some_and(|given| given != *ledger))
+        if let Some(ledger) =
+            ledger.filter(|ledger| arguments.currency.is_some_and(|given| given.number() != *ledger))
         {
             return Err(Failure::usage(translate!(
                 "cli-collections-loans-are-in-currency",

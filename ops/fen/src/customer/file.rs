@@ -259,15 +259,10 @@ pub(super) fn run_erase_customer(options: &EraseCustomerArguments, json: bool) -
         LedgerWithPaymentFiles::with_default_directory(options.books.open()?, options.books.data_directory());
     let (connection, number) = (&bank.ledger, customer::customer_number(options.customer));
     let file = open_customer_file(&options.books)?;
-    match customer::first_unsettled_obligation(
-        connection.as_ref(),
-        &customer::customer_accounts(connection.as_ref(), number)?,
-    )? {
-        // A record whose key is lost must be erased before the customer can be entered again.
-        Some(item) if file.lookup_details(number)?.is_some() => {
-            return Err(unsettled_obligation_failure(&item).with_help(text!("cli-customer-settle-it-first")));
-        }
-        Some(_) | None => {}
+    if let Some(obligation) = customer::erasure_obstacle(connection.as_ref(), file.as_ref(), number)? {
+        return Err(
+            unsettled_obligation_failure(&obligation).with_help(text!("cli-customer-settle-it-first"))
+        );
     }
     if confirm::is_interactive()
         && !confirm::prompt_yes_no(&translate!(
@@ -278,11 +273,8 @@ pub(super) fn run_erase_customer(options: &EraseCustomerArguments, json: bool) -
         return Err(Failure::rejected(text!("cli-customer-nothing-was-erased")));
     }
     report_lagging_nodes(&file.erase(number)?);
-    for outbox in SentStatementDirectory::registered_directories(bank.directory())
-        .map_err(file_failure(bank.directory()))?
-    {
-        outbox.truncate_erased_customer_files(file.as_ref()).map_err(file_failure(&outbox.0))?;
-    }
+    SentStatementDirectory::truncate_erased_files_in_all(bank.directory(), file.as_ref())
+        .map_err(|error| Failure::unreachable(error.to_string()))?;
     let output = json!({"customer": number.to_string(), "status": "erased"});
     print_result(
         json,

@@ -9,8 +9,8 @@ use crate::order::{CommandOutcome, require_account, require_success, submit_acco
 use crate::print;
 use crate::receivable::build_receivable_action;
 use fen_book::agreement::command::AgreementAction;
-use fen_book::purpose::rule::SpendingRule;
 use fen_book::receivables::order::{LatePaymentTerms, ReceivableAction, ReceivableAssignment};
+use fen_book::restriction::rule::SpendingRule;
 use fen_book::{AccountFlags, AccountId, Amount};
 use fen_connection::{Connection, report_query};
 use fen_json::loans::business_date;

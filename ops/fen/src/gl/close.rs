@@ -1,19 +1,17 @@
 //! `fen gl close`: closes a month, a quarter or a year.
 
 use super::ChartArguments;
-use super::period::{self, ReportPeriod};
+use super::period::ReportPeriod;
 use crate::exit::{Exit, Failure, print_json, print_text};
-use crate::order::print_outcome;
+use crate::order::{print_outcome, require_success};
 use crate::print::{self, Table, count, format_total};
 use clap::Args;
 use fen_accounting::business_year::BusinessYear;
-use fen_accounting::close::{self, YearEndClosePlan, YearEndClosingEntry};
-use fen_accounting::days::ensure_day_closed;
-use fen_accounting::omissions::{self, PeriodEndOmission};
-use fen_accounting::rates::ExchangeRates;
-use fen_accounting::{AccountingError, Chart, PostingSide, exchange};
-use fen_connection::{Connection, ConnectionError};
+use fen_accounting::close::{YearEndClosePlan, YearEndClosingEntry};
+use fen_accounting::omissions::PeriodEndOmission;
+use fen_accounting::{Chart, PostingSide};
 use fen_terms::Day;
+use fen_workflows::period::{CloseError, ClosedPeriod, PeriodEnd, YearEnd};
 use serde_json::json;
 use std::fmt::Write as _;
 use std::path::PathBuf;
@@ -54,118 +52,85 @@ pub(super) struct Arguments {
 /// Runs the command.
 pub(super) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     if let ReportPeriod::MonthOrQuarter { first, last } = arguments.period {
-        return close_months(arguments, first, last, json);
+        return close_months(arguments, BusinessYear { first_day: first, last_day: last }, json);
     }
     let chart = arguments.charted.read()?;
-    let (first, last) = arguments.period.first_and_last_day(chart.fiscal_year_start_month)?;
-    let year = BusinessYear { first_day: first, last_day: last };
-    let rates =
-        arguments.rates.as_deref().map(|path| arguments.charted.read_rates(&chart, path)).transpose()?;
-    let books = arguments.charted.books.open()?;
-    let mut closing = close::plan_year_end_close(books.as_ref(), &chart, year, rates.as_ref())?;
-    let mut omissions = omissions::check_period_end(books.as_ref(), &chart, rates.as_ref(), year)?;
-    let mut revalued = String::new();
-    let posted_counts = if arguments.preview {
-        None
+    let (first_day, last_day) = arguments.period.first_and_last_day(chart.fiscal_year_start_month)?;
+    let rates = arguments.charted.read_optional_rates(&chart, arguments.rates.as_deref())?;
+    let books = &*arguments.charted.books.open()?;
+    let end = YearEnd { year: BusinessYear { first_day, last_day }, chart: &chart, rates: rates.as_ref() };
+    let (plan, posted_counts, omissions, revalued) = if arguments.preview {
+        (end.plan(books)?, None, end.period_end().find_omissions(books)?, String::new())
     } else {
-        revalued =
-            revalue(books.as_ref(), rates.as_ref().map(|rates| (&chart, rates)), year, &mut omissions)?;
-        if !revalued.is_empty() {
-            closing = close::plan_year_end_close(books.as_ref(), &chart, year, rates.as_ref())?;
-        }
-        let posted_counts = closing.execute(books.as_ref())?;
-        period::close(books.as_ref(), last)?;
-        Some(posted_counts)
+        let closed = end.close(books).map_err(|error| close_failure(error, end.year))?;
+        let revalued = describe_revaluation(&closed.period, last_day);
+        require_success(closed.period.outcome)?;
+        (
+            closed.plan,
+            Some((closed.posted_count, closed.already_posted_count)),
+            closed.period.omissions,
+            revalued,
+        )
     };
     print_text(&if json {
-        closing_report_json(&chart, &closing, posted_counts, &omissions)
+        closing_report_json(&chart, &plan, posted_counts, &omissions)
     } else {
         revalued
-            + &format_closing_report(&chart, &closing, posted_counts)
+            + &format_closing_report(&chart, &plan, posted_counts)
             + &format_missed_period_end_steps(&omissions)
     })
 }
 
-/// Closes a month or a quarter, which posts nothing but a missing revaluation.
-fn close_months(arguments: &Arguments, first_day: Day, last_day: Day, json: bool) -> Result<Exit, Failure> {
-    let Arguments { charted: chart_arguments, rates, preview, .. } = arguments;
-    let books = chart_arguments.books.open()?;
-    let chart =
-        (chart_arguments.chart.exists() || rates.is_some()).then(|| chart_arguments.read()).transpose()?;
-    let rates = chart
-        .as_ref()
-        .zip(rates.as_deref())
-        .map(|(chart, path)| chart_arguments.read_rates(chart, path))
-        .transpose()?;
-    let period = BusinessYear { first_day, last_day };
-    let checked = match &chart {
-        Some(chart) => omissions::check_period_end(books.as_ref(), chart, rates.as_ref(), period),
-        None => omissions::find_open_positions(books.as_ref(), last_day).map(Vec::from_iter),
-    };
-    let mut omissions = match checked {
-        // Operators also close months, but may not read totals.
-        Err(AccountingError::Ledger(ConnectionError::Rejected(_))) if rates.is_none() => Vec::new(),
-        result => result?,
-    };
-    let revalued = if *preview {
-        String::new()
-    } else {
-        revalue(books.as_ref(), chart.as_ref().zip(rates.as_ref()), period, &mut omissions)?
-    };
-    let notes = revalued + &format_missed_period_end_steps(&omissions);
-    let forgotten: Vec<String> = omissions.iter().map(ToString::to_string).collect();
-    if *preview && json {
-        let plan = json!({"from": first_day.to_string(), "to": last_day.to_string(), "forgotten": forgotten, "preview": true});
-        return print_json(&plan);
-    }
+/// Closes a month or a quarter.
+fn close_months(arguments: &Arguments, period: BusinessYear, json: bool) -> Result<Exit, Failure> {
+    let Arguments { charted, rates, preview, .. } = arguments;
+    let BusinessYear { first_day: first, last_day: last } = period;
+    let books = &*charted.books.open()?;
+    let chart = (charted.chart.exists() || rates.is_some()).then(|| charted.read()).transpose()?;
+    let rates =
+        chart.as_ref().map_or(Ok(None), |chart| charted.read_optional_rates(chart, rates.as_deref()))?;
+    let end = PeriodEnd { last_day: last, chart: chart.as_ref(), rates: rates.as_ref() };
     if *preview {
-        return print_text(&translate!("cli-gl-value-dates-up-to-would-no-longer", last = last_day, notes));
+        let omissions = end.find_omissions(books)?;
+        if json {
+            let forgotten = omission_texts(&omissions);
+            return print_json(
+                &json!({"from": first.to_string(), "to": last.to_string(), "forgotten": forgotten, "preview": true}),
+            );
+        }
+        let notes = format_missed_period_end_steps(&omissions);
+        return print_text(&translate!("cli-gl-value-dates-up-to-would-no-longer", last, notes));
     }
-    let mut outcome = period::close(books.as_ref(), last_day)?;
-    if let Some(fields) = outcome.result.as_object_mut() {
-        fields.insert("forgotten".to_owned(), json!(forgotten));
-    }
-    let message = translate!(
-        "cli-gl-closed-to-value-dates-up",
-        first = first_day,
-        last = last_day,
-        through = last_day,
-        notes
-    );
+    let closed = end.close(books).map_err(|error| close_failure(error, period))?;
+    let notes = describe_revaluation(&closed, last) + &format_missed_period_end_steps(&closed.omissions);
+    let mut outcome = require_success(closed.outcome)?;
+    outcome.result["forgotten"] = json!(omission_texts(&closed.omissions));
+    let message = translate!("cli-gl-closed-to-value-dates-up", first, last, through = last, notes);
     print_outcome(&outcome, &[], message.trim_end(), json)
 }
 
-/// Posts the revaluations that `omissions` lists and removes them from it, or rejects the close if that needs rates.
-/// Returns a line for the user if anything was posted.
-fn revalue(
-    books: &dyn Connection,
-    valuation: Option<(&Chart, &ExchangeRates)>,
-    period: BusinessYear,
-    omissions: &mut Vec<PeriodEndOmission>,
-) -> Result<String, Failure> {
-    let is_note =
-        |omission: &PeriodEndOmission| matches!(omission, PeriodEndOmission::AbnormalBalance { .. });
-    if omissions.iter().all(is_note) {
-        return Ok(String::new());
-    }
+fn close_failure(error: CloseError, period: BusinessYear) -> Failure {
     let last = period.last_day;
-    let Some((chart, rates)) = valuation else {
-        return Err(Failure::rejected(translate!("cli-gl-positions-need-rates", last))
-            .with_help(text!("cli-gl-pass-rates-to-revalue")));
-    };
-    ensure_day_closed(books, last)?;
-    let revalued = exchange::plan_revaluation(books, chart, rates, last)?;
-    exchange::post_revaluation(books, chart.currency, &revalued).map_err(|error| {
-        let is_rejection = matches!(error, AccountingError::Rejected { .. });
-        let failure = Failure::from(error);
-        if is_rejection {
-            failure.with_help(translate!("cli-gl-reopen-to-revalue", last, period = period_name(period)))
-        } else {
-            failure
-        }
-    })?;
-    omissions.retain(is_note);
-    Ok(translate_line!("cli-gl-positions-were-revalued", last))
+    match error {
+        CloseError::MissingRates => Failure::rejected(translate!("cli-gl-positions-need-rates", last))
+            .with_help(text!("cli-gl-pass-rates-to-revalue")),
+        CloseError::RevaluationRejected(error) => Failure::from(error).with_help(translate!(
+            "cli-gl-reopen-to-revalue",
+            last,
+            period = period_name(period)
+        )),
+        CloseError::Accounting(error) => error.into(),
+        CloseError::Command(error) => Failure::from(error).after_sending(None),
+    }
+}
+
+/// Returns a line if a missing revaluation was posted.
+fn describe_revaluation(closed: &ClosedPeriod, last: Day) -> String {
+    if closed.is_revalued { translate_line!("cli-gl-positions-were-revalued", last) } else { String::new() }
+}
+
+fn omission_texts(omissions: &[PeriodEndOmission]) -> Vec<String> {
+    omissions.iter().map(ToString::to_string).collect()
 }
 
 /// Formats the steps that appear to have been missed.
@@ -262,7 +227,7 @@ fn closing_report_json(
         json!({"ledger": ledger, "side": posting_side_name(net_side), "amount": amount.to_string()})
     });
     let (posted, already_posted) = posted_counts.unwrap_or_default();
-    let omissions: Vec<String> = omissions.iter().map(ToString::to_string).collect();
+    let omissions = omission_texts(omissions);
     let BusinessYear { first_day, last_day } = closing.year;
     let object = json!({"year": first_day.ymd().0, "from": first_day.to_string(), "to": last_day.to_string(), "forgotten": omissions, "lines": closing.closing_entries.iter().map(line).collect::<Vec<_>>(),
         "results": results.collect::<Vec<_>>(), "posted": posted, "posted_before": already_posted, "preview": posted_counts.is_none()});

@@ -7,7 +7,6 @@ use crate::ids::parse_id_or_iban;
 use crate::order;
 use crate::print::{self, Table, format_total};
 use clap::Args;
-use fen_accounting::days::ensure_day_closed;
 use fen_accounting::exchange::{
     self, CurrencyPosition, ExchangeOrder, PositionRevaluation, current_rate_date,
 };
@@ -15,6 +14,7 @@ use fen_accounting::rates::PARTS_PER_MILLION;
 use fen_accounting::{DebitsAndCredits, PostingSide};
 use fen_book::TransferId;
 use fen_terms::{Day, Money};
+use fen_workflows::period::plan_revaluation;
 use serde_json::json;
 use std::path::PathBuf;
 
@@ -151,14 +151,7 @@ pub(super) fn revalue_positions(arguments: &RevalueArguments, json: bool) -> Res
     let chart = arguments.charted.read()?;
     let rates = arguments.charted.read_rates(&chart, &arguments.rates)?;
     let connection = arguments.charted.books.open()?;
-    let day = match arguments.on {
-        Some(day) => {
-            ensure_day_closed(connection.as_ref(), day)?;
-            day
-        }
-        None => current_rate_date(connection.as_ref())?,
-    };
-    let revalued = exchange::plan_revaluation(connection.as_ref(), &chart, &rates, day)?;
+    let revalued = plan_revaluation(connection.as_ref(), &chart, &rates, arguments.on)?;
     let posted = if arguments.preview {
         0
     } else {

@@ -3,11 +3,10 @@
 use super::ChartArguments;
 use crate::argument_error::ArgumentError;
 use crate::exit::{Exit, Failure};
-use crate::order::{CommandOutcome, print_outcome, submit_account_action};
+use crate::order::{print_outcome, submit_account_action};
 use clap::Args;
 use fen_accounting::business_year::BusinessYear;
 use fen_book::agreement::command::AgreementAction;
-use fen_connection::Connection;
 use fen_terms::Day;
 
 /// A month, a quarter or a year.
@@ -74,11 +73,6 @@ impl ReportPeriod {
             }
         }
     }
-}
-
-/// Closes all value dates through the given day.
-pub(super) fn close(connection: &dyn Connection, through: Day) -> Result<CommandOutcome, Failure> {
-    submit_account_action(connection, 0, AgreementAction::ClosePeriod { through })
 }
 
 /// Reopen a closed month, quarter or year, and all later ones, to backdated entries.

@@ -82,7 +82,7 @@ pub(super) fn balance_sheet(arguments: &BalanceSheetArguments, json: bool) -> Re
     if let Some(number) = &shared.detail {
         return print_chart_account_detail(connection.as_ref(), &chart, shared, number, (None, *date), json);
     }
-    let rates = shared.rates.as_deref().map(|path| shared.charted.read_rates(&chart, path)).transpose()?;
+    let rates = shared.charted.read_optional_rates(&chart, shared.rates.as_deref())?;
     let sheets_of = |day: Day| -> Result<Vec<BalanceSheetReport>, Failure> {
         let balances = match &rates {
             None => statements::balance_sheet_totals(connection.as_ref(), &chart, day)?,
@@ -276,7 +276,7 @@ pub(super) fn show_income_statement(
             json,
         );
     }
-    let rates = shared.rates.as_deref().map(|path| shared.charted.read_rates(&chart, path)).transpose()?;
+    let rates = shared.charted.read_optional_rates(&chart, shared.rates.as_deref())?;
     let balances_for = |days: (Day, Day)| -> Result<ChartTotals, Failure> {
         Ok(match &rates {
             None => statements::income_statement_totals(connection.as_ref(), &chart, days.0, days.1)?,

@@ -14,15 +14,13 @@ use clap::Args;
 use fen_book::Amount;
 use fen_book::loan::order::LoanAction;
 use fen_connection::Connection;
-use fen_ledger::Direction;
-use fen_ledger::statement::LINES_MAX;
 use fen_terms::Day;
-use fen_workflows::disbursement::{Disbursement, LoanNumber};
+use fen_workflows::disbursement::{Disbursement, DisbursementLoanId};
 use fen_workflows::first_day::{FirstDateProblem, check_first_date};
 use fen_workflows::input;
 use fen_workflows::loan::repayment_allocation;
 use fen_workflows::order::submit_loan_event;
-use fen_workflows::repayment::{Repayment, RepaymentAmount};
+use fen_workflows::repayment::{Repayment, RepaymentAmount, full_refund_amount};
 use std::sync::Arc;
 
 /// Disburse a loan, or a further draw on one.
@@ -241,8 +239,8 @@ pub(crate) fn disburse_loan(arguments: &DisburseLoanArguments, json: bool) -> Re
     let ledger = require_account(connection, account)?.ledger.get();
     let amount = parse_amount(&arguments.amount, ledger)?;
     let loan = match arguments.loan {
-        Some(loan) => LoanNumber::chosen(loan),
-        None => LoanNumber::generate(connection, account, new_id())?,
+        Some(loan) => DisbursementLoanId::chosen(loan),
+        None => DisbursementLoanId::generate(connection, account, new_id())?,
     };
     let id = id.unwrap_or_else(new_id);
     let rate = input::parse_interest_rate(arguments.annual_rate.as_deref(), arguments.daily_rate.as_deref())?;
@@ -372,32 +370,20 @@ pub(crate) fn record_loan_recovery(arguments: &LoanRecoveryArguments, json: bool
 /// Runs `fen loan refund`.
 pub(crate) fn refund_loan_overpayment(arguments: &LoanRefundArguments, json: bool) -> Result<Exit, Failure> {
     let loan = OpenedLoan::open(&arguments.event.books, arguments.loan)?;
-    let ledger = loan.ledger;
-    let refund = |minor: u128| {
-        let name = print::format_id(arguments.loan);
-        if minor == 0 {
-            return Err(Failure::rejected(translate!("cli-loan-loan-was-not-overpaid", loan = name)));
-        }
-        let message = translate!(
-            "cli-loan-refunded-of-loan-to",
-            amount = format_money(ledger, minor),
-            loan = name,
-            account_id = loan.before.account_id
-        );
-        let action =
-            LoanAction::Refund { account_id: input::payer_account_id(None), amount: Amount::new(minor) };
-        loan.send_event(&arguments.event, action, &message, json)
+    let (overpaid, name) = (loan.before.overpaid.0.unsigned_abs(), print::format_id(arguments.loan));
+    let minor = match &arguments.amount {
+        Some(text) => parse_amount(text, loan.ledger)?,
+        None => full_refund_amount(&*loan.connection, arguments.loan, arguments.event.id, overpaid)?,
     };
-    if let Some(text) = &arguments.amount {
-        return refund(parse_amount(text, ledger)?);
+    if minor == 0 {
+        return Err(Failure::rejected(translate!("cli-loan-loan-was-not-overpaid", loan = name)));
     }
-    let overpaid = loan.before.overpaid.0.unsigned_abs();
-    let result = refund(overpaid);
-    // The first attempt changed the overpaid balance, so a retry takes the amount from that attempt's posting.
-    let may_be_retry = overpaid == 0
-        || result.as_ref().is_err_and(|failure| failure.has_status("exists_with_different_amount"));
-    let Some(event) = arguments.event.id.filter(|_| may_be_retry) else { return result };
-    let postings = loan.connection.loan_postings(arguments.loan, Direction::NewestFirst, LINES_MAX)?;
-    let earlier = postings.iter().find(|posting| posting.id.get() == event);
-    earlier.map_or(result, |posting| refund(posting.amount.get()))
+    let message = translate!(
+        "cli-loan-refunded-of-loan-to",
+        amount = format_money(loan.ledger, minor),
+        loan = name,
+        account_id = loan.before.account_id
+    );
+    let action = LoanAction::Refund { account_id: input::payer_account_id(None), amount: Amount::new(minor) };
+    loan.send_event(&arguments.event, action, &message, json)
 }

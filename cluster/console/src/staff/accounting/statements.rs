@@ -9,6 +9,7 @@ use crate::staff::forms::{FormFieldKind, FormInput, PageResult};
 use crate::staff::show::{self, PageQuery};
 use crate::sum_cache::FreshnessPolicy;
 use axum::response::IntoResponse;
+use fen_accounting::business_year::BusinessYear;
 use fen_accounting::journal::{DayJournal, JournalLine};
 use fen_accounting::named::{self, FinancialStatement};
 use fen_accounting::{AccountKind, AccountingError, Chart};
@@ -76,9 +77,8 @@ pub(super) async fn income_statement_page(session: Session, query: PageQuery) ->
     };
     let last = show::parse_date_query_param(&query, "to")?.unwrap_or(today);
     let year_begins = chart_of_accounts_or_notice().map_or(1, |chart| chart.fiscal_year_start_month);
-    let (year, month, _) = last.ymd();
-    let year_start = Day::from_ymd(year - i32::from(month < year_begins), year_begins, 1);
-    let first = show::parse_date_query_param(&query, "from")?.or(year_start).unwrap_or(last);
+    let year_start = BusinessYear::containing(last, year_begins).first_day;
+    let first = show::parse_date_query_param(&query, "from")?.unwrap_or(year_start);
     if first > last {
         return Err(Error::bad_request(strings.dates_reversed));
     }

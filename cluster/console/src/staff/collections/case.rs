@@ -9,8 +9,8 @@ use crate::posted::{PostedForm, redirect_with_flash};
 use crate::session::Session;
 use crate::staff::customer_changes::{self, render_request_id_field};
 use crate::staff::forms::{
-    Done, FormError, FormFieldKind, FormInput, PageResult, check_outcome, rejected_page, run_form,
-    run_setting_form,
+    Done, FormError, FormFieldKind, FormInput, PageResult, check_outcome, rejected_page, run_action,
+    run_form, run_setting_form,
 };
 use crate::staff::show::{self, parse_path_id};
 use axum::extract::Path;
@@ -20,8 +20,8 @@ use fen_access::role::Permission;
 use fen_customers::{ContactNote, CustomerDetails, CustomerRequest, DetailField};
 use fen_json::collections::{CollectionCase, PaymentPromise};
 use fen_terms::shown::{currency, money};
+use fen_workflows::collections;
 use fen_workflows::formatting::{format_amount_for_input, format_id};
-use fen_workflows::{calendar, collections};
 use maud::{Markup, html};
 
 /// The actions on a case.
@@ -195,10 +195,9 @@ pub(super) async fn submit(
         CollectionCaseForm::AddContactNote if posted.field_text("text").is_empty() => {
             Err(FormError::for_field("text", strings.note_missing))
         }
-        CollectionCaseForm::AddContactNote => {
-            add_note(&posted, &case).await?;
-            Ok(redirect_with_flash(session, &back, strings.note_added))
-        }
+        CollectionCaseForm::AddContactNote => add_note(&posted, subject)
+            .await?
+            .map(|()| redirect_with_flash(session, &back, strings.note_added)),
         CollectionCaseForm::RecordPromiseToPay => {
             run_form(&posted, move |books, form| {
                 let (id, minor, day) =
@@ -233,22 +232,15 @@ pub(super) async fn submit(
     }))
 }
 
-async fn add_note(posted: &PostedForm, case: &CollectionCase) -> Result<(), Error> {
-    let session = &posted.session;
-    let today = session.query_ledger(calendar::business_date_or_today).await?;
-    let note = ContactNote {
-        id: posted.id()?,
-        contacted_on: show::format_business_date(today),
-        loan_id: case.loan_id.0,
-        author: session.principal.clone(),
-        text: posted.field_text("text").to_owned(),
+async fn add_note(posted: &PostedForm, case: CollectionCase) -> Result<Result<(), FormError>, Error> {
+    let change = run_action(posted, move |books, form| {
+        let (author, text) = (&form.session.principal, form.field_text("text"));
+        Ok(collections::contact_note_change(books, &case, form.id()?, author, text)?)
+    });
+    let request = match change.await? {
+        Ok(change) => CustomerRequest::Change(vec![change]),
+        Err(error) => return Ok(Err(error)),
     };
-    let change = vec![(
-        collections::borrower_customer_number(case),
-        CustomerDetails::default().with_contact_note(&note),
-    )];
-    customer_changes::submit(posted, CustomerRequest::Change(change))
-        .await?
-        .ok_or_else(Error::page_not_found)?;
-    Ok(())
+    customer_changes::submit(posted, request).await?.ok_or_else(Error::page_not_found)?;
+    Ok(Ok(()))
 }

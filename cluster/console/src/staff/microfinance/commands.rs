@@ -74,7 +74,7 @@ fn parse_disbursement(
         share: percent(form, "share")?,
         final_due_date: form.date("final_on")?,
         minimum: amount(form, "minimum", ledger)?,
-        period_days: form.optional("period_days", PostedForm::count)?.unwrap_or(0),
+        period_days: form.count("period_days")?,
         yearly_takings: amount(form, "yearly_takings", ledger)?,
         year_days: 365,
         sale_transfer_code: form.optional("sale_code", PostedForm::count)?.unwrap_or(0),

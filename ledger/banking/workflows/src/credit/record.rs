@@ -167,7 +167,8 @@ impl DecisionRecorder<'_> {
     /// under the conditions of that time.
     pub(super) fn decide_and_record<'d>(
         &self,
-        (case, id): (&CreditApplication, &str),
+        case: &CreditApplication,
+        id: &str,
         decider: &'d Decider,
         request: &DecisionRequest,
         scratch: &mut ScorerScratch,
@@ -175,7 +176,7 @@ impl DecisionRecorder<'_> {
         // The stop switch also holds back disbursements that were approved before it was set.
         let product = self.product.filter(|_| !request.is_auto_decision_stopped);
         let submit =
-            |decision: &Decision| self.record_decision_and_disburse((case, id), decision, decider, product);
+            |decision: &Decision| self.record_decision_and_disburse(case, id, decision, decider, product);
         let decision = decider.decide(request, scratch);
         let result = submit(&decision)?;
         let retry_request = if result.recording_status == Some(AgreementStatus::ExceedsSandbox) {
@@ -194,13 +195,14 @@ impl DecisionRecorder<'_> {
     /// Records a decision in the ledger and, if it is an approval, disburses the loan under `product`.
     fn record_decision_and_disburse(
         &self,
-        (case, id): (&CreditApplication, &str),
+        case: &CreditApplication,
+        id: &str,
         decision: &Decision,
         decider: &Decider,
         product: Option<ProductId>,
     ) -> Result<RecordedDecision, CommandError> {
-        let entry = Self::build_ledger_decision((case, id), decision, decider);
-        let loan = product.and_then(|product| build_disbursement_command((case, id), decision, product));
+        let entry = Self::build_ledger_decision(case, id, decision, decider);
+        let loan = product.and_then(|product| build_disbursement_command(case, id, decision, product));
         let Some(order) = loan else {
             let account_id = AccountId::new(case.account.unwrap_or(entry.id));
             let act = AgreementAction::Decide(Box::new(entry));
@@ -234,7 +236,8 @@ impl DecisionRecorder<'_> {
 
     /// Converts a decision to its form in the ledger's log.
     fn build_ledger_decision(
-        (case, id): (&CreditApplication, &str),
+        case: &CreditApplication,
+        id: &str,
         decision: &Decision,
         decider: &Decider,
     ) -> CreditDecision {
@@ -272,7 +275,8 @@ impl DecisionRecorder<'_> {
 
 /// Builds the disbursement command for an approved application.
 fn build_disbursement_command(
-    (case, id): (&CreditApplication, &str),
+    case: &CreditApplication,
+    id: &str,
     decision: &Decision,
     product_id: ProductId,
 ) -> Option<LoanOperation> {

@@ -1,10 +1,11 @@
 //! The names that a file gives to its payees, so that a reviewer can compare them with the account holders.
 
-use super::{LoadedPaymentFileRules, PaymentFiles, PaymentFilesError};
+use super::{PaymentFiles, PaymentFilesError};
 use fen_book::AccountId;
 use fen_book::payment_files::BatchEntry;
 use fen_payments::file_store::FileStoreError;
 use fen_payments::item::{FileElement, ItemSource};
+use fen_payments::rules::PaymentFileRules;
 use fen_payments::uploads;
 use std::collections::BTreeSet;
 use std::io::BufReader;
@@ -34,10 +35,9 @@ fn collect_named_payees(source: &mut dyn ItemSource) -> Result<NamedPayees, File
 ///
 /// # Errors
 /// Returns an error if the file cannot be read.
-pub fn named_payees(path: &Path, rules: &LoadedPaymentFileRules) -> Result<NamedPayees, PaymentFilesError> {
+pub fn named_payees(path: &Path, rules: &PaymentFileRules) -> Result<NamedPayees, PaymentFilesError> {
     let file = uploads::open(path).map_err(|error| FileStoreError::Io(path.to_owned(), error))?;
-    let mut source =
-        fen_payments::open::open(BufReader::new(file), rules.rules()).map_err(FileStoreError::from)?;
+    let mut source = fen_payments::open::open(BufReader::new(file), rules).map_err(FileStoreError::from)?;
     Ok(collect_named_payees(source.as_mut())?)
 }
 

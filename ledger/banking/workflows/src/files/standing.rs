@@ -1,11 +1,12 @@
 //! Standing instructions: creation, cancellation, execution on their due dates, and their remittance texts.
 
-use super::{EraseRemittanceTextsResult, LoadedPaymentFileRules, PaymentFiles, PaymentFilesError};
+use super::{EraseRemittanceTextsResult, PaymentFiles, PaymentFilesError, current_local_day_and_minute};
 use fen_book::payment_files::{BatchOperation, BatchStatus, InstructionFilter, StandingInstructionListing};
 use fen_payments::file_store::FileStoreError;
 use fen_payments::ledger::PaymentLedger as _;
+use fen_payments::rules::PaymentFileRules;
 use fen_payments::run::RunError;
-use fen_payments::standing::{self, Recurrence, RegistrationSummary};
+use fen_payments::standing::{Recurrence, RegistrationSummary, StandingInstructions};
 use fen_terms::Day;
 use std::fs::File;
 use std::path::Path;
@@ -18,19 +19,19 @@ impl PaymentFiles<'_> {
     pub fn create_standing_instructions(
         &self,
         path: &Path,
-        loaded_rules: &LoadedPaymentFileRules,
+        rules: &PaymentFileRules,
         recurring: &Recurrence,
     ) -> Result<RegistrationSummary, PaymentFilesError> {
-        let today = self.business_date()?.unwrap_or_else(|| loaded_rules.local_day_and_minute().0);
+        let today = self.business_date()?.unwrap_or_else(|| current_local_day_and_minute(rules).0);
         let file = File::open(path).map_err(|error| FileStoreError::Io(path.to_owned(), error))?;
-        let (file, schedule) = ((file, &loaded_rules.rules), (recurring, today));
-        let created = standing::register_standing_instructions(
-            &self.ledger,
-            &self.store,
-            &mut self.remittance_store(),
-            file,
-            schedule,
-        );
+        let created = StandingInstructions {
+            books: &self.ledger,
+            file_store: &self.store,
+            remittance_store: &mut self.remittance_store(),
+            rules,
+            today,
+        }
+        .register(file, recurring);
         let created = created.map_err(|error| match error {
             RunError::InvalidFile(error) => FileStoreError::Rejected(error).into(),
             RunError::Ledger(error) => PaymentFilesError::Ledger(error),
@@ -88,16 +89,17 @@ impl PaymentFiles<'_> {
     /// After an error, a retry resumes.
     pub fn register_instruction_files(
         &self,
-        loaded_rules: &LoadedPaymentFileRules,
+        rules: &PaymentFileRules,
     ) -> Result<Option<Day>, PaymentFilesError> {
         let Some(today) = self.business_date()? else { return Ok(None) };
-        let rules = (&loaded_rules.rules, loaded_rules.source_text.as_str());
-        Ok(standing::register_due_instruction_files(
-            &self.ledger,
-            &self.store,
-            &mut self.remittance_store(),
+        let remittance_store = &mut self.remittance_store();
+        Ok(StandingInstructions {
+            books: &self.ledger,
+            file_store: &self.store,
+            remittance_store,
             rules,
             today,
-        )?)
+        }
+        .register_due_files()?)
     }
 }

@@ -81,7 +81,6 @@ cli-batch-payment-in-encrypted = { $total } payment { COUNT($total) ->
         [one] is
        *[other] are
     } encrypted, { $newly_encrypted } of them by this command; future files will be encrypted too
-cli-batch-name-key-with-key-or-key-command = name the key with --key or --key-command
 cli-batch-check-that-this-is-key-they-were = check that this is the key they were encrypted with; older keys go on the lines below the new one
 cli-batch-erased = erased
 cli-batch-not-erased-on-every-node = not erased on every node: { $missing }

@@ -19,7 +19,6 @@ cli-collections-next-page = Next page: --after { $cursor }
 cli-collections-reminded = Loans reminded: { $reminded }; already reminded today: { $earlier }.
 cli-collections-letters = The letters are in { $folder }.
 cli-collections-unknown-loan = loan { $loan } does not exist
-cli-collections-unknown-currency = { $code } is not an ISO 4217 currency code
 cli-collections-promise-line = Promise of { $amount } by { $date }: { $state }, { $paid } paid.
 cli-collections-assigned = Loan { $loan } is assigned.
 cli-collections-noted = The note on loan { $loan } is stored.

@@ -9,8 +9,6 @@ cli-day-end-closed-through-changed-business-date-is = Closed through { $through 
         [one] loan update
        *[other] loan updates
     }. The business date is { $business_date }.
-cli-day-end-is-before-1970-01-02 = { $day } is before 1970-01-02, the earliest business date
 cli-day-end-check-year-if-it-is-correct-close = check the year; if it is correct, close the days in several steps
 cli-day-end-day-end = day-end
 cli-day-end-specify-day-to-close = specify the day to close: --through DATE
-cli-day-end-check-year = check the year

@@ -50,7 +50,7 @@ cli-loan-wrote-off-loan =
 cli-loan-nothing-new = nothing new
 cli-loan-repaid-of-loan =
     Repaid { $total } of loan { $loan }: { $breakdown }.
-      payoff amount today: { $payoff }
+      settlement amount today: { $payoff }
       event { $event }
     { $next_step }{ $refund_hint }
 cli-loan-is-owed-to-customer = { $sum } is owed to the customer; to refund it

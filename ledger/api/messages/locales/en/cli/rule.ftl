@@ -27,5 +27,3 @@ cli-rule-until = until
 cli-rule-allowed-payee-codes = allowed payee codes
 cli-rule-allowed-payees = allowed payees
 cli-rule-to-list-holds = to list the holds
-cli-rule-specify-allowed-payees = specify allowed payees, dates or amounts; use `fen rule end` to remove all restrictions
-cli-rule-rule-has-no-conditions = the rule has no conditions

@@ -1,9 +1,9 @@
 ### Quotes, rescheduling, settlements, security and loans repaid from takings.
 
-console-servicing-payoff-quote = Payoff quote
-console-servicing-payoff-date = Payoff date
-console-servicing-calculate-quote = Calculate the payoff
-console-servicing-payoff-on = Payoff on { $day }
+console-servicing-payoff-quote = Settlement quote
+console-servicing-payoff-date = Settlement date
+console-servicing-calculate-quote = Calculate the settlement amount
+console-servicing-payoff-on = Settlement amount on { $day }
 console-servicing-paid-in-advance = Interest paid in advance
 console-servicing-quote-help = The quote assumes that nothing is paid before that date.
 

@@ -66,7 +66,6 @@ cli-batch-item-is-skipped = 笔不执行：更早的文件已支付
 cli-batch-would-be-rejected-by-ledger = 将被账务系统拒绝
 cli-batch-would-be-rejected-as-invalid = 因内容有误将被拒绝
 cli-batch-payment-in-encrypted = { $directory } 中的 { $total } 个付款文件已加密，其中 { $newly_encrypted } 个为本次加密；以后的文件也会加密
-cli-batch-name-key-with-key-or-key-command = 请用 --key 或 --key-command 指定密钥
 cli-batch-check-that-this-is-key-they-were = 密钥是否为加密时所用？旧密钥应写在新密钥下方
 cli-batch-erased = 已删除
 cli-batch-not-erased-on-every-node = 尚未在所有节点上删除：{ $missing }

@@ -19,7 +19,6 @@ cli-collections-next-page = 下一页：--after { $cursor }
 cli-collections-reminded = 已提醒 { $reminded } 笔；今日此前已提醒 { $earlier } 笔。
 cli-collections-letters = 提醒函已写入 { $folder }。
 cli-collections-unknown-loan = 没有贷款 { $loan }
-cli-collections-unknown-currency = { $code } 不是 ISO 4217 货币代码
 cli-collections-promise-line = 承诺 { $date } 前还款 { $amount }：{ $state }，已还 { $paid }。
 cli-collections-assigned = 贷款 { $loan } 已分配。
 cli-collections-noted = 贷款 { $loan } 的催收记录已保存。

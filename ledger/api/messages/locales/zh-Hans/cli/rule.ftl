@@ -27,5 +27,3 @@ cli-rule-until = 末日
 cli-rule-allowed-payee-codes = 可付给账户代码
 cli-rule-allowed-payees = 可付给账户
 cli-rule-to-list-holds = 查看冻结资金
-cli-rule-specify-allowed-payees = 请指定可以付给谁、何时付或付多少；`fen rule end` 可取消限制
-cli-rule-rule-has-no-conditions = 没有指定任何限制条件

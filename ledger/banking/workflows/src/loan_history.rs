@@ -1,0 +1,110 @@
+//! A loan's events and its principal over time, derived from its postings.
+
+use crate::formatting::is_first_posting_of_loan_event;
+use crate::loan::LoanResponse;
+use crate::payment::build_loan_event_reversal;
+use fen_book::Transfer;
+use fen_book::loan::bank_days::explicit_value_date;
+use std::collections::BTreeMap;
+
+/// An event with its postings.
+#[derive(Clone, Debug)]
+pub struct PostedLoanEvent {
+    /// The event's id, which is that of its first posting.
+    pub id: u128,
+    /// What happened, such as `disbursed`.
+    pub name: &'static str,
+    /// The value date, or an empty text if the postings have none.
+    pub value_date: String,
+    /// The postings, in order.
+    pub postings: Vec<Transfer>,
+}
+
+/// Groups postings into events, in order.
+pub fn group_postings_into_events(postings: Vec<Transfer>) -> Vec<PostedLoanEvent> {
+    let mut events: Vec<PostedLoanEvent> = Vec::new();
+    for posting in postings {
+        let name = fen_ledger::loan_posting(&posting).unwrap_or_default();
+        let day = explicit_value_date(&posting).map_or_else(String::new, |day| day.to_string());
+        let is_same = |event: &PostedLoanEvent| {
+            !is_first_posting_of_loan_event(&posting) && event.name == name && event.value_date == day
+        };
+        match events.last_mut().filter(|event| is_same(event)) {
+            Some(event) => event.postings.push(posting),
+            None => events.push(PostedLoanEvent {
+                id: posting.id.get(),
+                name,
+                value_date: day,
+                postings: vec![posting],
+            }),
+        }
+    }
+    events
+}
+
+impl PostedLoanEvent {
+    /// Returns whether a user requested the event, and it is not itself a reversal.
+    pub fn is_reversible(&self) -> bool {
+        self.postings.first().is_some_and(is_first_posting_of_loan_event) && self.name != "reversed"
+    }
+
+    /// Returns whether one of the loan's `events` reverses this one.
+    pub fn is_reversed(&self, events: &[Self]) -> bool {
+        // A reversal without an explicit id gets the bitwise complement of the event's id.
+        let reversal_ids = [build_loan_event_reversal(self.id).0, !self.id];
+        events.iter().any(|event| reversal_ids.contains(&event.id))
+    }
+
+    /// Returns the amount that moved between a customer and the bank, in either direction.
+    pub fn paid_amount(&self) -> u128 {
+        let is_control = |account| fen_ledger::control_role(account).is_some();
+        let is_paid = |posting: &&Transfer| {
+            is_control(posting.debit_account_id) != is_control(posting.credit_account_id)
+        };
+        self.postings.iter().filter(is_paid).map(|posting| posting.amount.get()).sum()
+    }
+}
+
+/// Returns the outstanding principal at the end of each day. Co-lenders' shares are not in the loan's own
+/// postings, so for such loans the series starts today.
+pub fn daily_outstanding_principal(loan: &LoanResponse, events: &[PostedLoanEvent]) -> Vec<(String, i128)> {
+    let mut days: BTreeMap<String, i128> = BTreeMap::new();
+    for posting in events.iter().flat_map(|event| &event.postings) {
+        let day = explicit_value_date(posting).map_or_else(String::new, |day| day.to_string());
+        let is_principal = |account| fen_ledger::control_role(account) == Some("principal");
+        let minor = i128::try_from(posting.amount.get()).unwrap_or(i128::MAX);
+        *days.entry(day).or_default() += i128::from(is_principal(posting.debit_account_id)) * minor
+            - i128::from(is_principal(posting.credit_account_id)) * minor;
+    }
+    let mut sum = 0;
+    let past = days.into_iter().map(|(day, change)| {
+        sum += change;
+        (day, sum)
+    });
+    let mut points: Vec<(String, i128)> = past.collect();
+    let today = loan.balances.principal.0;
+    let is_co_funded =
+        events.iter().filter(|event| event.name == "disbursed").flat_map(|event| &event.postings).any(
+            |posting| {
+                fen_ledger::control_role(posting.credit_account_id).is_none()
+                    && fen_ledger::control_role(posting.debit_account_id) != Some("principal")
+            },
+        );
+    if is_co_funded || points.last().is_none_or(|(_, last)| *last != today) {
+        points.clear();
+    }
+    if points.last().is_none_or(|(day, _)| *day < loan.as_of) {
+        points.push((loan.as_of.clone(), today));
+    }
+    // Assume that overdue principal is paid with the next instalment.
+    let late = loan.instalments.iter().filter(|row| row.due_on < loan.as_of);
+    let mut remaining = today - late.map(|row| row.outstanding.principal.0).sum::<i128>();
+    for row in loan.instalments.iter().filter(|row| row.due_on >= loan.as_of) {
+        remaining -= row.outstanding.principal.0;
+        match points.last_mut().filter(|(day, _)| *day == row.due_on) {
+            Some((_, value)) => *value = remaining,
+            None => points.push((row.due_on.clone(), remaining)),
+        }
+    }
+    points
+}
