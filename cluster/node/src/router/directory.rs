@@ -90,11 +90,10 @@ impl ShardRouter {
     /// Returns the condition of this node's disk and replicas.
     pub(crate) fn disk_report(&self) -> DiskReport {
         let directory = self.directory_group();
-        let pending_write =
-            directory.as_ref().map_or(Duration::ZERO, ReplicationGroup::pending_log_write_time);
-        let since_transfer = directory.as_ref().and_then(ReplicationGroup::time_since_slow_disk_transfer);
+        let pending_write = directory.as_ref().map_or(Duration::ZERO, |group| group.pending_log_write_time());
+        let since_transfer = directory.as_ref().and_then(|group| group.time_since_slow_disk_transfer());
         let mut report = DiskReport {
-            is_full: directory.as_ref().is_some_and(ReplicationGroup::is_disk_full),
+            is_full: directory.as_ref().is_some_and(|group| group.is_disk_full()),
             usage: self.recent_activity.node_context().and_then(|context| context.measured_disk_usage()),
             failed_groups: self.failed_commands.blocked_shards(),
             ..DiskReport::new(pending_write, since_transfer)
