@@ -168,17 +168,15 @@ impl Node {
         let (stale_tx, stale_disk_reason) = watch::channel(None);
         let (peer_connections, executor) =
             (builder.peer_connections.clone(), builder.environment.executor.clone());
-        let stale_disks = stale_disk::watch_for_stale_disks(
-            records,
-            executor,
-            (peer_connections, router.clone()),
-            stale_tx,
-        );
+        let stale_disks =
+            stale_disk::watch_for_stale_disks(records, executor, peer_connections, router.clone(), stale_tx);
         let (config, archiver) = (builder.config.clone(), context.log_archiver.clone());
         let mut loops = periodic_tasks(router, gateway.clone(), config, archiver, sampled_context);
         loops.extend([certificates.boxed(), disk_full.boxed(), stale_disks.boxed(), failures.boxed()]);
         loops.extend([sites.boxed(), upgrade::run(context.clone()).boxed()]);
-        let background_tasks = tokio::spawn(run_concurrently(loops));
+        // Unlike `join!`, this polls only the loops whose timers have fired.
+        let background_tasks =
+            tokio::spawn(loops.into_iter().collect::<FuturesUnordered<_>>().collect::<()>());
         let supported_versions = builder.environment.supported_versions;
         let shard_supervisor = tokio::spawn(builder.supervise_shards(cluster_directory_updates.clone()));
         Ok(Self {
@@ -234,11 +232,6 @@ impl Node {
     /// the installed binary.
     pub async fn wait_for_restart_request(&self) {
         self.context.restart_requested.notified().await;
-    }
-
-    /// Waits until the node fails fatally, and returns the reason.
-    pub async fn wait_for_fatal_error(&self) -> String {
-        self.wait_until_failed().await.to_string()
     }
 
     /// Waits until the node fails fatally, and returns the error.
@@ -301,7 +294,7 @@ impl ShardStarter {
         let archive = self.config.archive.as_ref().zip(self.environment.log_archive_disk.clone());
         archive.map(|(archive, disk)| {
             let (executor, data) = (self.environment.executor.clone(), self.config.data_dir.clone());
-            LogArchiver::new(archive, (disk, executor), (cluster.0, data), self.router.clone())
+            LogArchiver::new(archive, disk, executor, cluster.0, data, self.router.clone())
         })
     }
 
@@ -309,8 +302,8 @@ impl ShardStarter {
     fn build_node_access(&self, node: NodeId) -> Result<NodeAccess, NodeError> {
         Ok(match self.environment.client_listener_mode {
             ClientListenerMode::Network => {
-                let audit_storage = (self.config.data_dir.as_path(), self.config.audit.file_limits());
-                NodeAccess::open(node.0, audit_storage, self.config.security.tokens.as_ref())?
+                let Config { data_dir, audit, security, .. } = &self.config;
+                NodeAccess::open(node.0, data_dir, audit.file_limits(), security.tokens.as_ref())?
             }
             ClientListenerMode::InProcess => NodeAccess::for_internal_node(node.0),
         })
@@ -338,11 +331,6 @@ impl ShardStarter {
         self.router.set_directory_group(directory);
         Ok(peers)
     }
-}
-
-/// Runs background loops in the current task. Unlike `join!`, this polls only those whose timers have fired.
-async fn run_concurrently(loops: Vec<BoxFuture<'_, ()>>) {
-    loops.into_iter().collect::<FuturesUnordered<_>>().collect::<()>().await;
 }
 
 /// Starts a loop that submits commands once the data follows the rules of this release.

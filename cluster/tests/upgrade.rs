@@ -45,7 +45,7 @@ async fn assert_old_release_fails(config: &Config) {
         let Ok(environment) = NodeEnvironment::from_host_machine(config) else { return false };
         let reason = match Node::start_in_environment(environment, config.clone()).await {
             Err(error) => error.to_string(),
-            Ok(node) => node.wait_for_fatal_error().await,
+            Ok(node) => node.wait_until_failed().await.to_string(),
         };
         reason.contains("install the newer release")
     })

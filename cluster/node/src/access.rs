@@ -58,7 +58,8 @@ impl NodeAccess {
     /// of the audit trail.
     pub fn open(
         node: u64,
-        (data, retention): (&Path, AuditFileLimits),
+        data: &Path,
+        retention: AuditFileLimits,
         tokens: Option<&TokensConfig>,
     ) -> io::Result<Self> {
         let token_issuer = tokens.map(keys::build_refreshing_issuer).transpose().map_err(io::Error::other)?;
@@ -338,7 +339,7 @@ mod tests {
     #[test]
     fn cancelled_call_is_audited_unless_it_is_routine() {
         let data = tempfile::tempdir().unwrap();
-        let access = NodeAccess::open(1, (data.path(), AuditFileLimits::default()), None).unwrap();
+        let access = NodeAccess::open(1, data.path(), AuditFileLimits::default(), None).unwrap();
         for (operation, outcome) in [
             (Operation::EraseCustomer, Some("answered")),
             (Operation::EraseCustomer, None),

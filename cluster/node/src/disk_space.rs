@@ -39,11 +39,11 @@ pub async fn yield_leadership_when_disk_full(router: ShardRouter, disk_space: Di
         let (mut has_transferred, mut peer_space) = (false, PeerDiskSpace::new());
         if let Some(group) = router.directory_group() {
             has_transferred |=
-                transfer_leadership(&group, &router, (&mut transferred_at, &mut peer_space)).await;
+                transfer_leadership(&group, &router, &mut transferred_at, &mut peer_space).await;
         }
         for proposer in router.proposers() {
             has_transferred |=
-                transfer_leadership(proposer.group(), &router, (&mut transferred_at, &mut peer_space)).await;
+                transfer_leadership(proposer.group(), &router, &mut transferred_at, &mut peer_space).await;
         }
         if has_transferred {
             tokio::time::sleep(LEADERSHIP_TRANSFER_INTERVAL).await;
@@ -56,7 +56,8 @@ pub async fn yield_leadership_when_disk_full(router: ShardRouter, disk_space: Di
 async fn transfer_leadership<M: StateMachine>(
     group: &ReplicationGroup<M>,
     router: &ShardRouter,
-    (transferred_at, peer_space): (&mut LeadershipTransferTimes, &mut PeerDiskSpace),
+    transferred_at: &mut LeadershipTransferTimes,
+    peer_space: &mut PeerDiskSpace,
 ) -> bool {
     let status = group.status();
     let has_regained = transferred_at.get(&group.id()).is_some_and(|at| {

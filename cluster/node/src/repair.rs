@@ -110,10 +110,11 @@ pub async fn run_shard_scrubber(router: ShardRouter, proposer: Proposer, node_st
             let check = if unthrottled > 0 { Journal::verify_segment } else { Journal::scrub_segment };
             let verified = executor.run_blocking(move || check(&for_thread, number)).await;
             if let Ok(Err(error)) = verified {
+                let repair = SegmentRepair { router: &router, executor: &executor, group, journal: &journal };
                 let state = if error.is_corruption() {
                     SegmentState::NeedsRepair(error)
                 } else {
-                    reopen_segment(&executor, &journal, (number, &error)).await
+                    repair.reopen(number, &error).await
                 };
                 match state {
                     SegmentState::Readable => {}
@@ -123,7 +124,7 @@ pub async fn run_shard_scrubber(router: ShardRouter, proposer: Proposer, node_st
                         }
                     }
                     SegmentState::NeedsRepair(error) => {
-                        try_repair_segment((&router, &executor), group, &journal, (number, &error)).await;
+                        repair.try_repair(number, &error).await;
                     }
                 }
             }
@@ -173,30 +174,9 @@ pub fn build_segment_repairer(
         // Each caller blocks until its reply arrives, so one slot is enough.
         let (requests, mut request_receiver) = mpsc::channel::<(u32, JournalError, oneshot::Sender<bool>)>(1);
         tokio::spawn(async move {
+            let repair = SegmentRepair { router: &router, executor: &executor, group, journal: &journal };
             while let Some((number, error, reply)) = request_receiver.recv().await {
-                let is_readable = if error.is_corruption() {
-                    try_repair_segment((&router, &executor), group, &journal, (number, &error)).await
-                } else {
-                    let mut wait_log = WaitLog::default();
-                    let is_readable = wait_for_segment(
-                        (&router, &executor),
-                        group,
-                        &journal,
-                        (number, &error),
-                        &mut wait_log,
-                    )
-                    .await;
-                    if let Some(waited_seconds) = wait_log.waited_seconds() {
-                        tracing::info!(
-                            group = group.0,
-                            segment = number,
-                            waited_seconds,
-                            is_readable,
-                            "wait for the archive ended"
-                        );
-                    }
-                    is_readable
-                };
+                let is_readable = repair.provide(number, &error).await;
                 router.failed_command_registry().for_shard(group.0).set_blocked_reason(None);
                 // There is no receiver if the state machine has been stopped.
                 let _ignored = reply.send(is_readable);
@@ -220,123 +200,136 @@ fn unreadable_segment(error: &JournalError) -> Option<u32> {
     parse_file_name(file.file_name()?.to_str()?).map(|(number, _hash)| number)
 }
 
-/// Reopens a segment after a read failed with `error`, and classifies the result.
-async fn reopen_segment(
-    executor: &Executor,
-    journal: &Arc<Journal>,
-    (number, error): (u32, &JournalError),
-) -> SegmentState {
-    let journal = journal.clone();
-    let reopen = move || match journal.reopen_segment(number) {
-        Ok(()) => SegmentState::Readable,
-        Err(error) if journal.is_archive_unavailable(number, &error) => {
-            SegmentState::ArchiveUnavailable(error)
-        }
-        Err(error) => SegmentState::NeedsRepair(error),
-    };
-    executor.run_blocking(reopen).await.unwrap_or_else(|_| SegmentState::NeedsRepair(error.clone()))
+/// Repairs the segments of one replica's history.
+struct SegmentRepair<'a> {
+    router: &'a ShardRouter,
+    executor: &'a Executor,
+    group: GroupId,
+    journal: &'a Arc<Journal>,
 }
 
-/// Retries a missing or unreadable segment with backoff until it can be read. Returns `false` once this node does not
-/// serve the shard. That includes the replay during the shard's start, which would block the start of other shards
-/// and is retried by the shard supervisor. Records the reason for the wait, which the caller clears.
-async fn wait_for_segment(
-    (router, executor): (&ShardRouter, &Executor),
-    group: GroupId,
-    journal: &Arc<Journal>,
-    (number, error): (u32, &JournalError),
-    wait_log: &mut WaitLog,
-) -> bool {
-    let mut proposer = router.proposer(group);
-    let backoff = RetryBackoff::start_with_limits(RETRY_DELAY, SEGMENT_RETRY_DELAY_MAX);
-    loop {
-        let reason = match reopen_segment(executor, journal, (number, error)).await {
-            SegmentState::Readable => return true,
-            SegmentState::ArchiveUnavailable(error) => {
-                // The shard supervisor logs the failures during a start.
-                if proposer.is_some()
-                    && let Some(waited_seconds) = wait_log.record_failure()
-                {
-                    tracing::error!(group = group.0, segment = number, waited_seconds, fault = %error, "archive unavailable; the replica is waiting for it");
-                }
-                format!("is paused until the bucket or directory with its old history is available: {error}")
+impl SegmentRepair<'_> {
+    /// Reopens a segment after a read failed with `error`, and classifies the result.
+    async fn reopen(&self, number: u32, error: &JournalError) -> SegmentState {
+        let journal = self.journal.clone();
+        let reopen = move || match journal.reopen_segment(number) {
+            Ok(()) => SegmentState::Readable,
+            Err(error) if journal.is_archive_unavailable(number, &error) => {
+                SegmentState::ArchiveUnavailable(error)
             }
-            SegmentState::NeedsRepair(error) => {
-                if try_repair_segment((router, executor), group, journal, (number, &error)).await {
-                    return true;
-                }
-                format!("is paused until another replica supplies a segment of its history: {error}")
-            }
+            Err(error) => SegmentState::NeedsRepair(error),
         };
-        router.failed_command_registry().for_shard(group.0).set_blocked_reason(Some(reason));
-        let retry_at = Instant::now() + backoff.next_delay();
+        self.executor.run_blocking(reopen).await.unwrap_or_else(|_| SegmentState::NeedsRepair(error.clone()))
+    }
+
+    /// Makes a segment readable for a command that needs it, and returns whether that succeeded.
+    async fn provide(&self, number: u32, error: &JournalError) -> bool {
+        if error.is_corruption() {
+            return self.try_repair(number, error).await;
+        }
+        let mut wait_log = WaitLog::default();
+        let is_readable = self.wait_until_readable(number, error, &mut wait_log).await;
+        if let Some(waited_seconds) = wait_log.waited_seconds() {
+            tracing::info!(
+                group = self.group.0,
+                segment = number,
+                waited_seconds,
+                is_readable,
+                "wait for the archive ended"
+            );
+        }
+        is_readable
+    }
+
+    /// Retries a missing or unreadable segment with backoff until it can be read. Returns `false` once this node does not
+    /// serve the shard. That includes the replay during the shard's start, which would block the start of other shards
+    /// and is retried by the shard supervisor. Records the reason for the wait, which the caller clears.
+    async fn wait_until_readable(&self, number: u32, error: &JournalError, wait_log: &mut WaitLog) -> bool {
+        let (router, group) = (self.router, self.group);
+        let mut proposer = router.proposer(group);
+        let backoff = RetryBackoff::start_with_limits(RETRY_DELAY, SEGMENT_RETRY_DELAY_MAX);
         loop {
-            tokio::time::sleep(RETRY_DELAY).await;
-            // A group applies entries shortly before its proposer is registered.
-            proposer = proposer.or_else(|| router.proposer(group));
-            if !proposer.as_ref().is_some_and(|proposer| router.is_current_proposer(proposer)) {
-                return false;
-            }
-            if Instant::now() >= retry_at {
-                break;
+            let reason = match self.reopen(number, error).await {
+                SegmentState::Readable => return true,
+                SegmentState::ArchiveUnavailable(error) => {
+                    // The shard supervisor logs the failures during a start.
+                    if proposer.is_some()
+                        && let Some(waited_seconds) = wait_log.record_failure()
+                    {
+                        tracing::error!(group = group.0, segment = number, waited_seconds, fault = %error, "archive unavailable; the replica is waiting for it");
+                    }
+                    format!(
+                        "is paused until the bucket or directory with its old history is available: {error}"
+                    )
+                }
+                SegmentState::NeedsRepair(error) => {
+                    if self.try_repair(number, &error).await {
+                        return true;
+                    }
+                    format!("is paused until another replica supplies a segment of its history: {error}")
+                }
+            };
+            router.failed_command_registry().for_shard(group.0).set_blocked_reason(Some(reason));
+            let retry_at = Instant::now() + backoff.next_delay();
+            loop {
+                tokio::time::sleep(RETRY_DELAY).await;
+                // A group applies entries shortly before its proposer is registered.
+                proposer = proposer.or_else(|| router.proposer(group));
+                if !proposer.as_ref().is_some_and(|proposer| router.is_current_proposer(proposer)) {
+                    return false;
+                }
+                if Instant::now() >= retry_at {
+                    break;
+                }
             }
         }
     }
-}
 
-/// Repairs a corrupt segment, logs the result and returns whether it succeeded.
-async fn try_repair_segment(
-    node_context: (&ShardRouter, &Executor),
-    group: GroupId,
-    journal: &Arc<Journal>,
-    (number, error): (u32, &JournalError),
-) -> bool {
-    tracing::error!(group = group.0, segment = number, fault = %error, "corrupt segment detected");
-    record_corruption_metric("segment", "found");
-    let repaired = repair_segment(node_context, group, journal, number).await;
-    match &repaired {
-        Ok(from) => {
-            tracing::warn!(group = group.0, segment = number, %from, "a segment is repaired");
-            record_corruption_metric("segment", "mended");
-        }
-        Err(error) => {
-            tracing::error!(group = group.0, segment = number, fault = %error, "segment repair failed");
-        }
-    }
-    repaired.is_ok()
-}
-
-/// Fetches a segment from the first replica that has an intact copy, and installs it.
-async fn repair_segment(
-    (router, executor): (&ShardRouter, &Executor),
-    group: GroupId,
-    journal: &Arc<Journal>,
-    number: u32,
-) -> io::Result<NodeId> {
-    let mut last_error = io_error("no other replica holds this shard");
-    for replica in other_replicas(router, group) {
-        let (hash, bytes) = match fetch_segment(router, group, replica, number).await {
-            Ok(fetched) => fetched,
+    /// Repairs a corrupt segment, logs the result and returns whether it succeeded.
+    async fn try_repair(&self, number: u32, error: &JournalError) -> bool {
+        let group = self.group;
+        tracing::error!(group = group.0, segment = number, fault = %error, "corrupt segment detected");
+        record_corruption_metric("segment", "found");
+        let repaired = self.replace(number).await;
+        match &repaired {
+            Ok(from) => {
+                tracing::warn!(group = group.0, segment = number, %from, "a segment is repaired");
+                record_corruption_metric("segment", "mended");
+            }
             Err(error) => {
-                last_error = io_error(error);
-                continue;
+                tracing::error!(group = group.0, segment = number, fault = %error, "segment repair failed");
             }
-        };
-        let journal = journal.clone();
-        let install = move || {
-            let agreed = journal.segment_hash(number).or_else(|| journal.hash_in_file_name(number));
-            // The name of the local file records the hash that the replicas agreed on.
-            if agreed.is_some_and(|agreed| agreed != hash) {
-                return Err(io_error("the peer's segment with this number has a different hash"));
-            }
-            journal.install_segment(number, &hash, &bytes).map_err(|error: JournalError| io_error(error))
-        };
-        match executor.run_blocking(install).await.flatten() {
-            Ok(()) => return Ok(replica),
-            Err(error) => last_error = error,
         }
+        repaired.is_ok()
     }
-    Err(last_error)
+
+    /// Fetches a segment from the first replica that has an intact copy, and installs it.
+    async fn replace(&self, number: u32) -> io::Result<NodeId> {
+        let mut last_error = io_error("no other replica holds this shard");
+        for replica in other_replicas(self.router, self.group) {
+            let (hash, bytes) = match fetch_segment(self.router, self.group, replica, number).await {
+                Ok(fetched) => fetched,
+                Err(error) => {
+                    last_error = io_error(error);
+                    continue;
+                }
+            };
+            let journal = self.journal.clone();
+            let install = move || {
+                let agreed = journal.segment_hash(number).or_else(|| journal.hash_in_file_name(number));
+                // The name of the local file records the hash that the replicas agreed on.
+                if agreed.is_some_and(|agreed| agreed != hash) {
+                    return Err(io_error("the peer's segment with this number has a different hash"));
+                }
+                journal.install_segment(number, &hash, &bytes).map_err(|error: JournalError| io_error(error))
+            };
+            match self.executor.run_blocking(install).await.flatten() {
+                Ok(()) => return Ok(replica),
+                Err(error) => last_error = error,
+            }
+        }
+        Err(last_error)
+    }
 }
 
 async fn fetch_segment(
@@ -405,7 +398,8 @@ impl SnapshotFetcher<'_> {
         for number in 0..journal.sealed_chunk_count() {
             let for_thread = journal.clone();
             if self.executor.run_blocking(move || for_thread.verify_segment(number)).await?.is_err() {
-                repair_segment((self.router, self.executor), group, &journal, number).await?;
+                let (router, executor) = (self.router, self.executor);
+                SegmentRepair { router, executor, group, journal: &journal }.replace(number).await?;
             }
         }
         // Reuse nothing from the checkpoint; the segments have been verified.
@@ -424,8 +418,8 @@ impl SnapshotFetcher<'_> {
         let local_data = self.executor.run_blocking(local_data).await.flatten()?;
         let replicas = other_replicas(self.router, group);
         let (from, state_snapshot) =
-            self.fetch_from_any_replica((group, group), &replicas, at_least, Arc::new(local_data)).await?;
-        self.install_snapshot(group, state_snapshot, (shard_dir, journal), None).await?;
+            self.fetch_from_any_replica(group, group, &replicas, at_least, Arc::new(local_data)).await?;
+        self.install_snapshot(group, state_snapshot, shard_dir, journal, None).await?;
         Ok(from)
     }
 
@@ -433,7 +427,8 @@ impl SnapshotFetcher<'_> {
     /// that an earlier copy already contains is not fetched again.
     pub async fn copy_shard_state(
         &self,
-        (source, to): (GroupId, GroupId),
+        source: GroupId,
+        to: GroupId,
         shard_dir: ShardDir,
         at_least: u64,
         start: CopiedShardLogStart,
@@ -452,22 +447,23 @@ impl SnapshotFetcher<'_> {
         };
         let (journal, existing) = self.executor.run_blocking(existing).await.flatten()?;
         let (from, state_snapshot) =
-            self.fetch_from_any_replica((source, to), &replicas, at_least, Arc::new(existing)).await?;
-        self.install_snapshot(to, state_snapshot, (shard_dir, journal), Some(start)).await?;
+            self.fetch_from_any_replica(source, to, &replicas, at_least, Arc::new(existing)).await?;
+        self.install_snapshot(to, state_snapshot, shard_dir, journal, Some(start)).await?;
         Ok(from)
     }
 
     /// Fetches the snapshot from the first replica that can provide it.
     async fn fetch_from_any_replica(
         &self,
-        (source, to): (GroupId, GroupId),
+        source: GroupId,
+        to: GroupId,
         replicas: &[NodeId],
         at_least: u64,
         local: Arc<dyn StateSnapshotContent>,
     ) -> io::Result<(NodeId, Arc<dyn StateSnapshotContent>)> {
         let mut last_error = io_error("no other replica holds this shard");
         for replica in replicas.iter().copied() {
-            match self.fetch_state_snapshot(replica, (source, to), at_least, local.clone()).await {
+            match self.fetch_state_snapshot(replica, source, to, at_least, local.clone()).await {
                 Ok(state_snapshot) => return Ok((replica, state_snapshot)),
                 Err(error) => last_error = error,
             }
@@ -478,7 +474,8 @@ impl SnapshotFetcher<'_> {
     async fn fetch_state_snapshot(
         &self,
         replica: NodeId,
-        (source, to): (GroupId, GroupId),
+        source: GroupId,
+        to: GroupId,
         at_least: u64,
         local: Arc<dyn StateSnapshotContent>,
     ) -> io::Result<Arc<dyn StateSnapshotContent>> {
@@ -516,7 +513,8 @@ impl SnapshotFetcher<'_> {
         &self,
         group: GroupId,
         state_snapshot: Arc<dyn StateSnapshotContent>,
-        (shard_dir, journal): (ShardDir, Arc<Journal>),
+        shard_dir: ShardDir,
+        journal: Arc<Journal>,
         copy: Option<CopiedShardLogStart>,
     ) -> io::Result<()> {
         let install = move || {

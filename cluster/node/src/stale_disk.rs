@@ -213,7 +213,8 @@ async fn notify_peers(links: &LinkPool, router: &ShardRouter) {
 pub async fn watch_for_stale_disks(
     records: Arc<DiskIdentityRecords>,
     executor: Executor,
-    (links, router): (LinkPool, ShardRouter),
+    links: LinkPool,
+    router: ShardRouter,
     stale_reason: watch::Sender<Option<String>>,
 ) {
     let withdrawal = async {

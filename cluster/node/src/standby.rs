@@ -45,7 +45,7 @@ pub async fn start(
 ) -> impl Future<Output = ()> + Send + use<> {
     let (executor, archive) = (environment.executor.clone(), environment.log_archive_disk.clone());
     let reports = progress::poll_standby_reports(router.clone(), executor.clone(), cluster, archive.clone());
-    let fence = SiteFencePoller::new(router.clone(), executor.clone(), (cluster, archive));
+    let fence = SiteFencePoller::new(router.clone(), executor.clone(), cluster, archive);
     fence.check_at_startup().await;
     let follower =
         StandbyReplicator::new(router, executor, environment.primary_site_archive.clone(), backup_key_path);

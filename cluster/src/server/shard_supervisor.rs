@@ -260,12 +260,12 @@ impl ShardStarter {
         {
             return Ok(true);
         }
-        let groups = (GroupId(shard_split.parent_shard), GroupId(shard.group));
+        let (parent, child) = (GroupId(shard_split.parent_shard), GroupId(shard.group));
         let start = CopiedShardLogStart {
             snapshot_metadata,
             primary_site_log_index: shard_split.copied_parent_log_index,
         };
-        match self.snapshot_fetcher().copy_shard_state(groups, shard_dir, at_least, start).await {
+        match self.snapshot_fetcher().copy_shard_state(parent, child, shard_dir, at_least, start).await {
             Ok(from) => tracing::info!(shard = shard.group, %from, "copied the parent shard's ledger"),
             Err(error) => {
                 tracing::warn!(shard = shard.group, fault = %error, "cannot copy the parent shard's ledger yet");

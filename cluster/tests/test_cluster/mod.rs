@@ -223,11 +223,10 @@ impl TestCluster {
             .await;
             let fault = match started {
                 Ok(node) => {
-                    let failed =
-                        tokio::time::timeout(Duration::from_mins(1), node.wait_for_fatal_error()).await;
+                    let failed = tokio::time::timeout(Duration::from_mins(1), node.wait_until_failed()).await;
                     node.stop().await;
                     runtime.shutdown_background();
-                    return failed.expect("the node stops with an error");
+                    return failed.expect("the node stops with an error").to_string();
                 }
                 Err(fault) => fault,
             };

@@ -44,8 +44,6 @@ pub(super) struct Chunk {
 pub(super) struct Listing {
     /// Rows of keys and erasures.
     keys: Vec<Chunk>,
-    /// The entries of the local customer file, before behaviour version 6.
-    entries: Vec<Chunk>,
     /// The texts and audit trails, by their path in a restored node's data directory.
     files: BTreeMap<String, Vec<Chunk>>,
     /// What the cluster could not supply.
@@ -54,7 +52,7 @@ pub(super) struct Listing {
 
 impl Listing {
     pub(super) fn chunks(&self) -> impl Iterator<Item = &Chunk> {
-        self.keys.iter().chain(&self.entries).chain(self.files.values().flatten())
+        self.keys.iter().chain(self.files.values().flatten())
     }
 }
 

@@ -137,37 +137,25 @@ impl NodeContext {
     }
 }
 
-/// The erasures that a restore knows of: the latest version for each customer and payment text.
+/// The erasures that a restore knows of: the latest tombstone of each customer.
 #[derive(Default)]
-pub(crate) struct KnownErasures(BTreeMap<(u8, u64), SealedEntry>);
+pub(crate) struct KnownErasures(BTreeMap<u64, SealedEntry>);
 
 impl KnownErasures {
-    fn add(&mut self, tombstone: SealedEntry) {
-        let subject = (tombstone.kind as u8, tombstone.subject_id);
-        if self.0.get(&subject).is_none_or(|known| known.version < tombstone.version) {
-            self.0.insert(subject, tombstone);
-        }
-    }
-
     /// Adds the erasures among some rows of keys.
     pub(crate) fn add_rows(&mut self, rows: &[u8]) {
         for row in decode_key_rows(rows).filter(StoredKey::is_erasure) {
-            let subject = (EntryKind::Customer, row.record.customer_id);
-            self.add(SealedEntry::from_parts(subject, row.first_record_version, row.key, Vec::new()));
+            if !self.covers(&row) {
+                let (customer, version) = (row.record.customer_id, row.first_record_version);
+                let tombstone =
+                    SealedEntry::from_parts((EntryKind::Customer, customer), version, row.key, Vec::new());
+                self.0.insert(customer, tombstone);
+            }
         }
-    }
-
-    /// Adds the erasures among some entries of a local file.
-    pub(crate) fn add_entries(&mut self, entries: &[u8]) -> io::Result<()> {
-        for tombstone in SealedEntry::decode_all(entries)?.into_iter().filter(SealedEntry::is_erased) {
-            self.add(tombstone);
-        }
-        Ok(())
     }
 
     fn covers(&self, key: &StoredKey) -> bool {
-        let erasure = self.0.get(&(EntryKind::Customer as u8, key.record.customer_id));
-        erasure.is_some_and(|erasure| key.first_record_version <= erasure.version)
+        self.0.get(&key.record.customer_id).is_some_and(|erasure| key.first_record_version <= erasure.version)
     }
 }
 
@@ -203,18 +191,14 @@ impl<'a> KeyInstaller<'a> {
         self.ring.insert(keys.collect())
     }
 
-    /// Writes the local file: the entries of a cluster before behaviour version 6, and the erasures.
-    pub(crate) fn finish(self, entries: impl Iterator<Item = io::Result<Vec<u8>>>) -> io::Result<()> {
-        let store = CustomerStore::new(self.local_file_dir, self.node);
+    /// Writes the erasures to the local file.
+    pub(crate) fn finish(self) -> io::Result<()> {
+        let is_logged = Behaviour::new(self.directory.behaviour_version).logs_customer_records();
         // A standby receives the erasures in the primary's log.
-        if self.directory.standby.is_none()
-            || !Behaviour::new(self.directory.behaviour_version).logs_customer_records()
-        {
-            store.store_if_newer(self.erasures.0.values().cloned().collect())?;
+        if self.directory.standby.is_some() && is_logged {
+            return Ok(());
         }
-        for bytes in entries {
-            store.store_if_newer(SealedEntry::decode_all(&bytes?)?)?;
-        }
-        Ok(())
+        let store = CustomerStore::new(self.local_file_dir, self.node);
+        store.store_if_newer(self.erasures.0.values().cloned().collect()).map(drop)
     }
 }

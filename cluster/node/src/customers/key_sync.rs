@@ -160,7 +160,7 @@ async fn write_key_archive(
     let directory = context.shard_router.directory();
     // A deposed leader must not write a key that its successor has erased.
     let records = read_leader_records(&context, group).await?;
-    let written = write_key_files(&context, disk, group, update, (directory, records)).await;
+    let written = write_key_files(&context, disk, group, update, directory, records).await;
     // A successor may have updated a file before this write. If the successor is this node, its next update checks
     // all files, because the term has changed.
     if read_leader_records(&context, group).await.is_err() {
@@ -178,7 +178,8 @@ async fn write_key_files(
     disk: Arc<dyn Disk>,
     group: GroupId,
     update: KeyArchiveUpdate,
-    (directory, records): (Arc<Directory>, CustomerRecords),
+    directory: Arc<Directory>,
+    records: CustomerRecords,
 ) -> Result<(), ServeError> {
     let KeyArchiveUpdate { files, is_full_check, is_first_check, .. } = update;
     let (cluster, node) = (context.cluster_id.clone(), context.node_id.0);

@@ -127,7 +127,8 @@ impl NodeContext {
         &self,
         group: GroupId,
         records: &CustomerRecords,
-        (text, limit): (&str, usize),
+        text: &str,
+        limit: usize,
     ) -> Result<Vec<CustomerSearchHit>, ServeError> {
         let state = self.customer_record_state.leader_state(group);
         let mut index = state.name_index.lock().await;

@@ -92,7 +92,7 @@ impl NodeContext {
                 Ok(CustomerReply::Details(details.into_values().next()))
             }
             CustomerRequest::Find { text, limit } => {
-                let mut found = self.search_shard(group, records, (&text, limit)).await?;
+                let mut found = self.search_shard(group, records, &text, limit).await?;
                 found.retain(|found| view.serves_slot(slot_of_customer(found.customer)));
                 Ok(CustomerReply::Found(found))
             }

@@ -57,18 +57,31 @@ fn group_customers_by_shard(
     Ok(by_shard)
 }
 
-/// Waits before a retry and returns `true` if the result is `Busy` and there is time left.
-async fn wait_if_retryable(is_busy: bool, backoff: &RetryBackoff, deadline: Instant) -> bool {
+/// Waits before a retry, or returns `false` if there is no time left for one.
+async fn wait_for_retry(backoff: &RetryBackoff, deadline: Instant) -> bool {
     let delay = backoff.next_delay();
-    let retries = is_busy && Instant::now() + delay < deadline;
+    let retries = Instant::now() + delay < deadline;
     if retries {
         sleep(delay).await;
     }
     retries
 }
 
-fn is_busy<T>(result: &Result<T, ServeError>) -> bool {
-    matches!(result, Err(ServeError::Busy))
+/// Repeats an attempt while it returns `Busy` and there is time left.
+async fn retry_while_busy<T, F: Future<Output = Result<T, ServeError>>>(
+    deadline: Instant,
+    attempt: impl Fn() -> F,
+) -> Result<T, ServeError> {
+    let backoff = RetryBackoff::start_with_minimum(RETRY_DELAY_MIN);
+    loop {
+        match attempt().await {
+            Err(ServeError::Busy) => {}
+            result => return result,
+        }
+        if !wait_for_retry(&backoff, deadline).await {
+            return Err(ServeError::Busy);
+        }
+    }
 }
 
 /// Returns whether a query of all shards continues without one that has failed. A shard reads its storage only for the payment
@@ -112,13 +125,7 @@ impl NodeContext {
         request: &CustomerLeaderRequest,
         deadline: Instant,
     ) -> Result<T, ServeError> {
-        let backoff = RetryBackoff::start_with_minimum(RETRY_DELAY_MIN);
-        loop {
-            let result = self.request_customer_shard(group, request, deadline).await;
-            if !wait_if_retryable(is_busy(&result), &backoff, deadline).await {
-                return result;
-            }
-        }
+        retry_while_busy(deadline, || self.request_customer_shard(group, request, deadline)).await
     }
 
     /// Returns a new id for a change to customer records.
@@ -144,13 +151,7 @@ impl NodeContext {
         if let CustomerRequest::Change(changes) = request {
             return self.change_customers(&call, changes, deadline).await;
         }
-        let backoff = RetryBackoff::start_with_minimum(RETRY_DELAY_MIN);
-        loop {
-            let result = self.route_customer_request(&call, request.clone(), deadline).await;
-            if !wait_if_retryable(is_busy(&result), &backoff, deadline).await {
-                return result;
-            }
-        }
+        retry_while_busy(deadline, || self.route_customer_request(&call, request.clone(), deadline)).await
     }
 
     /// Makes one attempt, with the current slot map.
@@ -187,7 +188,7 @@ impl NodeContext {
             }
             CustomerRequest::Find { text, limit } => {
                 // The reply to `Find` has no field for unavailable shards, so a partial result is an error.
-                let results = self.search_shards(&directory, (&text, limit), deadline).await?;
+                let results = self.search_shards(&text, limit, deadline).await?;
                 let reason = ErrorDetail::new(ErrorCause::NoQuorum, "the search cannot cover its customers");
                 match results.missing_shards.first() {
                     Some(shard) => Err(ServeError::ShardUnavailable { shard: *shard, reason }),
@@ -350,13 +351,13 @@ impl NodeContext {
 
     async fn search_shards(
         &self,
-        directory: &Directory,
-        (text, limit): (&str, usize),
+        text: &str,
+        limit: usize,
         deadline: Instant,
     ) -> Result<CustomerMatches, ServeError> {
         let request = CustomerRequest::Find { text: text.to_owned(), limit };
         let (replies, missing_shards) =
-            self.query_customers_everywhere(directory, &request, deadline).await?;
+            self.query_customers_everywhere(&self.shard_router.directory(), &request, deadline).await?;
         let mut candidates = Vec::new();
         for reply in replies {
             let CustomerReply::Found(found) = reply else { return Err(protocol::malformed_message_error()) };
@@ -372,13 +373,7 @@ impl NodeContext {
         limit: usize,
         deadline: Instant,
     ) -> Result<CustomerMatches, ServeError> {
-        let backoff = RetryBackoff::start_with_minimum(RETRY_DELAY_MIN);
-        loop {
-            let result = self.search_shards(&self.shard_router.directory(), (&text, limit), deadline).await;
-            if !wait_if_retryable(is_busy(&result), &backoff, deadline).await {
-                return result;
-            }
-        }
+        retry_while_busy(deadline, || self.search_shards(&text, limit, deadline)).await
     }
 
     /// Validates changes as a whole, and merges those of the same customer.
@@ -434,7 +429,7 @@ impl NodeContext {
             for remaining in join_all(requests).await {
                 pending.extend(remaining?);
             }
-            if !pending.is_empty() && !wait_if_retryable(true, &backoff, deadline).await {
+            if !pending.is_empty() && !wait_for_retry(&backoff, deadline).await {
                 return Err(ServeError::not_ready("a customer's shard is busy or is being split"));
             }
         }
@@ -465,7 +460,7 @@ impl NodeContext {
         while !changes.is_empty() {
             let request = CustomerRequest::Change(changes[..count].to_vec());
             let result = self.send_change_part(group, call, request, deadline).await;
-            if is_busy(&result) {
+            if matches!(result, Err(ServeError::Busy)) {
                 break;
             }
             if result?.is_some() {
@@ -485,8 +480,7 @@ impl NodeContext {
         if from >= all_slots().len() {
             return Err(ServeError::invalid_field("cursor", "must come from the previous page"));
         }
-        let backoff = RetryBackoff::start_with_minimum(RETRY_DELAY_MIN);
-        loop {
+        let page: EntryPage = retry_while_busy(deadline, || async move {
             let directory = self.shard_router.directory();
             let group = require_shard_of_slot(&directory, all_slots()[from])?;
             let count = all_slots()[from..]
@@ -494,13 +488,11 @@ impl NodeContext {
                 .take_while(|slot| directory.shard_of_slot(**slot) == Some(group))
                 .count();
             let request = CustomerLeaderRequest::Export { from, to: from + count };
-            let result = self.request_customer_shard::<EntryPage>(group, &request, deadline).await;
-            if !wait_if_retryable(is_busy(&result), &backoff, deadline).await {
-                let page = result?;
-                let next = page.next.filter(|next| *next < all_slots().len());
-                return Ok(EntryPage { next, ..page });
-            }
-        }
+            self.request_customer_shard(group, &request, deadline).await
+        })
+        .await?;
+        let next = page.next.filter(|next| *next < all_slots().len());
+        Ok(EntryPage { next, ..page })
     }
 }
 
@@ -520,13 +512,15 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn customer_requests_back_off_until_their_deadline() {
-        let (backoff, deadline) =
-            (RetryBackoff::start_with_minimum(RETRY_DELAY_MIN), Instant::now() + Duration::from_secs(10));
-        assert!(!wait_if_retryable(false, &backoff, deadline).await);
-        let mut retries = 0_u32;
-        while wait_if_retryable(true, &backoff, deadline).await {
-            retries += 1;
-        }
+        let (deadline, attempts) = (Instant::now() + Duration::from_secs(10), std::cell::Cell::new(0_u32));
+        let attempt = |error: ServeError| {
+            attempts.set(attempts.get() + 1);
+            std::future::ready(Err::<(), _>(error))
+        };
+        assert!(retry_while_busy(deadline, || attempt(ServeError::NotLeader(None))).await.is_err());
+        assert_eq!(attempts.take(), 1, "only a busy shard is tried again");
+        assert_eq!(retry_while_busy(deadline, || attempt(ServeError::Busy)).await, Err(ServeError::Busy));
+        let retries = attempts.get() - 1;
         // Retries at the minimum delay would number 500.
         assert!(retries <= 80, "{retries} retries");
         assert!(Instant::now() < deadline);

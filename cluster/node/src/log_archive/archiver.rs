@@ -153,8 +153,10 @@ impl LogArchiver {
     /// Creates the archiver of a node.
     pub fn new(
         config: &ArchiveConfig,
-        (disk, executor): (Arc<dyn Disk>, Executor),
-        (cluster, data_dir): (u128, PathBuf),
+        disk: Arc<dyn Disk>,
+        executor: Executor,
+        cluster: u128,
+        data_dir: PathBuf,
         router: ShardRouter,
     ) -> Self {
         let archive_interval_ns = config.interval_seconds.max(1).saturating_mul(NANOSECONDS_PER_SECOND);
@@ -174,15 +176,6 @@ impl LogArchiver {
             tokio::time::sleep(ARCHIVE_ROUND_INTERVAL).await;
             let proposers = self.router.proposers();
             let directory = self.router.directory_group();
-            if self.router.directory().behaviour_version < fen_base::log_time::LOG_TIME_BEHAVIOUR_MIN {
-                // Logs without log time cannot be used for point-in-time recovery, so retain nothing for the
-                // archive.
-                directory.iter().for_each(mark_applied_entries_archived);
-                for proposer in &proposers {
-                    mark_applied_entries_archived(proposer.group());
-                }
-                continue;
-            }
             if self.is_low_on_space().await {
                 // Payments take priority over the archive: let the next purge remove whatever the groups themselves
                 // do not need.

@@ -26,7 +26,7 @@ pub(super) async fn fetch_snapshot_contents(
     at_least: u64,
 ) -> io::Result<(RemoteSnapshot<'_>, Bytes)> {
     let (remote, mut contents_bytes) =
-        RemoteSnapshot::request_from_peer(router, (group, replica), at_least).await.map_err(io_error)?;
+        RemoteSnapshot::request_from_peer(router, group, replica, at_least).await.map_err(io_error)?;
     let length = install::checked_contents_length(&contents_bytes)?;
     while contents_bytes.len() < length {
         let rest = (length - contents_bytes.len()) as u64;
@@ -67,7 +67,8 @@ impl<'a> RemoteSnapshot<'a> {
     /// bytes.
     async fn request_from_peer(
         router: &'a ShardRouter,
-        (group, source_node): (GroupId, NodeId),
+        group: GroupId,
+        source_node: NodeId,
         at_least: u64,
     ) -> Result<(Self, BytesMut), ServeError> {
         let deadline = Instant::now() + STATE_SNAPSHOT_TIMEOUT;

@@ -117,7 +117,8 @@ impl SiteFencePoller {
     pub(crate) fn new(
         router: ShardRouter,
         executor: Executor,
-        (cluster, log_archive_disk): (u128, Option<Arc<dyn Disk>>),
+        cluster: u128,
+        log_archive_disk: Option<Arc<dyn Disk>>,
     ) -> Self {
         Self { router, executor, log_archive_disk, cluster }
     }

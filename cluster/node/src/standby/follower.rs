@@ -240,7 +240,7 @@ impl StandbyReplicator {
             false
         };
         if is_promoted || self.awaited_split.is_some() {
-            self.take_over_if_allowed((disk, cluster), standby, directory, entered).await?;
+            self.take_over_if_allowed(disk, cluster, standby, directory, entered).await?;
         }
         read.map(drop)
     }
@@ -406,7 +406,7 @@ impl StandbyReplicator {
         });
         let shard_positions = try_join_all(appends).await?.into_iter().collect();
         let part = round.entries_by_group.get(&0).map_or(&[][..], Vec::as_slice);
-        self.apply_directory_entries(part, (round.until_log_time, shard_positions), standby).await
+        self.apply_directory_entries(part, round.until_log_time, shard_positions, standby).await
     }
 
     /// Updates the cluster directory. This comes last, so its replicated time implies that all shards have
@@ -414,7 +414,8 @@ impl StandbyReplicator {
     async fn apply_directory_entries(
         &self,
         part: &[CommittedEntry],
-        (until, shard_positions): (u64, BTreeMap<u32, u64>),
+        until: u64,
+        shard_positions: BTreeMap<u32, u64>,
         standby: &Standby,
     ) -> Result<(), StandbyError> {
         let (mut after, mut rest) = (standby.primary_log_indexes.get(&0).copied().unwrap_or(0), part);

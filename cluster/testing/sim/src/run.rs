@@ -246,7 +246,7 @@ impl SimRun {
                 let downtime = self.rng.random_duration(0, 3_000);
                 self.stop(index, true, downtime).await;
             } else if let Some((node, _)) = &self.sim_cluster.hosts[index].running_node
-                && let Ok(reason) = tokio::time::timeout(Duration::ZERO, node.wait_for_fatal_error()).await
+                && let Ok(reason) = tokio::time::timeout(Duration::ZERO, node.wait_until_failed()).await
             {
                 self.trace.log(&format!("node {} stopped itself: {reason}", index + 1));
                 self.trace.record_coverage("node stopped after a disk error");

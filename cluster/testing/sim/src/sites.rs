@@ -269,8 +269,7 @@ impl TwoSiteRun {
                 let Some((node, node_lifetime)) = &self.sites[site].hosts[index].running_node else {
                     continue;
                 };
-                let has_failed =
-                    tokio::time::timeout(Duration::ZERO, node.wait_for_fatal_error()).await.is_ok();
+                let has_failed = tokio::time::timeout(Duration::ZERO, node.wait_until_failed()).await.is_ok();
                 if node_lifetime.has_ended() || has_failed {
                     self.stop(site, index, 500).await;
                 }
@@ -365,7 +364,7 @@ impl TwoSiteRun {
         self.sites[1].start(index).await;
         let is_rejected = match &self.sites[1].hosts[index].running_node {
             Some((node, _)) => {
-                tokio::time::timeout(Duration::from_secs(3), node.wait_for_fatal_error()).await.is_ok()
+                tokio::time::timeout(Duration::from_secs(3), node.wait_until_failed()).await.is_ok()
             }
             None => true,
         };

@@ -106,10 +106,6 @@ impl<'a> PersonalDataRestore<'a> {
 
     fn add_erasures(&mut self, listing: &Listing) -> Result<(), BackupError> {
         self.text_names.extend(text_names(listing).filter(|name| is_tombstone(name)).map(str::to_owned));
-        for chunk in &listing.entries {
-            let entries = self.backup_dir.read_chunk(chunk)?;
-            self.erasures.add_entries(&entries).map_err(file_error(&self.backup_dir.chunk_path(chunk)))?;
-        }
         for chunk in &listing.keys {
             self.erasures.add_rows(&self.backup_dir.read_chunk(chunk)?);
             if !self.key_chunks.contains(chunk) {
@@ -166,7 +162,7 @@ impl<'a> PersonalDataRestore<'a> {
         if let Some(archive) = &self.archive {
             for_each_archived_file(&**archive, self.cluster, &mut |rows| installer.add_rows(rows))?;
         }
-        installer.finish(self.listing.entries.iter().map(read))
+        installer.finish()
     }
 
     fn write_texts(&self, disk: &dyn Disk) -> io::Result<()> {

@@ -85,7 +85,8 @@ impl CustomerWritePlan {
     fn add_change(
         &mut self,
         records: &CustomerRecords,
-        (id, existing): (CustomerRecordId, Option<SealedEntry>),
+        id: CustomerRecordId,
+        existing: Option<SealedEntry>,
         fields: &CustomerDetails,
         now_ns: u64,
     ) -> io::Result<Option<RejectionReason>> {
@@ -225,7 +226,7 @@ pub(super) fn plan_change(
         let reason = if is_erased_since {
             Some(RejectionReason::ErasedSince)
         } else if let Some(fields) = changed_fields(&part.request, index) {
-            plan.add_change(records, (id, entries.remove(&id)), &fields, now_ns)?
+            plan.add_change(records, id, entries.remove(&id), &fields, now_ns)?
         } else {
             plan.add_erasure(records, id, now_ns)
         };

@@ -28,7 +28,8 @@ impl StandbyReplicator {
     /// Takes over if the promotion allows it. `entered` says whether this round has applied entries.
     pub(super) async fn take_over_if_allowed(
         &mut self,
-        (disk, cluster): (Arc<dyn Disk>, u128),
+        disk: Arc<dyn Disk>,
+        cluster: u128,
         standby: &Standby,
         directory: &Directory,
         entered: bool,

@@ -114,7 +114,7 @@ impl SimRun {
         }
         if let Some((started, _)) = &self.sim_cluster.hosts[node].running_node {
             // A busy peer may report the rejection slightly later.
-            let _timed_out = tokio::time::timeout(PEER_CONTACT_TIMEOUT, started.wait_for_fatal_error()).await;
+            let _timed_out = tokio::time::timeout(PEER_CONTACT_TIMEOUT, started.wait_until_failed()).await;
         }
         if self.is_rejected_for_stale_disk(id) {
             self.trace.record_coverage("node with a stale disk rejected");
