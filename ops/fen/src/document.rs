@@ -9,24 +9,21 @@ use crate::books::LedgerArguments;
 use crate::customer;
 use crate::exit::{Exit, Failure, file_failure, print_result};
 use crate::i18n;
-use crate::ids::{parse_day, parse_id_or_iban};
+use crate::ids::{parse_day, parse_id_or_iban, parse_month};
 use crate::print;
 use clap::{Args, Subcommand};
 use fen_connection::Connection;
-use fen_customers::{CustomerFile, DetailField};
-use fen_ledger::{Account, AccountFlags, AccountId, AccountSearch, Direction, Period, TransferId};
+use fen_customers::CustomerFile;
+use fen_ledger::{AccountId, TransferId};
 use fen_paper::{
     CustomerDocument, DocumentError, DocumentFormat, DocumentSettings, DocumentSource, Fonts, Language,
-    SentStatementDirectory, StatementDateRange, is_single_email_address,
+    SentStatementDirectory, StatementCounts, StatementDateRange, StatementRun, StatementRunError,
+    StatementRunWarning,
 };
 use fen_terms::Day;
-use fen_workflows::calendar;
 use serde_json::json;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
-
-/// Number of accounts looked up per request.
-const ACCOUNTS_PER_PAGE: u32 = 1_000;
 
 /// Write statements, receipts, schedules, reminders and rate notices for customers, as PDF or CSV.
 #[derive(Args, Debug)]
@@ -174,13 +171,6 @@ struct DocumentDestination {
     look: DocumentOptions,
 }
 
-/// Parses a month and returns its first and last day.
-fn parse_month(text: &str) -> Result<(Day, Day), ArgumentError> {
-    let first = Day::parse(&format!("{text}-01"));
-    let last = first.and_then(|first| first.plus_months(1)).and_then(|next| next.plus_days(-1));
-    first.zip(last).ok_or_else(|| ArgumentError::Month { text: text.to_owned() })
-}
-
 fn parse_language(text: &str) -> Result<Language, ArgumentError> {
     Language::from_tag(text).ok_or_else(|| ArgumentError::Language { text: text.to_owned() })
 }
@@ -247,16 +237,6 @@ impl DocumentContext {
         })?;
         Ok(())
     }
-
-    /// Returns the first e-mail address of an account's holder, if there is one.
-    fn email_address(&self, account: AccountId) -> Result<Option<String>, Failure> {
-        let details =
-            self.customers.lookup_details(fen_workflows::customer::customer_number(account.get()))?;
-        let addresses = details.as_ref().map_or("", |details| details.get(DetailField::Email));
-        let address =
-            addresses.split([',', ';', '\n']).map(str::trim).find(|text| is_single_email_address(text));
-        Ok(address.map(str::to_owned))
-    }
 }
 
 /// Writes the reminder letter of each overdue loan into a folder, as a PDF.
@@ -311,96 +291,31 @@ fn write_document(
     print_result(json, &json!({"file": path}), &format!("{}\n", path.display()))
 }
 
-/// Checks that the period has ended. Statements are sent only once, so they must be final.
-fn require_period_ended(context: &DocumentContext, last: Option<Day>) -> Result<(), Failure> {
-    let today = calendar::business_date_or_today(&*context.ledger)?;
-    match last.filter(|last| last.number() >= today.get()) {
-        None => Ok(()),
-        Some(last) => Err(Failure::rejected(translate!("cli-document-is-not-closed-yet", last))
-            .with_help(text!("cli-document-fen-day-end-status-shows-business-date"))),
+impl From<StatementRunError> for Failure {
+    fn from(error: StatementRunError) -> Self {
+        match error {
+            StatementRunError::PeriodIsOpen(last) => {
+                Self::rejected(translate!("cli-document-is-not-closed-yet", last))
+                    .with_help(text!("cli-document-fen-day-end-status-shows-business-date"))
+            }
+            StatementRunError::File(path, error) => file_failure(&path)(error),
+            StatementRunError::Document(error) => error.into(),
+        }
     }
 }
 
 /// Writes a month's statements, emails them if requested, and prints the counts.
-fn write_statements(
-    context: &DocumentContext,
-    days: StatementDateRange,
-    folder: &Path,
-    format: DocumentFormat,
-    is_mailed: bool,
-    json: bool,
-) -> Result<Exit, Failure> {
-    if is_mailed {
-        require_period_ended(context, days.1)?;
-    }
-    let sent_directory = folder.join("sent");
-    let directory_to_create = if is_mailed { &sent_directory } else { folder };
-    std::fs::create_dir_all(directory_to_create).map_err(file_failure(directory_to_create))?;
-    let outbox = SentStatementDirectory(sent_directory.clone());
-    if is_mailed {
-        // The files directory may be read-only. Erasures then reach the outbox with the next run.
-        if let Err(error) = outbox.register(&context.folder) {
-            eprintln!("fen: {}: {error}", context.folder.display());
-        }
-        outbox.truncate_erased_customer_files(context.customers.as_ref()).map_err(file_failure(&outbox.0))?;
-    }
-    let search = AccountSearch {
-        flags: AccountFlags::DEBITS_MUST_NOT_EXCEED_CREDITS,
-        limit: ACCOUNTS_PER_PAGE,
-        direction: Direction::OldestFirst,
-        ..AccountSearch::default()
-    };
-    let (mut written, mut mailed, mut after) = (0_u64, 0_u64, None);
+fn write_statements(run: &StatementRun<'_>, files: &Path, json: bool) -> Result<Exit, Failure> {
+    let StatementRun { folder, is_mailed, .. } = *run;
     let mut failed = Vec::new();
-    // An error that concerns one account must not stop the statements of the others.
-    let mut skip = |account: AccountId, error: DocumentError| {
-        if matches!(error, DocumentError::Ledger(_) | DocumentError::Settings(_)) {
-            return Err(Failure::from(error));
+    let StatementCounts { written, mailed } = run.execute(&mut |warning| match warning {
+        StatementRunWarning::Skipped(account, error) => {
+            let (account, reason) = (print::format_id(account.get()), i18n::render(&error.message()));
+            eprintln!("fen: {}", translate!("cli-document-no-statement-for-account", account, reason));
+            failed.push(account);
         }
-        let (account, reason) = (print::format_id(account.get()), i18n::render(&error.message()));
-        eprintln!("fen: {}", translate!("cli-document-no-statement-for-account", account, reason));
-        failed.push(account);
-        Ok(())
-    };
-    loop {
-        let (accounts, next) = context.ledger.find_accounts(search.clone(), Period::All, after)?;
-        for Account { id, .. } in accounts {
-            let document = match context.document_source().build_statement(id, days) {
-                Ok(document) => document,
-                Err(error) => {
-                    skip(id, error)?;
-                    continue;
-                }
-            };
-            // For a customer without entries, the previous statement is still current.
-            let name = format!("{}.{}", document.file_name, format.extension());
-            let (path, sent) = (folder.join(&name), sent_directory.join(&name));
-            if document.table.is_none() || is_mailed && sent.exists() {
-                continue;
-            }
-            let bytes = match context.render(&document, format) {
-                Ok(bytes) => bytes,
-                Err(error) => {
-                    skip(id, error)?;
-                    continue;
-                }
-            };
-            DocumentContext::write(&bytes, Some(&path))?;
-            written += 1;
-            if is_mailed && let Some(address) = context.email_address(id)? {
-                outbox
-                    .record_customers_in_file(&name, &document.named_customers)
-                    .map_err(file_failure(&outbox.0))?;
-                document.send(&address, format, &bytes, &context.settings)?;
-                std::fs::rename(&path, &sent).map_err(file_failure(&outbox.0))?;
-                mailed += 1;
-            }
-        }
-        after = next;
-        if after.is_none() {
-            break;
-        }
-    }
+        StatementRunWarning::NotRegistered(error) => eprintln!("fen: {}: {error}", files.display()),
+    })?;
     let sent = if is_mailed {
         translate!("cli-document-of-them-sent", mailed = print::count(mailed))
     } else {
@@ -431,15 +346,17 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
             write_document(to, json, |source| source.build_statement(AccountId::new(*account), days))
         }
         DocumentCommand::Statements { month: (first, last), folder, csv, mail, look: options } => {
-            let format = if *csv { DocumentFormat::Csv } else { DocumentFormat::Pdf };
-            write_statements(
-                &DocumentContext::open(options)?,
-                (Some(*first), Some(*last)),
+            let context = DocumentContext::open(options)?;
+            let run = StatementRun {
+                source: context.document_source(),
+                fonts: &context.fonts,
+                first_day: *first,
+                last_day: *last,
                 folder,
-                format,
-                *mail,
-                json,
-            )
+                format: if *csv { DocumentFormat::Csv } else { DocumentFormat::Pdf },
+                is_mailed: *mail,
+            };
+            write_statements(&run, &context.folder, json)
         }
         DocumentCommand::Receipt { payment, to } => {
             write_document(to, json, |source| source.build_receipt(TransferId::new(*payment)))

@@ -151,11 +151,15 @@ fn format_money_ungrouped(ledger: u32, total: Total) -> String {
     total.get().map_or_else(|| total.to_string(), |minor| fen_payments::values::format_money(minor, ledger))
 }
 
-/// Returns a balance signed by its account kind's normal side: a balance on the opposite side is negative.
-fn normal_side_balance(kind: AccountKind, sum: &DebitsAndCredits) -> (&'static str, Total) {
+/// Returns a net balance with its sign, which is a minus unless the balance is on `normal_side`.
+fn signed_balance(sum: &DebitsAndCredits, normal_side: PostingSide) -> (&'static str, Total) {
     let (side, amount) = sum.net_balance();
-    let is_normal_side = (side == PostingSide::Debit) == kind.is_debit() || amount == Total::default();
-    (if is_normal_side { "" } else { "-" }, amount)
+    (if side == normal_side || sum.is_balanced() { "" } else { "-" }, amount)
+}
+
+/// Returns a balance signed by its account kind's normal side.
+fn normal_side_balance(kind: AccountKind, sum: &DebitsAndCredits) -> (&'static str, Total) {
+    signed_balance(sum, if kind.is_debit() { PostingSide::Debit } else { PostingSide::Credit })
 }
 
 /// Runs the command.

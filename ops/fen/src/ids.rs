@@ -16,6 +16,16 @@ pub(crate) fn parse_day(text: &str) -> Result<Day, ArgumentError> {
     Day::parse(text).ok_or_else(|| ArgumentError::Date { text: text.to_owned() })
 }
 
+/// Parses a month such as `2026-11`, and returns its first and last day. For use as a `value_parser`.
+pub(crate) fn parse_month(text: &str) -> Result<(Day, Day), ArgumentError> {
+    let days = || {
+        let (year, month) = text.split_once('-')?;
+        let first = Day::from_ymd(year.parse().ok()?, month.parse().ok()?, 1)?;
+        Some((first, first.plus_months(1)?.plus_days(-1)?))
+    };
+    days().ok_or_else(|| ArgumentError::Month { text: text.to_owned() })
+}
+
 /// Parses an ISO 4217 code in either case. For use as a `value_parser`.
 pub(crate) fn parse_currency(code: &str) -> Result<Currency, ArgumentError> {
     Currency::from_code(&code.to_uppercase())

@@ -6,6 +6,7 @@
 //! | `model` | the format-independent document model: lines, summary fields and tables |
 //! | `source` | the data sources: the ledger, the customer file and remittance texts |
 //! | `statement`, `receipt`, `loan`, `reminder`, `rate` | the document types |
+//! | `statement_run` | all customers' statements for one period, each mailed once |
 //! | `postings` | the postings of a loan event as one payment |
 //! | `format`, `pdf`, `pdf_writer`, `fonts`, `script`, `csv` | rendering |
 //! | `mail`, `outbox` | delivery by e-mail, and the copies of what was sent |
@@ -32,17 +33,18 @@ mod script;
 mod settings;
 mod source;
 mod statement;
+mod statement_run;
 #[cfg(test)]
 mod tests;
 
 pub use error::DocumentError;
 pub use fonts::Fonts;
 pub use format::DocumentFormat;
-pub use mail::is_single_email_address;
 pub use model::{CustomerDocument, DocumentColumn, DocumentTable};
 pub use outbox::SentStatementDirectory;
 pub use settings::{DocumentSettings, MailSettings};
 pub use source::DocumentSource;
 pub use statement::StatementDateRange;
+pub use statement_run::{StatementCounts, StatementRun, StatementRunError, StatementRunWarning};
 
 pub use fen_messages::Language;

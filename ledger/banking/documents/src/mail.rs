@@ -21,7 +21,7 @@ const MIME_BOUNDARY: &str = "=_fen_paper";
 
 /// Returns whether `text` is a single e-mail address, with no characters that could start another header line
 /// or add recipients.
-pub fn is_single_email_address(text: &str) -> bool {
+pub(crate) fn is_single_email_address(text: &str) -> bool {
     let is_plain = |character: char| character.is_ascii_graphic() && !"<>()[],;:\\\"".contains(character);
     let parts: Vec<&str> = text.split('@').collect();
     matches!(parts[..], [name, host] if !name.is_empty() && host.contains('.')) && text.chars().all(is_plain)
@@ -86,7 +86,7 @@ impl CustomerDocument {
         )
     }
 
-    /// Sends the document to an address. See [`is_single_email_address`].
+    /// Sends the document to an address, which must be a single e-mail address.
     ///
     /// # Errors
     /// Returns an error if no sender address is configured or the mail command does not accept the message.

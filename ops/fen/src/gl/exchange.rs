@@ -1,6 +1,6 @@
 //! `fen gl positions`, `revalue` and `exchange`: foreign currency commands.
 
-use super::ChartArguments;
+use super::{ChartArguments, signed_balance};
 use crate::argument_error::ArgumentError;
 use crate::exit::{Exit, Failure, print_json, print_stdout, print_text};
 use crate::ids::parse_id_or_iban;
@@ -99,8 +99,7 @@ fn parse_percent_ppm(text: &str) -> Result<u128, ArgumentError> {
 
 /// Formats the net balance, with a minus sign if it is not on the normal side.
 fn format_net_balance(ledger: u32, sum: &DebitsAndCredits, normal_side: PostingSide) -> String {
-    let (side, amount) = sum.net_balance();
-    let sign = if side == normal_side || sum.is_balanced() { "" } else { "-" };
+    let (sign, amount) = signed_balance(sum, normal_side);
     format!("{sign}{}", format_total(ledger, amount))
 }
 
@@ -117,8 +116,8 @@ pub(super) fn show_currency_positions(arguments: &PositionsArguments, json: bool
         let line = |(position, result): &(CurrencyPosition, DebitsAndCredits)| {
             let ledger = position.ledger;
             let minor = |sum: &DebitsAndCredits, normal_side| {
-                let (side, amount) = sum.net_balance();
-                format!("{}{amount}", if side == normal_side || sum.is_balanced() { "" } else { "-" })
+                let (sign, amount) = signed_balance(sum, normal_side);
+                format!("{sign}{amount}")
             };
             json!({"currency": print::currency(ledger), "ledger": ledger,
                 "position": minor(&position.foreign_amount, PostingSide::Credit), "cost": minor(&position.base_currency_cost, PostingSide::Debit),

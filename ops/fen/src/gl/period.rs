@@ -3,6 +3,7 @@
 use super::ChartArguments;
 use crate::argument_error::ArgumentError;
 use crate::exit::{Exit, Failure};
+use crate::ids::parse_month;
 use crate::order::{print_outcome, submit_account_action};
 use clap::Args;
 use fen_accounting::business_year::BusinessYear;
@@ -25,19 +26,13 @@ pub(super) enum ReportPeriod {
     BusinessYearByMonths(BusinessYear),
 }
 
-/// Returns the first and last day of a month such as `2026-11`.
-fn parse_month(text: &str) -> Option<(Day, Day)> {
-    let (year, month) = text.split_once('-')?;
-    let first = Day::from_ymd(year.parse().ok()?, month.parse().ok()?, 1)?;
-    Some((first, first.plus_months(1)?.plus_days(-1)?))
-}
-
 impl ReportPeriod {
     /// Parses `2026`, `2026-11`, `2026-Q4` or `2026-04..2027-03`.
     pub(super) fn parse(text: &str) -> Result<Self, ArgumentError> {
         let invalid = || ArgumentError::ReportPeriod { text: text.to_owned() };
         if let Some((from, to)) = text.split_once("..") {
-            let ((first, _), (_, last)) = parse_month(from).zip(parse_month(to)).ok_or_else(invalid)?;
+            let ((first, _), (_, last)) =
+                parse_month(from).ok().zip(parse_month(to).ok()).ok_or_else(invalid)?;
             return if first < last {
                 Ok(Self::BusinessYearByMonths(BusinessYear { first_day: first, last_day: last }))
             } else {
@@ -55,7 +50,7 @@ impl ReportPeriod {
             let last = first.plus_months(3).and_then(|next| next.plus_days(-1)).ok_or_else(invalid)?;
             return Ok(Self::MonthOrQuarter { first, last });
         }
-        let (first, last) = parse_month(text).ok_or_else(invalid)?;
+        let (first, last) = parse_month(text).map_err(|_| invalid())?;
         Ok(Self::MonthOrQuarter { first, last })
     }
 

@@ -16,6 +16,7 @@ use fen_book::{AccountId, Amount};
 use fen_connection::{Connection, report_query};
 use fen_json::microfinance::TakingsLoanResponse;
 use fen_terms::{Day, Percent};
+use fen_workflows::takings::find_takings_loan;
 
 /// Loans repaid from takings: a fixed fee, and a share of each sale.
 #[derive(Args, Debug)]
@@ -135,8 +136,7 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
 }
 
 fn require_loan(connection: &dyn Connection, loan: u128) -> Result<TakingsLoanResponse, Failure> {
-    let found = connection.run_report(report_query::TakingsLoans(vec![loan]))?.pop().flatten();
-    found.ok_or_else(|| unknown_loan(loan))
+    find_takings_loan(connection, loan)?.ok_or_else(|| unknown_loan(loan))
 }
 
 /// Sends an operation and prints the resulting state of the loan.
