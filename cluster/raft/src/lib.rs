@@ -81,6 +81,8 @@ pub use log_usage::LogUsage;
 pub use log_writer::LogWriter;
 #[cfg(not(test))]
 pub use receive::{ForwardHandler, ForwardHandlerError, GroupRegistry, forward_to_leader};
+#[cfg(not(test))]
+pub use replica::Replica;
 pub use spare_follower::{BurstRole, BurstRoleFn};
 pub use state_machine::{
     CheckpointProgress, ResponseRecipient, SnapshotMetadata, StateMachine, StateSnapshot,

@@ -112,7 +112,7 @@ impl LogWriter {
     }
 
     /// Retains each group's entries until
-    /// [`ReplicationGroup::mark_archived`](crate::ReplicationGroup::mark_archived) releases them, up to
+    /// [`Replica::mark_archived`](crate::Replica::mark_archived) releases them, up to
     /// `bytes_max` bytes per group. Each entry counts as its length plus 4 KiB.
     #[must_use]
     pub fn with_retention(self, bytes_max: u64) -> Self {

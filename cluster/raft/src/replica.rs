@@ -26,12 +26,13 @@ use crate::state_machine::{StateMachine, StateMachineHandle};
 use crate::status::{GroupError, GroupStatus, no_quorum_error};
 use crate::types::{
     CommittedEntry, CommittedLeader, ENTRY_BATCH_BYTES_MAX, EntryBatch, GroupId, LogId, LogPosition,
-    MachineResponse, Peer, RaftTypes, Vote,
+    MachineResponse, Members, Peer, RaftTypes, Vote,
 };
 use crate::write_timer::WriteTimer;
 use fen_net::NodeId;
 use fen_store::disk_space::DiskSpace;
-use futures_util::future::BoxFuture;
+use futures_util::FutureExt as _;
+use futures_util::future::{BoxFuture, Either};
 use openraft::async_runtime::WatchReceiver;
 use openraft::errors::{
     ClientWriteError, ForwardToLeader, InitializeError, LinearizableReadError, RaftError,
@@ -39,7 +40,7 @@ use openraft::errors::{
 use openraft::impls::OneshotResponder;
 use openraft::metrics::RaftServerMetrics;
 use openraft::{ChangeMembers, Config, Raft, RaftMetrics, ReadPolicy, ServerState, SnapshotPolicy};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::sync::atomic::AtomicUsize;
 use std::sync::{Arc, OnceLock};
@@ -50,9 +51,9 @@ use tokio::sync::{Mutex, MutexGuard, watch};
 /// The retry interval for a due snapshot that is blocked by the previous one.
 const SNAPSHOT_RETRY_INTERVAL: Duration = Duration::from_secs(1);
 
-/// This node's replica of a group.
+/// This node's replica of a group: proposals, membership changes and status. Cheap to clone.
 #[derive(Clone)]
-pub(crate) struct Replica {
+pub struct Replica {
     pub(crate) group_id: GroupId,
     node: NodeId,
     pub(crate) raft: Raft<RaftTypes, StateMachineAdapter>,
@@ -166,7 +167,14 @@ impl Replica {
         })
     }
 
-    pub(crate) fn bootstrap(&self, nodes: BTreeMap<u64, Peer>) -> ReplicaFuture<'_, ()> {
+    /// Returns the group's id.
+    pub fn id(&self) -> GroupId {
+        self.group_id
+    }
+
+    /// Bootstraps the group with the given voters. Succeeds without effect if it is already initialised.
+    pub fn bootstrap(&self, members: &Members) -> ReplicaFuture<'_, ()> {
+        let nodes: BTreeMap<u64, Peer> = members.iter().map(|(node, peer)| (node.0, peer.clone())).collect();
         Box::pin(async move {
             if let Some(reason) =
                 nodes.values().find_map(|peer| membership_limit_violation(nodes.len(), peer))
@@ -202,7 +210,33 @@ impl Replica {
         let _timed_out = tokio::time::timeout(lease, ready).await;
     }
 
-    pub(crate) fn propose(
+    /// Appends an entry batch to the log. Resolves once it is durable on a quorum and applied on this node.
+    pub fn propose(&self, entry_batch: EntryBatch) -> ReplicaFuture<'_, MachineResponse> {
+        self.propose_in_term(entry_batch, None)
+    }
+
+    /// Like [`Self::propose`], but with a `required_term` it returns [`GroupError::NotLeader`] unless this node is the leader
+    /// in that term. The check and the append are atomic. The error names this node if it is the leader in a later term.
+    ///
+    /// Proposals with a term are logged in the order of these calls, whichever task awaits them first. Later proposals can
+    /// wait until the returned future is polled or dropped.
+    pub fn start_proposal(
+        &self,
+        entry_batch: EntryBatch,
+        required_term: Option<u64>,
+    ) -> impl Future<Output = Result<MachineResponse, GroupError>> + Send + use<> {
+        let replica = self.clone();
+        let proposal = async move { replica.propose_in_term(entry_batch, required_term).await };
+        if required_term.is_none() {
+            return Either::Left(proposal);
+        }
+        // The first poll queues the proposal for its turn. An exhausted task budget would prevent that.
+        let mut proposal = proposal.boxed();
+        let early_result = tokio::task::coop::unconstrained(&mut proposal).now_or_never();
+        Either::Right(early_result.map_or(proposal, |result| std::future::ready(result).boxed()))
+    }
+
+    fn propose_in_term(
         &self,
         entry_batch: EntryBatch,
         required_term: Option<u64>,
@@ -262,14 +296,8 @@ impl Replica {
         })
     }
 
-    pub(crate) async fn read_local<M: StateMachine, T: Send + 'static>(
-        &self,
-        query: impl FnOnce(&mut M) -> T + Send + 'static,
-    ) -> Result<T, GroupError> {
-        self.state_machine_handle.read(query).await.map_err(group_stopped_error)
-    }
-
-    pub(crate) fn read_index(&self) -> ReplicaFuture<'_, u64> {
+    /// Returns the log index that a read starting now must wait for, confirmed by a quorum. Leader only.
+    pub fn read_index(&self) -> ReplicaFuture<'_, u64> {
         Box::pin(async move {
             let confirmed = self.confirm_leadership().await?;
             // The published status can lag behind acknowledged writes, so it is not enough by itself.
@@ -278,14 +306,28 @@ impl Replica {
         })
     }
 
-    pub(crate) fn urgent_read_index(&self) -> ReplicaFuture<'_, u64> {
+    /// Like [`Self::read_index`], for a read of state that deferrable entries do not change
+    /// ([`StateMachine::commit_deferral_predicate`]). In the cluster directory, the index can exclude such entries,
+    /// which learners receive seconds later.
+    pub fn urgent_read_index(&self) -> ReplicaFuture<'_, u64> {
         Box::pin(async move {
             let index = self.read_index().await?;
             Ok(self.log.learner_pacing.as_ref().map_or(index, |pacing| pacing.cap_read_index(index)))
         })
     }
 
-    pub(crate) fn add_learner(&self, node: NodeId, peer: Peer, blocking: bool) -> ReplicaFuture<'_, ()> {
+    /// Adds a learner, which receives the log but does not vote. Resolves once it has caught up.
+    pub fn add_learner(&self, node: NodeId, peer: Peer) -> ReplicaFuture<'_, ()> {
+        self.add_replica(node, peer, true)
+    }
+
+    /// Adds a learner, which receives the log but does not vote. Resolves immediately; the learner catches up
+    /// in the background.
+    pub fn add_learner_nowait(&self, node: NodeId, peer: Peer) -> ReplicaFuture<'_, ()> {
+        self.add_replica(node, peer, false)
+    }
+
+    fn add_replica(&self, node: NodeId, peer: Peer, blocking: bool) -> ReplicaFuture<'_, ()> {
         Box::pin(async move {
             let status = self.status();
             let others = status.voters.iter().chain(&status.learners).filter(|replica| **replica != node);
@@ -297,8 +339,20 @@ impl Replica {
         })
     }
 
+    /// Replaces the set of voters. All given nodes must already be replicas; other voters leave the group.
+    pub fn set_voters(&self, voters: BTreeSet<NodeId>) -> ReplicaFuture<'_, ()> {
+        let voters = voters.into_iter().map(|node| node.0).collect();
+        self.change_membership(ChangeMembers::ReplaceAllVoters(voters), false)
+    }
+
+    /// Removes learners from the group.
+    pub fn remove_learners(&self, learners: BTreeSet<NodeId>) -> ReplicaFuture<'_, ()> {
+        let learners = learners.into_iter().map(|node| node.0).collect();
+        self.change_membership(ChangeMembers::RemoveNodes(learners), true)
+    }
+
     /// Changes the membership. With `retain`, removed voters remain as learners.
-    pub(crate) fn change_membership(
+    fn change_membership(
         &self,
         change_membership: ChangeMembers<u64, Peer>,
         retain: bool,
@@ -309,7 +363,8 @@ impl Replica {
         })
     }
 
-    pub(crate) fn transfer_leadership(&self, to: NodeId) -> ReplicaFuture<'_, ()> {
+    /// Transfers leadership to the given node. Does nothing if that node is already the leader.
+    pub fn transfer_leadership(&self, to: NodeId) -> ReplicaFuture<'_, ()> {
         Box::pin(async move {
             let status = self.status();
             // A leader that is transferring leadership accepts no writes until another is elected. A transfer
@@ -322,11 +377,15 @@ impl Replica {
         })
     }
 
-    pub(crate) fn set_election_enabled(&self, enabled: bool) {
+    /// Sets whether this replica may start elections. It follows and votes regardless.
+    pub fn set_election_enabled(&self, enabled: bool) {
         self.raft.runtime_config().elect(enabled);
     }
 
-    pub(crate) fn read_committed_entries(&self, from: u64) -> ReplicaFuture<'_, Vec<CommittedEntry>> {
+    /// Returns consecutive committed entries starting at `from`, up to the limit of one read, or none if
+    /// there are none yet. If this node's log starts later, so does the result. Every entry batch
+    /// acknowledged on this node is included, even though the group's status reflects it slightly later.
+    pub fn read_committed_entries(&self, from: u64) -> ReplicaFuture<'_, Vec<CommittedEntry>> {
         Box::pin(async move {
             let end = self.log.last_committed().map_or(0, |position| position.index + 1);
             let entries = self.log.read(from, end).await?;
@@ -334,7 +393,30 @@ impl Replica {
         })
     }
 
-    pub(crate) fn trigger_snapshot(&self) -> ReplicaFuture<'_, ()> {
+    /// Returns the index of the first entry that this node's log still retains.
+    pub fn first_log_index(&self) -> u64 {
+        self.log.first_index()
+    }
+
+    /// Records that entries up to `through` are archived, so the log no longer has to retain them for the
+    /// archive.
+    pub fn mark_archived(&self, through: u64) {
+        self.log.release_retention_through(through);
+    }
+
+    /// Returns whether this node leads the group and the group has no traffic, so its heartbeats are
+    /// coalesced with those of other groups.
+    pub fn is_idle(&self) -> bool {
+        self.heartbeat_activity.is_idle()
+    }
+
+    /// Returns the time since this node last transferred the leadership of any group because its disk was behind its followers'.
+    pub fn time_since_slow_disk_transfer(&self) -> Option<Duration> {
+        self.last_slow_disk_transfer.elapsed()
+    }
+
+    /// Triggers a snapshot immediately.
+    pub fn trigger_snapshot(&self) -> ReplicaFuture<'_, ()> {
         Box::pin(async move { self.raft.trigger().snapshot().await.map_err(group_stopped_error) })
     }
 
@@ -342,12 +424,15 @@ impl Replica {
         self.halt_reason.get().is_none() && self.raft.metrics().borrow_watched().running_state.is_ok()
     }
 
-    pub(crate) fn has_failed(&self) -> bool {
+    /// Returns whether this replica has stopped and can be replaced. That excludes a replica that has halted because its
+    /// leader lacks committed entries: it may hold their only copy.
+    pub fn has_failed(&self) -> bool {
         // A halt sets its reason before it stops the Raft library, so the reason is read last.
         !self.is_running() && self.halt_reason.get().is_none()
     }
 
-    pub(crate) fn status(&self) -> GroupStatus {
+    /// Returns the group's current status.
+    pub fn status(&self) -> GroupStatus {
         let mut status = status_from_metrics(&self.raft.metrics().borrow_watched());
         if status.is_leader && self.is_stalled_follower() {
             (status.is_leader, status.leader) = (false, None);
@@ -355,15 +440,20 @@ impl Replica {
         GroupStatus { stop_reason: self.halt_reason.get().cloned().or(status.stop_reason), ..status }
     }
 
-    pub(crate) fn leader_term(&self) -> Option<u64> {
+    /// Returns the term to pass to [`Self::start_proposal`], if Raft last reported this replica as the leader. It remains
+    /// set after the replica has failed, or was deposed while blocked on its disk. The proposal then returns the cause.
+    pub fn leader_term(&self) -> Option<u64> {
         term_if_leader(&self.raft.server_metrics().borrow_watched())
     }
 
-    pub(crate) fn active_leader_term(&self) -> Option<u64> {
+    /// Returns the current term if this replica is the leader and can act as one. Agrees with [`GroupStatus::is_leader`], but is
+    /// cheaper than [`Self::status`].
+    pub fn active_leader_term(&self) -> Option<u64> {
         self.leader_term().filter(|_| self.is_running() && !self.is_stalled_follower())
     }
 
-    pub(crate) fn wait_for_leader_term_change(&self, known: Option<u64>) -> BoxFuture<'_, ()> {
+    /// Waits until [`Self::leader_term`] differs from `known`.
+    pub fn wait_for_leader_term_change(&self, known: Option<u64>) -> BoxFuture<'_, ()> {
         let mut server = self.raft.server_metrics();
         Box::pin(async move {
             while term_if_leader(&server.borrow_and_update()) == known {
@@ -374,10 +464,11 @@ impl Replica {
         })
     }
 
-    pub(crate) fn wait_for_status<'a>(
+    /// Waits until the group's status satisfies the predicate.
+    pub fn wait_for_status<'a>(
         &'a self,
         timeout: Duration,
-        predicate: &'a mut (dyn FnMut(&GroupStatus) -> bool + Send),
+        mut predicate: impl FnMut(&GroupStatus) -> bool + Send + 'a,
     ) -> ReplicaFuture<'a, GroupStatus> {
         let mut metrics = self.raft.metrics();
         let waiting = async move {
@@ -422,7 +513,8 @@ impl Replica {
         Err(io::Error::other(reason))
     }
 
-    pub(crate) fn stop(&self) -> BoxFuture<'_, ()> {
+    /// Stops the group on this node. Its log is retained.
+    pub fn stop(&self) -> BoxFuture<'_, ()> {
         Box::pin(async move {
             // After a failure, requests must finish and report it. One of them may also be joining the library's task,
             // which is not cancellation safe.
@@ -556,7 +648,7 @@ async fn start_error(state_machine: &StateMachineHandle, raft_error: GroupError)
     state_machine.first_error().await.map_or(raft_error, group_stopped_error)
 }
 
-fn group_stopped_error(error: impl std::fmt::Display) -> GroupError {
+pub(crate) fn group_stopped_error(error: impl std::fmt::Display) -> GroupError {
     GroupError::Stopped(error.to_string())
 }
 

@@ -75,11 +75,14 @@ impl Replica {
         Ok(())
     }
 
-    pub(crate) fn is_disk_full(&self) -> bool {
+    /// Returns whether a write of this node, for any group, is waiting for disk space.
+    pub fn is_disk_full(&self) -> bool {
         self.disk_space.has_waiters()
     }
 
-    pub(crate) fn pending_log_write_time(&self) -> Duration {
+    /// Returns how long the node's current log write, for any group, has been waiting for the disk. It is zero if there
+    /// is none, or if the disk is full.
+    pub fn pending_log_write_time(&self) -> Duration {
         if self.is_disk_full() { Duration::ZERO } else { self.write_timer.elapsed() }
     }
 }
