@@ -100,10 +100,9 @@ pub(crate) async fn client_handshake<S: AsyncRead + AsyncWrite + Unpin>(
     // The node that responds at its own address is authoritative for its start id, so skip that check.
     let admission = peer_versions.admit(reply.from, Incarnation { start_id: 0, ..incarnation });
     admission.map_err(|rejection| NetError::SecurityCheckFailed(rejection.error.reason()))?;
-    let origin_check = peer_versions.check_restore_origin((hello.from, reply.from), &body[HELLO_BYTES..]);
+    let origin_check = peer_versions.check_restore_origin(hello.from, reply.from, &body[HELLO_BYTES..]);
     origin_check.map_err(|error| NetError::SecurityCheckFailed(error.to_string()))?;
-    let disk_check =
-        peer_versions.check_for_stale_disks((hello.from, reply.from), &body[HELLO_BYTES..], true);
+    let disk_check = peer_versions.check_for_stale_disks(hello.from, reply.from, &body[HELLO_BYTES..], true);
     disk_check.map_err(|rejection| NetError::SecurityCheckFailed(rejection.error.reason()))?;
     peer_versions.record_response(reply.from, incarnation);
     Ok(())
@@ -159,13 +158,13 @@ fn admit_caller(
     let hello = Hello::decode(&bytes)?;
     context.check_release(hello.from, hello.supported_versions)?;
     let hello = validate_hello(hello, local, certificate)?;
-    let (nodes, trailer) = ((local.1, hello.from), &bytes[HELLO_BYTES..]);
+    let ((_, node), trailer) = (local, &bytes[HELLO_BYTES..]);
     context.admit(hello.from, Incarnation::decode(trailer))?;
-    context.check_restore_origin(nodes, trailer).map_err(|error| match error {
+    context.check_restore_origin(node, hello.from, trailer).map_err(|error| match error {
         OriginError::Mismatch(_) => HelloRejection::new(RejectionKind::RestoreMismatch, error),
         OriginError::LocalMinority { .. } => HelloRejection::new(RejectionKind::Other, error),
     })?;
-    context.check_for_stale_disks(nodes, trailer, false)?;
+    context.check_for_stale_disks(node, hello.from, trailer, false)?;
     Ok(hello)
 }
 

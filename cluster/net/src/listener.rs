@@ -164,7 +164,7 @@ impl PeerListener {
             tokio::spawn(async move {
                 let result = tokio::select! {
                     _changed = stopped.changed() => Ok(()),
-                    result = handle_connection(stream, local, (security, &versions), &*sessions) => result,
+                    result = handle_connection(stream, local, security, &versions, &*sessions) => result,
                 };
                 if let Err(error) = result {
                     rejected_connections.fetch_add(1, Ordering::Relaxed);
@@ -190,7 +190,8 @@ fn count_rejected_connection(reason: &'static str) {
 async fn handle_connection(
     stream: BoxedStream,
     local: (ClusterId, NodeId),
-    (security, versions): (SecurityMode, &HandshakeContext),
+    security: SecurityMode,
+    versions: &HandshakeContext,
     sessions: &dyn SessionFactory,
 ) -> Result<(), NetError> {
     let timeout = Duration::from_secs(HANDSHAKE_TIMEOUT_SECONDS);

@@ -121,10 +121,11 @@ impl HandshakeContext {
     /// Uses the trailer of a peer's hello to check that this node and the peer were not restored differently.
     pub(crate) fn check_restore_origin(
         &self,
-        nodes: (NodeId, NodeId),
+        local: NodeId,
+        peer: NodeId,
         trailer: &[u8],
     ) -> Result<(), OriginError> {
-        self.restore_origin.check_peer(nodes, bytes_after_disk_state(trailer))
+        self.restore_origin.check_peer(local, peer, bytes_after_disk_state(trailer))
     }
 
     /// Records that a peer rejected this node because they were restored differently, and returns the error.
@@ -142,7 +143,8 @@ impl HandshakeContext {
     /// responded to a hello has learned what this node observed of its disk.
     pub(crate) fn check_for_stale_disks(
         &self,
-        (local, peer): (NodeId, NodeId),
+        local: NodeId,
+        peer: NodeId,
         trailer: &[u8],
         has_responded: bool,
     ) -> Result<(), HelloRejection> {

@@ -78,11 +78,7 @@ impl RestoreOrigin {
     }
 
     /// Compares the encoded origin of a peer with this node's.
-    pub(crate) fn check_peer(
-        &self,
-        (local, peer): (NodeId, NodeId),
-        encoded: &[u8],
-    ) -> Result<(), OriginError> {
+    pub(crate) fn check_peer(&self, local: NodeId, peer: NodeId, encoded: &[u8]) -> Result<(), OriginError> {
         let description = &self.description;
         if description.is_empty() {
             return Ok(());
