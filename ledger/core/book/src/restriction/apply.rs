@@ -217,7 +217,7 @@ impl Book {
         }
         if self.account_restrictions.get(change.account_slot).is_some() {
             self.account_restrictions.update_restrictions(change.account_slot, |restrictions| {
-                restrictions.record_spending(change)
+                restrictions.record_spending(change);
             });
         }
     }
