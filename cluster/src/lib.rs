@@ -28,7 +28,6 @@ pub use fen_base::{
     certificates, cgroup, clock, config, diagnostics, entry_batch, environment, error, local, log_time,
     peer_request, traces,
 };
-pub use fen_book::home as route;
 pub use fen_gateway as gateway;
 pub use fen_node as node;
 pub use fen_node::{backup, directory};
