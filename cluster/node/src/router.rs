@@ -36,7 +36,7 @@ use fen_base::error::ServeError;
 use fen_base::peer_request::{self, PeerRequest, Priority};
 use fen_base::traces;
 use fen_net::{Link, LinkPool, NetError, NodeId, StreamKind};
-use fen_raft::{GroupId, ReplicationGroup};
+use fen_raft::{GroupId, Replica, ReplicationGroup};
 use fen_shard::caller::Caller;
 use fen_shard::proposer::Proposer;
 use fen_shard::setting_order::SettingOrder;
@@ -272,6 +272,13 @@ impl ShardRouter {
     /// Returns all proposers on this node.
     pub fn proposers(&self) -> Vec<Proposer> {
         self.proposers.read().unwrap_or_else(PoisonError::into_inner).values().cloned().collect()
+    }
+
+    /// Returns this node's replicas: the cluster directory's, then those of the shards.
+    pub fn replicas(&self) -> Vec<Replica> {
+        let directory = self.directory_group().map(|group| Replica::clone(&group));
+        let shards = self.proposers().into_iter().map(|proposer| Replica::clone(proposer.group()));
+        directory.into_iter().chain(shards).collect()
     }
 
     /// Sends a request to a shard's leader, retrying if the leader is lost. Command ids make retries
