@@ -10,7 +10,7 @@ use super::clocks::{CLOCK_SKEW_MAX_NS, ClockSample, PeerClockMonitor, to_nanosec
 use super::disk_reports::PeerDiskReports;
 use super::router::ShardRouter;
 use fen_net::NodeId;
-use fen_raft::{ReplicationGroup, StateMachine};
+use fen_raft::Replica;
 use futures_util::future::join_all;
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -134,11 +134,8 @@ pub async fn monitor_clock_skew(router: ShardRouter, disk_reports: PeerDiskRepor
         let have_all_responded = compare_peer_clocks(&clocks, &router, &disk_reports, round).await;
         round = round.wrapping_add(1);
         let mut is_skewed = false;
-        if let Some(group) = router.directory_group() {
-            is_skewed |= step_down_if_skewed(&clocks, router.node(), &group).await;
-        }
-        for proposer in router.proposers() {
-            is_skewed |= step_down_if_skewed(&clocks, router.node(), proposer.group()).await;
+        for replica in router.replicas() {
+            is_skewed |= step_down_if_skewed(&clocks, router.node(), &replica).await;
         }
         if is_skewed != was_skewed {
             let ahead_ms = clocks.offset_from_median_ms();
@@ -165,11 +162,7 @@ pub async fn monitor_clock_skew(router: ShardRouter, disk_reports: PeerDiskRepor
 
 /// Returns whether this node's clock is skewed relative to a group's voters. If so, the node does not stand
 /// for election and transfers any leadership.
-async fn step_down_if_skewed<M: StateMachine>(
-    clocks: &PeerClockMonitor,
-    local: NodeId,
-    group: &ReplicationGroup<M>,
-) -> bool {
+async fn step_down_if_skewed(clocks: &PeerClockMonitor, local: NodeId, group: &Replica) -> bool {
     let status = group.status();
     let is_skewed = clocks.is_skewed(local, &status.voters);
     group.set_election_enabled(!is_skewed);

@@ -8,7 +8,7 @@
 use crate::leadership_transfer::leader_candidates;
 use crate::router::ShardRouter;
 use fen_net::NodeId;
-use fen_raft::{GroupId, ReplicationGroup, StateMachine};
+use fen_raft::{GroupId, Replica};
 use fen_store::disk_space::DiskSpace;
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -37,13 +37,9 @@ pub async fn yield_leadership_when_disk_full(router: ShardRouter, disk_space: Di
             continue;
         }
         let (mut has_transferred, mut peer_space) = (false, PeerDiskSpace::new());
-        if let Some(group) = router.directory_group() {
+        for replica in router.replicas() {
             has_transferred |=
-                transfer_leadership(&group, &router, &mut transferred_at, &mut peer_space).await;
-        }
-        for proposer in router.proposers() {
-            has_transferred |=
-                transfer_leadership(proposer.group(), &router, &mut transferred_at, &mut peer_space).await;
+                transfer_leadership(&replica, &router, &mut transferred_at, &mut peer_space).await;
         }
         if has_transferred {
             tokio::time::sleep(LEADERSHIP_TRANSFER_INTERVAL).await;
@@ -53,8 +49,8 @@ pub async fn yield_leadership_when_disk_full(router: ShardRouter, disk_space: Di
 
 /// If this node is leader, transfers leadership to the voter with free space and the least lag, if there is
 /// one.
-async fn transfer_leadership<M: StateMachine>(
-    group: &ReplicationGroup<M>,
+async fn transfer_leadership(
+    group: &Replica,
     router: &ShardRouter,
     transferred_at: &mut LeadershipTransferTimes,
     peer_space: &mut PeerDiskSpace,

@@ -261,17 +261,9 @@ impl NodeContext {
 
     /// Returns the groups whose replica on this node has stopped, with the reasons.
     pub fn stopped_replicas(&self) -> Vec<(u32, String)> {
-        let directory_status =
-            self.shard_router.directory_group().map(|group| (0, group.status().stop_reason));
-        let shards = self.shard_router.proposers().into_iter().map(|proposer| {
-            let group = proposer.group();
-            (group.id().0, group.status().stop_reason)
-        });
-        let mut stopped: Vec<(u32, String)> = directory_status
-            .into_iter()
-            .chain(shards)
-            .filter_map(|(group, reason)| Some((group, reason?)))
-            .collect();
+        let replicas = self.shard_router.replicas().into_iter();
+        let mut stopped: Vec<(u32, String)> =
+            replicas.filter_map(|replica| Some((replica.id().0, replica.status().stop_reason?))).collect();
         stopped.sort();
         stopped
     }

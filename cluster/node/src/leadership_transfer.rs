@@ -5,7 +5,7 @@
 
 use crate::router::ShardRouter;
 use fen_net::NodeId;
-use fen_raft::{GroupStatus, ReplicationGroup, StateMachine};
+use fen_raft::{GroupStatus, Replica};
 use futures_util::future::join_all;
 use std::time::Duration;
 use tokio::time::Instant;
@@ -27,18 +27,11 @@ pub(crate) fn leader_candidates(status: &GroupStatus) -> Vec<NodeId> {
 
 /// Transfers all of this node's leaderships and waits for the transfers to complete.
 pub async fn transfer_all_leaderships(router: &ShardRouter) {
-    let directory = async {
-        if let Some(group) = router.directory_group() {
-            transfer_leadership(&group).await;
-        }
-    };
-    let proposers = router.proposers();
-    let shards = join_all(proposers.iter().map(|proposer| transfer_leadership(proposer.group())));
-    tokio::join!(directory, shards);
+    join_all(router.replicas().iter().map(transfer_leadership)).await;
 }
 
 /// Transfers the leadership of a replica that is about to stop. It starts no election afterwards.
-pub(crate) async fn transfer_leadership<M: StateMachine>(group: &ReplicationGroup<M>) {
+pub(crate) async fn transfer_leadership(group: &Replica) {
     let Some(to) = leader_candidates(&group.status()).first().copied() else { return };
     let deadline = Instant::now() + LEADERSHIP_TRANSFER_TIMEOUT;
     if let Err(error) = group.transfer_leadership(to).await {

@@ -129,15 +129,9 @@ impl NodeContext {
     /// Returns the status of the node and its groups.
     pub fn status(&self) -> wire::StatusReply {
         let directory = self.shard_router.directory();
-        let proposers = self.shard_router.proposers();
-        let shards = proposers
-            .iter()
-            .map(|proposer| group_status_to_wire(proposer.group().id(), &proposer.group().status()));
-        let directory_status = self
-            .shard_router
-            .directory_group()
-            .map(|group| group_status_to_wire(group.id(), &group.status()));
-        let mut groups: Vec<wire::RaftGroupStatus> = directory_status.into_iter().chain(shards).collect();
+        let replicas = self.shard_router.replicas().into_iter();
+        let mut groups: Vec<wire::RaftGroupStatus> =
+            replicas.map(|replica| group_status_to_wire(replica.id(), &replica.status())).collect();
         groups.sort_by_key(|group| group.group);
         for group in &mut groups {
             let shard = directory.shard_entry(GroupId(group.group));

@@ -17,11 +17,8 @@ pub async fn log_leader_and_peer_changes(router: ShardRouter) {
     let mut leaders: BTreeMap<GroupId, Option<NodeId>> = BTreeMap::new();
     let mut unreachable: BTreeMap<u64, String> = BTreeMap::new();
     loop {
-        let directory_status = router.directory_group().map(|group| (group.id(), group.status()));
-        let shard_statuses =
-            router.proposers().into_iter().map(|proposer| (proposer.group().id(), proposer.group().status()));
-        for (group, status) in directory_status.into_iter().chain(shard_statuses) {
-            report_leader_change(&router, &mut leaders, group, &status);
+        for replica in router.replicas() {
+            report_leader_change(&router, &mut leaders, replica.id(), &replica.status());
         }
         for node in router.directory().nodes.keys().filter(|node| **node != router.node().0) {
             match (router.last_connection_error(NodeId(*node)), unreachable.get(node)) {

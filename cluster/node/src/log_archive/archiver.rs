@@ -22,9 +22,8 @@ use fen_base::config::ArchiveConfig;
 use fen_base::entry_batch::{self, PackedCommand};
 use fen_base::peer_request::PeerRequest;
 use fen_book::quantity::NANOSECONDS_PER_SECOND;
-use fen_raft::{CommittedEntry, Executor, GroupError, GroupId, ReplicationGroup, StateMachine};
+use fen_raft::{CommittedEntry, Executor, GroupError, GroupId, Replica};
 use fen_shard::kind::PULSE;
-use fen_shard::proposer::Proposer;
 use fen_store::disk::Disk;
 use fen_store::log_archive::{self as files, ArchiveError, LogOwner, LogRange};
 use futures_util::future::join_all;
@@ -174,31 +173,23 @@ impl LogArchiver {
         let mut states: BTreeMap<u32, GroupArchiveState> = BTreeMap::new();
         loop {
             tokio::time::sleep(ARCHIVE_ROUND_INTERVAL).await;
-            let proposers = self.router.proposers();
-            let directory = self.router.directory_group();
+            let replicas = self.router.replicas();
             if self.is_low_on_space().await {
                 // Payments take priority over the archive: let the next purge remove whatever the groups themselves
                 // do not need.
-                directory.iter().for_each(mark_applied_entries_archived);
-                proposers.iter().map(Proposer::group).for_each(mark_applied_entries_archived);
+                replicas.iter().for_each(mark_applied_entries_archived);
             }
-            let mut take_state = |group: GroupId| states.remove(&group.0).unwrap_or_default();
-            let directory =
-                join_all(directory.iter().map(|group| self.archive_group(take_state(group.id()), group)));
-            let shards = proposers.iter().map(Proposer::group);
-            let shards = join_all(shards.map(|group| self.archive_group(take_state(group.id()), group)));
-            let (directory, shards) = tokio::join!(directory, shards);
-            states = directory.into_iter().chain(shards).collect();
+            let mut rounds = Vec::new();
+            for replica in &replicas {
+                rounds.push(self.archive_group(states.remove(&replica.id().0).unwrap_or_default(), replica));
+            }
+            states = join_all(rounds).await.into_iter().collect();
             let statuses = states.iter().map(|(group, state)| (*group, state.status.clone())).collect();
             *self.status_by_group.lock().unwrap_or_else(PoisonError::into_inner) = statuses;
         }
     }
 
-    async fn archive_group<M: StateMachine>(
-        &self,
-        mut state: GroupArchiveState,
-        group: &ReplicationGroup<M>,
-    ) -> (u32, GroupArchiveState) {
+    async fn archive_group(&self, mut state: GroupArchiveState, group: &Replica) -> (u32, GroupArchiveState) {
         let mut result = self.run_round(&mut state, group).await;
         if result.is_ok() && group.id() == GroupId::DIRECTORY {
             result = self.probe_storage(&mut state).await;
@@ -264,11 +255,7 @@ impl LogArchiver {
     }
 
     /// Runs one round for one group.
-    async fn run_round<M: StateMachine>(
-        &self,
-        state: &mut GroupArchiveState,
-        group: &ReplicationGroup<M>,
-    ) -> Result<(), ArchiverError> {
+    async fn run_round(&self, state: &mut GroupArchiveState, group: &Replica) -> Result<(), ArchiverError> {
         let status = group.status();
         // The leader checks in every round: a clone of the cluster may be writing to the same archive.
         let is_known = state.last_check_term_and_time.is_some_and(|(term, at)| {
@@ -321,11 +308,7 @@ impl LogArchiver {
 
     /// Compares the end of the archive with the log. A different history is an error; a replica that lags stays
     /// unverified.
-    async fn verify<M: StateMachine>(
-        &self,
-        state: &mut GroupArchiveState,
-        group: &ReplicationGroup<M>,
-    ) -> Result<(), ArchiverError> {
+    async fn verify(&self, state: &mut GroupArchiveState, group: &Replica) -> Result<(), ArchiverError> {
         let (disk, owner, next) =
             (self.disk.clone(), self.log_owner(group.id()), state.archived_position.next_log_index);
         let end = self.run_blocking(move || ArchiveEnd::read(&*disk, owner, next)).await?;
@@ -412,11 +395,7 @@ impl LogArchiver {
     }
 
     /// Writes the files that are complete, then the archive's position.
-    async fn write_files<M: StateMachine>(
-        &self,
-        state: &mut GroupArchiveState,
-        group: &ReplicationGroup<M>,
-    ) -> Result<(), ArchiverError> {
+    async fn write_files(&self, state: &mut GroupArchiveState, group: &Replica) -> Result<(), ArchiverError> {
         let (id, before) = (group.id(), state.archived_position);
         self.check_for_gap(state, group)?;
         let mut pending: Vec<CommittedEntry> = Vec::new();
@@ -469,11 +448,7 @@ impl LogArchiver {
 
     /// Finds the first entry of the next file. Entries missing from this node's log may still be on another
     /// replica.
-    fn check_for_gap<M: StateMachine>(
-        &self,
-        state: &mut GroupArchiveState,
-        group: &ReplicationGroup<M>,
-    ) -> Result<(), ArchiverError> {
+    fn check_for_gap(&self, state: &mut GroupArchiveState, group: &Replica) -> Result<(), ArchiverError> {
         let first_index = group.first_log_index();
         if first_index <= state.archived_position.next_log_index {
             state.gap_since = None;
@@ -567,7 +542,7 @@ fn merge_or_warn(disk: &dyn Disk, owner: LogOwner, last: &LogRange, writer: u64)
     }
 }
 
-fn mark_applied_entries_archived<M: StateMachine>(group: &ReplicationGroup<M>) {
+fn mark_applied_entries_archived(group: &Replica) {
     if let Some(applied) = group.status().last_applied {
         group.mark_archived(applied.index);
     }

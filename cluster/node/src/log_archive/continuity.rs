@@ -10,7 +10,7 @@ use super::chain::entry_digest;
 use super::file_ops::read_file;
 use super::{group_dir, read};
 use fen_lookup::cold;
-use fen_raft::{CommittedEntry, GroupError, ReplicationGroup, StateMachine};
+use fen_raft::{CommittedEntry, GroupError, Replica};
 use fen_store::disk::Disk;
 use fen_store::log_archive::{self as files, ArchiveError, LogOwner};
 use std::num::NonZeroU64;
@@ -98,10 +98,7 @@ impl ArchiveEnd {
         self.has_diverged_marker
     }
 
-    pub(super) async fn compare_with_log<M: StateMachine>(
-        &self,
-        group: &ReplicationGroup<M>,
-    ) -> Result<ArchiveContinuity, GroupError> {
+    pub(super) async fn compare_with_log(&self, group: &Replica) -> Result<ArchiveContinuity, GroupError> {
         let Some(last) = self.next_log_index.checked_sub(1) else {
             return Ok(ArchiveContinuity::LogContinuesArchive { previous_entry_digest: None });
         };
@@ -136,10 +133,7 @@ impl ArchiveEnd {
 }
 
 /// A committed entry, if this replica has it.
-async fn read_committed_entry<M: StateMachine>(
-    group: &ReplicationGroup<M>,
-    index: u64,
-) -> Result<Option<CommittedEntry>, GroupError> {
+async fn read_committed_entry(group: &Replica, index: u64) -> Result<Option<CommittedEntry>, GroupError> {
     Ok(group
         .read_committed_entries(index)
         .await?
