@@ -49,37 +49,37 @@ struct SimOptions {
     #[arg(long)]
     from: Option<u64>,
     /// The golden scripts, on three nodes whose leaders are killed between lines as determined by the seed (default 0).
-    #[arg(long, conflicts_with = "seeds")]
+    #[arg(long, group = "scenario", conflicts_with_all = ["seeds", "minutes"])]
     scripts: bool,
     /// A command fails an assertion on every replica of its shard, as determined by the seed (default 0).
-    #[arg(long, conflicts_with_all = ["seeds", "scripts"])]
+    #[arg(long, group = "scenario", conflicts_with_all = ["seeds", "minutes"])]
     failures: bool,
     /// Two sites, of which the first one is lost.
-    #[arg(long, conflicts_with_all = ["scripts", "failures"])]
+    #[arg(long, group = "scenario")]
     sites: bool,
     /// Splits and node changes, followed by a failover, a switchover or a point-in-time restore.
-    #[arg(long, conflicts_with_all = ["scripts", "failures", "sites", "old_disks"])]
+    #[arg(long, group = "scenario")]
     recovery: bool,
     /// Runs only seeds in which a node restarts from an older disk image.
-    #[arg(long, conflicts_with_all = ["seed", "sites", "scripts", "failures"])]
+    #[arg(long, group = "scenario", conflicts_with = "seed")]
     old_disks: bool,
     /// Three nodes join a cluster of three under load; fails if payments pause for a second.
-    #[arg(long, conflicts_with_all = ["seeds", "minutes", "sites", "scripts", "failures"])]
+    #[arg(long, group = "scenario", conflicts_with_all = ["seeds", "minutes"])]
     growth: bool,
     /// A leader or all disks stall; fails if a command is sent twice or an election follows.
-    #[arg(long, conflicts_with_all = ["seeds", "minutes", "sites", "scripts", "failures", "growth"])]
+    #[arg(long, group = "scenario", conflicts_with_all = ["seeds", "minutes"])]
     stall: bool,
     /// A shard has no quorum; fails if retries flood it or healthy shards are delayed.
-    #[arg(long, conflicts_with_all = ["seeds", "minutes", "sites", "scripts", "failures", "growth", "stall"])]
+    #[arg(long, group = "scenario", conflicts_with_all = ["seeds", "minutes"])]
     outage: bool,
     /// One link is cut; fails if payments stop or a working replica is replaced.
-    #[arg(long, conflicts_with_all = ["seeds", "minutes", "sites", "scripts", "failures", "growth", "stall", "outage"])]
+    #[arg(long, group = "scenario", conflicts_with_all = ["seeds", "minutes"])]
     partition: bool,
     /// All shards send large batches; fails if aggregators save few messages or lost nodes keep delaying healthy shards.
-    #[arg(long, conflicts_with_all = ["seeds", "minutes", "sites", "scripts", "failures", "growth", "stall", "outage", "partition"])]
+    #[arg(long, group = "scenario", conflicts_with_all = ["seeds", "minutes"])]
     batch_rounds: bool,
     /// Upgrades the released cluster, backup or standby in this archive, with crashes after each log entry; fails if the books differ.
-    #[arg(long, value_name = "ARCHIVE", conflicts_with_all = ["seeds", "minutes", "sites", "scripts", "failures", "growth", "stall", "outage", "partition", "batch_rounds"])]
+    #[arg(long, value_name = "ARCHIVE", group = "scenario", conflicts_with_all = ["seeds", "minutes"])]
     upgrade: Option<PathBuf>,
     /// The old release of `--upgrade` stops during a shard split.
     #[arg(long, requires = "upgrade")]

@@ -36,8 +36,6 @@ const POLL_INTERVAL: Duration = Duration::from_millis(1);
 const SETTLING_TIME: Duration = Duration::from_secs(5);
 /// More log entries than the upgrade of any released data writes.
 const ENTRIES_MAX: u64 = 100;
-/// The entries that the elections write when all nodes start: one for the directory and for each of two shards.
-const ELECTION_ENTRIES: u64 = 3;
 /// The code of the accounts between two shards, of which a split adds some.
 const CLEARING_ACCOUNT_CODE: u64 = 1;
 /// The query whose response describes the books.
@@ -69,11 +67,12 @@ fn running_nodes(cluster: &SimCluster) -> impl Iterator<Item = &Node> {
 /// Returns the last index that any replica has for each group's log.
 fn last_log_indexes(cluster: &SimCluster) -> BTreeMap<u32, u64> {
     let mut last = BTreeMap::new();
-    let groups = running_nodes(cluster).flat_map(|node| node.context().status().groups);
-    // A replica that has just started has not reported its log yet.
-    for group in groups.filter(|group| group.last_index > 0) {
-        let index: &mut u64 = last.entry(group.group).or_default();
-        *index = group.last_index.max(*index);
+    for replica in running_nodes(cluster).flat_map(|node| node.context().shard_router.replicas()) {
+        // A replica that has just started has not reported its log yet.
+        if let Some(own @ 1..) = replica.status().last_log_index {
+            let index: &mut u64 = last.entry(replica.id().0).or_default();
+            *index = own.max(*index);
+        }
     }
     last
 }
@@ -154,11 +153,13 @@ async fn verify(node: &Node) -> Result<(), String> {
 /// Crashes all nodes until the upgrade is complete, and returns how often. Each start may write one entry more than the one
 /// before, until the directory has a new state, because a step that the directory has not recorded is repeated.
 async fn crash_repeatedly(cluster: &mut SimCluster) -> Result<u64, String> {
-    let (mut seen, mut entries) = (Vec::new(), 1);
+    let (mut seen, mut elections, mut entries) = (Vec::new(), 0, 1);
     for crashes in 0..ENTRIES_MAX {
-        if !run_until_entry(cluster, ELECTION_ENTRIES + entries).await? {
+        if !run_until_entry(cluster, elections + entries).await? {
             return Ok(crashes);
         }
+        // After the crash, the new leader of each group writes an entry of its own.
+        elections = last_log_indexes(cluster).len() as u64;
         entries += 1;
         for directory in running_nodes(cluster).map(|node| node.context().shard_router.directory()) {
             if !seen.contains(&directory) {
