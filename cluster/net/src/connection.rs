@@ -2,16 +2,23 @@
 
 use crate::NetError;
 use crate::frame::{CoalescingFrameWriter, Frame, HEADER_BYTES, StreamKind};
+use std::time::Duration;
 use tokio::io::{AsyncRead, AsyncWrite, BufReader, ReadHalf, WriteHalf};
 use tokio::sync::mpsc::Receiver;
+use tokio::time::error::Elapsed;
 
 /// Maximum number of frames queued for writing before senders get backpressure.
 pub(crate) const QUEUE_FRAMES_MAX: usize = 64;
 /// Time limit for an unauthenticated peer to complete the handshake.
-pub(crate) const HANDSHAKE_TIMEOUT_SECONDS: u64 = 5;
+pub(crate) const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The size of a connection's read buffer. A frame that fits takes one system call instead of three.
 const READ_BUFFER_BYTES: usize = 16 << 10;
+
+/// Returns the error of a handshake that has exceeded [`HANDSHAKE_TIMEOUT`].
+pub(crate) fn handshake_timed_out(_elapsed: Elapsed) -> NetError {
+    NetError::Timeout { milliseconds: HANDSHAKE_TIMEOUT.as_secs() * 1_000 }
+}
 
 /// Splits a connection into a buffered read half and a write half.
 pub(crate) fn split_buffered<S: AsyncRead + AsyncWrite>(stream: S) -> (BufReader<ReadHalf<S>>, WriteHalf<S>) {

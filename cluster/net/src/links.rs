@@ -5,7 +5,9 @@
 //! decides what to do. While a peer is unreachable, calls to it fail immediately, except for one connection
 //! attempt per backoff interval.
 
-use crate::connection::{HANDSHAKE_TIMEOUT_SECONDS, QUEUE_FRAMES_MAX, split_buffered, write_queued_frames};
+use crate::connection::{
+    HANDSHAKE_TIMEOUT, QUEUE_FRAMES_MAX, handshake_timed_out, split_buffered, write_queued_frames,
+};
 use crate::frame::{self, Frame, FrameBody, FrameKind, StreamKind};
 use crate::hello::{self, Hello};
 use crate::transport::{BoxedStream, TcpTransport, Transport};
@@ -131,32 +133,45 @@ impl LinkPool {
     /// Returns the connection to a peer. It is established lazily, on the first send.
     pub fn link_to(&self, to: NodeId, address: &str, stream_kind: StreamKind) -> Link {
         let mut links = self.shared.links.lock().unwrap_or_else(PoisonError::into_inner);
-        let link = links.entry((to, address.to_owned(), stream_kind)).or_insert_with(|| {
-            let supported_versions = self.shared.peer_versions.supported_versions();
-            let hello = Hello {
-                cluster: self.shared.cluster,
-                from: self.shared.local_node_id,
-                to,
-                stream_kind,
-                supported_versions,
-            };
-            Link::start(hello, address.to_owned(), &self.shared, false)
-        });
-        link.clone()
+        let link = links.entry((to, address.to_owned(), stream_kind));
+        link.or_insert_with(|| self.shared.start_link(to, address, stream_kind, false)).clone()
     }
 
     /// Returns a dedicated connection to exactly this address, ignoring the node's address in the cluster
     /// directory.
     pub fn link_to_address(&self, to: NodeId, address: &str, stream_kind: StreamKind) -> Link {
-        let supported_versions = self.shared.peer_versions.supported_versions();
-        let hello = Hello {
-            cluster: self.shared.cluster,
-            from: self.shared.local_node_id,
-            to,
-            stream_kind,
-            supported_versions,
+        self.shared.start_link(to, address, stream_kind, true)
+    }
+}
+
+impl LinkContext {
+    fn start_link(
+        &self,
+        to: NodeId,
+        address: &str,
+        stream_kind: StreamKind,
+        is_address_pinned: bool,
+    ) -> Link {
+        let (outgoing_frames, frames) = mpsc::channel(QUEUE_FRAMES_MAX);
+        let (pending_calls, peer_address) = (PendingCalls::default(), Arc::<str>::from(address));
+        let supported_versions = self.peer_versions.supported_versions();
+        let dialler = Dialler {
+            hello: Hello {
+                cluster: self.cluster,
+                from: self.local_node_id,
+                to,
+                stream_kind,
+                supported_versions,
+            },
+            address: peer_address.clone(),
+            is_address_pinned,
+            security: self.security.clone(),
+            transport: self.transport.clone(),
+            peer_versions: self.peer_versions.clone(),
+            pending_calls: pending_calls.clone(),
         };
-        Link::start(hello, address.to_owned(), &self.shared, true)
+        tokio::spawn(dialler.run(frames));
+        Link { outgoing_frames, pending_calls, next_call_id: Arc::new(AtomicU64::new(1)), peer_address }
     }
 }
 
@@ -170,23 +185,6 @@ pub struct Link {
 }
 
 impl Link {
-    fn start(hello: Hello, peer_address: String, context: &LinkContext, is_address_pinned: bool) -> Self {
-        let (outgoing_frames, frames) = mpsc::channel(QUEUE_FRAMES_MAX);
-        let pending_calls = PendingCalls::default();
-        let peer_address: Arc<str> = peer_address.into();
-        let dialler = Dialler {
-            hello,
-            address: peer_address.clone(),
-            is_address_pinned,
-            security: context.security.clone(),
-            transport: context.transport.clone(),
-            peer_versions: context.peer_versions.clone(),
-            pending_calls: pending_calls.clone(),
-        };
-        tokio::spawn(dialler.run(frames));
-        Self { outgoing_frames, pending_calls, next_call_id: Arc::new(AtomicU64::new(1)), peer_address }
-    }
-
     /// Starts an exchange of frames under a new id.
     pub fn start_call(&self) -> LinkCall {
         let (sender, responses) = mpsc::channel(BUFFERED_RESPONSES_MAX);
@@ -351,19 +349,12 @@ impl Dialler {
     }
 
     async fn connect_and_exchange_hellos(&self) -> Result<(BoxedStream, Option<RemoteIdentity>), NetError> {
-        let handshake_timeout = Duration::from_secs(HANDSHAKE_TIMEOUT_SECONDS);
-        let timeout_error = NetError::Timeout { milliseconds: HANDSHAKE_TIMEOUT_SECONDS * 1_000 };
-        let (mut pipe, peer) = tokio::time::timeout(handshake_timeout, self.open_stream())
+        let (mut pipe, peer) = tokio::time::timeout(HANDSHAKE_TIMEOUT, self.open_stream())
             .await
-            .map_err(|_| timeout_error)??;
-        let timeout_error = NetError::Timeout { milliseconds: HANDSHAKE_TIMEOUT_SECONDS * 1_000 };
-        tokio::time::timeout(
-            handshake_timeout,
-            hello::client_handshake(&mut pipe, self.hello, &self.peer_versions),
-        )
-        .await
-        .map_err(|_| timeout_error)?
-        .map_err(security::map_handshake_error)?;
+            .map_err(handshake_timed_out)??;
+        let handshake = hello::client_handshake(&mut pipe, self.hello, &self.peer_versions);
+        let result = tokio::time::timeout(HANDSHAKE_TIMEOUT, handshake).await.map_err(handshake_timed_out)?;
+        result.map_err(security::map_handshake_error)?;
         Ok((pipe, peer))
     }
 

@@ -1,6 +1,8 @@
 //! The server side: accepts connections, identifies the peers, and dispatches their frames in order.
 
-use crate::connection::{HANDSHAKE_TIMEOUT_SECONDS, QUEUE_FRAMES_MAX, split_buffered, write_queued_frames};
+use crate::connection::{
+    HANDSHAKE_TIMEOUT, QUEUE_FRAMES_MAX, handshake_timed_out, split_buffered, write_queued_frames,
+};
 use crate::frame::{self, Frame, FrameBody, FrameKind, StreamKind};
 use crate::hello::{self, Hello};
 use crate::log_limiter::LogRateLimiter;
@@ -194,8 +196,6 @@ async fn handle_connection(
     versions: &HandshakeContext,
     sessions: &dyn SessionFactory,
 ) -> Result<(), NetError> {
-    let timeout = Duration::from_secs(HANDSHAKE_TIMEOUT_SECONDS);
-    let timed_out = || NetError::Timeout { milliseconds: HANDSHAKE_TIMEOUT_SECONDS * 1_000 };
     let handshake = async {
         let (mut connection, caller) = tls_handshake(stream, security).await?;
         let certificate = caller.as_ref().and_then(RemoteIdentity::certificate);
@@ -203,7 +203,7 @@ async fn handle_connection(
         Ok::<_, NetError>((connection, caller, hello))
     };
     let (connection, caller, hello) =
-        tokio::time::timeout(timeout, handshake).await.map_err(|_| timed_out())??;
+        tokio::time::timeout(HANDSHAKE_TIMEOUT, handshake).await.map_err(handshake_timed_out)??;
     let (queue, queued) = mpsc::channel(QUEUE_FRAMES_MAX);
     let mut session = sessions.open(&hello, ResponseQueue { queue });
     tokio::select! {

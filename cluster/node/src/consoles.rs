@@ -29,16 +29,12 @@ const PEER_CONSOLE_TIMEOUT: Duration = Duration::from_secs(2);
 #[derive(Clone, Serialize, Deserialize, Debug)]
 enum ConsoleRequest {
     /// Looks up a login by its hash. The response is an optional [`Login`].
-    #[serde(rename = "Login")]
     LookUpLogin(String),
     /// Announces a login or logout. The response is empty.
-    #[serde(rename = "Learn")]
     AnnounceLoginOrLogout(Login),
     /// Queries the node's audit stream. The response is the matching lines, oldest first.
-    #[serde(rename = "Audit")]
     QueryAuditLog(AuditQuery),
     /// Checks whether the node rejects all of these certificates.
-    #[serde(rename = "Refuses")]
     CheckCertificatesRejected(Vec<String>),
 }
 

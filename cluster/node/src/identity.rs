@@ -4,9 +4,8 @@
 //! disk or runs on a copy is not mistaken for the one that cast its votes (`fen_net::Incarnation`). The
 //! directory also counts its starts, so that a stale copy is detected (`stale_disk.rs`).
 //!
-//! **The file** never grows, so a node can start on a full disk. It holds the id, which is all that earlier
-//! releases read, and pages that are overwritten in place, alternating between two per record kind. A torn
-//! write leaves the previous page intact.
+//! **The file** never grows, so a node can start on a full disk. It holds the id, and pages that are overwritten in
+//! place, alternating between two per record kind. A torn write leaves the previous page intact.
 
 use fen_net::{Incarnation, NodeStart};
 use fen_store::disk::{Disk, File};

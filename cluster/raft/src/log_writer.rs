@@ -252,7 +252,7 @@ fn apply_recovered_frame(
                 COMMITTED_METADATA_KEY => {
                     state.set_committed(reader.optional_log_id()?.map(LogPosition::from_log_id));
                     state.peer_log_progress = PeerLogProgressMap::read(&mut reader)?;
-                    // Earlier releases neither write nor read this field.
+                    // Markers written by earlier releases lack this field.
                     if reader.expect_end().is_err() {
                         state.last_discarded = reader.optional_log_id()?.map(LogPosition::from_log_id);
                     }
