@@ -49,13 +49,8 @@ impl Bank {
         };
         let (file_store, rules) =
             (FileStore::new(self.directory.path().join("files")), PaymentFileRules::default());
-        let inspection = file_store.validate_and_store(
-            &self.connected_ledger(),
-            &path,
-            (&rules, ""),
-            &submission,
-            &mut |_| {},
-        );
+        let inspection =
+            file_store.validate_and_store(&self.connected_ledger(), &path, &rules, &submission, &mut |_| {});
         let mut file = inspection.unwrap().registry_record;
         declare(&mut file);
         let entry =

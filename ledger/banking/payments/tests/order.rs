@@ -96,7 +96,7 @@ fn execute(
         skips_duplicates: false,
     };
     let (store, rules) = (FileStore::new(directory.path().join("files")), PaymentFileRules::default());
-    let inspection = store.validate_and_store(&books, &path, (&rules, ""), &submission, &mut |_| {}).unwrap();
+    let inspection = store.validate_and_store(&books, &path, &rules, &submission, &mut |_| {}).unwrap();
     books.registry(&BatchOperation::Enter(Box::new(inspection.registry_record))).unwrap();
     let run = || {
         let entry = books.batches(None).unwrap().remove(0);

@@ -200,7 +200,7 @@ fn file_responses_match_golden_files() {
         skips_duplicates: false,
     };
     let inspected = store
-        .validate_and_store(&bank, &golden_file_path("payments.xml"), (&rules, ""), &submission, &mut |_| {})
+        .validate_and_store(&bank, &golden_file_path("payments.xml"), &rules, &submission, &mut |_| {})
         .unwrap();
     let entry =
         bank.registry(&BatchOperation::Enter(Box::new(inspected.registry_record))).unwrap().entry.unwrap();
