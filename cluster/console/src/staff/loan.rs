@@ -21,7 +21,7 @@ use fen_ledger::Direction;
 use fen_terms::Day;
 use fen_terms::shown::{currency, money};
 use fen_workflows::formatting::{format_id, parse_id};
-use fen_workflows::loan::{InstalmentView, LoanResponse, MinorUnits, next_due_date_and_amount};
+use fen_workflows::loan::{InstalmentView, MinorUnits, next_due_date_and_amount};
 use fen_workflows::loan_history::{PostedLoanEvent, daily_outstanding_principal, group_postings_into_events};
 use maud::{Markup, html};
 use std::time::Instant;

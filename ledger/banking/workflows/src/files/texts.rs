@@ -66,7 +66,7 @@ impl PaymentFiles<'_> {
 const NARRATIVE_CHARACTERS_MAX: usize = 60;
 
 /// Replaces line breaks and other control characters with a space, so that adjacent words stay separate.
-fn to_single_line(text: &str) -> String {
+pub fn to_single_line(text: &str) -> String {
     text.split(|ch: char| ch.is_control() || ch == ' ')
         .filter(|word| !word.is_empty())
         .collect::<Vec<_>>()
