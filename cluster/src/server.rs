@@ -161,19 +161,13 @@ impl Node {
             credentials,
             router.clone(),
         );
-        let disk_full = disk_space::yield_leadership_when_disk_full(router.clone(), disk_space.clone());
-        let failures = failed_commands::report_failed_commands(context.clone());
-        // Without a client listener, no metrics history is sampled.
-        let sampled_context = client_listener.as_ref().map(|_| context.clone());
         let (stale_tx, stale_disk_reason) = watch::channel(None);
         let (peer_connections, executor) =
             (builder.peer_connections.clone(), builder.environment.executor.clone());
         let stale_disks =
-            stale_disk::watch_for_stale_disks(records, executor, peer_connections, router.clone(), stale_tx);
-        let (config, archiver) = (builder.config.clone(), context.log_archiver.clone());
-        let mut loops = periodic_tasks(router, gateway.clone(), config, archiver, sampled_context);
-        loops.extend([certificates.boxed(), disk_full.boxed(), stale_disks.boxed(), failures.boxed()]);
-        loops.extend([sites.boxed(), upgrade::run(context.clone()).boxed()]);
+            stale_disk::watch_for_stale_disks(records, executor, peer_connections, router, stale_tx);
+        let mut loops = builder.periodic_tasks(&context, gateway.clone());
+        loops.extend([certificates.boxed(), stale_disks.boxed(), sites.boxed()]);
         // Unlike `join!`, this polls only the loops whose timers have fired.
         let background_tasks =
             tokio::spawn(loops.into_iter().collect::<FuturesUnordered<_>>().collect::<()>());
@@ -289,6 +283,48 @@ impl Node {
 }
 
 impl ShardStarter {
+    /// Returns the loops for reconciliation, archiving, monitoring, catch-up and the upgrade. Metrics history and
+    /// customer catch-up run only on a node with a client listener.
+    fn periodic_tasks(&self, context: &Arc<NodeContext>, gateway: Gateway) -> Vec<BoxFuture<'static, ()>> {
+        let (router, config) = (&self.router, &self.config);
+        let day_end_payments = after_upgrade(router, gateway.clone().resume_day_end_payments());
+        let prepare_day_end_chunks: reconciler::PrepareDayEndChunks =
+            Box::new(move |groups, through, timeout| {
+                let (gateway, call) = (gateway.clone(), CallContext::with_timeout(Some(timeout), false));
+                async move { gateway.prepare_resumed_chunks(groups, through, &call).await }.boxed()
+            });
+        let disk_reports = PeerDiskReports::default();
+        let mut loops = vec![
+            reconciler::run(
+                router.clone(),
+                router.plan(),
+                config.balancer.clone(),
+                disk_reports.clone(),
+                prepare_day_end_chunks,
+            )
+            .boxed(),
+            zone::report_node_zone(router.clone(), config.zone.clone()).boxed(),
+            after_upgrade(router, security_courier::run_outbox_delivery(router.clone())),
+            day_end_payments,
+            after_upgrade(router, router.clone().run_quota_corrections()),
+            router.clone().maintain_relays().boxed(),
+            clock_monitor::monitor_clock_skew(router.clone(), disk_reports).boxed(),
+            log_notices::log_leader_and_peer_changes(router.clone()).boxed(),
+            catch_up::sync_remittance_texts(router.clone()).boxed(),
+            disk_space::yield_leadership_when_disk_full(router.clone(), self.log_writer.disk_space().clone())
+                .boxed(),
+            failed_commands::report_failed_commands(context.clone()).boxed(),
+            upgrade::run(context.clone()).boxed(),
+        ];
+        if self.environment.client_listener_mode == ClientListenerMode::Network {
+            loops.push(last_hour::run_activity_sampler(context.clone()).boxed());
+            loops.push(sync_texts_with_archives(context.clone()).boxed());
+            loops.push(customers::maintain_keys(context.clone()).boxed());
+        }
+        loops.extend(context.log_archiver.clone().map(|archiver| archiver.run().boxed()));
+        loops
+    }
+
     /// Creates the log archiver, if an archive is configured.
     fn build_archiver(&self, cluster: ClusterId) -> Option<LogArchiver> {
         let archive = self.config.archive.as_ref().zip(self.environment.log_archive_disk.clone());
@@ -344,49 +380,6 @@ fn after_upgrade(
             work.await;
         }
     })
-}
-
-/// Returns the loops for reconciliation, archiving, monitoring and catch-up. Metrics history and customer
-/// catch-up run only with a `sampled_context`.
-fn periodic_tasks(
-    router: ShardRouter,
-    gateway: Gateway,
-    config: Config,
-    archiver: Option<LogArchiver>,
-    sampled_context: Option<Arc<NodeContext>>,
-) -> Vec<BoxFuture<'static, ()>> {
-    let day_end_payments = after_upgrade(&router, gateway.clone().resume_day_end_payments());
-    let prepare_day_end_chunks: reconciler::PrepareDayEndChunks =
-        Box::new(move |groups, through, timeout| {
-            let (gateway, call) = (gateway.clone(), CallContext::with_timeout(Some(timeout), false));
-            async move { gateway.prepare_resumed_chunks(groups, through, &call).await }.boxed()
-        });
-    let disk_reports = PeerDiskReports::default();
-    let mut loops = vec![
-        reconciler::run(
-            router.clone(),
-            router.plan(),
-            config.balancer,
-            disk_reports.clone(),
-            prepare_day_end_chunks,
-        )
-        .boxed(),
-        zone::report_node_zone(router.clone(), config.zone).boxed(),
-        after_upgrade(&router, security_courier::run_outbox_delivery(router.clone())),
-        day_end_payments,
-        after_upgrade(&router, router.clone().run_quota_corrections()),
-        router.clone().maintain_relays().boxed(),
-        clock_monitor::monitor_clock_skew(router.clone(), disk_reports).boxed(),
-        log_notices::log_leader_and_peer_changes(router.clone()).boxed(),
-        catch_up::sync_remittance_texts(router).boxed(),
-    ];
-    if let Some(context) = sampled_context {
-        loops.push(last_hour::run_activity_sampler(context.clone()).boxed());
-        loops.push(sync_texts_with_archives(context.clone()).boxed());
-        loops.push(customers::maintain_keys(context).boxed());
-    }
-    loops.extend(archiver.map(|archiver| async move { archiver.run().await }.boxed()));
-    loops
 }
 
 fn reject_partial_restore(environment: &NodeEnvironment) -> Result<(), NodeError> {
