@@ -173,7 +173,7 @@ impl Accounts {
     /// Returns the most likely slot for an id, for prefetching.
     #[inline]
     pub(crate) fn likely_slot_for_hash(&self, hash: u32) -> Option<AccountSlot> {
-        self.index.candidate(hash).map(AccountSlot::new)
+        self.index.likely_slot(hash).map(AccountSlot::new)
     }
 
     /// Prefetches the account in a slot.

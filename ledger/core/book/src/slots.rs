@@ -13,6 +13,7 @@ mod reuse;
 
 use crate::cow::CowVec;
 pub(crate) use bulk::{BulkLoader, DuplicateHashPolicy, LoadedIndex};
+use core::ops::{Index, IndexMut};
 pub(crate) use reuse::IndexReconciler;
 pub use reuse::StoredIndex;
 
@@ -115,13 +116,29 @@ impl SlotIndex {
         self.find(hash, |_| true)
     }
 
+    /// Like [`Self::candidate`], but ignores an overlay, so the result is only good for prefetching.
+    #[inline]
+    pub(crate) fn likely_slot(&self, hash: u32) -> Option<u32> {
+        self.probe(self.entries.without_overlay(), hash, |_| true)
+    }
+
     /// Returns the slot whose hash is `hash` and that satisfies the predicate.
     #[inline]
-    pub fn find(&self, hash: u32, mut is_match: impl FnMut(u32) -> bool) -> Option<u32> {
+    pub fn find(&self, hash: u32, is_match: impl FnMut(u32) -> bool) -> Option<u32> {
+        self.probe(&self.entries, hash, is_match)
+    }
+
+    #[inline(always)]
+    fn probe(
+        &self,
+        entries: &(impl Index<usize, Output = u64> + ?Sized),
+        hash: u32,
+        mut is_match: impl FnMut(u32) -> bool,
+    ) -> Option<u32> {
         let mask = self.position_mask();
         let mut position = self.home_position(hash);
         loop {
-            let entry = self.entries[position];
+            let entry = entries[position];
             if entry == 0 {
                 return None;
             }
@@ -136,7 +153,7 @@ impl SlotIndex {
     }
 
     /// Inserts a slot, which must not be present yet.
-    #[inline]
+    #[inline(always)]
     pub fn insert(&mut self, hash: u32, slot: u32) {
         if self.len.saturating_mul(4) >= self.bucket_count().saturating_mul(3) {
             self.double_capacity();
@@ -147,12 +164,18 @@ impl SlotIndex {
 
     #[inline(always)]
     fn insert_entry(&mut self, entry: u64) {
-        let mask = self.position_mask();
-        let mut position = self.home_position(entry_hash(entry));
-        while self.entries[position] != 0 {
-            position = position.wrapping_add(1) & mask;
+        let (home, mask) = (self.home_position(entry_hash(entry)), self.position_mask());
+        match self.entries.as_mut_slice() {
+            Some(entries) => fill_first_empty_bucket(entries, home, mask, entry),
+            None => self.insert_entry_after_clone(home, entry),
         }
-        self.entries[position] = entry;
+    }
+
+    #[cold]
+    #[inline(never)]
+    fn insert_entry_after_clone(&mut self, home: usize, entry: u64) {
+        let mask = self.position_mask();
+        fill_first_empty_bucket(&mut self.entries, home, mask, entry);
     }
 
     #[cold]
@@ -216,6 +239,19 @@ impl SlotIndex {
         self.entries[hole] = 0;
         self.len = self.len.saturating_sub(1);
     }
+}
+
+#[inline(always)]
+fn fill_first_empty_bucket(
+    entries: &mut (impl IndexMut<usize, Output = u64> + ?Sized),
+    mut position: usize,
+    mask: usize,
+    entry: u64,
+) {
+    while entries[position] != 0 {
+        position = position.wrapping_add(1) & mask;
+    }
+    entries[position] = entry;
 }
 
 #[inline]

@@ -36,7 +36,13 @@ impl<K: Ord, V> CowMap<K, V> {
 
     #[inline]
     pub(crate) fn is_empty(&self) -> bool {
-        if self.written_keys.is_empty() { self.shared.is_empty() } else { self.iter().next().is_none() }
+        if self.written_keys.is_empty() { self.shared.is_empty() } else { self.is_empty_with_overlay() }
+    }
+
+    #[cold]
+    #[inline(never)]
+    fn is_empty_with_overlay(&self) -> bool {
+        self.iter().next().is_none()
     }
 
     #[inline]

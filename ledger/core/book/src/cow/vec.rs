@@ -53,6 +53,12 @@ impl<T> CowVec<T> {
         &self.shared
     }
 
+    /// Returns the elements if they can be written in place.
+    #[inline(always)]
+    pub(crate) fn as_mut_slice(&mut self) -> Option<&mut [T]> {
+        if self.overlay.is_none() { Some(Arc::get_mut(&mut self.shared)?) } else { None }
+    }
+
     #[inline(always)]
     fn is_writable_in_place(&self) -> bool {
         self.overlay.is_none() && self.shared.is_unique()

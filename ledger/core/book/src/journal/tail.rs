@@ -27,7 +27,7 @@ impl ChunkIndex {
         Self { ids, highest_ids: HighestIds::default(), resolution_by_pending_id: BTreeMap::new() }
     }
 
-    #[inline]
+    #[inline(always)]
     fn find<'a>(&self, chunk: &'a Chunk, id: TransferId) -> Option<&'a Transfer> {
         if self.highest_ids.is_above_recorded_ids(id.get()) {
             return None;
@@ -41,7 +41,7 @@ impl ChunkIndex {
         chunk.records.get(slot_to_index(AccountSlot::new(*position)))
     }
 
-    #[inline]
+    #[inline(always)]
     fn insert(&mut self, record: &Transfer, position: u32) {
         if !record.id.is_zero() {
             self.ids.insert(hash_of(record.id.get()), position);
@@ -157,7 +157,7 @@ impl Tail {
 
     /// Prefetches an id's home bucket in the indexes that will be searched for it and in the index that it
     /// will be inserted into.
-    #[inline]
+    #[inline(always)]
     pub(crate) fn prefetch_index_entries(&self, id: TransferId) {
         let hash = hash_of(id.get());
         self.open_chunk_index.ids.prefetch(hash);

@@ -130,7 +130,7 @@ impl Loans {
 
     /// Returns whether only the book itself may post to an account. This applies to all control accounts,
     /// except that an external party's settlement account accepts immediately posted transfers.
-    #[inline]
+    #[inline(always)]
     pub(crate) fn is_restricted_control_account(&self, account: AccountId, is_reservation: bool) -> bool {
         let is_settled = || {
             self.behaviour.settles_counterparties_by_transfer()

@@ -37,7 +37,7 @@ fn events_ahead<T>(events: &[T], next: usize, distance: usize) -> &[T] {
 impl Book {
     /// Prefetches for the transfers after the one at `next`, which is about to be planned. Returns the number of
     /// transfers to apply before the next call. With `allows_steps`, they may be steps of cross-shard payments.
-    #[inline]
+    #[inline(always)]
     pub(crate) fn prefetch_transfers(
         &self,
         transfers: &[Transfer],
@@ -96,7 +96,7 @@ impl Book {
         }
     }
 
-    #[inline]
+    #[inline(always)]
     pub(crate) fn prefetch_transfer_state(&self, transfer: &Transfer) {
         for account in [transfer.debit_account_id, transfer.credit_account_id] {
             let Some(slot) = self.accounts.likely_slot_for_hash(hash_of(account.get())) else { continue };

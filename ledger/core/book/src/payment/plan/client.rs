@@ -31,7 +31,7 @@ const EXCHANGE_LEG_DISTANCE_MAX: usize = 64;
 
 impl PlanningView<'_> {
     /// Plans a transfer, given the events of its command and its index among them.
-    #[inline]
+    #[inline(always)]
     pub(crate) fn plan_transfer_in_command(
         &self,
         request: TransferRequest<'_>,

@@ -75,7 +75,7 @@ impl Book {
 
     /// Posts a client's transfer. If either account holds the balance with an external party to loans, such as a
     /// funder, also records the payment as settling that balance.
-    #[inline]
+    #[inline(always)]
     pub(crate) fn post_client_transfer(&mut self, plan: &TransferPlan) {
         self.post_transfer(plan);
         self.record_counterparty_payments(plan);
