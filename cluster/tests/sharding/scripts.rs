@@ -10,8 +10,8 @@ use super::cluster_pair::{Request, SingleAndShardedClusters};
 use fen_book::deposit::view::DepositView;
 use fen_book::loan::view::LoanView;
 use fen_book::microfinance::view::{LoanSecurityView, TakingsLoanView};
-use fen_book::purpose::register::AccountRestrictions;
 use fen_book::receivables::view::ReceivableView;
+use fen_book::restriction::register::AccountRestrictions;
 use fen_book::{
     Account, AccountFilter, AccountId, AccountWithReservations, BalancesAfterEntry, Command,
     CreateTransferStatus, QueryFilter, Reply, Timestamp, Transfer, TransferId,

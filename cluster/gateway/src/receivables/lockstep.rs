@@ -257,8 +257,8 @@ impl Gateway {
 mod tests {
     use super::*;
     use fen_book::Code;
-    use fen_book::purpose::RULE_REMAINDER_TRANSFER_CODE;
     use fen_book::receivables::{CLAIM_DUE_PAYMENT_CODE, RECOURSE_CODE, SALE_CODE};
+    use fen_book::restriction::RULE_REMAINDER_TRANSFER_CODE;
 
     fn shard(date: i32, unpaid_day: Option<i32>, next_collection_day: Option<i32>) -> DayEndProgress {
         DayEndProgress {

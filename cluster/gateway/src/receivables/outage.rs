@@ -7,7 +7,7 @@ use crate::placement::shard_of_customer;
 use crate::{CallContext, Gateway};
 use fen_base::error::ServeError;
 use fen_book::Transfer;
-use fen_book::purpose::RULE_REMAINDER_TRANSFER_CODE;
+use fen_book::restriction::RULE_REMAINDER_TRANSFER_CODE;
 use fen_node::directory::Directory;
 use fen_raft::GroupId;
 use futures_util::future::join_all;

@@ -18,7 +18,7 @@
 
 use fen_book::home::{Home, home};
 use fen_book::loan::codes::CONTROL_CODE;
-use fen_book::purpose::BACKDATED_ENTRY_CODE;
+use fen_book::restriction::BACKDATED_ENTRY_CODE;
 use fen_book::{Account, AccountId, Code, LedgerCode, Transfer, TransferId};
 use fen_terms::Currency;
 use sha2::{Digest, Sha256};

@@ -11,7 +11,7 @@ use crate::balances::changes_posted_balances;
 use crate::days::{current_business_date, to_business_date};
 use crate::error::AccountingError;
 use crate::sum::DebitsAndCredits;
-use fen_book::purpose::{BACKDATED_ENTRY_CODE, BACKDATED_ENTRY_USER_DATA_MARKER};
+use fen_book::restriction::{BACKDATED_ENTRY_CODE, BACKDATED_ENTRY_USER_DATA_MARKER};
 use fen_book::{AccountId, Amount, Code, LedgerCode, Transfer, TransferId};
 use fen_connection::Connection;
 use fen_ledger::search::{Bounds, SEARCH_LIMIT_MAX};

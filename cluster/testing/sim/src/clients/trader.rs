@@ -10,11 +10,11 @@ use crate::sim_cluster::first_day;
 use fen_api::{records, replies, wire};
 use fen_book::agreement::command::{AgreementAction, AgreementCommand, AgreementOperation};
 use fen_book::agreement::status::AgreementStatus;
-use fen_book::purpose::rule::SpendingRule;
 use fen_book::receivables::order::{
     LatePaymentTerms, ReceivableAction, ReceivableAssignment, ReceivableOperation,
 };
 use fen_book::receivables::status::ReceivableStatus;
+use fen_book::restriction::rule::SpendingRule;
 use fen_book::{
     Account, AccountFlags, AccountId, Amount, BusinessDate, Code, CreateTransferStatus, LedgerCode, Transfer,
 };
