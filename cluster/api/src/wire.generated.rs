@@ -124,7 +124,6 @@ pub struct AccountOpening {
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 ///
 /// In `fen.proto`, this is `Opening`.
-#[doc(alias = "Opening")]
 pub struct AccountOpeningResult {
     #[prost(uint64, tag = "1")]
     pub timestamp: u64,
@@ -142,7 +141,6 @@ pub struct AccountOpeningResult {
 #[derive(Clone, PartialEq, ::prost::Message)]
 ///
 /// In `fen.proto`, this is `Openings`.
-#[doc(alias = "Openings")]
 pub struct AccountOpeningResults {
     #[prost(message, repeated, tag = "1")]
     pub openings: ::prost::alloc::vec::Vec<AccountOpeningResult>,
@@ -150,7 +148,6 @@ pub struct AccountOpeningResults {
 #[derive(Clone, PartialEq, ::prost::Message)]
 ///
 /// In `fen.proto`, this is `SetLimitsRequest`.
-#[doc(alias = "SetLimitsRequest")]
 pub struct SetOverdraftLimitsRequest {
     #[prost(message, repeated, tag = "1")]
     pub changes: ::prost::alloc::vec::Vec<OverdraftLimitChange>,
@@ -158,7 +155,6 @@ pub struct SetOverdraftLimitsRequest {
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 ///
 /// In `fen.proto`, this is `LimitChange`.
-#[doc(alias = "LimitChange")]
 pub struct OverdraftLimitChange {
     #[prost(message, optional, tag = "1")]
     pub account_id: ::core::option::Option<Uint128>,
@@ -169,7 +165,6 @@ pub struct OverdraftLimitChange {
 #[derive(Clone, PartialEq, ::prost::Message)]
 ///
 /// In `fen.proto`, this is `EndChainsRequest`.
-#[doc(alias = "EndChainsRequest")]
 pub struct ResolvePendingChainsRequest {
     #[prost(message, repeated, tag = "1")]
     pub ends: ::prost::alloc::vec::Vec<PendingChainResolution>,
@@ -177,7 +172,6 @@ pub struct ResolvePendingChainsRequest {
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 ///
 /// In `fen.proto`, this is `ChainEnd`.
-#[doc(alias = "ChainEnd")]
 pub struct PendingChainResolution {
     /// The first id for the transfers that post or void the linked pending transfers. They get `id`, `id + 1`, and so on.
     #[prost(message, optional, tag = "1")]
@@ -192,7 +186,6 @@ pub struct PendingChainResolution {
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 ///
 /// In `fen.proto`, this is `ChainResult`.
-#[doc(alias = "ChainResult")]
 pub struct PendingChainResult {
     #[prost(uint64, tag = "1")]
     pub timestamp: u64,
@@ -207,7 +200,6 @@ pub struct PendingChainResult {
 #[derive(Clone, PartialEq, ::prost::Message)]
 ///
 /// In `fen.proto`, this is `ChainResults`.
-#[doc(alias = "ChainResults")]
 pub struct PendingChainResults {
     #[prost(message, repeated, tag = "1")]
     pub results: ::prost::alloc::vec::Vec<PendingChainResult>,
@@ -226,7 +218,6 @@ pub struct Balances {
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 ///
 /// In `fen.proto`, this is `Receipt`.
-#[doc(alias = "Receipt")]
 pub struct TransferReceipt {
     #[prost(uint64, tag = "1")]
     pub timestamp: u64,
@@ -243,7 +234,6 @@ pub struct TransferReceipt {
 #[derive(Clone, PartialEq, ::prost::Message)]
 ///
 /// In `fen.proto`, this is `Receipts`.
-#[doc(alias = "Receipts")]
 pub struct TransferReceipts {
     #[prost(message, repeated, tag = "1")]
     pub receipts: ::prost::alloc::vec::Vec<TransferReceipt>,
@@ -251,7 +241,6 @@ pub struct TransferReceipts {
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 ///
 /// In `fen.proto`, this is `LoanBatch`.
-#[doc(alias = "LoanBatch")]
 pub struct PackedLoanCommand {
     /// A loan command in the log's binary format, with at most 1,024 events.
     #[prost(bytes = "vec", tag = "1")]
@@ -261,7 +250,6 @@ pub struct PackedLoanCommand {
 #[derive(Clone, PartialEq, ::prost::Message)]
 ///
 /// In `fen.proto`, this is `LoanReply`.
-#[doc(alias = "LoanReply")]
 pub struct LoanCommandReply {
     #[prost(message, repeated, tag = "1")]
     pub results: ::prost::alloc::vec::Vec<Result>,
@@ -271,7 +259,6 @@ pub struct LoanCommandReply {
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 ///
 /// In `fen.proto`, this is `DayEnd`.
-#[doc(alias = "DayEnd")]
 pub struct DayEndStepResult {
     #[prost(message, optional, tag = "1")]
     pub result: ::core::option::Option<Result>,
@@ -288,7 +275,6 @@ pub struct DayEndStepResult {
 #[derive(Clone, PartialEq, ::prost::Message)]
 ///
 /// In `fen.proto`, this is `LoanDocuments`.
-#[doc(alias = "LoanDocuments")]
 pub struct FoundLoans {
     #[prost(message, repeated, tag = "1")]
     pub found: ::prost::alloc::vec::Vec<FoundLoan>,
@@ -302,7 +288,6 @@ pub struct FoundLoan {
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 ///
 /// In `fen.proto`, this is `Command`.
-#[doc(alias = "Command")]
 pub struct JsonCommandRequest {
     #[prost(string, tag = "1")]
     pub json: ::prost::alloc::string::String,
@@ -310,7 +295,6 @@ pub struct JsonCommandRequest {
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 ///
 /// In `fen.proto`, this is `CommandReply`.
-#[doc(alias = "CommandReply")]
 pub struct JsonCommandReply {
     #[prost(string, tag = "1")]
     pub json: ::prost::alloc::string::String,
@@ -346,7 +330,6 @@ pub struct LedgerTotals {
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 ///
 /// In `fen.proto`, this is `Period`.
-#[doc(alias = "Period")]
 pub struct HistoryPeriod {
     /// The bounds of the period; absent means all time.
     #[prost(oneof = "period::PeriodBounds", tags = "1, 2, 3")]
@@ -371,7 +354,6 @@ pub mod period {
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 ///
 /// In `fen.proto`, this is `Stamps`.
-#[doc(alias = "Stamps")]
 pub struct TimestampRange {
     #[prost(uint64, tag = "1")]
     pub min: u64,
@@ -382,7 +364,6 @@ pub struct TimestampRange {
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 ///
 /// In `fen.proto`, this is `Days`.
-#[doc(alias = "Days")]
 pub struct DateRange {
     #[prost(sint32, tag = "1")]
     pub first: i32,
@@ -503,7 +484,6 @@ pub struct GeneralLedgerLine {
 #[derive(Clone, PartialEq, ::prost::Message)]
 ///
 /// In `fen.proto`, this is `GeneralLedgerPart`.
-#[doc(alias = "GeneralLedgerPart")]
 pub struct ShardGeneralLedger {
     #[prost(message, repeated, tag = "1")]
     pub lines: ::prost::alloc::vec::Vec<GeneralLedgerLine>,
@@ -524,7 +504,6 @@ pub struct Portfolio {
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 ///
 /// In `fen.proto`, this is `Slice`.
-#[doc(alias = "Slice")]
 pub struct PortfolioSegment {
     #[prost(uint64, tag = "1")]
     pub loans: u64,
@@ -588,7 +567,6 @@ pub struct ProductPortfolio {
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 ///
 /// In `fen.proto`, this is `Vintage`.
-#[doc(alias = "Vintage")]
 pub struct LoanVintage {
     #[prost(int32, tag = "1")]
     pub year: i32,
@@ -611,7 +589,6 @@ pub struct LoanVintage {
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 ///
 /// In `fen.proto`, this is `Funder`.
-#[doc(alias = "Funder")]
 pub struct FunderExposure {
     #[prost(message, optional, tag = "1")]
     pub id: ::core::option::Option<Uint128>,
@@ -657,7 +634,6 @@ pub struct FeedPage {
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 ///
 /// In `fen.proto`, this is `Change`.
-#[doc(alias = "Change")]
 pub struct FeedChange {
     /// The feed position after this change, from which a consumer can resume.
     #[prost(string, tag = "1")]
@@ -694,7 +670,6 @@ pub mod change {
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 ///
 /// In `fen.proto`, this is `Applied`.
-#[doc(alias = "Applied")]
 pub struct AppliedCommand {
     #[prost(uint32, tag = "1")]
     pub code: u32,
@@ -717,7 +692,6 @@ pub struct AppliedCommand {
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 ///
 /// In `fen.proto`, this is `Gap`.
-#[doc(alias = "Gap")]
 pub struct HistoryGap {
     #[prost(uint32, tag = "1")]
     pub shard: u32,
@@ -732,7 +706,6 @@ pub struct HistoryGap {
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 ///
 /// In `fen.proto`, this is `WideRange`.
-#[doc(alias = "WideRange")]
 pub struct Uint128Range {
     #[prost(message, optional, tag = "1")]
     pub min: ::core::option::Option<Uint128>,
@@ -743,7 +716,6 @@ pub struct Uint128Range {
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 ///
 /// In `fen.proto`, this is `Range`.
-#[doc(alias = "Range")]
 pub struct Uint64Range {
     #[prost(uint64, tag = "1")]
     pub min: u64,
@@ -857,7 +829,6 @@ pub struct FoundAccounts {
 #[derive(Clone, PartialEq, ::prost::Message)]
 ///
 /// In `fen.proto`, this is `AccountsPart`.
-#[doc(alias = "AccountsPart")]
 pub struct ShardAccountSearchResult {
     #[prost(message, repeated, tag = "1")]
     pub accounts: ::prost::alloc::vec::Vec<Account>,
@@ -868,7 +839,6 @@ pub struct ShardAccountSearchResult {
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 ///
 /// In `fen.proto`, this is `OwnPart`.
-#[doc(alias = "OwnPart")]
 pub struct BankSubAccount {
     #[prost(message, optional, tag = "1")]
     pub account: ::core::option::Option<Account>,
@@ -893,7 +863,6 @@ pub struct TurnoverRequest {
 #[derive(Clone, PartialEq, ::prost::Message)]
 ///
 /// In `fen.proto`, this is `Turnovers`.
-#[doc(alias = "Turnovers")]
 pub struct TurnoverReport {
     /// The turnover lines, sorted by day, ledger and code, ascending.
     #[prost(message, repeated, tag = "1")]
@@ -904,7 +873,6 @@ pub struct TurnoverReport {
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 ///
 /// In `fen.proto`, this is `Turnover`.
-#[doc(alias = "Turnover")]
 pub struct TurnoverLine {
     #[prost(sint32, optional, tag = "1")]
     pub date: ::core::option::Option<i32>,
@@ -968,7 +936,6 @@ pub struct ExportLine {
 #[derive(Clone, PartialEq, ::prost::Message)]
 ///
 /// In `fen.proto`, this is `ExportPartRequest`.
-#[doc(alias = "ExportPartRequest")]
 pub struct ShardExportRequest {
     #[prost(message, optional, tag = "1")]
     pub asked: ::core::option::Option<ExportRequest>,
@@ -981,7 +948,6 @@ pub struct ShardExportRequest {
 #[derive(Clone, PartialEq, ::prost::Message)]
 ///
 /// In `fen.proto`, this is `ExportPart`.
-#[doc(alias = "ExportPart")]
 pub struct ShardExportPage {
     #[prost(message, repeated, tag = "1")]
     pub lines: ::prost::alloc::vec::Vec<ExportLine>,
@@ -995,7 +961,6 @@ pub struct ShardExportPage {
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 ///
 /// In `fen.proto`, this is `HeadsRequest`.
-#[doc(alias = "HeadsRequest")]
 pub struct TreeHeadsRequest {
     /// The shard whose Merkle tree head to return; 0 means all shards.
     #[prost(uint32, tag = "1")]
@@ -1007,7 +972,6 @@ pub struct TreeHeadsRequest {
 #[derive(Clone, PartialEq, ::prost::Message)]
 ///
 /// In `fen.proto`, this is `Heads`.
-#[doc(alias = "Heads")]
 pub struct MerkleTreeHeads {
     #[prost(message, repeated, tag = "1")]
     pub heads: ::prost::alloc::vec::Vec<MerkleTreeHead>,
@@ -1016,7 +980,6 @@ pub struct MerkleTreeHeads {
 #[derive(Clone, PartialEq, ::prost::Message)]
 ///
 /// In `fen.proto`, this is `Head`.
-#[doc(alias = "Head")]
 pub struct MerkleTreeHead {
     #[prost(uint32, tag = "1")]
     pub shard: u32,
@@ -1044,7 +1007,6 @@ pub struct MerkleTreeHead {
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 ///
 /// In `fen.proto`, this is `InclusionRequest`.
-#[doc(alias = "InclusionRequest")]
 pub struct InclusionProofRequest {
     #[prost(uint32, tag = "1")]
     pub shard: u32,
@@ -1064,7 +1026,6 @@ pub struct InclusionProofRequest {
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 ///
 /// In `fen.proto`, this is `InclusionReply`.
-#[doc(alias = "InclusionReply")]
 pub struct InclusionProofReply {
     /// The current number of records in the shard's history.
     #[prost(uint64, tag = "1")]
@@ -1090,7 +1051,6 @@ pub struct InclusionProofReply {
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 ///
 /// In `fen.proto`, this is `Excerpt`.
-#[doc(alias = "Excerpt")]
 pub struct RecordRangeProof {
     /// The position of the first proven record in the shard's history.
     #[prost(uint64, tag = "1")]
@@ -1105,7 +1065,6 @@ pub struct RecordRangeProof {
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 ///
 /// In `fen.proto`, this is `ConsistencyRequest`.
-#[doc(alias = "ConsistencyRequest")]
 pub struct ConsistencyProofRequest {
     #[prost(uint32, tag = "1")]
     pub shard: u32,
@@ -1117,7 +1076,6 @@ pub struct ConsistencyProofRequest {
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 ///
 /// In `fen.proto`, this is `ConsistencyReply`.
-#[doc(alias = "ConsistencyReply")]
 pub struct ConsistencyProofReply {
     #[prost(uint64, tag = "1")]
     pub records: u64,
@@ -1133,7 +1091,6 @@ pub struct ConsistencyProofReply {
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 ///
 /// In `fen.proto`, this is `ArchiveRequest`.
-#[doc(alias = "ArchiveRequest")]
 pub struct ArchiveJournalRequest {
     /// Archives the journal segments booked entirely before this business date, in days since 1970-01-01.
     #[prost(sint32, tag = "1")]
@@ -1142,7 +1099,6 @@ pub struct ArchiveJournalRequest {
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 ///
 /// In `fen.proto`, this is `ArchiveToRequest`.
-#[doc(alias = "ArchiveToRequest")]
 pub struct ArchiveJournalToPathRequest {
     /// Archives the journal segments booked entirely before this business date, in days since 1970-01-01.
     #[prost(sint32, tag = "1")]
@@ -1154,7 +1110,6 @@ pub struct ArchiveJournalToPathRequest {
 #[derive(Clone, PartialEq, ::prost::Message)]
 ///
 /// In `fen.proto`, this is `ArchiveReply`.
-#[doc(alias = "ArchiveReply")]
 pub struct ArchiveJournalReply {
     #[prost(message, repeated, tag = "1")]
     pub members: ::prost::alloc::vec::Vec<ReplicaArchiveResult>,
@@ -1162,7 +1117,6 @@ pub struct ArchiveJournalReply {
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 ///
 /// In `fen.proto`, this is `MemberArchived`.
-#[doc(alias = "MemberArchived")]
 pub struct ReplicaArchiveResult {
     #[prost(uint32, tag = "1")]
     pub group: u32,
@@ -1259,7 +1213,6 @@ pub struct AccountFilter {
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 ///
 /// In `fen.proto`, this is `BalanceLine`.
-#[doc(alias = "BalanceLine")]
 pub struct BalanceHistoryEntry {
     #[prost(uint64, tag = "1")]
     pub timestamp: u64,
@@ -1275,7 +1228,6 @@ pub struct BalanceHistoryEntry {
 #[derive(Clone, PartialEq, ::prost::Message)]
 ///
 /// In `fen.proto`, this is `BalanceLines`.
-#[doc(alias = "BalanceLines")]
 pub struct BalanceHistory {
     #[prost(message, repeated, tag = "1")]
     pub lines: ::prost::alloc::vec::Vec<BalanceHistoryEntry>,
@@ -1283,7 +1235,6 @@ pub struct BalanceHistory {
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 ///
 /// In `fen.proto`, this is `PositionRequest`.
-#[doc(alias = "PositionRequest")]
 pub struct AccountWithPendingTransfersRequest {
     #[prost(message, optional, tag = "1")]
     pub account_id: ::core::option::Option<Uint128>,
@@ -1291,7 +1242,6 @@ pub struct AccountWithPendingTransfersRequest {
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 ///
 /// In `fen.proto`, this is `OpenPending`.
-#[doc(alias = "OpenPending")]
 pub struct OpenPendingTransfer {
     #[prost(message, optional, tag = "1")]
     pub id: ::core::option::Option<Uint128>,
@@ -1304,7 +1254,6 @@ pub struct OpenPendingTransfer {
 #[derive(Clone, PartialEq, ::prost::Message)]
 ///
 /// In `fen.proto`, this is `Position`.
-#[doc(alias = "Position")]
 pub struct AccountWithPendingTransfers {
     /// The account's current state; absent if the account does not exist.
     #[prost(message, optional, tag = "1")]
@@ -1319,7 +1268,6 @@ pub struct AccountWithPendingTransfers {
 #[derive(Clone, PartialEq, ::prost::Message)]
 ///
 /// In `fen.proto`, this is `Positions`.
-#[doc(alias = "Positions")]
 pub struct AccountsWithPendingTransfers {
     #[prost(message, repeated, tag = "1")]
     pub found: ::prost::alloc::vec::Vec<AccountWithPendingTransfers>,
@@ -1394,7 +1342,6 @@ pub struct StatusReply {
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 ///
 /// In `fen.proto`, this is `SplitStatus`.
-#[doc(alias = "SplitStatus")]
 pub struct ShardSplitStatus {
     /// The number of the new shard that the split creates.
     #[prost(uint32, tag = "1")]
@@ -1435,7 +1382,6 @@ pub struct StandbyStatus {
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 ///
 /// In `fen.proto`, this is `FenceStatus`.
-#[doc(alias = "FenceStatus")]
 pub struct SiteFenceStatus {
     /// The name of the site that replaces the stopped (fenced) site; empty if none was specified.
     #[prost(string, tag = "1")]
@@ -1454,7 +1400,6 @@ pub struct SiteFenceStatus {
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 ///
 /// In `fen.proto`, this is `TakeoverStatus`.
-#[doc(alias = "TakeoverStatus")]
 pub struct SiteTakeoverStatus {
     /// The name of the site that took over as primary.
     #[prost(string, tag = "1")]
@@ -1484,7 +1429,6 @@ pub struct SiteTakeoverStatus {
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 ///
 /// In `fen.proto`, this is `LostRequest`.
-#[doc(alias = "LostRequest")]
 pub struct FailoverLossRequest {
     /// The change feed position to start from: TakeoverStatus.feed, or the `position` of the previous page.
     #[prost(string, tag = "1")]
@@ -1493,7 +1437,6 @@ pub struct FailoverLossRequest {
 #[derive(Clone, PartialEq, ::prost::Message)]
 ///
 /// In `fen.proto`, this is `LostReply`.
-#[doc(alias = "LostReply")]
 pub struct FailoverLossPage {
     /// The payments lost in the failover, as their clients submitted them, each listed once.
     #[prost(message, repeated, tag = "1")]
@@ -1516,7 +1459,6 @@ pub struct FailoverLossPage {
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 ///
 /// In `fen.proto`, this is `PromoteRequest`.
-#[doc(alias = "PromoteRequest")]
 pub struct PromoteStandbyRequest {
     /// The name of the standby site to promote. Any other site rejects the request.
     #[prost(string, tag = "1")]
@@ -1525,7 +1467,6 @@ pub struct PromoteStandbyRequest {
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 ///
 /// In `fen.proto`, this is `FenceRequest`.
-#[doc(alias = "FenceRequest")]
 pub struct FenceSiteRequest {
     /// The id of the cluster to fence (permanently stop from serving clients). Any other cluster rejects the request.
     #[prost(string, tag = "1")]
@@ -1577,7 +1518,6 @@ pub struct HealthReply {
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 ///
 /// In `fen.proto`, this is `ArchiveHealth`.
-#[doc(alias = "ArchiveHealth")]
 pub struct LogArchiveHealth {
     /// The Raft group's id: 0 is the cluster directory, which stores cluster metadata; other numbers are shards.
     #[prost(uint32, tag = "1")]
@@ -1595,7 +1535,6 @@ pub struct LogArchiveHealth {
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 ///
 /// In `fen.proto`, this is `GroupHealth`.
-#[doc(alias = "GroupHealth")]
 pub struct RaftGroupHealth {
     /// The Raft group's id: 0 is the cluster directory, which stores cluster metadata; other numbers are shards.
     #[prost(uint32, tag = "1")]
@@ -1610,12 +1549,10 @@ pub struct RaftGroupHealth {
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 ///
 /// In `fen.proto`, this is `ReleasesRequest`.
-#[doc(alias = "ReleasesRequest")]
 pub struct NodeVersionsRequest {}
 #[derive(Clone, PartialEq, ::prost::Message)]
 ///
 /// In `fen.proto`, this is `ReleasesReply`.
-#[doc(alias = "ReleasesReply")]
 pub struct NodeVersionsReply {
     #[prost(message, repeated, tag = "1")]
     pub nodes: ::prost::alloc::vec::Vec<NodeVersionInfo>,
@@ -1623,7 +1560,6 @@ pub struct NodeVersionsReply {
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 ///
 /// In `fen.proto`, this is `NodeRelease`.
-#[doc(alias = "NodeRelease")]
 pub struct NodeVersionInfo {
     #[prost(uint64, tag = "1")]
     pub node: u64,
@@ -1666,7 +1602,6 @@ pub struct UpgradeRequest {
 #[derive(Clone, PartialEq, ::prost::Message)]
 ///
 /// In `fen.proto`, this is `GroupStatus`.
-#[doc(alias = "GroupStatus")]
 pub struct RaftGroupStatus {
     /// The Raft group's id: 0 is the cluster directory, which stores cluster metadata; other numbers are shards.
     #[prost(uint32, tag = "1")]
@@ -1700,7 +1635,6 @@ pub struct RaftGroupStatus {
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 ///
 /// In `fen.proto`, this is `Lag`.
-#[doc(alias = "Lag")]
 pub struct ReplicationLag {
     #[prost(uint64, tag = "1")]
     pub node: u64,
@@ -1727,7 +1661,6 @@ pub struct Node {
 #[derive(Clone, PartialEq, ::prost::Message)]
 ///
 /// In `fen.proto`, this is `InitRequest`.
-#[doc(alias = "InitRequest")]
 pub struct InitClusterRequest {
     #[prost(message, repeated, tag = "1")]
     pub nodes: ::prost::alloc::vec::Vec<Node>,
@@ -1744,7 +1677,6 @@ pub struct InitClusterRequest {
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 ///
 /// In `fen.proto`, this is `InitReply`.
-#[doc(alias = "InitReply")]
 pub struct InitClusterReply {
     /// The administrator that this call appointed, if any.
     #[prost(string, tag = "1")]
@@ -1792,12 +1724,10 @@ pub struct AddShardRequest {
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 ///
 /// In `fen.proto`, this is `ChangeReply`.
-#[doc(alias = "ChangeReply")]
 pub struct ClusterChangeReply {}
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 ///
 /// In `fen.proto`, this is `AccessRequest`.
-#[doc(alias = "AccessRequest")]
 pub struct AccessCommandRequest {
     #[prost(string, tag = "1")]
     pub json: ::prost::alloc::string::String,
@@ -1805,7 +1735,6 @@ pub struct AccessCommandRequest {
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 ///
 /// In `fen.proto`, this is `AccessReply`.
-#[doc(alias = "AccessReply")]
 pub struct AccessCommandReply {
     #[prost(string, tag = "1")]
     pub json: ::prost::alloc::string::String,
@@ -1834,7 +1763,6 @@ pub struct BackupReply {
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 ///
 /// In `fen.proto`, this is `BackupPart`.
-#[doc(alias = "BackupPart")]
 pub struct BackupShardLocation {
     #[prost(uint32, tag = "1")]
     pub group: u32,
@@ -1845,7 +1773,6 @@ pub struct BackupShardLocation {
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 ///
 /// In `fen.proto`, this is `BackupPieceRequest`.
-#[doc(alias = "BackupPieceRequest")]
 pub struct BackupChunkRequest {
     #[prost(uint64, tag = "1")]
     pub picture: u64,
@@ -1878,7 +1805,6 @@ pub mod backup_piece_request {
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 ///
 /// In `fen.proto`, this is `BackupPages`.
-#[doc(alias = "BackupPages")]
 pub struct BackupPageIds {
     /// The ids of the requested storage pages. An id is the table number times 2^32, plus the page number in the table.
     #[prost(uint64, repeated, tag = "1")]
@@ -1887,7 +1813,6 @@ pub struct BackupPageIds {
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 ///
 /// In `fen.proto`, this is `BackupPiece`.
-#[doc(alias = "BackupPiece")]
 pub struct BackupChunk {
     #[prost(bytes = "vec", tag = "1")]
     pub content: ::prost::alloc::vec::Vec<u8>,
@@ -1898,7 +1823,6 @@ pub struct BackupChunk {
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 ///
 /// In `fen.proto`, this is `BackupTakenRequest`.
-#[doc(alias = "BackupTakenRequest")]
 pub struct BackupCompletedRequest {
     /// The time of the backup, in milliseconds since 1970.
     #[prost(uint64, tag = "1")]
@@ -1910,13 +1834,11 @@ pub struct BackupCompletedRequest {
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 ///
 /// In `fen.proto`, this is `BackupNoted`.
-#[doc(alias = "BackupNoted")]
 pub struct BackupCompletedReply {}
 /// Requests one step of taking a backup snapshot from the leader of a shard or of the cluster's metadata Raft group.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 ///
 /// In `fen.proto`, this is `PictureRequest`.
-#[doc(alias = "PictureRequest")]
 pub struct BackupSnapshotRequest {
     #[prost(uint64, tag = "1")]
     pub picture: u64,
@@ -1930,7 +1852,6 @@ pub struct BackupSnapshotRequest {
 #[derive(Clone, PartialEq, ::prost::Message)]
 ///
 /// In `fen.proto`, this is `PictureCut`.
-#[doc(alias = "PictureCut")]
 pub struct ClearingSnapshot {
     /// The shard's clock at the snapshot, which has no records with later timestamps; 0 if the replica's release omits it.
     #[prost(uint64, tag = "1")]
@@ -1945,7 +1866,6 @@ pub struct ClearingSnapshot {
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 ///
 /// In `fen.proto`, this is `CutStep`.
-#[doc(alias = "CutStep")]
 pub struct InFlightTransferStep {
     /// The id of the clearing account that holds the cross-shard transfer's funds in transit.
     #[prost(message, optional, tag = "1")]
@@ -1963,12 +1883,10 @@ pub struct InFlightTransferStep {
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 ///
 /// In `fen.proto`, this is `VerifyRequest`.
-#[doc(alias = "VerifyRequest")]
 pub struct VerifyLedgerRequest {}
 #[derive(Clone, PartialEq, ::prost::Message)]
 ///
 /// In `fen.proto`, this is `VerifyReply`.
-#[doc(alias = "VerifyReply")]
 pub struct VerifyLedgerReply {
     #[prost(message, repeated, tag = "1")]
     pub members: ::prost::alloc::vec::Vec<ReplicaVerification>,
@@ -1985,7 +1903,6 @@ pub struct VerifyLedgerReply {
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 ///
 /// In `fen.proto`, this is `PassedOver`.
-#[doc(alias = "PassedOver")]
 pub struct SkippedCommandReport {
     #[prost(uint32, tag = "1")]
     pub group: u32,
@@ -2007,7 +1924,6 @@ pub struct SkippedCommandReport {
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 ///
 /// In `fen.proto`, this is `ImagePieceRequest`.
-#[doc(alias = "ImagePieceRequest")]
 pub struct SnapshotChunkRequest {
     /// The Raft log position up to which the snapshot must cover the log.
     #[prost(uint64, tag = "1")]
@@ -2026,7 +1942,6 @@ pub struct SnapshotChunkRequest {
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 ///
 /// In `fen.proto`, this is `SegmentPieceRequest`.
-#[doc(alias = "SegmentPieceRequest")]
 pub struct SegmentChunkRequest {
     #[prost(uint32, tag = "1")]
     pub number: u32,
@@ -2037,7 +1952,6 @@ pub struct SegmentChunkRequest {
 #[derive(Clone, PartialEq, ::prost::Message)]
 ///
 /// In `fen.proto`, this is `ClearingPart`.
-#[doc(alias = "ClearingPart")]
 pub struct ShardClearingState {
     #[prost(message, repeated, tag = "1")]
     pub accounts: ::prost::alloc::vec::Vec<ClearingAccount>,
@@ -2069,7 +1983,6 @@ pub struct ClearingAccount {
 #[derive(Clone, PartialEq, ::prost::Message)]
 ///
 /// In `fen.proto`, this is `MemberAudit`.
-#[doc(alias = "MemberAudit")]
 pub struct ReplicaVerification {
     #[prost(uint32, tag = "1")]
     pub group: u32,
@@ -2142,12 +2055,10 @@ pub struct VerifyReferencesReply {
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 ///
 /// In `fen.proto`, this is `PlanRequest`.
-#[doc(alias = "PlanRequest")]
 pub struct PendingClusterChangesRequest {}
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 ///
 /// In `fen.proto`, this is `PlanReply`.
-#[doc(alias = "PlanReply")]
 pub struct PendingClusterChanges {
     /// One description for each Raft group or product that has not reached its desired state.
     #[prost(string, repeated, tag = "1")]
@@ -2156,7 +2067,6 @@ pub struct PendingClusterChanges {
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 ///
 /// In `fen.proto`, this is `CancelSplitRequest`.
-#[doc(alias = "CancelSplitRequest")]
 pub struct CancelShardSplitRequest {
     /// The number of the new shard whose creation by a split is to be cancelled.
     #[prost(uint32, tag = "1")]
@@ -2237,7 +2147,6 @@ pub struct RebalanceMove {
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 ///
 /// In `fen.proto`, this is `TransferLeaderRequest`.
-#[doc(alias = "TransferLeaderRequest")]
 pub struct TransferLeadershipRequest {
     #[prost(uint32, tag = "1")]
     pub group: u32,
@@ -2247,13 +2156,11 @@ pub struct TransferLeadershipRequest {
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 ///
 /// In `fen.proto`, this is `TransferLeaderReply`.
-#[doc(alias = "TransferLeaderReply")]
 pub struct TransferLeadershipReply {}
 /// The metadata of a bulk payment file, as provided by the file's submitter.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 ///
 /// In `fen.proto`, this is `BatchFile`.
-#[doc(alias = "BatchFile")]
 pub struct PaymentFileMetadata {
     /// The payment file's permanent identifier, derived from its initiator and message id.
     #[prost(message, optional, tag = "1")]
@@ -2289,7 +2196,6 @@ pub struct PaymentFileMetadata {
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 ///
 /// In `fen.proto`, this is `BatchProgress`.
-#[doc(alias = "BatchProgress")]
 pub struct PaymentFileProgress {
     /// The number of the payment file's items processed in the current pass over the file.
     #[prost(uint64, tag = "1")]
@@ -2307,7 +2213,6 @@ pub struct PaymentFileProgress {
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 ///
 /// In `fen.proto`, this is `BatchEntry`.
-#[doc(alias = "BatchEntry")]
 pub struct PaymentFileEntry {
     #[prost(message, optional, tag = "1")]
     pub file: ::core::option::Option<PaymentFileMetadata>,
@@ -2339,7 +2244,6 @@ pub struct PaymentFileEntry {
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 ///
 /// In `fen.proto`, this is `BatchOrder`.
-#[doc(alias = "BatchOrder")]
 pub struct PaymentFileCommand {
     #[prost(oneof = "batch_order::RegistryAction", tags = "1, 2, 3, 4, 5, 6, 7, 8")]
     pub order: ::core::option::Option<batch_order::RegistryAction>,
@@ -2407,7 +2311,6 @@ pub struct StandingInstruction {
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 ///
 /// In `fen.proto`, this is `StandingWord`.
-#[doc(alias = "StandingWord")]
 pub struct StandingInstructionCancellation {
     #[prost(string, tag = "1")]
     pub name: ::prost::alloc::string::String,
@@ -2418,7 +2321,6 @@ pub struct StandingInstructionCancellation {
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 ///
 /// In `fen.proto`, this is `StandingQuery`.
-#[doc(alias = "StandingQuery")]
 pub struct StandingInstructionQuery {
     /// Returns the standing instructions whose names sort after this name; empty starts from the first instruction.
     #[prost(string, tag = "1")]
@@ -2433,7 +2335,6 @@ pub struct StandingInstructionQuery {
 #[derive(Clone, PartialEq, ::prost::Message)]
 ///
 /// In `fen.proto`, this is `StandingList`.
-#[doc(alias = "StandingList")]
 pub struct StandingInstructionList {
     /// The standing instructions, sorted by name.
     #[prost(message, repeated, tag = "1")]
@@ -2448,7 +2349,6 @@ pub struct StandingInstructionList {
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 ///
 /// In `fen.proto`, this is `BatchWord`.
-#[doc(alias = "BatchWord")]
 pub struct PaymentFileUserAction {
     #[prost(message, optional, tag = "1")]
     pub key: ::core::option::Option<Uint128>,
@@ -2459,7 +2359,6 @@ pub struct PaymentFileUserAction {
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 ///
 /// In `fen.proto`, this is `BatchReport`.
-#[doc(alias = "BatchReport")]
 pub struct PaymentFileProgressUpdate {
     #[prost(message, optional, tag = "1")]
     pub key: ::core::option::Option<Uint128>,
@@ -2483,7 +2382,6 @@ pub mod batch_report {
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 ///
 /// In `fen.proto`, this is `BatchDecision`.
-#[doc(alias = "BatchDecision")]
 pub struct PaymentFileCommitDecision {
     #[prost(message, optional, tag = "1")]
     pub key: ::core::option::Option<Uint128>,
@@ -2494,7 +2392,6 @@ pub struct PaymentFileCommitDecision {
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 ///
 /// In `fen.proto`, this is `BatchReply`.
-#[doc(alias = "BatchReply")]
 pub struct PaymentFileReply {
     /// The result of the payment file command. Its status is a stable code, where 0 means created.
     #[prost(message, optional, tag = "1")]
@@ -2506,7 +2403,6 @@ pub struct PaymentFileReply {
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 ///
 /// In `fen.proto`, this is `BatchQuery`.
-#[doc(alias = "BatchQuery")]
 pub struct PaymentFileQuery {
     /// Returns the payment files whose keys sort after this key; absent starts from the first file.
     #[prost(message, optional, tag = "1")]
@@ -2521,7 +2417,6 @@ pub struct PaymentFileQuery {
 #[derive(Clone, PartialEq, ::prost::Message)]
 ///
 /// In `fen.proto`, this is `BatchList`.
-#[doc(alias = "BatchList")]
 pub struct PaymentFileList {
     /// The registered payment files, sorted by key.
     #[prost(message, repeated, tag = "1")]
@@ -2534,7 +2429,6 @@ pub struct PaymentFileList {
 #[derive(Clone, PartialEq, ::prost::Message)]
 ///
 /// In `fen.proto`, this is `MovedQuery`.
-#[doc(alias = "MovedQuery")]
 pub struct LoanEventAmountsRequest {
     #[prost(message, optional, tag = "1")]
     pub loan: ::core::option::Option<Uint128>,
@@ -2544,7 +2438,6 @@ pub struct LoanEventAmountsRequest {
 #[derive(Clone, PartialEq, ::prost::Message)]
 ///
 /// In `fen.proto`, this is `MovedReply`.
-#[doc(alias = "MovedReply")]
 pub struct LoanEventAmountsReply {
     /// The id of the loan's account; absent if the loan does not exist.
     #[prost(message, optional, tag = "1")]
@@ -2559,7 +2452,6 @@ pub struct LoanEventAmountsReply {
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 ///
 /// In `fen.proto`, this is `MovedAmount`.
-#[doc(alias = "MovedAmount")]
 pub struct LoanEventAmount {
     /// The amount that the loan event moved; absent if the event was not accepted.
     #[prost(message, optional, tag = "1")]
@@ -2569,7 +2461,6 @@ pub struct LoanEventAmount {
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 ///
 /// In `fen.proto`, this is `TextsPiece`.
-#[doc(alias = "TextsPiece")]
 pub struct RemittanceTextChunk {
     /// The key under which the payment file is registered.
     #[prost(message, optional, tag = "1")]
@@ -2591,7 +2482,6 @@ pub struct RemittanceTextChunk {
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 ///
 /// In `fen.proto`, this is `TextsQuery`.
-#[doc(alias = "TextsQuery")]
 pub struct RemittanceTextQuery {
     /// The payment file's key. ListTexts returns the keys that sort after this key.
     #[prost(message, optional, tag = "1")]
@@ -2609,7 +2499,6 @@ pub struct RemittanceTextQuery {
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 ///
 /// In `fen.proto`, this is `TextsNodes`.
-#[doc(alias = "TextsNodes")]
 pub struct RemittanceTextWriteResult {
     /// The number of nodes that stored or erased the remittance text.
     #[prost(uint32, tag = "1")]
@@ -2622,7 +2511,6 @@ pub struct RemittanceTextWriteResult {
 #[repr(i32)]
 ///
 /// In `fen.proto`, this is `RecordKind`.
-#[doc(alias = "RecordKind")]
 pub enum PackedRecordKind {
     Unspecified = 0,
     Accounts = 1,
@@ -2654,7 +2542,6 @@ impl PackedRecordKind {
 #[repr(i32)]
 ///
 /// In `fen.proto`, this is `PictureMove`.
-#[doc(alias = "PictureMove")]
 pub enum BackupSnapshotStep {
     /// Writes a preliminary checkpoint, so that the checkpoint for the backup snapshot completes quickly.
     Prepare = 0,

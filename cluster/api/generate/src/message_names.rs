@@ -1,7 +1,7 @@
 //! Rust names for the messages whose released protobuf names are unclear.
 //!
-//! The protocol keeps its names, because programs generate their own code from it. A search of the Rust
-//! documentation finds either name.
+//! The protocol keeps its names, because programs generate their own code from it. Each renamed type's
+//! documentation gives its name there.
 
 use crate::GenerateError;
 
@@ -162,10 +162,7 @@ pub(crate) fn rename_messages(code: &str) -> Result<String, GenerateError> {
         let definition =
             ["struct", "enum"].iter().find_map(|kind| output.find(&format!("\npub {kind} {new} ")));
         let offset = definition.ok_or_else(|| format!("the protocol has no message `{old}`"))?;
-        output.insert_str(
-            offset,
-            &format!("\n///\n/// In `fen.proto`, this is `{old}`.\n#[doc(alias = \"{old}\")]"),
-        );
+        output.insert_str(offset, &format!("\n///\n/// In `fen.proto`, this is `{old}`."));
     }
     Ok(output)
 }
