@@ -6,6 +6,7 @@
 use crate::membership_status::MembershipStatus;
 use crate::wire;
 use std::collections::{BTreeMap, BTreeSet};
+use std::fmt::Display;
 
 /// One node's response to a status query: its status and, if it reported that, its health.
 pub type NodeStatusResponse = (wire::StatusReply, Option<wire::HealthReply>);
@@ -67,7 +68,7 @@ impl ClusterStatus {
     /// are left empty.
     pub fn from_node_responses(
         mut reply: wire::StatusReply,
-        response: Vec<(u64, Result<NodeStatusResponse, String>)>,
+        response: Vec<(u64, Result<NodeStatusResponse, impl Display>)>,
     ) -> Self {
         if let Some(standby) = &mut reply.standby {
             // Only the standby node that replicates from the other site reports why replication fails.
@@ -103,7 +104,7 @@ impl ClusterStatus {
                     response.groups.into_iter().for_each(|status| merge_group(node, status));
                     healths.extend(health);
                 }
-                Err(error) => unresponsive.push((node, error)),
+                Err(error) => unresponsive.push((node, error.to_string())),
             }
         }
         // Each node probes every group in its cluster directory, including those whose replicas are all down.
@@ -275,7 +276,7 @@ mod tests {
             ..wire::StatusReply::default()
         };
         let status_with = |known: &[u64]| {
-            let others = [2, 3, 4].map(|node| (node, Ok((response(node, known), None))));
+            let others = [2, 3, 4].map(|node| (node, Ok::<_, &str>((response(node, known), None))));
             ClusterStatus::from_node_responses(response(1, &[1, 2, 3, 4]), others.to_vec()).problems()
         };
         assert_eq!(status_with(&[1, 2, 3, 4]), []);
@@ -289,7 +290,7 @@ mod tests {
             ..Default::default()
         };
         let health = wire::HealthReply { groups: probes.iter().map(probe).collect(), ..Default::default() };
-        let response = vec![(1, Ok((reply.clone(), Some(health))))];
+        let response = vec![(1, Ok::<_, &str>((reply.clone(), Some(health))))];
         ClusterStatus::from_node_responses(reply, response)
     }
 

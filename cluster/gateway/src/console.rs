@@ -144,19 +144,15 @@ impl NodeConsoleHost {
         };
         let (results, plan, releases) =
             tokio::join!(join_all(requests), plan, self.node_context.fetch_node_releases());
-        let (mut reports, mut statuses) = (Vec::new(), Vec::new());
-        for (node, report) in results {
-            statuses.push((node, status_from_report(node, &report).map_err(ToString::to_string)));
-            if let Ok(Some(report)) = report {
-                reports.push((node, report));
-            }
-        }
+        let statuses =
+            results.iter().map(|(node, report)| (*node, status_from_report(*node, report))).collect();
         let status = ClusterStatus {
             plan,
             releases,
             membership: directory.membership_status(),
             ..ClusterStatus::from_node_responses(self.node_context.status(), statuses)
         };
+        let reports = results.into_iter().filter_map(|(node, report)| Some((node, report.ok()??))).collect();
         ClusterReport { standing: status, reports }
     }
 }

@@ -96,8 +96,7 @@ pub(super) async fn fetch_status_and_findings(
             });
             Ok((status?, Some(interpret_health_reply(node.id, health))))
         };
-        let response: Result<NodeStatusResponse, String> =
-            response.await.map_err(|error: ClientError| error.to_string());
+        let response: Result<NodeStatusResponse, ClientError> = response.await;
         ((node.id, response), (node.id, findings))
     });
     let (response, findings): (Vec<_>, BTreeMap<_, _>) = join_all(requests).await.into_iter().unzip();
