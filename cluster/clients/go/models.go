@@ -1007,7 +1007,7 @@ type EndSweepRequest struct {
 
 // The reason why a request failed. Each name has its own fields.
 type ErrorCause struct {
-	// A stable name, such as missing_role. Later releases may add names.
+	// A stable name, such as `missing_role`. Later releases may add names.
 	Name string `json:"name"`
 
 	// The behaviour version that the request needs.

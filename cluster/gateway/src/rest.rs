@@ -15,6 +15,7 @@ mod access;
 pub(super) mod body;
 mod commands;
 mod customers;
+mod described;
 mod feed;
 mod general_ledger;
 mod history;
@@ -42,13 +43,17 @@ use fen_api::{ErrorCause, ErrorCode, RESPONSE_AGE_METADATA_KEY, TIMEOUT_METADATA
 use fen_base::config::REQUEST_MB_MAX;
 use fen_base::error::{ServeError, client_message, error_code_headers};
 use fen_book::operations::{OperationArea, WriteOperation};
-use fen_json::report::{Report, ReportParameters, ReportRoute};
-use fen_json::{FieldError, FieldPath as Place, Json, abbreviate, quote_large_numbers, write_json_string};
+use fen_json::report::{ParameterType, Report, ReportParameters, ReportRoute};
+use fen_json::schema::StringKind;
+use fen_json::{FieldError, FieldPath as Place, Json, abbreviate, quote_large_numbers};
 use fen_shard::caller::Caller;
 use futures_util::TryStreamExt as _;
 use futures_util::future::BoxFuture;
 use parameters::RestQueryParameter;
 use reports::ParsedQueryString;
+use schemars::JsonSchema;
+use serde::Serialize;
+use serde_json::{Value, json};
 use std::time::Duration;
 use workflows::{workflow_get_route, workflow_post_route};
 
@@ -64,8 +69,7 @@ pub(crate) fn build_rest_router(gateway: Gateway) -> Router {
         let handler = move |gateway, path, query, headers| serve_report(route, gateway, path, query, headers);
         router.route(route.path, get(handler))
     });
-    // Loan events share one route. Its name must not change, because released versions use it in metrics and in
-    // the audit trail.
+    // Loan events share their route with the lookup of a loan, whose id is in the same place.
     let writes = WriteOperation::ALL.iter().filter(|operation| operation.spec().area != OperationArea::Loans);
     let writes = writes.fold(reports, |router, &operation| {
         router.route(&operations::path(operation), command_route(operation.name()))
@@ -281,7 +285,37 @@ pub(crate) fn error_response_for_status(status: StatusCode, field: &str, reason:
     error_response_with_code(status, (code, cause.as_ref()), field, reason)
 }
 
-/// Builds an error response: `{"error": {"field", "reason", "code"}}`, with the code's own field and the cause, if any.
+/// The body of every error response.
+#[derive(Serialize, JsonSchema)]
+#[schemars(rename = "Error")]
+struct ErrorBody<'a> {
+    error: ErrorDetail<'a>,
+}
+
+/// An error. Branch on `code`, never on `reason`.
+#[derive(Serialize, JsonSchema)]
+struct ErrorDetail<'a> {
+    /// The path of the invalid field, such as `events[0].flags[1]`; empty if there is none
+    field: &'a str,
+    /// A message for a person
+    reason: &'a str,
+    #[schemars(transform = StringKind("ErrorCode"))]
+    code: &'a str,
+    /// With `awaiting_approval`: the id of the proposal
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(with = "u64")]
+    proposal: Option<u64>,
+    /// With `shard_unavailable`: the number of the shard
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(with = "u32")]
+    shard: Option<u32>,
+    /// Absent if the code says everything
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(with = "described::ErrorCause")]
+    cause: Option<Value>,
+}
+
+/// Builds an error response, with the code's own field and the cause, if any.
 fn error_response_with_code(
     status: StatusCode,
     (code, cause): (ErrorCode, Option<&ErrorCause>),
@@ -289,23 +323,19 @@ fn error_response_with_code(
     reason: &str,
 ) -> Response {
     let field = if let Some(ErrorCause::InvalidField { field }) = cause { field } else { field };
-    let mut body = "{\"error\":{\"field\":".to_owned();
-    write_json_string(&mut body, &abbreviate(field));
-    body.push_str(",\"reason\":");
-    write_json_string(&mut body, &client_message(code, reason));
-    body.push_str(",\"code\":");
-    write_json_string(&mut body, code.name());
-    if let Some((name, value)) = code.field() {
-        body.push(',');
-        write_json_string(&mut body, name);
-        body.push(':');
-        body.push_str(&value.to_string());
-    }
-    if let Some(cause) = cause {
-        body.push_str(",\"cause\":");
-        body.push_str(&cause.to_json().to_string());
-    }
-    body.push_str("}}");
+    let error = ErrorDetail {
+        field: &abbreviate(field),
+        reason: &client_message(code, reason),
+        code: code.name(),
+        proposal: code.pending_proposal_id(),
+        shard: if let ErrorCode::ShardUnavailable { shard_number } = code {
+            Some(shard_number)
+        } else {
+            None
+        },
+        cause: cause.map(ErrorCause::to_json),
+    };
+    let body = serde_json::to_string(&ErrorBody { error }).expect("serializing an error cannot fail");
     let mut response = json_response_with_status(status, body);
     response.headers_mut().extend(error_code_headers(code, cause));
     response
@@ -393,6 +423,11 @@ async fn execute_command(
             response
         }
     }
+}
+
+/// Serializes a response, with the fields of its objects in alphabetical order.
+fn to_json(response: &impl Serialize) -> String {
+    json!(response).to_string()
 }
 
 fn ok_json(reply: String) -> Response {
@@ -590,7 +625,7 @@ async fn serve_report(
                     parameter.name,
                     commands::query_value_to_json(
                         query.parameter_text(parameter.name)?,
-                        parameter.schema_type == "bool",
+                        parameter.value_type == ParameterType::Boolean,
                     ),
                 ))
             });
@@ -661,7 +696,8 @@ mod tests {
 
     #[test]
     fn every_path_is_described() {
-        let described: Vec<&str> = routes::ROUTES.iter().map(|route| route.path).collect();
+        let reports = Report::REST_ROUTES.iter().map(|report| report.path);
+        let described: Vec<&str> = routes::ROUTES.iter().map(|route| route.path).chain(reports).collect();
         let source = include_str!("rest.rs");
         let served: Vec<&str> = source
             .lines()

@@ -279,18 +279,12 @@ mod tests {
     }
 
     #[test]
-    fn the_manual_and_the_schema_list_every_cause_and_field() {
+    fn the_manual_lists_every_cause_and_field() {
         let manual = include_str!("../../../../docs/reference/error-codes.md");
-        let schema = include_str!("../../../gateway/src/rest/schemas/ledger.txt");
-        let (_, schema) = schema.split_once("\nErrorCause:").unwrap();
-        let schema: Vec<&str> = schema.lines().skip(1).take_while(|line| line.starts_with(' ')).collect();
         for (name, fields) in ErrorCause::NAMES_AND_FIELDS {
             let quoted: Vec<String> = fields.iter().map(|field| format!(" `{field}`")).collect();
             let row = format!("\n| `{name}` |{} |", quoted.join(","));
             assert!(manual.contains(&row), "{row}");
-            for field in *fields {
-                assert!(schema.iter().any(|line| line.starts_with(&format!("  {field} "))), "{field}");
-            }
         }
     }
 }

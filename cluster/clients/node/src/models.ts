@@ -1898,7 +1898,7 @@ export interface EndSweepRequest {
 
 /** The reason why a request failed. Each name has its own fields. */
 export interface ErrorCause {
-  /** A stable name, such as missing_role. Later releases may add names. */
+  /** A stable name, such as `missing_role`. Later releases may add names. */
   name: string;
   /** The behaviour version that the request needs. */
   behaviour_version?: number;

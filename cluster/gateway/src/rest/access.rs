@@ -1,21 +1,30 @@
 //! REST endpoints for proposals, grants and the audit trail. Each sends the request that `fen access` or
 //! `fen approve` would send, so the gateway authorises and audits both alike.
 
-use super::body::parse_body_fields;
+use super::body::{Parsed, read_body};
 use super::reports::invalid_field;
-use super::{JsonEndpointRequest, JsonEndpointResponse};
+use super::{JsonEndpointRequest, JsonEndpointResponse, described, to_json};
 use crate::{ExecuteError, malformed_response};
 use fen_access::access::AccessCommand;
-use fen_access::audit::{AuditQuery, format_timestamp};
-use fen_access::request::{AccessControlRequest as AccessRequest, AccessReply, ProposalView};
-use fen_access::{Grant, Principal, Role, Scope};
+use fen_access::audit::{AuditEntry, AuditQuery, format_timestamp};
+use fen_access::request::{AccessControlRequest as AccessRequest, AccessReply, ProposalEffect, ProposalView};
+use fen_access::{Principal, Role, Scope};
 use fen_base::error::ServeError;
-use fen_json::terms::ObjectFields;
-use fen_json::{FieldError, FieldPath, Json, expect_list, id, parse_integer, parse_string};
-use serde_json::{Value, json};
-use std::collections::BTreeSet;
+use fen_json::ExactMoney;
+use fen_json::responses::Id;
+use fen_json::schema::StringKind;
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
 
-const PROPOSAL_STATUSES: [&str; 6] = ["waiting", "expired", "released", "done", "refused", "withdrawn"];
+pub(super) const PROPOSAL_STATUSES: [&str; 6] =
+    ["waiting", "expired", "released", "done", "refused", "withdrawn"];
+
+/// The result of a command that was executed.
+#[derive(Serialize, JsonSchema)]
+pub(super) struct Confirmation {
+    /// A message for a person
+    text: String,
+}
 
 /// Executes a command and returns its confirmation.
 async fn execute(
@@ -26,19 +35,70 @@ async fn execute(
     else {
         return Err(malformed_response().into());
     };
-    Ok(Some(json!({ "text": text }).to_string()))
+    Ok(Some(to_json(&Confirmation { text })))
 }
 
-fn proposal_json(view: &ProposalView, now_ms: u64) -> Value {
-    let proposal = &view.proposal;
-    let hash = if view.are_details_hidden { String::new() } else { proposal.approval_hash() };
-    json!({
-        "id": proposal.id, "operation": proposal.operation, "text": proposal.description, "reason": proposal.justification,
-        "hash": hash, "by": proposal.requester, "made_at": format_timestamp(proposal.created_at_ms),
-        "expires_at": format_timestamp(proposal.expires_at_ms), "status": proposal.status_at(now_ms),
-        "decided_by": proposal.decided_by(), "rejection": proposal.rejection_reason(), "effects": view.effects,
-        "may_approve": view.may_approve, "may_withdraw": view.may_withdraw, "hidden": view.are_details_hidden,
-    })
+/// Proposals, oldest first.
+#[derive(Serialize, JsonSchema)]
+pub(super) struct ProposalList<'a> {
+    proposals: Vec<Proposal<'a>>,
+}
+
+/// A request that needs maker-checker approval.
+#[derive(Serialize, JsonSchema)]
+struct Proposal<'a> {
+    id: u64,
+    operation: &'a str,
+    /// A description of the request
+    text: &'a str,
+    /// The requester's justification
+    reason: &'a str,
+    /// Identifies the content; pass it to the approval. Empty if the proposal is hidden
+    hash: String,
+    /// The requester
+    by: String,
+    #[schemars(transform = StringKind("time"))]
+    made_at: String,
+    #[schemars(transform = StringKind("time"))]
+    expires_at: String,
+    #[schemars(transform = StringKind("ProposalStatus"))]
+    status: &'a str,
+    /// The approver, or the user who withdrew it
+    decided_by: Option<String>,
+    /// With status `refused`: the ledger's reason
+    rejection: Option<&'a str>,
+    /// The changes that it would make if approved now
+    #[schemars(with = "Vec<described::ProposalEffect>")]
+    effects: &'a [ProposalEffect],
+    /// Whether the caller may approve it
+    may_approve: bool,
+    /// Whether the caller may withdraw it
+    may_withdraw: bool,
+    /// Whether it concerns customers that the caller may not see
+    hidden: bool,
+}
+
+impl<'a> Proposal<'a> {
+    fn new(view: &'a ProposalView, now_ms: u64) -> Self {
+        let proposal = &view.proposal;
+        Self {
+            id: proposal.id,
+            operation: &proposal.operation,
+            text: &proposal.description,
+            reason: &proposal.justification,
+            hash: if view.are_details_hidden { String::new() } else { proposal.approval_hash() },
+            by: proposal.requester.to_string(),
+            made_at: format_timestamp(proposal.created_at_ms),
+            expires_at: format_timestamp(proposal.expires_at_ms),
+            status: proposal.status_at(now_ms),
+            decided_by: proposal.decided_by().map(ToString::to_string),
+            rejection: proposal.rejection_reason(),
+            effects: &view.effects,
+            may_approve: view.may_approve,
+            may_withdraw: view.may_withdraw,
+            hidden: view.are_details_hidden,
+        }
+    }
 }
 
 async fn visible_proposals(page: JsonEndpointRequest<'_>) -> Result<Vec<ProposalView>, ExecuteError> {
@@ -60,8 +120,9 @@ pub(super) fn list_proposals(page: JsonEndpointRequest<'_>) -> JsonEndpointRespo
         let (views, now_ms) = (visible_proposals(page).await?, page.gateway.now_ms());
         let views =
             views.iter().filter(|view| status.is_none_or(|status| view.proposal.status_at(now_ms) == status));
-        let proposals: Vec<Value> = views.map(|view| proposal_json(view, now_ms)).collect();
-        Ok(Some(json!({ "proposals": proposals }).to_string()))
+        Ok(Some(to_json(&ProposalList {
+            proposals: views.map(|view| Proposal::new(view, now_ms)).collect(),
+        })))
     })
 }
 
@@ -70,7 +131,7 @@ pub(super) fn lookup_proposal(page: JsonEndpointRequest<'_>) -> JsonEndpointResp
         let id = parse_proposal_id(page.path_id)?;
         let views = visible_proposals(page).await?;
         let view = views.iter().find(|view| view.proposal.id == id);
-        Ok(view.map(|view| proposal_json(view, page.gateway.now_ms()).to_string()))
+        Ok(view.map(|view| to_json(&Proposal::new(view, page.gateway.now_ms()))))
     })
 }
 
@@ -88,16 +149,17 @@ async fn approve_or_withdraw_proposal(
     result
 }
 
-fn parse_owned_string(json: &Json, path: &FieldPath) -> Result<String, FieldError> {
-    parse_string(json, path).map(str::to_owned)
+/// An approval.
+#[derive(Deserialize, JsonSchema)]
+pub(super) struct ApproveProposalRequest {
+    /// The `hash` of the proposal that was reviewed
+    hash: String,
 }
 
 pub(super) fn handle_approve_proposal(page: JsonEndpointRequest<'_>) -> JsonEndpointResponse<'_> {
     Box::pin(async move {
         let id = parse_proposal_id(page.path_id)?;
-        let hash = parse_body_fields(page.body, &["hash"], |fields| {
-            fields.parse_required("hash", parse_owned_string)
-        })?;
+        let ApproveProposalRequest { hash } = read_body(page.body)?;
         approve_or_withdraw_proposal(page, id, AccessRequest::ApproveProposal { id, hash }).await
     })
 }
@@ -109,13 +171,47 @@ pub(super) fn handle_withdraw_proposal(page: JsonEndpointRequest<'_>) -> JsonEnd
     })
 }
 
-fn grant_json(grant: &Grant) -> Value {
-    json!({
-        "principal": grant.principal, "role": grant.role, "scope": grant.scope,
-        "granted_at": format_timestamp(grant.granted_at), "granted_by": grant.granted_by,
-        "approved_by": grant.approved_by, "revoked_at": grant.revoked_at.map(format_timestamp),
-        "revoked_by": grant.revoked_by,
-    })
+/// All current and past grants.
+#[derive(Serialize, JsonSchema)]
+pub(super) struct GrantList {
+    /// `closed` if grants are enforced
+    #[schemars(transform = StringKind("AccessMode"))]
+    mode: String,
+    /// The caller, as the cluster identifies them
+    you: Option<String>,
+    grants: Vec<Grant>,
+}
+
+/// A current or past grant of a role.
+#[derive(Serialize, JsonSchema)]
+struct Grant {
+    principal: String,
+    #[schemars(with = "String", transform = StringKind("Role"))]
+    role: Role,
+    #[schemars(with = "GrantScope")]
+    scope: Scope,
+    #[schemars(transform = StringKind("time"))]
+    granted_at: String,
+    granted_by: Option<String>,
+    approved_by: Option<String>,
+    #[schemars(transform = StringKind("time"))]
+    revoked_at: Option<String>,
+    revoked_by: Option<String>,
+}
+
+impl From<fen_access::Grant> for Grant {
+    fn from(grant: fen_access::Grant) -> Self {
+        Self {
+            principal: grant.principal.into(),
+            role: grant.role,
+            scope: grant.scope,
+            granted_at: format_timestamp(grant.granted_at),
+            granted_by: grant.granted_by.map(Into::into),
+            approved_by: grant.approved_by.map(Into::into),
+            revoked_at: grant.revoked_at.map(format_timestamp),
+            revoked_by: grant.revoked_by.map(Into::into),
+        }
+    }
 }
 
 pub(super) fn list_grants(page: JsonEndpointRequest<'_>) -> JsonEndpointResponse<'_> {
@@ -124,81 +220,95 @@ pub(super) fn list_grants(page: JsonEndpointRequest<'_>) -> JsonEndpointResponse
         let AccessReply::GrantList { mode, caller, grants } = reply else {
             return Err(malformed_response().into());
         };
-        let grants: Vec<Value> = grants.iter().map(grant_json).collect();
-        Ok(Some(json!({"mode": mode, "you": caller, "grants": grants}).to_string()))
+        let grants = grants.into_iter().map(Into::into).collect();
+        Ok(Some(to_json(&GrantList { mode, you: caller.map(Into::into), grants })))
     })
 }
 
-fn parse_principal(json: &Json, path: &FieldPath) -> Result<Principal, FieldError> {
-    parse_string(json, path)?.parse::<Principal>().map_err(|error| path.field_error(error.to_string()))
+/// The restrictions on a grant. An empty scope is unrestricted.
+// An unknown field must be an error, because a misspelt restriction would widen the grant.
+#[derive(Deserialize, JsonSchema)]
+struct GrantScope {
+    ledgers: Option<Vec<u32>>,
+    products: Option<Vec<Id>>,
+    /// The maximum amount of one operation without approval
+    up_to: Option<ExactMoney>,
+    /// The maximum total per day without approval
+    per_day: Option<ExactMoney>,
+    /// The codes of the bank's accounts that are a teller's cash; 1001 if omitted
+    cash_codes: Option<Vec<u16>>,
 }
 
-fn parse_role(json: &Json, path: &FieldPath) -> Result<Role, FieldError> {
-    parse_string(json, path)?.parse::<Role>().map_err(|error| path.field_error(error.to_string()))
+impl From<GrantScope> for Scope {
+    fn from(scope: GrantScope) -> Self {
+        Self {
+            ledgers: scope.ledgers.into_iter().flatten().collect(),
+            // Scopes compare product ids in decimal form.
+            products: scope.products.into_iter().flatten().map(|id| id.0.to_string()).collect(),
+            amount_limit: scope.up_to.map(|amount| amount.0.get()),
+            daily_limit: scope.per_day.map(|amount| amount.0.get()),
+            cash_codes: scope.cash_codes.into_iter().flatten().collect(),
+        }
+    }
 }
 
-fn parse_set<T: Ord>(
-    json: &Json,
-    path: &FieldPath,
-    parse: fn(&Json, &FieldPath) -> Result<T, FieldError>,
-) -> Result<BTreeSet<T>, FieldError> {
-    expect_list(json, path)?
-        .iter()
-        .enumerate()
-        .map(|(index, json)| parse(json, &path.element(index)))
-        .collect()
-}
-
-/// Parses product ids into the decimal form in which scopes compare them.
-fn parse_product_ids(json: &Json, path: &FieldPath) -> Result<BTreeSet<String>, FieldError> {
-    parse_set(json, path, |json, path| id(json, path).map(|product| product.to_string()))
-}
-
-/// Parses a scope. An unknown field is an error, because a misspelt restriction would widen the grant.
-fn parse_scope(json: &Json, path: &FieldPath) -> Result<Scope, FieldError> {
-    let fields =
-        ObjectFields::from_json(json, path, &["ledgers", "products", "up_to", "per_day", "cash_codes"])?;
-    Ok(Scope {
-        ledgers: fields
-            .parse_optional("ledgers", |json, path| parse_set(json, path, parse_integer))?
-            .unwrap_or_default(),
-        products: fields.parse_optional("products", parse_product_ids)?.unwrap_or_default(),
-        amount_limit: fields.parse_optional("up_to", parse_integer)?,
-        daily_limit: fields.parse_optional("per_day", parse_integer)?,
-        cash_codes: fields
-            .parse_optional("cash_codes", |json, path| parse_set(json, path, parse_integer))?
-            .unwrap_or_default(),
-    })
-}
-
-fn parse_grant(fields: &ObjectFields) -> Result<AccessCommand, FieldError> {
-    Ok(AccessCommand::Grant {
-        principal: fields.parse_required("principal", parse_principal)?,
-        role: fields.parse_required("role", parse_role)?,
-        scope: fields.parse_optional("scope", parse_scope)?.unwrap_or_default(),
-        person: fields.parse_optional("person", parse_principal)?,
-    })
+/// A role to grant.
+#[derive(Deserialize, JsonSchema)]
+pub(super) struct GrantRoleRequest {
+    /// Such as person/clerk-1 or service/payroll
+    principal: Parsed<Principal>,
+    #[schemars(transform = StringKind("Role"))]
+    role: Parsed<Role>,
+    scope: Option<GrantScope>,
+    /// The person for whom the principal is an alias
+    person: Option<Parsed<Principal>>,
 }
 
 pub(super) fn handle_grant_role(page: JsonEndpointRequest<'_>) -> JsonEndpointResponse<'_> {
     Box::pin(async move {
-        let command = parse_body_fields(page.body, &["principal", "role", "scope", "person"], parse_grant)?;
+        let request: GrantRoleRequest = read_body(page.body)?;
+        let command = AccessCommand::Grant {
+            principal: request.principal.0,
+            role: request.role.0,
+            scope: request.scope.map(Into::into).unwrap_or_default(),
+            person: request.person.map(|person| person.0),
+        };
         execute(page, AccessRequest::GrantOrRevokeRole(command)).await
     })
 }
 
-fn parse_revocation(fields: &ObjectFields) -> Result<AccessCommand, FieldError> {
-    Ok(AccessCommand::Revoke {
-        principal: fields.parse_required("principal", parse_principal)?,
-        role: fields.parse_optional("role", parse_role)?,
-    })
+/// A role to revoke.
+#[derive(Deserialize, JsonSchema)]
+pub(super) struct RevokeRoleRequest {
+    principal: Parsed<Principal>,
+    /// Omit it to revoke all roles
+    #[serde(default)]
+    #[schemars(with = "String", transform = StringKind("Role"))]
+    role: Option<Parsed<Role>>,
 }
 
 pub(super) fn handle_revoke_role(page: JsonEndpointRequest<'_>) -> JsonEndpointResponse<'_> {
     Box::pin(async move {
-        let command = parse_body_fields(page.body, &["principal", "role"], parse_revocation)?;
+        let RevokeRoleRequest { principal, role } = read_body(page.body)?;
+        let command = AccessCommand::Revoke { principal: principal.0, role: role.map(|role| role.0) };
         execute(page, AccessRequest::GrantOrRevokeRole(command)).await
     })
+}
+
+/// The most recent matching entries of all nodes, oldest first.
+#[derive(Serialize, JsonSchema)]
+pub(super) struct AuditTrail {
+    #[schemars(with = "Vec<described::AuditEntry>")]
+    entries: Vec<AuditEntry>,
+    /// The nodes whose entries are missing
+    missing_nodes: Vec<MissingNode>,
+}
+
+/// A node that did not respond.
+#[derive(Serialize, JsonSchema)]
+struct MissingNode {
+    node: u64,
+    reason: String,
 }
 
 pub(super) fn query_audit_stream(page: JsonEndpointRequest<'_>) -> JsonEndpointResponse<'_> {
@@ -222,8 +332,8 @@ pub(super) fn query_audit_stream(page: JsonEndpointRequest<'_>) -> JsonEndpointR
         let AccessReply::ClusterAuditEntries { lines, unresponsive_nodes } = reply else {
             return Err(malformed_response().into());
         };
-        let missing: Vec<Value> =
-            unresponsive_nodes.iter().map(|(node, reason)| json!({"node": node, "reason": reason})).collect();
-        Ok(Some(json!({"entries": lines, "missing_nodes": missing}).to_string()))
+        let missing_nodes =
+            unresponsive_nodes.into_iter().map(|(node, reason)| MissingNode { node, reason }).collect();
+        Ok(Some(to_json(&AuditTrail { entries: lines, missing_nodes })))
     })
 }

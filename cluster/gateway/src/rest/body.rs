@@ -7,9 +7,14 @@ use axum::http::StatusCode;
 use axum::response::Response;
 use fen_base::config::REQUEST_MB_MAX;
 use fen_base::error::ServeError;
-use fen_json::terms::ObjectFields;
-use fen_json::{FieldError, FieldPath, Json, parse_request};
+use fen_json::{FieldError, FieldPath, Json, parse_request, read_request};
 use futures_util::StreamExt as _;
+use schemars::{JsonSchema, Schema, SchemaGenerator};
+use serde::de::{self, DeserializeOwned};
+use serde::{Deserialize, Deserializer};
+use std::borrow::Cow;
+use std::fmt::Display;
+use std::str::FromStr;
 use tonic::{Code, Status};
 
 /// Parses a body as JSON.
@@ -20,15 +25,32 @@ pub(super) fn parse_body(body: &[u8]) -> Result<Json<'_>, FieldError> {
     parse_request(text).map_err(|malformed| FieldPath::Root.field_error(malformed.to_string()))
 }
 
-/// Parses a body that is an object with the `known` fields.
-pub(super) fn parse_body_fields<T>(
-    body: &[u8],
-    known: &[&str],
-    read: fn(&ObjectFields<'_, '_>) -> Result<T, FieldError>,
-) -> Result<T, FieldError> {
-    let (json, root) = (parse_body(body)?, FieldPath::Root);
-    let fields = ObjectFields::from_json(&json, &root, known)?;
-    read(&fields)
+/// Parses a body as a request struct. An unknown field is an error.
+pub(super) fn read_body<T: DeserializeOwned + JsonSchema>(body: &[u8]) -> Result<T, FieldError> {
+    read_request(&parse_body(body)?)
+}
+
+/// A string in a request, which [`FromStr`] validates.
+pub(super) struct Parsed<T>(pub(super) T);
+
+impl<'de, T: FromStr<Err: Display>> Deserialize<'de> for Parsed<T> {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        String::deserialize(deserializer)?.parse().map(Self).map_err(de::Error::custom)
+    }
+}
+
+impl<T> JsonSchema for Parsed<T> {
+    fn inline_schema() -> bool {
+        true
+    }
+
+    fn schema_name() -> Cow<'static, str> {
+        String::schema_name()
+    }
+
+    fn json_schema(generator: &mut SchemaGenerator) -> Schema {
+        String::json_schema(generator)
+    }
 }
 
 /// Reads the body of a rejected request, up to the size limit. An unread body would reset the stream, or with HTTP/1.1 the

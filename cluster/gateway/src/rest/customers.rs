@@ -3,18 +3,20 @@
 //!
 //! **Invariant.** Personal data appears only in bodies, never in a path, a query string or an error message.
 
-use super::body::parse_body_fields;
+use super::body::{Parsed, read_body};
 use super::reports::{invalid_field, parse_id};
-use super::{JsonEndpointRequest, JsonEndpointResponse};
+use super::{JsonEndpointRequest, JsonEndpointResponse, to_json};
 use crate::{ExecuteError, Gateway, malformed_response};
 use fen_book::AccountId;
 use fen_customers::{
     ContactNote, CustomerDetails, CustomerReply, CustomerRequest, DetailField, payment_purpose_key,
 };
-use fen_json::terms::{ObjectFields, parse_date};
-use fen_json::{FieldError, FieldPath, Json, id, parse_integer, parse_string};
+use fen_json::responses::{Date, Id};
 use fen_ledger::lookup::customer_of;
-use serde_json::{Value, json};
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use std::str::FromStr;
+use thiserror::Error;
 
 /// The maximum length of a field or a description, in bytes.
 const TEXT_BYTES_MAX: usize = 2_000;
@@ -26,12 +28,25 @@ pub(super) fn customer_number(id: u128) -> u64 {
     customer_of(AccountId::new(id)).unwrap_or(u64::MAX)
 }
 
-fn parse_personal_text(json: &Json, path: &FieldPath) -> Result<String, FieldError> {
-    let value = parse_string(json, path)?;
-    if value.len() > TEXT_BYTES_MAX {
-        return Err(path.field_error(format!("is longer than {TEXT_BYTES_MAX} bytes")));
+/// A text of at most [`TEXT_BYTES_MAX`] bytes.
+struct PersonalText(String);
+
+#[derive(Debug, Error)]
+#[error("is longer than {TEXT_BYTES_MAX} bytes")]
+struct TextTooLong;
+
+impl FromStr for PersonalText {
+    type Err = TextTooLong;
+
+    fn from_str(text: &str) -> Result<Self, TextTooLong> {
+        if text.len() > TEXT_BYTES_MAX { Err(TextTooLong) } else { Ok(Self(text.to_owned())) }
     }
-    Ok(value.to_owned())
+}
+
+impl Parsed<PersonalText> {
+    fn into_string(self) -> String {
+        self.0.0
+    }
 }
 
 async fn execute(
@@ -42,6 +57,13 @@ async fn execute(
     Ok(Gateway::audit_customer_request(reply).await?)
 }
 
+/// The result of a change to personal data.
+#[derive(Serialize, JsonSchema)]
+pub(super) struct CustomerChange {
+    /// The nodes that have not received the change yet, each with the reason
+    pub(super) missing: Vec<String>,
+}
+
 async fn change_customer_record(
     page: JsonEndpointRequest<'_>,
     request: CustomerRequest,
@@ -49,13 +71,24 @@ async fn change_customer_record(
     let CustomerReply::Done { missing } = execute(page, request).await? else {
         return Err(malformed_response().into());
     };
-    Ok(Some(json!({ "missing": missing }).to_string()))
+    Ok(Some(to_json(&CustomerChange { missing })))
 }
 
-fn customer_json(customer: u64, details: &CustomerDetails) -> Value {
-    let mut fields = json!(details.clone().without_contact_notes());
-    fields["id"] = json!(customer.to_string());
-    fields
+/// A customer's personal data. Fields that are not set are absent.
+#[derive(Serialize, JsonSchema)]
+struct Customer {
+    /// The customer number
+    id: Id,
+    /// The fields of [`PutCustomerRequest`], which the API description copies from there.
+    #[serde(flatten)]
+    #[schemars(skip)]
+    details: CustomerDetails,
+}
+
+impl Customer {
+    fn new(number: u64, details: CustomerDetails) -> Self {
+        Self { id: Id(number.into()), details: details.without_contact_notes() }
+    }
 }
 
 pub(super) fn lookup_customer(page: JsonEndpointRequest<'_>) -> JsonEndpointResponse<'_> {
@@ -64,29 +97,66 @@ pub(super) fn lookup_customer(page: JsonEndpointRequest<'_>) -> JsonEndpointResp
         let CustomerReply::Details(details) = execute(page, CustomerRequest::Read(customer)).await? else {
             return Err(malformed_response().into());
         };
-        Ok(details.map(|details| customer_json(customer, &details).to_string()))
+        Ok(details.map(|details| to_json(&Customer::new(customer, details))))
     })
 }
 
-fn parse_details(fields: &ObjectFields) -> Result<CustomerDetails, FieldError> {
-    let mut details = CustomerDetails::default();
-    for field in DetailField::ALL {
-        if let Some(value) = fields.parse_optional(field.name(), parse_personal_text)? {
-            details = details.with(field, &value);
-        }
+/// Personal data, at most 2,000 bytes a field. An omitted field is unchanged, and an empty string clears it.
+#[derive(Deserialize, JsonSchema)]
+pub(super) struct PutCustomerRequest {
+    /// The name on statements and pages
+    name: Option<Parsed<PersonalText>>,
+    /// The name in another script, or a former name
+    other_name: Option<Parsed<PersonalText>>,
+    /// An identity card, passport or registration number
+    identity: Option<Parsed<PersonalText>>,
+    address: Option<Parsed<PersonalText>>,
+    phone: Option<Parsed<PersonalText>>,
+    email: Option<Parsed<PersonalText>>,
+    notes: Option<Parsed<PersonalText>>,
+}
+
+impl PutCustomerRequest {
+    fn into_details(self) -> CustomerDetails {
+        let fields: [_; DetailField::ALL.len()] = [
+            (DetailField::Name, self.name),
+            (DetailField::OtherName, self.other_name),
+            (DetailField::IdentityNumber, self.identity),
+            (DetailField::Address, self.address),
+            (DetailField::Phone, self.phone),
+            (DetailField::Email, self.email),
+            (DetailField::Notes, self.notes),
+        ];
+        let given = fields.into_iter().filter_map(|(field, text)| Some((field, text?.into_string())));
+        given.fold(CustomerDetails::default(), |details, (field, text)| details.with(field, &text))
     }
-    Ok(details)
 }
 
 pub(super) fn put_customer_details(page: JsonEndpointRequest<'_>) -> JsonEndpointResponse<'_> {
     Box::pin(async move {
         let customer = customer_number(parse_id(page.path_id)?);
-        let details = parse_body_fields(page.body, &DetailField::ALL.map(DetailField::name), parse_details)?;
+        let details = read_body::<PutCustomerRequest>(page.body)?.into_details();
         if details.is_empty() {
             return Err(invalid_field("", "specify at least one field"));
         }
         change_customer_record(page, CustomerRequest::Change(vec![(customer, details)])).await
     })
+}
+
+/// Contact notes, newest first.
+#[derive(Serialize, JsonSchema)]
+pub(super) struct ContactNoteList {
+    notes: Vec<StoredContactNote>,
+}
+
+/// A stored contact note.
+#[derive(Serialize, JsonSchema)]
+#[schemars(rename = "ContactNote")]
+struct StoredContactNote {
+    /// The fields of [`AddContactNoteRequest`], which the API description copies from there.
+    #[serde(flatten)]
+    #[schemars(skip)]
+    fields: serde_json::Value,
 }
 
 pub(super) fn list_contact_notes(page: JsonEndpointRequest<'_>) -> JsonEndpointResponse<'_> {
@@ -96,53 +166,84 @@ pub(super) fn list_contact_notes(page: JsonEndpointRequest<'_>) -> JsonEndpointR
             return Err(malformed_response().into());
         };
         Ok(details.map(|details| {
-            let notes: Vec<Value> = details.contact_notes().iter().map(ContactNote::to_json).collect();
-            json!({ "notes": notes }).to_string()
+            let notes = details.contact_notes();
+            let notes = notes.iter().map(|note| StoredContactNote { fields: note.to_json() }).collect();
+            to_json(&ContactNoteList { notes })
         }))
     })
 }
 
-fn parse_contact_note(fields: &ObjectFields) -> Result<CustomerDetails, FieldError> {
-    let note = ContactNote {
-        id: fields.parse_required("id", id)?,
-        contacted_on: fields.parse_required("on", parse_date)?.to_string(),
-        loan_id: fields.parse_required("loan_id", id)?,
-        author: fields.parse_required("author", parse_personal_text)?,
-        text: fields.parse_required("text", parse_personal_text)?,
-    };
-    match note.validation_error() {
-        Some(error) => Err(fields.path_of(error.field()).field_error(error.to_string())),
-        None => Ok(CustomerDetails::default().with_contact_note(&note)),
-    }
+/// A collector's note about a contact with a borrower.
+#[derive(Deserialize, JsonSchema)]
+pub(super) struct AddContactNoteRequest {
+    /// The idempotency key: a note replaces the one with the same id
+    id: Id,
+    /// The day of the contact
+    on: Date,
+    loan_id: Id,
+    /// At most 64 bytes
+    author: Parsed<PersonalText>,
+    /// At most 1,800 bytes
+    text: Parsed<PersonalText>,
 }
 
 pub(super) fn add_contact_note(page: JsonEndpointRequest<'_>) -> JsonEndpointResponse<'_> {
     Box::pin(async move {
         let customer = customer_number(parse_id(page.path_id)?);
-        let note =
-            parse_body_fields(page.body, &["id", "on", "loan_id", "author", "text"], parse_contact_note)?;
-        change_customer_record(page, CustomerRequest::Change(vec![(customer, note)])).await
+        let request: AddContactNoteRequest = read_body(page.body)?;
+        let note = ContactNote {
+            id: request.id.0,
+            contacted_on: request.on.0.to_string(),
+            loan_id: request.loan_id.0,
+            author: request.author.into_string(),
+            text: request.text.into_string(),
+        };
+        if let Some(error) = note.validation_error() {
+            return Err(invalid_field(error.field(), error));
+        }
+        let details = CustomerDetails::default().with_contact_note(&note);
+        change_customer_record(page, CustomerRequest::Change(vec![(customer, details)])).await
     })
 }
 
-fn parse_search(fields: &ObjectFields) -> Result<(String, usize), FieldError> {
-    let text = fields.parse_required("text", parse_personal_text)?;
-    let limit: u16 = fields.parse_optional("limit", parse_integer)?.unwrap_or(SEARCH_MATCHES_DEFAULT);
-    if !(1..=SEARCH_MATCHES_MAX).contains(&limit) {
-        return Err(fields.path_of("limit").field_error(format!("must be from 1 to {SEARCH_MATCHES_MAX}")));
-    }
-    Ok((text, usize::from(limit)))
+/// A search for customers.
+#[derive(Deserialize, JsonSchema)]
+pub(super) struct SearchCustomersRequest {
+    /// Words of a name, an identity number or a telephone number
+    text: Parsed<PersonalText>,
+    /// Defaults to 20
+    #[schemars(range(min = 1, max = SEARCH_MATCHES_MAX))]
+    limit: Option<u16>,
+}
+
+/// The customers that a search found.
+#[derive(Serialize, JsonSchema)]
+pub(super) struct CustomerMatches {
+    customers: Vec<Customer>,
+    /// The shards that did not respond; their customers were not searched
+    missing_shards: Vec<u32>,
 }
 
 pub(super) fn search_customers(page: JsonEndpointRequest<'_>) -> JsonEndpointResponse<'_> {
     Box::pin(async move {
-        let (text, limit) = parse_body_fields(page.body, &["text", "limit"], parse_search)?;
-        let search = Box::pin(page.gateway.search_customers(text, limit, page.call_context));
+        let SearchCustomersRequest { text, limit } = read_body(page.body)?;
+        let limit = limit.unwrap_or(SEARCH_MATCHES_DEFAULT);
+        if !(1..=SEARCH_MATCHES_MAX).contains(&limit) {
+            return Err(invalid_field("limit", format!("must be from 1 to {SEARCH_MATCHES_MAX}")));
+        }
+        let search =
+            Box::pin(page.gateway.search_customers(text.into_string(), limit.into(), page.call_context));
         let matches = Gateway::audit_customer_request(search).await?;
-        let customers: Vec<Value> =
-            matches.found.iter().map(|found| customer_json(found.customer, &found.details)).collect();
-        Ok(Some(json!({"customers": customers, "missing_shards": matches.missing_shards}).to_string()))
+        let customers =
+            matches.found.into_iter().map(|found| Customer::new(found.customer, found.details)).collect();
+        Ok(Some(to_json(&CustomerMatches { customers, missing_shards: matches.missing_shards })))
     })
+}
+
+/// The description of a payment.
+#[derive(Serialize, JsonSchema)]
+pub(super) struct PaymentDescription {
+    text: String,
 }
 
 pub(super) fn lookup_payment_description(page: JsonEndpointRequest<'_>) -> JsonEndpointResponse<'_> {
@@ -152,23 +253,24 @@ pub(super) fn lookup_payment_description(page: JsonEndpointRequest<'_>) -> JsonE
         let CustomerReply::Names(texts) = execute(page, request).await? else {
             return Err(malformed_response().into());
         };
-        Ok(texts.into_iter().flatten().next().map(|text| json!({ "text": text }).to_string()))
+        Ok(texts.into_iter().flatten().next().map(|text| to_json(&PaymentDescription { text })))
     })
 }
 
-fn parse_payment_description(fields: &ObjectFields) -> Result<(u128, String), FieldError> {
-    Ok((fields.parse_required("debit_account_id", id)?, fields.parse_required("text", parse_personal_text)?))
+/// The description of a payment, as shown on statements.
+#[derive(Deserialize, JsonSchema)]
+pub(super) struct PutPaymentDescriptionRequest {
+    /// The payer's account; erasing the payer also erases the text
+    debit_account_id: Id,
+    /// At most 2,000 bytes
+    text: Parsed<PersonalText>,
 }
 
 pub(super) fn put_payment_description(page: JsonEndpointRequest<'_>) -> JsonEndpointResponse<'_> {
     Box::pin(async move {
         let payment = payment_purpose_key(parse_id(page.path_id)?);
-        let (account, text) =
-            parse_body_fields(page.body, &["debit_account_id", "text"], parse_payment_description)?;
-        change_customer_record(
-            page,
-            CustomerRequest::SetPaymentPurpose { payment, payer: customer_number(account), text },
-        )
-        .await
+        let PutPaymentDescriptionRequest { debit_account_id, text } = read_body(page.body)?;
+        let (payer, text) = (customer_number(debit_account_id.0), text.into_string());
+        change_customer_record(page, CustomerRequest::SetPaymentPurpose { payment, payer, text }).await
     })
 }

@@ -1,16 +1,19 @@
 //! REST endpoints for journal vouchers, financial statements and the daily journal.
 
-use super::body::parse_body_fields;
+use super::body::{Parsed, read_body};
 use super::ok_json;
 use super::reports::{invalid_field, parse_id};
 use super::workflows::{WorkflowRequest, WorkflowResult};
 use crate::ExecuteError;
-use fen_book::AccountId;
-use fen_console::services::general_ledger::{PostingSide, Voucher, VoucherLine};
-use fen_json::responses::Date;
-use fen_json::terms::ObjectFields;
-use fen_json::{FieldError, FieldPath, Json, expect_list, id, parse_integer, parse_string};
+use fen_console::services::general_ledger::{self, PostingSide, Voucher};
+use fen_json::responses::{Date, Id};
+use fen_json::schema::StringKind;
+use fen_json::{ExactMoney, FieldError};
 use fen_terms::Day;
+use schemars::JsonSchema;
+use serde::Deserialize;
+use std::str::FromStr;
+use thiserror::Error;
 
 fn parse_required_day(request: &WorkflowRequest<'_>, name: &str) -> Result<Day, ExecuteError> {
     request
@@ -26,51 +29,65 @@ fn parse_required_period(request: &WorkflowRequest<'_>) -> Result<(Day, Day), Ex
     Ok((parse_required_day(request, "from")?, parse_required_day(request, "to")?))
 }
 
-fn parse_posting_side(json: &Json, path: &FieldPath) -> Result<PostingSide, FieldError> {
-    match parse_string(json, path)? {
-        "debit" => Ok(PostingSide::Debit),
-        "credit" => Ok(PostingSide::Credit),
-        _ => Err(path.field_error("must be debit or credit")),
+/// A posting side, by its name.
+struct Side(PostingSide);
+
+#[derive(Debug, Error)]
+#[error("must be debit or credit")]
+struct UnknownSide;
+
+impl FromStr for Side {
+    type Err = UnknownSide;
+
+    fn from_str(name: &str) -> Result<Self, UnknownSide> {
+        match name {
+            "debit" => Ok(Self(PostingSide::Debit)),
+            "credit" => Ok(Self(PostingSide::Credit)),
+            _ => Err(UnknownSide),
+        }
     }
 }
 
-fn parse_voucher_line(json: &Json, path: &FieldPath) -> Result<VoucherLine, FieldError> {
-    let fields = ObjectFields::from_json(json, path, &["account_id", "side", "amount"])?;
-    Ok(VoucherLine {
-        account: AccountId::new(fields.parse_required("account_id", id)?),
-        side: fields.parse_required("side", parse_posting_side)?,
-        amount: fields.parse_required("amount", parse_integer)?,
-    })
+/// One line of a journal voucher.
+#[derive(Deserialize, JsonSchema)]
+struct VoucherLine {
+    /// An account has at most one line
+    account_id: Id,
+    #[schemars(transform = StringKind("Side"))]
+    side: Parsed<Side>,
+    amount: ExactMoney,
 }
 
-fn parse_voucher_lines(json: &Json, path: &FieldPath) -> Result<Vec<VoucherLine>, FieldError> {
-    expect_list(json, path)?
-        .iter()
-        .enumerate()
-        .map(|(index, json)| parse_voucher_line(json, &path.element(index)))
-        .collect()
+/// A manual journal voucher. Its debits must equal its credits.
+#[derive(Deserialize, JsonSchema)]
+pub(super) struct PostVoucherRequest {
+    /// The idempotency key, and the id of the voucher's first transfer
+    id: Id,
+    /// The currency of all lines
+    ledger: u32,
+    /// The reason for the entry, 1 to 140 characters
+    narrative: String,
+    #[schemars(length(max = 100))]
+    lines: Vec<VoucherLine>,
 }
 
-fn parse_voucher(fields: &ObjectFields) -> Result<Voucher, FieldError> {
-    let voucher = Voucher {
-        id: fields.parse_required("id", id)?,
-        ledger: fields.parse_required("ledger", parse_integer)?,
-        lines: fields.parse_required("lines", parse_voucher_lines)?,
-        narrative: fields
-            .parse_required("narrative", |json, path| parse_string(json, path).map(str::to_owned))?,
-    };
+fn parse_voucher(body: &[u8]) -> Result<Voucher, ExecuteError> {
+    let PostVoucherRequest { id, ledger, narrative, lines } = read_body(body)?;
+    let lines = lines.into_iter().map(|VoucherLine { account_id, side: Parsed(Side(side)), amount }| {
+        general_ledger::VoucherLine { account: account_id.into(), side, amount: amount.0.get() }
+    });
+    let voucher = Voucher { id: id.0, ledger, lines: lines.collect(), narrative };
     match voucher.build_legs() {
         Ok(_) => Ok(voucher),
         Err(error) => {
             let (field, reason) = error.field_and_reason();
-            Err(FieldError { field, reason })
+            Err(FieldError { field, reason }.into())
         }
     }
 }
 
 pub(super) fn post_voucher(request: &WorkflowRequest<'_>) -> WorkflowResult {
-    let voucher = parse_body_fields(request.body, &["id", "ledger", "narrative", "lines"], parse_voucher);
-    let voucher = voucher.map_err(ExecuteError::Invalid)?;
+    let voucher = parse_voucher(request.body)?;
     Ok(ok_json(request.user_workflows.post_voucher(&voucher)?.to_string()))
 }
 

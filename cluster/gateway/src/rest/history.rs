@@ -1,8 +1,8 @@
 //! REST endpoints for searches, turnover, exports and proofs. They parse the query string and return the same
 //! JSON as `fen ... --json`. Exports are streamed as CSV for as long as the client keeps reading.
 
-use super::reports::{ParsedQueryString, invalid_field, ledger_totals_json, malformed_reply, parse_id};
-use super::{JsonEndpointRequest, JsonEndpointResponse, error_response, parameters};
+use super::reports::{LedgerTotals, ParsedQueryString, invalid_field, malformed_reply, parse_id};
+use super::{JsonEndpointRequest, JsonEndpointResponse, error_response, parameters, to_json};
 use crate::{CallContext, ExecuteError, Gateway};
 use axum::body::{Body, Bytes};
 use axum::extract::{RawQuery, State};
@@ -15,6 +15,7 @@ use fen_book::{
     AccountFlags, AccountId, Amount, Code, LedgerCode, TimeoutSeconds, TransferFlags, TransferId,
 };
 use fen_json::report::export::{ACCOUNT_COLUMNS, TRANSFER_COLUMNS, account_row, transfer_row};
+use fen_json::responses::Date;
 use fen_json::{ranges, report};
 use fen_ledger::export::ExportRequest;
 use fen_ledger::search::Bounds;
@@ -24,6 +25,8 @@ use fen_ledger::{
 use fen_shard::caller::Caller;
 use fen_terms::Day;
 use futures_util::stream;
+use schemars::JsonSchema;
+use serde::Serialize;
 use std::fmt::{Display, Write as _};
 use std::time::Duration;
 
@@ -286,6 +289,72 @@ pub(super) async fn export_accounts(State(gateway): State<Gateway>, RawQuery(que
     .await
 }
 
+/// The digest contents of the shards.
+#[derive(Serialize, JsonSchema)]
+pub(super) struct ProofHeads {
+    heads: Vec<ProofHead>,
+}
+
+/// The digest contents of one shard.
+#[derive(Serialize, JsonSchema)]
+struct ProofHead {
+    shard: u32,
+    records: u64,
+    /// A hash in base64
+    root: Option<String>,
+    identity: String,
+    /// Nanoseconds since 1970
+    clock: String,
+    /// The business date
+    date: Option<Date>,
+    /// The digest of the ledger state in base64, if it was requested
+    books: Option<String>,
+    totals: Vec<LedgerTotals>,
+}
+
+/// A proof that a transfer is among the first records of a shard.
+#[derive(Serialize, JsonSchema)]
+pub(super) struct InclusionProof {
+    records: u64,
+    /// A hash in base64
+    root: Option<String>,
+    /// The record, in hexadecimal
+    record: String,
+    index: u64,
+    covered: bool,
+    /// Hashes in base64
+    #[schemars(with = "Vec<String>")]
+    path: Vec<Option<String>>,
+    /// Present if `who` is set
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(with = "ProofExcerpt")]
+    excerpt: Option<ProofExcerpt>,
+}
+
+/// The preceding records that identify a transfer's submitter.
+#[derive(Serialize, JsonSchema)]
+struct ProofExcerpt {
+    first: u64,
+    /// In hexadecimal
+    records: String,
+    /// Hashes in base64
+    #[schemars(with = "Vec<String>")]
+    path: Vec<Option<String>>,
+}
+
+/// A proof that a shard's history extends its earlier history.
+#[derive(Serialize, JsonSchema)]
+pub(super) struct ConsistencyProof {
+    records: u64,
+    /// A hash in base64
+    older_root: Option<String>,
+    /// A hash in base64
+    newer_root: Option<String>,
+    /// Hashes in base64
+    #[schemars(with = "Vec<String>")]
+    path: Vec<Option<String>>,
+}
+
 fn format_proof_hash(bytes: &[u8]) -> Option<String> {
     proofs::decode_tree_hash(bytes).map(|hash| hash.to_string())
 }
@@ -305,17 +374,17 @@ pub(super) fn handle_history_heads(page: JsonEndpointRequest<'_>) -> JsonEndpoin
                 call_context,
             )
             .await?;
-        let head = |head: &wire::MerkleTreeHead| {
-            let totals: Vec<_> = head.ledgers.iter().map(ledger_totals_json).collect();
-            serde_json::json!({
-                "shard": head.shard, "records": head.size, "root": format_proof_hash(&head.root),
-                "identity": format!("{:016x}", head.identity), "clock": head.clock.to_string(),
-                "date": head.business_date.and_then(Day::from_number).map(|day| day.to_string()),
-                "books": format_proof_hash(&head.books), "totals": totals,
-            })
-        };
-        let heads: Vec<_> = heads.heads.iter().map(head).collect();
-        Ok(Some(serde_json::json!({ "heads": heads }).to_string()))
+        let heads = heads.heads.into_iter().map(|head| ProofHead {
+            shard: head.shard,
+            records: head.size,
+            root: format_proof_hash(&head.root),
+            identity: format!("{:016x}", head.identity),
+            clock: head.clock.to_string(),
+            date: head.business_date.and_then(Day::from_number).map(Date),
+            books: format_proof_hash(&head.books),
+            totals: head.ledgers.into_iter().map(Into::into).collect(),
+        });
+        Ok(Some(to_json(&ProofHeads { heads: heads.collect() })))
     })
 }
 
@@ -335,17 +404,19 @@ pub(super) fn handle_inclusion_proof(page: JsonEndpointRequest<'_>) -> JsonEndpo
         if reply.record.is_empty() {
             return Ok(None);
         }
-        let record = HEXLOWER.encode(&reply.record);
-        let mut body = serde_json::json!({
-            "records": reply.records, "root": format_proof_hash(&reply.root), "record": record, "index": reply.index,
-            "covered": reply.is_covered, "path": format_proof_hashes(&reply.path),
-        });
-        if let Some(excerpt) = &reply.excerpt {
-            body["excerpt"] = serde_json::json!({
-                "first": excerpt.first, "records": HEXLOWER.encode(&excerpt.records), "path": format_proof_hashes(&excerpt.path),
-            });
-        }
-        Ok(Some(body.to_string()))
+        Ok(Some(to_json(&InclusionProof {
+            records: reply.records,
+            root: format_proof_hash(&reply.root),
+            record: HEXLOWER.encode(&reply.record),
+            index: reply.index,
+            covered: reply.is_covered,
+            path: format_proof_hashes(&reply.path),
+            excerpt: reply.excerpt.map(|excerpt| ProofExcerpt {
+                first: excerpt.first,
+                records: HEXLOWER.encode(&excerpt.records),
+                path: format_proof_hashes(&excerpt.path),
+            }),
+        })))
     })
 }
 
@@ -357,10 +428,11 @@ pub(super) fn handle_consistency_proof(page: JsonEndpointRequest<'_>) -> JsonEnd
         let request =
             wire::ConsistencyProofRequest { shard, older: number("older")?, newer: number("newer")? };
         let reply = gateway.prove_consistency(request, call_context).await?;
-        let body = serde_json::json!({
-            "records": reply.records, "older_root": format_proof_hash(&reply.older_root), "newer_root": format_proof_hash(&reply.newer_root),
-            "path": format_proof_hashes(&reply.path),
-        });
-        Ok(Some(body.to_string()))
+        Ok(Some(to_json(&ConsistencyProof {
+            records: reply.records,
+            older_root: format_proof_hash(&reply.older_root),
+            newer_root: format_proof_hash(&reply.newer_root),
+            path: format_proof_hashes(&reply.path),
+        })))
     })
 }

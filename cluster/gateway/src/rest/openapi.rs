@@ -8,15 +8,13 @@
 
 use super::parameters::RestQueryParameter;
 use super::routes::{GeneratedClientUsage, ROUTES, RestRoute, RouteBody, RouteResponse};
-use super::schemas::{self, field_type_schema};
-use super::{error_response_for_status, json_response_with_status, operations};
+use super::{error_response_for_status, json_response_with_status, operations, schemas};
 use axum::extract::RawQuery;
 use axum::http::StatusCode;
 use axum::response::Response;
 use fen_book::operations::{OperationArea, WriteOperation};
-use fen_json::loans::LOAN_OPS;
 use fen_json::may_exceed_f64;
-use fen_json::report::{Report, ReportParameters, ReportRoute};
+use fen_json::report::{ParameterType, Report, ReportParameters, ReportRoute};
 use fen_json::schema::{Schemas, schema_reference};
 use serde_json::{Map, Value, json as value};
 use std::sync::LazyLock;
@@ -29,8 +27,6 @@ const API_OVERVIEW_TEXT: &str = "A double-entry ledger API for users and tools. 
 
 const JSON_MEDIA_TYPE: &str = "application/json";
 const BINARY_MEDIA_TYPE: &str = "application/octet-stream";
-/// The route that released versions use for all loan events. Its path parameter is the operation.
-const LOAN_EVENTS_PATH: &str = "/v1/loans/{what}";
 
 /// The calls that can return an error response.
 #[derive(Clone, Copy)]
@@ -123,7 +119,6 @@ fn build_openapi_document() -> Value {
             describe_preview(&methods["post"], &mut schemas);
         }
     }
-    paths[LOAN_EVENTS_PATH]["post"]["deprecated"] = value!(true);
     value!({
         "openapi": "3.1.0",
         "info": {"title": "Fen", "version": "1", "description": API_OVERVIEW_TEXT},
@@ -163,7 +158,7 @@ fn security_schemes() -> Value {
 
 fn header_parameters() -> Value {
     value!({
-        "TimeoutMs": {"name": "Fen-Timeout-Ms", "in": "header", "schema": field_type_schema("u64"),
+        "TimeoutMs": {"name": "Fen-Timeout-Ms", "in": "header", "schema": ParameterType::U64.schema(),
             "description": "The request timeout; defaults to 10 s, at most one minute"},
         "FailFast": {"name": "Fen-Fail-Fast", "in": "header", "schema": {"type": "string", "enum": ["true"]},
             "description": "`true`: fail at once with `shard_unavailable` if the request's shard is down and many \
@@ -182,7 +177,7 @@ fn header_parameters() -> Value {
         "FeedErrors": {"name": "Fen-Feed-Errors", "in": "header", "schema": {"type": "string", "enum": ["true"]},
             "description": "`true`: a feed that fails ends with an error object as its last line, and a feed with \
                 `follow` lists the unavailable shards in `{missing_shards}` lines"},
-        "Reason": {"name": "Fen-Reason", "in": "header", "schema": field_type_schema("text"),
+        "Reason": {"name": "Fen-Reason", "in": "header", "schema": ParameterType::Text.schema(),
             "description": "The justification that the approver reads if the request needs approval: at most \
                 500 bytes of UTF-8, which may be percent-encoded after the prefix `UTF-8''` (RFC 8187)"},
     })
@@ -193,14 +188,14 @@ fn error_responses() -> Value {
     for (name, _, _, summary) in ERROR_RESPONSES {
         responses[name] = value!({"description": summary, "content": {JSON_MEDIA_TYPE: {"schema": schema_reference("Error")}},
             "headers": {"Fen-Error-Code": {"schema": schema_reference("ErrorCode")},
-                "Fen-Error-Cause": {"schema": field_type_schema("text"), "description": "The body's `cause`, as JSON text"}}});
+                "Fen-Error-Cause": {"schema": ParameterType::Text.schema(), "description": "The body's `cause`, as JSON text"}}});
     }
     for (response, header, schema) in [
-        ("NotNow", "Retry-After", field_type_schema("u64")),
-        ("NotNow", "Fen-Retry-Ms", field_type_schema("u64")),
-        ("NotNow", "Fen-Shard", field_type_schema("u32")),
-        ("Unknown", "WWW-Authenticate", field_type_schema("text")),
-        ("ForbiddenOrPending", "Fen-Proposal", field_type_schema("u64")),
+        ("NotNow", "Retry-After", ParameterType::U64.schema()),
+        ("NotNow", "Fen-Retry-Ms", ParameterType::U64.schema()),
+        ("NotNow", "Fen-Shard", ParameterType::U32.schema()),
+        ("Unknown", "WWW-Authenticate", ParameterType::Text.schema()),
+        ("ForbiddenOrPending", "Fen-Proposal", ParameterType::U64.schema()),
     ] {
         responses[response]["headers"][header] = value!({ "schema": schema });
     }
@@ -237,7 +232,7 @@ fn describe_base_operation(method: &str, path: &str, usage: GeneratedClientUsage
     .into_iter();
     let headers = headers.filter(|(_, applies)| *applies);
     let headers = headers.map(|(name, _)| value!({"$ref": format!("#/components/parameters/{name}")}));
-    let parameters: Vec<Value> = describe_path_parameter(path, is_post).into_iter().chain(headers).collect();
+    let parameters: Vec<Value> = describe_path_parameter(path).into_iter().chain(headers).collect();
     let tag = path.split('/').nth(2).unwrap_or("monitoring");
     let mut operation = value!({"tags": [tag], "parameters": parameters, "responses": responses});
     if usage != GeneratedClientUsage::NoTypedMethod {
@@ -257,20 +252,18 @@ fn uses_request_id(path: &str, usage: GeneratedClientUsage) -> bool {
 }
 
 /// Describes the path parameter in braces, if there is one.
-fn describe_path_parameter(path: &str, is_post: bool) -> Option<Value> {
+fn describe_path_parameter(path: &str) -> Option<Value> {
     let name = path.split_once('{')?.1.split_once('}')?.0;
-    let (schema, description) = if is_post && path == LOAN_EVENTS_PATH {
-        (value!({"type": "string", "enum": LOAN_OPS.to_vec()}), "The operation")
-    } else if path.starts_with("/v1/proposals/") {
-        (field_type_schema("u64"), "The proposal's id")
+    let (schema, description) = if path.starts_with("/v1/proposals/") {
+        (ParameterType::U64.schema(), "The proposal's id")
     } else {
-        (field_type_schema("id"), "Decimal, 0x hexadecimal or a UUID")
+        (ParameterType::Id.schema(), "Decimal, 0x hexadecimal or a UUID")
     };
     Some(value!({"name": name, "in": "path", "required": true, "schema": schema, "description": description}))
 }
 
 fn describe_query_parameter(parameter: &RestQueryParameter) -> Value {
-    let mut schema = field_type_schema(parameter.schema_type);
+    let mut schema = parameter.value_type.schema();
     if may_exceed_f64(parameter.name) && schema["format"] == "int64" {
         schema["x-fen-uint64"] = value!(true);
     }
@@ -288,9 +281,7 @@ fn set_json_response(operation: &mut Value, schema: &str) {
 
 /// Describes a `fen exec` response, of which a typed method returns the `first` result or the whole `list`.
 fn set_results_response(operation: &mut Value, result: &str, selection: &str, schemas: &mut Schemas) {
-    let released = [("Transfer", "Transfers"), ("BalanceLine", "BalanceLines")];
-    let released = released.into_iter().find(|(item, _)| *item == result).map(|(_, name)| name.to_owned());
-    set_json_response(operation, &released.unwrap_or_else(|| schemas::add_results_schema(result, schemas)));
+    set_json_response(operation, &schemas::add_results_schema(result, schemas));
     operation["x-fen-result"] = value!(selection);
 }
 
@@ -335,7 +326,7 @@ fn describe_route_operation(route: &RestRoute, schemas: &mut Schemas) -> Value {
         }
         RouteResponse::Stream(content_type) => {
             operation["responses"]["200"]["content"] =
-                value!({content_type: {"schema": field_type_schema("text")}});
+                value!({content_type: {"schema": ParameterType::Text.schema()}});
         }
         RouteResponse::PlainPage => {
             operation["parameters"] = route.parameters.iter().map(describe_query_parameter).collect();

@@ -6,15 +6,17 @@
 //! is the leader, `Fen-Leader` identifies it.
 
 use super::body::FullBody;
-use super::{call_from_headers, error_response, json_response_with_status};
+use super::{call_from_headers, error_response, ok_json, to_json};
 use crate::{ExecuteError, Gateway};
 use axum::extract::State;
-use axum::http::{HeaderMap, StatusCode, header};
+use axum::http::{HeaderMap, header};
 use axum::response::{IntoResponse, Response};
 use fen_api::LEADER_ADDRESS_METADATA_KEY;
 use fen_book::{CreateAccountStatus, CreateTransferStatus};
 use fen_shard::kind;
-use serde_json::{Map, Value, json as value};
+use schemars::JsonSchema;
+use serde::Serialize;
+use std::collections::BTreeMap;
 
 /// Creates accounts.
 pub(super) async fn create_packed_accounts(
@@ -50,14 +52,17 @@ async fn submit(gateway: &Gateway, kind: u16, headers: &HeaderMap, FullBody(reco
     }
 }
 
-/// Returns the status names by number.
-pub(super) async fn list_status_names() -> Response {
-    let accounts = CreateAccountStatus::ALL.iter().map(|status| (status.number(), status.name()));
-    let transfers = CreateTransferStatus::ALL.iter().map(|status| (status.number(), status.name()));
-    let body = value!({"accounts": status_names_by_number(accounts), "transfers": status_names_by_number(transfers)});
-    json_response_with_status(StatusCode::OK, body.to_string())
+/// Status names by number.
+#[derive(Serialize, JsonSchema)]
+pub(super) struct StatusNames {
+    accounts: BTreeMap<String, &'static str>,
+    transfers: BTreeMap<String, &'static str>,
 }
 
-fn status_names_by_number(statuses: impl Iterator<Item = (u16, &'static str)>) -> Map<String, Value> {
-    statuses.map(|(number, name)| (number.to_string(), Value::from(name))).collect()
+/// Returns the status names by number.
+pub(super) async fn list_status_names() -> Response {
+    let accounts = CreateAccountStatus::ALL.iter().map(|status| (status.number().to_string(), status.name()));
+    let transfers =
+        CreateTransferStatus::ALL.iter().map(|status| (status.number().to_string(), status.name()));
+    ok_json(to_json(&StatusNames { accounts: accounts.collect(), transfers: transfers.collect() }))
 }

@@ -4,7 +4,7 @@
 use super::parameters::RestQueryParameter;
 use super::{
     JsonEndpointRequest, JsonEndpointResponse, Place, error_response, error_response_for_status,
-    json_response_with_status,
+    json_response_with_status, to_json,
 };
 use crate::{CallContext, ExecuteError, Gateway};
 use axum::http::{HeaderValue, StatusCode};
@@ -12,11 +12,13 @@ use axum::response::Response;
 use fen_api::{RESPONSE_AGE_METADATA_KEY, records, reports, statements, wire};
 use fen_base::error::ServeError;
 use fen_book::BusinessDate;
+use fen_json::schema::StringKind;
 use fen_json::{FieldError, Json, report};
 use fen_ledger::Period;
 use fen_terms::Day;
 use percent_encoding::percent_decode_str;
-use serde_json::{Value, json as value};
+use schemars::JsonSchema;
+use serde::Serialize;
 use std::borrow::Cow;
 use std::fmt::Display;
 
@@ -215,18 +217,46 @@ pub(super) fn day_end_status(page: JsonEndpointRequest<'_>) -> JsonEndpointRespo
 pub(super) fn serve_trial_balance(page: JsonEndpointRequest<'_>) -> JsonEndpointResponse<'_> {
     Box::pin(async move {
         let balance = page.gateway.trial_balance(page.call_context).await?;
-        let ledgers: Vec<Value> = balance.ledgers.iter().map(ledger_totals_json).collect();
-        Ok(Some(value!({ "ledgers": ledgers }).to_string()))
+        Ok(Some(to_json(&LedgerTotalsList {
+            ledgers: balance.ledgers.into_iter().map(Into::into).collect(),
+        })))
     })
 }
 
-/// Converts a ledger's totals to JSON.
-pub(super) fn ledger_totals_json(ledger: &wire::LedgerTotals) -> Value {
-    value!({
-        "ledger": ledger.ledger, "accounts": ledger.accounts,
-        "debits_posted": ledger.debits_posted, "credits_posted": ledger.credits_posted,
-        "debits_pending": ledger.debits_pending, "credits_pending": ledger.credits_pending,
-    })
+/// The totals of each ledger.
+#[derive(Serialize, JsonSchema)]
+pub(super) struct LedgerTotalsList {
+    ledgers: Vec<LedgerTotals>,
+}
+
+/// The totals of the accounts in one ledger.
+#[derive(Serialize, JsonSchema)]
+pub(super) struct LedgerTotals {
+    ledger: u32,
+    accounts: u64,
+    #[schemars(transform = StringKind("sum"))]
+    debits_posted: String,
+    #[schemars(transform = StringKind("sum"))]
+    credits_posted: String,
+    #[schemars(transform = StringKind("sum"))]
+    debits_pending: String,
+    #[schemars(transform = StringKind("sum"))]
+    credits_pending: String,
+}
+
+impl From<wire::LedgerTotals> for LedgerTotals {
+    fn from(totals: wire::LedgerTotals) -> Self {
+        let wire::LedgerTotals {
+            ledger,
+            accounts,
+            debits_posted,
+            credits_posted,
+            debits_pending,
+            credits_pending,
+            ..
+        } = totals;
+        Self { ledger, accounts, debits_posted, credits_posted, debits_pending, credits_pending }
+    }
 }
 
 #[cfg(test)]

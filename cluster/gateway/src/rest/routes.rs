@@ -177,8 +177,6 @@ pub(crate) const ROUTES: &[RestRoute] = &[
         .summary("Returns the current version of a loan product"),
     http_post_route("/v1/deposit-products", "putDepositProduct", SingleCommandResult("AgreementOutcome"))
         .summary("Registers a deposit product, or a new version of one, on every shard").body(RouteBody::Json("PutDepositProductRequest", r#"{"id":"2","ledger":156,"annual_rate":"1.5"}"#)),
-    http_post_route("/v1/loans/{what}", "createLoanEvents", Object("Outcomes"))
-        .summary("Applies one loan event, or several in `events`. Each event is also described under its own path").body(RouteBody::Json("LoanEvent", r#"{"id":"100","loan_id":"50","product_id":"1","account_id":"7","amount":"90000"}"#)).usage(GeneratedClientUsage::NoTypedMethod),
     http_get_route("/v1/loans/{what}/statement", "getLoanStatement", Object("LoanStatement"))
         .summary("Lists the postings of one loan's events").requires(Op::ReadLoans).query(parameters::LOAN_STATEMENT_PARAMETERS),
     http_post_route("/v1/day-ends", "closeDays", SingleCommandResult("DayEndOutcome"))

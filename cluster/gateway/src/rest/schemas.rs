@@ -1,28 +1,65 @@
 //! The named schemas of the REST API.
 //!
-//! The requests of ledger commands and the responses that `fen-json` declares as structs bring their own schemas,
-//! and enumerations come from the Rust enums. Everything else is declared in the files of `schemas/`:
-//!
-//! ```text
-//! Side = debit credit                      an enumeration
-//! Period: The interval between payments.   an object and its description
-//!   unit! PeriodUnit                       a required field and its type
-//!   every u16 Defaults to 1                an optional field, with a description
-//!   ..Fee                                  the fields of an object that is declared earlier
-//! ```
-//!
-//! A type is a name that [`field_type_schema`] knows or the name of a schema. `T?` may be null, `[T]` is a list,
-//! `[T]..16` has at most 16 elements, `{T}` is a map, and `u8:1..3` is a range.
+//! schemars derives them from the structs that are parsed and serialized, with the doc comments as descriptions. Those
+//! of ledger commands and reports are in `fen-json`, and the others are next to their handlers. Those in
+//! `described.rs` only describe JSON that another crate writes.
 //!
 //! `ops/fen/tests/rest_schemas.rs` compares the schemas with what a running node accepts and returns.
 
+use super::{ErrorBody, access, customers, described, general_ledger, history, records, reports, workflows};
 use fen_access::Role;
-use fen_json::schema::{Schemas, integer_schema, nullable_schema, schema_reference, string_schema};
+use fen_api::ErrorCode;
+use fen_console::services::Language;
+use fen_json::schema::{DescribeType, Schemas, describe_requests, describe_responses, schema_reference};
 use fen_json::{command, enums, may_exceed_f64, report};
+use schemars::SchemaGenerator;
 use serde_json::{Value, json};
 
-const SCHEMA_DECLARATION_FILES: [&str; 2] =
-    [include_str!("schemas/ledger.txt"), include_str!("schemas/bank.txt")];
+/// The request bodies that are not ledger commands.
+const REQUESTS: &[DescribeType] = &[
+    SchemaGenerator::subschema_for::<described::Command>,
+    SchemaGenerator::subschema_for::<access::ApproveProposalRequest>,
+    SchemaGenerator::subschema_for::<access::GrantRoleRequest>,
+    SchemaGenerator::subschema_for::<access::RevokeRoleRequest>,
+    SchemaGenerator::subschema_for::<customers::AddContactNoteRequest>,
+    SchemaGenerator::subschema_for::<customers::PutCustomerRequest>,
+    SchemaGenerator::subschema_for::<customers::PutPaymentDescriptionRequest>,
+    SchemaGenerator::subschema_for::<customers::SearchCustomersRequest>,
+    SchemaGenerator::subschema_for::<general_ledger::PostVoucherRequest>,
+];
+
+/// The responses that `fen-json` does not describe. The objects within them need no entry.
+const RESPONSES: &[DescribeType] = &[
+    SchemaGenerator::subschema_for::<ErrorBody>,
+    SchemaGenerator::subschema_for::<described::Preview>,
+    SchemaGenerator::subschema_for::<described::Reply>,
+    SchemaGenerator::subschema_for::<access::AuditTrail>,
+    SchemaGenerator::subschema_for::<access::Confirmation>,
+    SchemaGenerator::subschema_for::<access::GrantList>,
+    SchemaGenerator::subschema_for::<access::ProposalList>,
+    SchemaGenerator::subschema_for::<customers::ContactNoteList>,
+    SchemaGenerator::subschema_for::<customers::CustomerChange>,
+    SchemaGenerator::subschema_for::<customers::CustomerMatches>,
+    SchemaGenerator::subschema_for::<customers::PaymentDescription>,
+    SchemaGenerator::subschema_for::<described::DayJournal>,
+    SchemaGenerator::subschema_for::<described::FinancialStatements>,
+    SchemaGenerator::subschema_for::<described::VoucherList>,
+    SchemaGenerator::subschema_for::<described::VoucherOutcome>,
+    SchemaGenerator::subschema_for::<history::ConsistencyProof>,
+    SchemaGenerator::subschema_for::<history::InclusionProof>,
+    SchemaGenerator::subschema_for::<history::ProofHeads>,
+    SchemaGenerator::subschema_for::<records::StatusNames>,
+    SchemaGenerator::subschema_for::<reports::LedgerTotalsList>,
+    SchemaGenerator::subschema_for::<workflows::PaymentFileList>,
+];
+
+/// The responses that begin with the fields of a request, and those requests.
+const RESPONSES_THAT_EXTEND_REQUESTS: [(&str, &str); 4] = [
+    ("ContactNote", "AddContactNoteRequest"),
+    ("Customer", "PutCustomerRequest"),
+    ("LoanProduct", "PutProductRequest"),
+    ("PostedVoucher", "PostVoucherRequest"),
+];
 
 /// The statuses with which an event has taken effect.
 const SUCCESS_STATUSES: [&str; 3] = ["created", "exists", "set"];
@@ -31,8 +68,17 @@ const SUCCESS_STATUSES: [&str; 3] = ["created", "exists", "set"];
 pub(super) fn all_named_schemas() -> Schemas {
     let mut schemas = command::request_schemas();
     schemas.extend(report::response_schemas());
-    for text in SCHEMA_DECLARATION_FILES {
-        add_declared_schemas(text, &mut schemas);
+    schemas.extend(describe_responses(RESPONSES.iter().copied()));
+    // This comes last, so that an object in both a request and a response keeps its optional fields.
+    schemas.extend(describe_requests(|generator| {
+        for describe in REQUESTS {
+            describe(generator);
+        }
+        Schemas::new()
+    }));
+    for (response, request) in RESPONSES_THAT_EXTEND_REQUESTS {
+        let request = schemas[request].clone();
+        prepend_fields(&mut schemas[response], &request);
     }
     add_enumerations(&mut schemas);
     for (name, schema) in &mut schemas {
@@ -55,18 +101,52 @@ pub(super) fn all_named_schemas() -> Schemas {
 
 /// Returns the name of the schema of a `fen exec` response that lists `result`, and adds that schema.
 pub(super) fn add_results_schema(result: &str, schemas: &mut Schemas) -> String {
-    let name = format!("{result}Results");
+    let suffix = if ["Transfer", "BalanceLine"].contains(&result) { "s" } else { "Results" };
+    let name = format!("{result}{suffix}");
     let properties =
-        json!({"op": string_schema("text"), "results": {"type": "array", "items": schema_reference(result)}});
+        json!({"op": {"type": "string"}, "results": {"type": "array", "items": schema_reference(result)}});
     let schema = json!({"type": "object", "required": ["op", "results"], "properties": properties});
     schemas.insert(name.clone(), schema);
     name
 }
 
+fn prepend_fields(object: &mut Value, other: &Value) {
+    for (name, schema) in other["properties"].as_object().into_iter().flatten() {
+        object["properties"][name.as_str()] = schema.clone();
+    }
+    let required = [other, object].into_iter().filter_map(|schema| schema["required"].as_array());
+    object["required"] = required.flatten().cloned().collect();
+}
+
 fn add_enumerations(schemas: &mut Schemas) {
-    for (name, values) in
-        enums::response_enumerations().into_iter().chain([("Role", Role::ALL.map(Role::name).to_vec())])
-    {
+    let error_codes = [
+        ErrorCode::InvalidRequest,
+        ErrorCode::Unauthenticated,
+        ErrorCode::PermissionDenied,
+        ErrorCode::ApprovalRequired,
+        ErrorCode::AwaitingApproval { proposal_id: 0 },
+        ErrorCode::NotFound,
+        ErrorCode::Unsupported,
+        ErrorCode::Overloaded,
+        ErrorCode::DiskFull,
+        ErrorCode::Unavailable,
+        ErrorCode::ShardUnavailable { shard_number: 0 },
+    ];
+    let own = [
+        ("AccessMode", vec!["open", "administered", "closed"]),
+        ("AssignmentKind", vec!["confirmed", "passed", "sold", "paid", "returned"]),
+        ("AssignmentStatus", vec!["done", "under_way", "failed"]),
+        ("DateBasis", vec!["booked", "value"]),
+        ("DocumentFormat", workflows::DOCUMENT_FORMATS.map(|(name, _)| name).to_vec()),
+        ("DocumentLanguage", Language::ALL.map(Language::tag).to_vec()),
+        ("DuplicatePolicy", workflows::DUPLICATE_POLICIES.map(|(name, _)| name).to_vec()),
+        ("ErrorCode", error_codes.map(ErrorCode::name).to_vec()),
+        ("FileReportFormat", workflows::FILE_REPORT_FORMATS.map(|(name, _)| name).to_vec()),
+        ("NumberEncoding", vec!["text"]),
+        ("ProposalStatus", access::PROPOSAL_STATUSES.to_vec()),
+        ("Role", Role::ALL.map(Role::name).to_vec()),
+    ];
+    for (name, values) in enums::response_enumerations().into_iter().chain(own) {
         schemas.insert(name.to_owned(), json!({"type": "string", "enum": values}));
     }
     for (name, values) in enums::status_enumerations() {
@@ -76,81 +156,15 @@ fn add_enumerations(schemas: &mut Schemas) {
     }
 }
 
-/// Adds the schemas that a file declares.
-fn add_declared_schemas(text: &str, schemas: &mut Schemas) {
-    let mut current = "";
-    for line in text.lines().filter(|line| !line.is_empty() && !line.starts_with('#')) {
-        if let Some(field) = line.strip_prefix("  ") {
-            let inherited = field.strip_prefix("..").and_then(|other| schemas.get(other)).cloned();
-            match (schemas.get_mut(current), inherited) {
-                (Some(object), Some(other)) => inherit_schema_properties(object, &other),
-                (Some(object), None) => add_field(object, field),
-                (None, _) => {}
-            }
-        } else if let Some((name, values)) = line.split_once(" = ") {
-            let values: Vec<&str> = values.split(' ').collect();
-            schemas.insert(name.to_owned(), json!({"type": "string", "enum": values}));
-        } else if let Some((name, description)) = line.split_once(':') {
-            current = name;
-            schemas.insert(
-                name.to_owned(),
-                json!({"type": "object", "description": description.trim(), "required": [], "properties": {}}),
-            );
-        }
-    }
-}
+#[cfg(test)]
+mod tests {
+    use super::*;
 
-fn inherit_schema_properties(object: &mut Value, other: &Value) {
-    for (name, schema) in other["properties"].as_object().into_iter().flatten() {
-        object["properties"][name.as_str()] = schema.clone();
-    }
-    if let (Some(required), Some(more)) = (object["required"].as_array_mut(), other["required"].as_array()) {
-        required.extend(more.iter().cloned());
-    }
-}
-
-fn add_field(object: &mut Value, declaration: &str) {
-    let mut words = declaration.splitn(3, ' ');
-    let name = words.next().unwrap_or_default();
-    let mut schema = field_type_schema(words.next().unwrap_or_default());
-    if let Some(description) = words.next() {
-        schema["description"] = json!(description);
-    }
-    if let (Some(name), Some(required)) = (name.strip_suffix('!'), object["required"].as_array_mut()) {
-        required.push(json!(name));
-    }
-    object["properties"][name.trim_end_matches('!')] = schema;
-}
-
-/// Returns the schema of a type in the notation of this module.
-pub(super) fn field_type_schema(text: &str) -> Value {
-    if let Some(inner) = text.strip_suffix('?') {
-        return nullable_schema(field_type_schema(inner));
-    }
-    if let Some((item, bound)) = text.strip_prefix('[').and_then(|rest| rest.rsplit_once(']')) {
-        let mut list = json!({"type": "array", "items": field_type_schema(item)});
-        if let Ok(length_max) = bound.trim_start_matches('.').parse::<u64>() {
-            list["maxItems"] = json!(length_max);
+    #[test]
+    fn schema_lists_every_field_of_an_error_cause() {
+        let schemas = all_named_schemas();
+        for field in fen_api::ErrorCause::NAMES_AND_FIELDS.iter().flat_map(|(_, fields)| *fields) {
+            assert!(schemas["ErrorCause"]["properties"].get(field).is_some(), "{field}");
         }
-        return list;
-    }
-    if let Some(value) = text.strip_prefix('{').and_then(|rest| rest.strip_suffix('}')) {
-        return json!({"type": "object", "additionalProperties": field_type_schema(value)});
-    }
-    if let Some((integer, range)) = text.split_once(':') {
-        let mut schema = field_type_schema(integer);
-        for (key, bound) in ["minimum", "maximum"].into_iter().zip(range.split("..")) {
-            schema[key] = json!(bound.parse::<u64>().ok());
-        }
-        return schema;
-    }
-    match text {
-        "any" => json!({}),
-        "bool" => json!({"type": "boolean"}),
-        "u8" => integer_schema::<u8>(),
-        "u16" => integer_schema::<u16>(),
-        "u32" => integer_schema::<u32>(),
-        "u64" => integer_schema::<u64>(),
-        other => string_schema(other).to_value(),
     }
 }

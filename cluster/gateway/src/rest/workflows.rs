@@ -5,10 +5,10 @@
 //! identity. Each of their requests is therefore authorised and audited like that of any other client.
 
 use super::body::FullBody;
-use super::customers::customer_number;
+use super::customers::{CustomerChange, customer_number};
 use super::parameters::RestQueryParameter;
 use super::reports::{ParsedQueryString, invalid_field, parse_id};
-use super::{error_response, error_response_for_status, error_response_with_code, ok_json};
+use super::{error_response, error_response_for_status, error_response_with_code, ok_json, to_json};
 use crate::{ExecuteError, Gateway};
 use axum::extract::RawPathParams;
 use axum::http::request::Parts;
@@ -24,10 +24,22 @@ use fen_console::services::{
     ServiceError, UserWorkflows,
 };
 use fen_console::{AuthenticationError, Credential, Host};
-use fen_json::responses::Date;
-use serde_json::{Value, json};
+use fen_json::responses::{Date, Id, MinorUnits};
+use fen_json::schema::StringKind;
+use schemars::JsonSchema;
+use serde::Serialize;
 use std::sync::Arc;
 use thiserror::Error;
+
+pub(super) const DOCUMENT_FORMATS: [(&str, DocumentFormat); 2] =
+    [("pdf", DocumentFormat::Pdf), ("csv", DocumentFormat::Csv)];
+pub(super) const DUPLICATE_POLICIES: [(&str, DuplicatePolicy); 3] = [
+    ("hold", DuplicatePolicy::Hold),
+    ("pay_again", DuplicatePolicy::PayAgain),
+    ("pay_only_new", DuplicatePolicy::PayOnlyNew),
+];
+pub(super) const FILE_REPORT_FORMATS: [(&str, ReportFormat); 3] =
+    [("csv", ReportFormat::Csv), ("ndjson", ReportFormat::Ndjson), ("xml", ReportFormat::StatusReport)];
 
 /// A request to a workflow.
 pub(super) struct WorkflowRequest<'a> {
@@ -173,15 +185,11 @@ fn download_response(download: Download) -> Response {
 
 pub(super) fn erase_customer(request: &WorkflowRequest<'_>) -> WorkflowResult {
     let missing = request.user_workflows.erase_customer(customer_number(parse_id(request.path_id)?))?;
-    Ok(ok_json(json!({ "missing": missing }).to_string()))
+    Ok(ok_json(to_json(&CustomerChange { missing })))
 }
 
 fn download_document(request: &WorkflowRequest<'_>, subject: DocumentSubject) -> WorkflowResult {
-    let format = parse_choice_parameter(
-        request.query,
-        "format",
-        &[("pdf", DocumentFormat::Pdf), ("csv", DocumentFormat::Csv)],
-    )?;
+    let format = parse_choice_parameter(request.query, "format", &DOCUMENT_FORMATS)?;
     let language = parse_choice_parameter(
         request.query,
         "language",
@@ -212,51 +220,87 @@ pub(super) fn download_receipt(request: &WorkflowRequest<'_>) -> WorkflowResult 
     download_document(request, DocumentSubject::Receipt(parse_id(request.path_id)?))
 }
 
-fn payment_file_json(entry: &BatchEntry) -> Value {
-    let (file, progress) = (&entry.file, &entry.progress);
-    let next_on = Date::from_business_date(entry.next_on).filter(|_| entry.state == BatchState::Waits);
-    json!({
-        "id": file.key.to_string(), "message_id": file.message_id, "format": file.format,
-        "state": entry.state.name(), "ledger": file.ledger.get(), "items": file.items,
-        "sum": file.sum.to_string(), "processed": progress.position, "accepted": progress.taken,
-        "accepted_sum": progress.taken_sum.to_string(), "rejected": progress.refused, "next_on": next_on,
-        "submitted_by": file.submitted_by, "approved_by": entry.released_by, "cancelled_by": entry.cancelled_by,
-        "submitted_at": format_timestamp(entry.submitted_at.get() / 1_000_000),
-    })
+/// Payment files, newest first.
+#[derive(Serialize, JsonSchema)]
+pub(super) struct PaymentFileList {
+    files: Vec<PaymentFile>,
+}
+
+/// A submitted payment file and its progress.
+#[derive(Serialize, JsonSchema)]
+struct PaymentFile {
+    id: Id,
+    message_id: String,
+    format: String,
+    #[schemars(transform = StringKind("PaymentFileState"))]
+    state: &'static str,
+    /// The currency; 0 if there are several or the caller may not see the sum
+    ledger: u32,
+    items: u64,
+    sum: MinorUnits<u128>,
+    /// The number of items with an outcome
+    processed: u64,
+    accepted: u64,
+    accepted_sum: MinorUnits<u128>,
+    rejected: u64,
+    /// With state `waits`: the date on which the next items are due
+    next_on: Option<Date>,
+    submitted_by: String,
+    approved_by: String,
+    cancelled_by: String,
+    #[schemars(transform = StringKind("time"))]
+    submitted_at: String,
+}
+
+impl From<BatchEntry> for PaymentFile {
+    fn from(entry: BatchEntry) -> Self {
+        let (file, progress) = (entry.file, entry.progress);
+        Self {
+            id: Id(file.key),
+            message_id: file.message_id,
+            format: file.format,
+            state: entry.state.name(),
+            ledger: file.ledger.get(),
+            items: file.items,
+            sum: MinorUnits(file.sum.get()),
+            processed: progress.position,
+            accepted: progress.taken,
+            accepted_sum: MinorUnits(progress.taken_sum.get()),
+            rejected: progress.refused,
+            next_on: Date::from_business_date(entry.next_on).filter(|_| entry.state == BatchState::Waits),
+            submitted_by: file.submitted_by,
+            approved_by: entry.released_by,
+            cancelled_by: entry.cancelled_by,
+            submitted_at: format_timestamp(entry.submitted_at.get() / 1_000_000),
+        }
+    }
+}
+
+fn payment_file_response(entry: BatchEntry) -> Response {
+    ok_json(to_json(&PaymentFile::from(entry)))
 }
 
 pub(super) fn list_files(request: &WorkflowRequest<'_>) -> WorkflowResult {
-    let files: Vec<Value> =
-        request.user_workflows.list_payment_files()?.iter().map(payment_file_json).collect();
-    Ok(ok_json(json!({ "files": files }).to_string()))
+    let files = request.user_workflows.list_payment_files()?.into_iter().map(Into::into).collect();
+    Ok(ok_json(to_json(&PaymentFileList { files })))
 }
 
 pub(super) fn lookup_file(request: &WorkflowRequest<'_>) -> WorkflowResult {
-    Ok(ok_json(
-        payment_file_json(&request.user_workflows.find_payment_file(parse_id(request.path_id)?)?).to_string(),
-    ))
+    Ok(payment_file_response(request.user_workflows.find_payment_file(parse_id(request.path_id)?)?))
 }
 
 pub(super) fn submit_file(request: &WorkflowRequest<'_>) -> WorkflowResult {
-    let policies = [
-        ("hold", DuplicatePolicy::Hold),
-        ("pay_again", DuplicatePolicy::PayAgain),
-        ("pay_only_new", DuplicatePolicy::PayOnlyNew),
-    ];
-    let duplicates = parse_choice_parameter(request.query, "duplicates", &policies)?;
+    let duplicates = parse_choice_parameter(request.query, "duplicates", &DUPLICATE_POLICIES)?;
     let (rules, message_id) = (
         request.query.parameter_text("rules").unwrap_or_default(),
         request.query.parameter_text("message_id"),
     );
     let entry = request.user_workflows.submit_file(request.body, rules, message_id, duplicates)?;
-    Ok(ok_json(payment_file_json(&entry).to_string()))
+    Ok(payment_file_response(entry))
 }
 
 fn apply_file_action(request: &WorkflowRequest<'_>, action: PaymentFileAction) -> WorkflowResult {
-    Ok(ok_json(
-        payment_file_json(&request.user_workflows.apply_file_action(parse_id(request.path_id)?, action)?)
-            .to_string(),
-    ))
+    Ok(payment_file_response(request.user_workflows.apply_file_action(parse_id(request.path_id)?, action)?))
 }
 
 pub(super) fn approve_file(request: &WorkflowRequest<'_>) -> WorkflowResult {
@@ -272,9 +316,7 @@ pub(super) fn resume_file(request: &WorkflowRequest<'_>) -> WorkflowResult {
 }
 
 pub(super) fn download_payment_file_report(request: &WorkflowRequest<'_>) -> WorkflowResult {
-    let formats =
-        [("csv", ReportFormat::Csv), ("ndjson", ReportFormat::Ndjson), ("xml", ReportFormat::StatusReport)];
-    let format = parse_choice_parameter(request.query, "format", &formats)?;
+    let format = parse_choice_parameter(request.query, "format", &FILE_REPORT_FORMATS)?;
     Ok(download_response(
         request.user_workflows.build_file_status_report(parse_id(request.path_id)?, format)?,
     ))

@@ -1,14 +1,10 @@
 //! The JSON form of `create_customer` and `add_account`.
 
 use crate::FieldError;
-use crate::reply::JsonResponse;
 use crate::values::{Id, not_null};
-use crate::write::append;
-use fen_book::{CreateAccountStatus, TimestampedStatus};
-use fen_ledger::{NewAccount, OpenedAccount};
+use fen_ledger::NewAccount;
 use schemars::JsonSchema;
 use serde::Deserialize;
-use std::fmt::Write as _;
 
 /// The first account of a new customer.
 #[derive(Deserialize, JsonSchema)]
@@ -53,13 +49,5 @@ impl AddAccount {
 
     pub(crate) fn account(&self) -> NewAccount {
         CreateCustomer { id: self.id, ledger: self.ledger, code: self.code }.account()
-    }
-}
-
-impl JsonResponse for (TimestampedStatus<CreateAccountStatus>, OpenedAccount) {
-    fn append_json(&self, out: &mut String) {
-        let (TimestampedStatus { timestamp, status }, OpenedAccount { account_id, customer_id }) = self;
-        append!(out, "{{\"timestamp\":{timestamp},\"status\":\"{status}\",");
-        append!(out, "\"account_id\":\"{account_id}\",\"customer_id\":\"{customer_id}\"}}");
     }
 }

@@ -59,6 +59,8 @@ pub use fields::{
     parse_integer, parse_minor_units, parse_string, require_field, unknown_field,
 };
 pub use parse::{SyntaxError, parse, parse_request};
+pub use read::read_request;
+pub use values::ExactMoney;
 
 use std::borrow::Cow;
 use std::fmt::Write as _;

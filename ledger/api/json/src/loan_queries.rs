@@ -4,7 +4,7 @@ use crate::FieldError;
 use crate::command_fields::CommandFields;
 use crate::loan_reply::{ComponentAmounts, LoanResponse};
 use crate::read::{And, Object};
-use crate::report_request::{QueryParameter, ReportParameters, ReportRequest};
+use crate::report_request::{ParameterType as Type, QueryParameter, ReportParameters, ReportRequest};
 use crate::requests;
 use crate::responses::{MinorUnits, ToResponse as _, responses};
 use crate::values::{Date, Id};
@@ -88,7 +88,7 @@ struct Quote {
 impl ReportRequest for PayoffQuoteRequest {
     const PARAMETERS: ReportParameters = ReportParameters::Query(&[QueryParameter::new(
         "on",
-        "date",
+        Type::Date,
         "The settlement date; defaults to the business date",
     )]);
 
@@ -137,17 +137,21 @@ struct Preview {
 
 impl ReportRequest for ReschedulePreviewRequest {
     const PARAMETERS: ReportParameters = ReportParameters::Query(&[
-        QueryParameter::new("effective_on", "date", "The effective date; defaults to the business date"),
-        QueryParameter::new("from", "date", "The due date to move; requires `to`"),
-        QueryParameter::new("to", "date", "Its new date"),
-        QueryParameter::new("rate", "decimal", "The new rate, in percent"),
-        QueryParameter::new("periods", "u16", "The new number of instalments"),
+        QueryParameter::new("effective_on", Type::Date, "The effective date; defaults to the business date"),
+        QueryParameter::new("from", Type::Date, "The due date to move; requires `to`"),
+        QueryParameter::new("to", Type::Date, "Its new date"),
+        QueryParameter::new("rate", Type::Decimal, "The new rate, in percent"),
+        QueryParameter::new("periods", Type::U16, "The new number of instalments"),
         QueryParameter::new(
             "first_due_on",
-            "date",
+            Type::Date,
             "With `periods`, restructures the debt from this due date",
         ),
-        QueryParameter::new("reamortise", "bool", "Spreads the arrears over the remaining instalments"),
+        QueryParameter::new(
+            "reamortise",
+            Type::Boolean,
+            "Spreads the arrears over the remaining instalments",
+        ),
     ]);
 
     fn read(line: Object) -> Result<Self, FieldError> {

@@ -1,41 +1,12 @@
-//! Loan responses of `exec`: outcomes, day-end results, and loans with their instalments.
+//! Loan responses of `exec`: loans with their instalments.
 
-use super::reply::JsonResponse;
 use crate::products::rate_period_name;
 use crate::responses::{MinorUnits, ToResponse as _, responses};
-use crate::write_json_string;
-use fen_book::loan::day_end::DayEndReply;
+use fen_book::Book;
 use fen_book::loan::money::{Money, Parts};
 use fen_book::loan::order::LoanId;
-use fen_book::loan::product_status::ProductStatus;
 use fen_book::loan::row::ScheduleRow;
 use fen_book::loan::view::LoanView;
-use fen_book::{Book, TimestampedStatus};
-use fen_terms::Day;
-use std::fmt::Write as _;
-
-/// Appends formatted text. Writing to a string cannot fail.
-macro_rules! put {
-    ($out:expr, $($format:tt)*) => { write!($out, $($format)*).expect("writing to a string cannot fail") };
-}
-
-impl JsonResponse for TimestampedStatus<ProductStatus> {
-    fn append_json(&self, out: &mut String) {
-        put!(out, "{{\"timestamp\":{},\"status\":\"{}\"}}", self.timestamp, self.status.name());
-    }
-}
-
-impl JsonResponse for DayEndReply {
-    fn append_json(&self, out: &mut String) {
-        let TimestampedStatus { timestamp, status } = self.outcome;
-        put!(out, "{{\"timestamp\":{timestamp},\"status\":\"{status}\",\"business_date\":");
-        match Day::from_number(self.business_date.get()) {
-            Some(day) => write_json_string(out, &day.to_string()),
-            None => out.push_str("null"),
-        }
-        put!(out, ",\"loans\":{}}}", self.loans);
-    }
-}
 
 responses! {
     /// An amount broken down by component.

@@ -18,6 +18,8 @@ use fen_book::loan::product::{LendingLimits, Product, SpecifiedTerms};
 use fen_terms::{
     Accrual, Amortisation, DayCount, FlatBase, InterestMethod, LaterDraws, Percent, RateBasis, Rounding,
 };
+use schemars::JsonSchema;
+use serde::Serialize;
 use serde_json::{Map, Value, json};
 
 /// Parses a product from fields as accepted by `put_product` or returned by `lookup_products`.
@@ -61,18 +63,33 @@ pub struct ProductResponse {
     pub version: u32,
 }
 
+/// The current version of a loan product.
+#[derive(Serialize, JsonSchema)]
+pub(crate) struct LoanProduct {
+    /// The fields of `put_product`, which the API description copies from that request.
+    #[serde(flatten)]
+    #[schemars(skip)]
+    definition: Map<String, Value>,
+    product_version: u32,
+    /// The fields that have their default value
+    defaults: Vec<&'static str>,
+    /// The fields that each loan specifies
+    left_to_loans: Vec<&'static str>,
+}
+
 impl ProductResponse {
     /// Returns the fields of the response.
     pub fn to_json_object(&self) -> Value {
         let terms = list_product_terms(&self.product);
-        let names = |source: TermSource| -> Vec<&str> {
+        let names = |source: TermSource| -> Vec<&'static str> {
             terms.iter().filter(|term| term.source == source).map(|term| term.name).collect()
         };
-        let mut fields = product_definition_fields(&self.product);
-        fields.insert("product_version".to_owned(), json!(self.version));
-        fields.insert("defaults".to_owned(), json!(names(TermSource::Default)));
-        fields.insert("left_to_loans".to_owned(), json!(names(TermSource::SetPerLoan)));
-        Value::Object(fields)
+        json!(LoanProduct {
+            definition: product_definition_fields(&self.product),
+            product_version: self.version,
+            defaults: names(TermSource::Default),
+            left_to_loans: names(TermSource::SetPerLoan),
+        })
     }
 }
 

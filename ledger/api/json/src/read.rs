@@ -114,6 +114,11 @@ impl<'j> Object<'j> {
     }
 }
 
+/// Reads a request struct from a JSON object.
+pub fn read_request<T: DeserializeOwned + JsonSchema>(json: &Json) -> Result<T, FieldError> {
+    Object::new(json)?.read()
+}
+
 /// Converts the elements of the list in the field `name`, and gives an error the path of its element.
 pub(crate) fn convert_each<A, B>(
     name: &str,

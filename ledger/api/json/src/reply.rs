@@ -1,23 +1,24 @@
 //! Responses of `exec`, one per line. Ids, amounts, balances and `user_data_128` are strings, because most
 //! JSON parsers would round them. All other integers are numbers.
 
+pub mod outcomes;
+
 use crate::abbreviate::abbreviate;
 use crate::responses::{Id, MinorUnits, responses};
+use crate::write::append;
 use crate::{FieldError, write_json_string};
 use fen_book::agreement::status::AgreementStatus;
+use fen_book::loan::day_end::DayEndReply;
+use fen_book::loan::product_status::ProductStatus;
 use fen_book::loan::status::LoanStatus;
 use fen_book::{
     Account, AccountFlags, AccountWithReservations, Balances, BalancesAfterEntry, ChainOutcome,
     CreateAccountStatus, CreateTransferStatus, OpenPending, OpeningStatus, SetLimitStatus, Timestamp,
     TimestampedStatus, Transfer, TransferFlags, TransferOutcomeWithBalances,
 };
+use fen_ledger::OpenedAccount;
 use serde::Serialize;
 use std::fmt::Write as _;
-
-/// Appends formatted text. Writing to a string cannot fail.
-macro_rules! append {
-    ($out:expr, $($format:tt)*) => { write!($out, $($format)*).expect("writing to a string cannot fail") };
-}
 
 /// A result that can be written as one JSON value.
 pub trait JsonResponse {
@@ -74,51 +75,6 @@ impl<T: JsonResponse> JsonResponse for Option<T> {
 impl JsonResponse for Timestamp {
     fn append_json(&self, out: &mut String) {
         append!(out, "{self}");
-    }
-}
-
-/// Implements JSON output for outcomes that carry only a status.
-macro_rules! outcomes {
-    ($($status:ty),*) => {$(
-        impl JsonResponse for TimestampedStatus<$status> {
-            fn append_json(&self, out: &mut String) {
-                append!(out, "{{\"timestamp\":{},\"status\":\"{}\"}}", self.timestamp, self.status);
-            }
-        }
-    )*};
-}
-
-outcomes!(CreateAccountStatus, CreateTransferStatus, SetLimitStatus, LoanStatus, AgreementStatus);
-
-impl JsonResponse for TimestampedStatus<OpeningStatus> {
-    fn append_json(&self, out: &mut String) {
-        let TimestampedStatus { timestamp, status } = self;
-        append!(out, "{{\"timestamp\":{timestamp},\"status\":\"{}\"", status.account);
-        if let Some(transfer) = status.transfer {
-            append!(out, ",\"opening_balance\":\"{transfer}\"");
-        }
-        out.push('}');
-    }
-}
-
-impl JsonResponse for TransferOutcomeWithBalances {
-    fn append_json(&self, out: &mut String) {
-        append!(out, "{{\"timestamp\":{},\"status\":\"{}\"", self.outcome.timestamp, self.outcome.status);
-        for (name, balances) in [("debit_balances", self.debit), ("credit_balances", self.credit)] {
-            append!(out, ",\"{name}\":");
-            match balances {
-                None => out.push_str("null"),
-                Some(balances) => out.push_str(&to_json(&BalancesResponse::from(&balances))),
-            }
-        }
-        out.push('}');
-    }
-}
-
-impl JsonResponse for ChainOutcome {
-    fn append_json(&self, out: &mut String) {
-        let TimestampedStatus { timestamp, status } = self.outcome;
-        append!(out, "{{\"timestamp\":{timestamp},\"status\":\"{status}\",\"members\":{}}}", self.members);
     }
 }
 
@@ -207,6 +163,17 @@ impl_json_response! {
     Transfer => TransferResponse,
     AccountWithReservations => PositionResponse,
     BalancesAfterEntry => BalanceLineResponse,
+    TimestampedStatus<CreateAccountStatus> => outcomes::AccountOutcome,
+    TimestampedStatus<OpeningStatus> => outcomes::AccountOutcome,
+    (TimestampedStatus<CreateAccountStatus>, OpenedAccount) => outcomes::OpenedAccount,
+    TimestampedStatus<CreateTransferStatus> => outcomes::TransferOutcome,
+    TransferOutcomeWithBalances => outcomes::TransferOutcome,
+    TimestampedStatus<ProductStatus> => outcomes::ProductOutcome,
+    TimestampedStatus<SetLimitStatus> => outcomes::LimitOutcome,
+    ChainOutcome => outcomes::ChainOutcome,
+    TimestampedStatus<LoanStatus> => outcomes::LoanOutcome,
+    TimestampedStatus<AgreementStatus> => outcomes::AgreementOutcome,
+    DayEndReply => outcomes::DayEndOutcome,
 }
 
 /// Serializes plain data as JSON.
@@ -238,6 +205,20 @@ mod tests {
              \"credits_posted\":\"340282366920938463463374607431768211455\",\"user_data_128\":\"0\",\
              \"user_data_64\":18446744073709551615,\"user_data_32\":0,\"ledger\":156,\"code\":1,\
              \"flags\":[\"history\",\"closed\"],\"timestamp\":9},null]}"
+        );
+    }
+
+    #[test]
+    fn outcome_has_details_only_on_request() {
+        let outcome =
+            TimestampedStatus { timestamp: Timestamp::new(9), status: CreateTransferStatus::Exists };
+        assert_eq!(
+            format_response("x", &[outcome]),
+            r#"{"op":"x","results":[{"timestamp":9,"status":"exists"}]}"#
+        );
+        assert_eq!(
+            format_response("x", &[TransferOutcomeWithBalances { outcome, debit: None, credit: None }]),
+            r#"{"op":"x","results":[{"timestamp":9,"status":"exists","debit_balances":null,"credit_balances":null}]}"#
         );
     }
 

@@ -13,7 +13,7 @@ mod queries;
 mod search;
 mod statement;
 
-pub use crate::report_request::{QueryParameter, ReportParameters};
+pub use crate::report_request::{ParameterType, QueryParameter, ReportParameters};
 pub use document::{ReportDocument, ReportDocuments};
 pub use owner::ReportOwner;
 pub use portfolio::{PortfolioResponse, format_portfolio, format_portfolio_with_models};
@@ -27,9 +27,10 @@ pub use statement::{
     loan_postings_with_requesters, statement_with_requesters,
 };
 
-use crate::reply::{BalanceLineResponse, PositionResponse, to_json};
+use crate::product_reply::LoanProduct;
+use crate::reply::{BalanceLineResponse, PositionResponse, outcomes, to_json};
 use crate::responses::{Date, MinorUnits, responses};
-use crate::schema::{DescribeResponse, Schemas, describe_responses};
+use crate::schema::{DescribeType, Schemas, describe_responses};
 use fen_book::BusinessDate;
 use fen_ledger::Total;
 use fen_ledger::reports::{DayEndStatus, TrialBalanceLine};
@@ -38,7 +39,7 @@ use schemars::SchemaGenerator;
 
 /// Returns the schemas of the responses that are declared as structs.
 pub fn response_schemas() -> Schemas {
-    let others: [DescribeResponse; _] = [
+    let others: [DescribeType; _] = [
         SchemaGenerator::subschema_for::<PositionResponse>,
         SchemaGenerator::subschema_for::<BalanceLineResponse>,
         SchemaGenerator::subschema_for::<StatementResponse>,
@@ -49,6 +50,16 @@ pub fn response_schemas() -> Schemas {
         SchemaGenerator::subschema_for::<TransferPageResponse>,
         SchemaGenerator::subschema_for::<AccountPageResponse>,
         SchemaGenerator::subschema_for::<TurnoversResponse>,
+        SchemaGenerator::subschema_for::<LoanProduct>,
+        SchemaGenerator::subschema_for::<outcomes::AccountOutcome>,
+        SchemaGenerator::subschema_for::<outcomes::OpenedAccount>,
+        SchemaGenerator::subschema_for::<outcomes::TransferOutcome>,
+        SchemaGenerator::subschema_for::<outcomes::ProductOutcome>,
+        SchemaGenerator::subschema_for::<outcomes::LimitOutcome>,
+        SchemaGenerator::subschema_for::<outcomes::ChainOutcome>,
+        SchemaGenerator::subschema_for::<outcomes::LoanOutcome>,
+        SchemaGenerator::subschema_for::<outcomes::AgreementOutcome>,
+        SchemaGenerator::subschema_for::<outcomes::DayEndOutcome>,
     ];
     describe_responses(Report::REST_ROUTES.iter().map(|report| report.describe_result).chain(others))
 }

@@ -2,7 +2,9 @@
 
 use crate::FieldError;
 use crate::read::Object;
+use crate::schema::{integer_schema, schema_reference, string_schema};
 use fen_book::AccountId;
+use serde_json::{Value, json};
 
 /// The parameters of a report.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -18,13 +20,61 @@ pub enum ReportParameters {
     Query(&'static [QueryParameter]),
 }
 
+/// The type of a parameter in a query string, a path or a header.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum ParameterType {
+    /// `true` or `false`.
+    Boolean,
+    /// An unsigned 16-bit integer.
+    U16,
+    /// An unsigned 32-bit integer.
+    U32,
+    /// An unsigned 64-bit integer.
+    U64,
+    /// An integer from the first number to the second, inclusive.
+    Between(u16, u16),
+    /// Any text.
+    Text,
+    /// A 128-bit id.
+    Id,
+    /// A date.
+    Date,
+    /// A decimal number.
+    Decimal,
+    /// An amount in minor units.
+    Money,
+    /// A value of the enumeration that has this name in the API description.
+    Enumeration(&'static str),
+}
+
+impl ParameterType {
+    /// Returns the type's JSON schema.
+    pub fn schema(self) -> Value {
+        match self {
+            Self::Boolean => json!({"type": "boolean"}),
+            Self::U16 => integer_schema::<u16>(),
+            Self::U32 => integer_schema::<u32>(),
+            Self::U64 => integer_schema::<u64>(),
+            Self::Between(min, max) => {
+                json!({"type": "integer", "format": "int32", "minimum": min, "maximum": max})
+            }
+            Self::Text => string_schema("text").to_value(),
+            Self::Id => string_schema("id").to_value(),
+            Self::Date => string_schema("date").to_value(),
+            Self::Decimal => string_schema("decimal").to_value(),
+            Self::Money => string_schema("money").to_value(),
+            Self::Enumeration(name) => schema_reference(name),
+        }
+    }
+}
+
 /// An optional parameter of a report.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct QueryParameter {
     /// The name of the field.
     pub name: &'static str,
-    /// The type in the REST schemas, such as `date`, `decimal`, `u16` or `bool`.
-    pub schema_type: &'static str,
+    /// The type of the value.
+    pub value_type: ParameterType,
     /// The description.
     pub description: &'static str,
 }
@@ -32,10 +82,10 @@ pub struct QueryParameter {
 impl QueryParameter {
     pub(crate) const fn new(
         name: &'static str,
-        schema_type: &'static str,
+        value_type: ParameterType,
         description: &'static str,
     ) -> Self {
-        Self { name, schema_type, description }
+        Self { name, value_type, description }
     }
 }
 

@@ -44,7 +44,7 @@ pub fn string_schema(kind: &str) -> Schema {
 }
 
 /// Returns the schema of an integer type.
-pub fn integer_schema<T: JsonSchema>() -> Value {
+pub(crate) fn integer_schema<T: JsonSchema>() -> Value {
     let mut schema = T::json_schema(&mut settings().into_generator());
     use_signed_integer_formats(&mut schema);
     schema.to_value()
@@ -71,7 +71,7 @@ macro_rules! string_type {
 pub(crate) use string_type;
 
 /// Returns the schemas of the requests that `describe` lists, and of the objects within them.
-pub(crate) fn describe_requests(describe: impl FnOnce(&mut SchemaGenerator) -> Schemas) -> Schemas {
+pub fn describe_requests(describe: impl FnOnce(&mut SchemaGenerator) -> Schemas) -> Schemas {
     let mut generator = settings().into_generator();
     let mut schemas = describe(&mut generator);
     schemas.extend(generator.take_definitions(false));
@@ -82,11 +82,11 @@ pub(crate) fn describe_requests(describe: impl FnOnce(&mut SchemaGenerator) -> S
     schemas
 }
 
-/// A function that adds a response's schema to a generator, and returns the reference to it.
-pub(crate) type DescribeResponse = fn(&mut SchemaGenerator) -> Schema;
+/// A function that adds a type's schema to a generator, and returns the reference to it.
+pub type DescribeType = fn(&mut SchemaGenerator) -> Schema;
 
 /// Returns the schemas of these responses, and of the objects within them.
-pub(crate) fn describe_responses(responses: impl IntoIterator<Item = DescribeResponse>) -> Schemas {
+pub fn describe_responses(responses: impl IntoIterator<Item = DescribeType>) -> Schemas {
     let mut generator = settings()
         .for_serialize()
         .with_transform(RecursiveTransform(use_signed_integer_formats))
@@ -114,7 +114,7 @@ fn simplify_response(schema: &mut Schema) {
 }
 
 /// Returns the name of a response in the API description.
-pub(crate) fn response_name(describe: DescribeResponse) -> String {
+pub(crate) fn response_name(describe: DescribeType) -> String {
     let schema = describe(&mut settings().into_generator());
     let reference = schema.get("$ref").and_then(Value::as_str).unwrap_or_default();
     public_name(reference.rsplit('/').next().unwrap_or_default())
@@ -126,8 +126,9 @@ fn public_name(name: &str) -> String {
     name.trim_end_matches("Response").trim_end_matches("View").to_owned()
 }
 
-/// Replaces the strings in the schema of a response's field with those of this [kind](string_schema).
-pub(crate) struct StringKind(pub(crate) &'static str);
+/// Replaces the strings in the schema of a field with those of this [kind](string_schema).
+#[derive(Debug)]
+pub struct StringKind(pub &'static str);
 
 impl Transform for StringKind {
     fn transform(&mut self, schema: &mut Schema) {
@@ -144,7 +145,7 @@ impl Transform for StringKind {
 }
 
 /// Returns a schema that also allows `null`.
-pub fn nullable_schema(mut schema: Value) -> Value {
+fn nullable_schema(mut schema: Value) -> Value {
     if schema.get("$ref").is_some() {
         return json!({"oneOf": [schema, {"type": "null"}]});
     }

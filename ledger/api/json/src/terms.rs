@@ -4,7 +4,7 @@
 
 use crate::read::{And, Object, Units};
 use crate::values::{self, CurrencyCode, Date, Named, Percentage, TermsMoney};
-use crate::{FieldError, FieldPath, Json, expect_object, parse_string, unknown_field};
+use crate::{FieldError, FieldPath, Json, parse_string};
 use fen_book::loan::product::SpecifiedTerms;
 use fen_terms::{
     Accrual, Amortisation, Currency, Day, DayCount, Draw, Fee, FlatBase, InterestMethod, LaterDraws, Percent,
@@ -12,7 +12,6 @@ use fen_terms::{
 };
 use schemars::JsonSchema;
 use serde::Deserialize;
-use std::borrow::Cow;
 
 /// The terms that a product specifies or leaves to each loan.
 #[derive(Deserialize, JsonSchema)]
@@ -191,51 +190,6 @@ fn instalment_timing(terms: &SpecifiedTerms) -> Result<Timing, FieldError> {
         return Err(FieldError::new("first_due_on", "must be the first of due_dates"));
     }
     Ok(Timing::Dates { due_dates, period })
-}
-
-/// The fields of one object, checked to contain no unknown name.
-pub struct ObjectFields<'j, 'a> {
-    fields: &'j [(Cow<'a, str>, Json<'a>)],
-    path: &'j FieldPath<'j>,
-}
-
-impl<'j, 'a> ObjectFields<'j, 'a> {
-    /// Returns the fields of `json`, which must all be in `known`.
-    pub fn from_json(
-        json: &'j Json<'a>,
-        path: &'j FieldPath<'j>,
-        known: &[&str],
-    ) -> Result<Self, FieldError> {
-        let fields = expect_object(json, path)?;
-        match fields.iter().find(|(name, _)| !known.contains(&name.as_ref())) {
-            Some((name, _)) => Err(unknown_field(&path.field(name), known)),
-            None => Ok(Self { fields, path }),
-        }
-    }
-
-    /// Returns the path of a field, whether or not it is present.
-    pub fn path_of<'p>(&'p self, name: &'p str) -> FieldPath<'p> {
-        self.path.field(name)
-    }
-
-    /// Parses an optional field. `null` counts as absent.
-    pub fn parse_optional<T>(
-        &self,
-        name: &str,
-        read: impl FnOnce(&Json, &FieldPath) -> Result<T, FieldError>,
-    ) -> Result<Option<T>, FieldError> {
-        let field = self.fields.iter().find(|(field, json)| field == name && *json != Json::Null);
-        field.map(|(_, json)| read(json, &self.path.field(name))).transpose()
-    }
-
-    /// Parses a required field.
-    pub fn parse_required<T>(
-        &self,
-        name: &str,
-        read: impl FnOnce(&Json, &FieldPath) -> Result<T, FieldError>,
-    ) -> Result<T, FieldError> {
-        self.parse_optional(name, read)?.ok_or_else(|| self.path.field(name).field_error("is missing"))
-    }
 }
 
 /// Parses a percentage that is given as a string.

@@ -147,8 +147,8 @@ text_field!(MoneyOrDue, "money_or_due", "an integer", |text| match text {
 });
 
 /// An amount in minor units, where `"max"` has no meaning.
-#[derive(Clone, Copy, Default)]
-pub(crate) struct ExactMoney(pub(crate) Amount);
+#[derive(Clone, Copy, Default, Debug)]
+pub struct ExactMoney(pub Amount);
 text_field!(ExactMoney, "money", "an integer", |text| parse_decimal_integer(text, u128::MAX)
     .map(Amount::new));
 

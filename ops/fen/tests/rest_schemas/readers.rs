@@ -1,5 +1,4 @@
-//! Compares request schemas with what the node accepts. Some requests are declared by hand, and the others have
-//! checks that their structs do not express.
+//! Compares request schemas with what the node accepts. Requests have checks that their structs do not express.
 
 use super::validator::ApiDescription;
 use fen_json::FieldError;

@@ -1908,7 +1908,7 @@ class EndSweepRequest:
 class ErrorCause:
     """The reason why a request failed. Each name has its own fields."""
     name: str
-    """A stable name, such as missing_role. Later releases may add names."""
+    """A stable name, such as `missing_role`. Later releases may add names."""
     behaviour_version: int | None = None
     """The behaviour version that the request needs."""
     field: str | None = None

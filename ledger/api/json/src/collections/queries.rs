@@ -1,7 +1,7 @@
 //! The parameters of work lists and portfolio reports.
 
 use crate::read::{And, Object};
-use crate::report_request::{QueryParameter, ReportParameters, ReportRequest};
+use crate::report_request::{ParameterType as Type, QueryParameter, ReportParameters, ReportRequest};
 use crate::values::{Date, Label, Named, text_field};
 use crate::{FieldError, parse_id, write_json_string};
 use fen_book::Book;
@@ -20,14 +20,15 @@ pub const DUE_SOON_DAYS_MAX: u32 = 366;
 pub const REPORT_MONTHS_MAX: u32 = 600;
 
 const PRODUCTS_PARAMETER: QueryParameter =
-    QueryParameter::new("product_ids", "text", "Products, separated by commas");
+    QueryParameter::new("product_ids", Type::Text, "Products, separated by commas");
 const OFFICER_PARAMETER: QueryParameter =
-    QueryParameter::new("officer", "text", "A loan officer; empty for none");
-const BRANCH_PARAMETER: QueryParameter = QueryParameter::new("branch", "text", "A branch; empty for none");
+    QueryParameter::new("officer", Type::Text, "A loan officer; empty for none");
+const BRANCH_PARAMETER: QueryParameter =
+    QueryParameter::new("branch", Type::Text, "A branch; empty for none");
 const LIMIT_PARAMETER: QueryParameter =
-    QueryParameter::new("limit", "u16:1..500", "Loans per page; defaults to 50");
+    QueryParameter::new("limit", Type::Between(1, 500), "Loans per page; defaults to 50");
 const CURSOR_PARAMETER: QueryParameter =
-    QueryParameter::new("after", "text", "The `next` cursor of the previous page");
+    QueryParameter::new("after", Type::Text, "The `next` cursor of the previous page");
 
 /// A request for one page of the overdue loans.
 #[derive(Clone, Default, PartialEq, Eq, Debug)]
@@ -187,10 +188,10 @@ impl ReportRequest for WorkListQuery {
         PRODUCTS_PARAMETER,
         OFFICER_PARAMETER,
         BRANCH_PARAMETER,
-        QueryParameter::new("days_min", "u32", "The minimum days past due"),
-        QueryParameter::new("days_max", "u32", "The maximum days past due"),
-        QueryParameter::new("amount_min", "money", "The minimum outstanding principal"),
-        QueryParameter::new("sort", "text", "days (the default) or amount; the largest comes first"),
+        QueryParameter::new("days_min", Type::U32, "The minimum days past due"),
+        QueryParameter::new("days_max", Type::U32, "The maximum days past due"),
+        QueryParameter::new("amount_min", Type::Money, "The minimum outstanding principal"),
+        QueryParameter::new("sort", Type::Text, "days (the default) or amount; the largest comes first"),
         LIMIT_PARAMETER,
         CURSOR_PARAMETER,
     ]);
@@ -228,7 +229,7 @@ impl ReportRequest for LoansDueSoonQuery {
         BRANCH_PARAMETER,
         QueryParameter::new(
             "days",
-            "u16:0..366",
+            Type::Between(0, 366),
             "The number of days after the business date; defaults to 0",
         ),
         LIMIT_PARAMETER,
@@ -260,9 +261,13 @@ impl ReportRequest for PortfolioQuery {
         PRODUCTS_PARAMETER,
         OFFICER_PARAMETER,
         BRANCH_PARAMETER,
-        QueryParameter::new("by", "text", "The breakdown: total (the default), product, officer or branch"),
-        QueryParameter::new("as_of", "date", "A closed month-end; defaults to now"),
-        QueryParameter::new("months", "u16:0..600", "The number of earlier month-ends to include"),
+        QueryParameter::new(
+            "by",
+            Type::Text,
+            "The breakdown: total (the default), product, officer or branch",
+        ),
+        QueryParameter::new("as_of", Type::Date, "A closed month-end; defaults to now"),
+        QueryParameter::new("months", Type::Between(0, 600), "The number of earlier month-ends to include"),
     ]);
 
     fn read(line: Object) -> Result<Self, FieldError> {

@@ -5,7 +5,7 @@ import fen.client.Wire;
 
 /**
  * The reason why a request failed. Each name has its own fields.
- * @param name A stable name, such as missing_role. Later releases may add names.
+ * @param name A stable name, such as <code>missing_role</code>. Later releases may add names.
  * @param behaviourVersion The behaviour version that the request needs. May be null.
  * @param field The path of the invalid field. May be null.
  * @param limit The maximum that the request exceeds. May be null.
