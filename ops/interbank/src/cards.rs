@@ -82,6 +82,7 @@ fn transaction_totals_json(state: &CardTransaction, currency: Currency) -> Value
         "reserved": amount(state.reserved_amount),
         "captured": amount(state.captured_amount),
         "refunded": amount(state.refunded_amount),
+        "refund_reversed": amount(state.refund_reversed_amount),
         "suspense_debits": amount(state.suspense_debits),
         "suspense_credits": amount(state.suspense_credits),
     })

@@ -151,6 +151,7 @@ impl<'a> CardTransactionHistory<'a> {
     fn build_cardholder_transfers(&self, plan: &CardPostingPlan, expiry_seconds: u32) -> Vec<Transfer> {
         let (step, reserved) = (&plan.step, self.current_state().reserved_amount);
         let is_refund = step.message.kind == CardMessageKind::Refund;
+        let has_refund_code = is_refund || step.message.kind == CardMessageKind::ReverseRefund;
         let transfer = |purpose: &[u8], amount: u128, flags: TransferFlags| Transfer {
             id: self.next_transfer_id(step, purpose),
             debit_account_id: self.card.account,
@@ -164,7 +165,7 @@ impl<'a> CardTransactionHistory<'a> {
                 .unwrap_or_default()
                 .into(),
             flags,
-            ..self.card.zero_amount_transfer(if is_refund { REFUND_CODE } else { PURCHASE_CODE })
+            ..self.card.zero_amount_transfer(if has_refund_code { REFUND_CODE } else { PURCHASE_CODE })
         };
         let mut transfers = Vec::new();
         if step.reserved_amount_after != reserved && reserved > 0 {
@@ -251,14 +252,27 @@ impl<'a> CardTransactionHistory<'a> {
     ) -> Result<(CardStepAndState, bool), ApiError> {
         let mut is_new = false;
         for _ in 0..WRITE_CONFLICT_ATTEMPTS_MAX {
-            match self
+            // An adjustment precedes any response and any other step, even if its message came before a crash.
+            if let Some(adjustment) = self.current_state().due_refund_adjustment() {
+                self.try_append_step(adjustment, config)?;
+                continue;
+            }
+            let mut entries = self
                 .entries
                 .iter()
-                .find(|(step, _)| step.message.message_id_hash == message.message_id_hash)
-            {
-                Some(entry) if entry.0.message == message => return Ok((*entry, !is_new)),
+                .skip_while(|(step, _)| step.message.message_id_hash != message.message_id_hash);
+            match entries.next() {
+                Some((step, state)) if step.message == message => {
+                    let adjusted = entries.take_while(|(step, _)| step.message.is_refund_adjustment()).last();
+                    return Ok(((*step, adjusted.map_or(*state, |(_, state)| *state)), !is_new));
+                }
                 Some(_) => {
                     return Err(ApiError::Conflict("the id belongs to a different message".to_owned()));
+                }
+                None if self.current_state().is_ambiguous_reversal(message) => {
+                    return Err(ApiError::Conflict(
+                        "the purchase has nothing left to release; to reverse its refund, send reverse_refund".to_owned(),
+                    ));
                 }
                 None => is_new = self.try_append_step(message, config)?,
             }

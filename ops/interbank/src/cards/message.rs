@@ -25,10 +25,11 @@ pub(super) enum CardMessageKind {
     /// A final capture without an authorisation.
     #[serde(rename = "present")]
     CaptureWithoutAuth = 7,
+    ReverseRefund = 8,
 }
 
 impl CardMessageKind {
-    pub(super) const ALL: [Self; 7] = [
+    pub(super) const ALL: [Self; 8] = [
         Self::Authorise,
         Self::IncrementalAuth,
         Self::Capture,
@@ -36,6 +37,7 @@ impl CardMessageKind {
         Self::Expire,
         Self::Refund,
         Self::CaptureWithoutAuth,
+        Self::ReverseRefund,
     ];
 
     /// Returns whether the bank may decline the message. The other types report what has already happened.
@@ -47,7 +49,7 @@ impl CardMessageKind {
 /// A valid message, without its card and transaction.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) struct CardMessage {
-    /// The hash of the message's id, or zero for an expiry that the ledger reported.
+    /// The hash of the message's id, or zero for a step that the service added itself.
     pub(super) message_id_hash: u64,
     pub(super) kind: CardMessageKind,
     pub(super) amount: u128,
@@ -65,6 +67,11 @@ impl CardMessage {
         merchant_category: None,
         is_final: true,
     };
+
+    /// Returns whether the service added this step to book a `reverse` against refunds, or to undo that.
+    pub(super) fn is_refund_adjustment(self) -> bool {
+        self.message_id_hash == 0 && self.kind != CardMessageKind::Expire
+    }
 }
 
 /// The body of `POST /v1/cards/messages`.
@@ -140,7 +147,10 @@ impl CardMessageRequest {
             }
             None if matches!(
                 kind,
-                CardMessageKind::Reverse | CardMessageKind::Expire | CardMessageKind::Refund
+                CardMessageKind::Reverse
+                    | CardMessageKind::Expire
+                    | CardMessageKind::Refund
+                    | CardMessageKind::ReverseRefund
             ) =>
             {
                 None

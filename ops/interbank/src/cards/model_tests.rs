@@ -53,6 +53,7 @@ fn random_message_sequence(rng: &mut MessageRng, cards: &[&str]) -> Vec<Value> {
         "reverse",
         "expire",
         "refund",
+        "reverse_refund",
         "present",
         "authorise",
     ];
@@ -62,8 +63,12 @@ fn random_message_sequence(rng: &mut MessageRng, cards: &[&str]) -> Vec<Value> {
             cards[rng.random_below(cards.len())],
             ["5411", "5411", "5814", "5813", "7995"][rng.random_below(5)],
         );
+        let is_purchase = rng.random_below(4) > 0;
+        let later =
+            if is_purchase { &later[..] } else { &["refund", "reverse", "reverse", "reverse_refund"] };
         for index in 0..2 + rng.random_below(5) {
-            let kind = if index == 0 { "authorise" } else { later[rng.random_below(later.len())] };
+            let first = if is_purchase { "authorise" } else { "refund" };
+            let kind = if index == 0 { first } else { later[rng.random_below(later.len())] };
             let has_no_amount = kind == "expire" || (kind == "reverse" && rng.random_below(3) == 0);
             let amount = if has_no_amount { 0 } else { rng.random_euros(if index == 0 { 70 } else { 30 }) };
             let mut message =
@@ -88,7 +93,42 @@ struct ModelPurchase {
     expires_at: u64,
     has_authorisation: bool,
     is_closed: bool,
+    is_purchase: bool,
+    full_reversal_count: u32,
+    refunded: i64,
+    /// What `reverse_refund` messages, and what `reverse` messages, have taken back of the refunds.
+    taken_back: [i64; 2],
     results: BTreeMap<String, &'static str>,
+}
+
+impl ModelPurchase {
+    /// Returns whether a `reverse` could only be meant for the refund of a purchase.
+    fn rejects_reversal(&self, amount: i64) -> bool {
+        let unused = self.approved - self.captured - self.reversed;
+        self.is_purchase
+            && self.refunded > self.taken_back[0]
+            && (self.is_closed || unused <= 0)
+            && unused < amount.max(1)
+    }
+
+    /// Returns how much of the refunds the `reverse` messages take back.
+    fn refunds_reversed(&self) -> i64 {
+        let reversed = if self.full_reversal_count > 0 { i64::MAX } else { self.reversed };
+        if self.is_purchase { 0 } else { reversed.min(self.refunded - self.taken_back[0]).max(0) }
+    }
+
+    fn add_to_refund_totals(&mut self, kind: &str, amount: i64) {
+        match kind {
+            "refund" => self.refunded += amount,
+            "reverse_refund" => self.taken_back[0] += amount,
+            "reverse" => self.full_reversal_count += u32::from(amount == 0),
+            _ => self.is_purchase |= kind != "expire",
+        }
+    }
+}
+
+fn result_of(response: &Value) -> &str {
+    response["result"].as_str().unwrap_or("rejected")
 }
 
 #[derive(Default)]
@@ -125,17 +165,71 @@ impl CardModel {
         }
     }
 
-    fn apply_message(&mut self, message: &Value) -> &'static str {
+    /// Books a refund, or with a negative amount its reversal.
+    fn book_refund(&mut self, transaction: &str, amount: i64, may_debit: bool) {
         let available = self.balance - self.expected_balances()[1];
-        let purchase = self.purchases.entry(string_field(message, "transaction").to_owned()).or_default();
-        if let Some(result) = purchase.results.get(string_field(message, "id")) {
+        let purchase = self.purchases.get_mut(transaction).unwrap();
+        let to_suspense = if amount >= 0 {
+            amount.min(purchase.unpaid_capture_amount)
+        } else if may_debit && -amount <= available {
+            0
+        } else {
+            amount
+        };
+        self.seen_situations.insert(match (amount >= 0, to_suspense == 0) {
+            (true, true) => "refund",
+            (true, false) => "refund to suspense",
+            (false, true) => "refund reversal",
+            (false, false) => "unpaid refund reversal",
+        });
+        (self.balance, self.owed_to_processor) =
+            (self.balance + amount - to_suspense, self.owed_to_processor - amount);
+        purchase.unpaid_capture_amount -= to_suspense;
+    }
+
+    fn is_forbidden(&self, message: &Value) -> bool {
+        message["card"] == "tok_meals"
+            && (self.is_blocked || ["5813", "7995"].contains(&string_field(message, "mcc")))
+    }
+
+    fn apply_message(&mut self, message: &Value) -> &'static str {
+        let [transaction, id, kind] = ["transaction", "id", "type"].map(|field| string_field(message, field));
+        let (amount, is_forbidden) = (parse_whole_euros(&message["amount"]), self.is_forbidden(message));
+        let purchase = self.purchases.entry(transaction.to_owned()).or_default();
+        if let Some(result) = purchase.results.get(id) {
             return result;
         }
+        if kind == "reverse" && purchase.rejects_reversal(amount) {
+            self.seen_situations.insert("rejected");
+            return "rejected";
+        }
+        purchase.add_to_refund_totals(kind, amount);
+        let may_debit = !is_forbidden || purchase.taken_back.iter().sum::<i64>() <= purchase.refunded;
+        let mut result = "accepted";
+        match kind {
+            "refund" => self.book_refund(transaction, amount, true),
+            "reverse_refund" => self.book_refund(transaction, -amount, may_debit),
+            _ => result = self.apply_purchase_message(message),
+        }
+        let purchase = self.purchases.get_mut(transaction).unwrap();
+        purchase.results.insert(id.to_owned(), result);
+        let change = purchase.taken_back[1] - purchase.refunds_reversed();
+        purchase.taken_back[1] -= change;
+        if change != 0 {
+            self.seen_situations.insert("reverse of a refund");
+            self.book_refund(transaction, change, true);
+        }
+        self.seen_situations.insert(result);
+        result
+    }
+
+    fn apply_purchase_message(&mut self, message: &Value) -> &'static str {
+        let (available, is_forbidden) =
+            (self.balance - self.expected_balances()[1], self.is_forbidden(message));
+        let purchase = self.purchases.get_mut(string_field(message, "transaction")).unwrap();
         let (kind, amount, held_before) =
             (string_field(message, "type"), parse_whole_euros(&message["amount"]), purchase.reserved_amount);
         let has_rules = message["card"] == "tok_meals";
-        let is_forbidden =
-            has_rules && (self.is_blocked || ["5813", "7995"].contains(&string_field(message, "mcc")));
         let mut result = "accepted";
         match kind {
             "authorise" | "increment" => {
@@ -170,13 +264,6 @@ impl CardModel {
                 purchase.reserved_amount -= amount - excess;
                 purchase.is_closed |= kind == "present" || message["final"] == true;
             }
-            "refund" => {
-                let offset = amount.min(purchase.unpaid_capture_amount);
-                self.seen_situations.insert(if offset > 0 { "refund to suspense" } else { "refund" });
-                (self.balance, self.owed_to_processor) =
-                    (self.balance + amount - offset, self.owed_to_processor - amount);
-                purchase.unpaid_capture_amount -= offset;
-            }
             _ => {
                 purchase.reversed += amount;
                 purchase.reserved_amount = 0.max(purchase.reserved_amount - amount);
@@ -189,8 +276,6 @@ impl CardModel {
         if purchase.reserved_amount != held_before {
             purchase.expires_at = self.now + 100;
         }
-        purchase.results.insert(string_field(message, "id").to_owned(), result);
-        self.seen_situations.insert(result);
         result
     }
 }
@@ -229,7 +314,7 @@ fn results_and_balances_follow_the_model() {
             };
             let (response, overtaking) = bank.send_with_faults(message, faults);
             for response in overtaking {
-                assert_eq!(response["result"], model.apply_message(rival), "seed {seed}: {rival}");
+                assert_eq!(result_of(&response), model.apply_message(rival), "seed {seed}: {rival}");
                 model.seen_situations.insert("overtaken");
             }
             let response = response.unwrap_or_else(|| {
@@ -237,7 +322,7 @@ fn results_and_balances_follow_the_model() {
                 bank.send_request("POST", "/messages", message).1
             });
             assert_eq!(
-                response["result"],
+                result_of(&response),
                 model.apply_message(message),
                 "seed {seed}: {message}: {response}"
             );
@@ -267,10 +352,11 @@ fn results_and_balances_follow_the_model() {
         }
         seen.extend(model.seen_situations);
     }
-    assert_eq!(seen.len(), 11, "a situation never occurred: {seen:?}");
+    assert_eq!(seen.len(), 15, "a situation never occurred: {seen:?}");
 }
 
-/// With enough funds, the balances depend only on the set of messages. Killed deliveries are repeated at any later time.
+/// With enough funds, the balances depend only on the set of messages. Killed deliveries are repeated at any later
+/// time, and rejected ones at the end.
 #[test]
 fn balances_do_not_depend_on_the_order_of_messages() {
     for seed in test_seeds() {
@@ -280,6 +366,7 @@ fn balances_do_not_depend_on_the_order_of_messages() {
         let distinct: BTreeMap<String, Value> =
             queue.iter().map(|message| (message.to_string(), message.clone())).collect();
         let (mut spent, mut open, mut closed) = (0, BTreeMap::<&str, i64>::new(), BTreeSet::new());
+        let mut totals = BTreeMap::<&str, ModelPurchase>::new();
         for message in distinct.values() {
             let (transaction, amount) =
                 (string_field(message, "transaction"), parse_whole_euros(&message["amount"]));
@@ -287,24 +374,35 @@ fn balances_do_not_depend_on_the_order_of_messages() {
                 "authorise" | "increment" => (0, amount),
                 "capture" | "present" => (amount, -amount),
                 "refund" => (-amount, 0),
+                "reverse_refund" => (amount, 0),
                 _ => (0, -amount),
             };
+            let total = totals.entry(transaction).or_default();
+            total.add_to_refund_totals(string_field(message, "type"), amount);
+            total.reversed += if message["type"] == "reverse" { amount } else { 0 };
             spent += paid;
             *open.entry(transaction).or_default() += held;
             if amount == 0 || message["final"] == true || message["type"] == "present" {
                 closed.insert(transaction);
             }
         }
+        spent += totals.values().map(ModelPurchase::refunds_reversed).sum::<i64>();
         let held = open
             .iter()
             .filter(|(transaction, _)| !closed.contains(*transaction))
             .map(|(_, held)| 0.max(*held))
             .sum();
+        let mut rejected = Vec::new();
         while !queue.is_empty() {
             let message = queue.swap_remove(rng.random_below(queue.len()));
-            if bank.send_with_faults(&message, rng.random_faults()).0.is_none() {
-                queue.push(message);
+            match bank.send_with_faults(&message, rng.random_faults()).0 {
+                None => queue.push(message),
+                Some(response) if result_of(&response) == "rejected" => rejected.push(message),
+                Some(_) => {}
             }
+        }
+        for message in rejected {
+            bank.send_with_faults(&message, Vec::new());
         }
         assert_eq!(bank.balances_in_euros(), [10_000 - spent, held, spent, 0], "seed {seed}");
     }

@@ -183,9 +183,10 @@ impl TestBank {
             other_instance_responses: Mutex::default(),
         });
         let (status, response) = send_to_new_instance(connection.clone(), "POST", "/messages", message);
-        assert!(status == 200 || response["error"]["message"] == "killed", "{message}: {response}");
+        let is_answered = status == 200 || (status == 409 && message["type"] == "reverse");
+        assert!(is_answered || response["error"]["message"] == "killed", "{message}: {response}");
         let overtaking = connection.other_instance_responses.lock().unwrap().clone();
-        ((status == 200).then_some(response), overtaking)
+        (is_answered.then_some(response), overtaking)
     }
 
     /// Returns, in whole euros: the holder's balance and reservations, the amount owed to the processor, and the debit

@@ -102,6 +102,34 @@ fn captures_are_booked_after_the_account_is_frozen() {
     );
 }
 
+#[test]
+fn reversed_refund_is_debited_again_in_either_order() {
+    for (reversal, euros, left) in
+        [("reverse", 300, 0), ("reverse", 0, 0), ("reverse", 100, 200), ("reverse_refund", 300, 0)]
+    {
+        let messages =
+            [unrestricted_card_message("1", "refund", 300), unrestricted_card_message("2", reversal, euros)];
+        for order in [[0, 1, 0, 1], [1, 0, 1, 0]] {
+            let bank = TestBank::with_balance(100);
+            for index in order {
+                assert_eq!(bank.send(&messages[index]), "accepted");
+            }
+            assert_eq!(bank.balances_in_euros(), [100 + left, 0, -left, 0], "{reversal} {euros}, {order:?}");
+        }
+    }
+}
+
+#[test]
+fn refund_of_a_purchase_is_reversed_only_by_name() {
+    let bank = TestBank::with_balance(100);
+    for (id, kind) in [("1", "authorise"), ("2", "final"), ("3", "refund")] {
+        bank.send(&unrestricted_card_message(id, kind, 80));
+    }
+    assert_eq!(bank.send_request("POST", "/messages", &unrestricted_card_message("4", "reverse", 80)).0, 409);
+    assert_eq!(bank.send(&unrestricted_card_message("4", "reverse_refund", 80)), "accepted");
+    assert_eq!(bank.balances_in_euros(), [20, 0, 80, 0]);
+}
+
 fn close(bank: &TestBank, account: u128) {
     let closing = json!({"id": 50, "debit_account_id": account.to_string(), "credit_account_id": 1, "amount": 0,
         "ledger": 978, "code": 1, "flags": ["pending", "closing_debit"]});

@@ -2,6 +2,10 @@
 //!
 //! A transaction is the fold of its [`CardStep`]s. The amount to reserve is what was approved, less what was captured or
 //! reversed, and nothing after a final message. This does not depend on the order of the messages.
+//!
+//! A `reverse` applies to the authorisation of a purchase, and to the refunds of any other transaction. Which of the two
+//! a transaction is can change with each message, so the service follows a message with a
+//! [step of its own](CardTransaction::due_refund_adjustment) that books the difference.
 
 use super::config::CardTerms;
 use super::message::{AMOUNT_MAX, CardMessage, CardMessageKind};
@@ -65,7 +69,7 @@ pub(super) struct CardStep {
     pub(super) decline_reason: Option<DeclineReason>,
     /// The amount of the reservation afterwards.
     pub(super) reserved_amount_after: u128,
-    /// The part of a capture or refund that goes to the suspense account instead of the cardholder's.
+    /// The part of a capture, refund or refund reversal that goes to the suspense account instead of the cardholder's.
     pub(super) suspense_amount: u128,
 }
 
@@ -79,6 +83,17 @@ pub(super) struct CardPostingPlan {
     pub(super) posted_without_reservation: u128,
 }
 
+/// How much of a purchase a transaction has.
+#[derive(Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Debug)]
+enum PurchaseProgress {
+    #[default]
+    NoPurchase,
+    /// It has a request, even a declined one, or a capture.
+    Started,
+    /// An `authorise` message was approved.
+    Authorised,
+}
+
 /// The state of a transaction. Amounts are in minor units.
 #[derive(Clone, Copy, Default, PartialEq, Eq, Debug)]
 pub(super) struct CardTransaction {
@@ -86,13 +101,18 @@ pub(super) struct CardTransaction {
     pub(super) reversed_amount: u128,
     pub(super) captured_amount: u128,
     pub(super) refunded_amount: u128,
+    pub(super) refund_reversed_amount: u128,
+    /// The part of `refund_reversed_amount` that `reverse` messages caused.
+    refund_adjustment_amount: u128,
+    /// Whether there was a `reverse` without an amount.
+    is_fully_reversed: bool,
     pub(super) reserved_amount: u128,
-    /// The captured amount that the suspense account paid.
+    /// The part of the captures and refund reversals that the suspense account paid.
     pub(super) suspense_debits: u128,
     /// The refunded amount that the suspense account received.
     pub(super) suspense_credits: u128,
     pub(super) is_closed: bool,
-    is_authorised: bool,
+    progress: PurchaseProgress,
     /// The category of the first approved request.
     pub(super) merchant_category: Option<u16>,
 }
@@ -100,13 +120,20 @@ pub(super) struct CardTransaction {
 impl CardTransaction {
     pub(super) fn apply_card_step(mut self, step: &CardStep) -> Self {
         let CardMessage { kind, amount, merchant_category, is_final, .. } = step.message;
+        if kind.is_declinable()
+            || matches!(kind, CardMessageKind::Capture | CardMessageKind::CaptureWithoutAuth)
+        {
+            self.progress = self.progress.max(PurchaseProgress::Started);
+        }
         if step.decline_reason.is_some() {
             return self;
         }
         match kind {
             CardMessageKind::Authorise | CardMessageKind::IncrementalAuth => {
                 self.approved_amount += amount;
-                self.is_authorised |= kind == CardMessageKind::Authorise;
+                if kind == CardMessageKind::Authorise {
+                    self.progress = PurchaseProgress::Authorised;
+                }
                 self.merchant_category = self.merchant_category.or(merchant_category);
             }
             CardMessageKind::Capture | CardMessageKind::CaptureWithoutAuth => {
@@ -114,10 +141,25 @@ impl CardTransaction {
                 self.suspense_debits += step.suspense_amount;
             }
             CardMessageKind::Refund => {
-                self.refunded_amount += amount;
+                if step.message.is_refund_adjustment() {
+                    self.refund_reversed_amount -= amount;
+                    self.refund_adjustment_amount -= amount;
+                } else {
+                    self.refunded_amount += amount;
+                }
                 self.suspense_credits += step.suspense_amount;
             }
-            CardMessageKind::Reverse | CardMessageKind::Expire => self.reversed_amount += amount,
+            CardMessageKind::ReverseRefund => {
+                self.refund_reversed_amount += amount;
+                if step.message.is_refund_adjustment() {
+                    self.refund_adjustment_amount += amount;
+                }
+                self.suspense_debits += step.suspense_amount;
+            }
+            CardMessageKind::Reverse | CardMessageKind::Expire => {
+                self.reversed_amount += amount;
+                self.is_fully_reversed |= kind == CardMessageKind::Reverse && is_final;
+            }
         }
         Self { reserved_amount: step.reserved_amount_after, is_closed: self.is_closed || is_final, ..self }
     }
@@ -129,6 +171,34 @@ impl CardTransaction {
         } else {
             self.approved_amount.saturating_sub(self.reversed_amount + self.captured_amount)
         }
+    }
+
+    /// Returns the step that brings the booked effect of `reverse` messages on refunds to what it should be.
+    pub(super) fn due_refund_adjustment(&self) -> Option<CardMessage> {
+        let booked = self.refund_adjustment_amount;
+        let reversible = (self.refunded_amount + booked).saturating_sub(self.refund_reversed_amount);
+        let due = match self.progress {
+            PurchaseProgress::NoPurchase if self.is_fully_reversed => reversible,
+            PurchaseProgress::NoPurchase => reversible.min(self.reversed_amount),
+            PurchaseProgress::Started | PurchaseProgress::Authorised => 0,
+        };
+        (due != booked).then(|| CardMessage {
+            message_id_hash: 0,
+            kind: if due > booked { CardMessageKind::ReverseRefund } else { CardMessageKind::Refund },
+            amount: due.abs_diff(booked).min(AMOUNT_MAX),
+            merchant_category: None,
+            is_final: false,
+        })
+    }
+
+    /// Returns whether a message is a `reverse` of a refunded purchase that has nothing to release. It may be meant for
+    /// the refund, or be a late one for the authorisation.
+    pub(super) fn is_ambiguous_reversal(&self, message: CardMessage) -> bool {
+        message.kind == CardMessageKind::Reverse
+            && self.progress != PurchaseProgress::NoPurchase
+            && self.refunded_amount > self.refund_reversed_amount
+            && self.capturable_amount() == 0
+            && self.approved_amount < self.captured_amount + self.reversed_amount + message.amount.max(1)
     }
 
     /// Returns the plan that records a message and moves nothing.
@@ -149,6 +219,30 @@ impl CardTransaction {
         }
     }
 
+    /// Returns the reason for declining an authorisation or increment without asking the ledger.
+    fn check_request(
+        &self,
+        message: CardMessage,
+        terms: CardTerms,
+        is_blocked: bool,
+    ) -> Option<DeclineReason> {
+        let limit = terms.transaction_amount_max.map_or(AMOUNT_MAX, |limit| AMOUNT_MAX.min(limit.into()));
+        let checks = [
+            (self.is_closed, DeclineReason::TransactionClosed),
+            (
+                self.progress == PurchaseProgress::Authorised && message.kind == CardMessageKind::Authorise,
+                DeclineReason::AlreadyAuthorised,
+            ),
+            (is_blocked, DeclineReason::CardBlocked),
+            (!terms.is_category_allowed, DeclineReason::CategoryNotAllowed),
+            (
+                (self.approved_amount + message.amount).saturating_sub(self.reversed_amount) > limit,
+                DeclineReason::ExceedsLimit,
+            ),
+        ];
+        checks.into_iter().find(|(fails, _)| *fails).map(|(_, reason)| reason)
+    }
+
     /// Returns the plans for executing a message, best first. Each is tried if the ledger rejects the previous one. An
     /// authorisation or increment has one plan, and is declined if the ledger rejects it.
     pub(super) fn candidate_posting_plans(
@@ -157,7 +251,7 @@ impl CardTransaction {
         terms: CardTerms,
         is_blocked: bool,
     ) -> Vec<CardPostingPlan> {
-        let amount = message.amount;
+        let (amount, is_usable) = (message.amount, terms.is_category_allowed && !is_blocked);
         let unchanged = self.plan_without_postings(message, None);
         let next = self.apply_card_step(&unchanged.step);
         let plan = |reserved_amount_after, posted, direct, suspense_amount| CardPostingPlan {
@@ -167,23 +261,8 @@ impl CardTransaction {
         };
         match message.kind {
             CardMessageKind::Authorise | CardMessageKind::IncrementalAuth => {
-                let limit =
-                    terms.transaction_amount_max.map_or(AMOUNT_MAX, |limit| AMOUNT_MAX.min(limit.into()));
-                let checks = [
-                    (self.is_closed, DeclineReason::TransactionClosed),
-                    (
-                        self.is_authorised && message.kind == CardMessageKind::Authorise,
-                        DeclineReason::AlreadyAuthorised,
-                    ),
-                    (is_blocked, DeclineReason::CardBlocked),
-                    (!terms.is_category_allowed, DeclineReason::CategoryNotAllowed),
-                    (
-                        next.approved_amount.saturating_sub(next.reversed_amount) > limit,
-                        DeclineReason::ExceedsLimit,
-                    ),
-                ];
-                vec![match checks.into_iter().find(|(fails, _)| *fails) {
-                    Some((_, decline)) => self.plan_without_postings(message, Some(decline)),
+                vec![match self.check_request(message, terms, is_blocked) {
+                    Some(decline) => self.plan_without_postings(message, Some(decline)),
                     None => plan(next.capturable_amount(), 0, 0, 0),
                 }]
             }
@@ -192,7 +271,7 @@ impl CardTransaction {
                 let (excess, remainder) =
                     (amount - posted, next.capturable_amount().min(self.reserved_amount - posted));
                 // A merchant must not bypass the card's rules by presenting without an approval.
-                let may_debit = self.approved_amount > 0 || (terms.is_category_allowed && !is_blocked);
+                let may_debit = self.approved_amount > 0 || is_usable;
                 let preferred = (may_debit || excess == 0).then(|| plan(remainder, posted, excess, 0));
                 preferred.into_iter().chain([plan(0, posted, 0, excess), plan(0, 0, 0, amount)]).collect()
             }
@@ -208,6 +287,14 @@ impl CardTransaction {
                     plan(self.reserved_amount, 0, amount - unpaid, unpaid),
                     plan(self.reserved_amount, 0, 0, amount),
                 ]
+            }
+            CardMessageKind::ReverseRefund => {
+                // The suspense account first gives back what it received, because the cardholder never got that.
+                let held = amount.min(self.suspense_credits.saturating_sub(self.suspense_debits));
+                // Without its refund, a reversal must not bypass the card's rules.
+                let may_debit = next.refund_reversed_amount <= self.refunded_amount || is_usable;
+                let preferred = may_debit.then(|| plan(self.reserved_amount, 0, amount - held, held));
+                preferred.into_iter().chain([plan(self.reserved_amount, 0, 0, amount)]).collect()
             }
         }
     }
