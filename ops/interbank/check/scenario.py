@@ -26,7 +26,7 @@ from network import Network, Timers
 ANSWER_SECONDS, CYCLE_SECONDS = 1.5, 1.0
 MESSAGE_BYTES_MAX = 1 << 20
 RICH_CENTS, POOR_CENTS = 1_000_000, 10_000
-STATUS_REQUEST = re.compile(rb"<FIToFIPmtStsReq>.*<OrgnlTxId>([^<]+)")
+STATUS_REQUEST = re.compile(rb"<FIToFIPmtStsReq>.*<OrgnlMsgId>([^<]+)")
 UNKNOWN_ACCOUNT = 9_999_999_999
 
 
@@ -169,7 +169,8 @@ class SchemeRunner:
         payments = list(self.bank.payments("recalls"))
         for payment in payments:
             if payment["kind"] == "incoming":
-                self.command(self.house.transactions[payment["transaction_id"]], "reject-recall", {})
+                key = payment["message_id" if self.bank.scheme.is_fednow else "transaction_id"]
+                self.command(self.house.transactions[key], "reject-recall", {})
         return not payments
 
     def is_house_idle(self) -> bool:
@@ -200,7 +201,7 @@ class SchemeRunner:
                 )
         for seed in self.seeds.values():
             problems += self.verify_orders(seed, [item for item in own if item.is_from_bank and item.message_name == TRANSFER])
-        problems += self.verify_incoming([item for item in own if not item.is_from_bank and item.message_name == TRANSFER])
+        problems += self.verify_incoming([item for item in own if not item.is_from_bank])
         return [f"{bank.scheme.name}: {problem}" for problem in problems]
 
     def verify_orders(self, seed: Seed, transfers: list[Transaction]) -> list[str]:

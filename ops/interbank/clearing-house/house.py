@@ -1,15 +1,20 @@
 """The rules of the clearing house. It serves one bank and plays all the others.
 
-- A transaction has one outcome, which never changes. A repeated message or a status request gets that outcome again.
+- A transaction has one outcome, which never changes. A repeated message or a status request gets that outcome again,
+  except that one copy of a settled message may be rejected as a duplicate.
 - A status request for an unknown transaction rejects it, so a copy that arrives later cannot settle.
-- A payment to the bank settles only after the bank has accepted it. A return to the bank is settled when it is sent.
+- A payment to the bank settles only after the bank has accepted it. So does a return in FedNow; elsewhere a return
+  is settled when it is sent.
+- In FedNow, the other bank sends a payment or return that has timed out again, under a new message id.
 - Whatever a correct bank never does is recorded in `violations`.
 """
 
 from __future__ import annotations
 
+import dataclasses
 import functools
 import time
+import uuid
 from collections.abc import Callable
 
 import messages
@@ -18,8 +23,9 @@ from messages import Item, Transaction, new_id
 from network import Network, Timers
 from schemes import Scheme, iban
 
-REJECTION_REASONS = ["AC01", "AC04", "AC06", "AG01", "MS03"]
+REJECTION_REASONS = ["AC01", "AC04", "AC06", "AG01", "AM05", "MS03"]
 RECALL_TRIES_MAX = 4
+RESENDS_MAX = 2
 
 
 class House:
@@ -47,16 +53,9 @@ class House:
 
     def pay(self, end_to_end_id: str, account: str, cents: int, remittance: str | None = None) -> Transaction:
         """Sends a payment from the other bank to one of the bank's accounts."""
-        payment = Transaction(
-            new_id(), end_to_end_id, cents, False, new_id(), messages.TRANSFER, account, remittance, time.time()
-        )
-        self.transactions[payment.id] = payment
-        data = self.writer.transfer(payment, self.other_account)
-        if self.scheme.answer_seconds is None:
-            self.send_until_answered(payment, data)
-        else:
-            self.send(end_to_end_id, "transfer", data)
-            self.timers.after(self.scheme.answer_seconds, lambda: self.reject(payment, "AB05"))
+        payment = Transaction(new_id(), end_to_end_id, cents, False, new_id(), messages.TRANSFER, account, remittance)
+        payment.uetr = str(uuid.uuid4()) if self.scheme.is_fednow else None
+        self.offer(payment)
         return payment
 
     def return_payment(self, payment: Transaction, reason: str) -> None:
@@ -66,10 +65,33 @@ class House:
         item = Transaction(
             new_id(), payment.end_to_end_id, payment.cents, False, new_id(), self.scheme.return_name, payment.account
         )
-        item.reason, item.original, payment.returned_by = reason, payment, item
-        self.transactions[item.id] = item
-        self.book([item])
-        self.send_until_answered(item, self.writer.payment_return(item, payment))
+        item.reason, item.original, item.uetr = reason, payment, payment.uetr
+        self.offer(item)
+
+    def offer(self, item: Transaction, resends: int = 0) -> None:
+        """Sends a new transaction from the other bank."""
+        item.accepted, self.transactions[item.id] = time.time(), item
+        if self.scheme.is_fednow:
+            item.message_id = item.id
+        if item.original:
+            item.original.returned_by, data = item, self.writer.payment_return(item, item.original)
+        else:
+            data = self.writer.transfer(item, self.other_account)
+        if item.original and not self.scheme.is_fednow:
+            self.book([item])
+        if item.status == "settled" or self.scheme.answer_seconds is None:
+            self.send_until_answered(item, data)
+            return
+        self.send(item.end_to_end_id, "return" if item.original else "transfer", data)
+        again = dataclasses.replace(item, id=new_id())
+
+        def time_out() -> None:
+            if item.status == "pending":
+                self.reject(item, "AB05")
+                if self.scheme.is_fednow and resends < RESENDS_MAX:
+                    self.offer(again, resends + 1)
+
+        self.timers.after(self.scheme.answer_seconds, time_out)
 
     def recall(self, payment: Transaction, reason: str) -> None:
         """Asks the bank to return a payment that it received."""
@@ -124,6 +146,8 @@ class House:
     def reject(self, item: Transaction, reason: str) -> None:
         if item.status == "pending":
             item.status, item.reason = "rejected", reason
+            if item.original:
+                item.original.returned_by = None
             self.send_status(item)
             self.on_outcome(item)
 
@@ -169,9 +193,14 @@ class House:
         if known := self.transactions.get(item.id):
             if known.reason != "NOOR" and (known.cents, known.end_to_end_id) != (item.cents, item.end_to_end_id):
                 self.violations.append(f"{item.end_to_end_id}: transaction id {item.id} is used for different payments")
-            self.send_status(known)
+            if known.status == "settled" and not known.is_copy_rejected:
+                known.is_copy_rejected = True
+                self.send(known.end_to_end_id, "duplicate", self.writer.status(known, "RJCT", "AM05"))
+            else:
+                self.send_status(known)
             return
         new = Transaction(item.id, item.end_to_end_id, item.cents, True, item.message_id, item.name, item.account)
+        new.uetr = item.uetr or None
         self.transactions[new.id] = new
         if item.currency != self.scheme.currency or item.cents == 0 or not item.id:
             self.violations.append(f"{item.end_to_end_id}: invalid amount or id in {item}")
@@ -217,7 +246,7 @@ class House:
         if subject.answer not in (None, answer):
             self.violations.append(f"{item.end_to_end_id}: the bank both accepted and rejected {subject.id} ({item.reason})")
         is_first, subject.answer = subject.answer is None, subject.answer or answer
-        if subject.original:
+        if subject.original and not self.scheme.is_fednow:
             if answer == "rejected":
                 self.violations.append(f"{item.end_to_end_id}: the bank rejected a settled return ({item.reason})")
         elif not is_first or subject.status != "pending":

@@ -42,6 +42,10 @@ class Transaction:
     original: Transaction | None = None
     """The transfer that this return moves back."""
     returned_by: Transaction | None = None
+    """The return that has settled or is pending."""
+    uetr: str | None = None
+    """All attempts to make a payment share it, and so do its returns."""
+    is_copy_rejected: bool = False
 
     @property
     def signed_cents(self) -> int:
@@ -65,6 +69,7 @@ class Item:
     accepted: float = 0
     status: str = ""
     reason: str = ""
+    uetr: str = ""
 
 
 TRANSACTIONS = {
@@ -95,10 +100,10 @@ def read(scheme: Scheme, data: bytes) -> list[Item]:
     root_name, path = TRANSACTIONS[name[:8]]
     root = first(document, root_name)
     message_id = first(root, "GrpHdr/MsgId", "Assgnmt/Id")
-    return [read_item(name, message_id, node) for node in every(root, path)]
+    return [read_item(scheme, name, message_id, node) for node in every(root, path)]
 
 
-def read_item(name: str, message_id: str, node: Any) -> Item:
+def read_item(scheme: Scheme, name: str, message_id: str, node: Any) -> Item:
     amount, accepted = first(node, "IntrBkSttlmAmt", "RtrdIntrBkSttlmAmt"), first(node, "AccptncDtTm")
     if amount and amount.value * 100 % 1:
         raise Unreadable("the amount has a fraction of a cent")
@@ -107,7 +112,7 @@ def read_item(name: str, message_id: str, node: Any) -> Item:
         name=name,
         message_id=message_id,
         id=first(node, "PmtId/TxId", "RtrId", "CxlId") or "",
-        original_id=first(node, "OrgnlTxId") or "",
+        original_id=first(node, "OrgnlGrpInf/OrgnlMsgId" if scheme.is_fednow else "OrgnlTxId") or "",
         original_name=first(node, "OrgnlGrpInf/OrgnlMsgNmId") or "",
         end_to_end_id=first(node, "PmtId/EndToEndId", "OrgnlEndToEndId") or "",
         cents=int(amount.value * 100) if amount else 0,
@@ -116,6 +121,7 @@ def read_item(name: str, message_id: str, node: Any) -> Item:
         accepted=accepted.to_datetime().timestamp() if accepted else 0,
         status=getattr(status, "value", status),
         reason=first(node, "StsRsnInf/Rsn/Cd", "RtrRsnInf/Rsn/Cd", "CxlRsnInf/Rsn/Cd", "CxlStsRsnInf/Rsn/Cd") or "",
+        uetr=first(node, "PmtId/UETR", "OrgnlUETR") or "",
     )
 
 
@@ -139,7 +145,7 @@ class Writer:
 
     def transfer(self, payment: Transaction, debtor_account: str, creditor_name: str = "Customer") -> bytes:
         transaction = {
-            "PmtId": {"EndToEndId": payment.end_to_end_id, "TxId": payment.id},
+            "PmtId": {"EndToEndId": payment.end_to_end_id, "TxId": self.transaction_id(payment), "UETR": payment.uetr},
             "IntrBkSttlmAmt": self.amount(payment.cents),
             "AccptncDtTm": timestamp(payment.accepted),
             "ChrgBr": "SLEV",
@@ -156,7 +162,7 @@ class Writer:
 
     def payment_return(self, item: Transaction, original: Transaction) -> bytes:
         transaction = {
-            "RtrId": item.id,
+            "RtrId": self.transaction_id(item),
             **self.original(original),
             "OrgnlIntrBkSttlmAmt": self.amount(original.cents),
             "RtrdIntrBkSttlmAmt": self.amount(item.cents),
@@ -166,11 +172,11 @@ class Writer:
         body = {"GrpHdr": self.settlement_header(item), "TxInf": transaction}
         return self.message(item.message_name, item.message_id, {"PmtRtr": body})
 
-    def status(self, subject: Transaction, code: str) -> bytes:
+    def status(self, subject: Transaction, code: str, reason: str | None = None) -> bytes:
         message_id = new_id()
         transaction = {
             **self.original(subject),
-            "StsRsnInf/Rsn/Cd": subject.reason if code == "RJCT" else None,
+            "StsRsnInf/Rsn/Cd": (reason or subject.reason) if code == "RJCT" else None,
             "OrgnlTxRef/DbtrAgt": self.debtor_agent(subject),
         }
         body: dict[str, Any] = {"GrpHdr": self.header(message_id), "TxInfAndSts": transaction}
@@ -239,7 +245,12 @@ class Writer:
                 "BookgDt/Dt": today(),
                 "BkTxCd": {},
                 "AddtlInfInd/MsgNmId": item.message_name,
-                "NtryDtls/TxDtls/Refs": {"MsgId": item.message_id, "EndToEndId": item.end_to_end_id, "TxId": item.id},
+                "NtryDtls/TxDtls/Refs": {
+                    "MsgId": item.message_id,
+                    "EndToEndId": item.end_to_end_id,
+                    "UETR": item.uetr,
+                    "TxId": self.transaction_id(item),
+                },
             }
             for item in settled
         ]
@@ -272,7 +283,12 @@ class Writer:
 
     def original(self, item: Transaction) -> dict[str, Any]:
         group = {"OrgnlMsgId": item.message_id, "OrgnlMsgNmId": item.message_name}
-        return {"OrgnlGrpInf": group, "OrgnlEndToEndId": item.end_to_end_id or None, "OrgnlTxId": item.id}
+        ids = {"OrgnlEndToEndId": item.end_to_end_id or None, "OrgnlTxId": self.transaction_id(item), "OrgnlUETR": item.uetr}
+        return {"OrgnlGrpInf": group, **ids}
+
+    def transaction_id(self, item: Transaction) -> str | None:
+        """FedNow's unique key is the message id, and a transaction id is optional."""
+        return None if self.scheme.is_fednow and item.uetr else item.id
 
     def debtor_agent(self, item: Transaction) -> Elements:
         return self.agent(self.scheme.bank if item.is_from_bank else self.scheme.other_bank)

@@ -350,8 +350,15 @@ impl PaymentEngine {
     /// Performs the payment's actions until it waits or ends. After an error, a timer retries.
     fn run<'a>(&'a self, edit: &'a mut PaymentEdit<'_>) -> EngineFuture<'a> {
         Box::pin(async move {
-            while let Some(action) = edit.payment.state.pending_action() {
-                if let Err(error) = self.perform_action(edit, action).await {
+            let was_final = edit.payment.state.is_final();
+            loop {
+                let result = match edit.payment.state.pending_action() {
+                    _ if edit.payment.must_be_counted() => self.count_settled_return(edit).await,
+                    Some(action) => self.perform_action(edit, action).await,
+                    None if was_final => return Ok(()),
+                    None => return self.collect_from_returned_funds(&edit.payment).await,
+                };
+                if let Err(error) = result {
                     lock_ignoring_poison(&self.tracker).record_failure(
                         edit.payment.id,
                         error.to_string(),
@@ -360,7 +367,6 @@ impl PaymentEngine {
                     return Err(error);
                 }
             }
-            Ok(())
         })
     }
 
@@ -440,7 +446,7 @@ impl PaymentEngine {
         let is_customer = !account.is_zero() && account != self.rules.accounts.suspense;
         let parties = PaymentParties {
             payment_id: &payment.id.to_string(),
-            names: &[&terms.debtor.name, &terms.creditor.name],
+            names: &terms.party_names(),
             customer_account: is_customer.then_some(account),
             counterparty_account: &other.account,
             always_screens_names: !is_customer

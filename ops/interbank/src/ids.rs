@@ -78,19 +78,15 @@ impl PaymentId {
         Self(derive_uuid(&[b"fen-interbank order", order_id.as_bytes()]))
     }
 
-    /// Returns the id of an incoming credit transfer.
-    pub(crate) fn for_incoming_transfer(
-        clearing_house: &str,
-        debtor_bank: &str,
-        transaction_id: &str,
-    ) -> Self {
-        let parts = ["fen-interbank incoming", clearing_house, debtor_bank, transaction_id];
+    /// Returns the id of an incoming credit transfer. `key` is the scheme's unique key: a transaction id or message id.
+    pub(crate) fn for_incoming_transfer(clearing_house: &str, debtor_bank: &str, key: &str) -> Self {
+        let parts = ["fen-interbank incoming", clearing_house, debtor_bank, key];
         Self(derive_uuid(&parts.map(str::as_bytes)))
     }
 
     /// Returns the id of an incoming return.
-    pub(crate) fn for_incoming_return(clearing_house: &str, original: &str, return_id: &str) -> Self {
-        Self(derive_uuid(&["fen-interbank returned", clearing_house, original, return_id].map(str::as_bytes)))
+    pub(crate) fn for_incoming_return(clearing_house: &str, original: &str, key: &str) -> Self {
+        Self(derive_uuid(&["fen-interbank returned", clearing_house, original, key].map(str::as_bytes)))
     }
 
     /// Returns the id of an attempt to return this payment.

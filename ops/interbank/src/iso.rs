@@ -37,7 +37,7 @@ pub use message::{
 pub(crate) use read::read_supported_message;
 pub use read::{IsoLimits, read};
 pub use reason::Reason;
-pub use values::{AccountNumber, Agent, CurrencyAmount, Party, currency_decimals};
+pub use values::{AccountNumber, AddressPart, Agent, CurrencyAmount, Party, currency_decimals};
 pub(crate) use values::{is_bic, is_iban, is_uetr, is_valid_xml_text};
 pub use write::{WireFormat, write};
 

@@ -142,7 +142,7 @@ pub struct PaymentState {
     /// Whether the payment may have reached the clearing house.
     #[serde(rename = "is_known")]
     pub may_have_been_sent: bool,
-    /// Whether an incoming payment was already settled when it arrived, as a return is.
+    /// Whether an incoming payment was already settled when it arrived, as a return is in some schemes.
     pub is_presettled: bool,
     /// Where an incoming payment goes.
     #[serde(rename = "target")]
@@ -354,6 +354,28 @@ impl PaymentState {
             CreditTarget::Loan => PaymentPhase::RepayingLoan,
             CreditTarget::Suspense => PaymentPhase::Suspense,
         }
+    }
+}
+
+/// The clearing house's first rejection of an outgoing payment as a duplicate.
+///
+/// It is ambiguous. Messages are delivered at least once, so it may reject a second copy of a payment that has settled,
+/// but the payee's bank can give the same reason for the payment itself. Only the answer to a later status request is
+/// certainly about the payment.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
+pub struct DuplicateRejection {
+    /// When the clearing house created the rejection, by its own clock.
+    pub created_ms: i64,
+    /// When the bank received it.
+    pub received_ms: i64,
+}
+
+impl DuplicateRejection {
+    /// Returns whether another such rejection was created after the bank sent a later status request. Only durations
+    /// are compared, so the two clocks need not agree.
+    pub const fn is_confirmed_by(self, created_ms: i64, last_request_ms: i64) -> bool {
+        last_request_ms > self.received_ms
+            && created_ms - self.created_ms >= last_request_ms - self.received_ms
     }
 }
 

@@ -2,13 +2,13 @@
 
 use crate::ids::{ConsumedTransferIdCounts, PaymentId};
 use crate::iso;
-use crate::machine::{PaymentPhase, PaymentPosting, PaymentState};
+use crate::machine::{DuplicateRejection, PaymentPhase, PaymentPosting, PaymentState};
 use fen_book::TransferId;
 use jiff::Timestamp;
 use jiff::civil::Date;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::{SystemTime, UNIX_EPOCH};
 
 /// The length at which a history starts to drop lines from its middle.
@@ -64,6 +64,11 @@ pub(crate) struct PaymentParty {
     pub(crate) country: Option<String>,
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub(crate) address: Vec<String>,
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub(crate) address_parts: BTreeMap<iso::AddressPart, String>,
+    /// The party on whose behalf this one pays or is paid. It has only a name and an address.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) ultimate: Option<Box<PaymentParty>>,
 }
 
 impl From<&iso::Party> for PaymentParty {
@@ -74,6 +79,8 @@ impl From<&iso::Party> for PaymentParty {
             bank: party.agent.id().to_owned(),
             country: party.country.clone(),
             address: party.address.clone(),
+            address_parts: party.address_parts.clone(),
+            ultimate: party.ultimate.as_deref().map(|ultimate| Box::new(ultimate.into())),
         }
     }
 }
@@ -153,6 +160,45 @@ pub(crate) struct PaymentTerms {
     pub(crate) end_to_end_id: String,
     pub(crate) remittance: Option<String>,
     pub(crate) reference: Option<String>,
+    /// The name of the party that ordered the payment for the debtor.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) initiator: Option<String>,
+}
+
+impl PaymentTerms {
+    /// Returns the name of each party. A debtor or creditor who also has a further role on their side is named once.
+    pub(crate) fn party_names(&self) -> Vec<&str> {
+        let mut names = Vec::new();
+        for (party, initiator) in [(&self.debtor, self.initiator.as_ref()), (&self.creditor, None)] {
+            let further = party.ultimate.iter().map(|ultimate| &ultimate.name).chain(initiator);
+            names.push(party.name.as_str());
+            names.extend(further.filter(|name| !name.is_empty() && **name != party.name).map(String::as_str));
+        }
+        names
+    }
+
+    /// Returns whether a repeated order or message has these stored terms. Release 0.4.0 stored neither further
+    /// parties nor the structure of an address, so a repetition may add those to terms that have none.
+    pub(crate) fn is_repeated_by(&self, repeated: &Self) -> bool {
+        let has_details = |terms: &Self| {
+            let parties = [&terms.debtor, &terms.creditor];
+            terms.initiator.is_some()
+                || parties.iter().any(|party| party.ultimate.is_some() || !party.address_parts.is_empty())
+        };
+        let without_details = |terms: &Self| {
+            let [debtor, creditor] = [&terms.debtor, &terms.creditor].map(|party| PaymentParty {
+                address: Vec::new(),
+                address_parts: BTreeMap::new(),
+                ultimate: None,
+                ..party.clone()
+            });
+            Self { debtor, creditor, initiator: None, ..terms.clone() }
+        };
+        self == repeated
+            || (!has_details(self)
+                && has_details(repeated)
+                && without_details(self) == without_details(repeated))
+    }
 }
 
 /// The ids by which messages refer to a payment.
@@ -181,6 +227,10 @@ pub(crate) struct PaymentFollowUp {
     #[serde(rename = "returned")]
     pub(crate) returned_amount: u128,
     pub(crate) returns_rejected: u32,
+    /// For an incoming return: whether the `returned_amount` of its payment does not include it yet.
+    pub(crate) is_uncounted: bool,
+    /// For an outgoing payment: the clearing house's first rejection with AM05.
+    pub(crate) duplicate_rejection: Option<DuplicateRejection>,
     pub(crate) recall: Option<PaymentRecall>,
     #[serde(rename = "proposal")]
     pub(crate) proposed_outcome: Option<ProposedInDoubtOutcome>,
@@ -328,6 +378,13 @@ impl PaymentRecord {
             .filter(|_| self.kind == PaymentKind::Incoming && follow_up.returned_amount == 0)
     }
 
+    /// Returns whether this is an incoming return that has settled and must be counted against its payment.
+    pub(crate) const fn must_be_counted(&self) -> bool {
+        self.follow_up.is_uncounted
+            && (self.state.is_posted_to_settlement()
+                || matches!(self.state.phase, PaymentPhase::Crediting | PaymentPhase::CreditingSuspense))
+    }
+
     /// Returns whether the money is in the suspense account and has not been returned.
     pub(crate) fn is_in_suspense(&self) -> bool {
         self.state.phase == PaymentPhase::Suspense && self.follow_up.returned_amount == 0
@@ -395,6 +452,7 @@ impl PaymentRecord {
         json!({
             "id": self.id, "kind": self.kind, "status": self.status_name(), "phase": self.state.phase,
             "order_id": self.order_id, "transaction_id": self.references.transaction_id,
+            "message_id": self.references.message_id, "initiator": terms.initiator,
             "end_to_end_id": terms.end_to_end_id, "amount": self.currency_amount().to_decimal_string(), "currency": terms.currency,
             "debtor": terms.debtor, "creditor": terms.creditor,
             "remittance": terms.remittance, "reference": terms.reference,

@@ -7,6 +7,7 @@
 use crate::engine::OrderRequest;
 use crate::error::InterbankError;
 use crate::ids;
+use crate::iso::AddressPart;
 use crate::payment::PaymentParty;
 use fen_book::payment_files::BatchAcceptanceMode;
 use fen_payments::iso::xml::{XmlReader, XmlToken};
@@ -59,6 +60,7 @@ fn parse_orders_and_latest_date(bytes: &[u8]) -> Result<(Vec<OrderRequest>, Stri
     let mut xml = XmlReader::new(bytes.strip_prefix(b"\xef\xbb\xbf").unwrap_or(bytes));
     let (mut path, mut orders, mut last_day) = (String::new(), Vec::new(), String::new());
     let (mut debtor, mut order) = (PaymentParty::default(), OrderRequest::default());
+    let mut initiator = None;
     loop {
         match xml.next()? {
             XmlToken::StartTag => {
@@ -73,11 +75,20 @@ fn parse_orders_and_latest_date(bytes: &[u8]) -> Result<(Vec<OrderRequest>, Stri
             XmlToken::EndTag => {}
         }
         let text = xml.text().trim();
+        if path == "/Document/CstmrCdtTrfInitn/GrpHdr/InitgPty/Nm" {
+            initiator = Some(text.to_owned());
+        }
         let field = path.strip_prefix("/Document/CstmrCdtTrfInitn/PmtInf").unwrap_or("outside");
         match field {
             "" => debtor = PaymentParty::default(),
             "/CdtTrfTxInf" => {
-                orders.push(OrderRequest { debtor: debtor.clone(), ..std::mem::take(&mut order) });
+                let ultimate = order.debtor.ultimate.take().or_else(|| debtor.ultimate.clone());
+                let debtor = PaymentParty { ultimate, ..debtor.clone() };
+                orders.push(OrderRequest {
+                    debtor,
+                    initiator: initiator.clone(),
+                    ..std::mem::take(&mut order)
+                });
             }
             "/ReqdExctnDt" | "/ReqdExctnDt/Dt" | "/ReqdExctnDt/DtTm" => {
                 last_day = last_day.max(text.get(.."2026-01-01".len()).unwrap_or_default().to_owned());
@@ -94,6 +105,12 @@ fn parse_orders_and_latest_date(bytes: &[u8]) -> Result<(Vec<OrderRequest>, Stri
                     set_party_field(&mut order.creditor, field, text);
                 } else if let Some(field) = field.strip_prefix("/Dbtr") {
                     set_party_field(&mut debtor, field, text);
+                } else if let Some(field) = field.strip_prefix("/CdtTrfTxInf/UltmtCdtr") {
+                    set_party_field(order.creditor.ultimate.get_or_insert_default(), field, text);
+                } else if let Some(field) = field.strip_prefix("/CdtTrfTxInf/UltmtDbtr") {
+                    set_party_field(order.debtor.ultimate.get_or_insert_default(), field, text);
+                } else if let Some(field) = field.strip_prefix("/UltmtDbtr") {
+                    set_party_field(debtor.ultimate.get_or_insert_default(), field, text);
                 }
             }
         }
@@ -101,7 +118,7 @@ fn parse_orders_and_latest_date(bytes: &[u8]) -> Result<(Vec<OrderRequest>, Stri
     }
 }
 
-/// Sets a party's field from an element below `Dbtr` or `Cdtr`.
+/// Sets a party's field from an element whose path begins with the party's.
 fn set_party_field(party: &mut PaymentParty, field: &str, text: &str) {
     match field {
         "/Nm" => text.clone_into(&mut party.name),
@@ -113,6 +130,10 @@ fn set_party_field(party: &mut PaymentParty, field: &str, text: &str) {
         }
         "/PstlAdr/Ctry" => party.country = Some(text.to_owned()),
         "/PstlAdr/AdrLine" => party.address.push(text.to_owned()),
-        _ => {}
+        _ => {
+            let element = field.strip_prefix("/PstlAdr/").filter(|_| !text.is_empty());
+            let part = AddressPart::ELEMENTS.into_iter().find(|(_, name, _)| Some(*name) == element);
+            party.address_parts.extend(part.map(|(part, ..)| (part, text.to_owned())));
+        }
     }
 }

@@ -14,8 +14,8 @@ pub use calendar::SchemeCalendar;
 pub use error::ScheduleError;
 pub use file::ProfileError;
 pub use profile::{
-    AccountFormat, AgentFormat, RejectionFormat, SchemeProfile, SchemeStatusCodes, Screening,
-    SettlementOutcome,
+    AccountFormat, AgentFormat, RejectionFormat, ReturnSettlement, SchemeProfile, SchemeStatusCodes,
+    Screening, SettlementOutcome, UniqueKey,
 };
 pub use timing::{CycleSchedule, RecallPeriod, RecallRules, SchemeTimeouts, SettlementCycle};
 

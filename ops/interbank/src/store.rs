@@ -54,7 +54,7 @@ pub(crate) enum StoreTable {
     Payments = 2,
     /// The ids of payments that have a timer or are on a work list.
     TrackedPaymentIds = 3,
-    /// The transaction id of an incoming payment, followed by a zero and the payment's id.
+    /// The transaction id or message id of an incoming payment, followed by a zero and the payment's id.
     TransactionIds = 4,
     /// The hashes of messages that have not been processed.
     Inbox = 5,

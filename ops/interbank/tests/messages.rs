@@ -10,6 +10,7 @@ use fen_interbank::iso::{
 };
 use fen_interbank::scheme::SchemeProfile;
 use jiff::civil::date;
+use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
@@ -27,6 +28,12 @@ fn non_empty_string(text: &str) -> Option<String> {
 pub(crate) fn transfer(profile: &SchemeProfile) -> Transfer {
     let banks =
         if profile.name == "fednow" { ["011000015", "021000021"] } else { ["FENBDEFFXXX", "BNPAFRPP"] };
+    let parts = "department sub_department street building_number building_name floor post_box room postcode town \
+                 town_location district region";
+    let address_parts: BTreeMap<_, _> = parts
+        .split(' ')
+        .map(|part| (serde_json::from_value(part.into()).expect("the part exists"), part.to_owned()))
+        .collect();
     Transfer {
         instruction_id: non_empty_string("instruction-1"),
         end_to_end_id: "invoice <7> & \"8\"".to_owned(),
@@ -41,6 +48,12 @@ pub(crate) fn transfer(profile: &SchemeProfile) -> Transfer {
             agent: profile.agent_from_id(banks[0]),
             country: non_empty_string("DE"),
             address: vec!["Hauptstraße 1".to_owned(), "Berlin".to_owned()],
+            address_parts: address_parts.clone(),
+            ultimate: Some(Box::new(Party {
+                name: non_empty_string("Müller Holding"),
+                address_parts,
+                ..Party::default()
+            })),
         },
         creditor: Party {
             name: non_empty_string("Jean Dupont"),
@@ -50,8 +63,10 @@ pub(crate) fn transfer(profile: &SchemeProfile) -> Transfer {
                 "FR7630001007941234567890185"
             })),
             agent: profile.agent_from_id(banks[1]),
+            ultimate: Some(Box::new(Party { name: non_empty_string("Dupont SA"), ..Party::default() })),
             ..Party::default()
         },
+        initiator: non_empty_string("Payroll Bureau"),
         purpose: non_empty_string("LOAN"),
         remittance: non_empty_string("first line\r\nsecond line"),
         creditor_reference: non_empty_string("RF18539007547034"),

@@ -9,11 +9,13 @@
 //!
 //! Termination is checked as a safety property: from every reachable state, a run without further faults ends
 //! with books that agree with the clearing house. Not modelled: amounts, several payments, and the loss of the
-//! journal.
+//! journal. An incoming return is an incoming payment that is or is not settled on arrival.
+//!
+//! A second model checks when a rejection as a duplicate ends an outgoing payment.
 
 use fen_interbank::machine::{
-    CreditTarget, MessageOnPhaseEntry, PaymentAction, PaymentEvent, PaymentPhase, PaymentPosting,
-    PaymentState, next_state,
+    CreditTarget, DuplicateRejection, MessageOnPhaseEntry, PaymentAction, PaymentEvent, PaymentPhase,
+    PaymentPosting, PaymentState, next_state,
 };
 use stateright::{Checker, Model, Property};
 
@@ -219,6 +221,9 @@ impl Model for PaymentLifeCycleModel {
         use PaymentEvent as E;
         match world.payment.pending_action() {
             Some(PaymentAction::Post(posting)) => {
+                // A return that exceeds its payment is diverted without an attempt to post it.
+                let is_crediting = world.payment.phase == PaymentPhase::Crediting;
+                actions.extend(is_crediting.then_some(ModelAction::Apply(E::ActionRejected)));
                 for crashes in [false, true] {
                     actions.push(ModelAction::Post { is_rejected: false, crashes });
                     actions.extend(
@@ -305,7 +310,7 @@ impl Model for PaymentLifeCycleModel {
 #[test]
 fn every_payment_ends_in_agreement_with_the_clearing_house() {
     let mut firsts = vec![PaymentState::initial_outgoing()];
-    for target in [CreditTarget::Account, CreditTarget::Loan] {
+    for target in [CreditTarget::Account, CreditTarget::Loan, CreditTarget::Suspense] {
         firsts
             .extend([false, true].map(|is_presettled| PaymentState::initial_incoming(target, is_presettled)));
     }
@@ -375,4 +380,94 @@ fn checker_finds_each_mutation() {
                 .join();
         assert!(checker.discovery(violated).is_some(), "mutation {index} must violate '{violated}'");
     }
+}
+
+/// The last tick of the bank's clock in [`DuplicateModel`].
+const LAST_TICK: i64 = 6;
+
+/// An outgoing payment whose only statuses to arrive are rejections as a duplicate. If it has settled, the clearing house
+/// rejects further copies, which precede the bank's next status request. If not, it also rejects in answer to a request.
+/// Each rejection can arrive late, repeatedly or never.
+struct DuplicateModel {
+    has_settled: bool,
+    /// How far the clearing house's clock is ahead of the bank's.
+    skew: i64,
+    is_confirmed: fn(DuplicateRejection, i64, i64) -> bool,
+}
+
+#[derive(Clone, Default, PartialEq, Eq, Hash, Debug)]
+struct DuplicateState {
+    now: i64,
+    /// The creation times of the rejections, by the clearing house's clock.
+    rejections: std::collections::BTreeSet<i64>,
+    first: Option<DuplicateRejection>,
+    last_request: i64,
+    is_rejected: bool,
+}
+
+#[derive(Clone, Copy, PartialEq, Debug)]
+enum DuplicateAction {
+    Wait,
+    Reject,
+    Request,
+    Receive(i64),
+}
+
+impl Model for DuplicateModel {
+    type State = DuplicateState;
+    type Action = DuplicateAction;
+
+    fn init_states(&self) -> Vec<DuplicateState> {
+        vec![DuplicateState::default()]
+    }
+
+    fn actions(&self, world: &DuplicateState, actions: &mut Vec<DuplicateAction>) {
+        if world.now < LAST_TICK {
+            actions.extend([DuplicateAction::Wait, DuplicateAction::Request]);
+            // All copies were sent before the first rejection arrived, and the clearing house has them before a request
+            // that is sent after that.
+            let has_all_copies = world.first.is_some_and(|first| world.last_request > first.received_ms);
+            actions.extend((!self.has_settled || !has_all_copies).then_some(DuplicateAction::Reject));
+            actions.extend(world.rejections.iter().copied().map(DuplicateAction::Receive));
+        }
+    }
+
+    fn next_state(&self, world: &DuplicateState, action: DuplicateAction) -> Option<DuplicateState> {
+        let mut next = DuplicateState { now: world.now + 1, ..world.clone() };
+        match action {
+            DuplicateAction::Wait => {}
+            DuplicateAction::Reject => drop(next.rejections.insert(next.now + self.skew)),
+            DuplicateAction::Request => next.last_request = next.now,
+            DuplicateAction::Receive(created_ms) => {
+                let first =
+                    *next.first.get_or_insert(DuplicateRejection { created_ms, received_ms: next.now });
+                next.is_rejected |= (self.is_confirmed)(first, created_ms, next.last_request);
+            }
+        }
+        Some(next)
+    }
+
+    fn properties(&self) -> Vec<Property<Self>> {
+        vec![if self.has_settled {
+            Property::always("a settled payment is not rejected", |_, world: &DuplicateState| {
+                !world.is_rejected
+            })
+        } else {
+            Property::sometimes("a rejected payment ends", |_, world: &DuplicateState| world.is_rejected)
+        }]
+    }
+}
+
+#[test]
+fn rejection_as_a_duplicate_ends_only_a_payment_that_has_not_settled() {
+    for skew in [-100, 0, 100] {
+        for has_settled in [false, true] {
+            let model =
+                DuplicateModel { has_settled, skew, is_confirmed: DuplicateRejection::is_confirmed_by };
+            model.checker().spawn_bfs().join().assert_properties();
+        }
+    }
+    let is_confirmed = |first: DuplicateRejection, _, last_request| last_request > first.received_ms;
+    let naive = DuplicateModel { has_settled: true, skew: 0, is_confirmed }.checker().spawn_bfs().join();
+    assert!(naive.discovery("a settled payment is not rejected").is_some());
 }

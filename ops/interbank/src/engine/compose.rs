@@ -95,11 +95,13 @@ pub(super) fn build_recall_rejection(
 impl PaymentEngine {
     fn to_iso_party(&self, party: &PaymentParty) -> iso::Party {
         iso::Party {
-            name: Some(party.name.clone()),
+            name: Some(party.name.clone()).filter(|name| !name.is_empty()),
             account: Some(iso::Account::parse(&party.account)),
             agent: self.rules.scheme_profile.agent_from_id(&party.bank),
             country: party.country.clone(),
             address: party.address.clone(),
+            address_parts: party.address_parts.clone(),
+            ultimate: party.ultimate.as_deref().map(|ultimate| Box::new(self.to_iso_party(ultimate))),
         }
     }
 
@@ -116,6 +118,7 @@ impl PaymentEngine {
             accepted_at: Some(timestamp_from_ms(payment.sent_ms)),
             debtor: self.to_iso_party(&terms.debtor),
             creditor: self.to_iso_party(&terms.creditor),
+            initiator: None,
             purpose: payment.loan.map(|_| "LOAN".to_owned()),
             remittance: terms.remittance.clone(),
             creditor_reference: terms.reference.clone(),

@@ -3,15 +3,15 @@
 //! A message stays in the inbox until all its transactions are applied. Applying one twice changes nothing, so
 //! a failure or a restart simply processes the message again.
 
-use super::{EngineFuture, PaymentEngine, compose, run_concurrently};
+use super::{EngineFuture, PaymentEdit, PaymentEngine, compose, run_concurrently};
 use crate::config::normalize_bank_id;
 use crate::error::InterbankError;
 use crate::ids::{self, PaymentId};
 use crate::iso::{self, IsoMessageBody, Kind, StatusCode, reason};
-use crate::machine::PaymentEvent;
+use crate::machine::{DuplicateRejection, PaymentEvent};
 use crate::payment::{PaymentKind, PaymentReason, PaymentRecord, now_ms, timestamp_from_ms};
-use crate::scheme::Outcome;
-use crate::store::{PendingCommit, StoreTable, StoreWrite};
+use crate::scheme::{Outcome, RejectionFormat, UniqueKey};
+use crate::store::{PendingCommit, StoreTable};
 use bytes::Bytes;
 use serde_json::json;
 use std::sync::Arc;
@@ -34,14 +34,17 @@ fn transaction_key_prefix(transaction_id: &str) -> Vec<u8> {
     [transaction_id.as_bytes(), b"\0"].concat()
 }
 
-/// Returns a payment's key in [`StoreTable::TransactionIds`].
-pub(super) fn transaction_key(payment: &PaymentRecord) -> Vec<u8> {
-    [&transaction_key_prefix(&payment.references.transaction_id)[..], &payment.id.to_bytes()].concat()
-}
-
-/// Returns the write that lets later messages find an incoming payment by its transaction id.
-pub(super) fn transaction_index_write(payment: &PaymentRecord) -> StoreWrite {
-    StoreTable::TransactionIds.build_put(&transaction_key(payment), Vec::new())
+/// Returns whether a rejection may be that of a second copy of the payment's message, which says nothing about the
+/// first. Remembers the first such rejection of an outgoing payment.
+fn may_reject_copy(payment: &mut PaymentRecord, source: InboundMessageRef<'_>, status: &iso::Status) -> bool {
+    let is_duplicate =
+        status.reason.as_ref().is_some_and(|reason| reason.code == reason::DUPLICATE_TRANSACTION);
+    if !is_duplicate || !payment.kind.is_outgoing() {
+        return payment.follow_up.duplicate_message_ids.contains(&status.original.message_id);
+    }
+    let rejection = DuplicateRejection { created_ms: source.created_ms, received_ms: now_ms() };
+    let first = payment.follow_up.duplicate_rejection.get_or_insert(rejection);
+    !first.is_confirmed_by(source.created_ms, payment.last_inquiry_at_ms)
 }
 
 /// Returns a key that sorts the newest first.
@@ -155,7 +158,41 @@ impl PaymentEngine {
         self.send_standalone_message(self.rules.scheme_profile.build_rejection(error, hash)).await
     }
 
-    /// Returns all payments with a transaction id. Different banks may use the same one.
+    fn is_keyed_by_message(&self) -> bool {
+        self.rules.scheme_profile.unique_key == UniqueKey::Message
+    }
+
+    /// Returns the id of a received payment or return, which `derive` computes from the scheme's unique key.
+    pub(super) fn incoming_payment_id(
+        &self,
+        source: InboundMessageRef<'_>,
+        transaction_id: &str,
+        derive: impl Fn(&str) -> PaymentId,
+    ) -> Result<PaymentId, InterbankError> {
+        // Release 0.4.0 stored every payment under its transaction id.
+        let id = derive(transaction_id);
+        let keeps_id = !self.is_keyed_by_message()
+            || self.load(id)?.is_some_and(|stored| stored.references.message_id == source.id);
+        Ok(if keeps_id { id } else { derive(source.id) })
+    }
+
+    /// Returns a payment's keys in [`StoreTable::TransactionIds`].
+    pub(super) fn index_keys(&self, payment: &PaymentRecord) -> impl Iterator<Item = Vec<u8>> {
+        let references = &payment.references;
+        let message_id = self.is_keyed_by_message().then_some(&references.message_id);
+        let ids = message_id.into_iter().chain([&references.transaction_id]);
+        ids.map(|id| [&transaction_key_prefix(id)[..], &payment.id.to_bytes()].concat())
+    }
+
+    /// Lets later messages find a new incoming payment or return.
+    pub(super) fn stage_index_entries(&self, edit: &mut PaymentEdit<'_>) {
+        for key in self.index_keys(&edit.payment) {
+            edit.staged_changes.writes.push(StoreTable::TransactionIds.build_put(&key, Vec::new()));
+        }
+    }
+
+    /// Returns all payments with a transaction id, or with a message id that is a unique key. Different banks, and the
+    /// attempts to make one payment, may use the same transaction id.
     pub(super) fn find_payments_by_transaction_id(
         &self,
         id: &str,
@@ -177,23 +214,37 @@ impl PaymentEngine {
         original: &iso::OriginalReference,
         kinds: &[PaymentKind],
     ) -> Result<Option<PaymentRecord>, InterbankError> {
-        // Each message that this bank sends has one transaction, whose id equals the message id.
-        let mut found = self.find_payments_by_transaction_id(
-            original.transaction_id.as_ref().unwrap_or(&original.message_id),
-        )?;
         let (bank, message) =
             (normalize_bank_id(original.debtor_agent.id()), Kind::from_message_name(&original.message_name));
+        let find = |id: &str| {
+            let mut found = self.find_payments_by_transaction_id(id)?;
+            found.retain(|payment| {
+                let own_message = payment.kind.message_kind();
+                kinds.contains(&payment.kind)
+                    && (message == Some(own_message)
+                        || !matches!(message, Some(Kind::Transfer | Kind::Return)))
+                    && (own_message == Kind::Return
+                        || bank.is_empty()
+                        || bank == normalize_bank_id(&payment.terms.debtor.bank))
+            });
+            Ok::<_, InterbankError>(found)
+        };
+        let is_named = |payment: &PaymentRecord| payment.references.message_id == original.message_id;
+        // The message id comes first, because the other ids that a return quotes are those of the returned payment.
+        // Each message that this bank sends has one transaction, whose id equals the message id.
+        let mut found = find(&original.message_id)?;
         found.retain(|payment| {
-            let own_message = payment.kind.message_kind();
-            kinds.contains(&payment.kind)
-                && (original.transaction_id.is_some() || payment.kind.is_outgoing())
-                && (message == Some(own_message) || !matches!(message, Some(Kind::Transfer | Kind::Return)))
-                && (own_message == Kind::Return
-                    || bank.is_empty()
-                    || bank == normalize_bank_id(&payment.terms.debtor.bank))
+            is_named(payment) && (payment.kind.is_outgoing() || self.is_keyed_by_message())
         });
-        if found.len() > 1 {
-            found.retain(|payment| payment.references.message_id == original.message_id);
+        if let Some(id) = original.transaction_id.as_ref().filter(|_| found.is_empty()) {
+            found = find(id)?;
+            // A reference to an attempt that never arrived must not apply to another attempt.
+            let names_attempt =
+                self.is_keyed_by_message() && !matches!(&*original.message_id, "" | "NOTPROVIDED");
+            found.retain(|payment| !names_attempt || payment.kind.is_outgoing() || is_named(payment));
+            if found.len() > 1 {
+                found.retain(is_named);
+            }
         }
         Ok(found.pop().filter(|_| found.is_empty()))
     }
@@ -212,7 +263,9 @@ impl PaymentEngine {
             Kind::from_message_name(&original.message_name),
             None | Some(Kind::Transfer | Kind::Return)
         );
-        if outcome == Outcome::Rejected && (ids.iter().all(|id| id.is_none()) || !is_about_payment) {
+        let may_be_unreadable = self.rules.scheme_profile.rejection_format == RejectionFormat::GroupStatus
+            && ids.iter().all(|id| id.is_none());
+        if outcome == Outcome::Rejected && (may_be_unreadable || !is_about_payment) {
             return self.on_message_rejected(source, &original.message_id, status.reason.as_ref());
         }
         Box::pin(async move {
@@ -236,11 +289,7 @@ impl PaymentEngine {
             }
             let mut edit = self.open(payment.id).await?;
             let (payment, reason) = (&mut edit.payment, status.reason.as_ref().map(PaymentReason::from));
-            let is_duplicate =
-                reason.as_ref().is_some_and(|reason| reason.code == reason::DUPLICATE_TRANSACTION);
-            // The rejection of a second copy says nothing about the first.
-            let is_about_copy = payment.follow_up.duplicate_message_ids.contains(&original.message_id)
-                || (is_duplicate && payment.kind.is_outgoing());
+            let is_about_copy = outcome == Outcome::Rejected && may_reject_copy(payment, source, status);
             let (event, is_known, meaning) = match outcome {
                 Outcome::Settled if is_about_payment => {
                     (Some(PaymentEvent::Settled), payment.state.is_posted_to_settlement(), "settled")
@@ -277,11 +326,7 @@ impl PaymentEngine {
     }
 
     /// Applies the clearing house's result, and returns whether it changed the state.
-    pub(super) fn apply_clearing_result(
-        &self,
-        edit: &mut super::PaymentEdit<'_>,
-        event: PaymentEvent,
-    ) -> bool {
+    pub(super) fn apply_clearing_result(&self, edit: &mut PaymentEdit<'_>, event: PaymentEvent) -> bool {
         edit.payment.terms.currency == self.rules.scheme_profile.currency && self.apply(edit, event)
     }
 

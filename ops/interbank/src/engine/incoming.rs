@@ -1,6 +1,6 @@
 //! Incoming credit transfers: the decision to accept one, and where its money goes.
 
-use super::inbound::{InboundMessageRef, transaction_index_write};
+use super::inbound::InboundMessageRef;
 use super::{EngineFuture, PaymentEdit, PaymentEngine, compose};
 use crate::config::normalize_bank_id;
 use crate::error::InterbankError;
@@ -57,12 +57,14 @@ impl PaymentEngine {
         transfer: &'a iso::Transfer,
     ) -> EngineFuture<'a> {
         Box::pin(async move {
-            let mut payment = self.build_incoming_payment(source, transfer);
+            let mut payment = self.build_incoming_payment(source, transfer)?;
             let lock = self.lock_payment(payment.id).await;
             if let Some(earlier) = self.load(payment.id)? {
                 let mut edit = lock.into_edit(earlier);
                 self.run(&mut edit).await?;
-                if edit.payment.references.message_id == source.id && edit.payment.terms == payment.terms {
+                if edit.payment.references.message_id == source.id
+                    && edit.payment.terms.is_repeated_by(&payment.terms)
+                {
                     edit.payment.add_message_to_history("Received again (pacs.008)", source.hash);
                     self.stage_status_response(&mut edit);
                 } else {
@@ -89,6 +91,10 @@ impl PaymentEngine {
                 return self.commit(&mut edit).await;
             }
             let mut rejection = match self.check_incoming_transfer(transfer) {
+                Ok(()) if self.has_settled_attempt(&payment)? => Some(PaymentReason::new(
+                    reason::DUPLICATE_TRANSACTION,
+                    "a payment with the same UETR has settled",
+                )),
                 Ok(()) => self.choose_credit_target(&mut payment).await?,
                 Err(reason) => Some(reason),
             };
@@ -104,7 +110,7 @@ impl PaymentEngine {
                 rejection = None;
             }
             let mut edit = lock.into_edit(payment);
-            edit.staged_changes.writes.push(transaction_index_write(&edit.payment));
+            self.stage_index_entries(&mut edit);
             if let Some(reason) = rejection {
                 edit.payment.add_history_line(format!("Not acceptable: {}", reason.text));
                 edit.payment.reason = Some(reason);
@@ -112,6 +118,20 @@ impl PaymentEngine {
             }
             self.commit(&mut edit).await
         })
+    }
+
+    /// Returns whether another attempt to make a payment has settled. One without a result does not count, because a new
+    /// attempt can overtake its rejection.
+    fn has_settled_attempt(&self, payment: &PaymentRecord) -> Result<bool, InterbankError> {
+        let references = &payment.references;
+        if references.uetr.is_none() {
+            return Ok(false);
+        }
+        Ok(self.find_payments_by_transaction_id(&references.transaction_id)?.iter().any(|other| {
+            other.kind == payment.kind
+                && other.references.uetr == references.uetr
+                && other.state.is_posted_to_settlement()
+        }))
     }
 
     /// Returns whether the ledger must be searched for a transaction that the journal does not have.
@@ -267,10 +287,12 @@ impl PaymentEngine {
         &self,
         source: InboundMessageRef<'_>,
         transfer: &iso::Transfer,
-    ) -> PaymentRecord {
+    ) -> Result<PaymentRecord, InterbankError> {
         let (clearing_house, bank) =
             (normalize_bank_id(&self.rules.clearing_house_id), normalize_bank_id(transfer.debtor.agent.id()));
-        let id = PaymentId::for_incoming_transfer(clearing_house, bank, &transfer.transaction_id);
+        let id = self.incoming_payment_id(source, &transfer.transaction_id, |key| {
+            PaymentId::for_incoming_transfer(clearing_house, bank, key)
+        })?;
         let terms = PaymentTerms {
             amount: transfer.amount.minor,
             currency: transfer.amount.currency.clone(),
@@ -279,6 +301,7 @@ impl PaymentEngine {
             end_to_end_id: transfer.end_to_end_id.clone(),
             remittance: transfer.remittance.clone(),
             reference: transfer.creditor_reference.clone(),
+            initiator: transfer.initiator.clone(),
         };
         let state = PaymentState::initial_incoming(CreditTarget::Account, false);
         let mut payment = PaymentRecord::new(id, PaymentKind::Incoming, state, terms);
@@ -290,7 +313,7 @@ impl PaymentEngine {
             settlement_date: transfer.settlement_date.map(|date| date.to_string()),
         };
         payment.add_message_to_history("Received from the clearing house (pacs.008)", source.hash);
-        payment
+        Ok(payment)
     }
 
     fn check_incoming_transfer(&self, transfer: &iso::Transfer) -> Result<(), PaymentReason> {

@@ -32,6 +32,9 @@ pub(crate) struct OrderRequest {
     pub(crate) end_to_end_id: Option<String>,
     /// The disbursed loan that this order pays out.
     pub(crate) loan: Option<String>,
+    /// The name of a file's initiating party. It is screened, but not sent.
+    #[serde(skip)]
+    pub(crate) initiator: Option<String>,
 }
 
 /// Normalises an IBAN as people write it: removes spaces and converts it to upper case.
@@ -60,7 +63,7 @@ impl PaymentEngine {
             if let Some(earlier) = self.load(payment.id)? {
                 // A retry gets the first outcome, even if the customer has been renamed or erased since.
                 payment.terms.debtor.name.clone_from(&earlier.terms.debtor.name);
-                let is_same = earlier.terms == payment.terms && earlier.loan == payment.loan;
+                let is_same = earlier.terms.is_repeated_by(&payment.terms) && earlier.loan == payment.loan;
                 let conflict = format!("the order id belongs to payment {}, which differs", earlier.id);
                 return if is_same { Ok(earlier) } else { Err(InterbankError::Conflict(conflict)) };
             }
@@ -140,6 +143,11 @@ impl PaymentEngine {
             (&self.rules, |field: &str, cause: &str| InterbankError::invalid(field, cause));
         for party in [&mut order.debtor, &mut order.creditor] {
             party.account = normalize_account_number(&party.account);
+            let has_more =
+                |it: &PaymentParty| !it.account.is_empty() || !it.bank.is_empty() || it.ultimate.is_some();
+            if party.ultimate.as_deref().is_some_and(has_more) {
+                return Err(invalid("ultimate", "an ultimate party has only a name and an address"));
+            }
         }
         let account =
             rules.resolve_account_number(&order.debtor.account).ok_or_else(payer_is_no_customer_error)?;
@@ -178,6 +186,7 @@ impl PaymentEngine {
             end_to_end_id: order.end_to_end_id.unwrap_or_else(|| "NOTPROVIDED".to_owned()),
             remittance: order.remittance,
             reference: order.reference,
+            initiator: order.initiator,
         };
         let id = PaymentId::for_order(&order_id);
         let mut payment =

@@ -4,7 +4,6 @@
 //! processed or delivered. A payment's record outlasts the index entries that refer to it.
 
 use super::PaymentEngine;
-use super::inbound::transaction_key;
 use crate::error::InterbankError;
 use crate::ids::PaymentId;
 use crate::payment::now_ms;
@@ -46,7 +45,7 @@ impl PaymentEngine {
             let payment = self.require_payment(id)?;
             let hashes = payment.history.iter().filter_map(|line| line.message_hash.clone());
             needed.extend(hashes.map(|hash| (StoreTable::Messages, hash.into_bytes())));
-            needed.push((StoreTable::TransactionIds, transaction_key(&payment)));
+            needed.extend(self.index_keys(&payment).map(|key| (StoreTable::TransactionIds, key)));
             let tables =
                 [StoreTable::TrackedPaymentIds, StoreTable::UnreconciledPaymentIds, StoreTable::Payments];
             needed.extend(tables.map(|table| (table, key.clone())));

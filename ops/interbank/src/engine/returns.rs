@@ -1,20 +1,21 @@
 //! Returns and recalls, in both directions.
 //!
-//! A return is a payment of its own, linked to the one that it returns. The link is made under the original's
-//! lock, which is always taken before the return's, and both records are stored in one commit.
+//! A return is a payment of its own, linked to the one that it returns. A change to both is one commit, under
+//! both locks. An incoming payment is locked before its return, and an outgoing payment after its return.
 
-use super::inbound::{InboundMessageRef, transaction_index_write};
+use super::inbound::InboundMessageRef;
 use super::incoming::original_time_ms;
 use super::{EngineFuture, PaymentEdit, PaymentEngine, compose, encode};
 use crate::config::normalize_bank_id;
 use crate::error::InterbankError;
 use crate::ids::{PaymentId, fresh_message_id};
 use crate::iso::{self, reason};
-use crate::machine::{CreditTarget, PaymentEvent, PaymentPhase, PaymentState};
+use crate::machine::{CreditTarget, PaymentEvent, PaymentPhase, PaymentState, next_state};
 use crate::payment::{
     MessageReferences, PaymentKind, PaymentReason, PaymentRecall, PaymentRecord, PaymentTerms, RecallStatus,
     now_ms, timestamp_from_ms,
 };
+use crate::scheme::ReturnSettlement;
 use crate::store::lock_ignoring_poison;
 use fen_book::Transfer;
 use jiff::civil::Date;
@@ -37,6 +38,18 @@ fn build_outgoing_return(original: &PaymentRecord, code: &str) -> PaymentRecord 
     (payment.follow_up.original_payment_id, payment.follow_up.return_reason) =
         (Some(original.id), Some(code.to_owned()));
     payment
+}
+
+/// Returns whether an outgoing payment may have settled, and at least `amount` of it has not been returned.
+fn can_be_returned(payment: &PaymentRecord, amount: u128) -> bool {
+    (payment.state.is_posted_to_settlement() || next_state(payment.state, PaymentEvent::Settled).is_some())
+        && payment.follow_up.returned_amount.saturating_add(amount) <= payment.terms.amount
+}
+
+fn explain_unmatched_return(payment: &mut PaymentRecord) {
+    let text = "it matches no payment that can still be returned";
+    payment.reason = Some(PaymentReason::new(reason::ORIGINAL_NOT_RECEIVED, text));
+    payment.add_history_line(format!("Goes to the suspense account: {text}"));
 }
 
 fn close_recall(payment: &mut PaymentRecord, status: RecallStatus, answer: Option<&str>) {
@@ -145,7 +158,7 @@ impl PaymentEngine {
         Ok(())
     }
 
-    /// Stores a payment and its new return in one commit.
+    /// Stores a payment and its return in one commit.
     async fn save_payment_and_return(
         &self,
         original: &mut PaymentEdit<'_>,
@@ -219,58 +232,36 @@ impl PaymentEngine {
         Ok(())
     }
 
-    /// Credits a return. The clearing house has settled it already, so what cannot be matched goes to suspense.
+    /// Accepts a return, which is credited once it has settled. What cannot be matched goes to suspense.
     pub(super) fn on_payment_return<'a>(
         &'a self,
         source: InboundMessageRef<'a>,
         item: &'a iso::PaymentReturn,
     ) -> EngineFuture<'a> {
         Box::pin(async move {
-            let mut original = match self.find_referenced_payment(&item.original, &[PaymentKind::Outgoing])? {
-                Some(payment) => Some(self.open(payment.id).await?),
-                None => None,
-            };
-            let payment = self.build_incoming_return(source, item);
+            let payment = self.build_incoming_return(source, item)?;
             let lock = self.lock_payment(payment.id).await;
             let earlier = self.load(payment.id)?;
             let is_new = earlier.is_none();
             let mut edit = lock.into_edit(earlier.unwrap_or(payment));
             if is_new {
-                edit.staged_changes.writes.push(transaction_index_write(&edit.payment));
-                let is_valid =
-                    item.amount.currency == self.rules.scheme_profile.currency && item.amount.minor > 0;
-                let is_linked = match original.as_mut().filter(|_| is_valid) {
-                    Some(original) => {
-                        self.link_return_to_original_payment(source, original, &mut edit).await?
-                    }
-                    None => false,
-                };
-                if !is_valid {
+                self.stage_index_entries(&mut edit);
+                if item.amount.currency == self.rules.scheme_profile.currency && item.amount.minor > 0 {
+                    self.choose_return_target(source, &item.original, &mut edit.payment).await?;
+                } else {
                     let text = "the amount is zero or not in the scheme's currency";
                     edit.payment.reason = Some(PaymentReason::new(reason::CURRENCY_NOT_ALLOWED, text));
-                    edit.payment.state = edit.payment.state.with_phase(PaymentPhase::DeclinedByThisBank);
-                } else if !is_linked {
-                    // The journal may have lost the returned payment, and the return with it.
-                    edit.payment.follow_up.may_predate_journal = true;
-                    self.adopt_earlier_credit(&mut edit.payment).await?;
-                    if edit.payment.state.credit_target == CreditTarget::Suspense {
-                        let text = "it matches no payment that can still be returned";
-                        edit.payment.reason = Some(PaymentReason::new(reason::ORIGINAL_NOT_RECEIVED, text));
-                        edit.payment.add_history_line(format!("Goes to the suspense account: {text}"));
-                    }
+                    edit.payment.state.is_presettled = false;
+                    self.apply(&mut edit, PaymentEvent::ActionRejected);
                 }
             }
             self.commit(&mut edit).await?;
-            self.stage_status_response(&mut edit);
-            self.commit(&mut edit).await?;
-            // If the payer still owes the original payment, the return has provided the funds, so retry the collection.
-            match original.as_mut() {
-                Some(original) if original.payment.state.phase == PaymentPhase::OwedByPayer => {
-                    self.apply(original, PaymentEvent::Retry);
-                    self.commit(original).await
-                }
-                Some(_) | None => Ok(()),
+            // A return that has yet to settle got its first answer from the life cycle.
+            if !is_new || edit.payment.state.is_presettled {
+                self.stage_status_response(&mut edit);
+                self.commit(&mut edit).await?;
             }
+            Ok(())
         })
     }
 
@@ -278,20 +269,20 @@ impl PaymentEngine {
         &self,
         source: InboundMessageRef<'_>,
         item: &iso::PaymentReturn,
-    ) -> PaymentRecord {
+    ) -> Result<PaymentRecord, InterbankError> {
         let original = item.original.transaction_id.as_ref().unwrap_or(&item.original.message_id);
-        let id = PaymentId::for_incoming_return(
-            normalize_bank_id(&self.rules.clearing_house_id),
-            original,
-            &item.id,
-        );
+        let clearing_house = normalize_bank_id(&self.rules.clearing_house_id);
+        let id = self.incoming_payment_id(source, &item.id, |key| {
+            PaymentId::for_incoming_return(clearing_house, original, key)
+        })?;
         let terms = PaymentTerms {
             amount: item.amount.minor,
             currency: item.amount.currency.clone(),
             end_to_end_id: item.original.end_to_end_id.clone().unwrap_or_default(),
             ..PaymentTerms::default()
         };
-        let state = PaymentState::initial_incoming(CreditTarget::Suspense, true);
+        let is_presettled = self.rules.scheme_profile.return_settlement == ReturnSettlement::Settled;
+        let state = PaymentState::initial_incoming(CreditTarget::Suspense, is_presettled);
         let mut payment = PaymentRecord::new(id, PaymentKind::IncomingReturn, state, terms);
         payment.references = MessageReferences {
             message_id: source.id.to_owned(),
@@ -305,47 +296,98 @@ impl PaymentEngine {
             format!("Received as a return with {} (pacs.004)", item.reason.code),
             source.hash,
         );
-        payment
+        Ok(payment)
     }
 
-    /// Directs a new return to the payer, if that much of the payment has not been returned yet.
-    async fn link_return_to_original_payment(
+    /// Directs a new return to the payer, if that much of the payment can still be returned, or else to suspense.
+    async fn choose_return_target(
         &self,
         source: InboundMessageRef<'_>,
-        original: &mut PaymentEdit<'_>,
+        reference: &iso::OriginalReference,
+        new: &mut PaymentRecord,
+    ) -> Result<(), InterbankError> {
+        let original = match self.find_referenced_payment(reference, &[PaymentKind::Outgoing])? {
+            Some(original) => Some(self.open(original.id).await?.payment),
+            None => None,
+        };
+        if let Some(original) = original.filter(|original| can_be_returned(original, new.terms.amount)) {
+            new.terms =
+                PaymentTerms { amount: new.terms.amount, ..swap_debtor_and_creditor(&original.terms) };
+            (new.account, new.state.credit_target) = (original.account, CreditTarget::Account);
+            (new.follow_up.original_payment_id, new.follow_up.is_uncounted) = (Some(original.id), true);
+            let original_ms = original_time_ms(source, None, new.settlement_date());
+            new.follow_up.may_predate_journal = self.may_predate_journal(new, original_ms, true).await?;
+            self.adopt_earlier_credit(new).await?;
+        } else {
+            // The journal may have lost the returned payment, and the return with it.
+            new.follow_up.may_predate_journal = true;
+            self.adopt_earlier_credit(new).await?;
+            if new.state.credit_target == CreditTarget::Suspense {
+                explain_unmatched_return(new);
+            }
+        }
+        Ok(())
+    }
+
+    /// Counts a settled return against its payment, before the payer is credited. Returns without a result do not count,
+    /// so several can be accepted for the same money. If more than one settles, the excess goes to suspense.
+    pub(super) async fn count_settled_return(
+        &self,
         edit: &mut PaymentEdit<'_>,
-    ) -> Result<bool, InterbankError> {
-        let (new, total) = (&mut edit.payment, original.payment.follow_up.returned_amount);
-        let total = total.saturating_add(new.terms.amount);
-        if total > original.payment.terms.amount {
-            return Ok(false);
-        }
+    ) -> Result<(), InterbankError> {
+        let original = self.open_returned_payment(&edit.payment).await?;
+        let (new, amount) = (&edit.payment, edit.payment.terms.amount);
+        let Some(mut original) = original.filter(|original| can_be_returned(&original.payment, amount))
+        else {
+            edit.payment.follow_up.is_uncounted = false;
+            if edit.payment.state.phase == PaymentPhase::Crediting {
+                explain_unmatched_return(&mut edit.payment);
+                self.apply(edit, PaymentEvent::ActionRejected);
+            }
+            return self.save(edit).await;
+        };
         // A return can overtake the status of its payment, and proves that the payment settled.
-        if self.apply_clearing_result(original, PaymentEvent::Settled) {
-            original
-                .payment
-                .add_message_to_history("A return shows that the payment has settled", source.hash);
-            self.commit(original).await?;
+        if self.apply_clearing_result(&mut original, PaymentEvent::Settled) {
+            original.payment.add_history_line("A return shows that the payment has settled");
+            self.commit(&mut original).await?;
         }
-        let payment = &mut original.payment;
-        if !payment.state.is_posted_to_settlement() {
-            return Ok(false);
-        }
-        new.terms = PaymentTerms { amount: new.terms.amount, ..swap_debtor_and_creditor(&payment.terms) };
-        (new.account, new.state.credit_target) = (payment.account, CreditTarget::Account);
-        new.follow_up.original_payment_id = Some(payment.id);
-        let original_ms = original_time_ms(source, None, new.settlement_date());
-        new.follow_up.may_predate_journal = self.may_predate_journal(new, original_ms, true).await?;
-        self.adopt_earlier_credit(new).await?;
-        (payment.follow_up.returned_amount, payment.follow_up.latest_return_id) = (total, Some(new.id));
-        let code = new.follow_up.return_reason.as_deref().unwrap_or_default();
-        payment.add_message_to_history(
-            format!("{} returned with {code} (pacs.004)", new.currency_amount()),
-            source.hash,
-        );
+        let (payment, code) =
+            (&mut original.payment, new.follow_up.return_reason.as_deref().unwrap_or_default());
+        payment.follow_up.returned_amount += amount;
+        payment.follow_up.latest_return_id = Some(new.id);
+        payment
+            .add_history_line(format!("{} returned with {code} (pacs.004)", new.currency_amount()))
+            .message_hash = new.history.first().and_then(|line| line.message_hash.clone());
         close_recall(payment, RecallStatus::Accepted, None);
-        self.save_payment_and_return(original, edit).await?;
-        Ok(true)
+        edit.payment.follow_up.is_uncounted = false;
+        self.save_payment_and_return(&mut original, edit).await
+    }
+
+    /// Retries the collection if a credited return has provided the funds that its payer owes for the returned payment.
+    pub(super) async fn collect_from_returned_funds(
+        &self,
+        payment: &PaymentRecord,
+    ) -> Result<(), InterbankError> {
+        if payment.kind == PaymentKind::IncomingReturn
+            && payment.state.phase == PaymentPhase::Credited
+            && let Some(mut original) = self.open_returned_payment(payment).await?
+            && original.payment.state.phase == PaymentPhase::OwedByPayer
+        {
+            self.apply(&mut original, PaymentEvent::Retry);
+            self.commit(&mut original).await?;
+        }
+        Ok(())
+    }
+
+    /// Opens the payment of an incoming return, unless there is none or retention has deleted it.
+    async fn open_returned_payment(
+        &self,
+        payment: &PaymentRecord,
+    ) -> Result<Option<PaymentEdit<'_>>, InterbankError> {
+        match payment.follow_up.original_payment_id {
+            Some(id) if self.load(id)?.is_some() => self.open(id).await.map(Some),
+            Some(_) | None => Ok(None),
+        }
     }
 
     pub(super) fn on_recall<'a>(

@@ -1,8 +1,10 @@
 //! Tests of the engine. The expected balances are calculated by hand, and read from the ledger.
 
+mod attempts;
 mod bank;
 mod customers;
 mod listener;
+mod parties;
 mod recovery;
 
 use crate::engine::OrderRequest;

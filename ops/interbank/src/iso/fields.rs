@@ -4,7 +4,7 @@ use super::error::ReadErrorKind;
 use super::message::OriginalReference;
 use super::reason::Reason;
 use super::tree::ElementRef;
-use super::values::{self, AccountNumber, Agent, CurrencyAmount, Party};
+use super::values::{self, AccountNumber, AddressPart, Agent, CurrencyAmount, Party};
 use jiff::Timestamp;
 use jiff::civil::{Date, DateTime};
 use jiff::tz::Offset;
@@ -13,9 +13,6 @@ pub(super) type ReadResult<T> = Result<T, ReadErrorKind>;
 
 /// The maximum length of an identifier.
 pub(super) const ID_LENGTH_MAX: usize = 35;
-
-/// The parts of a structured address that identify a place, in the order of an address label.
-const ADDRESS_PARTS: [&str; 6] = ["StrtNm", "BldgNb", "PstCd", "TwnNm", "CtrySubDvsn", "AdrLine"];
 
 impl<'a> ElementRef<'a> {
     pub(super) fn invalid_element_error(self, path: &str, problem: &'static str) -> ReadErrorKind {
@@ -138,24 +135,38 @@ impl<'a> ElementRef<'a> {
         Ok(iban.map(AccountNumber::Iban).or(account.read_text("Id/Othr/Id", 34)?.map(AccountNumber::Other)))
     }
 
-    /// Reads a party from the three elements that describe it.
-    pub(super) fn read_party(self, [party, account, agent]: [&'a str; 3]) -> ReadResult<Party> {
+    /// Reads a party from the four elements that describe it.
+    pub(super) fn read_party(self, [party, account, agent, ultimate]: [&'a str; 4]) -> ReadResult<Party> {
         let party = self.required_element(party)?;
         self.required_element(agent)?;
-        let address = party.find_by_path("PstlAdr");
-        let lines = ADDRESS_PARTS
-            .into_iter()
-            .flat_map(|part| address.into_iter().flat_map(move |at| at.children_named(part)));
         Ok(Party {
-            name: party.read_text("Nm", 140)?,
             account: self.read_account(account)?,
             agent: self.read_agent(agent)?,
-            country: party.read_validated_text(
+            ultimate: self
+                .optional_element(ultimate)?
+                .map(Self::read_name_and_address)
+                .transpose()?
+                .map(Box::new),
+            ..party.read_name_and_address()?
+        })
+    }
+
+    fn read_name_and_address(self) -> ReadResult<Party> {
+        let address = self.find_by_path("PstlAdr");
+        let lines = address.into_iter().flat_map(|address| address.children_named("AdrLine"));
+        let parts = AddressPart::ELEMENTS
+            .into_iter()
+            .filter_map(|(part, element, _)| Some((part, address?.join_child_texts(element)?)));
+        Ok(Party {
+            name: self.read_text("Nm", 140)?,
+            country: self.read_validated_text(
                 "PstlAdr/Ctry",
                 "is not a country code",
                 &values::is_country_code,
             )?,
             address: lines.map(|line| line.text_content().to_owned()).collect(),
+            address_parts: parts.collect(),
+            ..Party::default()
         })
     }
 

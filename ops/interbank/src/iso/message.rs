@@ -160,6 +160,8 @@ pub struct CreditTransfer {
     pub debtor: Party,
     /// The payee.
     pub creditor: Party,
+    /// The name of the party that ordered the payment for the payer.
+    pub initiator: Option<String>,
     /// The purpose code, such as `LOAN`.
     pub purpose: Option<String>,
     /// Unstructured remittance information, up to 140 characters. The reader joins several lines.

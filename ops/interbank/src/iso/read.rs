@@ -208,8 +208,9 @@ fn read_transfers(root: ElementRef<'_>, limits: &IsoLimits) -> ReadResult<Vec<Cr
             amount: node.require_present("IntrBkSttlmAmt", node.read_amount("IntrBkSttlmAmt")?)?,
             settlement_date: node.read_date("IntrBkSttlmDt")?.or(date),
             accepted_at: node.read_timestamp("AccptncDtTm")?,
-            debtor: node.read_party(["Dbtr", "DbtrAcct", "DbtrAgt"])?,
-            creditor: node.read_party(["Cdtr", "CdtrAcct", "CdtrAgt"])?,
+            debtor: node.read_party(["Dbtr", "DbtrAcct", "DbtrAgt", "UltmtDbtr"])?,
+            creditor: node.read_party(["Cdtr", "CdtrAcct", "CdtrAgt", "UltmtCdtr"])?,
+            initiator: node.read_text("InitgPty/Nm", 140)?,
             purpose: node.read_first_id(&["Purp/Cd", "Purp/Prtry"])?,
             remittance: remittance.and_then(|remittance| remittance.join_child_texts("Ustrd")),
             creditor_reference: structured

@@ -1,6 +1,8 @@
 //! Amounts, banks, accounts and parties, and the schemas' rules for their text.
 
 use fen_terms::Currency;
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
 use std::fmt;
 
 /// The schemas allow 18 digits in an amount.
@@ -117,8 +119,63 @@ pub struct Party {
     pub agent: Agent,
     /// The ISO 3166 country code of the address.
     pub country: Option<String>,
-    /// Address lines. The reader also returns the parts of a structured address here.
+    /// Unstructured address lines.
     pub address: Vec<String>,
+    /// The parts of a structured address.
+    pub address_parts: BTreeMap<AddressPart, String>,
+    /// The party on whose behalf this one pays or is paid. It has only a name and an address.
+    pub ultimate: Option<Box<Party>>,
+}
+
+/// A part of a structured address, other than the country.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum AddressPart {
+    /// A division of an organisation.
+    Department,
+    /// A division of a department.
+    SubDepartment,
+    /// The street's name.
+    Street,
+    /// The building's number in the street.
+    BuildingNumber,
+    /// The building's name.
+    BuildingName,
+    /// The floor.
+    Floor,
+    /// The post office box.
+    PostBox,
+    /// The room.
+    Room,
+    /// The postcode.
+    Postcode,
+    /// The town.
+    Town,
+    /// A place within the town.
+    TownLocation,
+    /// A division of the region.
+    District,
+    /// A division of the country, such as a state.
+    Region,
+}
+
+impl AddressPart {
+    /// Each part with its element and its maximum length, in the order of the schemas.
+    pub(crate) const ELEMENTS: [(Self, &'static str, usize); 13] = [
+        (Self::Department, "Dept", 70),
+        (Self::SubDepartment, "SubDept", 70),
+        (Self::Street, "StrtNm", 70),
+        (Self::BuildingNumber, "BldgNb", 16),
+        (Self::BuildingName, "BldgNm", 35),
+        (Self::Floor, "Flr", 70),
+        (Self::PostBox, "PstBx", 16),
+        (Self::Room, "Room", 70),
+        (Self::Postcode, "PstCd", 16),
+        (Self::Town, "TwnNm", 35),
+        (Self::TownLocation, "TwnLctnNm", 35),
+        (Self::District, "DstrctNm", 35),
+        (Self::Region, "CtrySubDvsn", 35),
+    ];
 }
 
 pub(super) fn is_xml_char(character: char) -> bool {

@@ -6,7 +6,7 @@ use super::message::{
     RecallOutcome, RecallRequest, RecallResolution, SettlementEntry, SettlementStatement, StatusRequest,
     TransactionStatus,
 };
-use super::values::{self, AccountNumber, CurrencyAmount, Party};
+use super::values::{self, AccountNumber, AddressPart, CurrencyAmount, Party};
 use super::writer::{ElementWriter, ID_LENGTH_MAX};
 use serde::Deserialize;
 
@@ -297,12 +297,19 @@ fn write_transfer(xml: &mut ElementWriter, transfer: &CreditTransfer, format: &W
         xml.write_timestamp("AccptncDtTm", accepted);
     }
     xml.write_text("ChrgBr", "SLEV", 4);
+    if let Some(ultimate) = &transfer.debtor.ultimate {
+        write_party(xml, "UltmtDbtr", ultimate);
+    }
+    xml.write_optional_text("InitgPty/Nm", transfer.initiator.as_deref(), 140);
     write_party(xml, "Dbtr", &transfer.debtor);
     xml.write_account("DbtrAcct", transfer.debtor.account.as_ref());
     xml.write_agent("DbtrAgt", &transfer.debtor.agent);
     xml.write_agent("CdtrAgt", &transfer.creditor.agent);
     write_party(xml, "Cdtr", &transfer.creditor);
     xml.write_account("CdtrAcct", transfer.creditor.account.as_ref());
+    if let Some(ultimate) = &transfer.creditor.ultimate {
+        write_party(xml, "UltmtCdtr", ultimate);
+    }
     if let Some(purpose) = &transfer.purpose {
         xml.write_code("Purp", purpose, 4);
     }
@@ -323,8 +330,11 @@ fn write_transfer(xml: &mut ElementWriter, transfer: &CreditTransfer, format: &W
 fn write_party(xml: &mut ElementWriter, name: &'static str, party: &Party) {
     xml.open(name);
     xml.write_optional_text("Nm", party.name.as_deref(), 140);
-    if party.country.is_some() || !party.address.is_empty() {
+    if party.country.is_some() || !party.address.is_empty() || !party.address_parts.is_empty() {
         xml.open("PstlAdr");
+        for (part, element, length_max) in AddressPart::ELEMENTS {
+            xml.write_optional_text(element, party.address_parts.get(&part).map(String::as_str), length_max);
+        }
         xml.write_validated_text("Ctry", party.country.as_deref(), values::is_country_code);
         xml.record_error_unless(party.address.len() <= 7, "AdrLine", "is repeated more than 7 times");
         for line in &party.address {

@@ -1,6 +1,6 @@
 //! Loads and validates profile files.
 
-use super::profile::SchemeProfile;
+use super::profile::{SchemeProfile, UniqueKey};
 use crate::iso::{self, CurrencyAmount, IsoMessageKind};
 use fen_terms::Currency;
 use toml::{Table, Value};
@@ -114,6 +114,11 @@ impl SchemeProfile {
                 "must be 4 KiB to 1 GiB",
             ),
             (message_limits.transactions_max > 0, "limits.transactions_max", "must be positive"),
+            (
+                self.unique_key != UniqueKey::Message || message_limits.transactions_max == 1,
+                "limits.transactions_max",
+                "must be 1 if unique_key is \"message\"",
+            ),
             (
                 timeouts
                     .payer_refund_delay()

@@ -35,6 +35,11 @@ pub struct SchemeProfile {
     /// The response to an unreadable message.
     #[serde(rename = "rejection")]
     pub rejection_format: RejectionFormat,
+    /// The id that distinguishes one received payment or return from another.
+    pub unique_key: UniqueKey,
+    /// When a received return settles.
+    #[serde(rename = "returns")]
+    pub return_settlement: ReturnSettlement,
     /// Message versions and fixed codes.
     #[serde(rename = "messages")]
     pub wire_format: WireFormat,
@@ -95,6 +100,26 @@ pub enum RejectionFormat {
     /// An admi.002.
     #[serde(rename = "admi.002")]
     MessageReject,
+}
+
+/// The id that distinguishes one received payment or return from another.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum UniqueKey {
+    /// The transaction id. Another message with the same one is a duplicate.
+    Transaction,
+    /// The message id. Each attempt to make a payment has its own, and its own result.
+    Message,
+}
+
+/// When a received return settles.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum ReturnSettlement {
+    /// Before the clearing house delivers it.
+    Settled,
+    /// After the bank has accepted it, unless the clearing house rejects it.
+    LikePayments,
 }
 
 /// The meaning of status codes in a scheme.

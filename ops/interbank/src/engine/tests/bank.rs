@@ -168,13 +168,21 @@ impl TestSchemeBank {
     /// Starts a bank in SEPA Instant where Ann has 1,000.00 and Ben has nothing. Safeguards are off unless
     /// `settings` sets them.
     pub(super) async fn new(settings: &str, failure: Option<WriteFailure>) -> Self {
+        Self::with_profile("", settings, failure).await
+    }
+
+    /// Starts the same bank with some keys of the profile changed.
+    pub(super) async fn with_profile(keys: &str, settings: &str, failure: Option<WriteFailure>) -> Self {
         let ledger = Arc::new(Ledger::in_memory(Timestamp::new(LEDGER_START_NS)));
         let directory = tempfile::tempdir().unwrap();
+        let profile = directory.path().join("profile.toml");
+        std::fs::write(&profile, format!("extends = 'sepa-instant'\n{keys}")).unwrap();
+        let profile = profile.display();
         let off = ["position_limit", "approve_above", "screening"]
             .map(|key| if settings.contains(key) { String::new() } else { format!("{key} = 'off'\n") })
             .concat();
         let config = format!(
-            "cluster = []\nstate = 'state'\nscheme = 'sepa-instant'\nbank = 'COBADEFFXXX'\nclearing_house = 'CLRHDEFF'
+            "cluster = []\nstate = 'state'\nscheme = '{profile}'\nbank = 'COBADEFFXXX'\nclearing_house = 'CLRHDEFF'
             iban_bank_code = '37040044'\ntransport = {{}}\n{off}{settings}
             accounts = {{ settlement = {SETTLEMENT_ACCOUNT}, in_doubt = {IN_DOUBT_ACCOUNT}, suspense = {SUSPENSE_ACCOUNT} }}"
         );
@@ -283,6 +291,13 @@ impl TestSchemeBank {
         let ledger = SchemeLedger::new(client, LedgerCode::new(978), rules.accounts);
         ledger.ensure_scheme_accounts().await.unwrap();
         self.running_engine = Some(PaymentEngine::start(Arc::new(rules), store, ledger, None).await.unwrap());
+    }
+
+    /// Restarts the engine with other keys of the profile.
+    pub(super) async fn restart_with_profile(&mut self, keys: &str) {
+        let profile = self.config.state_directory.with_file_name("profile.toml");
+        std::fs::write(profile, format!("extends = 'sepa-instant'\n{keys}")).unwrap();
+        self.restart_engine().await;
     }
 
     pub(super) async fn restart_with_empty_state(&mut self) {
