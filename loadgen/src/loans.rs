@@ -15,9 +15,9 @@ pub use check::ExpectedLoanTotals;
 pub use stream::{BorrowerAction, BorrowerCommands, BorrowerRange};
 
 use crate::workload::{CNY_LEDGER, WorkloadRng, batches_of};
-use fen_book::loan::order::LoanId;
+use fen_book::loan::order::{LoanAction, LoanId, Opening};
 use fen_book::loan::product::{Product, ProductId, SpecifiedTerms};
-use fen_ledger::{Account, AccountFlags, AccountId, Code};
+use fen_ledger::{Account, AccountFlags, AccountId, Amount, Code};
 use fen_terms::{Amortisation, Day, Money, Percent, Period, PeriodUnit, Rate, Rounding, RoundingMode};
 
 /// Days from disbursement to the first due date. March has 31 days, and none of April's 30 due dates is
@@ -86,6 +86,22 @@ impl BorrowerLoanTerms {
         let principal = div_round_half_up(self.principal, u64::from(self.periods));
         let interest = div_round_half_up(self.principal * self.daily_rate_bps * FIRST_PERIOD_DAYS, 10_000);
         FirstInstalment { principal, interest }
+    }
+
+    /// Returns the action that disburses a loan with these terms to the borrower's account.
+    pub(crate) fn disbursement_to(self, account_id: AccountId) -> LoanAction {
+        let rate =
+            Rate::daily(Percent::new(self.daily_rate_bps, 100).expect("a rate in basis points is valid"));
+        let terms =
+            SpecifiedTerms { periods: Some(self.periods), rate: Some(rate), ..SpecifiedTerms::default() };
+        let amount = Amount::new(u128::from(self.principal));
+        LoanAction::Disburse(Box::new(Opening {
+            product_id: PRODUCT_ID,
+            account_id,
+            amount,
+            terms,
+            ..Opening::default()
+        }))
     }
 }
 
@@ -180,11 +196,6 @@ fn customer_id_prefix(number: u64) -> u128 {
 pub fn day_from_march_offset(march_offset: u64) -> Day {
     let first = Day::from_ymd(2026, 3, 1).expect("2026-03-01 is a valid date");
     first.plus_days(i64::try_from(march_offset).unwrap_or(0)).expect("the date is in range")
-}
-
-/// Returns the interest rate of a loan.
-pub(crate) fn daily_interest_rate(terms: BorrowerLoanTerms) -> Rate {
-    Rate::daily(Percent::new(terms.daily_rate_bps, 100).expect("a rate in basis points is valid"))
 }
 
 #[cfg(test)]

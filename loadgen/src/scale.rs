@@ -10,6 +10,8 @@
 //!
 //! The efficiency compares the smallest cluster with the largest. These two therefore run side by side, and take turns.
 //!
+//! These workloads send batches. [`online`] sends single requests to the same kind of cluster.
+//!
 //! **Invariants.** Every operation must succeed, every account must match the operations sent, every replica
 //! must pass the audit, and no group may hold an election. Otherwise the report contains no figures.
 //!
@@ -22,6 +24,7 @@ mod counters;
 mod generator;
 mod loans;
 mod nodes;
+pub mod online;
 mod pace;
 mod plan;
 mod quota;

@@ -1,10 +1,9 @@
 //! Command streams for borrowers: loan commands, and transfers for earning income and spending the loan.
 
-use super::{Borrowers, DEPOSIT_ACCOUNT_CODE, DISBURSEMENT_SPREAD_DAYS, PRODUCT_ID, daily_interest_rate};
+use super::{Borrowers, DEPOSIT_ACCOUNT_CODE, DISBURSEMENT_SPREAD_DAYS};
 use crate::stream::CommandStream;
 use crate::workload::{CNY_LEDGER, WorkloadRng, account_id};
-use fen_book::loan::order::{LoanAction, LoanOperation, Opening};
-use fen_book::loan::product::SpecifiedTerms;
+use fen_book::loan::order::{LoanAction, LoanOperation};
 use fen_ledger::{AccountId, Amount, Body, BusinessDate, LoanCommand, Transfer, TransferId};
 
 /// The amount of a salary, in fen.
@@ -168,18 +167,7 @@ impl BorrowerCommands {
         let (earlier_loan_count, action) = match self.action {
             BorrowerAction::Disburse { earlier_loan_count } => {
                 let terms = self.borrowers.loan_terms_for_round(number, earlier_loan_count);
-                let opening = Opening {
-                    product_id: PRODUCT_ID,
-                    account_id: self.borrowers.account_id(number),
-                    amount,
-                    terms: SpecifiedTerms {
-                        periods: Some(terms.periods),
-                        rate: Some(daily_interest_rate(terms)),
-                        ..SpecifiedTerms::default()
-                    },
-                    ..Opening::default()
-                };
-                (earlier_loan_count, LoanAction::Disburse(Box::new(opening)))
+                (earlier_loan_count, terms.disbursement_to(self.borrowers.account_id(number)))
             }
             BorrowerAction::Repay
             | BorrowerAction::SpendLoan

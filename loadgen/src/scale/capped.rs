@@ -12,7 +12,7 @@
 //! repetitions can only lower the ratio.
 
 use super::accounting::SendWorkloadFn;
-use super::counters;
+use super::counters::{self, MeteredWindow};
 use super::generator::ClusterLoadGenerator;
 use super::nodes::{MeasurementTurns, ScaleCluster};
 use super::pace::{ScheduledSendResult, SendSchedule};
@@ -73,18 +73,7 @@ pub(super) fn measure_cpu_capped_rate(
             send(load, plan.workload, SendSchedule::at_rate(rate, plan.duration, plan.p99_max))
         })?;
         idle_since = Instant::now();
-        let p99_ms = window.result.timing.latency_percentiles().p99;
-        trials.push(CappedTrial {
-            commands_per_second: rate,
-            per_second: ratio_or_zero(to_f64(window.result.operations), window.seconds),
-            p99_ms,
-            passed: !window.result.was_abandoned && p99_ms <= plan.p99_max.as_secs_f64() * 1e3,
-            busiest_node_cpu_percent: window.node_cpu_seconds.iter().copied().fold(0.0, f64::max)
-                / window.seconds
-                * 100.0,
-            cpus_used: (window.node_cpu_seconds.iter().sum::<f64>() + window.generator_cpu_seconds)
-                / window.seconds,
-        });
+        trials.push(CappedTrial::from_window(rate, &window, plan.p99_max));
         // An election fails the run, so further trials would be wasted.
         if cluster.raft_terms()? != terms {
             break;
@@ -93,6 +82,24 @@ pub(super) fn measure_cpu_capped_rate(
     let passed = trials.iter().filter(|trial| trial.passed);
     let best_trial = passed.max_by(|one, other| one.per_second.total_cmp(&other.per_second)).copied();
     Ok(CpuCappedRate { mechanism: quota.mechanism_name().to_owned(), best_trial, trials })
+}
+
+impl CappedTrial {
+    /// Judges a window in which `rate` commands per second were scheduled.
+    pub(super) fn from_window(rate: f64, window: &MeteredWindow, p99_max: Duration) -> Self {
+        let p99_ms = window.result.timing.latency_percentiles().p99;
+        Self {
+            commands_per_second: rate,
+            per_second: ratio_or_zero(to_f64(window.result.operations), window.seconds),
+            p99_ms,
+            passed: !window.result.was_abandoned && p99_ms <= p99_max.as_secs_f64() * 1e3,
+            busiest_node_cpu_percent: window.node_cpu_seconds.iter().copied().fold(0.0, f64::max)
+                / window.seconds
+                * 100.0,
+            cpus_used: (window.node_cpu_seconds.iter().sum::<f64>() + window.generator_cpu_seconds)
+                / window.seconds,
+        }
+    }
 }
 
 /// Returns the time that a segment takes to fill with cross-shard transfers at this rate, up to the length of a trial. A node
@@ -125,7 +132,11 @@ fn repetition_threshold_percent(plan: &ScalePlan, nodes: u16) -> Option<f64> {
 }
 
 /// Returns the rate of the next trial, or `None` if the search is over.
-fn next_trial_rate(first: f64, repeat_below_cpu_percent: Option<f64>, trials: &[CappedTrial]) -> Option<f64> {
+pub(super) fn next_trial_rate(
+    first: f64,
+    repeat_below_cpu_percent: Option<f64>,
+    trials: &[CappedTrial],
+) -> Option<f64> {
     let trials_by_rate: Vec<&[CappedTrial]> = trials
         .chunk_by(|one, other| one.commands_per_second.total_cmp(&other.commands_per_second).is_eq())
         .collect();

@@ -17,12 +17,11 @@ use super::generator::ClusterLoadGenerator;
 use super::pace::{ScheduledSendResult, SendSchedule, ShardCommand};
 use crate::drive::join;
 use crate::error::{LoadError, LoadResult};
-use crate::loans::{BorrowerLoanTerms, Borrowers, PRODUCT_ID, daily_interest_rate, day_from_march_offset};
+use crate::loans::{BorrowerLoanTerms, Borrowers, PRODUCT_ID, day_from_march_offset};
 use crate::payment_file::FileSubmission;
 use crate::scenario::lending::{business_date, close_days, create_product};
 use fen_api::ClusterConnection;
-use fen_book::loan::order::{LoanAction, LoanId, LoanOperation, Opening};
-use fen_book::loan::product::SpecifiedTerms;
+use fen_book::loan::order::{LoanAction, LoanId, LoanOperation};
 use fen_book::payment_files::BatchFile;
 use fen_connection::Connection;
 use fen_ledger::{AccountId, Amount, EVENTS_MAX, LoanCommand};
@@ -37,7 +36,7 @@ const OPENING_BALANCE: u64 = 1_000_000_000;
 /// Principals are multiples of this, so that one basis point of half a principal is a whole number of fen.
 const PRINCIPAL_STEP: u64 = 20_000;
 /// Maximum number of loans per look-up. Each response includes the loan's schedule.
-const LOANS_PER_LOOK_UP_MAX: usize = 250;
+pub(super) const LOANS_PER_LOOK_UP_MAX: usize = 250;
 /// Distinguishes the ids of a loan's events from the loan's own.
 const DISBURSEMENT_ID_TAG: u128 = 1 << 60;
 const REPAYMENT_ID_TAG: u128 = 2 << 60;
@@ -58,15 +57,7 @@ impl TwoInstalmentLoan {
     }
 
     fn build_disbursement(self, today: u64) -> LoanOperation {
-        let terms = SpecifiedTerms {
-            periods: Some(self.terms.periods),
-            rate: Some(daily_interest_rate(self.terms)),
-            ..SpecifiedTerms::default()
-        };
-        let amount = Amount::new(u128::from(self.terms.principal));
-        let opening =
-            Opening { product_id: PRODUCT_ID, account_id: self.account, amount, terms, ..Opening::default() };
-        self.build_operation(DISBURSEMENT_ID_TAG, today, LoanAction::Disburse(Box::new(opening)))
+        self.build_operation(DISBURSEMENT_ID_TAG, today, self.terms.disbursement_to(self.account))
     }
 
     fn build_repayment(self, today: u64) -> LoanOperation {

@@ -1,4 +1,4 @@
-//! A cluster of node processes in which node `k` leads shard `k`, with a client for each leader.
+//! A cluster of node processes whose replicas and leaders are spread evenly.
 
 use super::plan::ScalePlan;
 use crate::deployment::loopback_layout;
@@ -7,6 +7,7 @@ use crate::run_dir::RunDir;
 use crate::target::ClusterTarget;
 use crate::teardown;
 use fen_api::{Client, ClientOptions};
+use fen_cluster::config::TimingConfig;
 use fen_cluster::local::{LocalCluster, SHARED_CPU_TIMING, write_raft_timing_config};
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -23,12 +24,12 @@ const CLIENT_TIMEOUTS: ClientOptions =
 /// them. Tokio grants the lock in the order of the requests; with a plain mutex, one cluster could take every turn.
 pub(super) type MeasurementTurns = tokio::sync::Mutex<()>;
 
-/// A local cluster for the scale-out benchmark, in which each node leads one shard. Dropping it removes its
+/// A local cluster for the scale-out and online benchmarks. Dropping it removes its
 /// temporary data, and kills the nodes and removes the cgroups of all such clusters, so drop them together.
 pub(super) struct ScaleCluster {
     /// The client for day-end and verification.
     pub(super) admin_client: ClusterTarget,
-    /// The client of each shard's leader, by zero-based shard index.
+    /// The client of each shard's leader, by zero-based shard index, if each node leads one shard.
     pub(super) leader_clients: Vec<Client>,
     pub(super) processes: LocalCluster,
     node_count: u16,
@@ -37,37 +38,18 @@ pub(super) struct ScaleCluster {
 }
 
 impl ScaleCluster {
-    /// Starts the nodes and waits until each leads its shard.
+    /// Starts the nodes and waits until node `k` leads shard `k`.
     pub(super) fn start(program: &Path, node_count: u16, plan: &ScalePlan) -> LoadResult<Self> {
-        let data_dir = RunDir::open(
-            plan.data_dir.as_ref().map(|data| data.join(format!("nodes-{node_count}"))).as_deref(),
-        )?;
-        let files = loopback_layout(node_count)?.ensure_config_files(data_dir.path())?;
-        write_raft_timing_config(&files, &SHARED_CPU_TIMING)?;
-        let processes = LocalCluster::start_with_log_files(program, &files)?;
-        let admin_client =
-            ClusterTarget::connect(&|| Ok(Client::new(&processes.endpoints(), CLIENT_TIMEOUTS)?))?;
-        teardown::lock_teardown_registry().processes.extend(processes.process_ids());
-        let mut cluster = Self {
-            admin_client,
-            leader_clients: Vec::new(),
-            processes,
-            node_count,
-            uses_bulk_priority: plan.uses_bulk_priority,
-            data_dir,
-        };
+        let data_dir = plan.data_dir.as_ref().map(|data| data.join(format!("nodes-{node_count}")));
         let shards = u32::from(node_count);
-        cluster.admin_client.block_on(cluster.processes.bootstrap(shards))?;
-        let is_spread = cluster
-            .admin_client
-            .block_on(cluster.processes.spread_replicas_and_leaders(shards, START_TIMEOUT))?;
+        let mut cluster =
+            Self::start_nodes(program, node_count, shards, Some(&SHARED_CPU_TIMING), data_dir.as_deref())?;
+        cluster.uses_bulk_priority = plan.uses_bulk_priority;
         let groups = cluster.admin_client.block_on(cluster.processes.group_statuses_from_leaders())?;
         let leads_own_shard =
             |shard| groups.get(&shard).is_some_and(|group| group.leader == u64::from(shard));
-        if !is_spread || !(1..=shards).all(leads_own_shard) {
-            return Err(LoadError::ChildProcess(format!(
-                "the leaders of {node_count} shards could not be distributed evenly"
-            )));
+        if !(1..=shards).all(leads_own_shard) {
+            return Err(uneven_leaders_error(shards));
         }
         cluster.leader_clients = (0..usize::from(node_count))
             .map(|shard| cluster.connect_to_shard_leader(shard))
@@ -75,14 +57,55 @@ impl ScaleCluster {
         Ok(cluster)
     }
 
+    /// Starts a cluster with any number of shards. Its settings are the defaults, except for `raft_timing`.
+    pub(super) fn start_nodes(
+        program: &Path,
+        node_count: u16,
+        shards: u32,
+        raft_timing: Option<&TimingConfig>,
+        data_dir: Option<&Path>,
+    ) -> LoadResult<Self> {
+        let data_dir = RunDir::open(data_dir)?;
+        let files = loopback_layout(node_count)?.ensure_config_files(data_dir.path())?;
+        if let Some(timing) = raft_timing {
+            write_raft_timing_config(&files, timing)?;
+        }
+        let processes = LocalCluster::start_with_log_files(program, &files)?;
+        let admin_client =
+            ClusterTarget::connect(&|| Ok(Client::new(&processes.endpoints(), CLIENT_TIMEOUTS)?))?;
+        teardown::lock_teardown_registry().processes.extend(processes.process_ids());
+        let cluster = Self {
+            admin_client,
+            leader_clients: Vec::new(),
+            processes,
+            node_count,
+            uses_bulk_priority: false,
+            data_dir,
+        };
+        cluster.admin_client.block_on(cluster.processes.bootstrap(shards))?;
+        cluster.spread_leaders(shards)?;
+        Ok(cluster)
+    }
+
+    /// Spreads the replicas and leaders of all shards evenly over the nodes.
+    pub(super) fn spread_leaders(&self, shards: u32) -> LoadResult<()> {
+        let is_spread =
+            self.admin_client.block_on(self.processes.spread_replicas_and_leaders(shards, START_TIMEOUT))?;
+        if is_spread { Ok(()) } else { Err(uneven_leaders_error(shards)) }
+    }
+
     /// Returns a new client for a shard's leader.
     pub(super) fn connect_to_shard_leader(&self, shard: usize) -> LoadResult<Client> {
-        let address = self.processes.node_details(shard).3.to_string();
-        let client = self.admin_client.block_on(async { Client::new(&[address], CLIENT_TIMEOUTS) })?;
+        self.connect(&[self.processes.node_details(shard).3.to_string()])
+    }
+
+    /// Returns a new client, which tries the addresses in order.
+    pub(super) fn connect(&self, addresses: &[String]) -> LoadResult<Client> {
+        let client = self.admin_client.block_on(async { Client::new(addresses, CLIENT_TIMEOUTS) })?;
         Ok(if self.uses_bulk_priority { client.with_bulk_priority() } else { client })
     }
 
-    /// Returns the number of nodes, which is also the number of shards.
+    /// Returns the number of nodes. In the scale-out benchmark, it is also the number of shards.
     pub(super) fn size(&self) -> u16 {
         self.node_count
     }
@@ -96,6 +119,10 @@ impl ScaleCluster {
         let groups = self.admin_client.block_on(self.processes.group_statuses_from_leaders())?;
         Ok(groups.into_iter().map(|(group, status)| (group, status.term)).collect())
     }
+}
+
+fn uneven_leaders_error(shards: u32) -> LoadError {
+    LoadError::ChildProcess(format!("the leaders of {shards} shards could not be distributed evenly"))
 }
 
 impl Drop for ScaleCluster {

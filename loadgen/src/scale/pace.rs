@@ -9,17 +9,20 @@ use crate::timing::ResponseTimings;
 use fen_api::{Client, wire};
 use fen_book::loan::order::LoanId;
 use fen_book::loan::status::LoanStatus;
-use fen_ledger::{Account, CreateAccountStatus, CreateTransferStatus, EVENTS_MAX, LoanCommand, Transfer};
+use fen_ledger::{
+    Account, AccountId, CreateAccountStatus, CreateTransferStatus, EVENTS_MAX, LoanCommand, Transfer,
+};
 use std::collections::BTreeMap;
-use std::time::Duration;
-use tokio::task::JoinSet;
-use tokio::time::Instant;
+use std::time::{Duration, Instant};
+use tokio::runtime::Handle;
+use tokio::task::{JoinError, JoinSet};
 
-/// A command for one shard.
+/// One request. In the scale-out benchmark, it is sent to the leader of the shard that owns its data.
 pub(super) enum ShardCommand {
     CreateAccounts(Vec<Account>),
     CreateTransfers(Vec<Transfer>),
     Loans(LoanCommand),
+    LookUpAccounts(Vec<AccountId>),
     LookUpLoans(Vec<LoanId>),
 }
 
@@ -30,7 +33,7 @@ pub(super) struct SendSchedule {
     /// The number of commands per shard.
     pub(super) commands_per_shard: u32,
     /// The number of commands in flight per shard at which sending is abandoned.
-    backlog_max: u32,
+    pub(super) backlog_max: u32,
     /// The queueing time that does not count as falling behind, because commands wait by design to be batched.
     queue_wait_max: Duration,
     /// The number of transfers in each command, if the commands of all shards are sent together in rounds.
@@ -118,22 +121,66 @@ pub(super) struct ScheduledSendResult {
     pub(super) failures: BTreeMap<String, u64>,
 }
 
-/// The number of operations in a command, the statuses of those that failed, and the command's latency.
-type CompletedCommand = (usize, Vec<String>, Duration);
+/// Starts requests at their scheduled times, whether or not earlier ones have a response.
+pub(super) struct OpenLoop<T> {
+    start: Instant,
+    runtime: Handle,
+    in_flight: JoinSet<LoadResult<(T, Duration)>>,
+}
+
+impl<T: Send + 'static> OpenLoop<T> {
+    /// Starts the schedule's clock.
+    pub(super) fn start(cluster: &ScaleCluster) -> Self {
+        Self {
+            runtime: cluster.admin_client.runtime_handle(),
+            in_flight: JoinSet::new(),
+            start: Instant::now(),
+        }
+    }
+
+    /// Blocks until `offset` after the start. Tokio's timer would add up to a millisecond, and send requests in bursts.
+    fn sleep_until(&self, offset: Duration) {
+        std::thread::sleep(offset.saturating_sub(self.start.elapsed()));
+    }
+
+    /// Starts a request at `offset` after the start. Its latency counts from then, even if this thread is late.
+    pub(super) fn send_at(
+        &mut self,
+        offset: Duration,
+        request: impl Future<Output = LoadResult<T>> + Send + 'static,
+    ) {
+        self.sleep_until(offset);
+        let due = self.start + offset;
+        self.in_flight.spawn_on(async move { Ok((request.await?, due.elapsed())) }, &self.runtime);
+    }
+
+    /// Returns the number of requests whose response has not been collected.
+    pub(super) fn in_flight(&self) -> u64 {
+        self.in_flight.len() as u64
+    }
+
+    /// Returns a response and its latency, if one has arrived.
+    pub(super) fn try_next_response(&mut self) -> LoadResult<Option<(T, Duration)>> {
+        self.in_flight.try_join_next().map(task_result).transpose()
+    }
+
+    /// Waits for a response and returns it with its latency, or `None` if no request is in flight.
+    pub(super) fn next_response(&mut self) -> LoadResult<Option<(T, Duration)>> {
+        self.runtime.block_on(self.in_flight.join_next()).map(task_result).transpose()
+    }
+}
+
+fn task_result<T>(joined: Result<LoadResult<T>, JoinError>) -> LoadResult<T> {
+    joined.map_err(|error| LoadError::ChildProcess(error.to_string()))?
+}
 
 impl ScheduledSendResult {
-    fn record_completion(
-        &mut self,
-        joined: Result<LoadResult<CompletedCommand>, tokio::task::JoinError>,
-    ) -> LoadResult<()> {
-        let (operations, failures, latency) =
-            joined.map_err(|error| LoadError::ChildProcess(error.to_string()))??;
+    fn record_completion(&mut self, (operations, failures): (usize, Vec<String>), latency: Duration) {
         self.operations += operations as u64;
         self.timing.record_response(Duration::ZERO, latency, operations as u64);
         for status in failures {
             *self.failures.entry(status).or_default() += 1;
         }
-        Ok(())
     }
 }
 
@@ -145,68 +192,68 @@ pub(super) fn send_commands_on_schedule(
     command: &mut dyn FnMut(usize, u32) -> ShardCommand,
 ) -> LoadResult<ScheduledSendResult> {
     let shards = u32::from(cluster.size());
-    cluster.admin_client.block_on(async {
-        let (start, mut in_flight, mut result) =
-            (Instant::now(), JoinSet::new(), ScheduledSendResult::default());
-        for number in 0..schedule.commands_per_shard {
-            while let Some(joined) = in_flight.try_join_next() {
-                result.record_completion(joined)?;
-            }
-            if in_flight.len() as u64 > u64::from(schedule.backlog_max) * u64::from(shards) {
-                result.was_abandoned = true;
-                break;
-            }
-            for (position, (shard, client)) in (0_u32..).zip(cluster.leader_clients.iter().enumerate()) {
-                let due = start + schedule.offset(number, position, shards);
-                let (client, command) = (client.clone(), command(shard, number));
-                tokio::time::sleep_until(due).await;
-                in_flight.spawn(async move {
-                    let (operations, failures) = Box::pin(execute_shard_command(&client, command)).await?;
-                    Ok((operations, failures, due.elapsed()))
-                });
-            }
-            result.commands_per_shard += 1;
+    let (mut sender, mut result) = (OpenLoop::start(cluster), ScheduledSendResult::default());
+    for number in 0..schedule.commands_per_shard {
+        while let Some((response, latency)) = sender.try_next_response()? {
+            result.record_completion(response, latency);
         }
-        while let Some(joined) = in_flight.join_next().await {
-            result.record_completion(joined)?;
+        if sender.in_flight() > u64::from(schedule.backlog_max) * u64::from(shards) {
+            result.was_abandoned = true;
+            break;
         }
-        let length = schedule.interval * result.commands_per_shard;
-        result.fell_behind = start.elapsed() > length + length / 10 + schedule.queue_wait_max;
-        tokio::time::sleep_until(start + length).await;
-        Ok(result)
-    })
+        for (position, (shard, client)) in (0_u32..).zip(cluster.leader_clients.iter().enumerate()) {
+            let (client, command) = (client.clone(), command(shard, number));
+            let request = async move { Box::pin(execute_shard_command(&client, &command)).await };
+            sender.send_at(schedule.offset(number, position, shards), request);
+        }
+        result.commands_per_shard += 1;
+    }
+    while let Some((response, latency)) = sender.next_response()? {
+        result.record_completion(response, latency);
+    }
+    let length = schedule.interval * result.commands_per_shard;
+    result.fell_behind = sender.start.elapsed() > length + length / 10 + schedule.queue_wait_max;
+    sender.sleep_until(length);
+    Ok(result)
 }
 
 /// Executes a command. Returns its number of operations and the statuses of those that failed. `exists` is a
 /// success, because it is the response to a retry.
-async fn execute_shard_command(client: &Client, command: ShardCommand) -> LoadResult<(usize, Vec<String>)> {
+pub(super) async fn execute_shard_command(
+    client: &Client,
+    command: &ShardCommand,
+) -> LoadResult<(usize, Vec<String>)> {
     fn count_and_failed_statuses<'a>(
         statuses: impl ExactSizeIterator<Item = &'a str>,
         successes: [&str; 2],
     ) -> (usize, Vec<String>) {
         (statuses.len(), statuses.filter(|status| !successes.contains(status)).map(str::to_owned).collect())
     }
+    fn count_and_missing<T>(found: &[Option<T>], status: &str) -> (usize, Vec<String>) {
+        (found.len(), found.iter().filter(|item| item.is_none()).map(|_| status.to_owned()).collect())
+    }
     Ok(match command {
         ShardCommand::CreateAccounts(accounts) => count_and_failed_statuses(
-            client.create_accounts(&accounts).await?.iter().map(|outcome| outcome.status.name()),
+            client.create_accounts(accounts).await?.iter().map(|outcome| outcome.status.name()),
             [CreateAccountStatus::Created.name(), CreateAccountStatus::Exists.name()],
         ),
         ShardCommand::CreateTransfers(transfers) if transfers.is_empty() => (0, Vec::new()),
         ShardCommand::CreateTransfers(transfers) => count_and_failed_statuses(
-            client.create_transfers(&transfers).await?.iter().map(|outcome| outcome.status.name()),
+            client.create_transfers(transfers).await?.iter().map(|outcome| outcome.status.name()),
             [CreateTransferStatus::Created.name(), CreateTransferStatus::Exists.name()],
         ),
         ShardCommand::Loans(command) => {
-            let wire::LoanCommandReply { results, .. } = client.submit_loan_command(&command).await?;
+            let wire::LoanCommandReply { results, .. } = client.submit_loan_command(command).await?;
             count_and_failed_statuses(
                 results.iter().map(|result| result.name.as_str()),
                 [LoanStatus::Created.name(), LoanStatus::Exists.name()],
             )
         }
+        ShardCommand::LookUpAccounts(ids) => {
+            count_and_missing(&client.lookup_accounts(ids).await?, "account_not_found")
+        }
         ShardCommand::LookUpLoans(ids) => {
-            let found = client.lookup_loans(&ids).await?;
-            let missing = found.iter().filter(|loan| loan.is_none());
-            (found.len(), missing.map(|_| "loan_not_found".to_owned()).collect())
+            count_and_missing(&client.lookup_loans(ids).await?, "loan_not_found")
         }
     })
 }

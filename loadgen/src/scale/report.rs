@@ -145,10 +145,10 @@ pub struct CpuCappedRate {
     pub trials: Vec<CappedTrial>,
 }
 
-/// The result of trying one command rate with a CPU quota on every node.
+/// The result of trying one command rate, in a search for the highest rate within a p99 limit.
 #[derive(Clone, Copy, PartialEq, Default, Debug, Serialize, Deserialize)]
 pub struct CappedTrial {
-    /// The scheduled commands per second and shard.
+    /// The scheduled commands per second and shard. In the online benchmark, the operations per second on all shards.
     pub commands_per_second: f64,
     /// Completed operations per second on all shards.
     pub per_second: f64,

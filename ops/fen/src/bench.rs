@@ -4,6 +4,7 @@
 //! **Invariants.** Throughput is printed only if the ledger holds exactly what was acknowledged; otherwise
 //! the exit code is 1. Missing prerequisites are reported before anything runs.
 
+mod online;
 mod plan;
 mod scale;
 
@@ -16,6 +17,7 @@ use fen_loadgen::aging::{self, AgingPlan};
 use fen_loadgen::clients::ClientTask;
 use fen_loadgen::deployment::{ExternalCluster, RunEnvironment};
 use fen_loadgen::overload::{self, OverloadPlan};
+use fen_loadgen::scale::online::run_online_benchmark;
 use fen_loadgen::scenario::restart;
 use fen_loadgen::scenario::{self, BenchmarkPlan, Scenario};
 use fen_loadgen::workload::IdScheme;
@@ -36,6 +38,7 @@ use std::time::Duration;
 #[command(after_help = "Examples:
   fen bench transfers --accounts 1000000 --report transfers.html
   fen bench transfers --server --duration 30 --in-flight 1
+  fen bench online --nodes 9 --shards 9 --workload smallbank
   fen bench scale --nodes 3,6,12,24 --workload loans --report scale.html
   fen bench singles --clients 32 --replicas 3
   fen bench restart --transfers 10000000 --json
@@ -87,6 +90,8 @@ enum BenchCommand {
     Receivables(RunArguments<ReceivableOptions>),
     /// Decide loans by a model of 1,200 features and 300 trees, and disburse each in the same call.
     Decisions(RunArguments<SizeOptions>),
+    /// Single requests of random customers on a cluster, compared with three nodes and one shard.
+    Online(online::OnlineArguments),
     /// The same load per shard on clusters of --nodes processes, one shard each.
     Scale(scale::ScaleArguments),
     /// The CPU time of disbursements and repayments on 1 shard and on --shards (8), with the same number of nodes.
@@ -179,6 +184,11 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
         BenchCommand::Shenzhen(options) => options.run(Scenario::CityMonth, json),
         BenchCommand::Receivables(options) => options.run(Scenario::Receivables, json),
         BenchCommand::Decisions(options) => options.run(Scenario::LoanDecisions, json),
+        BenchCommand::Online(options) => {
+            let (plan, program) = (options.plan(), current_program()?);
+            let report = with_progress(|bar| run_online_benchmark(&plan, &program, bar))?;
+            print_report(&report, report.verified, json)
+        }
         BenchCommand::Scale(options) => {
             let (plan, program) = (options.plan(), current_program()?);
             let report = with_progress(|bar| fen_loadgen::scale::run_scale_benchmark(&plan, &program, bar))?;

@@ -171,6 +171,71 @@ fn scale_runs_are_verified_and_reported() {
     assert!(page.contains("linear ideal") && page.contains("Shared on one machine"));
 }
 
+/// Sends 100 operations to three nodes with two shards and to the baseline. Checks that both are verified, and that
+/// every operation is counted. Returns the report.
+fn run_online(workload: &str) -> Value {
+    let directory = temp_dir();
+    let arguments = ["bench", "online", "--shards", "2", "--workload", workload, "--json"];
+    let size = ["--customers", "20", "--connections", "6", "--rate", "100", "--duration", "1"];
+    // No machine is too slow for this limit.
+    let rest = ["--p99-ms", "60000", "--data", text(directory.path())];
+    let output = run(&[&arguments[..], &size, &rest].concat(), b"");
+    assert_eq!(code(&output), 0, "{}{}", stdout_text(&output), stderr_text(&output));
+    let report = last_line(&output);
+    assert_eq!(report["verified"], true);
+    for (run, shards) in [(&report, 2), (&report["baseline"], 1)] {
+        assert_eq!((run["nodes"].as_u64(), run["shards"].as_u64()), (Some(3), Some(shards)));
+        for field in ["per_second", "p50_ms", "p99_ms", "cpu_us", "busiest_node_cpu_us"] {
+            assert!(run[field].is_f64(), "{field}: {run}");
+        }
+        let total = |field: &str| -> u64 {
+            let kinds = run["operations"].as_object().expect("operations").values();
+            kinds.map(|counts| counts[field].as_u64().expect(field)).sum()
+        };
+        let rejected: u64 = rejections(run).iter().map(|(_, _, count)| count).sum();
+        assert_eq!((total("sent"), total("succeeded") + rejected), (100, 100), "{run}");
+    }
+    report
+}
+
+/// Returns the kind of operation, the status and the count of each rejection in an online run.
+fn rejections(run: &Value) -> Vec<(&str, &str, u64)> {
+    let mut found = Vec::new();
+    for (kind, counts) in run["operations"].as_object().expect("operations") {
+        for (status, count) in counts["rejected"].as_object().expect("statuses") {
+            found.push((kind.as_str(), status.as_str(), count.as_u64().expect("a count")));
+        }
+    }
+    found
+}
+
+#[test]
+fn online_payments_are_rejected_only_without_funds() {
+    let report = run_online("payments");
+    for run in [&report, &report["baseline"]] {
+        assert_eq!(rejections(run), [("unfunded_payment", "exceeds_credits", 1)]);
+    }
+    assert!(report["capacity_ratio"].is_f64(), "{report}");
+}
+
+#[test]
+fn online_smallbank_reports_the_chains_that_shards_reject() {
+    let report = run_online("smallbank");
+    assert_eq!(report["operations"].as_object().expect("operations").len(), 6);
+    assert_eq!(rejections(&report), [("amalgamate", "linked_events_cross_shards", 6)]);
+    assert_eq!(rejections(&report["baseline"]), []);
+    assert!(report["capacity_ratio"].is_null(), "the clusters did different work: {report}");
+}
+
+#[test]
+fn online_microloans_report_the_repayments_that_shards_reject() {
+    let report = run_online("microloans");
+    // Which loans exist at an arrival depends on timing, and so does the number of payers on another shard.
+    assert!(matches!(rejections(&report)[..], [("repayment", "account_not_found", _)]), "{report}");
+    assert_eq!(rejections(&report["baseline"]), []);
+    assert!(report["capacity_ratio"].is_null(), "the clusters did different work: {report}");
+}
+
 #[test]
 fn shards_verifies_both_clusters() {
     let output = run(
@@ -206,6 +271,8 @@ fn usage_errors_are_reported() {
         (&["bench", "transfers", "--accounts", "1"], "--accounts"),
         (&["bench", "transfers", "--seed", "0"], "--seed"),
         (&["bench", "scale", "--nodes", "3,25"], "3 to 24"),
+        (&["bench", "online", "--nodes", "2"], "3..=24"),
+        (&["bench", "online", "--customers", "1"], "--customers"),
         (&["bench", "scale", "--replicas", "3"], "unexpected argument"),
         (&["bench", "transfers", "--nodes", "3"], "unexpected argument"),
         (&["bench", "transfers", "--all-due"], "--all-due"),

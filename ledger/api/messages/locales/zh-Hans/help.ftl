@@ -371,6 +371,29 @@ help-fen-batch-standing-erase = 删除定期指令中的姓名和附言
 
 help-fen-bench = 压力测试：测量性能，然后核对账务
 
+help-fen-bench-online = 在集群上测量随机客户的单笔请求，并与三个节点、一个分片的集群比较
+    .after-help =
+        示例：
+          fen bench online
+          fen bench online --nodes 9 --shards 9 --workload smallbank --json
+          fen bench online --shards 3 --workload microloans --rate 500
+
+        其他规模均与三个节点、一个分片的集群比较。被拒绝的操作按状态计数。
+        退出码：0 表示账务与已确认的操作一致；1 表示不一致，此时不输出测量结果。
+    .arg-nodes = 节点进程数，3 至 24
+    .arg-shards = 分片数，每个分片有三个副本
+    .arg-workload = 操作的组合
+    .value-workload-payments = 两个客户之间的付款，其中 1% 余额不足
+    .value-workload-smallbank = 余额查询、存款、取款、付款和关联转账，源自 SmallBank
+    .value-workload-microloans = 向商户放款，以及从其他客户的账户还款
+    .arg-rate = 每秒发出这么多操作，而不搜索延迟上限内的最高速率
+    .arg-p99-ms = p99 延迟的上限
+    .arg-duration = 每种速率的持续时间
+    .arg-customers = 客户数，每个客户有两个账户
+    .arg-connections = 连接数，每个连接同时最多有一个请求
+    .arg-seed = 操作及其到达时间的随机种子
+    .arg-data = 将账务数据保留在此目录中；目录必须是新的或空的
+
 help-fen-cost = 按压力测试和价目表计算每账户每年的成本
 
 help-fen-cluster = 建立和运维集群

@@ -1,0 +1,212 @@
+//! The customers and operations of the online benchmark. Nothing here knows the number of shards.
+//!
+//! **Invariants.** No customer's account can be overdrawn, and each starts with more than a run can spend. One book
+//! therefore accepts every operation but [`OperationKind::UnfundedPayment`].
+
+use super::OnlinePlan;
+use crate::loans::Borrowers;
+use crate::scale::pace::ShardCommand;
+use crate::workload::{
+    CNY_LEDGER, TRANSFER_AMOUNT_MAX, WorkloadRng, batches_of, transfer_with_random_user_data_and_code,
+    uuid_v7_from_sequence,
+};
+use clap::ValueEnum;
+use fen_book::loan::command::LOAN_OPERATIONS_MAX;
+use fen_book::loan::order::{LoanAction, LoanId, LoanOperation};
+use fen_ledger::{
+    Account, AccountId, Amount, BusinessDate, Code, LoanCommand, Transfer, TransferFlags, TransferId,
+};
+use serde::Serialize;
+
+/// The bank's own account 1001 in ledger 156. It has no limit, and a part on every shard.
+const CASH: AccountId = AccountId::new((u128::MAX << 64) + (156 << 32) + 1_001);
+/// The opening balance of each customer's account, in fen.
+const OPENING_BALANCE: u64 = 100_000_000_000;
+/// An amount that no account holds.
+const UNFUNDED_AMOUNT: u64 = 1_000 * OPENING_BALANCE;
+/// One customer in this many is a merchant.
+const CUSTOMERS_PER_MERCHANT: u64 = 100;
+
+/// The mix of operations that the online benchmark sends.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, ValueEnum)]
+#[serde(rename_all = "snake_case")]
+pub enum OnlineWorkload {
+    /// Payments between two customers, of which 1 % lack funds.
+    Payments,
+    /// Balances, deposits, withdrawals, payments and linked transfers, derived from SmallBank.
+    #[expect(clippy::doc_markdown, reason = "this comment is the option's help text")]
+    Smallbank,
+    /// Disbursements to a merchant, and repayments from another customer's account.
+    Microloans,
+}
+
+/// The kind of an operation.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize)]
+#[serde(rename_all = "snake_case")]
+pub enum OperationKind {
+    /// A transfer between two customers' checking accounts.
+    Payment,
+    /// A payment above the payer's balance, which must be rejected.
+    UnfundedPayment,
+    /// A lookup of both accounts of a customer.
+    Balance,
+    /// A transfer from the bank's cash to a checking account.
+    DepositChecking,
+    /// A transfer from a savings account to the bank's cash.
+    TransactSavings,
+    /// A transfer from a checking account to the bank's cash.
+    WriteCheck,
+    /// Linked transfers from both accounts of a customer to another customer.
+    Amalgamate,
+    /// A new loan that is paid to a merchant. It takes two requests, because a loan is disbursed to its borrower.
+    Disbursement,
+    /// A repayment of a random loan from a random customer's account.
+    Repayment,
+}
+
+impl OnlineWorkload {
+    /// Returns the kind of operation for a number below 100.
+    const fn kind(self, percentile: u64) -> OperationKind {
+        match (self, percentile) {
+            (Self::Payments, 0) => OperationKind::UnfundedPayment,
+            (Self::Payments, _) | (Self::Smallbank, 75..) => OperationKind::Payment,
+            (Self::Smallbank, 0..15) => OperationKind::Balance,
+            (Self::Smallbank, 15..30) => OperationKind::DepositChecking,
+            (Self::Smallbank, 30..45) => OperationKind::TransactSavings,
+            (Self::Smallbank, 45..60) => OperationKind::WriteCheck,
+            (Self::Smallbank, 60..75) => OperationKind::Amalgamate,
+            (Self::Microloans, 0..50) => OperationKind::Disbursement,
+            (Self::Microloans, _) => OperationKind::Repayment,
+        }
+    }
+}
+
+/// What one customer asks for. Each request is sent when the previous one has succeeded.
+pub(super) struct Operation {
+    pub(super) kind: OperationKind,
+    pub(super) requests: Vec<ShardCommand>,
+}
+
+/// Generates the set-up and the operations of a workload.
+pub(super) struct OperationGenerator {
+    workload: OnlineWorkload,
+    pub(super) customers: Borrowers,
+    rng: WorkloadRng,
+    issued_id_count: u64,
+}
+
+fn savings_account(checking: AccountId) -> AccountId {
+    AccountId::new(checking.get() + 1)
+}
+
+impl OperationGenerator {
+    pub(super) fn new(plan: &OnlinePlan) -> Self {
+        let customers =
+            Borrowers { seed: plan.seed, number_offset: 0, count: plan.customers, auto_debit: false };
+        Self {
+            workload: plan.workload,
+            customers,
+            rng: WorkloadRng::for_item(plan.seed, 0),
+            issued_id_count: 0,
+        }
+    }
+
+    /// Returns the commands that open and fund all accounts and, for microloans, give each customer a loan.
+    pub(super) fn set_up_commands(&mut self) -> Vec<ShardCommand> {
+        let cash = Account { id: CASH, ledger: CNY_LEDGER, code: Code::new(1), ..Account::default() };
+        let mut commands = vec![ShardCommand::CreateAccounts(vec![cash])];
+        for checking in self.customers.account_batches() {
+            let savings =
+                checking.iter().map(|account| Account { id: savings_account(account.id), ..*account });
+            for accounts in [savings.collect(), checking] {
+                let funding = accounts.iter().map(|account| self.transfer(CASH, account.id, OPENING_BALANCE));
+                let funding = ShardCommand::CreateTransfers(funding.collect());
+                commands.extend([ShardCommand::CreateAccounts(accounts), funding]);
+            }
+        }
+        if self.workload == OnlineWorkload::Microloans {
+            for numbers in batches_of(self.customers.count, LOAN_OPERATIONS_MAX) {
+                let orders = numbers.map(|number| self.new_loan(self.customers.account_id(number)).0);
+                commands.push(ShardCommand::Loans(LoanCommand::Orders(orders.collect())));
+            }
+        }
+        commands
+    }
+
+    /// Returns the next operation. A repayment is for one of `loans`.
+    pub(super) fn next_operation(&mut self, loans: &[LoanId]) -> Operation {
+        let kind = self.workload.kind(self.rng.next_below(100));
+        let number = self.rng.next_below(self.customers.count);
+        let checking = self.customers.account_id(number);
+        let (savings, other) = (savings_account(checking), self.other_customer(number, self.customers.count));
+        let amount = 1 + self.rng.next_below(TRANSFER_AMOUNT_MAX);
+        let post = |transfer| ShardCommand::CreateTransfers(vec![transfer]);
+        let order = |operation| ShardCommand::Loans(LoanCommand::Orders(vec![operation]));
+        let requests = match kind {
+            OperationKind::Payment => vec![post(self.transfer(checking, other, amount))],
+            OperationKind::UnfundedPayment => vec![post(self.transfer(checking, other, UNFUNDED_AMOUNT))],
+            OperationKind::Balance => vec![ShardCommand::LookUpAccounts(vec![checking, savings])],
+            OperationKind::DepositChecking => vec![post(self.transfer(CASH, checking, amount))],
+            OperationKind::TransactSavings => vec![post(self.transfer(savings, CASH, amount))],
+            OperationKind::WriteCheck => vec![post(self.transfer(checking, CASH, amount))],
+            OperationKind::Amalgamate => {
+                let first =
+                    Transfer { flags: TransferFlags::LINKED, ..self.transfer(savings, other, amount) };
+                vec![ShardCommand::CreateTransfers(vec![first, self.transfer(checking, other, amount)])]
+            }
+            OperationKind::Disbursement => {
+                let merchant_count = (self.customers.count / CUSTOMERS_PER_MERCHANT).max(2);
+                let merchant = self.other_customer(number, merchant_count);
+                let (loan, principal) = self.new_loan(checking);
+                vec![order(loan), post(self.transfer(checking, merchant, principal))]
+            }
+            OperationKind::Repayment => {
+                let loan = loans[usize::try_from(self.rng.next_below(loans.len() as u64)).unwrap_or(0)];
+                let amount = Amount::new(amount.into());
+                let repay = LoanAction::Repay { account_id: checking, amount, in_advance: None };
+                vec![order(self.loan_event(loan, repay))]
+            }
+        };
+        Operation { kind, requests }
+    }
+
+    /// Returns the checking account of a random one of the first `count` customers, other than customer `except`.
+    fn other_customer(&mut self, except: u64, count: u64) -> AccountId {
+        let number = self.rng.next_below(count - u64::from(except < count));
+        self.customers.account_id(number + u64::from(number >= except))
+    }
+
+    /// Returns an id that rises with time and says nothing about a shard, like those of the client libraries.
+    fn next_id(&mut self) -> u128 {
+        self.issued_id_count += 1;
+        uuid_v7_from_sequence(self.issued_id_count, self.rng.next_u64())
+    }
+
+    fn transfer(
+        &mut self,
+        debit_account_id: AccountId,
+        credit_account_id: AccountId,
+        amount: u64,
+    ) -> Transfer {
+        let (id, amount) = (TransferId::new(self.next_id()), Amount::new(amount.into()));
+        let plain = Transfer {
+            id,
+            debit_account_id,
+            credit_account_id,
+            amount,
+            ledger: CNY_LEDGER,
+            ..Transfer::default()
+        };
+        transfer_with_random_user_data_and_code(plain, &mut self.rng)
+    }
+
+    /// Returns the disbursement of a new loan, and its principal.
+    fn new_loan(&mut self, account_id: AccountId) -> (LoanOperation, u64) {
+        let (loan, terms) = (self.next_id(), self.customers.first_loan_terms(self.issued_id_count));
+        (self.loan_event(loan, terms.disbursement_to(account_id)), terms.principal)
+    }
+
+    fn loan_event(&mut self, loan_id: LoanId, act: LoanAction) -> LoanOperation {
+        LoanOperation { id: self.next_id(), loan_id, effective_on: BusinessDate::default(), act }
+    }
+}
