@@ -6,8 +6,8 @@
 //! excluding year-end closing transfers, so closing a year does not change its statement.
 
 use crate::balances::{
-    CLEARING_ACCOUNT_CODE, ChartMappingKey, MappingKeyBalance, accounts_page, balances_by_mapping_key,
-    changes_posted_balances, opening_and_closing_balances, posted_debits_and_credits,
+    ChartMappingKey, MappingKeyBalance, accounts_page, balances_by_mapping_key, changes_posted_balances,
+    opening_and_closing_balances, posted_debits_and_credits,
 };
 use crate::chart::Chart;
 use crate::days::{ensure_not_future, to_business_date};
@@ -163,9 +163,12 @@ pub fn income_statement_totals(
     first: Day,
     last: Day,
 ) -> Result<ChartTotals, AccountingError> {
-    let mut movement = cumulative_totals(books, chart, last)?;
+    let mut movement = chart_totals(books, chart, last)?;
     if let Some(before) = first.plus_days(-1) {
-        for (key, earlier) in cumulative_totals(books, chart, before)? {
+        let mut opening = chart_totals(books, chart, before)?;
+        // Other lines can decrease: money in transit between shards leaves the trial balance when it arrives.
+        opening.retain(|(_, index), _| chart.accounts[*index].kind.is_profit_and_loss());
+        for (key, earlier) in opening {
             let sum = movement.entry(key).or_default();
             *sum = sum.movement_since(&earlier).ok_or_else(|| {
                 AccountingError::Corrupt("an account's posted totals decreased between two dates".into())
@@ -178,28 +181,6 @@ pub fn income_statement_totals(
     }
     movement.retain(|(_, index), sum| chart.accounts[*index].kind.is_profit_and_loss() && !sum.is_balanced());
     Ok(movement)
-}
-
-/// Like [`chart_totals`], without the balance of a cluster's clearing accounts, so that no total ever decreases. That
-/// balance is the money in transit at the end of the day, which leaves the trial balance when it arrives.
-fn cumulative_totals(
-    books: &dyn Connection,
-    chart: &Chart,
-    as_of: Day,
-) -> Result<ChartTotals, AccountingError> {
-    let (mut totals, sources) = chart_totals_with_balances(books, chart, as_of)?;
-    let clearing = ChartMappingKey::AccountCode(CLEARING_ACCOUNT_CODE);
-    for source in sources.iter().filter(|source| source.mapping_key == clearing) {
-        let index = chart_index(chart, clearing)?;
-        if !chart.accounts[index].kind.is_profit_and_loss()
-            && let Some(sum) = totals.get_mut(&(source.ledger, index))
-        {
-            *sum = sum.movement_since(&source.net_balances).ok_or_else(|| {
-                AccountingError::Corrupt("an account's balance exceeds its posted totals".into())
-            })?;
-        }
-    }
-    Ok(totals)
 }
 
 /// Returns the totals of the year-end closing transfers between two days, by account.
