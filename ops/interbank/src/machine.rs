@@ -366,16 +366,16 @@ impl PaymentState {
 pub struct DuplicateRejection {
     /// When the clearing house created the rejection, by its own clock.
     pub created_ms: i64,
-    /// When the bank received it.
-    pub received_ms: i64,
+    /// When the bank sent the first status request after receiving it.
+    pub requested_ms: Option<i64>,
 }
 
 impl DuplicateRejection {
-    /// Returns whether another such rejection was created after the bank sent a later status request. Only durations
-    /// are compared, so the two clocks need not agree.
-    pub const fn is_confirmed_by(self, created_ms: i64, last_request_ms: i64) -> bool {
-        last_request_ms > self.received_ms
-            && created_ms - self.created_ms >= last_request_ms - self.received_ms
+    /// Returns whether another such rejection was created after that status request. The clearing house's clock must not
+    /// be ahead of the bank's by more than the time from the last copy to the request.
+    pub fn is_confirmed_by(self, created_ms: i64) -> bool {
+        created_ms > self.created_ms
+            && self.requested_ms.is_some_and(|requested_ms| created_ms >= requested_ms)
     }
 }
 

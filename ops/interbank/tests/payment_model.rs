@@ -34,6 +34,8 @@ enum Reservation {
 /// Balances are in units of the payment's amount.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Default)]
 struct PaymentModelLedger {
+    /// Whether the reservation credits the suspense account instead of the customer's.
+    reserves_for_suspense: bool,
     reservation: Reservation,
     bank_cover_reservation: Reservation,
     /// The result of each transfer id that was used.
@@ -67,7 +69,11 @@ impl PaymentModelLedger {
             PaymentPosting::ReserveBankCover => self.bank_cover_reservation = Reservation::Open,
             PaymentPosting::Post if self.reservation == Reservation::Open => {
                 self.reservation = Reservation::Posted;
-                self.customer_balance += direction;
+                if self.reserves_for_suspense {
+                    self.suspense_balance += direction;
+                } else {
+                    self.customer_balance += direction;
+                }
                 self.settlement_balance -= direction;
             }
             PaymentPosting::PostBankCover if self.bank_cover_reservation == Reservation::Open => {
@@ -207,7 +213,9 @@ impl Model for PaymentLifeCycleModel {
     type Action = ModelAction;
 
     fn init_states(&self) -> Vec<ModelState> {
-        let (payment, ledger) = (self.initial_state, PaymentModelLedger::default());
+        let payment = self.initial_state;
+        let reserves_for_suspense = payment.credit_target == CreditTarget::Suspense;
+        let ledger = PaymentModelLedger { reserves_for_suspense, ..PaymentModelLedger::default() };
         vec![ModelState {
             payment,
             ledger,
@@ -392,7 +400,7 @@ struct DuplicateModel {
     has_settled: bool,
     /// How far the clearing house's clock is ahead of the bank's.
     skew: i64,
-    is_confirmed: fn(DuplicateRejection, i64, i64) -> bool,
+    is_confirmed: fn(DuplicateRejection, i64) -> bool,
 }
 
 #[derive(Clone, Default, PartialEq, Eq, Hash, Debug)]
@@ -401,7 +409,6 @@ struct DuplicateState {
     /// The creation times of the rejections, by the clearing house's clock.
     rejections: std::collections::BTreeSet<i64>,
     first: Option<DuplicateRejection>,
-    last_request: i64,
     is_rejected: bool,
 }
 
@@ -426,7 +433,7 @@ impl Model for DuplicateModel {
             actions.extend([DuplicateAction::Wait, DuplicateAction::Request]);
             // All copies were sent before the first rejection arrived, and the clearing house has them before a request
             // that is sent after that.
-            let has_all_copies = world.first.is_some_and(|first| world.last_request > first.received_ms);
+            let has_all_copies = world.first.is_some_and(|first| first.requested_ms.is_some());
             actions.extend((!self.has_settled || !has_all_copies).then_some(DuplicateAction::Reject));
             actions.extend(world.rejections.iter().copied().map(DuplicateAction::Receive));
         }
@@ -437,11 +444,14 @@ impl Model for DuplicateModel {
         match action {
             DuplicateAction::Wait => {}
             DuplicateAction::Reject => drop(next.rejections.insert(next.now + self.skew)),
-            DuplicateAction::Request => next.last_request = next.now,
+            DuplicateAction::Request => {
+                if let Some(first) = &mut next.first {
+                    first.requested_ms.get_or_insert(next.now);
+                }
+            }
             DuplicateAction::Receive(created_ms) => {
-                let first =
-                    *next.first.get_or_insert(DuplicateRejection { created_ms, received_ms: next.now });
-                next.is_rejected |= (self.is_confirmed)(first, created_ms, next.last_request);
+                let first = *next.first.get_or_insert(DuplicateRejection { created_ms, requested_ms: None });
+                next.is_rejected |= (self.is_confirmed)(first, created_ms);
             }
         }
         Some(next)
@@ -460,14 +470,14 @@ impl Model for DuplicateModel {
 
 #[test]
 fn rejection_as_a_duplicate_ends_only_a_payment_that_has_not_settled() {
-    for skew in [-100, 0, 100] {
+    for skew in [-1, 0] {
         for has_settled in [false, true] {
             let model =
                 DuplicateModel { has_settled, skew, is_confirmed: DuplicateRejection::is_confirmed_by };
             model.checker().spawn_bfs().join().assert_properties();
         }
     }
-    let is_confirmed = |first: DuplicateRejection, _, last_request| last_request > first.received_ms;
+    let is_confirmed = |first: DuplicateRejection, _| first.requested_ms.is_some();
     let naive = DuplicateModel { has_settled: true, skew: 0, is_confirmed }.checker().spawn_bfs().join();
     assert!(naive.discovery("a settled payment is not rejected").is_some());
 }

@@ -220,6 +220,9 @@ impl PaymentEngine {
 
     pub(super) fn stage_status_request(&self, edit: &mut PaymentEdit<'_>) {
         edit.payment.last_inquiry_at_ms = now_ms();
+        if let Some(rejection) = &mut edit.payment.follow_up.duplicate_rejection {
+            rejection.requested_ms.get_or_insert_with(now_ms);
+        }
         let request =
             iso::StatusRequest { id: fresh_message_id(), original: self.original_reference(&edit.payment) };
         self.send(edit, "Status requested", IsoMessageBody::StatusRequests(vec![request]));

@@ -42,9 +42,9 @@ fn may_reject_copy(payment: &mut PaymentRecord, source: InboundMessageRef<'_>, s
     if !is_duplicate || !payment.kind.is_outgoing() {
         return payment.follow_up.duplicate_message_ids.contains(&status.original.message_id);
     }
-    let rejection = DuplicateRejection { created_ms: source.created_ms, received_ms: now_ms() };
+    let rejection = DuplicateRejection { created_ms: source.created_ms, requested_ms: None };
     let first = payment.follow_up.duplicate_rejection.get_or_insert(rejection);
-    !first.is_confirmed_by(source.created_ms, payment.last_inquiry_at_ms)
+    !first.is_confirmed_by(source.created_ms)
 }
 
 /// Returns a key that sorts the newest first.

@@ -130,10 +130,6 @@ async fn rejection_as_a_duplicate_is_final_in_answer_to_a_later_status_request()
         profile.write(&message).unwrap()
     });
     bank.receive_bytes(&first).await;
-    let received_ms = now_ms();
-    while now_ms() == received_ms {
-        std::hint::spin_loop();
-    }
     bank.expire_deadlines("rent").await;
     bank.restart_engine().await;
     bank.receive_bytes(&first).await;
