@@ -79,7 +79,16 @@ fn last_log_indexes(cluster: &SimCluster) -> BTreeMap<u32, u64> {
 
 /// Lets the upgrade write this many log entries. Returns `false` if it completes first.
 async fn run_until_entry(cluster: &SimCluster, count: u64) -> Result<bool, String> {
-    let (deadline, mut first) = (Instant::now() + TIMEOUT, BTreeMap::new());
+    run_until_entry_after(cluster, BTreeMap::new(), count).await
+}
+
+/// Counts the entries after these indexes, and for any other group after the first index that it reports.
+async fn run_until_entry_after(
+    cluster: &SimCluster,
+    mut first: BTreeMap<u32, u64>,
+    count: u64,
+) -> Result<bool, String> {
+    let deadline = Instant::now() + TIMEOUT;
     while !running_nodes(cluster).all(|node| node.context().shard_router.is_upgraded()) {
         let last = last_log_indexes(cluster);
         let written =
@@ -153,13 +162,14 @@ async fn verify(node: &Node) -> Result<(), String> {
 /// Crashes all nodes until the upgrade is complete, and returns how often. Each start may write one entry more than the one
 /// before, until the directory has a new state, because a step that the directory has not recorded is repeated.
 async fn crash_repeatedly(cluster: &mut SimCluster) -> Result<u64, String> {
-    let (mut seen, mut elections, mut entries) = (Vec::new(), 0, 1);
+    let (mut seen, mut indexes_at_crash, mut entries) = (Vec::new(), BTreeMap::new(), 1);
     for crashes in 0..ENTRIES_MAX {
-        if !run_until_entry(cluster, elections + entries).await? {
+        // After a crash, the new leader of each group writes an entry of its own.
+        let elections = indexes_at_crash.len() as u64;
+        if !run_until_entry_after(cluster, indexes_at_crash, elections + entries).await? {
             return Ok(crashes);
         }
-        // After the crash, the new leader of each group writes an entry of its own.
-        elections = last_log_indexes(cluster).len() as u64;
+        indexes_at_crash = last_log_indexes(cluster);
         entries += 1;
         for directory in running_nodes(cluster).map(|node| node.context().shard_router.directory()) {
             if !seen.contains(&directory) {
