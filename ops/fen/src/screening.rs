@@ -3,7 +3,7 @@
 use crate::books::LedgerArguments;
 use crate::customer;
 use crate::encoding::{describe_table_error, parse_encoding, with_encoding_remedy};
-use crate::exit::{Exit, Failure, print_result, print_stdout};
+use crate::exit::{Exit, Failure, print_result, print_stderr, print_stdout};
 use crate::print::Table;
 use clap::{Args, Subcommand};
 use fen_customers::DetailField;
@@ -15,6 +15,7 @@ use fen_tabular::{TableConfig, TableError, TableReader, TextEncoding};
 use serde_json::{Value, json};
 use std::fmt::Display;
 use std::fs::File;
+use std::io::IsTerminal as _;
 use std::path::{Path, PathBuf};
 
 /// Check names and customers against sanctions lists.
@@ -76,7 +77,7 @@ fn file_error(path: &Path, error: impl Display) -> Failure {
 }
 
 impl SanctionsListArguments {
-    fn load(&self) -> Result<Screener, Failure> {
+    fn load(&self, json: bool) -> Result<Screener, Failure> {
         let read = |path: &PathBuf| {
             let file = std::fs::read(path).map_err(|error| file_error(path, error))?;
             SanctionsList::parse_with_encoding(&file, self.encoding).map_err(|error| {
@@ -87,12 +88,19 @@ impl SanctionsListArguments {
                 }
             })
         };
-        Screener::new(self.files.iter().map(read).collect::<Result<_, _>>()?).map_err(Failure::usage)
+        let lists: Vec<SanctionsList> = self.files.iter().map(read).collect::<Result<_, _>>()?;
+        // A program gets these numbers from `--json`.
+        let is_for_person = !json && std::io::stderr().is_terminal();
+        for (path, list) in self.files.iter().zip(&lists).filter(|_| is_for_person) {
+            let (file, entries, names) = (path.display().to_string(), list.entries.len(), list.name_count());
+            print_stderr(format_args!("{}", translate_line!("cli-screening-loaded", file, entries, names)));
+        }
+        Screener::new(lists).map_err(Failure::usage)
     }
 
     /// Describes the lists by hash, so that a decision can be reproduced.
     fn to_json(&self, screener: &Screener) -> Value {
-        let describe = |(path, list): (&PathBuf, &SanctionsList)| json!({"file": path.to_string_lossy(), "hash": list.hash, "format": list.format, "entries": list.entries.len()});
+        let describe = |(path, list): (&PathBuf, &SanctionsList)| json!({"file": path.to_string_lossy(), "hash": list.hash, "format": list.format, "entries": list.entries.len(), "names": list.name_count()});
         self.files.iter().zip(screener.lists()).map(describe).collect()
     }
 
@@ -114,6 +122,7 @@ impl SanctionsListArguments {
                     self.files.iter().zip(screener.lists()).find(|(_, list)| list.hash == hit.list_hash);
                 file.map(|(path, _)| path.display().to_string()).unwrap_or_default()
             })
+            .text(text!("cli-screening-words"), |(_, hit)| &hit.explanation)
             .render_or("")
     }
 }
@@ -136,7 +145,7 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
 }
 
 fn screen_name(name: &str, lists: &SanctionsListArguments, json: bool) -> Result<Exit, Failure> {
-    let screener = lists.load()?;
+    let screener = lists.load(json)?;
     let result = screener.screen(name);
     let output = json!({"outcome": result.outcome, "hits": result.hits, "lists": lists.to_json(&screener)});
     let table = lists.render_hits_table(&screener, result.hits.iter().map(|hit| (name.to_owned(), hit)));
@@ -150,7 +159,7 @@ fn screen_customers(
     books: &LedgerArguments,
     json: bool,
 ) -> Result<Exit, Failure> {
-    let screener = lists.load()?;
+    let screener = lists.load(json)?;
     let _ledger = books.open()?;
     let (mut names, mut customers) = (Vec::new(), 0_u64);
     customer::open_customer_file(books)?.for_each_customer(&mut |customer, details| {

@@ -112,6 +112,11 @@ const NAME_SUFFIXES: &str = "phd esq esquire dds dvm mba bsc msc obe mbe cbe qc 
 const NAME_PARTICLES: &str = "al el ul ad ar as ash az bin bint ibn ben binti van von de del der den da dos du la le di the of and \
                          und et y for no nr des das ter ten zu bt bte binte ed ud ur us ve dei della delle do en fur im imeni named after pour voor";
 
+/// Words after which a name field goes on with another party, a trade name or an address. Each is written without
+/// its spaces and punctuation: "co" is "c/o", and "ta" is "t/a".
+const FIELD_SEPARATORS: &str =
+    "co ta dba aka fka attn attention fbo fao obo ref via careof tradingas doingbusinessas formerly pobox";
+
 /// Words that mark an organisation. Each group holds a word and its abbreviations, spellings and translations.
 const BUSINESS_WORDS: &str = include_str!("dictionary/business_words.txt");
 
@@ -134,7 +139,7 @@ const CHINESE_SURNAMES: &str = "wang li zhang liu chen yang huang zhao wu zhou x
 /// The spellings of numbers, one group per number, starting with its digits. Generational suffixes such as "Jr"
 /// count as numbers.
 const NUMBER_SPELLINGS: &str = "1 one first 1st, 2 ii two second 2nd, 3 iii three third 3rd, 4 iv four fourth 4th, 5 five fifth 5th, \
-    6 six sixth 6th, 7 vii seven seventh 7th, 8 viii eight eighth 8th, 9 ix nine ninth 9th, 10 tenth 10th, 12 xii, 13 xiii, \
+    6 six sixth 6th, 7 vii seven seventh 7th, 8 viii eight eighth 8th, 9 ix nine ninth 9th, 10 tenth 10th, 11 11th, 12 xii, 13 xiii, \
     14 xiv, 15 xv, 16 xvi, 17 xvii, 18 xviii, 19 xix, 20 xx, jr junior jnr, sr senior snr";
 
 /// Roman numerals that are also initials or syllables, and so count only in the name of an organisation.
@@ -211,6 +216,11 @@ pub(crate) fn is_name_suffix(word: &str) -> bool {
     contains(&NAME_SUFFIX_SET, word)
 }
 
+pub(crate) fn is_field_separator(word: &str) -> bool {
+    static FIELD_SEPARATOR_SET: WordGroups = LazyLock::new(|| parse_word_groups(FIELD_SEPARATORS));
+    contains(&FIELD_SEPARATOR_SET, word)
+}
+
 pub(crate) fn is_particle(word: &str) -> bool {
     static NAME_PARTICLE_SET: WordGroups = LazyLock::new(|| parse_word_groups(NAME_PARTICLES));
     contains(&NAME_PARTICLE_SET, word)
@@ -233,17 +243,18 @@ pub(crate) fn is_optional_business_word(business_word: &str) -> bool {
 pub(crate) enum SynonymGroup {
     PersonalName(&'static str),
     BusinessTerm(&'static str),
+    Number(&'static str),
 }
 
 /// Returns the synonym group of a word. Other transliterations of a dictionary word are found by their phonetic
 /// form, unless that form is so short that different words share it.
-pub(crate) fn synonym_group(word: &str, sound: &[u8]) -> Option<SynonymGroup> {
+pub(crate) fn synonym_group(word: &str, sound: &str) -> Option<SynonymGroup> {
     static NAME_VARIANT_GROUPS: WordGroups = LazyLock::new(|| parse_word_groups(NAME_VARIANTS));
     fn synonym_group_of_exact_word(word: &str) -> Option<SynonymGroup> {
         let personal = || NAME_VARIANT_GROUPS.get(word).copied().map(SynonymGroup::PersonalName);
         canonical_business_word(word).map(SynonymGroup::BusinessTerm).or_else(personal)
     }
-    static GROUPS_BY_PHONETIC_FORM: LazyLock<HashMap<Vec<u8>, SynonymGroup>> = LazyLock::new(|| {
+    static GROUPS_BY_PHONETIC_FORM: LazyLock<HashMap<String, SynonymGroup>> = LazyLock::new(|| {
         // The tables' order decides between groups with a common sound.
         let words =
             [BUSINESS_WORDS, NAME_VARIANTS].into_iter().flat_map(|table| table.split([' ', ',', '\n']));

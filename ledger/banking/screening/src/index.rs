@@ -1,192 +1,237 @@
-//! Finds the listed names that can match a name, without scoring the others.
+//! Finds the listed names that are worth aligning with a screened name.
 //!
-//! The index maps each key of a spelling to the listed spans that have it, and each span to the names in which it
-//! occurs. A search marks the words of both names that have a similar word in the other. A listed name is a candidate if
-//! one side has two marked significant words, if neither has an unmarked one, if their words begin with the same letters,
-//! or if an initial can stand for a word. No other pair reaches [`MATCH_SCORE_MIN`](crate::MATCH_SCORE_MIN).
+//! The index maps each key of a spelling to the listed terms that have it, and each term to the names in which it
+//! occurs. A search marks the words of both names that have a similar term in the other. An unmarked word can still
+//! be paired, as an initial, an abbreviation or a cut word, but only with a word that has the same first letter. A
+//! listed name is a candidate if that leaves little of one name's weight unexplained.
+//!
+//! **Limit.** A name in which every telling word is abbreviated has no marked word, and is not found.
 
+use crate::alignment::{may_be_cut, term_similarity};
 use crate::dictionary::SynonymGroup;
-use crate::matcher::span_similarity;
-use crate::name::{PreparedName, WordSpan};
-use crate::spelling::{PhoneticPrefilter, hash_letters};
-use std::collections::HashMap;
+use crate::name::{PreparedName, Term, WordSet, positions};
+use crate::spelling::letter_bit;
 
-/// The number of cached words at which a map of a [`NameSearchCache`] is cleared, which bounds its size.
+type HashMap<K, V> = std::collections::HashMap<K, V, foldhash::fast::RandomState>;
+
+/// The number of cached words at which a [`NameSearchCache`] is cleared, which bounds its size.
 const CACHED_WORDS_MAX: usize = 250_000;
-/// The maximum length of joined words whose search results are cached. Longer ones rarely recur, and few listed
-/// spans have their keys.
-const CACHED_JOINED_WORD_LENGTH_MAX: usize = 10;
+/// The length of the longest listed word that is looked for inside a screened word.
+const PIECE_LENGTH_MAX: usize = 48;
 
-/// A word, or several joined words, that occurs in the sanctions lists.
-struct IndexedWordSpan {
-    span: WordSpan,
-    /// The position of each listed name that contains the span, with a bit mask of the words that it covers there.
-    occurrences: Vec<(usize, u32)>,
+/// What similar terms have in common.
+#[derive(Clone, Copy, PartialEq, Eq, Hash)]
+enum Key {
+    Spelling(u64),
+    Meaning(SynonymGroup),
 }
 
-/// Positions in the table of spans, by spelling key. The phonetic prefilters rule out most spans without reading
-/// the table.
-type WordSpansByKey = HashMap<u64, Vec<(usize, PhoneticPrefilter)>>;
-
-/// The features of a name that select candidates. It is small, so that a search stays in the CPU's cache.
-#[derive(Clone, Copy)]
-struct NameCandidateFeatures {
-    significant_words_mask: u32,
-    /// A bit mask of the significant words that are neither in brackets nor after the legal form.
-    required_words_mask: u32,
-    /// A bit set of the first letters of the name's words.
-    first_letters_set: u32,
-    /// A bit set of the first letters of the words that can be initials.
-    initial_letters_set: u32,
+fn keys(term: &Term) -> impl Iterator<Item = Key> {
+    term.spelling.keys().iter().copied().map(Key::Spelling).chain(term.synonym_group.map(Key::Meaning))
 }
 
-impl NameCandidateFeatures {
-    fn from_name(name: &PreparedName) -> Self {
-        let add = |set: u32, word: &WordSpan| {
-            set | word.spelling.text.bytes().next().map_or(0, |letter| 1 << (letter % 32))
-        };
-        Self {
-            significant_words_mask: name.significant_words_mask,
-            required_words_mask: name.significant_words_mask & !name.remark_words_mask,
-            first_letters_set: name.words().iter().fold(0, add),
-            initial_letters_set: name.words().iter().filter(|word| word.is_initials()).fold(0, add),
-        }
-    }
-
-    /// Returns whether two names can match, given for each a bit mask of the words that have a similar word in the
-    /// other name.
-    fn can_match(self, marked: u32, other: Self, other_marked: u32) -> bool {
-        let has_two = |words: u32| words & words.wrapping_sub(1) != 0;
-        has_two(self.significant_words_mask & marked)
-            || has_two(other.significant_words_mask & other_marked)
-            || (self.required_words_mask & !marked) | (other.required_words_mask & !other_marked) == 0
-            || self.first_letters_set == other.first_letters_set
-            || (self.initial_letters_set & other.first_letters_set)
-                | (other.initial_letters_set & self.first_letters_set)
-                != 0
-    }
+/// Returns the words that another spelling of a name is unlikely to leave out.
+fn telling_words(name: &PreparedName) -> WordSet {
+    name.select(name.all_words(), |word| !word.role.is_filler() && !word.is_remark)
 }
 
-/// Cached word lookups and scratch buffers that consecutive searches of one name index share.
+/// A word, or several joined words, that occurs in the lists.
+struct ListedTerm {
+    term: Term,
+    /// The names that have the term, and its words and their weight in each.
+    occurrences: Vec<(usize, WordSet, u32)>,
+}
+
+/// The words of the screened name and of one listed name that have a similar term in the other.
+#[derive(Clone, Copy, Default)]
+struct Marks {
+    words: [WordSet; 2],
+    /// The weight of the listed name's marked terms.
+    weight: u32,
+}
+
+/// The working memory of a search, which also remembers the listed terms that are similar to a word.
 #[derive(Default)]
 pub(crate) struct NameSearchCache {
-    /// The listed spans that are similar to each span seen so far, by whether it is a single word and lacks vowels.
-    similar_spans: [[HashMap<String, Vec<usize>>; 2]; 2],
-    /// For each sanctions-list name, bit masks of the words that have a similar word in the other name: first those
-    /// of the name being screened, then those of the listed name. All are zero between searches.
-    matched_word_masks: Vec<[u32; 2]>,
-    /// The positions of the sanctions-list names that have a word similar to one in the name being screened.
-    names_with_matches: Vec<usize>,
+    /// A row for each listed name. All are zero between searches.
+    marks: Vec<Marks>,
+    similar_terms: HashMap<(String, bool, Option<SynonymGroup>), Vec<usize>>,
 }
 
-/// An index of sanctions-list names by the spellings of their words.
-#[derive(Default)]
+impl NameSearchCache {
+    /// Removes the screened words, which are personal data.
+    pub(crate) fn forget_words(&mut self) {
+        self.similar_terms.clear();
+    }
+}
+
+/// The listed names, and the index of their terms.
 pub(crate) struct NameIndex {
-    candidate_features: Vec<NameCandidateFeatures>,
-    spans: Vec<IndexedWordSpan>,
-    spans_by_synonym_group: HashMap<SynonymGroup, Vec<usize>>,
-    single_words_by_key: WordSpansByKey,
-    joined_words_by_key: WordSpansByKey,
-    joined_words_by_text: HashMap<u64, Vec<usize>>,
+    names: Vec<PreparedName>,
+    /// The [`telling_words`] of each name.
+    telling_words: Vec<WordSet>,
+    terms: Vec<ListedTerm>,
+    terms_by_key: HashMap<Key, Vec<usize>>,
+    /// The terms that are single words.
+    words_by_text: HashMap<String, Vec<usize>>,
+    /// The same terms in alphabetical order, in which those with a common start are adjacent.
+    sorted_words: Vec<usize>,
 }
 
 impl NameIndex {
-    pub(crate) fn new<'a>(names: impl Iterator<Item = &'a PreparedName>) -> Self {
-        let (mut index, mut known) = (Self::default(), HashMap::new());
-        for (position, name) in names.enumerate() {
-            index.candidate_features.push(NameCandidateFeatures::from_name(name));
-            for span in &name.spans {
+    pub(crate) fn new(names: Vec<PreparedName>) -> Self {
+        let (mut terms, mut terms_by_key) = (Vec::<ListedTerm>::new(), HashMap::<_, Vec<usize>>::default());
+        let (mut numbers, mut words_by_text) = (HashMap::default(), HashMap::<_, Vec<usize>>::default());
+        for (position, name) in names.iter().enumerate() {
+            for term in &name.terms {
                 let identity =
-                    (&span.spelling.text, span.spelling.lacks_vowels, span.word_mask.is_power_of_two());
-                let span_position = *known.entry(identity).or_insert_with(|| index.add_span(span));
-                index.spans[span_position].occurrences.push((position, span.word_mask));
+                    (&term.spelling.text, term.spelling.lacks_vowels, term.is_joined(), term.synonym_group);
+                let number = *numbers.entry(identity).or_insert_with(|| {
+                    keys(term).for_each(|key| terms_by_key.entry(key).or_default().push(terms.len()));
+                    if !term.is_joined() {
+                        words_by_text.entry(term.spelling.text.clone()).or_default().push(terms.len());
+                    }
+                    terms.push(ListedTerm { term: term.clone(), occurrences: Vec::new() });
+                    terms.len() - 1
+                });
+                terms[number].occurrences.push((position, term.words, name.weight(term.words)));
             }
         }
-        index
+        let mut sorted_words: Vec<usize> = words_by_text.values().flatten().copied().collect();
+        sorted_words.sort_unstable_by_key(|number| &terms[*number].term.spelling.text);
+        let telling_words = names.iter().map(telling_words).collect();
+        Self { names, telling_words, terms, terms_by_key, words_by_text, sorted_words }
     }
 
-    fn add_span(&mut self, span: &WordSpan) -> usize {
-        let position = self.spans.len();
-        let by_key = if span.word_mask.is_power_of_two() {
-            &mut self.single_words_by_key
-        } else {
-            self.joined_words_by_text
-                .entry(hash_letters(span.spelling.text.as_bytes()))
-                .or_default()
-                .push(position);
-            &mut self.joined_words_by_key
-        };
-        for key in span.spelling.keys() {
-            by_key.entry(*key).or_default().push((position, span.spelling.phonetic_prefilter()));
-        }
-        if let Some(group) = span.synonym_group {
-            self.spans_by_synonym_group.entry(group).or_default().push(position);
-        }
-        self.spans.push(IndexedWordSpan { span: span.clone(), occurrences: Vec::new() });
-        position
+    pub(crate) fn name(&self, position: usize) -> &PreparedName {
+        &self.names[position]
     }
 
-    fn similar_spans(&self, span: &WordSpan) -> Vec<usize> {
-        let variants = span.synonym_group.and_then(|group| self.spans_by_synonym_group.get(&group));
-        let mut found = variants.cloned().unwrap_or_default();
-        let tables = [&self.single_words_by_key, &self.joined_words_by_key];
-        for table in &tables[..=usize::from(span.word_mask.is_power_of_two())] {
-            for key in span.spelling.keys() {
-                let listed = table.get(key).into_iter().flatten();
-                let may_be_similar = listed.filter(|(_, sketch)| span.spelling.may_be_similar(*key, sketch));
-                found.extend(may_be_similar.map(|(position, _)| position));
-            }
-        }
-        if !span.word_mask.is_power_of_two() {
-            found.extend(
-                self.joined_words_by_text
-                    .get(&hash_letters(span.spelling.text.as_bytes()))
-                    .into_iter()
-                    .flatten(),
-            );
-        }
+    fn similar_terms(&self, term: &Term) -> Vec<usize> {
+        let mut found: Vec<usize> =
+            keys(term).filter_map(|key| self.terms_by_key.get(&key)).flatten().copied().collect();
         found.sort_unstable();
         found.dedup();
-        found.retain(|position| span_similarity(span, &self.spans[*position].span).is_some());
+        found.retain(|number| term_similarity(term, &self.terms[*number].term).is_some());
         found
     }
 
-    /// Returns the positions of the listed names that can match `name`, in ascending order.
-    pub(crate) fn candidates(&self, name: &PreparedName, memory: &mut NameSearchCache) -> Vec<usize> {
-        let NameSearchCache { similar_spans, matched_word_masks, names_with_matches } = memory;
-        matched_word_masks.resize(self.candidate_features.len(), [0; 2]);
-        for span in &name.spans {
-            let is_single = span.word_mask.is_power_of_two();
-            let remembered =
-                &mut similar_spans[usize::from(is_single)][usize::from(span.spelling.lacks_vowels)];
-            let mut mark = |similar: &[usize]| {
-                for (listed, words) in similar.iter().flat_map(|position| &self.spans[*position].occurrences)
+    fn words_starting_with(&self, start: &str) -> &[usize] {
+        let text = |number: &usize| self.terms[*number].term.spelling.text.as_str();
+        let rest = &self.sorted_words[self.sorted_words.partition_point(|number| text(number) < start)..];
+        &rest[..rest.partition_point(|number| text(number).starts_with(start))]
+    }
+
+    /// Returns the listed words that spell a word when written together. If `is_cut`, some letters may remain.
+    fn pieces(&self, text: &str, is_cut: bool) -> Vec<usize> {
+        let (mut is_start, mut pieces) = (vec![false; text.len() + 1], Vec::new());
+        is_start[0] = true;
+        for start in 0..text.len() {
+            for end in start + 1..=text.len().min(start + PIECE_LENGTH_MAX) {
+                if is_start[start]
+                    && let Some(numbers) = self.words_by_text.get(&text[start..end])
                 {
-                    let [own, theirs] = &mut matched_word_masks[*listed];
-                    if *own == 0 {
-                        names_with_matches.push(*listed);
-                    }
-                    (*own, *theirs) = (*own | span.word_mask, *theirs | words);
+                    is_start[end] = true;
+                    pieces.push((start, end, numbers));
                 }
-            };
-            if !is_single && span.spelling.text.len() > CACHED_JOINED_WORD_LENGTH_MAX {
-                mark(&self.similar_spans(span));
-            } else if let Some(similar) = remembered.get(&span.spelling.text) {
-                mark(similar);
-            } else {
-                if remembered.len() == CACHED_WORDS_MAX {
-                    remembered.clear();
-                }
-                mark(remembered.entry(span.spelling.text.clone()).or_insert(self.similar_spans(span)));
             }
         }
-        let outline = NameCandidateFeatures::from_name(name);
-        let can_match = |listed: &usize| {
-            let [own, theirs] = std::mem::take(&mut matched_word_masks[*listed]);
-            outline.can_match(own, self.candidate_features[*listed], theirs)
-        };
-        let mut candidates: Vec<usize> = names_with_matches.drain(..).filter(can_match).collect();
-        candidates.sort_unstable();
-        candidates
+        let mut leads_to_end = vec![is_cut; text.len() + 1];
+        leads_to_end[text.len()] = true;
+        let mut found = Vec::new();
+        for (start, end, numbers) in pieces.into_iter().rev() {
+            leads_to_end[start] |= leads_to_end[end];
+            if leads_to_end[end] {
+                found.extend(numbers);
+            }
+        }
+        found
     }
+
+    /// Returns the positions of the listed names that can match `name`, which is not empty, in ascending order.
+    pub(crate) fn candidates(&self, name: &PreparedName, cache: &mut NameSearchCache) -> Vec<usize> {
+        let NameSearchCache { marks, similar_terms } = cache;
+        marks.resize(self.names.len(), Marks::default());
+        if similar_terms.len() > CACHED_WORDS_MAX {
+            similar_terms.clear();
+        }
+        let mut marked = Vec::new();
+        let mut mark = |numbers: &[usize], words: WordSet, may_be_first: bool| {
+            for (position, listed_words, weight) in
+                numbers.iter().flat_map(|number| &self.terms[*number].occurrences)
+            {
+                let row = &mut marks[*position];
+                if row.words[1] == 0 {
+                    if !may_be_first {
+                        continue;
+                    }
+                    marked.push(*position);
+                }
+                if listed_words & !row.words[1] != 0 {
+                    row.weight += weight;
+                }
+                row.words = [row.words[0] | words, row.words[1] | listed_words];
+            }
+        };
+        for term in &name.terms {
+            if term.is_joined() {
+                mark(&self.similar_terms(term), term.words, true);
+                continue;
+            }
+            let identity = (term.spelling.text.clone(), term.spelling.lacks_vowels, term.synonym_group);
+            mark(similar_terms.entry(identity).or_insert_with(|| self.similar_terms(term)), term.words, true);
+        }
+        let last = name.words.len() - 1;
+        if may_be_cut(name) && name.text(last).len() > 2 {
+            mark(self.words_starting_with(name.text(last)), 1 << last, true);
+        }
+        let is_cut = may_be_cut(name) && name.words.len() == 1;
+        let mut pieces: Vec<usize> =
+            (0..name.words.len()).flat_map(|at| self.pieces(name.text(at), is_cut)).collect();
+        pieces.sort_unstable();
+        pieces.dedup();
+        // Nearly any word can be spelled with listed words of one or two letters, so these only add to other marks.
+        // Each piece is only a part of a screened word, so that word is not marked.
+        let (long, short): (Vec<usize>, Vec<usize>) =
+            pieces.iter().partition(|number| self.terms[**number].term.spelling.text.len() > 2);
+        mark(&long, 0, true);
+        mark(&short, 0, false);
+        // Most marked names share only one frequent word, and are ruled out without being read.
+        let weight_min = self.names.len().max(1).ilog2() * 4 / 5;
+        let own_words = telling_words(name);
+        marked.retain(|position| {
+            let Marks { words, weight } = std::mem::take(&mut marks[*position]);
+            let is_covered = self.telling_words[*position] & !words[1] == 0
+                || (may_be_cut(name) && own_words & !words[0] == 0 && words[0].count_ones() > 1);
+            (is_covered || weight >= weight_min) && may_match([name, &self.names[*position]], words)
+        });
+        marked.sort_unstable();
+        marked
+    }
+}
+
+/// Returns whether most of one name's weight is marked, or can be paired by its first letter.
+fn may_match(names: [&PreparedName; 2], marks: [WordSet; 2]) -> bool {
+    let (mut first_letters, mut marked, mut unexplained) = ([0; 2], [0; 2], [0; 2]);
+    let unmarked = [0, 1].map(|side| names[side].all_words() & !marks[side]);
+    for side in 0..2 {
+        first_letters[side] =
+            positions(unmarked[side]).fold(0, |set, at| set | letter_bit(names[side].words[at].first_letter));
+        marked[side] = names[side].weight(marks[side]);
+    }
+    let mut total = marked;
+    for side in 0..2 {
+        for word in positions(unmarked[side]).map(|at| &names[side].words[at]) {
+            if !word.role.is_filler() && !word.is_remark {
+                total[side] += word.weight;
+                if first_letters[1 - side] & letter_bit(word.first_letter) == 0 {
+                    unexplained[side] += word.weight;
+                }
+            }
+        }
+    }
+    let is_explained = |side: usize| 4 * unexplained[side] <= total[side] && 4 * marked[side] >= total[side];
+    is_explained(1)
+        || is_explained(0)
+        || (marked[1] >= 20 && may_be_cut(names[0]) && names[0].words.len() == 1)
 }

@@ -1,13 +1,14 @@
 //! Sanctions screening and Verification of Payee.
 //!
 //! ```text
-//! text -> words.rs     words in ASCII
-//!      -> name.rs      the same without titles and legal forms
-//!      -> spelling.rs  a spelling that ignores transliteration conventions; the similarity of two words
-//!      -> matcher.rs   the best pairing of two names' words, as a score from 0 to 1,000
-//! file -> lists.rs     the entries of a UN, OFAC or bank list
-//!      -> index.rs     the listed names that can match a name
-//!      -> screener.rs  clear, review or block
+//! text -> words.rs      words in ASCII
+//!      -> name.rs       the role and the weight of each word
+//!      -> spelling.rs   the similarity of two words, whatever their transliteration
+//!      -> alignment.rs  the best pairing of two names' words
+//!      -> matcher.rs    its score, from 0 to 1,000
+//! file -> lists.rs      the entries of a UN, OFAC or bank list
+//!      -> index.rs      the listed names that can match a name
+//!      -> screener.rs   clear, review or block
 //! ```
 //!
 //! ```
@@ -18,13 +19,13 @@
 //! ```
 //!
 //! **Invariants.** A result depends only on the names, the lists and the release: there is no floating point, clock
-//! or randomness. Scores are symmetric. The index finds every entry that a comparison with all entries would find.
+//! or randomness. [`match_score`] is symmetric. A listed name is never clear, in any order of its words.
 //!
 //! **Not implemented.** Dates of birth, nationalities and identity numbers are not compared. Only common business
 //! words are translated, and Japanese kanji are read as Chinese.
 
+mod alignment;
 mod dictionary;
-mod distance;
 mod index;
 mod lists;
 mod matcher;

@@ -2,10 +2,11 @@
 //!
 //! **Invariant.** A list is read completely or rejected: a lost entry would make a sanctioned name clear.
 
+mod annotations;
 mod csv;
 mod xml;
 
-use fen_tabular::{EncodingError, TextEncoding};
+use fen_tabular::{EncodingError, TextEncoding, TextReader};
 use serde::Serialize;
 use sha2::{Digest as _, Sha256};
 
@@ -17,9 +18,10 @@ pub enum ListFormat {
     UnXml,
     /// OFAC's `sdn.xml` or `consolidated.xml`.
     OfacXml,
-    /// OFAC's `sdn.csv`, which has no aliases, or `alt.csv`, which has only aliases.
+    /// OFAC's `sdn.csv`, with the weak aliases in its remarks; `alt.csv`, which has the other aliases; or
+    /// `sdn_comments.csv`, which continues long remarks.
     OfacCsv,
-    /// A CSV file with the column `name`, and optionally `id` and `aliases`.
+    /// A CSV file with a header: a bank's own list, or the US Consolidated Screening List.
     BankCsv,
 }
 
@@ -28,7 +30,8 @@ pub enum ListFormat {
 pub struct ListedName {
     /// The name as published.
     pub text: String,
-    /// Whether the publisher marks the alias as too common to identify the party.
+    /// Whether the alias may not identify the party: the publisher marks it as too common, or it comes from an
+    /// annotation or a column whose meaning is unknown.
     pub is_weak_alias: bool,
 }
 
@@ -43,8 +46,10 @@ pub struct ListEntry {
 
 impl ListEntry {
     fn add_name(&mut self, text: &str, is_weak_alias: bool) {
-        if !text.trim().is_empty() {
-            self.names.push(ListedName { text: text.trim().to_owned(), is_weak_alias });
+        let text = text.trim();
+        let is_known = |name: &ListedName| name.text == text && (is_weak_alias || !name.is_weak_alias);
+        if !text.is_empty() && !self.names.iter().any(is_known) {
+            self.names.push(ListedName { text: text.to_owned(), is_weak_alias });
         }
     }
 }
@@ -56,7 +61,7 @@ pub enum ListError {
     /// The file is not well-formed XML or CSV.
     #[error("the list is malformed: {0}")]
     Malformed(String),
-    /// A bank's own list is not in the encoding that was used to read it.
+    /// The list is not in the encoding that was used to read it.
     #[error(transparent)]
     Encoding(EncodingError),
     /// A bank's own list is valid UTF-8, but another encoding was specified. The wrong one would garble names.
@@ -83,6 +88,19 @@ pub enum ListError {
     /// The sanctions list has no entries, or no list was given.
     #[error("the list has no entries")]
     Empty,
+}
+
+impl ListError {
+    fn malformed(error: impl std::fmt::Display) -> Self {
+        Self::Malformed(error.to_string())
+    }
+}
+
+/// Decodes a file. Without a byte-order mark or an `encoding`, it must be UTF-8.
+fn decode(file: &[u8], encoding: Option<TextEncoding>) -> Result<String, ListError> {
+    std::io::read_to_string(TextReader::new(file, encoding)).map_err(|error| {
+        EncodingError::from_io_error(&error).map_or_else(|| ListError::malformed(&error), ListError::Encoding)
+    })
 }
 
 /// A sanctions list.
@@ -120,12 +138,13 @@ impl SanctionsList {
     /// # Errors
     /// See [`parse`](Self::parse).
     pub fn parse_with_encoding(file: &[u8], encoding: Option<TextEncoding>) -> Result<Self, ListError> {
-        let content = file.strip_prefix("\u{feff}".as_bytes()).unwrap_or(file).trim_ascii_start();
-        if content.is_empty() {
-            return Err(ListError::Empty);
-        }
-        let (format, entries) =
-            if content.starts_with(b"<") { xml::parse(content)? } else { csv::parse(file, encoding)? };
+        let start = fen_tabular::peek_text(file);
+        let (format, entries) = match start.trim_start().chars().next() {
+            None => return Err(ListError::Empty),
+            Some('<') => xml::parse(&decode(file, None)?)?,
+            Some(_) if csv::is_ofac(&start) => (ListFormat::OfacCsv, csv::parse_ofac(&decode(file, None)?)?),
+            Some(_) => (ListFormat::BankCsv, csv::parse_with_header(file, encoding)?),
+        };
         if let Some(entry) = entries.iter().find(|entry| entry.names.is_empty()) {
             return Err(ListError::EntryWithoutName(entry.id.clone()));
         }
@@ -133,5 +152,10 @@ impl SanctionsList {
             return Err(ListError::Empty);
         }
         Ok(Self { hash: format!("{:x}", Sha256::digest(file)), format, entries })
+    }
+
+    /// Returns the number of names and aliases in all entries.
+    pub fn name_count(&self) -> usize {
+        self.entries.iter().map(|entry| entry.names.len()).sum()
     }
 }

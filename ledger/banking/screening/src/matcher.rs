@@ -1,40 +1,51 @@
-//! Scores two names by pairing their words in any order.
+//! Scores an [alignment](crate::alignment) of two names.
 //!
-//! The score is the mean similarity of the pairs, less a penalty for each word without a partner, for different
-//! numbers and for incompatible legal forms. A word that only one name has is a middle name or a patronymic and
-//! costs little. If both names have such a word, they contradict each other.
+//! The score is [`SCORE_MAX`] less a *loss*: the mean dissimilarity of the pairs, and the share of the weight that
+//! is in no pair. A word that only one name has costs little in a person's name, which has middle names, and more in
+//! an organisation's. If both names have such a word, they contradict each other.
+//!
+//! Screening differs from a comparison in two ways. A payment's name field may hold more than the name, so the words
+//! around a listed name cost little. And some name of a long list resembles any name by chance, so the loss is
+//! multiplied if the paired words are too common to single out one party.
 
-use crate::dictionary::{LegalForm, SynonymGroup};
-use crate::name::{PreparedName, WordRole, WordSpan};
+use crate::alignment::{Alignment, Names, may_be_cut};
+use crate::dictionary::{self, LegalForm};
+use crate::name::{PreparedName, Role, Word, WordSet, positions, word_set};
 use crate::spelling::IDENTICAL_WORD_SIMILARITY;
 use serde::Serialize;
-use std::cmp::Reverse;
 
 /// The score of names that are equal apart from case, accents, punctuation, titles and word order.
 pub const SCORE_MAX: u32 = IDENTICAL_WORD_SIMILARITY;
 /// The lowest score at which two names match.
 pub const MATCH_SCORE_MIN: u32 = 750;
 
-/// The similarity of a name and its nickname or national variant.
-const VARIANT_SIMILARITY: u32 = 860;
-/// The similarity of a business word and its abbreviation or translation.
-const TRANSLATION_SIMILARITY: u32 = 950;
-/// The similarity of a name and its initial.
-const INITIAL_LETTER_SIMILARITY: u32 = 700;
-/// The similarity of words that differ by any one edit, if the rest of the names is strong evidence.
-const TYPO_SIMILARITY: u32 = 650;
-/// The similarity below which two names of one short word each are different.
-const SHORT_NAME_SIMILARITY_MIN: u32 = 930;
-/// The deduction for words that one name writes apart and the other together.
-const JOINED_WORDS_PENALTY: u32 = 15;
-/// The penalty if each name has a word or a number that the other lacks.
-const CONFLICTING_WORDS_PENALTY: u32 = 450;
-/// The penalty for a difference that makes a match unlikely by itself.
-const MAJOR_PENALTY: u32 = 300;
-/// The penalty for a middle name, an optional word or a generational suffix such as "Jr" that only one name has.
-const MINOR_PENALTY: u32 = 80;
-/// The penalty for an initial, a particle or a legal form that only one name has.
-const SLIGHT_PENALTY: u32 = 20;
+/// The loss if all of the weight were in words that only one name has, for a person with two paired words.
+const MIDDLE_NAME_LOSS: u32 = 260;
+/// The same for any other name.
+const OMISSION_LOSS: u32 = 1_300;
+/// The further loss if all of the weight were in words that contradict each other.
+const CONTRADICTION_LOSS: u32 = 2_000;
+/// The loss for legal forms that cannot both be right.
+const MAJOR_LOSS: u32 = 300;
+/// The loss for words around a listed name that no separator sets apart.
+const ADDED_WORDS_LOSS: u32 = 80;
+/// The same if the listed name is one word, which is part of many other names.
+const LONE_WORD_LOSS: u32 = 160;
+/// The loss for the missing end of a name that shows no sign of having been cut.
+const POSSIBLE_CUT_LOSS: u32 = 120;
+/// The loss for remarks, and for different Chinese characters with the same reading.
+const MINOR_LOSS: u32 = 80;
+/// The loss for particles or a legal form that only one name has, for words that a field's length has cut off, and
+/// for words that a separator such as "c/o" sets apart.
+const SLIGHT_LOSS: u32 = 20;
+/// The lengths of the name fields of Fedwire and SWIFT MT, of SEPA and of ISO 20022.
+const FIELD_LENGTHS: [usize; 3] = [35, 70, 140];
+/// The bits by which the paired words must outweigh the size of the lists for a loss to count only once.
+const EVIDENCE_MARGIN: u32 = 8;
+/// The missing bits of evidence for which a loss counts once more.
+const SHORTFALL_PER_LOSS: u32 = 4;
+/// The weight of the paired words from which a weak alias matches although it is spelled differently.
+const WEAK_ALIAS_EVIDENCE_MIN: u32 = 26;
 
 /// The result of Verification of Payee.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize)]
@@ -64,280 +75,187 @@ pub fn verify_payee(entered: &str, account_holder: &str) -> PayeeMatch {
     PayeeMatch::from_score(match_score(&PreparedName::new(entered), &PreparedName::new(account_holder)))
 }
 
-fn are_synonyms(one: &WordSpan, other: &WordSpan) -> bool {
-    one.synonym_group.is_some() && one.synonym_group == other.synonym_group
-}
-
-/// Returns whether one word can be a typing error for the other, which is unlikely if both are well known.
-fn may_be_mistyped(one: &WordSpan, other: &WordSpan) -> bool {
-    let is_known = |span: &WordSpan| {
-        span.is_common_name || matches!(span.synonym_group, Some(SynonymGroup::BusinessTerm(_)))
-    };
-    !(is_known(one) && is_known(other))
-}
-
-/// Returns the similarity of two spans, unless they are different words. Initials are not considered.
-pub(crate) fn span_similarity(one: &WordSpan, other: &WordSpan) -> Option<u32> {
-    if !one.word_mask.is_power_of_two() && !other.word_mask.is_power_of_two() {
-        return (one.spelling.text == other.spelling.text)
-            .then_some(IDENTICAL_WORD_SIMILARITY - JOINED_WORDS_PENALTY);
-    }
-    let as_variants = one.synonym_group.filter(|_| are_synonyms(one, other)).map(|group| match group {
-        SynonymGroup::PersonalName(_) => VARIANT_SIMILARITY,
-        SynonymGroup::BusinessTerm(_) => TRANSLATION_SIMILARITY,
-    });
-    let similarity =
-        one.spelling.similarity(&other.spelling, may_be_mistyped(one, other)).max(as_variants)?;
-    if one.word_mask.is_power_of_two() && other.word_mask.is_power_of_two() {
-        return Some(similarity);
-    }
-    // A long string allows many edits, so joined words must be closer.
-    (similarity >= 880).then_some(similarity - JOINED_WORDS_PENALTY)
-}
-
-/// The similarity of two word spans, and the spans, one from each of the compared names.
-type SpanPair<'a> = (u32, [&'a WordSpan; 2]);
-
-/// Returns whether two spans are Chinese syllables. Pinyin is a standard, so these have no spelling variants.
-fn are_pinyin(names: [&PreparedName; 2], spans: [&WordSpan; 2]) -> bool {
-    (0..2).all(|side| names[side].is_chinese && spans[side].spelling.is_pinyin)
-}
-
-/// Returns whether a span of several words resembles `other` only because an initial or a short word disappears in it.
-fn match_absorbs_short_word(name: &PreparedName, span: &WordSpan, other: &WordSpan) -> bool {
-    let mut parts = name.words().iter().filter(|word| word.word_mask & span.word_mask != 0);
-    !span.word_mask.is_power_of_two()
-        && parts.any(|word| word.spelling.text.len() == 1 || word.spelling.text == other.spelling.text)
-}
-
-/// Returns all pairs of similar spans.
-fn similar_pairs(names: [&PreparedName; 2]) -> Vec<SpanPair<'_>> {
-    let mut pairs = Vec::new();
-    for one in &names[0].spans {
-        for other in &names[1].spans {
-            // Without its vowels, nearly any word resembles some Chinese syllables.
-            let is_unreadable = |span: &WordSpan, other: &PreparedName| {
-                span.spelling.lacks_vowels && !other.ideographs.is_empty()
-            };
-            if one.spelling.lacks_vowels != other.spelling.lacks_vowels
-                && (is_unreadable(one, names[1]) || is_unreadable(other, names[0]))
-            {
-                continue;
-            }
-            let Some(mut similarity) = span_similarity(one, other) else { continue };
-            if one.spelling.text != other.spelling.text
-                && (match_absorbs_short_word(names[0], one, other)
-                    || match_absorbs_short_word(names[1], other, one))
-            {
-                continue;
-            }
-            if are_pinyin(names, [one, other]) && one.spelling.text != other.spelling.text {
-                if !are_synonyms(one, other) {
-                    continue;
-                }
-                similarity = similarity.min(VARIANT_SIMILARITY);
-            }
-            pairs.push((similarity, [one, other]));
-        }
-    }
-    pairs
-}
-
-/// The words of two names that are paired so far, as a bit mask for each name, and the sums for their mean
-/// similarity.
-#[derive(Default)]
-struct WordPairing {
-    paired_word_masks: [u32; 2],
-    weighted_similarity: u32,
-    total_weight: u32,
-}
-
-impl WordPairing {
-    /// Pairs two spans, unless one of their words is already paired.
-    fn pair_if_unpaired(&mut self, spans: [&WordSpan; 2], similarity: u32, weight: u32) {
-        if self.paired_word_masks[0] & spans[0].word_mask == 0
-            && self.paired_word_masks[1] & spans[1].word_mask == 0
-        {
-            self.paired_word_masks = [
-                self.paired_word_masks[0] | spans[0].word_mask,
-                self.paired_word_masks[1] | spans[1].word_mask,
-            ];
-            self.weighted_similarity += similarity * weight;
-            self.total_weight += weight;
-        }
-    }
-
-    /// Pairs similar words greedily: the most similar first, or the longest first.
-    fn pair_greedily(
-        names: [&PreparedName; 2],
-        mut candidates: Vec<SpanPair<'_>>,
-        longest_first: bool,
-    ) -> Self {
-        let length =
-            |spans: &[&WordSpan; 2]| spans[0].word_mask.count_ones() + spans[1].word_mask.count_ones();
-        candidates.sort_by_key(|(similarity, spans)| {
-            Reverse((if longest_first { length(spans) } else { 0 }, *similarity))
-        });
-        let mut pairing = Self::default();
-        for (similarity, spans) in candidates {
-            let is_significant =
-                (0..2).any(|side| names[side].significant_word_count(spans[side].word_mask) > 0);
-            pairing.pair_if_unpaired(spans, similarity, if is_significant { 2 * length(&spans) } else { 1 });
-        }
-        pairing
-    }
-
-    /// Pairs one word of each name that may be a typing error, if the rest of the names is strong evidence.
-    fn pair_mistyped_word(&mut self, names: [&PreparedName; 2]) {
-        // One equal word is enough for a misspelling of a known name.
-        let is_half_equal = names.iter().all(|name| name.word_roles.len() == 2)
-            && self.weighted_similarity == IDENTICAL_WORD_SIMILARITY * self.total_weight;
-        let is_known = |span: &WordSpan| span.is_common_name || span.synonym_group.is_some();
-        let shared = |side: usize| names[side].significant_word_count(self.paired_word_masks[side]);
-        let only_unpaired = |side: usize| {
-            let unpaired = names[side].significant_words_mask & !self.paired_word_masks[side];
-            let is_only = unpaired.is_power_of_two() && (shared(side) >= 2 || is_half_equal);
-            is_only.then(|| &names[side].spans[unpaired.trailing_zeros() as usize])
-        };
-        if let (Some(one), Some(other)) = (only_unpaired(0), only_unpaired(1))
-            && !are_pinyin(names, [one, other])
-            && may_be_mistyped(one, other)
-            && (shared(0).min(shared(1)) >= 2 || is_known(one) != is_known(other))
-            && one.spelling.is_one_edit_from(&other.spelling)
-        {
-            self.pair_if_unpaired([one, other], TYPO_SIMILARITY, 4);
-        }
-    }
-
-    /// Pairs the initials of one name with words of the other. "JF" counts as two initials.
-    fn pair_initials(&mut self, names: [&PreparedName; 2], side: usize) {
-        let words = |side: usize| names[side].words();
-        for short in words(side).iter().filter(|span| span.is_initials()) {
-            let letters = short.spelling.text.as_bytes();
-            let full = names[1 - side].spans.iter().find(|span| {
-                let covered = words(1 - side).iter().filter(|word| word.word_mask & span.word_mask != 0);
-                span.word_mask & self.paired_word_masks[1 - side] == 0
-                    && covered
-                        .filter_map(|word| word.spelling.text.bytes().next())
-                        .eq(letters.iter().copied())
-            });
-            if let Some(full) = full {
-                self.pair_if_unpaired(
-                    if side == 0 { [short, full] } else { [full, short] },
-                    INITIAL_LETTER_SIMILARITY,
-                    2,
-                );
-            }
-        }
-    }
-}
-
-/// Returns the score penalty for the words that are not paired with a word of the other name.
-fn unpaired_word_penalty(names: [&PreparedName; 2], paired: [u32; 2]) -> u32 {
-    let is_organisation = names[0].is_organisation || names[1].is_organisation;
-    let shared = (0..2).map(|side| names[side].significant_word_count(paired[side])).min().unwrap_or(0);
-    let has_more =
-        |side: usize| names[side].selected_word_roles(!paired[side]).any(|role| role != WordRole::Particle);
-    // An initial with a partner is evidence too.
-    let pairs = (0..2).map(|side| {
-        names[side].selected_word_roles(paired[side]).filter(|role| *role != WordRole::Particle).count()
-    });
-    let is_identified = !is_organisation && pairs.min() >= Some(2);
-    let cost = |role: WordRole| match role {
-        WordRole::Particle => SLIGHT_PENALTY,
-        WordRole::Initial if is_organisation => MAJOR_PENALTY,
-        WordRole::Initial if shared >= 2 => SLIGHT_PENALTY,
-        WordRole::OptionalBusinessTerm => MINOR_PENALTY,
-        WordRole::Distinctive if is_identified => MINOR_PENALTY,
-        WordRole::Distinctive if shared >= 4 => 2 * MINOR_PENALTY,
-        WordRole::CommonBusinessTerm if shared >= 3 => 2 * MINOR_PENALTY,
-        WordRole::Initial | WordRole::Distinctive | WordRole::CommonBusinessTerm => MAJOR_PENALTY,
-    };
-    let missing = |side: usize| !paired[side] & !names[side].remark_words_mask;
-    let has_remark = (0..2).any(|side| names[side].remark_words_mask & !paired[side] != 0);
-    let unpaired =
-        (0..2).flat_map(|side| names[side].selected_word_roles(missing(side))).map(cost).sum::<u32>()
-            + if has_remark { MINOR_PENALTY } else { 0 };
-    // A long personal name is often shortened by several words at once.
-    let omitted = (0..2).map(|side| names[side].significant_word_count(missing(side))).sum::<u32>();
-    let discount =
-        if shared >= 2 && !is_organisation { omitted.saturating_sub(1) * MINOR_PENALTY / 2 } else { 0 };
-    // A Chinese name has no middle name: another syllable makes it another name.
-    let has_other_syllable = |side: usize| {
-        let is_other = |word: &WordSpan| word.word_mask & paired[side] == 0 && word.spelling.is_pinyin;
-        !is_organisation
-            && names[0].is_chinese
-            && names[1].is_chinese
-            && names[side].words().iter().any(is_other)
-    };
-    let is_contradiction = (has_more(0) && has_more(1)) || has_other_syllable(0) || has_other_syllable(1);
-    unpaired - discount + if is_contradiction { CONFLICTING_WORDS_PENALTY } else { 0 }
-}
-
-/// Returns the penalty for different numbers, legal forms and Chinese characters.
-fn attribute_mismatch_penalty([one, other]: [&PreparedName; 2]) -> u32 {
-    let is_person = |name: &PreparedName| {
-        !name.is_organisation && name.word_roles.len() > 1 && name.words()[0].is_common_name
-    };
-    let is_generation =
-        |number: &String| ["jr", "sr"].contains(&&**number) || (is_person(one) && is_person(other));
-    let numbers = match (one.numbers.is_empty(), other.numbers.is_empty()) {
-        _ if one.numbers == other.numbers => 0,
-        (false, false) => CONFLICTING_WORDS_PENALTY,
-        _ if one.numbers.iter().chain(&other.numbers).all(is_generation) => MINOR_PENALTY,
-        _ => MAJOR_PENALTY,
-    };
+/// Returns the loss for different legal forms and Chinese characters.
+fn attribute_loss([one, other]: Names<'_>, unpaired: [WordSet; 2]) -> u32 {
+    let is_form = |name: &PreparedName, words| name.select(words, |word| word.role == Role::LegalForm) != 0;
     let is_compatible = |form: &LegalForm| other.legal_forms.iter().any(|other| form.is_compatible(*other));
-    let forms = match (one.legal_forms.is_empty(), other.legal_forms.is_empty()) {
+    let forms = match [is_form(one, unpaired[0]), is_form(other, unpaired[1])] {
+        [false, false] => 0,
         _ if one.legal_forms == other.legal_forms => 0,
-        (false, false) if !one.legal_forms.iter().any(is_compatible) => MAJOR_PENALTY,
-        _ => SLIGHT_PENALTY,
+        [true, true] if !one.legal_forms.iter().any(is_compatible) => MAJOR_LOSS,
+        _ => SLIGHT_LOSS,
     };
     // Different characters may be the traditional and the simplified form, so they only rule out equality.
     let are_homophones =
         !one.ideographs.is_empty() && !other.ideographs.is_empty() && one.ideographs != other.ideographs;
-    numbers + forms + if are_homophones { MINOR_PENALTY } else { 0 }
+    forms + if are_homophones { MINOR_LOSS } else { 0 }
 }
 
-fn pairing_score(names: [&PreparedName; 2], mut pairing: WordPairing) -> u32 {
-    // Initials and particles alone identify nobody, unless they are the whole name.
-    let has_evidence = |side: usize| {
-        names[side].significant_word_count(pairing.paired_word_masks[side]) > 0
-            || names[side].selected_word_roles(!pairing.paired_word_masks[side]).next().is_none()
-    };
-    if pairing.total_weight == 0 || !has_evidence(0) || !has_evidence(1) {
-        return 0;
+/// An alignment, with what its scores have in common.
+struct Comparison<'a> {
+    names: Names<'a>,
+    alignment: &'a Alignment,
+    unpaired: [WordSet; 2],
+    /// The weight of the pairs.
+    weight: u32,
+    /// The weighted mean of what the pairs lack to be identical.
+    spelling_loss: u32,
+}
+
+impl<'a> Comparison<'a> {
+    /// Returns `None` if only initials, particles and the like are paired, unless they are the whole name.
+    fn new(names: Names<'a>, alignment: &'a Alignment) -> Option<Self> {
+        let unpaired = [0, 1].map(|side| names[side].all_words() & !alignment.paired[side]);
+        let (mut weight, mut loss) = (0, 0);
+        for pair in &alignment.pairs {
+            weight += pair.weight(names);
+            loss += pair.weight(names) * (SCORE_MAX - pair.similarity);
+        }
+        let significant = |side: usize, words| names[side].select(words, |word| word.role.is_significant());
+        let has_evidence = |side: usize| {
+            significant(side, alignment.paired[side]) != 0 || significant(side, unpaired[side]) == 0
+        };
+        (weight > 0 && (has_evidence(0) && has_evidence(1) || unpaired[0] == 0 && may_be_cut(names[0])))
+            .then(|| Self { names, alignment, unpaired, weight, spelling_loss: loss.div_ceil(weight) })
     }
-    pairing.pair_mistyped_word(names);
-    if !names[0].is_organisation && !names[1].is_organisation {
-        pairing.pair_initials(names, 0);
-        pairing.pair_initials(names, 1);
+
+    /// Returns the smaller of the numbers of paired words in the two names, without fillers.
+    fn paired_count(&self) -> u32 {
+        let count = |side: usize| {
+            self.names[side].select(self.alignment.paired[side], |word| !word.role.is_filler()).count_ones()
+        };
+        count(0).min(count(1))
     }
-    let similarity = pairing.weighted_similarity / pairing.total_weight;
-    let is_short = |name: &PreparedName| matches!(name.words(), [word] if word.spelling.text.len() < 8 && !word.spelling.lacks_vowels);
-    let is_weak = similarity < SHORT_NAME_SIMILARITY_MIN && names.into_iter().all(is_short);
-    let penalty = unpaired_word_penalty(names, pairing.paired_word_masks)
-        + attribute_mismatch_penalty(names)
-        + if is_weak { MAJOR_PENALTY } else { 0 };
-    similarity.saturating_sub(penalty)
+
+    /// Returns the loss if these words are in no pair. `omission_loss` is that for words that only one name has.
+    fn loss(&self, unpaired: [WordSet; 2], omission_loss: u32) -> u32 {
+        let select = |side: usize, has_property: fn(&Word) -> bool| {
+            self.names[side].select(unpaired[side], has_property)
+        };
+        let weights = |has_property| [0, 1].map(|side| self.names[side].weight(select(side, has_property)));
+        let share = |weight: u32, loss: u32| (loss * weight).div_ceil(self.weight + weight);
+        let flat = |has_property, loss: u32| if weights(has_property) == [0, 0] { 0 } else { loss };
+        let [one, other] = weights(|word| !word.role.is_filler());
+        let omitted = weights(|word| !word.role.is_filler() && !word.is_remark);
+        self.spelling_loss
+            + share(omitted[0].max(omitted[1]), omission_loss)
+            + share(one.min(other), CONTRADICTION_LOSS)
+            + flat(|word| word.is_remark && !word.role.is_filler(), MINOR_LOSS)
+            + flat(|word| word.role == Role::Particle, SLIGHT_LOSS)
+            + attribute_loss(self.names, unpaired)
+    }
+
+    /// Returns the loss if these words are in no pair, and each text is one whole name.
+    fn loss_as_whole_names(&self, unpaired: [WordSet; 2], is_organisation: bool) -> u32 {
+        let names = self.names;
+        // A Chinese name has no middle name: another syllable makes it another name.
+        let has_other_syllable = names.iter().all(|name| name.is_chinese)
+            && (0..2)
+                .any(|side| positions(unpaired[side]).any(|at| names[side].terms[at].spelling.is_pinyin));
+        let has_middle_names = !is_organisation && !has_other_syllable && self.paired_count() >= 2;
+        self.loss(unpaired, if has_middle_names { MIDDLE_NAME_LOSS } else { OMISSION_LOSS })
+    }
+
+    /// Returns the loss if nothing is cut off or added.
+    fn plain_loss(&self) -> u32 {
+        self.loss_as_whole_names(self.unpaired, self.names.iter().any(|name| name.is_organisation))
+    }
+
+    /// Returns whether the name `side` is as long as a field, or ends within a word.
+    fn shows_cut(&self, side: usize) -> bool {
+        let name = self.names[side];
+        FIELD_LENGTHS.iter().any(|length| (length - 1..=*length).contains(&name.length))
+            || self
+                .alignment
+                .pairs
+                .iter()
+                .any(|pair| pair.is_cut && pair.words[side] >> (name.words.len() - 1) == 1)
+    }
+
+    /// Returns the loss if the name `side` is the start of the other one.
+    fn loss_as_cut_name(&self, side: usize) -> Option<u32> {
+        let (own, other) = (self.names[side], self.names[1 - side]);
+        // The legal form, or a person's given names, may have come first, although the other name has them last.
+        let paired = other.select(self.alignment.paired[1 - side], |word| word.role != Role::LegalForm);
+        let first = if other.is_organisation { 0 } else { paired.trailing_zeros() };
+        let kept = word_set(first as usize..paired.checked_ilog2().unwrap_or(0) as usize);
+        let mut unpaired = self.unpaired;
+        unpaired[1 - side] &= kept;
+        let cut_loss = if self.shows_cut(side) { SLIGHT_LOSS } else { POSSIBLE_CUT_LOSS };
+        (may_be_cut(own) && own.length < other.length).then(|| self.loss(unpaired, OMISSION_LOSS) + cut_loss)
+    }
+
+    /// Returns the loss if the screened text holds the listed name and other words before or after it.
+    fn loss_with_added_words(&self) -> Option<u32> {
+        let (field, paired) = (self.names[0], self.alignment.paired[0]);
+        let (start, end) = (paired.trailing_zeros() as usize, paired.checked_ilog2()? as usize + 1);
+        let is_separator = |words: std::ops::Range<usize>| {
+            words.end <= field.words.len()
+                && dictionary::is_field_separator(&words.map(|at| field.text(at)).collect::<String>())
+        };
+        let is_start = start == 0 || (1..=start.min(3)).any(|length| is_separator(start - length..start));
+        // An address begins with a number, and the name of a branch ends with that word.
+        let is_end = end == field.words.len()
+            || (1..=3).any(|length| is_separator(end..end + length))
+            || field.words[end].first_letter.is_ascii_digit()
+            || (end..field.words.len())
+                .any(|at| dictionary::canonical_business_word(field.text(at)) == Some("branch"));
+        let unpaired = [self.unpaired[0] & word_set(start..end), self.unpaired[1]];
+        if is_start && is_end {
+            return Some(self.loss_as_whole_names(unpaired, self.names[1].is_organisation) + SLIGHT_LOSS);
+        }
+        // Without a separator, the added words may belong to the name, and so contradict any that are missing.
+        let is_one_word = self.alignment.paired[1].is_power_of_two();
+        Some(
+            self.loss(unpaired, OMISSION_LOSS + CONTRADICTION_LOSS)
+                + if is_one_word { LONE_WORD_LOSS } else { ADDED_WORDS_LOSS },
+        )
+    }
 }
 
 /// Returns how likely two names are to denote the same person or organisation, from 0 to [`SCORE_MAX`]. They match
 /// from [`MATCH_SCORE_MIN`].
 pub fn match_score(one: &PreparedName, other: &PreparedName) -> u32 {
-    // A fixed order makes ties between pairings independent of the order of the arguments.
+    // A fixed order makes ties between alignments independent of the order of the arguments.
     let is_ordered = one
-        .spans
+        .terms
         .iter()
-        .map(|span| &span.spelling.text)
-        .le(other.spans.iter().map(|span| &span.spelling.text));
+        .map(|term| &term.spelling.text)
+        .le(other.terms.iter().map(|term| &term.spelling.text));
     let names = if is_ordered { [one, other] } else { [other, one] };
-    let pairs = similar_pairs(names);
-    let has_joined = pairs.iter().flat_map(|(_, spans)| spans).any(|span| !span.word_mask.is_power_of_two());
-    let longest_first = if has_joined {
-        pairing_score(names, WordPairing::pair_greedily(names, pairs.clone(), true))
-    } else {
-        0
+    let loss = |alignment: &Alignment| {
+        let comparison = Comparison::new(names, alignment)?;
+        let as_cut = (0..2)
+            .filter(|side| comparison.shows_cut(*side))
+            .filter_map(|side| comparison.loss_as_cut_name(side));
+        as_cut.chain([comparison.plain_loss()]).min()
     };
-    longest_first.max(pairing_score(names, WordPairing::pair_greedily(names, pairs, false)))
+    Alignment::candidates(names)
+        .iter()
+        .filter_map(loss)
+        .min()
+        .map_or(0, |loss| SCORE_MAX.saturating_sub(loss))
+}
+
+/// Returns the score of a screened text and a listed name, and its explanation, if they match. `entry_count` is the
+/// size of all lists.
+pub(crate) fn screening_match(
+    names: Names<'_>,
+    is_weak_alias: bool,
+    entry_count: usize,
+) -> Option<(u32, String)> {
+    let score = |alignment: &Alignment| {
+        let comparison = Comparison::new(names, alignment)?;
+        let shortfall = (entry_count.checked_ilog2()? + EVIDENCE_MARGIN).saturating_sub(comparison.weight);
+        let readings = [comparison.loss_as_cut_name(0), comparison.loss_with_added_words()];
+        let loss = readings.into_iter().flatten().fold(comparison.plain_loss(), u32::min);
+        let is_enough = !is_weak_alias
+            || comparison.weight >= WEAK_ALIAS_EVIDENCE_MIN
+            || (loss <= SLIGHT_LOSS && comparison.unpaired[1] == 0);
+        is_enough.then(|| SCORE_MAX.saturating_sub(loss + loss * shortfall / SHORTFALL_PER_LOSS))
+    };
+    let alignments = Alignment::candidates(names);
+    let scored = alignments.iter().filter_map(|alignment| Some((score(alignment)?, alignment)));
+    let (score, alignment) = scored.max_by_key(|(score, _)| *score)?;
+    (score >= MATCH_SCORE_MIN).then(|| (score, alignment.explain(names)))
 }

@@ -2,10 +2,10 @@
 
 use crate::index::{NameIndex, NameSearchCache};
 use crate::lists::{ListError, SanctionsList};
-use crate::matcher::{MATCH_SCORE_MIN, SCORE_MAX, match_score};
+use crate::matcher::{SCORE_MAX, screening_match};
 use crate::name::PreparedName;
 use serde::Serialize;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, HashMap, HashSet};
 use std::sync::{Mutex, PoisonError};
 
 /// The decision on a name, from the least to the most severe.
@@ -33,6 +33,9 @@ pub struct ListHit {
     pub name: String,
     /// The match score of the screened name and the listed name, from 0 to 1,000.
     pub score: u32,
+    /// How the words were paired, as in `boris = boris, wetrow ~ vetrov, +dubai, -ivanovich`: equal, similar, only in
+    /// the screened name, and only in the listed name.
+    pub explanation: String,
     /// The decision that this entry alone calls for.
     pub outcome: ScreeningOutcome,
 }
@@ -46,16 +49,13 @@ pub struct ScreeningResult {
     pub hits: Vec<ListHit>,
 }
 
-struct IndexedName {
-    name: PreparedName,
-    /// The positions of the list, of the entry in it, and of the name in the entry.
-    position: (usize, usize, usize),
-}
-
 /// An index of sanctions lists. It can be shared between threads.
 pub struct Screener {
     lists: Vec<SanctionsList>,
-    names: Vec<IndexedName>,
+    /// For each name in the index, the positions of its list, of the entry in that, and of the name in the entry.
+    positions: Vec<(usize, usize, usize)>,
+    /// The number of entries in which each word occurs.
+    entry_counts: HashMap<String, usize>,
     index: NameIndex,
     /// Idle search caches, kept for reuse: a new cache must zero a table with a row for each listed name.
     search_cache_pool: Mutex<Vec<NameSearchCache>>,
@@ -70,17 +70,29 @@ impl Screener {
         if lists.is_empty() {
             return Err(ListError::Empty);
         }
-        let mut names = Vec::new();
+        let (mut names, mut positions, mut entry_counts) =
+            (Vec::new(), Vec::new(), HashMap::<String, usize>::new());
         for (list_index, list) in lists.iter().enumerate() {
             for (entry_index, entry) in list.entries.iter().enumerate() {
-                names.extend(entry.names.iter().enumerate().map(|(name_index, listed)| IndexedName {
-                    name: PreparedName::new(&listed.text),
-                    position: (list_index, entry_index, name_index),
-                }));
+                names.extend(entry.names.iter().map(|listed| PreparedName::new(&listed.text)));
+                positions
+                    .extend((0..entry.names.len()).map(|name_index| (list_index, entry_index, name_index)));
             }
         }
-        let index = NameIndex::new(names.iter().map(|indexed| &indexed.name));
-        Ok(Self { lists, names, index, search_cache_pool: Mutex::default() })
+        // OFAC spreads a party over several files and rows, which share its id.
+        let mut counted = HashSet::new();
+        for (name, (list_index, entry_index, _)) in names.iter().zip(&positions) {
+            for word in (0..name.words.len()).map(|position| name.text(position)) {
+                if counted.insert((&lists[*list_index].entries[*entry_index].id, word)) {
+                    *entry_counts.entry(word.to_owned()).or_default() += 1;
+                }
+            }
+        }
+        for name in &mut names {
+            name.weigh_by_rarity(|word| entry_counts[word]);
+        }
+        let index = NameIndex::new(names);
+        Ok(Self { lists, positions, entry_counts, index, search_cache_pool: Mutex::default() })
     }
 
     /// Returns the lists. Their hashes identify the input of every decision.
@@ -93,6 +105,7 @@ impl Screener {
         let idle = || self.search_cache_pool.lock().unwrap_or_else(PoisonError::into_inner);
         let mut memory = idle().pop().unwrap_or_default();
         let result = self.screen_with_cache(text, &mut memory);
+        memory.forget_words();
         idle().push(memory);
         result
     }
@@ -106,40 +119,40 @@ impl Screener {
         texts.into_iter().map(move |text| self.screen_with_cache(text, &mut memory))
     }
 
+    fn prepare(&self, text: &str) -> PreparedName {
+        let mut name = PreparedName::new(text);
+        name.weigh_by_rarity(|word| self.entry_counts.get(word).copied().unwrap_or(0));
+        name
+    }
+
     fn screen_with_cache(&self, text: &str, memory: &mut NameSearchCache) -> ScreeningResult {
-        let name = PreparedName::new(text);
+        let name = self.prepare(text);
         if name.is_empty() {
             return ScreeningResult { outcome: ScreeningOutcome::Review, hits: Vec::new() };
         }
-        self.evaluate_candidates(
-            &name,
-            self.index.candidates(&name, memory).into_iter().map(|position| &self.names[position]),
-        )
+        self.evaluate_candidates(&name, self.index.candidates(&name, memory))
     }
 
     /// Screens a name without the index.
     #[cfg(test)]
     pub(crate) fn screen_exhaustively(&self, text: &str) -> ScreeningResult {
-        self.evaluate_candidates(&PreparedName::new(text), self.names.iter())
+        self.evaluate_candidates(&self.prepare(text), (0..self.positions.len()).collect())
     }
 
-    fn evaluate_candidates<'a>(
-        &self,
-        name: &PreparedName,
-        candidates: impl Iterator<Item = &'a IndexedName>,
-    ) -> ScreeningResult {
+    fn evaluate_candidates(&self, name: &PreparedName, candidates: Vec<usize>) -> ScreeningResult {
+        let entry_count = self.lists.iter().map(|list| list.entries.len()).sum();
         let mut best_by_entry = BTreeMap::<(usize, usize), ListHit>::new();
         for candidate in candidates {
-            let (list_index, entry_index, name_index) = candidate.position;
+            let (list_index, entry_index, name_index) = self.positions[candidate];
             let list = &self.lists[list_index];
             let entry = &list.entries[entry_index];
             let listed = &entry.names[name_index];
-            let score = match_score(name, &candidate.name);
-            let outcome = match (score, listed.is_weak_alias) {
-                (SCORE_MAX, false) => ScreeningOutcome::Block,
-                (SCORE_MAX, true) | (MATCH_SCORE_MIN.., false) => ScreeningOutcome::Review,
-                _ => continue,
+            let names = [name, self.index.name(candidate)];
+            let Some((score, explanation)) = screening_match(names, listed.is_weak_alias, entry_count) else {
+                continue;
             };
+            let is_certain = score == SCORE_MAX && !listed.is_weak_alias;
+            let outcome = if is_certain { ScreeningOutcome::Block } else { ScreeningOutcome::Review };
             let best = best_by_entry.get(&(list_index, entry_index));
             if best.is_none_or(|best| (best.outcome, best.score) < (outcome, score)) {
                 let hit = ListHit {
@@ -147,6 +160,7 @@ impl Screener {
                     entry_id: entry.id.clone(),
                     name: listed.text.clone(),
                     score,
+                    explanation,
                     outcome,
                 };
                 best_by_entry.insert((list_index, entry_index), hit);

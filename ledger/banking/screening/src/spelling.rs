@@ -1,17 +1,24 @@
 //! Compares words regardless of the convention by which they were transliterated.
 //!
-//! A word has a *sound* (its phonetic form), in which each common digraph is one letter, and one or more
-//! *skeletons*, which keep only the classes of its consonants. Two words are similar if their skeletons differ in
-//! at most one consonant and the weighted edit distance of their sounds is small for their length. Arabic, Hebrew
-//! and Indic scripts omit vowels, so a word in those scripts matches any word that adds only vowels to it.
+//! A word has a *sound* (its phonetic form), in which each common digraph is one letter; a *broad sound*, which also
+//! merges the letters that conventions exchange; and *skeletons*, which keep only the classes of its consonants. The
+//! coarser the form in which two words still differ, the more the difference costs:
+//!
+//! | Words | Differ in | Cost |
+//! |---|---|---|
+//! | Chaikovsky, Tschaikowski | the letters | 0 |
+//! | Khaled, Khalid | the sound | 20 for each edit |
+//! | Fedorov, Fadorov | the broad sound | 30 more for each edit |
+//! | Fedorov, Fedokov | the skeleton | 50 more |
+//!
+//! Arabic, Hebrew and Indic scripts omit vowels, so a word in those scripts matches any word that adds only vowels.
 //!
 //! **Invariant.** Similar words share a [key](Spelling::keys). The screening index depends on this.
 
-use crate::distance::{
-    EDIT_COST_MAX, TRANSPOSITION_COST, TYPO_COST, is_vowel, substitution_cost, weighted_edit_distance,
-};
 use crate::pinyin::is_pinyin;
-use std::sync::LazyLock;
+use foldhash::fast::FixedState;
+use std::hash::BuildHasher as _;
+use strsim::osa_distance;
 
 /// The similarity of equal words.
 pub(crate) const IDENTICAL_WORD_SIMILARITY: u32 = 1_000;
@@ -19,12 +26,22 @@ pub(crate) const IDENTICAL_WORD_SIMILARITY: u32 = 1_000;
 const SAME_SOUND_SIMILARITY: u32 = 960;
 /// The similarity of words with equal consonants, if one was written without vowels.
 const SAME_CONSONANTS_SIMILARITY: u32 = 900;
-/// The length of the shortest word in which two letters may be swapped.
-const TRANSPOSITION_WORD_LENGTH_MIN: usize = 4;
-/// The largest edit distance that transliteration conventions explain, even between two common names.
-const SPELLING_VARIANT_COST_MAX: u32 = 20;
-/// The minimum number of consonants in a skeleton that may differ by a consonant from that of a similar word.
-const FUZZY_MATCH_CONSONANTS_MIN: usize = 4;
+/// The cost of an edit of the sound. Conventions explain one such edit, even between two common names.
+const SOUND_COST: usize = 20;
+/// The further cost of an edit of the broad sound.
+const BROAD_SOUND_COST: usize = 30;
+/// The further cost of different skeletons, and again of different first consonants, which are rarely mistyped.
+const SKELETON_COST: usize = 50;
+/// The cost of one typing error.
+const TYPO_COST: usize = SOUND_COST + BROAD_SOUND_COST + SKELETON_COST;
+/// The lengths of the words, and of the skeletons, in which a letter may be wrong.
+const FUZZY_LENGTHS: std::ops::RangeInclusive<usize> = 4..=24;
+
+/// The spellings of "al-Din" at the end of a compound name.
+const AL_DIN_ENDINGS: [&str; 15] = [
+    "aldin", "aldyn", "eldin", "uddin", "eddin", "addin", "iddin", "oddin", "uddeen", "eddeen", "eddine",
+    "addine", "udin", "udeen", "ettin",
+];
 
 /// Digraphs and their sounds, longest first. `S` is "sh", `C` is "ch", and `Z` is a sound between "d" and "z".
 const DIGRAPHS: [(&str, &str); 39] = [
@@ -79,101 +96,41 @@ pub(crate) struct Spelling {
     pub(crate) lacks_vowels: bool,
     /// Whether the word can be one or two syllables of Hanyu Pinyin.
     pub(crate) is_pinyin: bool,
-    pub(crate) phonetic_form: Vec<u8>,
-    phonetic_summary: PhoneticSummary,
-    /// The hashes of the consonant skeletons of all the word's pronunciations, followed by those of the variants
-    /// that lack one consonant.
-    skeleton_hashes: Vec<u64>,
+    pub(crate) sound: String,
+    broad_sound: String,
+    /// The set of the broad sound's letters, which rules out most pairs of words cheaply.
+    letters: u32,
+    /// The hashes of the skeletons of all the word's pronunciations, followed by the other keys.
+    keys: Vec<u64>,
     skeleton_count: usize,
-    /// The key that words with the same letters in another order share.
-    anagram_key: u64,
-    /// One bit for each skeleton hash. Words without a common bit have no common hash.
-    skeleton_hash_mask: u64,
 }
 
-/// The length and letter sets of a word's phonetic form, which give a lower bound on its edit distance to another.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-struct PhoneticSummary {
-    length: u8,
-    lacks_vowels: bool,
-    /// The set of the sound's letters. Similar sounds, such as `s` and `S`, may share a bit.
-    letters_mask: u32,
-    /// The letters, and those that can replace one of them for less than the cost of a typing error.
-    substitutable_letters_mask: u32,
+pub(crate) const fn is_vowel(letter: u8) -> bool {
+    matches!(letter, b'a' | b'e' | b'i' | b'o' | b'u')
 }
 
-/// A word's [`PhoneticSummary`] and, if it is short, its phonetic form. An index can test these without reading the
-/// word itself.
-#[derive(Clone, Copy)]
-pub(crate) struct PhoneticPrefilter {
-    summary: PhoneticSummary,
-    phonetic_form: [u8; 16],
-}
-
-const fn letter_bit(letter: u8) -> u32 {
+/// Returns the member of a set of letters that stands for `letter`.
+pub(crate) const fn letter_bit(letter: u8) -> u32 {
     1 << (letter % 32)
 }
 
-impl PhoneticSummary {
-    fn from_phonetic_form(sound: &[u8], lacks_vowels: bool) -> Self {
-        static CHEAP_SUBSTITUTION_MASKS: LazyLock<Vec<u32>> = LazyLock::new(|| {
-            let replacements = |letter| {
-                (0..128).filter(move |other| substitution_cost(letter, *other) < TYPO_COST).map(letter_bit)
-            };
-            (0..=u8::MAX).map(|letter| replacements(letter).fold(0, |set, bit| set | bit)).collect()
-        });
-        Self {
-            length: u8::try_from(sound.len()).unwrap_or(u8::MAX),
-            lacks_vowels,
-            letters_mask: sound.iter().fold(0, |set, letter| set | letter_bit(*letter)),
-            substitutable_letters_mask: sound
-                .iter()
-                .fold(0, |set, letter| set | CHEAP_SUBSTITUTION_MASKS[usize::from(*letter)]),
-        }
-    }
-
-    /// Returns the largest edit distance at which two phonetic forms of these lengths count as similar.
-    fn cost_max(self, other: Self) -> u32 {
-        match self.length.max(other.length) {
-            0..=3 => 20,
-            4 => 45,
-            5 => 70,
-            6 | 7 => TYPO_COST,
-            8 | 9 => 130,
-            _ => EDIT_COST_MAX,
-        }
-    }
-
-    /// Returns `false` only if [`Spelling::similarity`] finds no similarity.
-    fn may_be_similar(self, other: Self) -> bool {
-        const VOWELS_AND_H_MASK: u32 = letter_bit(b'a')
-            | letter_bit(b'e')
-            | letter_bit(b'i')
-            | letter_bit(b'o')
-            | letter_bit(b'u')
-            | letter_bit(b'h');
-        match (self.lacks_vowels, other.lacks_vowels) {
-            (true, true) => self == other,
-            // A word without vowels can be two letters longer than its match: a first "a" and a final "h" may be silent.
-            (true, false) => self.length <= other.length.saturating_add(2),
-            (false, true) => other.length <= self.length.saturating_add(2),
-            (false, false) => {
-                // Each letter that only one sound has needs an edit of its own.
-                let bound = |one: Self, other: Self| {
-                    let typos = (one.letters_mask & !other.substitutable_letters_mask & !VOWELS_AND_H_MASK)
-                        .count_ones();
-                    let edits = (one.letters_mask & !other.letters_mask).count_ones();
-                    TYPO_COST * typos + 20 * (edits - typos)
-                };
-                let difference = u32::from(self.length.abs_diff(other.length));
-                difference <= 3
-                    && bound(self, other).max(bound(other, self)).max(30 * difference) <= self.cost_max(other)
-            }
-        }
+/// Returns one letter for all those that transliterations exchange.
+fn broaden(sound: char) -> char {
+    match sound {
+        'o' => 'u',
+        'e' => 'i',
+        'v' => 'f',
+        'z' | 'S' | 'C' => 's',
+        'g' => 'k',
+        other => other,
     }
 }
 
-pub(crate) fn phonetic_form(text: &str, lacks_vowels: bool) -> Vec<u8> {
+pub(crate) fn phonetic_form(text: &str, lacks_vowels: bool) -> String {
+    let stem = AL_DIN_ENDINGS.iter().find_map(|ending| text.strip_suffix(ending));
+    if let Some(stem) = stem.filter(|stem| stem.len() >= 3) {
+        return phonetic_form(stem, lacks_vowels) + "adin";
+    }
     let (mut sound, mut rest) = (Vec::with_capacity(text.len()), text.as_bytes());
     while let Some((&letter, after)) = rest.split_first() {
         let digraphs = if b"cdegkopqstuxyz".contains(&letter) { DIGRAPHS.as_slice() } else { &[] };
@@ -196,7 +153,7 @@ pub(crate) fn phonetic_form(text: &str, lacks_vowels: bool) -> Vec<u8> {
         rest = after;
     }
     sound.dedup();
-    sound
+    sound.into_iter().map(char::from).collect()
 }
 
 /// Returns the consonant classes that a sound can belong to. "-" stands for a vowel.
@@ -241,11 +198,15 @@ fn for_each_consonant_skeleton(sound: &[u8], mut visit: impl FnMut(&[u8])) {
     }
 }
 
-/// Returns the FNV-1a hash of some letters, mixed so that all of its bits depend on all of them.
-pub(crate) fn hash_letters<'a>(letters: impl IntoIterator<Item = &'a u8>) -> u64 {
-    let step = |hash: u64, letter: &u8| (hash ^ u64::from(*letter)).wrapping_mul(0x0100_0000_01b3);
-    let hash = letters.into_iter().fold(0xcbf2_9ce4_8422_2325, step).wrapping_mul(0x9e37_79b9_7f4a_7c15);
-    hash ^ hash >> 32
+fn hash_letters(letters: &[u8]) -> u64 {
+    FixedState::default().hash_one(letters)
+}
+
+/// Returns the hashes of some letters with one of them left out. Two texts that are one edit apart share one of
+/// these, or one of these is the hash of the other text.
+fn hashes_without_one_letter(letters: &[u8]) -> impl Iterator<Item = u64> {
+    let count = if FUZZY_LENGTHS.contains(&letters.len()) { letters.len() } else { 0 };
+    (0..count).map(|index| hash_letters(&[&letters[..index], &letters[index + 1..]].concat()))
 }
 
 /// Returns whether a word that is written without short vowels can be pronounced as `spoken`.
@@ -296,147 +257,101 @@ fn differ_in_gender(one: &str, other: &str) -> bool {
 }
 
 impl Spelling {
-    /// Prepares a word. Several words that are joined get no keys for a missing consonant, which keeps the index small.
+    /// Prepares a word. Several words that are joined get no keys for a wrong letter, which keeps the index small.
     pub(crate) fn new(text: String, lacks_vowels: bool, is_joined: bool) -> Self {
-        let phonetic_form = phonetic_form(&text, lacks_vowels);
-        let (mut keys, mut shortened) = (Vec::new(), Vec::new());
-        let add = |keys: &mut Vec<u64>, key: u64| {
-            if !keys.contains(&key) {
-                keys.push(key);
-            }
-        };
-        for_each_consonant_skeleton(&phonetic_form, |skeleton| {
-            add(&mut keys, hash_letters(skeleton));
-            if !is_joined && skeleton.len() >= FUZZY_MATCH_CONSONANTS_MIN {
-                let without =
-                    |index: usize| hash_letters(skeleton[..index].iter().chain(&skeleton[index + 1..]));
-                shortened.extend((0..skeleton.len()).map(without));
+        let sound = phonetic_form(&text, lacks_vowels);
+        let broad_sound: String = sound.chars().map(broaden).collect();
+        let (mut keys, mut fuzzy_keys) = (Vec::new(), Vec::new());
+        for_each_consonant_skeleton(sound.as_bytes(), |skeleton| {
+            keys.push(hash_letters(skeleton));
+            if !is_joined {
+                fuzzy_keys.extend(hashes_without_one_letter(skeleton));
             }
         });
+        keys.sort_unstable();
+        keys.dedup();
         let skeleton_count = keys.len();
-        for key in shortened {
-            add(&mut keys, key);
+        if !is_joined {
+            fuzzy_keys.extend(hashes_without_one_letter(text.as_bytes()));
         }
-        let anagram_key = text.bytes().fold(0, |sum: u64, letter| sum.wrapping_add(hash_letters(&[letter])));
-        if !is_joined && text.len() >= TRANSPOSITION_WORD_LENGTH_MIN {
-            add(&mut keys, anagram_key);
-        }
-        let skeleton_hash_mask = keys.iter().fold(0, |bits, key| bits | 1 << (key % 64));
+        fuzzy_keys.push(hash_letters(text.as_bytes()));
+        fuzzy_keys.sort_unstable();
+        fuzzy_keys.dedup();
+        keys.append(&mut fuzzy_keys);
+        let letters = broad_sound.bytes().fold(0, |set, letter| set | letter_bit(letter));
         let is_pinyin = !lacks_vowels && is_pinyin(&text);
-        let phonetic_summary = PhoneticSummary::from_phonetic_form(&phonetic_form, lacks_vowels);
-        Self {
-            text,
-            lacks_vowels,
-            is_pinyin,
-            phonetic_form,
-            phonetic_summary,
-            skeleton_hashes: keys,
-            skeleton_count,
-            anagram_key,
-            skeleton_hash_mask,
-        }
+        Self { text, lacks_vowels, is_pinyin, sound, broad_sound, letters, keys, skeleton_count }
     }
 
     /// Returns the index keys of this word. Similar words share at least one.
     pub(crate) fn keys(&self) -> &[u64] {
-        &self.skeleton_hashes
+        &self.keys
     }
 
-    pub(crate) fn phonetic_prefilter(&self) -> PhoneticPrefilter {
-        PhoneticPrefilter {
-            summary: self.phonetic_summary,
-            phonetic_form: std::array::from_fn(|index| self.phonetic_form.get(index).copied().unwrap_or(0)),
+    fn shares_skeleton(&self, other: &Self) -> bool {
+        self.keys[..self.skeleton_count].iter().any(|key| other.keys[..other.skeleton_count].contains(key))
+    }
+
+    /// Returns the cost of the differences between two words, unless it exceeds `cost_max`.
+    fn distance(&self, other: &Self, cost_max: usize) -> Option<usize> {
+        let edits_min =
+            (self.letters & !other.letters).count_ones().max((other.letters & !self.letters).count_ones());
+        if edits_min > 2
+            || edits_min as usize * (SOUND_COST + BROAD_SOUND_COST) > cost_max
+            || self.sound.len().abs_diff(other.sound.len()) > 3
+        {
+            return None;
         }
-    }
-
-    /// Returns `false` only if [`Self::similarity`] finds no similarity, or if another common key returns `true`.
-    pub(crate) fn may_be_similar(&self, key: u64, other: &PhoneticPrefilter) -> bool {
-        let is_close = |sound| {
-            weighted_edit_distance(&self.phonetic_form, sound, self.phonetic_summary.cost_max(other.summary))
-                .is_some()
+        let mut skeleton_cost = 0;
+        if !self.shares_skeleton(other) {
+            if cost_max < TYPO_COST || !self.keys.iter().any(|key| other.keys.contains(key)) {
+                return None;
+            }
+            let is_first_wrong =
+                self.text[..1] != other.text[..1] && self.broad_sound.get(..1) != other.broad_sound.get(..1);
+            let is_swap = self.letters == other.letters && self.text.len() == other.text.len();
+            skeleton_cost = SKELETON_COST * (usize::from(!is_swap) + usize::from(is_first_wrong));
+        }
+        let broad_edits = osa_distance(&self.broad_sound, &other.broad_sound);
+        // One wrong letter can break up a digraph, and so change two sounds.
+        let cost = if broad_edits > 1 && osa_distance(&self.text, &other.text) == 1 {
+            SOUND_COST + BROAD_SOUND_COST + skeleton_cost
+        } else if (SOUND_COST + BROAD_SOUND_COST) * broad_edits + skeleton_cost <= cost_max {
+            SOUND_COST * osa_distance(&self.sound, &other.sound)
+                + BROAD_SOUND_COST * broad_edits
+                + skeleton_cost
+        } else {
+            return None;
         };
-        self.phonetic_summary.may_be_similar(other.summary)
-            && (self.lacks_vowels
-                || other.summary.lacks_vowels
-                || key == self.anagram_key
-                || other.phonetic_form.get(..usize::from(other.summary.length)).is_none_or(is_close))
-    }
-
-    fn consonant_skeleton_keys(&self) -> &[u64] {
-        &self.skeleton_hashes[..self.skeleton_count]
-    }
-
-    /// Returns whether two words differ only in the order of two adjacent letters after their first.
-    fn has_letters_swapped(&self, other: &Self) -> bool {
-        let (one, two) = (self.text.as_bytes(), other.text.as_bytes());
-        let common = one.iter().zip(two).take_while(|(one, two)| one == two).count();
-        let ([a, b, rest @ ..], [c, d, other_rest @ ..]) = (&one[common..], &two[common..]) else {
-            return false;
-        };
-        common > 0 && one.len() >= TRANSPOSITION_WORD_LENGTH_MIN && (a, b, rest) == (d, c, other_rest)
-    }
-
-    /// Returns whether two words of at least four letters differ by one edit of any kind after their first letter.
-    pub(crate) fn is_one_edit_from(&self, other: &Self) -> bool {
-        let (one, two) = (self.text.as_bytes(), other.text.as_bytes());
-        let common = one.iter().zip(two).take_while(|(one, two)| one == two).count();
-        let is_comparable = common > 0
-            && one.len().min(two.len()) >= 4
-            && !(self.lacks_vowels || other.lacks_vowels || differ_in_gender(&self.text, &other.text));
-        is_comparable
-            && (self.has_letters_swapped(other) || {
-                let (one, two) = (&one[common..], &two[common..]);
-                one.get(1..) == two.get(1..) || one.get(1..) == Some(two) || two.get(1..) == Some(one)
-            })
+        (cost <= cost_max).then_some(cost)
     }
 
     /// Returns the similarity of two words, up to [`IDENTICAL_WORD_SIMILARITY`], or `None` if they are different words.
     pub(crate) fn similarity(&self, other: &Self, may_be_mistyped: bool) -> Option<u32> {
-        if self.skeleton_hash_mask & other.skeleton_hash_mask == 0 {
-            return None;
-        }
         if self.text == other.text && self.lacks_vowels == other.lacks_vowels {
             return Some(IDENTICAL_WORD_SIMILARITY);
         }
         if self.lacks_vowels != other.lacks_vowels {
             let (written, spoken) = if self.lacks_vowels { (self, other) } else { (other, self) };
-            let is_shared = self
-                .consonant_skeleton_keys()
-                .iter()
-                .any(|skeleton| other.consonant_skeleton_keys().contains(skeleton));
-            return (is_shared
-                && matches_without_short_vowels(&written.phonetic_form, &spoken.phonetic_form))
+            return (self.shares_skeleton(other)
+                && matches_without_short_vowels(written.sound.as_bytes(), spoken.sound.as_bytes()))
             .then_some(SAME_CONSONANTS_SIMILARITY);
         }
-        if self.lacks_vowels {
-            return (self.phonetic_form == other.phonetic_form).then_some(SAME_SOUND_SIMILARITY);
-        }
-        let (shorter, longer) = (
-            self.phonetic_form.len().min(other.phonetic_form.len()),
-            self.phonetic_form.len().max(other.phonetic_form.len()),
-        );
-        if longer - shorter > 3 || !self.skeleton_hashes.iter().any(|key| other.skeleton_hashes.contains(key))
-        {
-            return None;
-        }
-        if self.phonetic_form == other.phonetic_form {
+        if self.sound == other.sound {
             return Some(SAME_SOUND_SIMILARITY);
         }
-        let length = u32::try_from(longer).unwrap_or(u32::MAX);
-        let may_be_swapped = may_be_mistyped
-            && [self, other].iter().all(|word| word.skeleton_hashes.contains(&self.anagram_key));
-        if may_be_swapped
-            && self.has_letters_swapped(other)
-            && self.phonetic_summary.may_be_similar(other.phonetic_summary)
-        {
-            return Some(SAME_SOUND_SIMILARITY - TRANSPOSITION_COST * 10 / length);
+        if self.lacks_vowels {
+            return None;
         }
-        let cost_max = if may_be_mistyped {
-            self.phonetic_summary.cost_max(other.phonetic_summary)
-        } else {
-            SPELLING_VARIANT_COST_MAX
+        let length = self.sound.len().max(other.sound.len());
+        let cost_max = match self.text.len().max(other.text.len()) {
+            _ if !may_be_mistyped => SOUND_COST,
+            0..=3 => SOUND_COST,
+            4..=5 => TYPO_COST,
+            6..=8 => TYPO_COST + SOUND_COST,
+            _ => TYPO_COST + SOUND_COST + SKELETON_COST,
         };
-        let cost = weighted_edit_distance(&self.phonetic_form, &other.phonetic_form, cost_max)?;
-        (!differ_in_gender(&self.text, &other.text)).then(|| SAME_SOUND_SIMILARITY - cost * 10 / length)
+        let loss = u32::try_from(self.distance(other, cost_max)? * 14 / length).ok()?;
+        (!differ_in_gender(&self.text, &other.text)).then(|| SAME_SOUND_SIMILARITY.saturating_sub(loss))
     }
 }

@@ -83,38 +83,6 @@ fn accuracy_on_the_evaluation_pairs() {
     }
 }
 
-/// Returns the CPU time of this thread, in nanoseconds.
-fn thread_cpu_time_ns() -> usize {
-    std::fs::read_to_string("/proc/thread-self/schedstat")
-        .unwrap()
-        .split(' ')
-        .next()
-        .unwrap()
-        .parse()
-        .unwrap()
-}
-
-/// Prints the cost of screening the names in `directory/names.txt` against `directory/list.csv`, and how many are not
-/// clear. Returns the screener and some of the names.
-fn benchmark_screening(directory: &str) -> (Screener, Vec<String>) {
-    let read = |file: &str| std::fs::read_to_string(format!("{directory}/{file}")).unwrap();
-    let (screener, names) = (test_screener(&[&read("list.csv")]), read("names.txt"));
-    let (count, start) = (names.lines().count(), thread_cpu_time_ns());
-    let alerts =
-        screener.screen_all(names.lines()).filter(|result| result.outcome != ScreeningOutcome::Clear).count();
-    println!(
-        "{alerts} of {count} names are not clear; {} ns a name in a batch",
-        (thread_cpu_time_ns() - start) / count
-    );
-    let start = thread_cpu_time_ns();
-    let count = count.min(5_000);
-    for name in names.lines().take(count) {
-        std::hint::black_box(screener.screen(name));
-    }
-    println!("{} ns for a single name", (thread_cpu_time_ns() - start) / count);
-    (screener, names.lines().take(200).map(str::to_owned).collect())
-}
-
 fn screener_from_labelled_pairs() -> (Screener, Vec<String>) {
     let matches = read_pairs(EVALUATION_SETS[0].1).into_iter().filter(|(.., is_match)| *is_match);
     let pairs: Vec<_> = labelled_pairs().into_iter().chain(matches.step_by(3)).collect();
@@ -125,32 +93,30 @@ fn screener_from_labelled_pairs() -> (Screener, Vec<String>) {
     (test_screener(&[&list]), pairs.into_iter().map(|(query, ..)| query).collect())
 }
 
-/// With `FEN_SCREENING_DATA`, this test uses the files in that directory and also measures the index.
 #[test]
 fn index_search_matches_exhaustive_search() {
-    let (screener, mut queries) = std::env::var("FEN_SCREENING_DATA")
-        .map_or_else(|_| screener_from_labelled_pairs(), |directory| benchmark_screening(&directory));
+    let (screener, mut queries) = screener_from_labelled_pairs();
     // Also without the first word, and with the first word as an initial.
     for (first, rest) in queries.clone().iter().step_by(3).filter_map(|query| query.split_once(' ')) {
         queries.extend([rest.to_owned(), format!("{} {rest}", first.chars().next().unwrap())]);
     }
-    for (query, result) in queries.iter().zip(screener.screen_all(queries.iter().map(String::as_str))) {
-        assert_eq!(result, screener.screen_exhaustively(query), "{query}");
-    }
+    let results = queries.iter().zip(screener.screen_all(queries.iter().map(String::as_str)));
+    let differences: Vec<_> = results
+        .map(|(query, found)| (query, found, screener.screen_exhaustively(query)))
+        .filter(|(_, found, expected)| found != expected)
+        .collect();
+    assert!(differences.is_empty(), "{differences:?}");
 }
 
 #[test]
-fn phonetic_prefilter_never_rules_out_similar_words() {
+fn similar_words_share_an_index_key() {
     let words: Vec<_> = labelled_pairs()
         .iter()
         .flat_map(|(one, other, _)| [one, other])
-        .flat_map(|name| PreparedName::new(name).spans)
+        .flat_map(|name| PreparedName::new(name).terms)
         .collect();
-    let mut seed = 1_usize;
-    let mut below = |bound: usize| {
-        seed = seed.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1);
-        (seed >> 33) % bound
-    };
+    let mut random = fastrand::Rng::with_seed(1);
+    let mut below = |bound: usize| random.usize(..bound);
     let mut similar = 0;
     for word in words.iter().cycle().take(10_000) {
         let mut text = word.spelling.text.clone();
@@ -159,12 +125,14 @@ fn phonetic_prefilter_never_rules_out_similar_words() {
             let removed = at..text.len().min(at + below(2));
             text.replace_range(removed, &"abcdefghijklmnopqrstuvwxyz"[letter..letter + below(2)]);
         }
+        if text.is_empty() {
+            continue;
+        }
         let edited = Spelling::new(text, below(8) == 0, false);
         if word.spelling.similarity(&edited, true).is_some() {
             similar += 1;
-            let mut common_keys = word.spelling.keys().iter().filter(|key| edited.keys().contains(key));
             assert!(
-                common_keys.any(|key| word.spelling.may_be_similar(*key, &edited.phonetic_prefilter())),
+                word.spelling.keys().iter().any(|key| edited.keys().contains(key)),
                 "{} / {}",
                 word.spelling.text,
                 edited.text
@@ -196,6 +164,182 @@ fn outcome_depends_on_the_score_and_the_quality_of_the_alias() {
             (outcome, entry),
             "{name}"
         );
+    }
+}
+
+/// Asserts that each of the `stopped` names has a hit, and that each of the `clear` ones has none.
+fn assert_screening(list: &str, stopped: &[&str], clear: &[&str]) {
+    let screener = test_screener(&[list]);
+    let is_clear = |name: &&&str| screener.screen(name).hits.is_empty();
+    let missed: Vec<_> = stopped.iter().filter(is_clear).collect();
+    let false_alarms: Vec<_> = clear.iter().filter(|name| !is_clear(name)).collect();
+    assert!(missed.is_empty() && false_alarms.is_empty(), "missed {missed:?}, false alarms {false_alarms:?}");
+}
+
+#[test]
+fn listed_name_is_blocked_in_any_word_order() {
+    let mut random = fastrand::Rng::with_seed(1);
+    for name in [
+        "ZORMULLAH, Haji",
+        "RYOM, Dol Se",
+        "XIONG, Na",
+        "KYAWZIN, Tun Tun",
+        "Dr Keldar bin Ali al Qarvani Jr",
+        "Limited Liability Company Orlan Vektor 2 (OV)",
+        "Zornika S.A. de C.V.",
+    ] {
+        let screener = test_screener(&[&format!("id,name\n1,\"{name}\"\n")]);
+        let mut words: Vec<&str> = name.split(' ').collect();
+        for _ in 0..30 {
+            random.shuffle(&mut words);
+            assert_eq!(screener.screen(&words.join(" ")).outcome, ScreeningOutcome::Block, "{words:?}");
+        }
+    }
+}
+
+#[test]
+fn joined_words_are_stopped() {
+    assert_screening(
+        "id,name\n1,JSC ZORNIKA\n2,\"VETROV, Boris\"\n3,Notos Shipping Ltd\n4,\"AL QARVANI, Abd al Karim Musa\"\n",
+        &[
+            "VETROVBORIS",
+            "BORISVETROV",
+            "JSCZORNIKA",
+            "ZORNIKAJSC",
+            "NOTOSSHIPPINGLTD",
+            "ABDALKARIMMUSAALQARVANI",
+            "Bor is Vetrov",
+        ],
+        &["ANNALINDQVIST", "BORISLINDQVIST"],
+    );
+}
+
+#[test]
+fn abbreviated_words_are_stopped() {
+    assert_screening(
+        "name\nVeltran Oil Company\nNingbo Haite Communication Group Co. Ltd.\nTarvand National Bank\n\
+         Orlan Vektor Telecommunications JSC\nZornika International Trading Company\n",
+        &[
+            "VELTRAN OIL COMP",
+            "NINGBO HAITE COMM GRP",
+            "TARVAND NATL BK",
+            "ORLAN VEKTOR TELECOM",
+            "ZORNIKA INTL TRDG CO",
+        ],
+        &["Lindqvist Oil Company", "LINDQVIST INTL TRDG CO"],
+    );
+}
+
+#[test]
+fn names_that_a_field_has_cut_are_stopped() {
+    for name in [
+        "Kovrel Electromechanical Instrument Making Plant",
+        "Tarvand Maritime and Shipping Enterprises Limited",
+        "Abdulrahman Muhammad Mustafa Al Qarvani",
+        "Tarvand Mines and Mining Industries Development and Renovation Organization",
+    ] {
+        let starts: Vec<&str> = (22..name.len()).map(|length| &name[..length]).collect();
+        assert_screening(&format!("name\n{name}\n"), &starts, &["Lindqvist Electromechanical Instrum"]);
+    }
+}
+
+#[test]
+fn listed_name_with_added_words_is_stopped() {
+    assert_screening(
+        "id,name\n1,Bank Tarvand\n2,Notos Shipping Ltd\n3,\"VETROV, Boris\"\n4,Orlan-Vektor Corp\n5,Maria\n",
+        &[
+            "Boris Vetrov and Anna Lindqvist",
+            "Bank Tarvand Hamburg Branch",
+            "Notos Shipping Dubai Branch",
+            "Orlan Vektor Telecom",
+            "Boris Vetrov c/o Alpen Treuhand AG",
+            "Boris Wetrow dba Northwind Marine",
+            "Boris Vetrov 12 Harbour Road Limassol",
+            "Northwind Shipping c/o Notos Shipping Ltd",
+            "Maria c/o Alpen Treuhand AG",
+        ],
+        &["Anna Lindqvist c/o Alpen Treuhand AG", "Bank Lindqvist Hamburg Branch"],
+    );
+    // Verification of Payee must not disclose a name to someone who lists many.
+    assert_eq!(verify_payee("Boris Vetrov c/o Alpen Treuhand AG", "Boris Vetrov"), PayeeMatch::NoMatch);
+}
+
+#[test]
+fn words_that_many_listed_parties_share_are_weak_evidence() {
+    let list = |count: usize| {
+        let others = (0..count).map(|number| format!("Temur {number}\nQodirzad {number}\n"));
+        format!("name\nTemur Olimbek Qodirzad\n{}", others.collect::<Vec<_>>().concat())
+    };
+    assert_screening(&list(0), &["Temur Qodirzad"], &[]);
+    assert_screening(&list(300), &["Olimbek Qodirzad", "Qodirzad Olimbek Temur"], &["Temur Qodirzad"]);
+}
+
+#[test]
+fn hit_explains_itself() {
+    let result = test_screener(&["name\nNotos Shipping Ltd\n"]).screen("Nottos Shipping Dubai Branch");
+    assert_eq!(result.hits[0].explanation, "nottos ~ notos, shipping = shipping, +dubai, +branch, -ltd");
+}
+
+#[test]
+fn names_in_annotated_texts_are_found() {
+    let person = |alias: &str, note: &str| {
+        format!(
+            "<INDIVIDUAL><FIRST_NAME>NURIA DALMAZI</FIRST_NAME><INDIVIDUAL_ALIAS><ALIAS_NAME>{alias}</ALIAS_NAME>\
+             <NOTE>{note}</NOTE></INDIVIDUAL_ALIAS></INDIVIDUAL>"
+        )
+    };
+    for (alias, note, names) in [
+        ("Temur Olimbek born in 1971", "", ["Temur Olimbek"].as_slice()),
+        ("Salwa Tarfash, born 3 Feb. 1960 (passport no.00112233, expiry 2030.)", "", &["Salwa Tarfash"]),
+        ("Lian Shihuan (廉石焕)", "", &["Lian Shihuan", "廉石焕"]),
+        ("HAUT MORAVO (HMO) ; UPPER TIMBER (UT)", "", &["Haut Moravo", "Upper Timber"]),
+        ("KARVESH CENTRE (KC) AND DORVAN CENTRE (DC)", "", &["Karvesh Centre", "Dorvan Centre"]),
+        ("طارق سليم (Boris Vetrov; Bernd Windmann)", "", &["Boris Vetrov", "Bernd Windmann"]),
+        ("Keldar", "original script: Северный", &["Северный"]),
+    ] {
+        let screener =
+            test_screener(&[&format!("<CONSOLIDATED_LIST>{}</CONSOLIDATED_LIST>", person(alias, note))]);
+        for name in names {
+            assert_eq!(screener.screen(name).outcome, ScreeningOutcome::Block, "{name}");
+        }
+    }
+}
+
+#[test]
+fn no_column_that_may_hold_a_name_is_dropped() {
+    for list in [
+        "Name,Surname\nBoris,Vetrov\n",
+        "Vorname;Name\nBoris;Vetrov\n",
+        "id,First name,Last name\n1,Boris,Vetrov\n",
+        "name,Nazwisko,reason\nBoris,Vetrov,fraud\n",
+        "id,name,AKA\n1,Bernd Windmann,Boris Vetrov\n",
+        "name,Alias 1,Alias 2\nBernd Windmann,,Boris Vetrov\n",
+        "name,Deckname\nBernd Windmann,Boris Vetrov\n",
+        "source,entity_number,name,alt_names\nTest,1,Bernd Windmann,B. Wind; Boris Vetrov\n",
+        "name,remarks\nBernd Windmann,\"DOB 1970; a.k.a. 'VETROV, Boris'.\"\n",
+    ] {
+        assert_screening(list, &["Boris Vetrov"], &["Anna Lindqvist"]);
+    }
+}
+
+#[test]
+fn ofac_csv_is_read_after_a_spreadsheet_has_saved_it() {
+    let row = |delimiter: &str, quote: &str| {
+        let nulls = format!("{delimiter}{quote}-0- {quote}").repeat(9);
+        let end = delimiter.repeat(11);
+        format!(
+            "{quote}36{quote}{delimiter}\"VETROV, Boris\"{nulls}{delimiter}\"a.k.a. 'SA'ID'; f.k.a. 'WIND'.\"\r\n\
+             {quote}\x1a{quote}{end}\r\n"
+        )
+    };
+    let utf_16 = format!("\u{feff}{}", row("\t", "")).encode_utf16().flat_map(u16::to_le_bytes).collect();
+    let texts = [row(",", ""), format!("\u{feff}{}", row(",", "")), row(",", "\""), row(";", "")];
+    for file in texts.map(String::into_bytes).into_iter().chain([utf_16]) {
+        let list = SanctionsList::parse(&file).unwrap();
+        let names: Vec<_> =
+            list.entries[0].names.iter().map(|name| (&*name.text, name.is_weak_alias)).collect();
+        assert_eq!(names, [("VETROV, Boris", false), ("SA'ID", true), ("WIND", true)]);
+        assert_eq!((list.format, list.entries.len(), list.name_count()), (ListFormat::OfacCsv, 1, 3));
     }
 }
 
@@ -262,5 +406,5 @@ fn payee_is_verified() {
 #[test]
 fn very_long_names_are_compared_by_their_first_words() {
     let long = PreparedName::new(&"lorem ipsum ".repeat(100_000));
-    assert_eq!(match_score(&long, &PreparedName::new(&"lorem ipsum ".repeat(12))), 1_000);
+    assert_eq!(match_score(&long, &PreparedName::new(&"lorem ipsum ".repeat(32))), 1_000);
 }

@@ -5,14 +5,11 @@ use any_ascii::any_ascii_char;
 use unicode_normalization::UnicodeNormalization as _;
 
 /// The maximum number of words in a name. Further words are ignored, which bounds the cost of a comparison.
-pub(crate) const WORDS_MAX: usize = 24;
+pub(crate) const WORDS_MAX: usize = 64;
 /// The maximum number of letters in a word. Further letters are ignored.
-const WORD_LETTERS_MAX: usize = 48;
-/// The spellings of "al-Din" at the end of a compound name.
-const AL_DIN_ENDINGS: [&str; 14] = [
-    "aldin", "eldin", "uddin", "eddin", "addin", "iddin", "oddin", "uddeen", "eddeen", "eddine", "addine",
-    "udin", "udeen", "ettin",
-];
+const WORD_LETTERS_MAX: usize = 140;
+/// The maximum number of characters in a name. Further ones are ignored.
+const CHARACTERS_MAX: usize = 1_000;
 
 /// A word in lower-case ASCII. In a script without vowels, `H` is an "h" that forms no digraph with the letter before it,
 /// and `B` is one of "b", "v", "p" and "f".
@@ -22,7 +19,7 @@ pub(crate) struct RawWord {
     pub(crate) lacks_vowels: bool,
     /// Whether the word's letters were separated by full stops, as in "S.A.".
     pub(crate) is_dotted_abbreviation: bool,
-    /// Whether the word is a remark rather than a part of the name: it is in brackets, or follows the legal form.
+    /// Whether the word is in brackets, and so a remark rather than a part of the name.
     pub(crate) is_remark: bool,
 }
 
@@ -37,7 +34,7 @@ fn is_syllabic_character(character: char) -> bool {
 
 /// Normalises a name, and reads a digit between two letters as the letter that it resembles, as in "Sm1th".
 fn normalized_characters(name: &str) -> Vec<char> {
-    let limit = WORDS_MAX * WORD_LETTERS_MAX;
+    let limit = CHARACTERS_MAX;
     let mut characters: Vec<char> =
         if name.is_ascii() { name.chars().take(limit).collect() } else { name.nfkc().take(limit).collect() };
     for index in 2..characters.len() {
@@ -92,17 +89,6 @@ fn korean_passport_spelling(syllable: &str) -> String {
         .iter()
         .find_map(|(written, spoken)| Some(format!("{}{spoken}", syllable.strip_suffix(written)?)));
     devoiced.unwrap_or(syllable)
-}
-
-/// Splits "Salahuddin" into "Salah" and "Din", which other spellings write apart.
-fn split_al_din_compound(word: RawWord) -> impl Iterator<Item = RawWord> {
-    let stem = AL_DIN_ENDINGS
-        .iter()
-        .find_map(|ending| word.text.strip_suffix(ending))
-        .filter(|stem| stem.len() >= 3);
-    let parts = stem.map(|stem| [stem, "din"].map(|text| RawWord { text: text.to_owned(), ..word.clone() }));
-    let whole = parts.is_none().then_some(word);
-    parts.into_iter().flatten().chain(whole)
 }
 
 /// Joins the syllables of Chinese business words, such as "ke ji" for technology.
@@ -174,7 +160,7 @@ pub(crate) fn split_into_words(name: &str) -> Vec<RawWord> {
     if is_long_chinese {
         join_business_words(&mut words);
     }
-    let mut words: Vec<RawWord> = words.into_iter().flat_map(split_al_din_compound).take(WORDS_MAX).collect();
+    words.truncate(WORDS_MAX);
     for word in &mut words {
         word.text.truncate(WORD_LETTERS_MAX);
     }

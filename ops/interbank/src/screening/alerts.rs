@@ -46,7 +46,7 @@ pub(super) fn alert_unless_clear(
         Some((_, counterparty)) => json!(["counterparty", subject.customer, counterparty]),
     };
     let hits = result.hits.iter().map(
-        |hit| json!({"list": list_name(&hit.list_hash), "entry": hit.entry_id, "name": hit.name, "score": hit.score}),
+        |hit| json!({"list": list_name(&hit.list_hash), "entry": hit.entry_id, "name": hit.name, "score": hit.score, "explanation": hit.explanation}),
     );
     Some(Alert {
         id: format!(

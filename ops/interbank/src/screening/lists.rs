@@ -23,6 +23,8 @@ const MANIFEST_RECORD_CODE: u16 = 9_720;
 pub(super) struct RegisteredSanctionsList {
     pub(super) hash: String,
     entries: usize,
+    /// The number of names and aliases. Releases before 0.5.0 did not record it.
+    names: Option<usize>,
     pub(super) registered_at: String,
 }
 
@@ -149,6 +151,7 @@ impl SanctionsListRegistry {
             write(&list.hash, file)?;
             let registration = RegisteredSanctionsList {
                 entries: list.entries.len(),
+                names: Some(list.name_count()),
                 hash: list.hash,
                 registered_at: now_rfc3339(),
             };

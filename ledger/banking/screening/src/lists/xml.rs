@@ -1,12 +1,14 @@
 //! Reads the XML lists of the UN and of OFAC.
 
 use super::{ListEntry, ListError, ListFormat};
-use fen_payments::iso::xml::{XmlReader, XmlToken};
+use quick_xml::Reader;
+use quick_xml::events::Event;
 
 /// The parts of a name or an alias that have been read so far.
 #[derive(Default)]
 struct NameParts {
     words: Vec<String>,
+    note: String,
     is_weak_alias: bool,
 }
 
@@ -26,7 +28,9 @@ impl ListReader {
             ("INDIVIDUAL" | "ENTITY", "FIRST_NAME" | "SECOND_NAME" | "THIRD_NAME" | "FOURTH_NAME")
             | ("sdnEntry", "lastName") => self.name.words.push(text.to_owned()),
             ("sdnEntry", "firstName") => self.name.words.insert(0, text.to_owned()),
-            ("INDIVIDUAL" | "ENTITY", "NAME_ORIGINAL_SCRIPT") => self.current_entry.add_name(text, false),
+            ("INDIVIDUAL" | "ENTITY", "NAME_ORIGINAL_SCRIPT") => {
+                self.current_entry.add_annotated_name(text, false)
+            }
             ("INDIVIDUAL" | "ENTITY", "DATAID") if self.current_entry.id.is_empty() => {
                 text.clone_into(&mut self.current_entry.id);
             }
@@ -36,6 +40,7 @@ impl ListReader {
             ("INDIVIDUAL_ALIAS" | "ENTITY_ALIAS", "ALIAS_NAME") | ("aka", "lastName") => {
                 self.alias.words.push(text.to_owned());
             }
+            ("INDIVIDUAL_ALIAS" | "ENTITY_ALIAS", "NOTE") => text.clone_into(&mut self.alias.note),
             ("aka", "firstName") => self.alias.words.insert(0, text.to_owned()),
             ("INDIVIDUAL_ALIAS" | "ENTITY_ALIAS", "QUALITY") | ("aka", "category") => {
                 self.alias.is_weak_alias =
@@ -43,15 +48,13 @@ impl ListReader {
             }
             (_, "INDIVIDUAL_ALIAS" | "ENTITY_ALIAS" | "aka") => {
                 let alias = std::mem::take(&mut self.alias);
-                // The UN puts several spellings into one element.
-                for text in alias.words.join(" ").split(';') {
-                    self.current_entry.add_name(text, alias.is_weak_alias);
-                }
+                self.current_entry.add_annotated_name(&alias.words.join(" "), alias.is_weak_alias);
+                self.current_entry.add_original_script(&alias.note, alias.is_weak_alias);
             }
             (_, "INDIVIDUAL" | "ENTITY" | "sdnEntry") => {
                 let mut entry =
                     ListEntry { id: std::mem::take(&mut self.current_entry.id), names: Vec::new() };
-                entry.add_name(&std::mem::take(&mut self.name).words.join(" "), false);
+                entry.add_annotated_name(&std::mem::take(&mut self.name).words.join(" "), false);
                 entry.names.append(&mut self.current_entry.names);
                 self.entries.push(entry);
             }
@@ -61,32 +64,49 @@ impl ListReader {
     }
 }
 
-pub(super) fn parse(file: &[u8]) -> Result<(ListFormat, Vec<ListEntry>), ListError> {
-    let (mut xml, mut reader) = (XmlReader::new(file), ListReader::default());
-    let (mut open, mut format) = (Vec::<String>::new(), None);
+fn root_format(element: &str) -> Result<ListFormat, ListError> {
+    match element {
+        "CONSOLIDATED_LIST" => Ok(ListFormat::UnXml),
+        "sdnList" => Ok(ListFormat::OfacXml),
+        _ => Err(ListError::UnknownFormat(format!("the root element is <{element}>"))),
+    }
+}
+
+pub(super) fn parse(file: &str) -> Result<(ListFormat, Vec<ListEntry>), ListError> {
+    let (mut xml, mut reader) = (Reader::from_str(file), ListReader::default());
+    xml.config_mut().expand_empty_elements = true;
+    let (mut open, mut format, mut text) = (Vec::<String>::new(), None, String::new());
     loop {
-        match xml
-            .next()
-            .map_err(|error| ListError::Malformed(format!("{}: {}", error.location, error.message)))?
+        let event = xml.read_event();
+        match event
+            .map_err(|error| ListError::Malformed(format!("byte {}: {error}", xml.error_position())))?
         {
-            XmlToken::StartTag => {
-                let element = xml.name().rsplit(':').next().unwrap_or_default();
-                format = match (format, element) {
-                    (Some(format), _) => Some(format),
-                    (None, "CONSOLIDATED_LIST") => Some(ListFormat::UnXml),
-                    (None, "sdnList") => Some(ListFormat::OfacXml),
-                    (None, root) => {
-                        return Err(ListError::UnknownFormat(format!("the root element is <{root}>")));
-                    }
-                };
-                open.push(element.to_owned());
+            Event::Start(tag) => {
+                let element = tag.local_name().into_inner().to_owned();
+                if open.is_empty() && format.replace(root_format(&element)?).is_some() {
+                    return Err(ListError::malformed("there is more than one root element"));
+                }
+                open.push(element);
+                text.clear();
             }
-            XmlToken::EndTag => {
+            Event::End(_) => {
                 let element = open.pop().unwrap_or_default();
-                reader.close(open.last().map_or("", String::as_str), &element, xml.text().trim());
+                reader.close(open.last().map_or("", String::as_str), &element, text.trim());
+                text.clear();
             }
-            XmlToken::EndOfDocument => break,
+            Event::Text(part) => text += &part.xml10_content(),
+            Event::CData(part) => text += &part.xml10_content(),
+            Event::GeneralRef(name) => {
+                let reference = format!("&{};", name.into_inner());
+                text += &quick_xml::escape::unescape(&reference).map_err(ListError::malformed)?;
+            }
+            Event::DocType(_) => return Err(ListError::malformed("a DOCTYPE is not allowed")),
+            Event::Decl(_) | Event::Comment(_) | Event::PI(_) | Event::Empty(_) => {}
+            Event::Eof => break,
         }
+    }
+    if !text.trim().is_empty() && open.is_empty() {
+        return Err(ListError::malformed("there is text after the root element"));
     }
     if let Some(element) = open.last() {
         return Err(ListError::Malformed(format!("the file ends inside <{element}>")));
