@@ -29,7 +29,7 @@ impl ListReader {
             | ("sdnEntry", "lastName") => self.name.words.push(text.to_owned()),
             ("sdnEntry", "firstName") => self.name.words.insert(0, text.to_owned()),
             ("INDIVIDUAL" | "ENTITY", "NAME_ORIGINAL_SCRIPT") => {
-                self.current_entry.add_annotated_name(text, false)
+                self.current_entry.add_annotated_name(text, false);
             }
             ("INDIVIDUAL" | "ENTITY", "DATAID") if self.current_entry.id.is_empty() => {
                 text.clone_into(&mut self.current_entry.id);
