@@ -158,22 +158,8 @@ impl PaymentEngine {
         self.send_standalone_message(self.rules.scheme_profile.build_rejection(error, hash)).await
     }
 
-    fn is_keyed_by_message(&self) -> bool {
+    pub(super) fn is_keyed_by_message(&self) -> bool {
         self.rules.scheme_profile.unique_key == UniqueKey::Message
-    }
-
-    /// Returns the id of a received payment or return, which `derive` computes from the scheme's unique key.
-    pub(super) fn incoming_payment_id(
-        &self,
-        source: InboundMessageRef<'_>,
-        transaction_id: &str,
-        derive: impl Fn(&str) -> PaymentId,
-    ) -> Result<PaymentId, InterbankError> {
-        // Release 0.4.0 stored every payment under its transaction id.
-        let id = derive(transaction_id);
-        let keeps_id = !self.is_keyed_by_message()
-            || self.load(id)?.is_some_and(|stored| stored.references.message_id == source.id);
-        Ok(if keeps_id { id } else { derive(source.id) })
     }
 
     /// Returns a payment's keys in [`StoreTable::TransactionIds`].

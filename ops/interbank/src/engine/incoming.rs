@@ -57,7 +57,8 @@ impl PaymentEngine {
         transfer: &'a iso::Transfer,
     ) -> EngineFuture<'a> {
         Box::pin(async move {
-            let mut payment = self.build_incoming_payment(source, transfer)?;
+            let original_ms = original_time_ms(source, transfer.accepted_at, transfer.settlement_date);
+            let mut payment = self.build_incoming_payment(source, transfer, original_ms).await?;
             let lock = self.lock_payment(payment.id).await;
             if let Some(earlier) = self.load(payment.id)? {
                 let mut edit = lock.into_edit(earlier);
@@ -103,7 +104,6 @@ impl PaymentEngine {
             let is_late_and_before_start =
                 rejection.as_ref().is_some_and(|rejection| rejection.code == reason::CREDITOR_BANK_TIMEOUT)
                     && transfer.accepted_at.is_some_and(|at| at.as_millisecond() < self.started_ms);
-            let original_ms = original_time_ms(source, transfer.accepted_at, transfer.settlement_date);
             payment.follow_up.may_predate_journal = is_late_and_before_start
                 || self.may_predate_journal(&payment, original_ms, rejection.is_none()).await?;
             if self.adopt_earlier_credit(&mut payment).await? {
@@ -118,6 +118,31 @@ impl PaymentEngine {
             }
             self.commit(&mut edit).await
         })
+    }
+
+    /// Returns the id of a received payment or return: that of `payment`, which derives from its transaction id, or in a
+    /// scheme that is keyed by message, `id_by_message`.
+    ///
+    /// Release 0.4.0 used the transaction id in every scheme. Its payments keep their ids, even if only the ledger has them,
+    /// because another id would credit them again.
+    pub(super) async fn incoming_payment_id(
+        &self,
+        payment: &PaymentRecord,
+        id_by_message: PaymentId,
+        original_ms: i64,
+    ) -> Result<PaymentId, InterbankError> {
+        if !self.is_keyed_by_message() {
+            return Ok(payment.id);
+        }
+        let keeps_id = if let Some(stored) = self.load(payment.id)? {
+            stored.references.message_id == payment.references.message_id
+        } else {
+            self.load(id_by_message)?.is_none()
+                && self.may_predate_journal(payment, original_ms, false).await?
+                && (self.ledger.find_transfer(payment, PaymentPosting::Reserve).await?.is_some()
+                    || self.ledger.find_transfer(payment, PaymentPosting::CreditSuspense).await?.is_some())
+        };
+        Ok(if keeps_id { payment.id } else { id_by_message })
     }
 
     /// Returns whether another attempt to make a payment has settled. One without a result does not count, because a new
@@ -283,16 +308,15 @@ impl PaymentEngine {
         }
     }
 
-    fn build_incoming_payment(
+    async fn build_incoming_payment(
         &self,
         source: InboundMessageRef<'_>,
         transfer: &iso::Transfer,
+        original_ms: i64,
     ) -> Result<PaymentRecord, InterbankError> {
         let (clearing_house, bank) =
             (normalize_bank_id(&self.rules.clearing_house_id), normalize_bank_id(transfer.debtor.agent.id()));
-        let id = self.incoming_payment_id(source, &transfer.transaction_id, |key| {
-            PaymentId::for_incoming_transfer(clearing_house, bank, key)
-        })?;
+        let id_for = |key: &str| PaymentId::for_incoming_transfer(clearing_house, bank, key);
         let terms = PaymentTerms {
             amount: transfer.amount.minor,
             currency: transfer.amount.currency.clone(),
@@ -304,7 +328,8 @@ impl PaymentEngine {
             initiator: transfer.initiator.clone(),
         };
         let state = PaymentState::initial_incoming(CreditTarget::Account, false);
-        let mut payment = PaymentRecord::new(id, PaymentKind::Incoming, state, terms);
+        let mut payment =
+            PaymentRecord::new(id_for(&transfer.transaction_id), PaymentKind::Incoming, state, terms);
         payment.references = MessageReferences {
             message_id: source.id.to_owned(),
             transaction_id: transfer.transaction_id.clone(),
@@ -313,6 +338,7 @@ impl PaymentEngine {
             settlement_date: transfer.settlement_date.map(|date| date.to_string()),
         };
         payment.add_message_to_history("Received from the clearing house (pacs.008)", source.hash);
+        payment.id = self.incoming_payment_id(&payment, id_for(source.id), original_ms).await?;
         Ok(payment)
     }
 

@@ -239,7 +239,7 @@ impl PaymentEngine {
         item: &'a iso::PaymentReturn,
     ) -> EngineFuture<'a> {
         Box::pin(async move {
-            let payment = self.build_incoming_return(source, item)?;
+            let payment = self.build_incoming_return(source, item).await?;
             let lock = self.lock_payment(payment.id).await;
             let earlier = self.load(payment.id)?;
             let is_new = earlier.is_none();
@@ -265,16 +265,14 @@ impl PaymentEngine {
         })
     }
 
-    fn build_incoming_return(
+    async fn build_incoming_return(
         &self,
         source: InboundMessageRef<'_>,
         item: &iso::PaymentReturn,
     ) -> Result<PaymentRecord, InterbankError> {
         let original = item.original.transaction_id.as_ref().unwrap_or(&item.original.message_id);
         let clearing_house = normalize_bank_id(&self.rules.clearing_house_id);
-        let id = self.incoming_payment_id(source, &item.id, |key| {
-            PaymentId::for_incoming_return(clearing_house, original, key)
-        })?;
+        let id_for = |key: &str| PaymentId::for_incoming_return(clearing_house, original, key);
         let terms = PaymentTerms {
             amount: item.amount.minor,
             currency: item.amount.currency.clone(),
@@ -283,7 +281,7 @@ impl PaymentEngine {
         };
         let is_presettled = self.rules.scheme_profile.return_settlement == ReturnSettlement::Settled;
         let state = PaymentState::initial_incoming(CreditTarget::Suspense, is_presettled);
-        let mut payment = PaymentRecord::new(id, PaymentKind::IncomingReturn, state, terms);
+        let mut payment = PaymentRecord::new(id_for(&item.id), PaymentKind::IncomingReturn, state, terms);
         payment.references = MessageReferences {
             message_id: source.id.to_owned(),
             transaction_id: item.id.clone(),
@@ -296,6 +294,8 @@ impl PaymentEngine {
             format!("Received as a return with {} (pacs.004)", item.reason.code),
             source.hash,
         );
+        let original_ms = original_time_ms(source, None, item.settlement_date);
+        payment.id = self.incoming_payment_id(&payment, id_for(source.id), original_ms).await?;
         Ok(payment)
     }
 

@@ -61,6 +61,19 @@ async fn payment_that_was_stored_under_its_transaction_id_finishes_once() {
 }
 
 #[tokio::test]
+async fn credit_under_a_transaction_id_is_not_repeated_after_the_journal_is_lost() {
+    let mut bank = TestSchemeBank::new("", None).await;
+    receive_attempt(&mut bank, "M1").await;
+    report(&mut bank, "M1", "pacs.008", None).await;
+    bank.restart_with_profile(BY_MESSAGE).await;
+    bank.restart_with_empty_state().await;
+    receive_attempt(&mut bank, "M1").await;
+    report(&mut bank, "M1", "pacs.008", None).await;
+    assert_eq!(bank.posted_and_reserved(ANN_ACCOUNT), (100_500, 0));
+    assert_eq!(bank.posted_and_reserved(SUSPENSE_ACCOUNT), (0, 0));
+}
+
+#[tokio::test]
 async fn return_is_credited_when_it_settles_and_only_up_to_its_payment() {
     for failure in [None, Some(WriteFailure::BeforeApply), Some(WriteFailure::AfterApply)] {
         let mut bank = TestSchemeBank::with_profile(BY_MESSAGE, "", failure).await;
