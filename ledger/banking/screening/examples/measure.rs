@@ -111,13 +111,9 @@ struct Tally {
 
 impl Tally {
     fn screen(&mut self, screener: &Screener, text: &str) -> ScreeningResult {
-        let timed = || {
-            let start = Instant::now();
-            (screener.screen(text), start.elapsed())
-        };
-        let (result, time) = timed();
-        // On a busy machine, another process may have interrupted a slow run.
-        self.times.push(if time > Duration::from_millis(1) { time.min(timed().1) } else { time });
+        let start = Instant::now();
+        let result = screener.screen(text);
+        self.times.push(start.elapsed());
         result
     }
 
