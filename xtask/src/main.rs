@@ -195,6 +195,7 @@ fn install_system_packages() -> Result<(), ExitCode> {
     // Packaging and the checks of the systemd units, the Helm chart, the ISO 20022 messages and the drill run these programs.
     for (program, package) in [
         ("buildah", "buildah"),
+        ("update-ca-certificates", "ca-certificates"),
         ("systemd-analyze", "systemd"),
         ("openssl", "openssl"),
         ("xmllint", "libxml2-utils"),
