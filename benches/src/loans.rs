@@ -15,7 +15,7 @@ use fen_book::loan::status::LoanStatus;
 use fen_book::microfinance::{MicrofinanceAction, TakingsTerms};
 use fen_book::{
     Account, AccountFlags, AccountId, Amount, Book, BusinessDate, Code, Command, CreateTransferStatus,
-    EVENTS_MAX, LedgerCode, Prefetch, Reply, Timestamp, Transfer, TransferId,
+    EVENTS_MAX, LedgerCode, LoanNumber, Prefetch, ProductNumber, Reply, Timestamp, Transfer, TransferId,
 };
 use fen_terms::{Amortisation, Day, Money, Percent, Period, PeriodUnit, Rate, Rounding, RoundingMode};
 use std::ops::Range;
@@ -93,7 +93,7 @@ impl LendingBank {
             ..SpecifiedTerms::default()
         };
         let product = Product {
-            id: PRODUCT_ID,
+            id: ProductNumber(PRODUCT_ID),
             ledger: CNY_LEDGER,
             terms,
             penalty_multiple,
@@ -161,7 +161,12 @@ impl LendingBank {
         let last_id = numbers.map(|number| {
             self.last_id += 1;
             let (id, loan_id) = (self.last_id, customer_base_id(number) | 2);
-            LoanOperation { id, loan_id, effective_on: effective_date, act: action(number) }
+            LoanOperation {
+                id,
+                loan_id: LoanNumber(loan_id),
+                effective_on: effective_date,
+                act: action(number),
+            }
         });
         LoanCommand::Orders(last_id.collect()).encode()
     }
@@ -176,7 +181,7 @@ impl LendingBank {
             let rate = Percent::new(2 + pseudo_random(number ^ 0xffff, 4), 100)
                 .expect("the rate is a valid percentage");
             LoanAction::Disburse(Box::new(Opening {
-                product_id: PRODUCT_ID,
+                product_id: ProductNumber(PRODUCT_ID),
                 account_id: AccountId::new(customer_base_id(number) | 1),
                 amount: Amount::new(u128::from(sample_principal(number))),
                 terms: SpecifiedTerms {
@@ -264,8 +269,8 @@ impl LendingBank {
         };
         for number in numbers {
             let action = MicrofinanceAction::Disburse {
-                loan_id: customer_base_id(number) | 3,
-                product_id: PRODUCT_ID,
+                loan_id: LoanNumber(customer_base_id(number) | 3),
+                product_id: ProductNumber(PRODUCT_ID),
                 terms,
             };
             let order = AgreementOperation {

@@ -12,7 +12,7 @@ use fen_ledger::lending::{
     ALL_AMOUNTS_DUE, Amortisation, Day, LoanAction, LoanNumber, LoanRequest, NewLoan, Percent, Period,
     PeriodUnit, Product, Rate, SpecifiedTerms,
 };
-use fen_ledger::{Amount, Body, Ledger, NewAccount, TransferId};
+use fen_ledger::{Amount, Body, Ledger, NewAccount, ProductNumber, TransferId};
 use fen_net::CertificateAuthority;
 use serde_json::{Value, json};
 use std::error::Error;
@@ -31,7 +31,8 @@ fn lend_and_collect(bank: &dyn Connection) -> Result<(Amount, Amount), Box<dyn E
         rate: Percent::parse("0.05").map(Rate::daily),
         ..SpecifiedTerms::default()
     };
-    let product = bank.register_product(Product { id: 101, ledger: CNY, terms, ..Product::default() })?;
+    let product =
+        bank.register_product(Product { id: ProductNumber(101), ledger: CNY, terms, ..Product::default() })?;
     let (request, day) =
         (|id| LoanRequest::new(TransferId::new(id), LoanNumber(5)), |text| Day::parse(text).unwrap());
     bank.disburse(
@@ -40,15 +41,15 @@ fn lend_and_collect(bank: &dyn Connection) -> Result<(Amount, Amount), Box<dyn E
     )?;
     assert_eq!(bank.close_day(day("2026-04-01"))?, day("2026-04-02"));
 
-    let before = (bank.account(anna.account_id)?, bank.loan(5)?);
+    let before = (bank.account(anna.account_id)?, bank.loan(LoanNumber(5))?);
     let repay = LoanAction::Repay { account_id: AccountId::ZERO, amount: ALL_AMOUNTS_DUE, in_advance: None };
     let preview = bank.preview(request(2).operation(repay).into())?;
-    assert_eq!((bank.account(anna.account_id)?, bank.loan(5)?), before);
+    assert_eq!((bank.account(anna.account_id)?, bank.loan(LoanNumber(5))?), before);
 
     bank.repay_due(request(2))?;
     let account = bank.account(anna.account_id)?.unwrap();
     assert!(preview.accounts.contains(&account) && !preview.postings.is_empty());
-    assert_eq!(preview.loans, [bank.loan(5)?.unwrap()]);
+    assert_eq!(preview.loans, [bank.loan(LoanNumber(5))?.unwrap()]);
     // The first posting has the event's id. The ids of the others derive from their timestamps, which are later
     // in the execution than in the preview.
     let first = preview.postings[0];

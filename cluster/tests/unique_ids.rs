@@ -133,6 +133,6 @@ async fn converted_receivable_gets_another_id_only_if_its_home_shard_is_down() {
     router.request_from_leader(GroupId(3), &chunk, Instant::now() + Duration::from_mins(1)).await.unwrap();
 
     let loans = client.account_loan_ids(AccountId::new(debtor)).await.unwrap();
-    assert_eq!((loans.len(), loans[0] >> 64, loans[1]), (2, debtor, healthy_id));
+    assert_eq!((loans.len(), loans[0].get() >> 64, loans[1].get()), (2, debtor, healthy_id));
     assert!(client.lookup_loans(&loans).await.unwrap().iter().all(Option::is_some));
 }

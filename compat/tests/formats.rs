@@ -9,7 +9,10 @@ use fen_book::loan::order::{LoanAction, LoanOperation, Opening};
 use fen_book::loan::product::{Product, SpecifiedTerms};
 use fen_book::snapshot::SNAPSHOT_VERSION;
 use fen_ledger::shard::CHECKPOINT_VERSION;
-use fen_ledger::{Account, AccountId, Amount, BusinessDate, Clock, Code, Ledger, LedgerCode, Options};
+use fen_ledger::{
+    Account, AccountId, Amount, BusinessDate, Clock, Code, Ledger, LedgerCode, LoanNumber, Options,
+    ProductNumber,
+};
 use fen_ledger::{Timestamp, Transfer, TransferFlags, TransferId};
 use fen_store::disk::{Disk, MemoryDisk};
 use fen_store::wal::{RecoveredFrame, SegmentNumber, Wal, WalOptions};
@@ -56,17 +59,18 @@ fn create_loan(ledger: &Ledger) {
         amortisation: Some(fen_terms::Amortisation::EqualPrincipal),
         ..SpecifiedTerms::default()
     };
-    let product = Product { id: 7, ledger: CNY, terms, ..Product::default() };
+    let product = Product { id: ProductNumber(7), ledger: CNY, terms, ..Product::default() };
     ledger.loans(&LoanCommand::PutProduct(Box::new(product))).unwrap();
     let day = |text| BusinessDate::new(fen_terms::Day::parse(text).unwrap().number());
     let opening = Opening {
-        product_id: 7,
+        product_id: ProductNumber(7),
         account_id: AccountId::new(1),
         amount: Amount::new(100_000),
         ..Opening::default()
     };
     let operation = LoanAction::Disburse(Box::new(opening));
-    let order = LoanOperation { id: 900, loan_id: 9, effective_on: day("2026-01-11"), act: operation };
+    let order =
+        LoanOperation { id: 900, loan_id: LoanNumber(9), effective_on: day("2026-01-11"), act: operation };
     ledger.loans(&LoanCommand::Orders(vec![order])).unwrap();
     ledger.loans(&LoanCommand::DayEnd { through: day("2026-02-20"), loans_max: 0 }).unwrap();
 }

@@ -20,10 +20,10 @@
 //! repayments appear as their transfers, which carry the event's id, loan, operation, date and amount. Terms
 //! that a loan has in addition to its product's are stored with the loan. Tested in `ledger/tests/history`.
 
+use crate::ProductNumber;
 use crate::error::{LedgerError, LedgerResult, error_message};
 use crate::past::HistorySource;
 use fen_book::loan::control::product_bits_from_product_id;
-use fen_book::loan::product::ProductId;
 use fen_book::non_money::{NON_MONEY_RECORDS_MAX, NonMoneyReadStep, NonMoneyReader, NonMoneyRecord};
 use fen_book::{
     Account, AccountFlags, AccountId, AccountSlot, Book, RecordNumber, Timestamp, Transfer, TransferFlags,
@@ -96,7 +96,7 @@ pub struct FeedRequest {
     /// The code of a transfer or an account.
     pub code: Option<u16>,
     /// Selects this product's loan postings and control accounts.
-    pub product: Option<ProductId>,
+    pub product: Option<ProductNumber>,
 }
 
 // The tail records read from the book can hold any complete non-money record, so a page that starts with one
@@ -168,7 +168,7 @@ impl FeedRequest {
 }
 
 /// Returns whether an account is one of a product's control accounts.
-fn is_control_account_of(product: ProductId, id: AccountId) -> bool {
+fn is_control_account_of(product: ProductNumber, id: AccountId) -> bool {
     let lower = id.get() & u128::from(u64::MAX);
     id.get() >> 64 == u128::from(u64::MAX) && lower >> 8 == u128::from(product_bits_from_product_id(product))
 }

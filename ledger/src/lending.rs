@@ -18,19 +18,18 @@ pub use fen_book::loan::fees::{FeeRule, Fees, LateFee};
 pub use fen_book::loan::holidays::{Holidays, Roll};
 pub use fen_book::loan::money::{MONEY_MAX, Money};
 pub use fen_book::loan::order::{
-    ALL_AMOUNTS_DUE, LoanAction, LoanId, LoanOperation, Opening, OriginationData, Reschedule,
+    ALL_AMOUNTS_DUE, LoanAction, LoanOperation, Opening, OriginationData, Reschedule,
 };
 pub use fen_book::loan::pricing::{FloatingRate, PercentagePoints, ProductPricingRules, Repricing};
-pub use fen_book::loan::product::{
-    Band, Funder, LendingLimits, LineKind, Product, ProductId, SpecifiedTerms,
-};
+pub use fen_book::loan::product::{Band, Funder, LendingLimits, LineKind, Product, SpecifiedTerms};
 pub use fen_book::loan::product_status::ProductStatus;
 pub use fen_book::loan::quote::{LoanPricing, PayoffQuote};
 pub use fen_book::loan::status::LoanStatus;
 pub use fen_book::loan::subsidy::{Compensation, Subsidy};
 pub use fen_book::loan::view::{LoanState, LoanView};
+pub use fen_book::{LoanNumber, ProductNumber};
 pub use fen_terms::{
     Accrual, Amortisation, Day, DayCount, FlatBase, Grace, InterestMethod, LaterDraws, Percent, Period,
     PeriodUnit, Rate, RateBasis, Rounding, RoundingMode,
 };
-pub use requests::{LendingError, LoanNumber, LoanRequest, NewLoan, ProductNumber};
+pub use requests::{LendingError, LoanRequest, NewLoan};

@@ -153,7 +153,6 @@ pub use durable::Options;
 pub use error::{InvalidRequest, LedgerError, LedgerResult, Remedy};
 pub use feed::{Change, FeedPage, FeedPosition, FeedRequest};
 pub use fen_book::loan::command::{LoanCommand, LoanReply};
-pub use fen_book::loan::order::LoanId;
 pub use fen_book::loan::view::LoanView;
 pub use fen_book::payment_files::{
     BatchEntry, BatchOperation, BatchReply, InstructionFilter, StandingInstructionListing,
@@ -161,9 +160,9 @@ pub use fen_book::payment_files::{
 pub use fen_book::{
     Account, AccountFilter, AccountFlags, AccountId, AccountOpening, AccountWithReservations, Amount,
     Balances, BalancesAfterEntry, BusinessDate, ChainEnd, ChainOutcome, Code, CreateAccountStatus,
-    CreateTransferStatus, EVENTS_MAX, LedgerCode, LimitChange, OpenPending, OpeningStatus, Preview,
-    QueryFilter, Reply, SetLimitStatus, TIMESTAMP_MAX, TimeoutSeconds, Timestamp, TimestampedStatus,
-    Transfer, TransferFlags, TransferId, TransferOutcomeWithBalances,
+    CreateTransferStatus, EVENTS_MAX, LedgerCode, LimitChange, LoanNumber, OpenPending, OpeningStatus,
+    Preview, ProductNumber, QueryFilter, Reply, SetLimitStatus, TIMESTAMP_MAX, TimeoutSeconds, Timestamp,
+    TimestampedStatus, Transfer, TransferFlags, TransferId, TransferOutcomeWithBalances,
 };
 pub use format::DATA_FORMAT;
 pub use future_days::allow_future_days;

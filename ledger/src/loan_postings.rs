@@ -1,5 +1,6 @@
 //! Finds the postings of loan events, and names them by transfer code and control account id.
 
+use crate::LoanNumber;
 use crate::cursor::Direction;
 use crate::error::LedgerResult;
 use crate::history;
@@ -7,7 +8,6 @@ use crate::past::HistorySource;
 use crate::statement::LINES_MAX;
 use fen_book::loan::codes::{DAY_END_CODE, EVENT_CODE};
 use fen_book::loan::control::Role;
-use fen_book::loan::order::LoanId;
 use fen_book::operations::WriteOperation;
 use fen_book::{AccountId, QueryFilter, Timestamp, Transfer};
 
@@ -57,12 +57,12 @@ pub fn control_role(id: AccountId) -> Option<&'static str> {
 /// Returns [`LedgerError::Stopped`](crate::LedgerError::Stopped) or [`LedgerError::CorruptHistory`](crate::LedgerError::CorruptHistory).
 pub fn loan_postings(
     past: &impl HistorySource,
-    loan: LoanId,
+    loan: LoanNumber,
     direction: Direction,
     limit: u32,
 ) -> LedgerResult<Vec<Transfer>> {
     let mut filter = QueryFilter {
-        user_data_128: loan,
+        user_data_128: loan.get(),
         reversed: direction.is_reversed(),
         limit: limit.min(LINES_MAX),
         ..QueryFilter::default()

@@ -3,7 +3,7 @@
 //! [`Ledger::apply_microfinance`] applies one operation. Sales are ordinary transfers.
 
 use crate::past::HistorySource as _;
-use crate::{AccountId, Ledger, LedgerResult};
+use crate::{AccountId, Ledger, LedgerResult, LoanNumber};
 
 pub use fen_book::microfinance::view::{
     AccountSecurityView, CollateralView, GuaranteeView, LoanSecurityView, PledgeView, TakingsLoanSummary,
@@ -18,7 +18,7 @@ impl Ledger {
     ///
     /// # Errors
     /// Returns [`LedgerError::Stopped`](crate::LedgerError::Stopped) if the ledger has stopped.
-    pub fn lookup_takings_loan(&self, id: u128) -> LedgerResult<Option<TakingsLoanView>> {
+    pub fn lookup_takings_loan(&self, id: LoanNumber) -> LedgerResult<Option<TakingsLoanView>> {
         self.look(move |book| book.takings_loan(id))
     }
 
@@ -26,7 +26,7 @@ impl Ledger {
     ///
     /// # Errors
     /// Returns [`LedgerError::Stopped`](crate::LedgerError::Stopped) if the ledger has stopped.
-    pub fn lookup_loan_security(&self, id: u128) -> LedgerResult<Option<LoanSecurityView>> {
+    pub fn lookup_loan_security(&self, id: LoanNumber) -> LedgerResult<Option<LoanSecurityView>> {
         self.look(move |book| book.loan_security(id))
     }
 

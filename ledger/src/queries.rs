@@ -3,10 +3,9 @@
 use crate::past::HistorySource as _;
 use crate::{
     AccountSearch, Direction, FeedPage, FeedRequest, FoundTransfers, LOCAL_CALLER_NAME, Ledger, LedgerResult,
-    Period, Statement, StatementQuery, TransferSearch, TurnoverQuery, Turnovers, actor, as_of, export, feed,
-    history, loan_postings, search, statement, turnover,
+    LoanNumber, Period, Statement, StatementQuery, TransferSearch, TurnoverQuery, Turnovers, actor, as_of,
+    export, feed, history, loan_postings, search, statement, turnover,
 };
-use fen_book::loan::order::LoanId;
 use fen_book::loan::view::LoanView;
 use fen_book::payment_files::{BatchEntry, InstructionFilter, StandingInstructionListing};
 use fen_book::{
@@ -62,7 +61,7 @@ impl Ledger {
     ///
     /// # Errors
     /// Returns [`crate::LedgerError::Stopped`] if the ledger has stopped.
-    pub fn lookup_loans(&self, ids: &[LoanId]) -> LedgerResult<Vec<Option<LoanView>>> {
+    pub fn lookup_loans(&self, ids: &[LoanNumber]) -> LedgerResult<Vec<Option<LoanView>>> {
         let ids = ids.to_vec();
         self.look(move |book| ids.iter().map(|id| book.loans().view(*id, book.accounts())).collect())
     }
@@ -123,7 +122,7 @@ impl Ledger {
     /// Same as the linked function.
     pub fn loan_postings(
         &self,
-        loan: LoanId,
+        loan: LoanNumber,
         direction: Direction,
         limit: u32,
     ) -> LedgerResult<Vec<Transfer>> {

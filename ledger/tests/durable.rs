@@ -7,7 +7,8 @@ use fen_book::loan::order::{LoanAction, LoanOperation, Opening};
 use fen_book::loan::product::{Product, SpecifiedTerms};
 use fen_ledger::{
     Account, AccountFilter, AccountFlags, AccountId, Amount, BusinessDate, Code, CreateTransferStatus,
-    Ledger, LedgerCode, LedgerError, LedgerResult, Options, QueryFilter, Transfer, TransferFlags, TransferId,
+    Ledger, LedgerCode, LedgerError, LedgerResult, LoanNumber, Options, ProductNumber, QueryFilter, Transfer,
+    TransferFlags, TransferId,
 };
 use fen_terms::{Percent, Period, PeriodUnit, Rate};
 use std::path::Path;
@@ -121,18 +122,18 @@ fn day_ends_count_towards_a_checkpoint_by_their_work() {
         period: Some(Period { unit: PeriodUnit::Day, every: 1 }),
         ..SpecifiedTerms::default()
     };
-    let product = Product { id: 7, ledger: LedgerCode::new(156), terms, ..Product::default() };
+    let product = Product { id: ProductNumber(7), ledger: LedgerCode::new(156), terms, ..Product::default() };
     ledger.loans(&LoanCommand::PutProduct(Box::new(product))).unwrap();
     let lend = |id| {
         let opening = Opening {
-            product_id: 7,
+            product_id: ProductNumber(7),
             account_id: AccountId::new(1),
             amount: Amount::new(90_000),
             ..Opening::default()
         };
         LoanOperation {
             id,
-            loan_id: id,
+            loan_id: LoanNumber(id),
             effective_on: BusinessDate::new(20_000),
             act: LoanAction::Disburse(Box::new(opening)),
         }

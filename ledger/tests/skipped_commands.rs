@@ -8,7 +8,7 @@ use fen_book::loan::product::{Product, SpecifiedTerms};
 use fen_book::loan::status::LoanStatus;
 use fen_ledger::{
     Account, AccountId, Amount, Body, BusinessDate, Code, CreateTransferStatus, Ledger, LedgerCode,
-    LedgerError, Options, SkippedCommand, SystemClock, Transfer, TransferId,
+    LedgerError, Options, ProductNumber, SkippedCommand, SystemClock, Transfer, TransferId,
 };
 use fen_store::disk::{Disk, MemoryDisk};
 use fen_terms::{Day, Percent, Period, PeriodUnit, Rate};
@@ -144,7 +144,7 @@ fn day_end_quarantines_only_the_failing_loan() {
     let disk = MemoryDisk::new();
     let ledger = open_bank(&disk);
     let product = Product {
-        id: 7,
+        id: ProductNumber(7),
         ledger: CNY,
         terms: SpecifiedTerms {
             rate: Some(Rate::annual(Percent::parse("12").unwrap())),
@@ -156,9 +156,13 @@ fn day_end_quarantines_only_the_failing_loan() {
     };
     ledger.loans(&LoanCommand::PutProduct(Box::new(product))).unwrap();
     let date = |text: &str| BusinessDate::new(Day::parse(text).unwrap().number());
-    let lend = |(id, loan_id)| {
-        let opening =
-            Opening { product_id: 7, account_id: BANK, amount: Amount::new(10_000), ..Opening::default() };
+    let lend = |id, loan_id| {
+        let opening = Opening {
+            product_id: ProductNumber(7),
+            account_id: BANK,
+            amount: Amount::new(10_000),
+            ..Opening::default()
+        };
         LoanOperation {
             id,
             loan_id,
@@ -166,7 +170,13 @@ fn day_end_quarantines_only_the_failing_loan() {
             act: LoanAction::Disburse(Box::new(opening)),
         }
     };
-    ledger.loans(&LoanCommand::Orders([(21, 11), (22, FAILING_ID), (23, 13)].map(lend).to_vec())).unwrap();
+    ledger
+        .loans(&LoanCommand::Orders(
+            [(21, 11), (22, FAILING_ID), (23, 13)]
+                .map(|(id, loan)| lend(id, fen_ledger::LoanNumber(loan)))
+                .to_vec(),
+        ))
+        .unwrap();
     inject_assertion_failure(FAILING_ID);
     let through = date("2026-02-10");
     let closed = loop {

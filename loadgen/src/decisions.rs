@@ -12,11 +12,11 @@ use crate::check::{ExpectedBalances, find_balance_mismatches, truncate_errors};
 use crate::error::LoadResult;
 use crate::target::Target;
 use crate::workload::{CNY_LEDGER, WorkloadRng, account_id};
-use fen_book::loan::product::{Product, ProductId, SpecifiedTerms};
+use fen_book::loan::product::{Product, SpecifiedTerms};
 use fen_connection::report_query;
 use fen_credit::sample::{self, SampleRng};
 use fen_credit::{Decider, FileError, Model, Policy};
-use fen_ledger::AccountId;
+use fen_ledger::{AccountId, LoanNumber, ProductNumber};
 use fen_terms::{Amortisation, Money, Period, PeriodUnit, Rounding, RoundingMode};
 use fen_workflows::credit::case::CreditApplication;
 use std::fmt::Write as _;
@@ -45,7 +45,7 @@ periods = 12
 "#;
 
 /// The id of the loan product under which all approved applications are disbursed.
-pub const PRODUCT_ID: ProductId = 103;
+pub const PRODUCT_ID: ProductNumber = ProductNumber(103);
 
 /// Generator of loan applications.
 pub struct ApplicationGenerator {
@@ -145,6 +145,7 @@ impl ApplicationGenerator {
             let ids = chunk
                 .iter()
                 .map(|case| CreditApplication::derive_id(&self.application_id(*case), "loan"))
+                .map(LoanNumber)
                 .collect();
             for (case, found) in chunk.iter().zip(target.connection().run_report(report_query::Loans(ids))?) {
                 let actual = found.map(|loan| (loan.account_id, loan.drawn.0));

@@ -15,9 +15,9 @@ pub use check::ExpectedLoanTotals;
 pub use stream::{BorrowerAction, BorrowerCommands, BorrowerRange};
 
 use crate::workload::{CNY_LEDGER, WorkloadRng, batches_of};
-use fen_book::loan::order::{LoanAction, LoanId, Opening};
-use fen_book::loan::product::{Product, ProductId, SpecifiedTerms};
-use fen_ledger::{Account, AccountFlags, AccountId, Amount, Code};
+use fen_book::loan::order::{LoanAction, Opening};
+use fen_book::loan::product::{Product, SpecifiedTerms};
+use fen_ledger::{Account, AccountFlags, AccountId, Amount, Code, LoanNumber, ProductNumber};
 use fen_terms::{Amortisation, Day, Money, Percent, Period, PeriodUnit, Rate, Rounding, RoundingMode};
 
 /// Days from disbursement to the first due date. March has 31 days, and none of April's 30 due dates is
@@ -160,8 +160,8 @@ impl Borrowers {
     }
 
     /// Returns the id of the loan that a borrower takes after `round` earlier loans.
-    pub fn loan_id(&self, number: u64, round: u64) -> LoanId {
-        customer_id_prefix(self.number_offset + number) | u128::from(2 + round)
+    pub fn loan_id(&self, number: u64, round: u64) -> LoanNumber {
+        LoanNumber(customer_id_prefix(self.number_offset + number) | u128::from(2 + round))
     }
 
     /// Returns the deposit accounts in chunks that each fit into one command.
@@ -173,7 +173,7 @@ impl Borrowers {
 }
 
 /// The id of the loan product.
-pub const PRODUCT_ID: ProductId = 101;
+pub const PRODUCT_ID: ProductNumber = ProductNumber(101);
 
 /// Builds a borrower's deposit account, which cannot be overdrawn.
 fn new_borrower_account(number: u64) -> Account {

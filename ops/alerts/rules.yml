@@ -119,27 +119,20 @@ groups:
         annotations:
           summary: "node {{ $labels.node }}: its certificate expires in {{ $value }} days"
           runbook: ops/runbooks/FenCertificateExpiring.md
-      - alert: FenBackupOld
-        expr: time() - max(fen_backup_timestamp_seconds) > 172800 or max(fen_backup_verified) == 0 or absent(fen_backup_timestamp_seconds)
-        for: 1h
-        labels: { severity: ticket }
-        annotations:
-          summary: "no verified backup in the last two days, or the latest backup failed verification"
-          runbook: ops/runbooks/FenBackupOld.md
-      - alert: FenArchiveBehind
-        expr: min by (group) (fen_archive_behind_seconds) > 120
+      - alert: FenNotRestorable
+        # One replica's proof suffices for a log, and one node's finding condemns the backup.
+        expr: time() - min(max by (part) (fen_restorable_timestamp_seconds{part!="backup"})) > 120 or min(fen_restorable_timestamp_seconds{part="backup"}) == 0 or time() - max(fen_restorable_timestamp_seconds{part="backup"}) > 172800 or sum(absent(fen_restorable_timestamp_seconds{part="backup"}))
         for: 1m
         labels: { severity: ticket }
         annotations:
-          summary: "group {{ $labels.group }}: the log archive is {{ $value }} s behind; losing the site would lose that much data"
-          runbook: ops/runbooks/FenArchiveBehind.md
-      - alert: FenKeyArchiveFailing
-        expr: max by (group) (fen_key_archive_failing) == 1
-        for: 2m
+          summary: "the last two minutes cannot be restored from the log archive, or there is no intact backup from the last two days"
+          runbook: ops/runbooks/FenNotRestorable.md
+      - alert: FenDataCorrupt
+        expr: sum by (instance) (increase(fen_damage_total{mended="found"}[1d])) > 0
         labels: { severity: ticket }
         annotations:
-          summary: "shard {{ $labels.group }}: customer keys are not archived; losing the site would lose new customer details"
-          runbook: ops/runbooks/FenKeyArchiveFailing.md
+          summary: "{{ $labels.instance }} has found corrupt data on its disk"
+          runbook: ops/runbooks/FenDataCorrupt.md
       - alert: FenStandbyBehind
         expr: min by (site) (fen_standby_behind_seconds) > 60
         for: 1m
@@ -147,12 +140,6 @@ groups:
         annotations:
           summary: "standby {{ $labels.site }} is {{ $value }} s behind; losing the primary site would lose that much data"
           runbook: ops/runbooks/FenStandbyBehind.md
-      - alert: FenArchiveGap
-        expr: increase(fen_archive_gaps_total[1h]) > 0
-        labels: { severity: page }
-        annotations:
-          summary: "{{ $labels.instance }}: the log was truncated before it was archived; take a backup now"
-          runbook: ops/runbooks/FenArchiveGap.md
       - alert: FenPaymentInDoubt
         expr: fen_interbank_oldest_in_doubt_seconds > 30
         for: 1m

@@ -28,19 +28,17 @@ tests:
               runbook: ops/runbooks/FenDiskFilling.md
 
   - name: the nightly backup has stopped
-    interval: 1h
+    interval: 1m
     input_series:
-      - series: fen_backup_timestamp_seconds{node="1"}
-        values: 0x80
-      - series: fen_backup_verified{node="1"}
-        values: 1x80
+      - series: fen_restorable_timestamp_seconds{node="1",part="backup"}
+        values: 1x4800
     alert_rule_test:
       - eval_time: 2d
-        alertname: FenBackupOld
+        alertname: FenNotRestorable
       - eval_time: 3d
-        alertname: FenBackupOld
+        alertname: FenNotRestorable
         exp_alerts:
           - exp_labels: { severity: ticket }
             exp_annotations:
-              summary: "no verified backup in the last two days, or the latest backup failed verification"
-              runbook: ops/runbooks/FenBackupOld.md
+              summary: "the last two minutes cannot be restored from the log archive, or there is no intact backup from the last two days"
+              runbook: ops/runbooks/FenNotRestorable.md

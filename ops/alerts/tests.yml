@@ -292,25 +292,45 @@ tests:
         alertname: FenLogWritesSlow
         exp_alerts: *slow_disks
 
-  - name: the keys of shard 1 cannot be archived for five minutes, and those of shard 2 for one minute
+  - name: one replica's view of the archive stalls, then every replica's, and after a backup one node finds it damaged
     interval: 10s
     input_series:
-      - series: fen_key_archive_failing{node="1",group="1"}
-        values: 1x30 stale
-      # A former leader whose update hangs.
-      - series: fen_key_archive_failing{node="2",group="1"}
-        values: _x6 1x24 stale
-      - series: fen_key_archive_failing{node="3",group="2"}
-        values: 1x6 stale
+      - series: fen_restorable_timestamp_seconds{node="1",part="log-1"}
+        values: 1x120
+      - series: fen_restorable_timestamp_seconds{node="2",part="log-1"}
+        values: 0+10x30 300x29 610+10x59
+      - series: fen_restorable_timestamp_seconds{node="1",part="backup"}
+        values: 1x120
+      - series: fen_restorable_timestamp_seconds{node="2",part="backup"}
+        values: 1x90 0x29
     alert_rule_test:
-      - eval_time: 1m50s
-        alertname: FenKeyArchiveFailing
-      - eval_time: 4m
-        alertname: FenKeyArchiveFailing
-        exp_alerts:
-          - exp_labels: { severity: ticket, group: "1" }
+      - eval_time: 6m
+        alertname: FenNotRestorable
+      - eval_time: 9m
+        alertname: FenNotRestorable
+        exp_alerts: &not_restorable
+          - exp_labels: { severity: ticket }
             exp_annotations:
-              summary: "shard 1: customer keys are not archived; losing the site would lose new customer details"
-              runbook: ops/runbooks/FenKeyArchiveFailing.md
-      - eval_time: 5m20s
-        alertname: FenKeyArchiveFailing
+              summary: "the last two minutes cannot be restored from the log archive, or there is no intact backup from the last two days"
+              runbook: ops/runbooks/FenNotRestorable.md
+      - eval_time: 14m
+        alertname: FenNotRestorable
+      - eval_time: 17m
+        alertname: FenNotRestorable
+        exp_alerts: *not_restorable
+
+  - name: a node finds a corrupt segment
+    interval: 10s
+    input_series:
+      - series: fen_damage_total{instance="a",what="segment",mended="found"}
+        values: 0x12 1x12
+    alert_rule_test:
+      - eval_time: 1m
+        alertname: FenDataCorrupt
+      - eval_time: 3m
+        alertname: FenDataCorrupt
+        exp_alerts:
+          - exp_labels: { severity: ticket, instance: a }
+            exp_annotations:
+              summary: "a has found corrupt data on its disk"
+              runbook: ops/runbooks/FenDataCorrupt.md

@@ -68,7 +68,7 @@ fn insert_borrowers_and_loans(client: &mut Client, borrowers: &Borrowers) -> Com
     for number in 0..borrowers.count {
         let terms = borrowers.first_loan_terms(number);
         let (id, account) = (
-            Uuid::from_u128(borrowers.loan_id(number, 0)),
+            Uuid::from_u128(borrowers.loan_id(number, 0).get()),
             Uuid::from_u128(borrowers.account_id(number).get()),
         );
         let (from, due) = (

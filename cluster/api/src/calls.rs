@@ -11,10 +11,9 @@ use crate::{records, replies, wire};
 use fen_book::agreement::command::AgreementCommand;
 use fen_book::agreement::status::AgreementStatus;
 use fen_book::loan::command::LoanCommand;
-use fen_book::loan::order::LoanId;
 use fen_book::{
     Account, AccountId, AccountOpening, AccountWithReservations, BusinessDate, ChainEnd, ChainOutcome,
-    LimitChange, OpeningStatus, QueryFilter, SetLimitStatus, TimestampedStatus, Transfer,
+    LimitChange, LoanNumber, OpeningStatus, QueryFilter, SetLimitStatus, TimestampedStatus, Transfer,
     TransferOutcomeWithBalances,
 };
 
@@ -152,16 +151,21 @@ impl Client {
     }
 
     /// Returns loans as of the business date, in the JSON format of `fen exec`.
-    pub async fn lookup_loans(&self, ids: &[LoanId]) -> Result<Vec<Option<String>>, ClientError> {
-        let message = wire::Ids::new(ids.iter().copied());
+    pub async fn lookup_loans(&self, ids: &[LoanNumber]) -> Result<Vec<Option<String>>, ClientError> {
+        let message = wire::Ids::new(ids.iter().copied().map(u128::from));
         let reply = call!(self.call_with_retry, new_ledger_client.lookup_loans(message)).await?;
         Ok(reply.found.into_iter().map(|found| found.json).collect())
     }
 
     /// Returns the ids of an account's loans and credit lines, including those not yet drawn.
-    pub async fn account_loan_ids(&self, account: AccountId) -> Result<Vec<LoanId>, ClientError> {
+    pub async fn account_loan_ids(&self, account: AccountId) -> Result<Vec<LoanNumber>, ClientError> {
         let message = wire::Ids::new([account.get()]);
-        Ok(call!(self.call_with_retry, new_ledger_client.loans_of(message)).await?.to_vec())
+        Ok(call!(self.call_with_retry, new_ledger_client.loans_of(message))
+            .await?
+            .to_vec()
+            .into_iter()
+            .map(LoanNumber)
+            .collect())
     }
 
     /// Executes any `fen exec` command given as JSON, and returns the line that `fen exec` would print.

@@ -8,7 +8,7 @@ use crate::services::new_ledger_client;
 use crate::{records, wire};
 use fen_book::non_money::NonMoneyRecord;
 use fen_ledger::feed::Gap;
-use fen_ledger::{Change, FeedPage, FeedPosition, FeedRequest, LedgerError};
+use fen_ledger::{Change, FeedPage, FeedPosition, FeedRequest, LedgerError, ProductNumber};
 use std::collections::BTreeSet;
 use std::time::Duration;
 use tokio::time::Instant;
@@ -56,7 +56,7 @@ pub fn decode_feed_request(message: &wire::FeedRequest) -> Result<FeedRequest, F
         },
         ledger: message.ledger,
         code: code.map_err(|_| FeedRequestError::CodeOutOfRange)?,
-        product: message.product_id.map(|id| records::u128_from_wire(Some(id))),
+        product: message.product_id.map(|id| ProductNumber(id.into())),
     })
 }
 
@@ -227,6 +227,7 @@ mod tests {
     use fen_book::{
         AccountId, BusinessDate, Code, LedgerCode, RecordNumber, Timestamp, Transfer, TransferId,
     };
+    use fen_ledger::ProductNumber;
 
     #[test]
     fn shard_stays_unavailable_until_its_feed_resumes() {
@@ -268,7 +269,7 @@ mod tests {
                 code: Code::new(9_302),
                 ledger: LedgerCode::new(156),
                 about: u128::MAX,
-                product_id: 0,
+                product_id: ProductNumber::ZERO,
                 day: BusinessDate::new(-1),
                 stamp: Timestamp::new(7),
                 body: vec![1, 2, 3],

@@ -7,8 +7,8 @@
 use crate::wire;
 use fen_book::loan::money::Money;
 use fen_book::{
-    AccountFlags, AccountId, Amount, BusinessDate, Code, LedgerCode, RecordNumber, TimeoutSeconds, Timestamp,
-    TransferFlags, TransferId,
+    AccountFlags, AccountId, Amount, BusinessDate, Code, LedgerCode, LoanNumber, ProductNumber, RecordNumber,
+    TimeoutSeconds, Timestamp, TransferFlags, TransferId,
 };
 use fen_ledger::Total;
 use std::str::FromStr;
@@ -129,6 +129,12 @@ fields! {
         |id| u128_to_wire(id.get()),
         |wire_value| Ok(Self::new(u128_from_wire(*wire_value)));
     TransferId as Option<wire::Uint128>:
+        |id| u128_to_wire(id.get()),
+        |wire_value| Ok(Self::new(u128_from_wire(*wire_value)));
+    LoanNumber as Option<wire::Uint128>:
+        |id| u128_to_wire(id.get()),
+        |wire_value| Ok(Self::new(u128_from_wire(*wire_value)));
+    ProductNumber as Option<wire::Uint128>:
         |id| u128_to_wire(id.get()),
         |wire_value| Ok(Self::new(u128_from_wire(*wire_value)));
     Amount as Option<wire::Uint128>:

@@ -9,13 +9,12 @@ use crate::records::{u128_from_wire, u128_to_wire};
 use crate::token::AuthChannel;
 use crate::wire::batches_client::BatchesClient;
 use crate::wire::{self, batch_order::RegistryAction, batch_report};
-use fen_book::loan::order::LoanId;
 use fen_book::payment_files::{
     BatchAcceptanceMode, BatchEntry, BatchFile, BatchNextStep, BatchOperation, BatchProgress, BatchReply,
     BatchReservationDecision, BatchState, BatchStatus, Instruction, InstructionFilter,
     StandingInstructionListing,
 };
-use fen_book::{AccountId, Amount, BusinessDate, LedgerCode, Timestamp, TimestampedStatus};
+use fen_book::{AccountId, Amount, BusinessDate, LedgerCode, LoanNumber, Timestamp, TimestampedStatus};
 pub use fen_connection::LoanEventAmounts;
 use fen_terms::{Period, PeriodUnit};
 
@@ -85,7 +84,7 @@ pub fn encode_standing_instruction(instruction: &Instruction) -> wire::StandingI
         name: instruction.name.clone(),
         debit_account_id: u128_to_wire(instruction.debit_account_id.get()),
         credit_account_id: u128_to_wire(instruction.credit_account_id.get()),
-        loan_id: u128_to_wire(instruction.loan_id),
+        loan_id: u128_to_wire(instruction.loan_id.get()),
         amount: instruction.amount.and_then(|amount| u128_to_wire(amount.get())),
         ledger: instruction.ledger.get(),
         first_on: instruction.first_on.get(),
@@ -103,7 +102,7 @@ pub fn decode_standing_instruction(message: wire::StandingInstruction) -> Option
         name: message.name,
         debit_account_id: AccountId::new(u128_from_wire(message.debit_account_id)),
         credit_account_id: AccountId::new(u128_from_wire(message.credit_account_id)),
-        loan_id: u128_from_wire(message.loan_id),
+        loan_id: LoanNumber(u128_from_wire(message.loan_id)),
         amount: message.amount.map(|amount| Amount::new(u128_from_wire(Some(amount)))),
         ledger: LedgerCode::new(message.ledger),
         first_on: BusinessDate::new(message.first_on),
@@ -282,11 +281,11 @@ impl Client {
     /// Returns the amounts moved by the given events of a loan.
     pub async fn loan_event_amounts(
         &self,
-        loan: LoanId,
+        loan: LoanNumber,
         events: &[u128],
     ) -> Result<LoanEventAmounts, ClientError> {
         let message = wire::LoanEventAmountsRequest {
-            loan: u128_to_wire(loan),
+            loan: u128_to_wire(loan.get()),
             events: events.iter().map(|event| (*event).into()).collect(),
         };
         let response = call!(self.call_with_retry, new_payment_files_client.moved(message)).await?;
@@ -308,6 +307,7 @@ impl Client {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use fen_book::LoanNumber;
 
     #[test]
     fn payment_file_commands_and_replies_round_trip() {
@@ -338,7 +338,7 @@ mod tests {
                 name: "RENT".to_owned(),
                 debit_account_id: AccountId::new(1 << 70),
                 credit_account_id: AccountId::new(0),
-                loan_id: 9,
+                loan_id: LoanNumber(9),
                 amount: None,
                 ledger: LedgerCode::new(156),
                 first_on: BusinessDate::new(20_000),

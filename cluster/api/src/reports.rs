@@ -230,11 +230,12 @@ impl Client {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use fen_book::ProductNumber;
 
     fn sample_product_portfolio(id: u128, principal: i128) -> ProductPortfolio {
         let part = LoanGroupTotals { loans: 1, principal: Money::new(principal), provision: Money::new(1) };
         ProductPortfolio {
-            product_id: id,
+            product_id: ProductNumber(id),
             open: part,
             borrowers: 1,
             classes: [

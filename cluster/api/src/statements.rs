@@ -7,7 +7,7 @@ use crate::services::new_ledger_client;
 use crate::{records, replies, wire};
 use fen_book::{AccountId, BusinessDate, Timestamp, Transfer};
 use fen_ledger::statement::LINES_MAX;
-use fen_ledger::{Direction, LoanId, Period, Statement, StatementLine, StatementQuery};
+use fen_ledger::{Direction, LoanNumber, Period, Statement, StatementLine, StatementQuery};
 
 message_mappings! {
     StatementLine as StatementLine { transfer, booked_on, value_on, balances } and { number: record }, ..wire::StatementLine::default();
@@ -119,9 +119,9 @@ pub fn decode_statement(
 }
 
 /// Converts a message to the parameters of a loan statement request.
-pub fn decode_loan_statement_request(message: &wire::LoanStatementRequest) -> (LoanId, Direction, u32) {
+pub fn decode_loan_statement_request(message: &wire::LoanStatementRequest) -> (LoanNumber, Direction, u32) {
     (
-        records::u128_from_wire(message.loan_id),
+        LoanNumber(records::u128_from_wire(message.loan_id)),
         sort_direction(message.newest_first),
         effective_line_limit(message.limit),
     )
@@ -150,12 +150,12 @@ impl Client {
     /// Returns the postings made by one loan's events.
     pub async fn loan_postings(
         &self,
-        loan: LoanId,
+        loan: LoanNumber,
         direction: Direction,
         limit: u32,
     ) -> Result<Vec<Transfer>, ClientError> {
         let message = wire::LoanStatementRequest {
-            loan_id: Some(loan.into()),
+            loan_id: Some(loan.get().into()),
             newest_first: direction.is_reversed(),
             limit,
         };

@@ -8,7 +8,7 @@ use fen_accounting::rates::ExchangeRates;
 use fen_connection::Connection;
 use fen_console::{EmbeddedHost, LoginStore, routes};
 use fen_customers::CustomerStore;
-use fen_ledger::{AccountId, BusinessDate, Ledger, TransferId};
+use fen_ledger::{AccountId, BusinessDate, Ledger, LoanNumber, TransferId};
 use fen_terms::{Currency, Day};
 use std::path::Path;
 use std::sync::Arc;
@@ -39,7 +39,7 @@ fn browser_with_files(ledger: Arc<Ledger>, directory: &Path) -> Browser {
 async fn preview_changes_nothing_until_it_is_confirmed() {
     let ledger = bank_with_arrears();
     let connection: &dyn Connection = &*ledger;
-    let schedule = || connection.loan(5).unwrap().unwrap().instalments;
+    let schedule = || connection.loan(LoanNumber(5)).unwrap().unwrap().instalments;
     let (mut officer, before) = (Browser::for_ledger(ledger.clone()), schedule());
     let (loan, action) = (officer.open("/console/loans/5").await, "/console/loans/5/reschedule");
     assert!(loan.text.contains("badge careful") && loan.text.contains("type=\"date\""), "{}", loan.text);
@@ -227,7 +227,7 @@ async fn product_is_repriced_from_its_page() {
     assert!(
         connection.execute_line(r#"{"op":"day_end","through":"2026-04-12"}"#).unwrap().contains("created")
     );
-    assert_eq!(connection.loan(5).unwrap().unwrap().rate.as_deref(), Some("9.5"));
+    assert_eq!(connection.loan(LoanNumber(5)).unwrap().unwrap().rate.as_deref(), Some("9.5"));
 }
 
 #[tokio::test]
@@ -329,7 +329,7 @@ async fn calculator_shows_the_instalments_and_cost_of_a_loan_under_the_product()
         let reply = books.execute_line(line).unwrap();
         assert!(reply.contains("created"), "{reply}");
     }
-    let loan = books.loan(5).unwrap().unwrap();
+    let loan = books.loan(LoanNumber(5)).unwrap().unwrap();
     assert_eq!(loan.instalments[1].due.total().0, 107_685);
     let calculator = Browser::for_ledger(ledger.clone()).open("/console/schedule?product=103").await;
     assert_shows(

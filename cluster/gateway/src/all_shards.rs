@@ -13,7 +13,7 @@ use fen_book::clearing::{Step, is_clearing, step_id};
 use fen_book::home::{self, Home};
 use fen_book::{AccountId, EVENTS_MAX, Transfer, TransferId};
 use fen_json::report::{Report, ReportDocuments};
-use fen_ledger::LedgerTotals;
+use fen_ledger::{LedgerTotals, LoanNumber};
 use fen_node::router::gather::ShardResponses;
 use fen_raft::GroupId;
 use std::collections::{BTreeMap, BTreeSet};
@@ -243,7 +243,11 @@ impl Gateway {
         ids: &wire::Ids,
         call: &CallContext,
     ) -> Result<ReportDocuments, ServeError> {
-        self.run_report_filtered_by_grants(&Report::Loans(ids.to_vec()), call).await
+        self.run_report_filtered_by_grants(
+            &Report::Loans(ids.to_vec().into_iter().map(LoanNumber).collect()),
+            call,
+        )
+        .await
     }
 
     /// Returns whether the caller's grants cover a loan. A scoped grant never covers a missing loan.

@@ -14,7 +14,9 @@ use fen_api::{records as packed, wire};
 use fen_base::error::ServeError;
 use fen_book::agreement::command::AgreementAction;
 use fen_book::loan::order::{ALL_AMOUNTS_DUE, LoanOperation};
-use fen_book::{Account, AccountId, AccountOpening, Amount, ChainEnd, LimitChange, Transfer};
+use fen_book::{
+    Account, AccountId, AccountOpening, Amount, ChainEnd, LimitChange, LoanNumber, ProductNumber, Transfer,
+};
 use fen_json::effects::{
     Effect, KnownState, account_opening_effect, describe_customer_change, describe_reservation,
     format_unsigned_amount, product_effects,
@@ -31,7 +33,7 @@ use std::collections::{BTreeMap, BTreeSet};
 pub(super) struct AffectedObjects {
     pub(super) ledgers: BTreeSet<u32>,
     pub(super) accounts: BTreeSet<u128>,
-    pub(super) loans: BTreeSet<u128>,
+    pub(super) loans: BTreeSet<LoanNumber>,
     pub(super) products: BTreeSet<u128>,
     /// Accounts whose agreements are affected.
     agreement_accounts: BTreeSet<u128>,
@@ -76,7 +78,7 @@ impl AffectedObjects {
                 all.loans.extend(orders.iter().map(|order| order.loan_id));
                 all.accounts
                     .extend(orders.iter().filter_map(|order| order.act.account()).map(AccountId::get));
-                all.products.extend(orders.iter().map(|order| classify_loan_event(&order.act).1));
+                all.products.extend(orders.iter().map(|order| classify_loan_event(&order.act).1.get()));
             }
             CommandContent::AgreementOperations(orders) => {
                 all.accounts.extend(orders.iter().flat_map(referenced_accounts).map(AccountId::get));
@@ -91,16 +93,17 @@ impl AffectedObjects {
                 all.ledgers.insert(product.ledger.get());
             }
         }
-        for ids in [&mut all.accounts, &mut all.loans, &mut all.products, &mut all.agreement_accounts] {
+        for ids in [&mut all.accounts, &mut all.products, &mut all.agreement_accounts] {
             ids.remove(&0);
         }
+        all.loans.remove(&LoanNumber::ZERO);
         all.ledgers.remove(&0);
         all
     }
 }
 
 /// Pairs ids with their results, and omits those that have none.
-fn found_by_id<T>(ids: &BTreeSet<u128>, results: Vec<Option<T>>) -> BTreeMap<u128, T> {
+fn found_by_id<I: Copy + Ord, T>(ids: &BTreeSet<I>, results: Vec<Option<T>>) -> BTreeMap<I, T> {
     ids.iter().zip(results).filter_map(|(id, result)| Some((*id, result?))).collect()
 }
 
@@ -115,8 +118,8 @@ impl Gateway {
         let all = |ids: fn(&AffectedObjects) -> &BTreeSet<u128>| -> BTreeSet<u128> {
             subjects.iter().flat_map(|subjects| ids(subjects).iter().copied()).collect()
         };
-        let loans =
-            self.look_up_visible_loans(&all(|subjects| &subjects.loans), call).await.unwrap_or_default();
+        let loan_ids = subjects.iter().flat_map(|subjects| &subjects.loans).copied().collect();
+        let loans = self.look_up_visible_loans(&loan_ids, call).await.unwrap_or_default();
         let reservation_ids = all(|subjects| &subjects.reservations);
         let found = if reservation_ids.is_empty() {
             Vec::new()
@@ -158,23 +161,23 @@ impl Gateway {
     /// Returns those of the loans that exist and that the caller may read.
     async fn look_up_visible_loans(
         &self,
-        ids: &BTreeSet<u128>,
+        ids: &BTreeSet<LoanNumber>,
         call: &CallContext,
-    ) -> Result<BTreeMap<u128, LoanResponse>, ServeError> {
+    ) -> Result<BTreeMap<LoanNumber, LoanResponse>, ServeError> {
         if ids.is_empty() {
             return Ok(BTreeMap::new());
         }
-        let found = self.read_visible_loans(&wire::Ids::new(ids.iter().copied()), call).await?;
+        let found = self.read_visible_loans(&wire::Ids::new(ids.iter().map(|id| id.get())), call).await?;
         Ok(found_by_id(ids, into_values::<report_query::Loans>(found)?))
     }
 
     /// Runs a report, whatever the caller's scope, and returns its results by id.
-    async fn fetch_results_by_id<Q: TypedReportQuery>(
+    async fn fetch_results_by_id<I: Copy + Ord, Q: TypedReportQuery>(
         &self,
-        ids: &BTreeSet<u128>,
-        query: impl FnOnce(Vec<u128>) -> Q,
+        ids: &BTreeSet<I>,
+        query: impl FnOnce(Vec<I>) -> Q,
         call: &CallContext,
-    ) -> Result<BTreeMap<u128, Q::Output>, ServeError> {
+    ) -> Result<BTreeMap<I, Q::Output>, ServeError> {
         if ids.is_empty() {
             return Ok(BTreeMap::new());
         }
@@ -294,7 +297,7 @@ impl Gateway {
                 .filter(|order| order.act.amount().is_none_or(|amount| amount == ALL_AMOUNTS_DUE))
             {
                 let (amount, (ledger, _)) =
-                    (facts.amount_moved_by(order), facts.loan_ledger_and_product(order, 0));
+                    (facts.amount_moved_by(order), facts.loan_ledger_and_product(order, ProductNumber::ZERO));
                 if !amount.is_zero() {
                     let name = classify_loan_event(&order.act).0.name();
                     details.push(format!("{name} concerns {}", format_unsigned_amount(ledger, amount)));

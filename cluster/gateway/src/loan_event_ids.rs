@@ -8,6 +8,7 @@ use super::{CallContext, Gateway};
 use fen_api::{ErrorCause, wire};
 use fen_base::error::ServeError;
 use fen_base::peer_request::{self, ShardQuery};
+use fen_ledger::LoanNumber;
 use fen_node::router::gather::{DUPLICATE_ID_SEARCH_WAIT, ShardResponses};
 use fen_raft::GroupId;
 use std::collections::{BTreeMap, BTreeSet};
@@ -25,7 +26,7 @@ fn decode_shards_by_id(responses: &ShardResponses) -> Result<BTreeMap<u128, Vec<
 }
 
 /// Describes where an event is. The loan is unknown if the shard did not respond.
-fn describe_match(loan: Option<u128>, group: GroupId) -> String {
+fn describe_match(loan: Option<LoanNumber>, group: GroupId) -> String {
     let loan = loan.map_or_else(|| "a loan".to_owned(), |loan| format!("loan {loan}"));
     format!("{loan} on shard {}", group.0)
 }
@@ -81,7 +82,7 @@ impl Gateway {
             return Ok(matches.first().map(|(_, group)| *group));
         }
         let matches: Vec<String> =
-            matches.into_iter().map(|(loan, group)| describe_match(loan, group)).collect();
+            matches.into_iter().map(|(loan, group)| describe_match(loan.map(LoanNumber), group)).collect();
         Err(ServeError::invalid(
             ErrorCause::InvalidField { field: "event_id".to_owned() },
             format!(

@@ -14,6 +14,7 @@ use fen_book::agreement::command::AgreementCommand;
 use fen_book::loan::command::LoanCommand;
 use fen_book::loan::order::LoanOperation;
 use fen_book::loan::status::LoanStatus;
+use fen_ledger::LoanNumber;
 use fen_node::directory::Directory;
 use fen_node::directory::command_content::CommandContent;
 use fen_raft::GroupId;
@@ -150,10 +151,10 @@ impl Gateway {
         }
         let call = &call.with_leader_only_reads();
         let account_shard = |order: &LoanOperation| shard_of_customer(directory, order.act.account()?);
-        let with_loan = orders.iter().filter(|order| order.loan_id != 0);
+        let with_loan = orders.iter().filter(|order| order.loan_id != LoanNumber::ZERO);
         // A new loan is on no shard yet, so give no hint: only the id's home shard can confirm that it is unused.
         let wanted = |order: &LoanOperation| {
-            (order.loan_id, account_shard(order).filter(|_| opened_loan_id(order).is_none()))
+            (order.loan_id.get(), account_shard(order).filter(|_| opened_loan_id(order).is_none()))
         };
         let owners = if orders.len() >= BATCH_JOB_OPERATIONS_MIN {
             let if_existing = |order| opened_loan_id(order).is_none().then(|| wanted(order));
@@ -168,20 +169,20 @@ impl Gateway {
             .await?
             .into_iter();
         let bare_event =
-            |order: &LoanOperation| order.act.referenced_event_id().filter(|_| order.loan_id == 0);
+            |order: &LoanOperation| order.act.referenced_event_id().filter(|_| order.loan_id.is_zero());
         let events: BTreeSet<u128> = orders.iter().filter_map(bare_event).collect();
         let events = Box::pin(self.locate_loan_events(&events, call)).await?;
         let mut opened: BTreeMap<u128, GroupId> = BTreeMap::new();
         let route = |order: &LoanOperation| {
-            let existing = if order.loan_id == 0 {
+            let existing = if order.loan_id.is_zero() {
                 bare_event(order).and_then(|event| events.get(&event).copied())
             } else {
                 loan_shards.next().flatten()
             };
-            let opening_shard = || opened.get(&order.loan_id).copied();
+            let opening_shard = || opened.get(&order.loan_id.get()).copied();
             let fallback = || match opened_loan_id(order) {
                 Some(_) => directory.shard_of_owner(OwningCustomer::BANK),
-                None => directory.home_shard_of(order.loan_id),
+                None => directory.home_shard_of(order.loan_id.get()),
             };
             let group =
                 existing.or_else(|| account_shard(order)).or_else(opening_shard).unwrap_or_else(fallback);

@@ -3,11 +3,11 @@
 
 use super::{CallContext, Gateway};
 use fen_base::error::ServeError;
-use fen_book::AccountId;
 use fen_book::agreement::command::{AgreementAction, AgreementOperation};
 use fen_book::agreement::status::AgreementStatus;
 use fen_book::loan::status::LoanStatus;
 use fen_book::microfinance::{MicrofinanceAction as Action, MicrofinanceStatus, SecurityMessage};
+use fen_book::{AccountId, LoanNumber};
 use fen_coordination::security_courier as courier;
 use fen_node::directory::Directory;
 use fen_shard::new_ids::{IdKind, OwningCustomer};
@@ -93,7 +93,7 @@ impl Gateway {
         deadline: Instant,
     ) -> Result<(), ServeError> {
         let router = self.router();
-        let loan_id = operation.act.as_microfinance().and_then(Action::loan_id).unwrap_or(0);
+        let loan_id = operation.act.as_microfinance().and_then(Action::loan_id).unwrap_or(LoanNumber::ZERO);
         let act =
             AgreementAction::Microfinance(Action::Message(Box::new(SecurityMessage::outbox_query(loan_id))));
         let outbox = AgreementOperation { act, ..operation.clone() };
@@ -132,12 +132,12 @@ impl Gateway {
         if new_loans.is_empty() {
             return Ok(rejections);
         }
-        let wanted = new_loans.iter().map(|(_, id, shard)| (*id, Some(*shard))).collect();
+        let wanted = new_loans.iter().map(|(_, id, shard)| (id.get(), Some(*shard))).collect();
         let holders = self
             .locate_owning_shards(directory, IdKind::Loan, wanted, &call.with_leader_only_reads())
             .await?;
         for (index, id, shard) in new_loans {
-            if holders.get(&id).is_some_and(|holder| *holder != shard) {
+            if holders.get(&id.get()).is_some_and(|holder| *holder != shard) {
                 rejections.insert(index, AgreementStatus::Loan(LoanStatus::LoanExists));
             }
         }

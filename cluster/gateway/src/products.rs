@@ -12,9 +12,9 @@ use fen_book::catalog::{DepositCatalog, LoanCatalog};
 use fen_book::deposit::product::{DepositProduct, DepositRole, deposit_control_account};
 use fen_book::loan::command::LoanCommand;
 use fen_book::loan::control::{Role, control_account, product_bits_from_product_id};
-use fen_book::loan::product::{Product, ProductId};
+use fen_book::loan::product::Product;
 use fen_book::loan::product_status::ProductStatus;
-use fen_book::{AccountId, Behaviour};
+use fen_book::{AccountId, Behaviour, ProductNumber};
 use fen_json::product_reply::ProductResponse;
 use fen_node::directory::command_content::CommandContent;
 use fen_node::directory::{Directory, DirectoryChange, ProductEntry};
@@ -35,7 +35,7 @@ fn stored_commands(directory: &Directory, key: String) -> impl DoubleEndedIterat
 }
 
 /// Returns the versions of a loan product, oldest first.
-fn loan_product_versions(directory: &Directory, id: ProductId) -> Vec<Product> {
+fn loan_product_versions(directory: &Directory, id: ProductNumber) -> Vec<Product> {
     let decode = |command: Vec<u8>| match LoanCommand::decode(&command).ok()? {
         LoanCommand::PutProduct(product) => Some(*product),
         LoanCommand::Orders(_) | LoanCommand::DayEnd { .. } => None,
@@ -52,7 +52,7 @@ pub(super) fn current_deposit_product(directory: &Directory, id: u128) -> Option
 }
 
 fn loan_product_status(directory: &Directory, product: &Product, has_control_account: bool) -> ProductStatus {
-    let ids: BTreeSet<ProductId> =
+    let ids: BTreeSet<ProductNumber> =
         directory.products.iter().filter_map(|entry| entry.id.parse().ok()).collect();
     let bits = product_bits_from_product_id(product.id);
     let catalog = LoanCatalog {
@@ -133,9 +133,9 @@ impl Gateway {
 
     /// Returns the current version of each loan product, or `None` for an unknown one. It reads this node's copy of the
     /// directory, which the caller brings up to date.
-    pub(super) fn lookup_products(&self, ids: &[ProductId]) -> Vec<Option<ProductResponse>> {
+    pub(super) fn lookup_products(&self, ids: &[ProductNumber]) -> Vec<Option<ProductResponse>> {
         let directory = self.directory();
-        let look_up = |id: &ProductId| {
+        let look_up = |id: &ProductNumber| {
             let mut versions = loan_product_versions(&directory, *id);
             let version = u32::try_from(versions.len()).ok()?;
             Some(ProductResponse { product: versions.pop()?, version })
@@ -201,15 +201,21 @@ impl Gateway {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use fen_book::LedgerCode;
     use fen_book::loan::product::{Funder, SpecifiedTerms};
+    use fen_book::{LedgerCode, ProductNumber};
     use fen_terms::Percent;
 
     fn sample_product(ledger: u32, funders: &[u128], periods: u16) -> Product {
         let funder = |id: &u128| Funder { id: *id, share: Percent::new(10, 1).unwrap() };
         let terms = SpecifiedTerms { periods: Some(periods), ..SpecifiedTerms::default() };
         let funders = funders.iter().map(funder).collect();
-        Product { id: 7, ledger: LedgerCode::new(ledger), terms, funders, ..Product::default() }
+        Product {
+            id: ProductNumber(7),
+            ledger: LedgerCode::new(ledger),
+            terms,
+            funders,
+            ..Product::default()
+        }
     }
 
     #[test]

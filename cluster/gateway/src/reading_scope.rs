@@ -16,8 +16,8 @@ use fen_access::check::{EffectivePermissions, EventAttributes, ScopeCheckResult}
 use fen_access::{AccessDenial, Operation, Principal};
 use fen_api::{records, wire};
 use fen_base::error::ServeError;
-use fen_book::AccountId;
 use fen_book::loan::control::product_bits_from_product_id;
+use fen_book::{AccountId, ProductNumber};
 use fen_node::directory::{Directory, ProductEntry};
 use fen_shard::caller::Caller;
 use std::collections::BTreeSet;
@@ -58,7 +58,8 @@ impl Gateway {
         };
         if scope.loan_products().any(is_hidden) {
             let visible = scope.readable_loan_products().into_iter();
-            scope.visible_loan_products = Some(visible.map(product_bits_from_product_id).collect());
+            scope.visible_loan_products =
+                Some(visible.map(ProductNumber).map(product_bits_from_product_id).collect());
         }
         Some(scope)
     }

@@ -10,8 +10,8 @@ use fen_access::Operation;
 use fen_api::{records, reports, wire};
 use fen_base::error::ServeError;
 use fen_base::peer_request::{ShardQuery, decode_message};
-use fen_book::AccountId;
 use fen_book::home::{Home, home};
+use fen_book::{AccountId, ProductNumber};
 use fen_json::agreement_reply::AgreementsResponse;
 use fen_json::report::{Report, ReportDocument, ReportDocuments, ReportOwner, ReportSubject};
 use fen_json::responses::MinorUnits;
@@ -66,7 +66,8 @@ impl Gateway {
         if let Some(filter) = narrowed.loan_filter()
             && let Some(scope) = scope.take()
         {
-            let mut products = scope.readable_loan_products();
+            let mut products: Vec<_> =
+                scope.readable_loan_products().into_iter().map(ProductNumber).collect();
             products.retain(|product| filter.product_ids.as_ref().is_none_or(|ids| ids.contains(product)));
             filter.product_ids = Some(products);
         }
@@ -102,7 +103,7 @@ impl Gateway {
             ReportOwner::Account(account) => {
                 ledgers.get(&account).is_some_and(|ledger| scope.allows_ledger(*ledger))
             }
-            ReportOwner::LoanProduct(product) => scope.allows_loans_of(product),
+            ReportOwner::LoanProduct(product) => scope.allows_loans_of(product.get()),
         };
         for (document, owner) in pages.iter_mut().flatten().zip(owners) {
             drop(document.take_if(|_| !owner.is_some_and(is_in_scope)));

@@ -7,7 +7,7 @@ use fen_api::wire;
 use fen_base::error::ServeError;
 use fen_base::peer_request::local_responses::{take_or_decode, with_local_responses};
 use fen_base::peer_request::{self, ShardQuery};
-use fen_book::AccountId;
+use fen_book::{AccountId, LoanNumber};
 use fen_json::report::{Report, ReportDocument, ReportDocuments, TypedReportQuery};
 use fen_node::router::gather::require_all_shard_results;
 use fen_raft::GroupId;
@@ -16,13 +16,13 @@ use futures_util::future::{BoxFuture, join_all};
 use std::collections::BTreeMap;
 
 /// Builds a report about some ids.
-type ReportForIds<'a> = dyn Fn(Vec<u128>) -> Report + Sync + 'a;
+type ReportForIds<'a, I = u128> = dyn Fn(Vec<I>) -> Report + Sync + 'a;
 
 /// Returns the query for a report.
 fn report_to_shard_query(report: &Report) -> ShardQuery {
     if let Report::Loans(ids) = report {
         // Unlike other reports, this form of the query has the short timeout of a lookup.
-        ShardQuery::Loans(wire::Ids::new(ids.iter().copied()))
+        ShardQuery::Loans(wire::Ids::new(ids.iter().copied().map(u128::from)))
     } else {
         ShardQuery::from(report.clone())
     }
@@ -91,12 +91,12 @@ impl Gateway {
             }
             Report::LoanQuote(request) if is_sharded => {
                 return self
-                    .fetch_documents_by_id(IdKind::Loan, &[request.loan_id], &|_| report.clone(), call)
+                    .fetch_documents_by_id(IdKind::Loan, &[request.loan_id.get()], &|_| report.clone(), call)
                     .await;
             }
             Report::LoanPreview(request) if is_sharded => {
                 return self
-                    .fetch_documents_by_id(IdKind::Loan, &[request.loan_id], &|_| report.clone(), call)
+                    .fetch_documents_by_id(IdKind::Loan, &[request.loan_id.get()], &|_| report.clone(), call)
                     .await;
             }
             Report::TakingsLoans(ids) if is_sharded => {
@@ -162,19 +162,19 @@ impl Gateway {
         Ok(vec![self.fetch_documents(&ids, indexes, report_of, call).await?])
     }
 
-    async fn fetch_documents_by_id(
+    async fn fetch_documents_by_id<I: Copy + Sync + Into<u128>>(
         &self,
         kind: IdKind,
-        ids: &[u128],
-        report_of: &ReportForIds<'_>,
+        ids: &[I],
+        report_of: &ReportForIds<'_, I>,
         call: &CallContext,
     ) -> Result<Vec<ReportDocuments>, ServeError> {
         let directory = self.directory();
-        let wanted = ids.iter().map(|id| (*id, None)).collect();
+        let wanted = ids.iter().map(|id| ((*id).into(), None)).collect();
         let shards = self.locate_owning_shards(&directory, kind, wanted, call).await?;
         let mut indexes: BTreeMap<GroupId, Vec<usize>> = BTreeMap::new();
         for (index, id) in ids.iter().enumerate() {
-            if let Some(group) = shards.get(id) {
+            if let Some(group) = shards.get(&(*id).into()) {
                 indexes.entry(*group).or_default().push(index);
             }
         }
@@ -187,18 +187,19 @@ impl Gateway {
         let mut has_moved = !indexes.is_empty();
         if has_moved && kind == IdKind::Loan {
             // Ordinary and takings loans share one id space, and only this report covers both kinds.
-            let loans = self.fetch_documents(ids, indexes.clone(), &Report::LoanSecurity, call).await?;
+            let ids: Vec<_> = ids.iter().map(|id| LoanNumber((*id).into())).collect();
+            let loans = self.fetch_documents(&ids, indexes.clone(), &Report::LoanSecurity, call).await?;
             has_moved = indexes.values().flatten().any(|index| loans[*index].is_none());
         }
         if has_moved && !call.allows_replica_reads { Err(ServeError::Busy) } else { Ok(vec![documents]) }
     }
 
     /// Queries each shard for the ids at its indexes, and returns one result for each id.
-    async fn fetch_documents(
+    async fn fetch_documents<I: Copy + Sync + Into<u128>>(
         &self,
-        ids: &[u128],
+        ids: &[I],
         indexes: BTreeMap<GroupId, Vec<usize>>,
-        report_of: &ReportForIds<'_>,
+        report_of: &ReportForIds<'_, I>,
         call: &CallContext,
     ) -> Result<ReportDocuments, ServeError> {
         let mut reads = Vec::with_capacity(indexes.len());

@@ -36,10 +36,9 @@ use fen_access::check::{EffectivePermissions, EventAttributes, ScopeCheckResult}
 use fen_access::{Operation, Permission};
 use fen_book::command::kind;
 use fen_book::loan::order::LoanAction;
-use fen_book::loan::product::ProductId;
 use fen_book::payment_files::{BatchFile, BatchOperation};
 use fen_book::voucher::{is_general_ledger_account, is_general_ledger_entry};
-use fen_book::{Account, Amount, LedgerCode, Transfer};
+use fen_book::{Account, Amount, LedgerCode, ProductNumber, Transfer};
 use zerocopy::{FromBytes, Immutable, KnownLayout};
 
 /// Iterates over packed records of any alignment. A truncated record is ignored here and rejected by other
@@ -49,8 +48,12 @@ pub fn iter_packed_records<R: FromBytes + KnownLayout + Immutable>(bytes: &[u8])
 }
 
 /// Returns the operation of a loan event, and the product and amount that it specifies.
-pub fn classify_loan_event(event: &LoanAction) -> (Operation, ProductId, Amount) {
-    (event.operation().into(), event.product().unwrap_or(0), Amount::new(event.amount_towards_limits()))
+pub fn classify_loan_event(event: &LoanAction) -> (Operation, ProductNumber, Amount) {
+    (
+        event.operation().into(),
+        event.product().unwrap_or(ProductNumber::ZERO),
+        Amount::new(event.amount_towards_limits()),
+    )
 }
 
 /// Returns the operation for a kind of packed records.

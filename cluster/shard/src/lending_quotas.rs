@@ -25,8 +25,7 @@
 #[cfg(test)]
 mod tests;
 
-use fen_book::ProductUsage;
-use fen_book::loan::product::ProductId;
+use fen_book::{ProductNumber, ProductUsage};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
@@ -46,7 +45,7 @@ pub(crate) type UsageLimits = [Option<i128>; 2];
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct QuotaDemand {
     /// The loan product whose limits are divided.
-    pub product: ProductId,
+    pub product: u128,
     pub(crate) limits: UsageLimits,
     #[serde(rename = "amount")]
     pub(crate) added_usage_max: ProductUsage,
@@ -66,7 +65,7 @@ pub struct QuotaGrant {
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct QuotaCommand {
     /// The loan product whose limits are divided.
-    pub product: ProductId,
+    pub product: u128,
     /// The number of the round that divides the limits.
     #[serde(rename = "ballot")]
     pub round_number: u64,
@@ -108,7 +107,7 @@ struct LendingQuota {
 
 /// The quotas of one shard. See the module documentation.
 #[derive(Clone, Default, PartialEq, Eq, Debug, Serialize, Deserialize)]
-pub struct LendingQuotas(BTreeMap<ProductId, LendingQuota>);
+pub struct LendingQuotas(BTreeMap<u128, LendingQuota>);
 
 impl LendingQuotas {
     /// Encodes the quotas in JSON. The result is empty if there are none.
@@ -171,16 +170,21 @@ impl LendingQuotas {
 
     /// Returns whether this shard uses more of a limit than the other shards' grants leave room for. No shard holds a
     /// grant for a product that has had no round.
-    pub(crate) fn is_exceeded(&self, product: ProductId, limits: UsageLimits, usage: ProductUsage) -> bool {
-        self.0.get(&product).is_some_and(|quota| {
+    pub(crate) fn is_exceeded(
+        &self,
+        product: ProductNumber,
+        limits: UsageLimits,
+        usage: ProductUsage,
+    ) -> bool {
+        self.0.get(&product.get()).is_some_and(|quota| {
             (0..2).any(|index| limits[index].is_some() && usage[index] > quota.reserved_usage[index])
         })
     }
 
     /// Returns the part of the limits that is not this shard's, for a command that the quota covers. An exclusive
     /// grant ends with that command, because repayments on other shards make it outdated.
-    pub(crate) fn begin_command_under_quota(&mut self, product: ProductId) -> ProductUsage {
-        let Some(quota) = self.0.get_mut(&product) else { return [0; 2] };
+    pub(crate) fn begin_command_under_quota(&mut self, product: ProductNumber) -> ProductUsage {
+        let Some(quota) = self.0.get_mut(&product.get()) else { return [0; 2] };
         quota.exclusive_since_ns = None;
         [0, 1].map(|index| {
             quota.product_limits[index].map_or(0, |limit| limit.saturating_sub(quota.usage_max[index]))

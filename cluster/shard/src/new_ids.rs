@@ -13,7 +13,7 @@ use fen_book::loan::command::LoanCommand;
 use fen_book::loan::order::{LoanAction, LoanOperation};
 use fen_book::microfinance::MicrofinanceAction;
 use fen_book::receivables::order::ReceivableAction;
-use fen_book::{AccountId, Book, BusinessDate, EVENTS_MAX};
+use fen_book::{AccountId, Book, BusinessDate, EVENTS_MAX, LoanNumber};
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
 use std::ops::RangeInclusive;
@@ -80,7 +80,7 @@ impl IdKind {
     /// Returns the account of the object with this id, even if its customer has moved to another shard.
     pub(crate) fn account_of_object(self, book: &Book, id: u128) -> Option<AccountId> {
         match self {
-            Self::Loan => book.borrower_of(id),
+            Self::Loan => book.borrower_of(LoanNumber(id)),
             Self::Receivable => book.receivables().debtor_of(id),
             Self::CreditDecision => book.decisions().get(id).map(|decision| decision.account_id),
         }
@@ -96,7 +96,7 @@ impl IdKind {
     /// the table of loans.
     pub(crate) fn id_at(self, book: &Book, position: usize) -> Option<u128> {
         match self {
-            Self::Loan => book.loans().id_at(position),
+            Self::Loan => book.loans().id_at(position).map(LoanNumber::get),
             Self::Receivable => book.receivables().claim_id_at(position),
             Self::CreditDecision => book.decisions().id_at(position),
         }
@@ -105,7 +105,7 @@ impl IdKind {
 
 /// Returns the id of the loan that a command creates if it does not exist yet.
 pub fn opened_loan_id(order: &LoanOperation) -> Option<u128> {
-    matches!(order.act, LoanAction::OpenLine(_) | LoanAction::Disburse(_)).then_some(order.loan_id)
+    matches!(order.act, LoanAction::OpenLine(_) | LoanAction::Disburse(_)).then_some(order.loan_id.get())
 }
 
 /// Returns the id of the receivable that a command confirms.
@@ -129,8 +129,11 @@ pub fn id_created_by_loan_event(order: &LoanOperation) -> Option<IdWithOwner> {
 /// Returns the receivable, takings loan or decision that an operation may create.
 pub fn id_created_by_agreement(order: &AgreementOperation) -> Option<IdWithOwner> {
     let receivable = confirmed_receivable_id(order).map(|id| (IdKind::Receivable, id));
-    let loan =
-        order.act.as_microfinance().and_then(MicrofinanceAction::new_loan_id).map(|id| (IdKind::Loan, id));
+    let loan = order
+        .act
+        .as_microfinance()
+        .and_then(MicrofinanceAction::new_loan_id)
+        .map(|id| (IdKind::Loan, id.get()));
     let (kind, id) =
         receivable.or(loan).or(recorded_decision_id(order).map(|id| (IdKind::CreditDecision, id)))?;
     Some(IdWithOwner { kind, id, owner: OwningCustomer::from_account(order.account_id) })
@@ -166,8 +169,11 @@ pub fn ids_created_by_command(command_kind: u16, body: &[u8]) -> Vec<IdWithOwner
 
 /// Returns the first loans into which a day-end through this date may convert receivables.
 pub fn ids_created_by_day_end(book: &Book, through: BusinessDate) -> Vec<IdWithOwner> {
-    let loan =
-        |(id, debtor)| IdWithOwner { kind: IdKind::Loan, id, owner: OwningCustomer::from_account(debtor) };
+    let loan = |(id, debtor): (LoanNumber, _)| IdWithOwner {
+        kind: IdKind::Loan,
+        id: id.get(),
+        owner: OwningCustomer::from_account(debtor),
+    };
     book.convertible_receivables(through).take(EVENTS_MAX).map(loan).collect()
 }
 

@@ -46,7 +46,7 @@ use fen_book::home::{Home, Slots, home};
 use fen_book::loan::command::LoanCommand;
 use fen_book::{Account, AccountId, Amount, Book, CreateTransferStatus, EVENTS_MAX, Transfer, TransferId};
 use fen_json::report::Report;
-use fen_ledger::{LedgerTotals, history};
+use fen_ledger::{LedgerTotals, LoanNumber, history};
 use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
 use prost::Message;
@@ -558,7 +558,7 @@ impl ShardReader<'_> {
     }
 
     async fn read_loans(&self, ids: wire::Ids) -> Result<Bytes, ServeError> {
-        self.run_report(Report::Loans(decode_ids(&ids)?)).await
+        self.run_report(Report::Loans(decode_ids(&ids)?.into_iter().map(LoanNumber).collect())).await
     }
 
     async fn read_loans_of_accounts(&self, ids: wire::Ids) -> Result<Bytes, ServeError> {
@@ -568,7 +568,8 @@ impl ShardReader<'_> {
             let account_loans = |account: &AccountId| book.loans().of_account(*account, book.accounts());
             accounts.iter().flat_map(account_loans).collect::<Vec<_>>()
         });
-        let ids = found.await?.into_iter().map(|id| records::u128_to_wire(id).unwrap_or_default()).collect();
+        let ids =
+            found.await?.into_iter().map(|id| records::u128_to_wire(id.get()).unwrap_or_default()).collect();
         Ok(encode_protobuf(&wire::Ids { ids }))
     }
 
@@ -579,7 +580,7 @@ impl ShardReader<'_> {
         let loan = records::u128_from_wire(query.loan);
         let view = self.read_state(move |shard| {
             let book = shard.shard().book();
-            book.loans().view(loan, book.accounts())
+            book.loans().view(LoanNumber(loan), book.accounts())
         });
         let view = view.await?;
         let moved = |event: wire::Uint128| wire::LoanEventAmount {
@@ -601,7 +602,7 @@ impl ShardReader<'_> {
             let loans = shard.shard().book().loans();
             requested_ids
                 .into_iter()
-                .filter(|id| loans.holds(*id) || loans.contains_event(*id))
+                .filter(|id| loans.holds(LoanNumber(*id)) || loans.contains_event(*id))
                 .collect::<Vec<_>>()
         });
         let ids =
@@ -613,8 +614,12 @@ impl ShardReader<'_> {
         let events = decode_ids(&ids)?;
         self.read_encoded(move |machine| {
             let loans = machine.shard().book().loans();
-            let loan_of =
-                |event| loans.loan_of_event(event).and_then(records::u128_to_wire).unwrap_or_default();
+            let loan_of = |event| {
+                loans
+                    .loan_of_event(event)
+                    .and_then(|loan| records::u128_to_wire(loan.get()))
+                    .unwrap_or_default()
+            };
             wire::Ids { ids: events.into_iter().map(loan_of).collect() }
         })
         .await

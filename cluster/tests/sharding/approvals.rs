@@ -11,7 +11,9 @@ use fen_book::agreement::command::AgreementCommand;
 use fen_book::agreement::lending::DecidedLoan;
 use fen_book::decision::{CreditDecision, DecisionCause, DecisionOutcome, Score, ScoreScale};
 use fen_book::loan::order::{LoanAction, LoanOperation, Opening, OriginationData};
-use fen_book::{AccountId, Amount, BusinessDate, CreateTransferStatus as Status, Transfer};
+use fen_book::{
+    AccountId, Amount, BusinessDate, CreateTransferStatus as Status, LoanNumber, ProductNumber, Transfer,
+};
 use fen_cluster::directory::DirectoryChange;
 use fen_net::CertificateAuthority;
 use futures_util::future::join_all;
@@ -349,9 +351,11 @@ fn decided_loan(id: u128, borrower: AccountId) -> DecidedLoan {
         sandbox: None,
     };
     let facts = OriginationData { decision: id, ..OriginationData::default() };
-    let opening = Opening { product_id: 7, account_id: borrower, amount, facts, ..Opening::default() };
+    let opening =
+        Opening { product_id: ProductNumber(7), account_id: borrower, amount, facts, ..Opening::default() };
     let act = LoanAction::Disburse(Box::new(opening));
-    let order = LoanOperation { id: id + 1, loan_id: id + 2, effective_on: BusinessDate::default(), act };
+    let order =
+        LoanOperation { id: id + 1, loan_id: LoanNumber(id + 2), effective_on: BusinessDate::default(), act };
     DecidedLoan { decision, order }
 }
 

@@ -4,7 +4,7 @@ use super::cluster_pair::{Request, SingleAndShardedClusters, SingleNodeCluster, 
 use super::takings::wait_for_same_loan_security;
 use crate::test_cluster::{BANK, execute_status, pay};
 use fen_book::AccountId;
-use fen_ledger::Direction;
+use fen_ledger::{Direction, LoanNumber};
 use serde_json::{Value, json};
 
 const LOAN: u128 = 400;
@@ -29,7 +29,7 @@ async fn transfer(
 
 /// Reverses the loan's latest event, which has the id of the first posting after the `earlier` ones.
 async fn reverse_latest_event(cluster: &SingleNodeCluster, earlier: usize) {
-    let postings = cluster.client.loan_postings(LOAN, Direction::OldestFirst, 100).await.unwrap();
+    let postings = cluster.client.loan_postings(LoanNumber(LOAN), Direction::OldestFirst, 100).await.unwrap();
     let event = postings[earlier].id.to_string();
     run_on(cluster, &json!({"op": "reverse", "id": 90, "loan_id": 400, "event_id": event})).await;
 }
@@ -61,8 +61,12 @@ async fn calls_count_across_a_split_and_a_closed_guarantor_is_refunded_after_reo
 
     clusters.add_shard(2).await;
     run(&mut clusters, day_end("2026-05-02")).await;
-    let postings =
-        clusters.sharded_cluster.client.loan_postings(LOAN, Direction::OldestFirst, 100).await.unwrap();
+    let postings = clusters
+        .sharded_cluster
+        .client
+        .loan_postings(LoanNumber(LOAN), Direction::OldestFirst, 100)
+        .await
+        .unwrap();
     run(&mut clusters, guarantee("call_guarantee", Some(("id", 2)))).await;
     let security = wait_for_same_loan_security(&clusters, &customers).await;
     assert!(security[2].contains(r#""called":"400""#), "{security:?}");

@@ -98,7 +98,7 @@ async fn receivable_whose_id_is_taken_becomes_a_loan_with_another_id() {
 
     assert_eq!(borrowers(&clusters, "lookup_loans", &[earlier, later].concat()).await, [Some(other); 6]);
     let converted = clusters.sharded_cluster.client.account_loan_ids(debtor).await.unwrap();
-    let converted: Vec<String> = converted.iter().map(u128::to_string).collect();
+    let converted: Vec<String> = converted.iter().map(ToString::to_string).collect();
     assert_eq!(borrowers(&clusters, "lookup_loans", &converted).await, [Some(debtor); 7]);
     // The statements differ in the generated ids.
     clusters.compare_balances(Duration::from_mins(1)).await.unwrap();

@@ -7,7 +7,7 @@ use crate::test_cluster::{BANK, pay};
 use fen_book::agreement::command::{AgreementAction, AgreementCommand, AgreementOperation};
 use fen_book::microfinance::{MicrofinanceAction, SecurityMessage};
 use fen_book::reversal::reversal_id;
-use fen_book::{AccountId, BusinessDate, Transfer, TransferId};
+use fen_book::{AccountId, BusinessDate, LoanNumber, Transfer, TransferId};
 use serde_json::Value;
 use std::time::Duration;
 use tokio::time::Instant;
@@ -152,7 +152,7 @@ async fn cross_shard_loan_security_behaves_as_on_one_shard() {
     assert_eq!(wait_for_same_loan_security(&clusters, &customers).await[4..], ["0", "49114", "40786"]);
 
     let act = AgreementAction::Microfinance(MicrofinanceAction::Message(Box::new(
-        SecurityMessage::outbox_query(400),
+        SecurityMessage::outbox_query(LoanNumber(400)),
     )));
     let order = AgreementOperation { account_id: vendor, effective_on: BusinessDate::default(), act };
     let rejection = clusters

@@ -1,6 +1,7 @@
 //! Queries about one loan.
 
-use super::requests::{LendingError, LoanNumber};
+use super::requests::LendingError;
+use crate::LoanNumber;
 use crate::past::HistorySource as _;
 use crate::{Ledger, LedgerResult};
 use fen_book::loan::order::Reschedule;
@@ -14,7 +15,7 @@ impl Ledger {
     /// # Errors
     /// Returns [`LedgerError::Stopped`](crate::LedgerError::Stopped) if the ledger has stopped.
     pub fn lookup_loan(&self, loan: LoanNumber) -> LedgerResult<Option<LoanView>> {
-        Ok(self.lookup_loans(&[loan.0])?.pop().flatten())
+        Ok(self.lookup_loans(&[loan])?.pop().flatten())
     }
 
     /// Quotes the amount that settles a loan on a date, if nothing is paid or charged before then.
@@ -23,7 +24,7 @@ impl Ledger {
     /// Returns [`LendingError::Rejected`] if the loan does not exist, was not drawn or was written off, or if
     /// the date precedes the business date.
     pub fn quote_payoff(&self, loan: LoanNumber, on: Day) -> Result<PayoffQuote, LendingError> {
-        self.look(move |book| book.loans().quote_payoff(loan.0, Some(on), book.accounts()))?
+        self.look(move |book| book.loans().quote_payoff(loan, Some(on), book.accounts()))?
             .map_err(LendingError::Rejected)
     }
 
@@ -37,7 +38,7 @@ impl Ledger {
         change: Reschedule,
         effective_on: Option<Day>,
     ) -> Result<LoanView, LendingError> {
-        self.look(move |book| book.preview_reschedule(loan.0, change, effective_on))?
+        self.look(move |book| book.preview_reschedule(loan, change, effective_on))?
             .map_err(LendingError::Rejected)
     }
 
@@ -46,6 +47,6 @@ impl Ledger {
     /// # Errors
     /// Returns [`LedgerError::Stopped`](crate::LedgerError::Stopped) if the ledger has stopped.
     pub fn lookup_loan_pricing(&self, loan: LoanNumber) -> LedgerResult<Option<LoanPricing>> {
-        self.look(move |book| book.loans().pricing(loan.0, book.accounts()))
+        self.look(move |book| book.loans().pricing(loan, book.accounts()))
     }
 }

@@ -5,16 +5,8 @@ use fen_book::loan::order::{LoanAction, LoanOperation, Opening, OriginationData}
 use fen_book::loan::product::SpecifiedTerms;
 use fen_book::loan::product_status::ProductStatus;
 use fen_book::loan::status::LoanStatus;
-use fen_book::{AccountId, Amount, BusinessDate, TransferId};
+use fen_book::{AccountId, Amount, BusinessDate, LoanNumber, ProductNumber, TransferId};
 use fen_terms::Day;
-
-/// The id of a loan or credit line.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
-pub struct LoanNumber(pub u128);
-
-/// The id of a loan product.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
-pub struct ProductNumber(pub u128);
 
 /// Identifies one operation on a loan.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -39,7 +31,7 @@ impl LoanRequest {
     /// Returns the operation that this request makes with an action, for a batch or a preview.
     pub fn operation(self, act: LoanAction) -> LoanOperation {
         let effective_on = BusinessDate::new(self.effective_on.map_or(0, Day::number));
-        LoanOperation { id: self.id.get(), loan_id: self.loan.0, effective_on, act }
+        LoanOperation { id: self.id.get(), loan_id: self.loan, effective_on, act }
     }
 }
 
@@ -50,7 +42,7 @@ pub struct NewLoan(Opening);
 impl NewLoan {
     /// Creates a loan of `amount` minor units, to be disbursed to `account`.
     pub fn new(product: ProductNumber, account: AccountId, amount: Amount) -> Self {
-        Self(Opening { product_id: product.0, account_id: account, amount, ..Opening::default() })
+        Self(Opening { product_id: product, account_id: account, amount, ..Opening::default() })
     }
 
     /// Sets the terms that the product leaves open, such as the rate and the number of instalments.

@@ -6,7 +6,7 @@ use fen_book::non_money::LIMIT_CODE;
 use fen_ledger::agreements::{AgreementAction, AgreementCommand, AgreementOperation, AgreementStatus};
 use fen_ledger::{
     Account, AccountFlags, AccountId, Amount, Change, Code, FeedPage, FeedPosition, FeedRequest, Ledger,
-    LedgerCode, LedgerError, Timestamp, Transfer, TransferId,
+    LedgerCode, LedgerError, ProductNumber, Timestamp, Transfer, TransferId,
 };
 use fen_store::disk::{Disk as _, MemoryDisk};
 
@@ -53,7 +53,10 @@ fn check(world: &HistoryFixture) {
         pages(&world.ledger, FeedRequest { code: Some(2), limit: 100_000, ..FeedRequest::default() });
     let expected: Vec<Transfer> = all.iter().filter(|transfer| transfer.code.get() == 2).copied().collect();
     assert!(transfers(&code_pages) == expected);
-    let none = pages(&world.ledger, FeedRequest { product: Some(7), limit: 100, ..FeedRequest::default() });
+    let none = pages(
+        &world.ledger,
+        FeedRequest { product: Some(ProductNumber(7)), limit: 100, ..FeedRequest::default() },
+    );
     assert!(none.iter().all(|page| page.changes.is_empty()));
 }
 

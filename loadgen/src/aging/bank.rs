@@ -12,7 +12,7 @@ use fen_book::slots::hash_of;
 use fen_book::{
     Account, AccountFlags, AccountId, Amount, BusinessDate, Code, LedgerCode, Transfer, TransferId,
 };
-use fen_ledger::{AllCreated, Ledger};
+use fen_ledger::{AllCreated, Ledger, LoanNumber, ProductNumber};
 use fen_terms::{Amortisation, Percent, Period, PeriodUnit, Rate};
 
 pub(super) const DAYS_PER_YEAR: u64 = 365;
@@ -126,8 +126,13 @@ impl AgingBank {
             rate: Percent::new(4, 100).map(Rate::daily),
             ..SpecifiedTerms::default()
         };
-        let product =
-            Product { id: PRODUCT_ID, ledger: CNY_LEDGER, terms, collects: true, ..Product::default() };
+        let product = Product {
+            id: ProductNumber(PRODUCT_ID),
+            ledger: CNY_LEDGER,
+            terms,
+            collects: true,
+            ..Product::default()
+        };
         ledger.loans(&LoanCommand::PutProduct(Box::new(product)))?;
         Ok(())
     }
@@ -135,7 +140,7 @@ impl AgingBank {
     fn build_disbursement(&self, day: u64, number: u64) -> LoanOperation {
         let random = hash_of(u128::from(number));
         let opening = Opening {
-            product_id: PRODUCT_ID,
+            product_id: ProductNumber(PRODUCT_ID),
             account_id: self.borrower_account_id(number),
             amount: Amount::new(100_000 + u128::from(random % 2_900_000)),
             terms: SpecifiedTerms {
@@ -146,7 +151,7 @@ impl AgingBank {
         };
         LoanOperation {
             id: self.generate_id(GeneratedIdKind::Disbursement, day, number),
-            loan_id: self.generate_id(GeneratedIdKind::Loan, day, number),
+            loan_id: LoanNumber(self.generate_id(GeneratedIdKind::Loan, day, number)),
             effective_on: business_date_of_day(day),
             act: LoanAction::Disburse(Box::new(opening)),
         }
@@ -188,7 +193,7 @@ impl AgingBank {
                 );
                 orders.push(LoanOperation {
                     id,
-                    loan_id,
+                    loan_id: LoanNumber(loan_id),
                     effective_on: business_date_of_day(day),
                     act: LoanAction::WriteOff,
                 });

@@ -21,10 +21,10 @@ use crate::loans::{BorrowerLoanTerms, Borrowers, PRODUCT_ID, day_from_march_offs
 use crate::payment_file::FileSubmission;
 use crate::scenario::lending::{business_date, close_days, create_product};
 use fen_api::ClusterConnection;
-use fen_book::loan::order::{LoanAction, LoanId, LoanOperation};
+use fen_book::loan::order::{LoanAction, LoanOperation};
 use fen_book::payment_files::BatchFile;
 use fen_connection::Connection;
-use fen_ledger::{AccountId, Amount, EVENTS_MAX, LoanCommand};
+use fen_ledger::{AccountId, Amount, EVENTS_MAX, LoanCommand, LoanNumber};
 use fen_payments::ledger::ConnectedLedger;
 use fen_payments::values::{format_decimal, format_id};
 use fen_terms::{Day, Period, PeriodUnit};
@@ -44,7 +44,7 @@ const REPAYMENT_ID_TAG: u128 = 2 << 60;
 /// A generated loan that is repaid in two daily instalments.
 #[derive(Clone, Copy)]
 struct TwoInstalmentLoan {
-    id: LoanId,
+    id: LoanNumber,
     account: AccountId,
     terms: BorrowerLoanTerms,
 }
@@ -70,7 +70,7 @@ impl TwoInstalmentLoan {
     }
 
     fn build_operation(self, kind: u128, today: u64, act: LoanAction) -> LoanOperation {
-        LoanOperation { id: self.id | kind, loan_id: self.id, effective_on: business_date(today), act }
+        LoanOperation { id: self.id.get() | kind, loan_id: self.id, effective_on: business_date(today), act }
     }
 }
 
@@ -83,7 +83,7 @@ fn generate_and_record_loan(load: &mut ClusterLoadGenerator<'_>, shard: usize) -
     load.issued_id_count += 1;
     let account = &mut load.accounts[shard][borrower];
     let loan = TwoInstalmentLoan {
-        id: account.id.get() + u128::from(load.issued_id_count),
+        id: LoanNumber(account.id.get() + u128::from(load.issued_id_count)),
         account: account.id,
         terms,
     };
@@ -213,7 +213,7 @@ fn write_disbursement_file(
             account,
             terms: BorrowerLoanTerms { principal, periods, daily_rate_bps },
         } = generate_and_record_loan(load, shard);
-        let (account, loan) = (format_id(account.get()), format_id(id));
+        let (account, loan) = (format_id(account.get()), format_id(id.get()));
         let (number, amount) = (load.issued_id_count, format_decimal(u128::from(principal), 2));
         let _infallible =
             writeln!(text, "P-{number},{account},{loan},{amount},{periods},0.0{daily_rate_bps}");

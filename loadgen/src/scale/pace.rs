@@ -7,10 +7,10 @@ use super::nodes::ScaleCluster;
 use crate::error::{LoadError, LoadResult};
 use crate::timing::ResponseTimings;
 use fen_api::{Client, wire};
-use fen_book::loan::order::LoanId;
 use fen_book::loan::status::LoanStatus;
 use fen_ledger::{
-    Account, AccountId, CreateAccountStatus, CreateTransferStatus, EVENTS_MAX, LoanCommand, Transfer,
+    Account, AccountId, CreateAccountStatus, CreateTransferStatus, EVENTS_MAX, LoanCommand, LoanNumber,
+    Transfer,
 };
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
@@ -23,7 +23,7 @@ pub(super) enum ShardCommand {
     CreateTransfers(Vec<Transfer>),
     Loans(LoanCommand),
     LookUpAccounts(Vec<AccountId>),
-    LookUpLoans(Vec<LoanId>),
+    LookUpLoans(Vec<LoanNumber>),
 }
 
 /// The number of commands to send to each shard, the interval between them, and the limits that indicate overload.

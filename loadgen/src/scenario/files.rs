@@ -262,7 +262,7 @@ fn build_payment_file_item(
     PaymentFileItem {
         borrower_number,
         account: format_id(borrowers.account_id(borrower_number).get()),
-        loan: format_id(borrowers.loan_id(borrower_number, 0)),
+        loan: format_id(borrowers.loan_id(borrower_number, 0).get()),
         amount: format_decimal(u128::from(amount), 2),
         periods: terms.periods,
         daily_rate_bps: terms.daily_rate_bps,

@@ -17,7 +17,7 @@ use fen_book::loan::bank_days::explicit_value_date;
 use fen_book::loan::codes::EVENT_CODE;
 use fen_connection::{Connection, report_query};
 use fen_ledger::search::{Bounds, SEARCH_LIMIT_MAX};
-use fen_ledger::{AccountId, Code, LoanId, Period, Transfer, TransferSearch};
+use fen_ledger::{AccountId, Code, LoanNumber, Period, Transfer, TransferSearch};
 use fen_terms::Day;
 use fen_workflows::loan::{ComponentAmounts, InstalmentView, LoanResponse, MinorUnits};
 use std::collections::HashSet;
@@ -129,7 +129,7 @@ pub const INSTALMENT_COLUMNS: [(&str, ColumnKind); 18] = [
 /// The data taken from a loan's first draw.
 #[derive(Clone, Copy)]
 struct FirstDisbursement {
-    loan: LoanId,
+    loan: LoanNumber,
     ledger: u32,
     date: Day,
 }
@@ -323,7 +323,7 @@ fn fetch_first_disbursements(
             let is_selected = ledgers.is_empty() || ledgers.contains(&ledger.get());
             if is_selected && seen.insert(loan) {
                 let date = explicit_value_date(transfer).unwrap_or(Day::MIN);
-                all.push(FirstDisbursement { loan, ledger: ledger.get(), date });
+                all.push(FirstDisbursement { loan: LoanNumber(loan), ledger: ledger.get(), date });
             }
         }
         after = next;

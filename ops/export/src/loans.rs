@@ -16,7 +16,9 @@ use fen_json::loan_reply::LoanResponse;
 use fen_json::report::feed::write_non_monetary_record;
 use fen_ledger::feed::CHANGES_MAX;
 use fen_ledger::past::HistorySource as _;
-use fen_ledger::{Change, FeedRequest, Ledger, LoanCommand, LoanId, Transfer, TransferId, loan_posting};
+use fen_ledger::{
+    Change, FeedRequest, Ledger, LoanCommand, LoanNumber, ProductNumber, Transfer, TransferId, loan_posting,
+};
 use std::collections::HashSet;
 use std::io::Write;
 use std::path::Path;
@@ -80,8 +82,8 @@ fn write(ledger: &Ledger, out: &mut dyn Write, destination: &Path) -> Result<Exp
 /// The loans seen so far, in order of opening.
 #[derive(Default)]
 struct SeenLoans {
-    ids: HashSet<LoanId>,
-    ids_in_opening_order: Vec<LoanId>,
+    ids: HashSet<LoanNumber>,
+    ids_in_opening_order: Vec<LoanNumber>,
 }
 
 impl SeenLoans {
@@ -131,11 +133,12 @@ fn as_first_loan_posting(change: &Change) -> Option<&Transfer> {
 }
 
 fn to_command_record(event: LoanOperation, posting: &Transfer) -> NonMoneyRecord {
-    let product_id = if let LoanAction::Disburse(opening) = &event.act { opening.product_id } else { 0 };
+    let product_id =
+        if let LoanAction::Disburse(opening) = &event.act { opening.product_id } else { ProductNumber::ZERO };
     NonMoneyRecord {
         code: posting.code,
         ledger: posting.ledger,
-        about: event.loan_id,
+        about: event.loan_id.get(),
         product_id,
         day: event.effective_on,
         stamp: posting.timestamp,

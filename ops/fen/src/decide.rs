@@ -17,6 +17,7 @@ use clap::Args;
 use fen_connection::{Connection, ConnectionError};
 use fen_credit::{FeatureReader, ScorerScratch, open_policy};
 use fen_export::LedgerAddress;
+use fen_ledger::ProductNumber;
 use fen_tabular::TextReader;
 use fen_workflows::credit;
 use fen_workflows::credit::case::{self, ApplicationLineErrors, CreditApplication, ParseContext};
@@ -174,7 +175,8 @@ impl<'b> CreditApplicationDecider<'b> {
             let reason = "the policy has a sandbox, whose usage the ledger tracks: --data or --endpoint";
             return Err(Failure::usage(reason));
         }
-        let recorder = books.map(|books| DecisionRecorder { connection: books, product: disburse });
+        let recorder =
+            books.map(|books| DecisionRecorder { connection: books, product: disburse.map(ProductNumber) });
         let dir = policy.parent().unwrap_or(Path::new(""));
         Ok(Self { decision_service: credit::DecisionService::new(decider, dir, recorder), is_json_output })
     }

@@ -14,7 +14,7 @@ use crate::print;
 use clap::{Args, Subcommand};
 use fen_connection::Connection;
 use fen_customers::CustomerFile;
-use fen_ledger::{AccountId, TransferId};
+use fen_ledger::{AccountId, LoanNumber, TransferId};
 use fen_paper::{
     CustomerDocument, DocumentError, DocumentFormat, DocumentSettings, DocumentSource, Fonts, Language,
     SentStatementDirectory, StatementCounts, StatementDateRange, StatementRun, StatementRunError,
@@ -92,7 +92,7 @@ enum DocumentCommand {
     Schedule {
         /// The loan.
         #[arg(value_parser = parse_id_or_iban)]
-        loan: u128,
+        loan: LoanNumber,
         #[command(flatten)]
         to: DocumentDestination,
     },
@@ -102,7 +102,7 @@ enum DocumentCommand {
     Reminder {
         /// The loan.
         #[arg(value_parser = parse_id_or_iban)]
-        loan: u128,
+        loan: LoanNumber,
         #[command(flatten)]
         to: DocumentDestination,
     },
@@ -115,7 +115,7 @@ enum DocumentCommand {
         account: Option<u128>,
         /// The loan.
         #[arg(long, value_name = "LOAN", value_parser = parse_id_or_iban)]
-        loan: Option<u128>,
+        loan: Option<LoanNumber>,
         /// The day from which the rate applies [default: the business date].
         #[arg(long, value_name = "DATE", value_parser = parse_day)]
         from: Option<Day>,
@@ -242,7 +242,7 @@ impl DocumentContext {
 /// Writes the reminder letter of each overdue loan into a folder, as a PDF.
 pub(crate) fn write_reminders(
     options: &DocumentOptions,
-    loans: &[u128],
+    loans: &[LoanNumber],
     folder: &Path,
 ) -> Result<(), Failure> {
     let context = DocumentContext::open(options)?;
@@ -251,7 +251,7 @@ pub(crate) fn write_reminders(
     let outbox = SentStatementDirectory(folder.to_owned());
     outbox.register(&context.folder).map_err(file_failure(&outbox.0))?;
     for loan in loans {
-        let document = match context.document_source().build_reminder(*loan) {
+        let document = match context.document_source().build_reminder(loan.get()) {
             // The borrower has paid since the list was read.
             Err(DocumentError::NothingToReport(_)) => continue,
             document => document?,
@@ -362,14 +362,14 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
             write_document(to, json, |source| source.build_receipt(TransferId::new(*payment)))
         }
         DocumentCommand::Schedule { loan, to } => {
-            write_document(to, json, |source| source.build_schedule(*loan))
+            write_document(to, json, |source| source.build_schedule(loan.get()))
         }
         DocumentCommand::Reminder { loan, to } => {
-            write_document(to, json, |source| source.build_reminder(*loan))
+            write_document(to, json, |source| source.build_reminder(loan.get()))
         }
         DocumentCommand::Rate { account, loan, from, to } => {
             write_document(to, json, |source| match (loan, account) {
-                (Some(loan), _) => source.build_loan_rate_notice(*loan, *from),
+                (Some(loan), _) => source.build_loan_rate_notice(loan.get(), *from),
                 (None, account) => {
                     source.build_deposit_rate_notice(AccountId::new(account.unwrap_or_default()), *from)
                 }

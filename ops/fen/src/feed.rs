@@ -11,7 +11,7 @@ use crate::ids;
 use clap::Args;
 use fen_api::{records, wire};
 use fen_json::report;
-use fen_ledger::{FeedPosition, FeedRequest, Ledger};
+use fen_ledger::{FeedPosition, FeedRequest, Ledger, ProductNumber};
 use fen_store::disk::{OpenError, RealDisk};
 use std::collections::BTreeSet;
 use std::path::Path;
@@ -50,7 +50,7 @@ pub(crate) struct Arguments {
     code: Option<u16>,
     /// Only this loan product's transfers and control accounts.
     #[arg(long, value_parser = ids::parse_id_or_iban)]
-    product: Option<u128>,
+    product: Option<ProductNumber>,
     /// Print at most this many changes [default: all].
     #[arg(long)]
     limit: Option<u64>,
@@ -157,7 +157,7 @@ async fn run_on_cluster(arguments: &Arguments, reach: &ClusterArgs) -> Result<Ex
         from: arguments.from.clone().unwrap_or_default(),
         ledger: arguments.ledger,
         code: arguments.code.map(u32::from),
-        product_id: arguments.product.map(|id| records::u128_to_wire(id).unwrap_or_default()),
+        product_id: arguments.product.map(|id| records::u128_to_wire(id.get()).unwrap_or_default()),
         follow: arguments.follow,
         limit: 0,
     };

@@ -14,7 +14,7 @@ use crate::ids::parse_id_or_iban;
 use crate::microfinance::takings::{format_takings_loan, format_takings_loans};
 use crate::print::{self, Table};
 use clap::{Args, Subcommand};
-use fen_book::AccountId;
+use fen_book::{AccountId, LoanNumber};
 use fen_connection::{Connection, report_query};
 use fen_workflows::loan::{InstalmentView, MinorUnits};
 use fen_workflows::takings;
@@ -37,7 +37,7 @@ pub(crate) struct Arguments {
     act: Option<LoanSubcommand>,
     /// The loan's id: decimal, 0x hexadecimal or a UUID.
     #[arg(value_name = "LOAN", required = true, value_parser = parse_id_or_iban)]
-    loan: Option<u128>,
+    loan: Option<LoanNumber>,
     #[command(flatten)]
     books: LedgerArguments,
 }
@@ -72,7 +72,7 @@ enum LoanSubcommand {
 /// Runs the command.
 pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     let Some(command) = &arguments.act else {
-        return show_loan(arguments.loan.unwrap_or_default(), &*arguments.books.open()?, json);
+        return show_loan(arguments.loan.unwrap_or_default().get(), &*arguments.books.open()?, json);
     };
     match command {
         LoanSubcommand::List { account, books } => list_account_loans(*account, &*books.open()?, json),
@@ -93,8 +93,9 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
 }
 
 fn show_loan(id: u128, connection: &dyn Connection, json: bool) -> Result<Exit, Failure> {
-    let Some(loan) = connection.loan(id)? else {
-        let found = takings::find_takings_loan(connection, id)?.ok_or_else(|| not_found(id))?;
+    let Some(loan) = connection.loan(LoanNumber(id))? else {
+        let found = takings::find_takings_loan(connection, LoanNumber(id))?
+            .ok_or_else(|| not_found(LoanNumber(id)))?;
         return print_result(json, &found, &format_takings_loan(&found));
     };
     if json {
@@ -133,16 +134,16 @@ fn list_account_loans(account: u128, connection: &dyn Connection, json: bool) ->
 }
 
 /// Explains why a command for loans with instalments has not found its loan.
-fn missing_loan_error(connection: &dyn Connection, loan: u128) -> Failure {
+fn missing_loan_error(connection: &dyn Connection, loan: LoanNumber) -> Failure {
     if !matches!(takings::find_takings_loan(connection, loan), Ok(Some(_))) {
         return not_found(loan);
     }
-    Failure::rejected(translate!("cli-microfinance-is-a-takings-loan", loan = print::format_id(loan)))
+    Failure::rejected(translate!("cli-microfinance-is-a-takings-loan", loan = print::format_id(loan.get())))
         .with_help(text!("cli-microfinance-use-fen-takings"))
 }
 
-fn not_found(loan: u128) -> Failure {
-    Failure::not_found(translate!("cli-common-loan-does-not-exist", loan = print::format_id(loan)))
+fn not_found(loan: LoanNumber) -> Failure {
+    Failure::not_found(translate!("cli-common-loan-does-not-exist", loan = print::format_id(loan.get())))
         .with_help(text!("cli-loan-fen-customer-lists-loans-of-customer"))
 }
 

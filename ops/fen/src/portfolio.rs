@@ -15,6 +15,7 @@ use fen_book::loan::portfolio::{AGEING_BUCKETS, LoanGroupTotals, Portfolio, Prod
 use fen_connection::report_query;
 use fen_json::report;
 use fen_json::report::format_business_date;
+use fen_ledger::ProductNumber;
 use fen_workflows::formatting;
 
 /// Show the loan portfolio: risk classes, stages, ageing, non-performing ratio, provisions, vintages, and how scoring models
@@ -30,7 +31,7 @@ Scoring models are shown with approval rates, bad loans by score, and drift: how
 pub(crate) struct Arguments {
     /// Only this loan product.
     #[arg(long, value_name = "PRODUCT", value_parser = parse_id_or_iban)]
-    product: Option<u128>,
+    product: Option<ProductNumber>,
     #[command(flatten)]
     books: LedgerArguments,
 }

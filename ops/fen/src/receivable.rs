@@ -16,7 +16,7 @@ use fen_book::agreement::command::AgreementAction;
 use fen_book::receivables::order::{
     LatePaymentTerms, ReceivableAction, ReceivableAssignment, ReceivableOperation,
 };
-use fen_book::{AccountId, Amount};
+use fen_book::{AccountId, Amount, ProductNumber};
 use fen_connection::{Connection, report_query};
 use fen_json::receivables::ReceivableResponse;
 use fen_json::responses::MinorUnits;
@@ -88,7 +88,7 @@ struct ConfirmReceivableArguments {
     penalty_rate: Option<Percent>,
     /// The loan product into which the bank's part is converted if the buyer does not pay by the due date.
     #[arg(long, value_name = "PRODUCT", value_parser = parse_id_or_iban)]
-    overdue_product: Option<u128>,
+    overdue_product: Option<ProductNumber>,
     /// The receivable's id [default: a new one, which is printed].
     #[arg(long, value_name = "ID", value_parser = parse_id_or_iban)]
     id: Option<u128>,
@@ -179,7 +179,7 @@ fn confirm_receivable(options: &ConfirmReceivableArguments, json: bool) -> Resul
         is_elsewhere: false,
         late: LatePaymentTerms {
             penalty_rate: options.penalty_rate.map_or(Ok(0), input::penalty_rate)?,
-            product_id: options.overdue_product.unwrap_or(0),
+            product_id: options.overdue_product.unwrap_or(ProductNumber::ZERO),
         },
     };
     let sent = submit_account_action(connection.as_ref(), *debtor, build_receivable_action(id, act));

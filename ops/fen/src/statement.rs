@@ -14,8 +14,8 @@ use fen_connection::Connection;
 use fen_json::report;
 use fen_json::report::format_business_date;
 use fen_ledger::{
-    Account, AccountId, Balances, Direction, LedgerCode, Period, Statement, StatementLine, StatementQuery,
-    Transfer, TransferFlags, TransferId,
+    Account, AccountId, Balances, Direction, LedgerCode, LoanNumber, Period, Statement, StatementLine,
+    StatementQuery, Transfer, TransferFlags, TransferId,
 };
 use fen_payments::texts::RemittanceStore;
 use fen_terms::Day;
@@ -43,7 +43,7 @@ pub(crate) struct Arguments {
     account: Option<u128>,
     /// Print a loan's statement instead.
     #[arg(long, value_name = "LOAN", value_parser = parse_id_or_iban)]
-    loan: Option<u128>,
+    loan: Option<LoanNumber>,
     #[command(flatten)]
     books: LedgerArguments,
     /// From this business date.
@@ -344,7 +344,7 @@ fn statement_row(line: &StatementLine, account: &Account, remittances: &mut Remi
 /// Prints one loan's statement: all postings of its events, grouped by event.
 fn loan_statement(
     arguments: &Arguments,
-    loan: u128,
+    loan: LoanNumber,
     direction: Direction,
     json: bool,
 ) -> Result<Exit, Failure> {

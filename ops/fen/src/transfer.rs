@@ -11,7 +11,7 @@ use crate::order::{
 };
 use crate::print;
 use clap::Args;
-use fen_book::{Transfer, TransferFlags};
+use fen_book::{LoanNumber, Transfer, TransferFlags};
 use fen_connection::Connection;
 use fen_workflows::order::{self, CommandError};
 use fen_workflows::payment;
@@ -116,7 +116,7 @@ pub(crate) struct ReverseArguments {
     account: Option<u128>,
     /// The loan, if loan events on several shards have this id.
     #[arg(long, value_name = "LOAN", value_parser = parse_id_or_iban)]
-    loan: Option<u128>,
+    loan: Option<LoanNumber>,
     #[command(flatten)]
     books: LedgerArguments,
 }
@@ -285,7 +285,7 @@ pub(crate) fn run_reverse(arguments: &ReverseArguments, json: bool) -> Result<Ex
             )));
         }
         let (id, mut reversal) = payment::build_loan_event_reversal(arguments.id);
-        reversal.loan_id = arguments.loan.unwrap_or(0);
+        reversal.loan_id = arguments.loan.unwrap_or(LoanNumber::ZERO);
         let outcome = require_response(order::execute_loan_command(connection.as_ref(), reversal), None)?;
         if outcome.status == UNKNOWN_LOAN_EVENT_STATUS {
             return Err(Failure::not_found(translate!(

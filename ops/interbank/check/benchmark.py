@@ -39,7 +39,7 @@ ORDERS_PER_REQUEST, IN_FLIGHT_MAX = 500, 2000
 GIVEN_NAMES, FAMILY_NAMES = 10_000, 100_000
 # No payment may time out, however slow the machine is.
 PROFILE = "clock.answer_within_ms = 600_000\nclock.status_request_after_ms = 600_000"
-TRANSACTION_ID = re.compile(rb"TxId>([^<]+)<")
+TRANSACTION_ID = re.compile(rb"(?:CdtTrf><GrpHdr><MsgId>|<OrgnlMsgId>)([^<]+)<")
 SYLLABLES = [consonant + vowel for consonant in "bdfghklmnprstvz" for vowel in "aeiou"]
 
 
@@ -62,7 +62,7 @@ class Benchmark:
         incoming = Transaction("%(id)s", "%(id)s", CENTS, False, "%(id)s", TRANSFER, "%(account)d")
         outgoing = Transaction("%(id)s", "", CENTS, True, "%(id)s", TRANSFER)
         transfer = writer.transfer(incoming, "4711", "%(name)s").replace("Åsa Öberg &amp; Söhne".encode(), b"%(payer)s")
-        self.transfer = re.sub(rb"(<AccptncDtTm>)[^<]+", rb"\1%(time)s", transfer)
+        self.transfer = re.sub(rb"(<AccptncDtTm>|<CreDtTm>)[^<]+", rb"\1%(time)s", transfer)
         self.confirmation, self.settlement = (writer.status(item, SCHEME.settled) for item in (incoming, outgoing))
 
     def respond(self, template: bytes) -> list[bytes]:

@@ -33,6 +33,7 @@ UNKNOWN_ACCOUNT = 9_999_999_999
 def profile(name: str) -> str:
     """Returns the keys that shorten a scheme's clock."""
     keys = {"limits.message_bytes_max": MESSAGE_BYTES_MAX, "clock.status_request_every_ms": 1000}
+    keys["clock.recall_every_ms"] = 1000
     if name == "batch":
         keys |= {"clock.status_request_after_ms": 800, "cycles.every_ms": int(1000 * CYCLE_SECONDS)}
     else:
@@ -179,6 +180,7 @@ class SchemeRunner:
     def verify(self) -> list[str]:
         """Returns the differences between the ledger, the clearing house and the program's reports."""
         bank, problems = self.bank, list(self.house.violations)
+        problems += [f"message {id} was not acknowledged" for id in self.house.receipts_due - self.house.receipts]
         own = [item for item in self.house.transactions.values() if seed_of(item.end_to_end_id) in self.seeds]
         expected = {bank.number(account): cents for seed in self.seeds.values() for account, cents in seed.funds.items()}
         for item in own:
@@ -242,7 +244,8 @@ class SchemeRunner:
 
         def results() -> list[Json]:
             time.sleep(0.05)
-            return [it for it in self.bank.get("/v1/reconciliations")["reconciliations"] if it["statement"] == statement_id]
+            found = self.bank.get("/v1/reconciliations")["reconciliations"]
+            return [it for it in found if it["statement"].startswith(statement_id)]
 
         pump("the statement is reconciled", results)
         result = results()[0]

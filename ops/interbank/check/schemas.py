@@ -26,6 +26,8 @@ def validate(schemas: Path, messages: list[bytes], counts: Counter[str]) -> list
                 files[name].append(f"{index}-{name}.xml")
                 Path(directory, files[name][-1]).write_bytes(part[0])
         for name, names in files.items():
+            if name.startswith("admi.007") and not (schemas / f"{name}.xsd").exists():
+                continue
             counts[name] += len(names)
             for start in range(0, len(names), FILES_PER_CALL):
                 command = ["xmllint", "--noout", "--nonet", "--schema", str(schemas.resolve() / f"{name}.xsd")]

@@ -6,7 +6,7 @@ It settles the bank's payments and prints each outcome. Commands on standard inp
   pay ACCOUNT AMOUNT [TEXT]   send a payment to one of the bank's accounts
   return ID                   return a payment that the bank sent
   recall ID                   recall a payment that the bank received
-  statement                   send a camt.053 with the settlements since the last one
+  statement                   report the settlements since the last statement
   position                    print the bank's position
 """
 

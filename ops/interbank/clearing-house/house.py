@@ -5,7 +5,9 @@
 - A status request for an unknown transaction rejects it, so a copy that arrives later cannot settle.
 - A payment to the bank settles only after the bank has accepted it. So does a return in FedNow; elsewhere a return
   is settled when it is sent.
-- In FedNow, the other bank sends a payment or return that has timed out again, under a new message id.
+- In FedNow, the other bank sends a payment or return that has timed out again, under a new message id. The bank must
+  acknowledge each recall and each response to a recall.
+- A message that breaks a rule of `guidelines` is rejected as a whole.
 - Whatever a correct bank never does is recorded in `violations`.
 """
 
@@ -45,6 +47,9 @@ class House:
         self.recall_rejections: dict[str, str | None] = {}
         """For each of the bank's recalls, why it was rejected."""
         self.open_recalls: set[str] = set()
+        self.receipts_due: set[str] = set()
+        """The ids of the messages that reached the bank and need an admi.007."""
+        self.receipts: set[str] = set()
         self.violations: list[str] = []
 
     @property
@@ -96,11 +101,12 @@ class House:
     def recall(self, payment: Transaction, reason: str) -> None:
         """Asks the bank to return a payment that it received."""
         self.open_recalls.add(payment.id)
-        data = self.writer.recall(new_id(), payment, reason)
+        recall_id = new_id()
+        data = self.writer.recall(recall_id, payment, reason)
 
         def attempt(tries: int) -> None:
             if payment.id in self.open_recalls and tries < RECALL_TRIES_MAX:
-                self.send(payment.end_to_end_id, "recall", data)
+                self.send(payment.end_to_end_id, "recall", data, recall_id)
                 self.timers.after(self.repeat_seconds, lambda: attempt(tries + 1))
 
         attempt(0)
@@ -108,7 +114,11 @@ class House:
     def send_statement(self) -> str:
         """Sends the transactions that settled since the last statement, without faults. Returns the statement's id."""
         statement_id, opening = new_id(), sum(item.signed_cents for item in self.settled[: self.reported])
-        self.deliver(self.writer.statement(statement_id, opening, self.settled[self.reported :]))
+        if self.scheme.is_fednow:
+            self.deliver(self.writer.rollover())
+            self.deliver(self.writer.activity_report(statement_id, self.settled[self.reported :]))
+        else:
+            self.deliver(self.writer.statement(statement_id, opening, self.settled[self.reported :]))
         self.reported = len(self.settled)
         return statement_id
 
@@ -121,12 +131,17 @@ class House:
             self.deliver(self.writer.rejection("NOTPROVIDED", "NOTPROVIDED"))
             return
         for item in items:
+            if item.name == messages.RECEIPT:
+                self.receipts.add(item.original_id)
+                continue
             for delivery in self.network.deliveries(item.end_to_end_id, f"from bank {item.name}"):
                 handler = self.on_corrupt if delivery.is_corrupt else self.on_item
                 self.timers.after(delivery.delay_seconds, functools.partial(handler, item))
 
-    def send(self, subject: str, purpose: str, data: bytes) -> None:
+    def send(self, subject: str, purpose: str, data: bytes, receipt_id: str | None = None) -> None:
         for delivery in self.network.deliveries(subject, f"to bank {purpose}"):
+            if receipt_id and self.scheme.is_fednow and not delivery.is_corrupt:
+                self.receipts_due.add(receipt_id)
             copy = self.network.corrupt(subject, data) if delivery.is_corrupt else data
             self.timers.after(delivery.delay_seconds, functools.partial(self.deliver, copy))
 
@@ -191,7 +206,7 @@ class House:
 
     def on_transaction(self, item: Item) -> None:
         if known := self.transactions.get(item.id):
-            if known.reason != "NOOR" and (known.cents, known.end_to_end_id) != (item.cents, item.end_to_end_id):
+            if known.reason != "AG09" and (known.cents, known.end_to_end_id) != (item.cents, item.end_to_end_id):
                 self.violations.append(f"{item.end_to_end_id}: transaction id {item.id} is used for different payments")
             if known.status == "settled" and not known.is_copy_rejected:
                 known.is_copy_rejected = True
@@ -239,9 +254,13 @@ class House:
         if subject is None or subject.is_from_bank:
             self.violations.append(f"{item.end_to_end_id}: the bank answered {item.original_id}, which it was never sent")
             return
-        if item.status not in ("RJCT", "ACWP", "ACCC", self.scheme.acceptance):
-            self.violations.append(f"{item.end_to_end_id}: the scheme has no response {item.status}")
+        if abs(item.accepted - subject.accepted) > 0.002:
+            self.violations.append(f"{item.end_to_end_id}: the status quotes another time than that of {subject.id}")
+        if item.status not in ("RJCT", "ACWP", self.scheme.acceptance) or (subject.is_unposted and item.status == "RJCT"):
+            if not subject.is_unposted:
+                self.violations.append(f"{item.end_to_end_id}: {item.status} can only follow ACWP")
             return
+        subject.is_unposted |= item.status == "ACWP"
         answer = "rejected" if item.status == "RJCT" else "accepted"
         if subject.answer not in (None, answer):
             self.violations.append(f"{item.end_to_end_id}: the bank both accepted and rejected {subject.id} ({item.reason})")
@@ -265,17 +284,21 @@ class House:
             item.original_id, item.end_to_end_id, 0, True, "NOTPROVIDED", item.original_name or messages.TRANSFER
         )
         self.transactions[unknown.id] = unknown
-        self.reject(unknown, "NOOR")
+        self.reject(unknown, "AG09")
 
     def on_recall(self, item: Item) -> None:
         payment = self.transactions.get(item.original_id)
         if payment is None or not payment.is_from_bank or payment.status != "settled":
             self.violations.append(f"{item.end_to_end_id}: the bank recalled a payment that did not settle")
             return
+        if self.scheme.is_fednow:
+            self.send(payment.end_to_end_id, "receipt", self.writer.receipt(item))
         if item.id not in self.recall_rejections:
             decision = self.network.rng(payment.end_to_end_id, "recall").choice([None, None, "CUST", "AM04"])
             self.recall_rejections[item.id] = "ARDT" if payment.returned_by else decision
         if reason := self.recall_rejections[item.id]:
-            self.send(payment.end_to_end_id, "resolution", self.writer.recall_rejection(item.id, payment, reason))
+            message_id = new_id()
+            data = self.writer.recall_rejection(message_id, item.id, payment, reason)
+            self.send(payment.end_to_end_id, "resolution", data, message_id)
         else:
             self.return_payment(payment, "FOCR")

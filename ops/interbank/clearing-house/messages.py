@@ -11,6 +11,7 @@ from decimal import Decimal
 from typing import Any
 
 import binding
+import guidelines
 from binding import Elements, Unreadable, every, first
 from schemes import Scheme
 from xsdata.models.datatype import XmlDate, XmlDateTime
@@ -18,6 +19,7 @@ from xsdata.models.datatype import XmlDate, XmlDateTime
 TRANSFER, STATUS, STATUS_REQUEST = "pacs.008.001.08", "pacs.002.001.10", "pacs.028.001.03"
 RECALL, RESOLUTION, REJECTION = "camt.056.001.08", "camt.029.001.09", "admi.002.001.01"
 STATEMENT, NOTIFICATION = "camt.053.001.08", "camt.054.001.08"
+REPORT, BROADCAST, RECEIPT = "camt.052.001.08", "admi.004.001.02", "admi.007.001.01"
 
 
 @dataclass(eq=False)
@@ -46,6 +48,8 @@ class Transaction:
     uetr: str | None = None
     """All attempts to make a payment share it, and so do its returns."""
     is_copy_rejected: bool = False
+    is_unposted: bool = False
+    """Whether the bank accepted it without posting, so that further statuses follow."""
 
     @property
     def signed_cents(self) -> int:
@@ -67,6 +71,7 @@ class Item:
     currency: str = ""
     account: str = ""
     accepted: float = 0
+    """The time from which the scheme's clock runs. A status quotes that of its subject."""
     status: str = ""
     reason: str = ""
     uetr: str = ""
@@ -79,6 +84,7 @@ TRANSACTIONS = {
     "pacs.028": ("FIToFIPmtStsReq", "TxInf"),
     "camt.056": ("FIToFIPmtCxlReq", "Undrlyg/TxInf"),
     "camt.029": ("RsltnOfInvstgtn", "CxlDtls/TxInfAndSts"),
+    "admi.007": ("RctAck", "Rpt"),
 }
 
 
@@ -87,7 +93,7 @@ def read(scheme: Scheme, data: bytes) -> list[Item]:
     parts = binding.split(data)
     names = [name for name, _ in parts]
     known = {TRANSFER, STATUS, scheme.return_name, STATUS_REQUEST, RECALL, RESOLUTION} | (
-        {REJECTION} if scheme.is_fednow else set()
+        {REJECTION, RECEIPT} if scheme.is_fednow else set()
     )
     if not names or names[:-1] != [binding.HEADER] * scheme.is_fednow or names[-1] not in known:
         raise Unreadable(f"the scheme has no message {names}")
@@ -95,25 +101,28 @@ def read(scheme: Scheme, data: bytes) -> list[Item]:
     name = names[-1]
     if any(first(header, "MsgDefIdr") != name for header in headers):
         raise Unreadable("the header names another message")
+    if broken := guidelines.check(scheme, name, [element for _, element in parts]):
+        raise Unreadable(f"{name} breaks the scheme's rules: {broken}")
     if name == REJECTION:
         return []
     root_name, path = TRANSACTIONS[name[:8]]
     root = first(document, root_name)
-    message_id = first(root, "GrpHdr/MsgId", "Assgnmt/Id")
-    return [read_item(scheme, name, message_id, node) for node in every(root, path)]
+    return [read_item(scheme, name, root, node) for node in every(root, path)]
 
 
-def read_item(scheme: Scheme, name: str, message_id: str, node: Any) -> Item:
-    amount, accepted = first(node, "IntrBkSttlmAmt", "RtrdIntrBkSttlmAmt"), first(node, "AccptncDtTm")
+def read_item(scheme: Scheme, name: str, root: Any, node: Any) -> Item:
+    message_id = first(root, "GrpHdr/MsgId", "Assgnmt/Id", "MsgId/MsgId")
+    amount = first(node, "IntrBkSttlmAmt", "RtrdIntrBkSttlmAmt")
+    accepted = first(node, "AccptncDtTm", "OrgnlGrpInf/OrgnlCreDtTm") or first(root, "GrpHdr/CreDtTm")
     if amount and amount.value * 100 % 1:
         raise Unreadable("the amount has a fraction of a cent")
-    status = first(node, "TxSts", "TxCxlSts") or ""
+    status = first(node, "TxSts") or first(root, "OrgnlGrpInfAndSts/GrpSts", "Sts/Conf") or ""
     return Item(
         name=name,
         message_id=message_id,
-        id=first(node, "PmtId/TxId", "RtrId", "CxlId") or "",
-        original_id=first(node, "OrgnlGrpInf/OrgnlMsgId" if scheme.is_fednow else "OrgnlTxId") or "",
-        original_name=first(node, "OrgnlGrpInf/OrgnlMsgNmId") or "",
+        id=(first(root, "Case/Id") or message_id) if scheme.is_fednow else first(node, "PmtId/TxId", "RtrId", "CxlId") or "",
+        original_id=first(node, "OrgnlGrpInf/OrgnlMsgId" if scheme.is_fednow else "OrgnlTxId", "RltdRef/Ref") or "",
+        original_name=first(node, "OrgnlGrpInf/OrgnlMsgNmId") or first(root, "OrgnlGrpInf/OrgnlMsgNmId") or "",
         end_to_end_id=first(node, "PmtId/EndToEndId", "OrgnlEndToEndId") or "",
         cents=int(amount.value * 100) if amount else 0,
         currency=amount.ccy if amount else "",
@@ -209,8 +218,15 @@ class Writer:
             RECALL, recall_id, {"FIToFIPmtCxlReq": {"Assgnmt": self.assignment(recall_id), "Undrlyg/TxInf": transaction}}
         )
 
-    def recall_rejection(self, recall_id: str, payment: Transaction, reason: str) -> bytes:
+    def receipt(self, item: Item) -> bytes:
         message_id = new_id()
+        report = {"RltdRef": {"Ref": item.message_id, "MsgNm": item.name}, "ReqHdlg/StsCd": "TS01"}
+        return self.message(RECEIPT, message_id, {"RctAck": {"MsgId/MsgId": message_id, "Rpt": report}})
+
+    def rollover(self) -> bytes:
+        return self.message(BROADCAST, new_id(), {"SysEvtNtfctn/EvtInf": {"EvtCd": "ROLL", "EvtTm": timestamp(time.time())}})
+
+    def recall_rejection(self, message_id: str, recall_id: str, payment: Transaction, reason: str) -> bytes:
         transaction = {
             "CxlStsId": message_id,
             "RslvdCase": {"Id": recall_id, "Cretr/Agt": self.agent(self.scheme.bank)},
@@ -236,6 +252,13 @@ class Writer:
         report = {**self.report(statement_id, settled), "Bal": balances}
         body = {"GrpHdr": {"MsgId": statement_id, "CreDtTm": timestamp(time.time())}, "Stmt": report}
         return self.message(STATEMENT, statement_id, {"BkToCstmrStmt": body})
+
+    def activity_report(self, report_id: str, settled: Sequence[Transaction]) -> bytes:
+        """FedNow's replacement for a statement. It has no balances, and also lists messages that move no money."""
+        now, report = timestamp(time.time()), self.report(report_id, settled)
+        other = {**self.signed(0), "Sts/Cd": "INFO", "BkTxCd/Prtry/Cd": "RCVD", "AddtlInfInd/MsgNmId": BROADCAST}
+        report = {**report, "CreDtTm": now, "Ntry": [*report["Ntry"], other]}
+        return self.message(REPORT, report_id, {"BkToCstmrAcctRpt": {"GrpHdr": {"MsgId": "AADR", "CreDtTm": now}, "Rpt": report}})
 
     def report(self, report_id: str, settled: Sequence[Transaction]) -> Elements:
         entries = [
@@ -271,15 +294,20 @@ class Writer:
         return f'<?xml version="1.0" encoding="UTF-8"?>\n{text}'.encode()
 
     def header(self, message_id: str) -> Elements:
-        agents = {"InstgAgt": self.agent(self.scheme.house), "InstdAgt": self.agent(self.scheme.bank)}
+        agents = {"InstgAgt": self.sender(), "InstdAgt": self.agent(self.scheme.bank)}
         return {"MsgId": message_id, "CreDtTm": timestamp(time.time()), **agents}
 
     def settlement_header(self, item: Transaction) -> Elements:
-        return {**self.header(item.message_id), "NbOfTxs": "1", "IntrBkSttlmDt": today(), "SttlmInf/SttlmMtd": "CLRG"}
+        settlement = {"NbOfTxs": "1", "IntrBkSttlmDt": today(), "SttlmInf/SttlmMtd": "CLRG"}
+        return {**self.header(item.message_id), "CreDtTm": timestamp(item.accepted), **settlement}
 
     def assignment(self, message_id: str) -> Elements:
-        agents = {"Assgnr/Agt": self.agent(self.scheme.house), "Assgne/Agt": self.agent(self.scheme.bank)}
+        agents = {"Assgnr/Agt": self.sender(), "Assgne/Agt": self.agent(self.scheme.bank)}
         return {"Id": message_id, **agents, "CreDtTm": timestamp(time.time())}
+
+    def sender(self) -> Elements:
+        """FedNow passes on the other bank's messages, and a SEPA clearing house sends its own."""
+        return self.agent(self.scheme.other_bank if self.scheme.is_fednow else self.scheme.house)
 
     def original(self, item: Transaction) -> dict[str, Any]:
         group = {"OrgnlMsgId": item.message_id, "OrgnlMsgNmId": item.message_name}

@@ -21,7 +21,7 @@ class Scheme:
     cycle_seconds: float | None = None
     return_name: str = "pacs.004.001.09"
     is_fednow: bool = False
-    """Selects routing numbers, the business application header, admi.002 and a camt.054 for each settlement. The message id
+    """Selects routing numbers, the business application header, the admi messages, camt.052 and camt.054. The message id
     identifies a transaction, a return settles like a payment, and the other bank sends again what has timed out."""
 
 

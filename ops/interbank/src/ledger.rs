@@ -15,7 +15,7 @@ use crate::payment::{PaymentKind, PaymentReason, PaymentRecord, saturating_to_i1
 use crate::record_log::account_customer_number;
 use fen_book::{
     Account, AccountFilter, AccountFlags, AccountId, Amount, Code, CreateTransferStatus, LedgerCode,
-    QueryFilter, Timestamp, Transfer, TransferFlags,
+    LoanNumber, QueryFilter, Timestamp, Transfer, TransferFlags,
 };
 use serde::Deserialize;
 use serde_json::{Value, json};
@@ -155,7 +155,7 @@ impl SchemeLedger {
         if id == 0 || id == u128::MAX {
             return Ok(None);
         }
-        let Some(text) = self.client.lookup_loans(&[id]).await?.pop().flatten() else {
+        let Some(text) = self.client.lookup_loans(&[LoanNumber(id)]).await?.pop().flatten() else {
             return Ok(None);
         };
         let facts = serde_json::from_str(&text).ok().and_then(|loan: LoanResponseFields| {

@@ -1,9 +1,8 @@
 //! The calls of the client API that payments use. Tests implement them on an embedded ledger that fails on demand.
 
 use fen_api::{Client, ClientError};
-use fen_book::loan::order::LoanId;
 use fen_book::{
-    Account, AccountFilter, AccountId, CreateAccountStatus, CreateTransferStatus, QueryFilter,
+    Account, AccountFilter, AccountId, CreateAccountStatus, CreateTransferStatus, LoanNumber, QueryFilter,
     TimestampedStatus, Transfer, TransferId,
 };
 use fen_customers::{CustomerReply, CustomerRequest};
@@ -28,7 +27,7 @@ pub(crate) trait LedgerClient: Send + Sync {
     fn lookup_transfers<'a>(&'a self, ids: &'a [TransferId]) -> LedgerCallFuture<'a, Vec<Option<Transfer>>>;
     fn account_transfers<'a>(&'a self, filter: &'a AccountFilter) -> LedgerCallFuture<'a, Vec<Transfer>>;
     fn query_transfers<'a>(&'a self, filter: &'a QueryFilter) -> LedgerCallFuture<'a, Vec<Transfer>>;
-    fn lookup_loans<'a>(&'a self, ids: &'a [LoanId]) -> LedgerCallFuture<'a, Vec<Option<String>>>;
+    fn lookup_loans<'a>(&'a self, ids: &'a [LoanNumber]) -> LedgerCallFuture<'a, Vec<Option<String>>>;
     fn execute<'a>(&'a self, command: &'a str) -> LedgerCallFuture<'a, String>;
     /// Returns the names in the customers' records, in order.
     fn lookup_customer_names(&self, customers: Vec<u64>) -> LedgerCallFuture<'_, Vec<Option<String>>>;
@@ -65,7 +64,7 @@ impl LedgerClient for Client {
         Box::pin(Self::query_transfers(self, filter))
     }
 
-    fn lookup_loans<'a>(&'a self, ids: &'a [LoanId]) -> LedgerCallFuture<'a, Vec<Option<String>>> {
+    fn lookup_loans<'a>(&'a self, ids: &'a [LoanNumber]) -> LedgerCallFuture<'a, Vec<Option<String>>> {
         Box::pin(Self::lookup_loans(self, ids))
     }
 

@@ -51,11 +51,42 @@ def trial(alert: str) -> Callable[[Trial], Trial]:
     return keep
 
 
-@trial("FenBackupOld")
-def no_backup(bank: Bank, page: Page) -> Iterator[None]:
-    """No backup has been taken yet."""
+def await_problem(bank: Bank, text: str) -> None:
+    """Waits until the status reports a problem."""
+    until(f"the status says '{text}'", lambda: text in run_shell(f"fen cluster status {bank.reach}", bank.folder)[1])
+
+
+def block_key_archive(bank: Bank, page: Page) -> None:
+    """For a while, the nodes can write logs to the archive, but not customer keys."""
+    # A shard archives no keys until it has a customer record.
+    must(f"fen customer {ANNA} --name Anna {bank.reach}", bank.folder)
+    until("the keys are archived", lambda: any(bank.archive.glob("fen/*/customer-keys")))
+    keys = next(bank.archive.glob("fen/*/customer-keys"))
+    must(f"mount -t tmpfs -o ro fen {keys}")
+    must(f"fen customer {ANNA} --name Anne {bank.reach}", bank.folder)
+    await_problem(bank, "cannot archive its customer keys")
+    page.do("journalctl", on=bank.leader(), says="customer key maintenance failed")
+    must(f"umount -l {keys}")
+
+
+@trial("FenNotRestorable")
+def archive_has_a_gap(bank: Bank, page: Page) -> Iterator[None]:
+    """The archive is not mounted, and more entries are written meanwhile than the nodes retain."""
+    block_key_archive(bank, page)
+    ends(bank)
+    until("archiving has started", lambda: any(bank.store.glob("fen/*/1/*/*.log")))
+    must(f"umount -l {bank.archive}")
+    # Write twice as much as the nodes retain for the archive, so that each of them purges its log.
+    bank.customer.pay(16, BATCH)
+    last = max(bank.shard_metrics("fen_group_last_index").values())
+    while min(bank.shard_metrics("fen_group_purged_index").values()) <= last:
+        bank.customer.pay(10, BATCH)
+    bank.mount_archive()
     yield
+    page.do("fen cluster status", says="has a gap")
+    page.do("journalctl", on=bank.leader(), says="cannot archive the log")
     page.do("fen cluster backup")
+    page.do("fen cluster archive")
 
 
 @trial("FenNodeDown")
@@ -256,45 +287,20 @@ def all_clocks_were_wrong(bank: Bank, page: Page) -> Iterator[None]:
     page.do("fen cluster status", says="ahead")
 
 
-@trial("FenKeyArchiveFailing")
-def key_archive_is_read_only(bank: Bank, page: Page) -> Iterator[None]:
-    """The nodes can write logs to the archive, but not customer keys."""
-    # A shard archives no keys until it has a customer record.
-    must(f"fen customer {ANNA} --name Anna {bank.reach}", bank.folder)
-    until("the keys are archived", lambda: any(bank.archive.glob("fen/*/customer-keys")))
-    keys = next(bank.archive.glob("fen/*/customer-keys"))
-    must(f"mount -t tmpfs -o ro fen {keys}")
-    must(f"fen customer {ANNA} --name Anne {bank.reach}", bank.folder)
-    yield
-    page.do("fen cluster status", says="cannot archive its customer keys")
-    page.do("journalctl", on=bank.leader(), says="customer key maintenance failed")
-    must(f"umount -l {keys}")
-
-
-@trial("FenArchiveBehind")
-def archive_is_unmounted(bank: Bank, page: Page) -> Iterator[None]:
-    """The archive's file system is not mounted."""
-    must(f"umount -l {bank.archive}")
-    yield
-    page.do("fen cluster status")
-    page.do("journalctl", on=bank.leader(), says="cannot archive the log")
-    bank.mount_archive()
-
-
-@trial("FenArchiveGap")
-def archive_has_a_gap(bank: Bank, page: Page) -> Iterator[None]:
-    """More entries were written during the outage than the nodes retain."""
-    until("archiving has started", lambda: any(bank.store.glob("fen/*/1/*/*.log")))
-    must(f"umount -l {bank.archive}")
-    # Write twice as much as the nodes retain for the archive, so that each of them purges its log.
+@trial("FenDataCorrupt")
+def checkpoint_is_corrupt(bank: Bank, page: Page) -> Iterator[None]:
+    """A node finds its shard's checkpoint overwritten when it starts."""
+    damaged = bank.machines[3]
     bank.customer.pay(16, BATCH)
-    last = max(bank.shard_metrics("fen_group_last_index").values())
-    while min(bank.shard_metrics("fen_group_purged_index").values()) <= last:
-        bank.customer.pay(10, BATCH)
-    bank.mount_archive()
+    until("there is a checkpoint", lambda: min(bank.shard_metrics("fen_group_purged_index").values()) > 0)
+    damaged.stop()
+    for file in damaged.disk.glob("fen/shards/1/*/checkpoint/*"):
+        file.write_bytes(b"x" * file.stat().st_size)
+    damaged.start()
     yield
-    page.do("fen cluster backup")
-    page.do("fen cluster archive")
+    until("the ledger is repaired", lambda: "repaired" in damaged.journal.read_text())
+    page.do("journalctl", on=damaged, says="corrupt")
+    page.do("fen verify")
 
 
 @trial("FenOverloaded")
@@ -571,7 +577,7 @@ def main() -> None:
             if bank is None:
                 bank_directory = folder / alert
                 bank_directory.mkdir()
-                bank = Bank(bank_directory, has_backup=alert != "FenBackupOld")
+                bank = Bank(bank_directory)
             reported = run(bank, Page(bank, alert, options.show))
         except CheckFailed as astray:
             failed += 1

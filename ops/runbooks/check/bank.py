@@ -272,7 +272,7 @@ class Customer(threading.Thread):
 class Bank:
     """A cluster on three machines, created as the guide describes."""
 
-    def __init__(self, folder: Path, has_backup: bool) -> None:
+    def __init__(self, folder: Path) -> None:
         self.folder, self.others = folder, list[subprocess.Popen[bytes]]()
         self.store, self.archive = folder / "store", folder / "archive"
         (self.store / "fen").mkdir(parents=True)
@@ -285,8 +285,7 @@ class Bank:
         until("the cluster is initialised", lambda: run_shell("fen cluster init bank/node-*/node.toml", folder)[0] == 0)
         for words in (f"{OURS} --bank --code 1001", str(ANNA)):
             must(f"fen account open {words} --currency CNY {self.reach}", folder)
-        if has_backup:
-            must(f"fen cluster backup backup {self.reach}", folder)
+        must(f"fen cluster backup backup {self.reach}", folder)
         self.customer = Customer(self.addresses, folder / "bank/operator")
         self.customer.start()
         self.prometheus = Prometheus(folder)

@@ -125,9 +125,14 @@ class Site:
         status: dict[str, Any] = json.loads(output or "{}")
         return status
 
-    def await_health(self) -> None:
-        """Waits until the cluster has no problem and no change in progress."""
-        until("all is well", lambda: (status := self.status()).get("troubles") == [] and not status["under_way"])
+    def await_health(self, tolerated: str = "") -> None:
+        """Waits until the cluster has no change in progress, and no problem other than the one with this code."""
+
+        def is_healthy() -> bool:
+            status = self.status()
+            return bool(status) and set(status["problem_codes"]) <= {tolerated} and not status["under_way"]
+
+        until("all is well", is_healthy)
 
     def pay(self, payments: Iterable[Payment]) -> None:
         """Submits payments one at a time. Each must be posted, or exist already."""
@@ -321,9 +326,10 @@ def lose_shard(root: Path, last_replica: str) -> None:
     suspense = "" if last_replica == "current" else next(one for one in page.commands if one.startswith("--suspense "))
     result = json.loads(page.run(bank, "fen cluster recover-shard /backup", more=f"{suspense} --accept-data-loss --json"))
     bank.start(node)
-    bank.await_health()
+    bank.await_health(tolerated="not_restorable")
     page.run(bank, "fen verify --endpoint")
     page.run(bank, "fen cluster backup")
+    bank.await_health()
     if last_replica == "current":
         require(result["source"] == "replica" and not result["suspended"], "the last replica has everything")
     else:

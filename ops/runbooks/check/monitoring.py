@@ -16,8 +16,8 @@ ADDRESS = "127.0.0.1:9090"
 # A node takes two seconds to report that it has no quorum.
 SCRAPE_SECONDS = 3
 FACTOR = 60
-# One of these has a window of a day, and the other needs many samples.
-FACTORS = {"FenCommandSkipped": 3_600, "FenFrequentElections": 10}
+# These have a window of a day, need many samples, or must outlast the pause between two checks of the archive.
+FACTORS = {"FenCommandSkipped": 3_600, "FenDataCorrupt": 3_600, "FenFrequentElections": 10, "FenNotRestorable": 4}
 # The minimum duration after scaling, because Prometheus needs several scrapes.
 FOR_SECONDS_MIN, WINDOW_SECONDS_MIN = 10, 20
 UNITS = {"s": 1, "m": 60, "h": 3_600, "d": 86_400}
@@ -46,7 +46,7 @@ def with_short_durations(rules: str) -> str:
             line = re.sub(r"for: (\d+)([smhd])", waits, line)
         elif "expr: " in line:
             line = re.sub(r"\[(\d+)([smhd])\]", shorten_window, line)
-            line = re.sub(r"(?<=_seconds\) > )\d{2,}|(?<=\], )\d+", is_old, line)
+            line = re.sub(r"(?<=_seconds\) > )\d{2,}|(?<=\}\)\) > )\d{2,}|(?<=\], )\d+", is_old, line)
         lines.append(line)
     return "\n".join(lines) + "\n"
 

@@ -10,7 +10,7 @@ use fen_book::{
 };
 use fen_connection::Connection;
 use fen_json::product_values::read_product;
-use fen_ledger::{Ledger, Timestamp};
+use fen_ledger::{Ledger, LoanNumber, ProductNumber, Timestamp};
 use fen_terms::Day;
 use serde_json::json;
 use std::sync::Arc;
@@ -82,10 +82,10 @@ fn open_accounts(connection: &dyn Connection) {
 fn disburse_loans(connection: &dyn Connection) {
     let disbursement = |number: u128| LoanOperation {
         id: 1 << 100 | number,
-        loan_id: FIRST_LOAN + number,
+        loan_id: LoanNumber(FIRST_LOAN + number),
         effective_on: second_day_of_month(3),
         act: LoanAction::Disburse(Box::new(Opening {
-            product_id: 1,
+            product_id: ProductNumber(1),
             account_id: AccountId::new(account(number)),
             amount: Amount::new(principal(number)),
             ..Opening::default()

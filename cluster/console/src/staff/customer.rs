@@ -15,7 +15,7 @@ use crate::session::Session;
 use axum::extract::Path;
 use axum::response::IntoResponse;
 use fen_access::role::Permission;
-use fen_book::{Account, Amount};
+use fen_book::{Account, Amount, LoanNumber};
 use fen_connection::Connection;
 use fen_customers::{CustomerDetails, CustomerRequest, DetailField};
 use fen_json::agreement_reply::DepositProductResponse;
@@ -91,7 +91,7 @@ fn loan_table(strings: &crate::i18n::Staff, loans: &[(u32, LoanResponse)]) -> Ma
         let number = fen_workflows::formatting::parse_id(&loan.id).unwrap_or_default();
         // The total cost including fees is shown on the loan's own page.
         [
-            Cell::text(strings.loan, show::loan_link(number)),
+            Cell::text(strings.loan, show::loan_link(LoanNumber(number))),
             Cell::text(strings.product, show::product_link(&loan.product_id)),
             Cell::text(strings.state, show::loan_status_badge(loan)),
             Cell::text(

@@ -10,7 +10,7 @@ use axum::extract::Path;
 use axum::http::header;
 use axum::response::{IntoResponse, Response};
 use fen_access::role::Permission;
-use fen_book::{AccountId, TransferId};
+use fen_book::{AccountId, LoanNumber, TransferId};
 use fen_paper::{
     CustomerDocument, DocumentError, DocumentFormat, DocumentSettings, DocumentSource, Fonts,
     StatementDateRange,
@@ -144,8 +144,10 @@ pub(super) async fn download_loan_document(
 
 /// Serves the reminder letters of several loans as one PDF. It leaves out loans that are no longer past due.
 pub(super) async fn download_reminder_letters(session: Session, query: PageQuery) -> PageResult {
-    let loans: Vec<u128> =
-        query_param(&query, "loans").split(',').map(parse_path_id).collect::<Result<_, _>>()?;
+    let loans: Vec<LoanNumber> = query_param(&query, "loans")
+        .split(',')
+        .map(|id| parse_path_id(id).map(LoanNumber))
+        .collect::<Result<_, _>>()?;
     if loans.len() > LETTERS_MAX {
         let limit = fill!(session.messages().debt_collection.select_loans, loans_max = LETTERS_MAX);
         return Err(Error::bad_request(limit));
@@ -153,13 +155,14 @@ pub(super) async fn download_reminder_letters(session: Session, query: PageQuery
     download_documents(&session, DocumentFormat::Pdf, move |source| {
         let mut letters = Vec::new();
         for loan in &loans {
-            match source.build_reminder(*loan) {
+            match source.build_reminder(loan.get()) {
                 Err(DocumentError::NothingToReport(_)) => {}
                 letter => letters.push(letter?),
             }
         }
         // Without any letter, the first loan's error explains why.
-        let first = if letters.is_empty() { source.build_reminder(loans[0])? } else { letters.remove(0) };
+        let first =
+            if letters.is_empty() { source.build_reminder(loans[0].get())? } else { letters.remove(0) };
         Ok((first, letters))
     })
     .await

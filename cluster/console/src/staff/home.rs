@@ -16,8 +16,8 @@ use crate::sum_cache::FreshnessPolicy;
 use axum::response::{IntoResponse, Redirect};
 use fen_access::request::{AccessControlRequest, AccessReply, ProposalView};
 use fen_access::role::Permission;
-use fen_book::AccountId;
 use fen_book::payment_files::{BatchEntry, BatchState};
+use fen_book::{AccountId, LoanNumber};
 use fen_connection::{Connection, ConnectionError, report_query};
 use fen_json::decisions::DecisionResponse;
 use fen_json::loan_reply::LoanSummary;
@@ -182,7 +182,7 @@ async fn watch_list_section(session: &Session) -> Result<Markup, Error> {
         .await?;
     let row = |(ledger, loan): &(u32, LoanSummary)| {
         [
-            Cell::text(staff.loan, show::loan_link(parse_id(&loan.id).unwrap_or_default())),
+            Cell::text(staff.loan, show::loan_link(LoanNumber(parse_id(&loan.id).unwrap_or_default()))),
             Cell::text(
                 staff.account,
                 show::account_with_holder(AccountId::new(parse_id(&loan.account_id).unwrap_or_default())),

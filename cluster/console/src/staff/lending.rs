@@ -11,7 +11,7 @@ use crate::layout;
 use crate::posted::PostedForm;
 use crate::session::Session;
 use axum::extract::Path;
-use fen_book::Account;
+use fen_book::{Account, LoanNumber, ProductNumber};
 use fen_connection::Connection;
 use fen_terms::Rate;
 use fen_terms::shown::currency;
@@ -98,10 +98,19 @@ fn disburse(books: &dyn Connection, form: &PostedForm) -> Result<Done, ActionErr
         form.optional("rate", |form, field| input::parse_percent_field(field, form.field_text(field)))?;
     let rate = percent.map(if form.field_text("rate_per") == "day" { Rate::daily } else { Rate::annual });
     let loan = DisbursementLoanId::generate(books, account, id)?;
-    let mut disbursement = Disbursement { id, loan, product, account, amount, rate, periods, value_date };
+    let mut disbursement = Disbursement {
+        id,
+        loan,
+        product: ProductNumber(product),
+        account,
+        amount,
+        rate,
+        periods,
+        value_date,
+    };
     let outcome = check_outcome(disbursement.send(books)?)?;
     let loan = disbursement.loan.value;
-    let price = books.loan(loan)?.map(|loan| show::format_loan_price(&loan)).unwrap_or_default();
+    let price = books.loan(LoanNumber(loan))?.map(|loan| show::format_loan_price(&loan)).unwrap_or_default();
     let message =
         fill!(strings.disbursed, sum = show::money(ledger, amount), account = show::name(account), price);
     Done::of(outcome, format!("/console/loans/{}", format_id(loan)), &message)

@@ -17,7 +17,7 @@ use axum::response::IntoResponse;
 
 use fen_book::{AccountId, Transfer, TransferId};
 use fen_connection::LoanEventAmounts;
-use fen_ledger::Direction;
+use fen_ledger::{Direction, LoanNumber};
 use fen_terms::Day;
 use fen_terms::shown::{currency, money};
 use fen_workflows::formatting::{format_id, parse_id};
@@ -39,16 +39,18 @@ pub(super) async fn loan_page(session: Session, Path(loan_param): Path<String>) 
     let found = session.query_ledger(move |connection| {
         let Some(view) = load_loan(connection, number)? else { return Ok(None) };
         let events = group_postings_into_events(connection.loan_postings(
-            number,
+            LoanNumber(number),
             Direction::OldestFirst,
             POSTINGS_MAX,
         )?);
-        let moved = connection.moved(number, events.iter().map(|event| event.id).collect())?;
+        let moved = connection.moved(LoanNumber(number), events.iter().map(|event| event.id).collect())?;
         Ok(Some((view, events, moved)))
     });
     let Some((view, events, moved)) = found.await? else {
         let found = session
-            .query_ledger(move |connection| fen_workflows::takings::find_takings_loan(connection, number))
+            .query_ledger(move |connection| {
+                fen_workflows::takings::find_takings_loan(connection, LoanNumber(number))
+            })
             .await?;
         let loan = found.ok_or_else(|| Error::not_found(fill!(strings.no_loan, loan = loan_param)))?;
         return Ok(microfinance::takings_loan_page(&session, &loan).into_response());

@@ -18,6 +18,7 @@ use fen_book::loan::event::{ChargeKind, WaivedDebtKind};
 use fen_book::loan::order::{LoanAction, LoanOperation, Reschedule};
 use fen_connection::Connection;
 use fen_json::loans::business_date;
+use fen_ledger::LoanNumber;
 use fen_terms::shown::money;
 use fen_workflows::formatting::format_id;
 use fen_workflows::input;
@@ -134,7 +135,7 @@ pub(super) fn render_loan_forms(session: &Session, view: &LoanWithCurrency) -> M
         @if view.loan.state == "active" {
             details name="act" {
                 summary { (session.messages().loan_servicing.payoff_quote) }
-                (loan_quotes::render_payoff_quote_form(loan, &view.loan.as_of))
+                (loan_quotes::render_payoff_quote_form(LoanNumber(loan), &view.loan.as_of))
             }
             a href=(format!("/console/collections/{}", format_id(loan))) { (session.messages().debt_collection.open_case) }
         }
@@ -282,7 +283,7 @@ fn parse_reschedule(form: &PostedForm) -> Result<Reschedule, ActionError> {
     })
 }
 
-fn parse_repayment(form: &PostedForm, loan: u128, ledger: u32) -> Result<Repayment, ActionError> {
+fn parse_repayment(form: &PostedForm, loan: LoanNumber, ledger: u32) -> Result<Repayment, ActionError> {
     let amount = match form.field_text("how") {
         "due" => RepaymentAmount::Due,
         "all" => RepaymentAmount::FullBalance,
@@ -305,7 +306,9 @@ fn submit(
     let (amount, on) = (|| form.amount("amount", ledger), || form.optional("on", PostedForm::date));
     let charge_kind = || form.choice("kind", &ChargeKind::ALL, ChargeKind::name);
     let action = match kind {
-        LoanForm::Repay => return Ok(parse_repayment(form, loan, ledger)?.send(books, view.loan.payoff.0)?),
+        LoanForm::Repay => {
+            return Ok(parse_repayment(form, LoanNumber(loan), ledger)?.send(books, view.loan.payoff.0)?);
+        }
         LoanForm::Prepay => LoanAction::Prepay { account_id: payer()?, amount: amount()? },
         LoanForm::Sell => match (form.object_id("owner")?, form.field_text("price")) {
             (owner, "") => LoanAction::Sell { owner },
@@ -333,10 +336,10 @@ fn submit(
         LoanForm::WriteOff => LoanAction::WriteOff,
         LoanForm::Reverse => {
             let (_, reversal) = build_loan_event_reversal(form.object_id("event")?);
-            return Ok(execute_loan_command(books, LoanOperation { loan_id: loan, ..reversal })?);
+            return Ok(execute_loan_command(books, LoanOperation { loan_id: LoanNumber(loan), ..reversal })?);
         }
     };
-    Ok(submit_loan_event(books, form.id()?, loan, on()?, action)?)
+    Ok(submit_loan_event(books, form.id()?, LoanNumber(loan), on()?, action)?)
 }
 
 /// Executes a form's action and describes its effect.
@@ -349,7 +352,7 @@ fn send(books: &dyn Connection, form: &PostedForm, kind: LoanForm, id: u128) -> 
         return Err(FormError::for_field("", strings.nothing_due).into());
     }
     let outcome = check_outcome(outcome)?;
-    let (after, ledger) = (books.loan(id)?.ok_or_else(missing)?, before.ledger);
+    let (after, ledger) = (books.loan(LoanNumber(id))?.ok_or_else(missing)?, before.ledger);
     let payoff = money(ledger, after.payoff.0);
     let message = if kind == LoanForm::Repay {
         let parts = repayment_allocation(&before.loan, &after);
@@ -368,9 +371,9 @@ fn send(books: &dyn Connection, form: &PostedForm, kind: LoanForm, id: u128) -> 
 }
 
 /// Returns a warning if a repayment exceeds the amount owed.
-async fn overpayment_warnings(posted: &PostedForm, loan: u128) -> Result<Vec<Markup>, Error> {
+async fn overpayment_warnings(posted: &PostedForm, loan: LoanNumber) -> Result<Vec<Markup>, Error> {
     let session = &posted.session;
-    let Some(view) = session.query_ledger(move |connection| load_loan(connection, loan)).await? else {
+    let Some(view) = session.query_ledger(move |connection| load_loan(connection, loan.get())).await? else {
         return Ok(Vec::new());
     };
     let owed = view.loan.payoff.0.unsigned_abs();
@@ -390,7 +393,7 @@ pub(super) async fn handle_loan_action(
     let loan = parse_path_id(&loan_param)?;
     let back = format!("/console/loans/{}", format_id(loan));
     if kind == LoanForm::Repay && posted.field_text("how") == "amount" && !forms::is_confirmed(&posted) {
-        let warnings = overpayment_warnings(&posted, loan).await?;
+        let warnings = overpayment_warnings(&posted, LoanNumber(loan)).await?;
         if let Some(page) = forms::confirmation_page_if_needed(&posted, &back, &html! {}, &warnings) {
             return Ok(page);
         }
@@ -399,7 +402,7 @@ pub(super) async fn handle_loan_action(
     let result = if kind == LoanForm::Reschedule && !posted.field_text("preview").is_empty() {
         let preview = run_action(&posted, move |books, form| {
             let on = form.optional("on", PostedForm::date)?;
-            loan_quotes::preview_reschedule(books, loan, on, parse_reschedule(form)?)
+            loan_quotes::preview_reschedule(books, LoanNumber(loan), on, parse_reschedule(form)?)
         });
         preview
             .await?

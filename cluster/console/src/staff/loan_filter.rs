@@ -7,6 +7,7 @@ use crate::error::Error;
 use crate::layout;
 use crate::session::Session;
 use fen_book::collections::LoanFilter;
+use fen_ledger::ProductNumber;
 use maud::{Markup, html};
 use std::fmt::Write as _;
 
@@ -15,7 +16,7 @@ pub(super) fn parse(query: &PageQuery) -> Result<LoanFilter, Error> {
     let text = |name: &str| Some(query_param(query, name).to_owned()).filter(|text| !text.is_empty());
     let product = text("product").map(|product| show::parse_path_id(&product)).transpose()?;
     Ok(LoanFilter {
-        product_ids: product.map(|id| vec![id]),
+        product_ids: product.map(|id| vec![ProductNumber(id)]),
         officer: text("officer"),
         branch: text("branch"),
     })

@@ -15,6 +15,7 @@ use axum::response::{IntoResponse, Response};
 use fen_book::loan::order::Reschedule;
 use fen_connection::{Connection, report_query};
 use fen_json::loan_queries::{LoanQuoteResponse, PayoffQuoteRequest, ReschedulePreviewRequest};
+use fen_ledger::LoanNumber;
 use fen_terms::Day;
 use fen_terms::shown::{currency, money};
 use fen_workflows::formatting::format_id;
@@ -22,10 +23,10 @@ use fen_workflows::loan::{InstalmentView, LoanResponse, next_due_date_and_amount
 use maud::{Markup, html};
 
 /// Renders the form that requests a payoff quote.
-pub(super) fn render_payoff_quote_form(loan: u128, on: &str) -> Markup {
+pub(super) fn render_payoff_quote_form(loan: LoanNumber, on: &str) -> Markup {
     let strings = &MessageCatalog::current().loan_servicing;
     html! {
-        form method="get" action=(format!("/console/loans/{}/quote", format_id(loan))) {
+        form method="get" action=(format!("/console/loans/{}/quote", format_id(loan.get()))) {
             (FormInput::default().render_required_field(strings.payoff_date, "on", FormFieldKind::Date, on))
             button { (strings.calculate_quote) }
         }
@@ -43,7 +44,10 @@ pub(super) async fn payoff_quote_page(
     let found = session.query_ledger(move |books| {
         let Some(view) = load_loan(books, loan_id)? else { return Ok(None) };
         let quote = books
-            .run_report(report_query::LoanQuote(PayoffQuoteRequest { loan_id, settlement_date }))?
+            .run_report(report_query::LoanQuote(PayoffQuoteRequest {
+                loan_id: LoanNumber(loan_id),
+                settlement_date,
+            }))?
             .pop()
             .flatten();
         Ok(quote.map(|quote| (view.ledger, quote)))
@@ -51,8 +55,8 @@ pub(super) async fn payoff_quote_page(
     let (ledger, quote) =
         found.await?.ok_or_else(|| Error::not_found(fill!(staff.no_loan, loan = loan_param)))?;
     let body = html! {
-        p { (staff.loan) " " (show::loan_link(loan_id)) " · " (show::product_name(&quote.product_id)) }
-        (render_payoff_quote_form(loan_id, &quote.on))
+        p { (staff.loan) " " (show::loan_link(LoanNumber(loan_id))) " · " (show::product_name(&quote.product_id)) }
+        (render_payoff_quote_form(LoanNumber(loan_id), &quote.on))
         @if quote.status == "created" {
             (render_payoff_amounts(ledger, &quote))
         } @else {
@@ -85,17 +89,17 @@ fn render_payoff_amounts(ledger: u32, quote: &LoanQuoteResponse) -> Markup {
 /// Returns the loan as it is, and as it would be after a rescheduling.
 pub(super) fn preview_reschedule(
     books: &dyn Connection,
-    loan_id: u128,
+    loan_id: LoanNumber,
     effective_on: Option<Day>,
     change: Reschedule,
 ) -> Result<(LoanWithCurrency, LoanResponse), ActionError> {
     let missing = || {
         FormError::for_field(
             "",
-            fill!(MessageCatalog::current().staff_pages.no_loan, loan = format_id(loan_id)),
+            fill!(MessageCatalog::current().staff_pages.no_loan, loan = format_id(loan_id.get())),
         )
     };
-    let before = load_loan(books, loan_id)?.ok_or_else(missing)?;
+    let before = load_loan(books, loan_id.get())?.ok_or_else(missing)?;
     let found = books.run_report(report_query::LoanPreview(ReschedulePreviewRequest {
         loan_id,
         effective_on,

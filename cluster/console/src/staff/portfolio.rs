@@ -12,10 +12,10 @@ use crate::session::Session;
 use crate::sum_cache::FreshnessPolicy;
 use axum::response::IntoResponse;
 use fen_access::role::Permission;
-use fen_book::Transfer;
 use fen_book::loan::bank_days::explicit_value_date;
 use fen_book::loan::classes::Class;
 use fen_book::loan::money::Money;
+use fen_book::{LoanNumber, ProductNumber, Transfer};
 use fen_ledger::reports::{AGEING_BUCKETS, LoanGroupTotals, Portfolio, ProductPortfolio, Vintage};
 use fen_terms::shown::{count, currency, money};
 use fen_workflows::customer;
@@ -103,8 +103,9 @@ pub(super) async fn render_overdue_counts(session: &Session) -> Result<Markup, E
 
 /// Renders the portfolio of one product or of all products.
 fn render_portfolio(strings: &Staff, portfolio: &Portfolio, selected: Option<u128>) -> Markup {
-    let is_selected =
-        |product: &&ProductPortfolio| selected.is_none_or(|selected| product.product_id == selected);
+    let is_selected = |product: &&ProductPortfolio| {
+        selected.is_none_or(|selected| product.product_id == ProductNumber(selected))
+    };
     let by_currency = totals_by_currency(portfolio.products.iter().filter(is_selected));
     html! {
         p.quiet { (strings.as_of) " " (portfolio.as_of.map(show::format_business_date).unwrap_or_default()) }
@@ -122,7 +123,7 @@ fn disbursements_table(strings: &Staff, transfers: &[Transfer]) -> Markup {
         let day = explicit_value_date(transfer).map_or_else(String::new, |day| day.to_string());
         [
             Cell::text(strings.day, show::render_date_cell(day)),
-            Cell::text(strings.loan, show::loan_link(transfer.user_data_128)),
+            Cell::text(strings.loan, show::loan_link(LoanNumber(transfer.user_data_128))),
             Cell::text(strings.account, show::account_with_holder(transfer.credit_account_id)),
             Cell::number(strings.amount, show::money(transfer.ledger.get(), transfer.amount.get())),
         ]

@@ -10,6 +10,7 @@ use crate::i18n::{MessageCatalog, Staff, fill};
 use crate::layout::{self, Cell, MessageSeverity, render_key_metrics, render_scrolling_table};
 use crate::session::Session;
 use crate::sum_cache::{CachedAggregate, FreshnessPolicy};
+use fen_ledger::ProductNumber;
 
 use axum::response::IntoResponse;
 use fen_connection::{Connection, ConnectionError, StoredProduct};
@@ -52,7 +53,8 @@ pub(super) async fn cached_product_choices(session: &Session) -> Vec<ProductChoi
 
 /// Fetches all products in the format of `lookup_products`.
 fn fetch_all_products(connection: &dyn Connection) -> Result<Vec<Value>, ConnectionError> {
-    let ids: Vec<u128> = connection.portfolio()?.products.iter().map(|product| product.product_id).collect();
+    let ids: Vec<ProductNumber> =
+        connection.portfolio()?.products.iter().map(|product| product.product_id).collect();
     let mut found = Vec::new();
     for part in ids.chunks(PRODUCTS_PER_LOOKUP) {
         let stored = connection.products(part.to_vec())?.into_iter().flatten();
@@ -165,8 +167,11 @@ pub(super) async fn products_page(session: Session) -> PageResult {
 
 async fn load_product(session: &Session, product_param: &str) -> Result<StoredProduct, Error> {
     let number = parse_path_id(product_param)?;
-    let found =
-        session.query_ledger(move |connection| connection.products(vec![number])).await?.pop().flatten();
+    let found = session
+        .query_ledger(move |connection| connection.products(vec![ProductNumber(number)]))
+        .await?
+        .pop()
+        .flatten();
     found.ok_or_else(|| {
         Error::not_found(fill!(session.messages().staff_pages.no_product, product = format_id(number)))
     })

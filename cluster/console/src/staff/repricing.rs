@@ -11,6 +11,7 @@ use crate::session::Session;
 use axum::extract::Path;
 use fen_access::Operation;
 use fen_connection::Connection;
+use fen_ledger::ProductNumber;
 use fen_terms::Rate;
 use fen_workflows::input;
 use fen_workflows::repricing::{self, NewRate, RepricingError};
@@ -67,12 +68,13 @@ fn reprice_product(books: &dyn Connection, form: &PostedForm, id: u128) -> Resul
         "day" => NewRate::Fixed(Rate::daily(percent)),
         _ => return Err(kind_changed().into()),
     };
-    let outcome = repricing::reprice_product(books, id, rate, day)?.map_err(|error| match error {
-        RepricingError::ProductNotFound | RepricingError::UnknownTerms => {
-            FormError::for_field("", fill!(messages.staff_pages.no_product, product = id))
-        }
-        RepricingError::RateIsFixed | RepricingError::RateFloats => kind_changed(),
-    })?;
+    let outcome =
+        repricing::reprice_product(books, ProductNumber(id), rate, day)?.map_err(|error| match error {
+            RepricingError::ProductNotFound | RepricingError::UnknownTerms => {
+                FormError::for_field("", fill!(messages.staff_pages.no_product, product = id))
+            }
+            RepricingError::RateIsFixed | RepricingError::RateFloats => kind_changed(),
+        })?;
     Done::of(outcome, format!("/console/products/{id}"), &fill!(messages.loan_servicing.repriced, day))
 }
 

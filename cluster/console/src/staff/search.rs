@@ -15,7 +15,7 @@ use fen_book::{Account, AccountId, Transfer, TransferId};
 use fen_connection::{Connection, ConnectionError};
 use fen_customers::{CustomerMatches, CustomerSearchHit, DetailField};
 use fen_ledger::search::Bounds;
-use fen_ledger::{Direction, Period, TransferSearch};
+use fen_ledger::{Direction, LoanNumber, Period, TransferSearch};
 use fen_payments::texts::{RemittanceInfo, SearchCursor, SearchTerms};
 use fen_terms::shown::currency;
 use fen_workflows::customer;
@@ -39,7 +39,7 @@ const OUTAGE_LOOKUP_TIMEOUT: Duration = Duration::from_secs(1);
 #[derive(Default)]
 struct SearchResults {
     accounts: Vec<Account>,
-    loan: Option<u128>,
+    loan: Option<LoanNumber>,
     transfer: Option<Transfer>,
     /// The transfers whose reference matches the query.
     transfers_by_reference: Vec<Transfer>,
@@ -75,8 +75,8 @@ fn find_accounts(connection: &dyn Connection, number: u128) -> Result<Vec<Accoun
 }
 
 fn is_loan(connection: &dyn Connection, number: u128) -> Result<bool, ConnectionError> {
-    Ok(connection.loan(number)?.is_some()
-        || fen_workflows::takings::find_takings_loan(connection, number)?.is_some())
+    Ok(connection.loan(LoanNumber(number))?.is_some()
+        || fen_workflows::takings::find_takings_loan(connection, LoanNumber(number))?.is_some())
 }
 
 fn find_by_reference(connection: &dyn Connection, reference: u128) -> Result<Vec<Transfer>, ConnectionError> {
@@ -130,7 +130,7 @@ async fn search_by_id(
     missing_shards.extend([accounts.1, loan.1, transfer.1, references.1].into_iter().flatten());
     Ok(SearchResults {
         accounts: accounts.0,
-        loan: loan.0.then_some(number),
+        loan: loan.0.then_some(LoanNumber(number)),
         transfer: transfer.0,
         transfers_by_reference: references.0,
         ..found
@@ -143,7 +143,7 @@ impl SearchResults {
         let customer = self.accounts.first().map(|account| customer::customer_number(account.id.get()));
         let urls = [
             customer.map(|customer| format!("/console/customers/{customer}")),
-            self.loan.map(|loan| format!("/console/loans/{}", format_id(loan))),
+            self.loan.map(|loan| format!("/console/loans/{}", format_id(loan.get()))),
             self.transfer.map(|transfer| format!("/console/transfers/{}", format_id(transfer.id.get()))),
         ];
         let mut urls = urls.into_iter().flatten();

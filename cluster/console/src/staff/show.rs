@@ -9,7 +9,7 @@ use crate::names::customer_name_placeholder;
 use crate::session::Session;
 use crate::sum_cache::CachedAggregate;
 use axum::extract::Query;
-use fen_book::{AccountId, BusinessDate, Transfer, TransferFlags};
+use fen_book::{AccountId, BusinessDate, LoanNumber, Transfer, TransferFlags};
 use fen_terms::Day;
 use fen_terms::shown::currency;
 use fen_workflows::customer;
@@ -148,8 +148,8 @@ pub(super) fn customer_link(number: u64) -> Markup {
     html! { (render_link(&format!("/console/customers/{number}"), &number.to_string())) (customer_name_placeholder(number)) }
 }
 
-pub(super) fn loan_link(loan: u128) -> Markup {
-    render_link(&format!("/console/loans/{}", format_id(loan)), &format_id(loan))
+pub(super) fn loan_link(loan: LoanNumber) -> Markup {
+    render_link(&format!("/console/loans/{}", format_id(loan.get())), &format_id(loan.get()))
 }
 
 /// Returns a loan product's name, or its number if the bank has not named it.
@@ -306,7 +306,7 @@ pub(super) fn describe_transfer(transfer: &Transfer) -> Markup {
         html! { (strings.released) " " (reservation) }
     } else if let Some(event) = fen_ledger::loan_posting(transfer) {
         html! {
-            (strings.loan) " " (loan_link(transfer.user_data_128)) " " (localized_ledger_term(event))
+            (strings.loan) " " (loan_link(LoanNumber(transfer.user_data_128))) " " (localized_ledger_term(event))
             @if let Some(paid_component) = paid_component { ": " (paid_component) }
         }
     } else if let Some(posting) = fen_ledger::deposit_posting(transfer) {

@@ -12,6 +12,7 @@ use fen_book::agreement::command::AgreementOperation;
 use fen_json::effects::account_label;
 use fen_json::loan_reply::LoanResponse;
 use fen_json::report::report_query;
+use fen_ledger::{LoanNumber, ProductNumber};
 use fen_node::directory::command_content::CommandContent;
 use fen_shard::command_subjects::{agreement_operation, classify_loan_event, existing_loan_of_agreement};
 use fen_shard::kind;
@@ -34,7 +35,9 @@ impl Gateway {
             CommandContent::PackedRecords(kind::SET_LIMITS, _) | CommandContent::AgreementOperations(_) => {}
             CommandContent::LoanEvents(orders) => {
                 // A loan that is being opened does not exist yet.
-                for order in orders.iter().filter(|order| classify_loan_event(&order.act).1 != 0) {
+                for order in
+                    orders.iter().filter(|order| classify_loan_event(&order.act).1 != ProductNumber::ZERO)
+                {
                     subjects.loans.remove(&order.loan_id);
                 }
             }
@@ -57,7 +60,7 @@ impl Gateway {
         let agreements =
             if let CommandContent::AgreementOperations(orders) = content { *orders } else { &[] };
         let products = self.look_up_products_of_loans(agreements, call).await?;
-        if let Some((loan, _)) = products.iter().find(|(_, product)| is_product_out_of_scope(**product)) {
+        if let Some((loan, _)) = products.iter().find(|(_, product)| is_product_out_of_scope(product.get())) {
             return Ok(Some(format!("loan {loan}")));
         }
         if !subjects.loans.is_empty() {
@@ -94,15 +97,16 @@ impl Gateway {
         &self,
         orders: &[AgreementOperation],
         call: &CallContext,
-    ) -> Result<BTreeMap<u128, u128>, ServeError> {
-        let mut ids: BTreeSet<u128> =
+    ) -> Result<BTreeMap<LoanNumber, ProductNumber>, ServeError> {
+        let mut ids: BTreeSet<LoanNumber> =
             orders.iter().filter_map(|order| existing_loan_of_agreement(&order.act)).collect();
         let mut products = BTreeMap::new();
         let loans = self.fetch_results_by_id(&ids, report_query::Loans, call).await?;
-        products.extend(loans.into_iter().map(|(id, loan)| (id, loan.product_id.parse().unwrap_or(0))));
+        products
+            .extend(loans.into_iter().map(|(id, loan)| (id, loan.product_id.parse().unwrap_or_default())));
         ids.retain(|id| !products.contains_key(id));
         let loans = self.fetch_results_by_id(&ids, report_query::TakingsLoans, call).await?;
-        products.extend(loans.into_iter().map(|(id, loan)| (id, loan.product_id.0)));
+        products.extend(loans.into_iter().map(|(id, loan)| (id, ProductNumber(loan.product_id.0))));
         Ok(products)
     }
 

@@ -14,7 +14,7 @@ use fen_base::error::ServeError;
 use fen_book::BusinessDate;
 use fen_json::schema::StringKind;
 use fen_json::{FieldError, Json, report};
-use fen_ledger::Period;
+use fen_ledger::{LoanNumber, Period};
 use fen_terms::Day;
 use percent_encoding::percent_decode_str;
 use schemars::JsonSchema;
@@ -187,7 +187,7 @@ pub(super) fn serve_loan_statement(page: JsonEndpointRequest<'_>) -> JsonEndpoin
         let postings = postings.map_err(malformed_reply)?;
         let ids = postings.iter().map(|posting| posting.id.get()).collect();
         let submitted_by = look_up_submitters(gateway, query, ids, call_context).await?;
-        Ok(Some(report::loan_postings_with_requesters(loan, &postings, &submitted_by)))
+        Ok(Some(report::loan_postings_with_requesters(LoanNumber(loan), &postings, &submitted_by)))
     })
 }
 

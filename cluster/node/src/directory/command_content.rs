@@ -17,10 +17,10 @@ use fen_book::agreement::command::{AgreementAction, AgreementCommand, AgreementO
 use fen_book::deposit::product::DepositProduct;
 use fen_book::loan::command::LoanCommand;
 use fen_book::loan::order::{ALL_AMOUNTS_DUE, LoanOperation};
-use fen_book::loan::product::{Product, ProductId};
+use fen_book::loan::product::Product;
 use fen_book::{
     Account, AccountFlags, AccountId, AccountOpening, Amount, Behaviour, ChainEnd, LedgerCode, LimitChange,
-    Transfer, TransferFlags, TransferId,
+    LoanNumber, ProductNumber, Transfer, TransferFlags, TransferId,
 };
 use fen_json::command::ExecCommand;
 use fen_json::report::{Report, ReportSubject};
@@ -93,7 +93,7 @@ pub struct GatewayAuthorisationFacts<'a> {
     /// The currencies of accounts.
     pub ledgers_by_account: BTreeMap<u128, u32>,
     /// The products of the loans that agreement operations concern.
-    pub products_by_loan: BTreeMap<u128, ProductId>,
+    pub products_by_loan: BTreeMap<LoanNumber, ProductNumber>,
     /// Open reservations that the command posts.
     pub reservations: BTreeMap<TransferId, ReservationDetails>,
     /// The bank's own accounts among those that a teller's command names.
@@ -134,20 +134,26 @@ impl<'a> GatewayAuthorisationFacts<'a> {
 }
 
 impl AuthorisationFacts for GatewayAuthorisationFacts<'_> {
-    fn loan_ledger_and_product(&self, order: &LoanOperation, named_product: ProductId) -> LedgerAndProduct {
+    fn loan_ledger_and_product(
+        &self,
+        order: &LoanOperation,
+        named_product: ProductNumber,
+    ) -> LedgerAndProduct {
         if let Some(details) = self.loan_event_details.get(&order.id) {
             return (details.ledger, details.product.parse().unwrap_or(named_product));
         }
         (self.ledger_of_product(named_product), named_product)
     }
 
-    fn ledger_of_product(&self, product_id: ProductId) -> u32 {
-        let product = (product_id != 0).then(|| self.cluster_directory.latest_product(product_id)).flatten();
+    fn ledger_of_product(&self, product_id: ProductNumber) -> u32 {
+        let product = (product_id != ProductNumber::ZERO)
+            .then(|| self.cluster_directory.latest_product(product_id.get()))
+            .flatten();
         product.map_or(0, |product| product.ledger)
     }
 
-    fn product_of_loan(&self, loan_id: u128) -> ProductId {
-        self.products_by_loan.get(&loan_id).copied().unwrap_or(0)
+    fn product_of_loan(&self, loan_id: LoanNumber) -> ProductNumber {
+        self.products_by_loan.get(&loan_id).copied().unwrap_or(ProductNumber::ZERO)
     }
 
     fn amount_moved_by(&self, order: &LoanOperation) -> Amount {

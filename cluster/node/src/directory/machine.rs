@@ -489,7 +489,7 @@ mod tests {
     use fen_access::access::{AccessChange, AccessCommand, AccessControl, Scope};
     use fen_base::peer_request::decode_response;
     use fen_book::payment_files::{BatchFile, BatchState, Instruction};
-    use fen_book::{AccountId, Amount, Behaviour, BusinessDate, LedgerCode, TimestampedStatus};
+    use fen_book::{AccountId, Amount, Behaviour, BusinessDate, LedgerCode, LoanNumber, TimestampedStatus};
     use fen_shard::books::grants::NANOSECONDS_PER_DAY;
     use fen_terms::{Period, PeriodUnit};
 
@@ -704,7 +704,7 @@ mod tests {
                 name: name.to_owned(),
                 debit_account_id: AccountId::new(1),
                 credit_account_id: AccountId::new(2),
-                loan_id: 0,
+                loan_id: LoanNumber::ZERO,
                 amount: Some(Amount::new(amount)),
                 ledger: LedgerCode::new(156),
                 first_on: BusinessDate::new(first),

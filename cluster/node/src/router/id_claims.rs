@@ -334,8 +334,8 @@ impl ShardRouter {
 mod tests {
     use super::*;
     use crate::directory::{DirectoryChange, NodeEntry};
-    use fen_book::AccountId;
     use fen_book::home::{SLOTS, Slots};
+    use fen_book::{AccountId, LoanNumber};
     use fen_json::command::{ExecCommand, parse_command};
     use fen_json::loans::LoanEventRequest;
     use fen_ledger::shard::Shard;
@@ -378,7 +378,7 @@ mod tests {
         (books, directory)
     }
 
-    fn disbursement(loan_id: u128, borrower: AccountId) -> PackedCommand {
+    fn disbursement(loan_id: LoanNumber, borrower: AccountId) -> PackedCommand {
         let json = format!(
             r#"{{"op":"disburse","id":"1","loan_id":"{loan_id}","product_id":"7","account_id":"{borrower}",
             "amount":"5000","effective_on":"2026-01-05"}}"#
@@ -404,7 +404,7 @@ mod tests {
         for (loan_id, is_retried) in [(foreign_id, true), (own_id, false)] {
             let (mut books, directory) = single_shard();
             assert!(is_applied(&mut books, kind::CREATE_ACCOUNTS, sample_account(borrower).as_bytes()));
-            let command = disbursement(loan_id, borrower);
+            let command = disbursement(LoanNumber(loan_id), borrower);
             let created = new_ids::ids_created_by_command(command.kind, &command.body);
             let plan = IdClaimPlan::new(&books, &directory, created);
             assert_eq!(plan.new_ids.len(), 1);

@@ -18,7 +18,7 @@ use crate::new_ids::{self, IdKind, IdWithOwner, OwningCustomer, home_slot_of_id}
 use bytes::Bytes;
 use fen_base::error::ServeError;
 use fen_base::peer_request::CommandOutcome;
-use fen_book::CrossShardFacts;
+use fen_book::{CrossShardFacts, LoanNumber};
 use std::io;
 use zerocopy::IntoBytes;
 
@@ -103,7 +103,7 @@ impl ShardLedger {
     /// order of id. A new one shifts the later ones, so consecutive ranges can repeat a loan but never miss one.
     pub fn served_object_ids(&self, start: usize, end: usize) -> impl Iterator<Item = IdWithOwner> {
         let book = self.storage.book();
-        let takings_loans = book.takings_loan_ids().take(end).skip(start).map(|id| (IdKind::Loan, id));
+        let takings_loans = book.takings_loan_ids().take(end).skip(start).map(|id| (IdKind::Loan, id.get()));
         let others = IdKind::ALL.iter().copied().flat_map(move |kind| {
             (start..end).map_while(move |position| Some((kind, kind.id_at(book, position)?)))
         });
@@ -122,7 +122,7 @@ impl ShardLedger {
         let ids = chunk.ids.iter().map(|entry| {
             let is_reserved = entry.action_or_status == ConversionIdStatus::Reserved;
             let loan = &entry.id_with_owner;
-            (loan.id, is_reserved && !self.id_forwarding_records.conflicts_with(loan))
+            (LoanNumber(loan.id), is_reserved && !self.id_forwarding_records.conflicts_with(loan))
         });
         let facts =
             CrossShardFacts { conversion_loan_ids: Some(ids.collect()), ..CrossShardFacts::default() };

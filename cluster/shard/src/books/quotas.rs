@@ -9,12 +9,11 @@ use crate::lending_quotas::{
 use bytes::Bytes;
 use fen_base::error::ServeError;
 use fen_base::peer_request::CommandOutcome;
-use fen_book::ProductUsage;
 use fen_book::agreement::command::{AgreementAction, AgreementCommand, AgreementOperation};
 use fen_book::decision::CreditDecision;
 use fen_book::loan::command::LoanCommand;
 use fen_book::loan::order::{LoanAction, LoanOperation};
-use fen_book::loan::product::ProductId;
+use fen_book::{ProductNumber, ProductUsage};
 use std::collections::BTreeMap;
 use std::io;
 
@@ -67,7 +66,7 @@ impl ShardLedger {
         if !self.storage.book().behaviour().limits_products_across_shards() {
             return Ok(Err(ServeError::Busy));
         }
-        let usage = self.storage.book().product_usage(command.product);
+        let usage = self.storage.book().product_usage(ProductNumber(command.product));
         let (is_accepted, highest_round_number) =
             self.lending_quotas.apply(&command, usage, proposed_time_ns);
         let response = QuotaResponse {
@@ -85,7 +84,7 @@ impl ShardLedger {
         book.limited_products().filter_map(move |product| {
             let limits = book.product_limits(product);
             let is_exceeded = quotas.is_exceeded(product, limits, book.product_usage(product));
-            is_exceeded.then_some(QuotaDemand { product, limits, added_usage_max: [0; 2] })
+            is_exceeded.then_some(QuotaDemand { product: product.get(), limits, added_usage_max: [0; 2] })
         })
     }
 
@@ -98,7 +97,7 @@ impl ShardLedger {
         {
             return Vec::new();
         }
-        let mut demands: BTreeMap<ProductId, QuotaDemand> = BTreeMap::new();
+        let mut demands: BTreeMap<ProductNumber, QuotaDemand> = BTreeMap::new();
         for order in decode_loan_events(number, body) {
             let LoanAction::Disburse(opening) = &order.act else { continue };
             let (product, limits) = (opening.product_id, book.product_limits(opening.product_id));
@@ -109,7 +108,7 @@ impl ShardLedger {
                 i128::try_from(opening.amount.get().saturating_mul(QUOTA_DEMAND_FACTOR)).unwrap_or(i128::MAX);
             let amount = &mut demands
                 .entry(product)
-                .or_insert(QuotaDemand { product, limits, added_usage_max: [0; 2] })
+                .or_insert(QuotaDemand { product: product.get(), limits, added_usage_max: [0; 2] })
                 .added_usage_max;
             *amount = [amount[0].saturating_add(exposure), amount[1] + 1];
         }
@@ -124,7 +123,7 @@ impl ShardLedger {
             return Vec::new();
         }
         let to_signed = |amount: u128| i128::try_from(amount).unwrap_or(i128::MAX);
-        let mut demands: BTreeMap<ProductId, QuotaDemand> = BTreeMap::new();
+        let mut demands: BTreeMap<ProductNumber, QuotaDemand> = BTreeMap::new();
         for decision in decode_credit_decisions(body) {
             let Some(sandbox) = decision.sandbox.filter(|_| decision.is_approval()) else { continue };
             // Models and policies are never removed, so the book rejects a decision that has no capacity here.
@@ -133,8 +132,11 @@ impl ShardLedger {
             }
             let product = decision.sandbox_id();
             let limits = [Some(to_signed(sandbox.amount.get())), Some(i128::from(sandbox.approvals))];
-            let demand =
-                demands.entry(product).or_insert(QuotaDemand { product, limits, added_usage_max: [0; 2] });
+            let demand = demands.entry(ProductNumber(product)).or_insert(QuotaDemand {
+                product,
+                limits,
+                added_usage_max: [0; 2],
+            });
             demand.limits = [demand.limits[0].min(limits[0]), demand.limits[1].min(limits[1])];
             let [amount, count] = demand.added_usage_max;
             demand.added_usage_max =
@@ -150,11 +152,15 @@ impl ShardLedger {
         proposed_time_ns: u64,
         number: u16,
         body: &[u8],
-    ) -> Result<BTreeMap<ProductId, ProductUsage>, Bytes> {
+    ) -> Result<BTreeMap<ProductNumber, ProductUsage>, Bytes> {
         let (mut demands, book) = (self.quota_demands(number, body), self.storage.book());
         demands.extend(self.sandbox_demands(number, body));
         let is_unmet = |demand: &&QuotaDemand| {
-            !self.lending_quotas.covers_demand(demand, book.product_usage(demand.product), proposed_time_ns)
+            !self.lending_quotas.covers_demand(
+                demand,
+                book.product_usage(ProductNumber(demand.product)),
+                proposed_time_ns,
+            )
         };
         let unmet: Vec<&QuotaDemand> = demands.iter().filter(is_unmet).collect();
         if !unmet.is_empty() {
@@ -162,7 +168,7 @@ impl ShardLedger {
             serde_json::to_writer(&mut response, &unmet).expect("demands always serialise");
             return Err(response.into());
         }
-        let products = demands.iter().map(|demand| demand.product);
+        let products = demands.iter().map(|demand| ProductNumber(demand.product));
         Ok(products
             .map(|product| (product, self.lending_quotas.begin_command_under_quota(product)))
             .collect())

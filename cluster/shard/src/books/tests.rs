@@ -23,7 +23,7 @@ use fen_book::loan::command::LoanCommand;
 use fen_book::loan::control::{Role, control_account};
 use fen_book::{AccountFlags, Amount, TimeoutSeconds};
 use fen_json::command::{ExecCommand, parse_command};
-use fen_ledger::SealedAudit;
+use fen_ledger::{LoanNumber, ProductNumber, SealedAudit};
 use fen_store::checkpoint::{PageId, PageStore};
 use fen_store::disk::{Disk, MemoryDisk};
 use fen_store::journal::Journal;
@@ -357,7 +357,7 @@ fn assert_same_state(unsplit: &TestBank, split: &TestBank) {
         );
         let view = |bank: &TestBank| {
             let book = bank.shards[bank.home_shard_index(customer_account_id(number))].shard().book();
-            let view = book.loans().view(900 + number, book.accounts());
+            let view = book.loans().view(LoanNumber(900 + number), book.accounts());
             // Ignore the effects: the ids of automatic collections depend on the time.
             view.map(|view| fen_ledger::LoanView { effects: Vec::new(), ..view })
         };
@@ -369,7 +369,7 @@ fn assert_same_state(unsplit: &TestBank, split: &TestBank) {
         unsplit.sum_balances_across_shards(BANK_ACCOUNT)
     );
     for role in Role::ALL {
-        let account = control_account(PRODUCT_ID, *role);
+        let account = control_account(ProductNumber(PRODUCT_ID), *role);
         let balance = |bank: &TestBank| {
             let [_, debits, _, credits] =
                 bank.sum_balances_across_shards(account).map(|sum| i128::try_from(sum).unwrap());

@@ -9,7 +9,7 @@ use fen_book::home::{Home, home};
 use fen_book::microfinance::MicrofinanceAction;
 use fen_book::other_shards::CONSENT_COPY_ACCOUNT;
 use fen_book::receivables::order::ReceivableAction;
-use fen_book::{AccountId, Amount};
+use fen_book::{AccountId, Amount, LoanNumber, ProductNumber};
 
 /// Returns the operation for an account agreement.
 pub fn agreement_operation(action: &AgreementAction) -> Operation {
@@ -46,7 +46,7 @@ pub(super) fn ledger_of_agreement(order: &AgreementOperation, facts: &dyn Author
 }
 
 /// Returns the loan product that an operation names.
-pub(super) fn product_of_agreement(action: &AgreementAction) -> Option<u128> {
+pub(super) fn product_of_agreement(action: &AgreementAction) -> Option<ProductNumber> {
     action.as_microfinance().and_then(MicrofinanceAction::product_id)
 }
 
@@ -57,15 +57,15 @@ pub(super) fn loan_if_receivable_unpaid(action: &AgreementAction, ledger: u32) -
     let ReceivableAction::Confirm { amount, late, .. } = &order.act else { return None };
     let touched = EventAttributes {
         ledger,
-        product: late.product_id,
+        product: late.product_id.get(),
         amount: amount.get(),
         ..EventAttributes::default()
     };
-    (late.product_id != 0).then_some(touched)
+    (late.product_id != ProductNumber::ZERO).then_some(touched)
 }
 
 /// Returns the existing loan that an operation concerns: its collection case, its security, or a takings loan.
-pub fn existing_loan_of_agreement(action: &AgreementAction) -> Option<u128> {
+pub fn existing_loan_of_agreement(action: &AgreementAction) -> Option<LoanNumber> {
     if let AgreementAction::Collections(case) = action {
         return Some(case.loan_id);
     }

@@ -27,8 +27,8 @@ use fen_book::loan::order::LoanOperation;
 use fen_book::loan::product::Product;
 use fen_book::voucher::is_general_ledger_account;
 use fen_book::{
-    Account, AccountFlags, AccountId, AccountOpening, Behaviour, ChainEnd, LimitChange, Transfer,
-    TransferFlags,
+    Account, AccountFlags, AccountId, AccountOpening, Behaviour, ChainEnd, LimitChange, ProductNumber,
+    Transfer, TransferFlags,
 };
 
 /// Authorises commands for one principal, using the grants at a log position or a gateway's current copy.
@@ -265,7 +265,7 @@ impl<'a> CommandAuthoriser<'a> {
             let touched = std::iter::once_with(|| {
                 let (ledger, product) = self.authorisation_facts.loan_ledger_and_product(order, product_id);
                 EventAttributes {
-                    product,
+                    product: product.get(),
                     ..sums.add_event_amount(
                         ledger,
                         amount_of_loan_event(order, self.authorisation_facts).get(),
@@ -331,12 +331,12 @@ impl<'a> CommandAuthoriser<'a> {
                 .or_else(|| {
                     Some(self.authorisation_facts.product_of_loan(existing_loan_of_agreement(&order.act)?))
                 })
-                .unwrap_or(0);
+                .unwrap_or(ProductNumber::ZERO);
             let affects_any_loan = matches!(operation, Operation::Release | Operation::PutCollateral);
             let product = if affects_any_loan && self.behaviour_version.separates_duties() {
                 ANY_PRODUCT
             } else {
-                product
+                product.get()
             };
             let touched = EventAttributes { product, ..touched };
             self.authorise(operation, std::iter::once(touched))?;
@@ -378,7 +378,7 @@ impl<'a> CommandAuthoriser<'a> {
     pub fn authorise_product_activation(&self, product: &Product) -> Result<(), AccessDenial> {
         let touched = EventAttributes {
             ledger: product.ledger.get(),
-            product: product.id,
+            product: product.id.get(),
             ..EventAttributes::default()
         };
         self.authorise(Operation::PutProduct, std::iter::once(touched))

@@ -5,14 +5,13 @@ use fen_access::Principal;
 use fen_access::day_sums::DailyTotalKind;
 use fen_book::customer::CustomerRecord;
 use fen_book::home::{Home, home};
-use fen_book::loan::order::{LoanId, LoanOperation};
-use fen_book::loan::product::ProductId;
+use fen_book::loan::order::LoanOperation;
 use fen_book::restriction::rule::SpendingRule;
-use fen_book::{Account, AccountFlags, AccountId, Amount, LedgerCode, TransferId};
+use fen_book::{Account, AccountFlags, AccountId, Amount, LedgerCode, LoanNumber, ProductNumber, TransferId};
 use serde::{Deserialize, Serialize};
 
 /// A ledger code and a product id, each zero if unknown.
-pub type LedgerAndProduct = (u32, ProductId);
+pub type LedgerAndProduct = (u32, ProductNumber);
 
 /// One of the bank's own accounts: it has an id that is reserved for the bank, or can be overdrawn without limit.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -33,14 +32,14 @@ impl BankAccount {
 /// Details of a command's subjects that only the ledger knows. A gateway knows few of them.
 pub trait AuthorisationFacts {
     /// Returns the currency and product of a loan event, from the event itself or from its loan.
-    fn loan_ledger_and_product(&self, order: &LoanOperation, product_id: ProductId) -> LedgerAndProduct;
+    fn loan_ledger_and_product(&self, order: &LoanOperation, product_id: ProductNumber) -> LedgerAndProduct;
 
     /// Returns the currency of a loan product, or zero if the product is unknown.
-    fn ledger_of_product(&self, product_id: ProductId) -> u32;
+    fn ledger_of_product(&self, product_id: ProductNumber) -> u32;
 
     /// Returns the product of a loan, or zero if the loan is unknown.
-    fn product_of_loan(&self, _loan_id: LoanId) -> ProductId {
-        0
+    fn product_of_loan(&self, _loan_id: LoanNumber) -> ProductNumber {
+        ProductNumber::ZERO
     }
 
     /// Returns the amount of a loan event whose amount the ledger determines.

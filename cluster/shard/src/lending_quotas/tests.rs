@@ -1,4 +1,5 @@
 use super::*;
+use fen_ledger::ProductNumber;
 
 const LENDING_LIMIT: i128 = 1_000;
 const SHARD_COUNT: usize = 3;
@@ -58,7 +59,9 @@ fn overlapping_quota_rounds_never_exceed_the_lending_limit() {
             }
             _ => {
                 if quotas[shard].covers_demand(&sample_demand(amount), usage, 0)
-                    && lent[shard] + quotas[shard].begin_command_under_quota(product)[0] + amount
+                    && lent[shard]
+                        + quotas[shard].begin_command_under_quota(ProductNumber(product))[0]
+                        + amount
                         <= LENDING_LIMIT
                 {
                     lent[shard] += amount;
@@ -97,8 +100,9 @@ fn only_a_grant_ends_the_excess_over_a_quota() {
         grant: Some(divide_remaining_limits(&demand, &[[lent, 0], [200, 0]]).1),
         ..freeze(round_number)
     };
-    let is_exceeded =
-        |quotas: &LendingQuotas, lent| quotas.is_exceeded(demand.product, demand.limits, [lent, 9]);
+    let is_exceeded = |quotas: &LendingQuotas, lent| {
+        quotas.is_exceeded(ProductNumber(demand.product), demand.limits, [lent, 9])
+    };
     assert!(!is_exceeded(&quotas, 100), "no shard has a grant before the first round");
     quotas.apply(&freeze(1), [0; 2], 0);
     quotas.apply(&grant(1, 0), [0; 2], 0);

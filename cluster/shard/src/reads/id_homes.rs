@@ -7,6 +7,7 @@ use crate::new_ids::{IdKind, OwningCustomer};
 use crate::proposer::Proposer;
 use bytes::Bytes;
 use fen_base::error::ServeError;
+use fen_ledger::LoanNumber;
 
 /// The number of lookups whose CPU cache misses overlap.
 const IDS_PER_PREFETCH: usize = 32;
@@ -23,7 +24,8 @@ impl Proposer {
             let (book, mut owners) = (books.shard().book(), Vec::with_capacity(ids.len()));
             for ids in ids.chunks(IDS_PER_PREFETCH) {
                 if kind == IdKind::Loan {
-                    book.loans().prefetch_borrower_accounts(ids.iter().copied(), book.accounts());
+                    book.loans()
+                        .prefetch_borrower_accounts(ids.iter().copied().map(LoanNumber), book.accounts());
                 }
                 owners.extend(
                     ids.iter().map(|id| books.object_if_served(kind, *id).map(|object| object.owner)),
@@ -64,7 +66,8 @@ impl ShardReader<'_> {
                     .iter()
                     .map(|query| query.id_with_owner)
                     .filter(|object| object.kind == IdKind::Loan);
-                book.loans().prefetch_borrower_accounts(loans.map(|loan| loan.id), book.accounts());
+                book.loans()
+                    .prefetch_borrower_accounts(loans.map(|loan| LoanNumber(loan.id)), book.accounts());
                 entries.extend(queries.iter().copied().zip(are_announced.iter().copied()).map(presence));
             }
             books.serves_queries(&[]).then(|| books.build_id_query_response(entries))

@@ -15,7 +15,8 @@ use fen_book::loan::command::LoanCommand;
 use fen_book::loan::order::{LoanAction, LoanOperation, Opening};
 use fen_book::loan::product::{Product, SpecifiedTerms};
 use fen_book::{
-    Account, AccountId, Amount, BusinessDate, Code, CreateTransferStatus, LedgerCode, Transfer, TransferId,
+    Account, AccountId, Amount, BusinessDate, Code, CreateTransferStatus, LedgerCode, LoanNumber,
+    ProductNumber, Transfer, TransferId,
 };
 use fen_cluster::NodeResourceLimits;
 use fen_cluster::gateway::Gateway;
@@ -234,11 +235,11 @@ async fn check_loan_panic_is_isolated(cluster: &TestCluster) -> Result<(), Strin
         period: Some(Period { unit: PeriodUnit::Month, every: 1 }),
         ..SpecifiedTerms::default()
     };
-    let product = Product { id: 7, ledger: CNY_LEDGER, terms, ..Product::default() };
+    let product = Product { id: ProductNumber(7), ledger: CNY_LEDGER, terms, ..Product::default() };
     cluster.submit_loans(&LoanCommand::PutProduct(Box::new(product))).await?;
     let disbursement = |(id, loan_id)| {
         let (account_id, amount) = (sample_account(2).id, Amount::new(10_000));
-        let opening = Opening { product_id: 7, account_id, amount, ..Opening::default() };
+        let opening = Opening { product_id: ProductNumber(7), account_id, amount, ..Opening::default() };
         LoanOperation {
             id,
             loan_id,
@@ -248,8 +249,8 @@ async fn check_loan_panic_is_isolated(cluster: &TestCluster) -> Result<(), Strin
     };
     cluster
         .submit_loans(&LoanCommand::Orders(vec![
-            disbursement((1_001, 11)),
-            disbursement((1_002, PANICKING_LOAN_ID)),
+            disbursement((1_001, LoanNumber(11))),
+            disbursement((1_002, LoanNumber(PANICKING_LOAN_ID))),
         ]))
         .await?;
     inject_assertion_failure(PANICKING_LOAN_ID);

@@ -14,7 +14,7 @@ use fen_book::loan::command::LoanCommand;
 use fen_book::loan::view::LoanView;
 use fen_book::{
     Account, AccountFilter, AccountId, AccountWithReservations, BalancesAfterEntry, Command,
-    CreateAccountStatus, QueryFilter, Reply, Timestamp, TimestampedStatus, Transfer, TransferId,
+    CreateAccountStatus, LoanNumber, QueryFilter, Reply, Timestamp, TimestampedStatus, Transfer, TransferId,
 };
 use fen_cluster::NodeResourceLimits;
 use fen_cluster::gateway::Gateway;
@@ -369,7 +369,7 @@ impl Subject for ClusterUnderTest {
     fn loan(&mut self, id: u128) -> Option<LoanView> {
         self.read_leader_ledger(move |machine| {
             let book = machine.shard().book();
-            book.loans().view(id, book.accounts())
+            book.loans().view(LoanNumber(id), book.accounts())
         })
     }
 

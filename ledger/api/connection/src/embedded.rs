@@ -17,7 +17,7 @@ use fen_ledger::export::{self, ExportPageRequest, ExportRequest, LINES_MAX};
 use fen_ledger::past::HistorySource as _;
 use fen_ledger::search::{self, Bounds};
 use fen_ledger::{
-    Account, AccountSearch, Body, Cursor, Direction, FoundTransfers, Ledger, LoanId, Period, Statement,
+    Account, AccountSearch, Body, Cursor, Direction, FoundTransfers, Ledger, LoanNumber, Period, Statement,
     StatementQuery, Timestamp, TransferSearch, history,
 };
 
@@ -130,7 +130,11 @@ impl Connection for Ledger {
     }
 }
 
-fn loan_event_amounts(ledger: &Ledger, loan: LoanId, events: &[u128]) -> ConnectionResult<LoanEventAmounts> {
+fn loan_event_amounts(
+    ledger: &Ledger,
+    loan: LoanNumber,
+    events: &[u128],
+) -> ConnectionResult<LoanEventAmounts> {
     let loan_view = ledger.lookup_loans(&[loan])?.pop().flatten();
     let amount = |event: &u128| {
         loan_view.as_ref().and_then(|view| view.event_amount(*event)).map(fen_ledger::Amount::get)

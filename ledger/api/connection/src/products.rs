@@ -1,9 +1,9 @@
 //! Loan products as a ledger returns them.
 
-use fen_book::loan::product::{Product, ProductId};
+use fen_book::loan::product::Product;
 use fen_json::product_reply::{ProductResponse, parse_product};
 use fen_ledger::past::HistorySource as _;
-use fen_ledger::{Ledger, LedgerError};
+use fen_ledger::{Ledger, LedgerError, ProductNumber};
 use serde_json::{Value, json};
 
 /// The current version of a loan product.
@@ -18,7 +18,7 @@ pub struct StoredProduct {
 impl StoredProduct {
     /// Returns the request that looks up products on a cluster, which serves this query only as a line of `fen
     /// exec` input.
-    pub fn build_lookup_request(ids: &[ProductId]) -> String {
+    pub fn build_lookup_request(ids: &[ProductNumber]) -> String {
         let ids: Vec<String> = ids.iter().map(ToString::to_string).collect();
         json!({"op": "lookup_products", "ids": ids}).to_string()
     }
@@ -43,11 +43,11 @@ impl From<ProductResponse> for StoredProduct {
 /// Returns the current version of each product, or `None` for an unknown id.
 pub(crate) fn lookup_products(
     ledger: &Ledger,
-    ids: Vec<ProductId>,
+    ids: Vec<ProductNumber>,
 ) -> Result<Vec<Option<ProductResponse>>, LedgerError> {
     ledger.look(move |book| {
         let loans = book.loans();
-        let lookup = |id: &ProductId| {
+        let lookup = |id: &ProductNumber| {
             let (product, version) = (loans.product(*id)?.clone(), loans.product_version(*id)?);
             Some(ProductResponse { product, version })
         };

@@ -3,7 +3,6 @@
 use crate::preview::Preview;
 use crate::products::StoredProduct;
 use crate::{Connection, ConnectionError, response_mismatch};
-use fen_book::loan::product::ProductId;
 use fen_book::payment_files::{BatchEntry, InstructionFilter, StandingInstructionListing};
 use fen_book::{
     AccountFilter, AccountId, AccountWithReservations, BusinessDate, Timestamp, Transfer, TransferId,
@@ -13,8 +12,8 @@ use fen_json::report::{Report, ReportResults, TypedReportQuery, report_query};
 use fen_ledger::export::{ExportLine, ExportRequest};
 use fen_ledger::reports::{DayEndStatus, Portfolio, TrialBalanceLine};
 use fen_ledger::{
-    Account, AccountSearch, Body, Direction, FoundTransfers, LoanId, Period, Statement, StatementQuery,
-    TransferSearch, TurnoverQuery, Turnovers,
+    Account, AccountSearch, Body, Direction, FoundTransfers, LoanNumber, Period, ProductNumber, Statement,
+    StatementQuery, TransferSearch, TurnoverQuery, Turnovers,
 };
 
 /// Declares the queries. Each line gives the variant, its typed method, the parameters and the response type.
@@ -63,14 +62,14 @@ queries! {
     /// The results of a [`Report`]. [`run_report`](#method.run_report) returns them typed.
     Report report(request: Report) -> ReportResults;
     /// The amounts moved by the given events of a loan.
-    Moved moved(loan: LoanId, events: Vec<u128>) -> LoanEventAmounts;
+    Moved moved(loan: LoanNumber, events: Vec<u128>) -> LoanEventAmounts;
     /// An account's transfers that match a filter.
     AccountTransfers account_transfers(filter: AccountFilter) -> Vec<Transfer>;
     /// One page of an account statement, and the cursor of the next page. `after` is the cursor of the
     /// requested page.
     Statement statement(request: StatementQuery, after: Option<String>) -> Option<(Statement, Option<String>)>;
     /// The transfers posted by a loan's events.
-    LoanPostings loan_postings(loan: LoanId, direction: Direction, limit: u32) -> Vec<Transfer>;
+    LoanPostings loan_postings(loan: LoanNumber, direction: Direction, limit: u32) -> Vec<Transfer>;
     /// The initiator and approver of each transfer, as recorded in history, or `None` if not recorded.
     RequestedBy requested_by(ids: Vec<TransferId>) -> Vec<Option<String>>;
     /// The initiator and approver of each account opening, or `None` if not recorded.
@@ -86,7 +85,7 @@ queries! {
     /// The loan portfolio.
     Portfolio portfolio() -> Portfolio;
     /// Returns the current version of each loan product, or `None` for an unknown id.
-    Products products(ids: Vec<ProductId>) -> Vec<Option<StoredProduct>>;
+    Products products(ids: Vec<ProductNumber>) -> Vec<Option<StoredProduct>>;
     /// The progress of day-end.
     DayEnd day_end_status() -> DayEndStatus;
     /// The first timestamp of a business date that has started, or `None` if each shard has its own.
@@ -168,7 +167,7 @@ impl dyn Connection + '_ {
     ///
     /// # Errors
     /// See [`Connection::read`].
-    pub fn loan(&self, id: LoanId) -> Result<Option<LoanResponse>, ConnectionError> {
+    pub fn loan(&self, id: LoanNumber) -> Result<Option<LoanResponse>, ConnectionError> {
         Ok(self.run_report(report_query::Loans(vec![id]))?.pop().flatten())
     }
 }

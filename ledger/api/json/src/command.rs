@@ -15,13 +15,13 @@ use crate::values::BookingDate;
 use crate::{FieldError, Json};
 use fen_book::agreement::command::{AGREEMENT_OPERATIONS_MAX, AgreementOperation};
 use fen_book::deposit::product::DepositProduct;
-use fen_book::loan::product::{Product, ProductId};
+use fen_book::loan::product::Product;
 use fen_book::operations::{OperationArea, WriteOperation};
 use fen_book::{
     Account, AccountFilter, AccountId, AccountOpening, BusinessDate, ChainEnd, EVENTS_MAX, LimitChange,
     QueryFilter, TIMESTAMP_MAX, Transfer, TransferFlags, TransferId,
 };
-use fen_ledger::NewAccount;
+use fen_ledger::{NewAccount, ProductNumber};
 use schemars::JsonSchema;
 use serde::Deserialize;
 
@@ -57,7 +57,7 @@ pub enum ExecCommand {
     /// `day_end`
     DayEnd(BusinessDate),
     /// `lookup_products`
-    LookupProducts(Vec<ProductId>),
+    LookupProducts(Vec<ProductNumber>),
     /// `lookup_accounts`
     LookupAccounts(Vec<AccountId>),
     /// `lookup_transfers`

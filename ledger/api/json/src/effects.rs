@@ -16,7 +16,7 @@ pub use products::product_effects;
 use crate::agreement_reply::AgreementsResponse;
 use crate::loan_reply::LoanResponse;
 use crate::receivables::ReceivableResponse;
-use fen_book::{Account, AccountId, AccountWithReservations, Amount, Transfer};
+use fen_book::{Account, AccountId, AccountWithReservations, Amount, LoanNumber, Transfer};
 use fen_terms::shown::{currency, money, unsigned_money};
 use std::collections::BTreeMap;
 
@@ -44,7 +44,7 @@ pub struct KnownState {
     /// Accounts with their limits.
     pub accounts: BTreeMap<u128, AccountWithReservations>,
     /// Loans.
-    pub loans: BTreeMap<u128, LoanResponse>,
+    pub loans: BTreeMap<LoanNumber, LoanResponse>,
     /// The spending rules and holds of accounts.
     pub spending_rules_and_holds: BTreeMap<u128, AgreementsResponse>,
     /// Receivables.

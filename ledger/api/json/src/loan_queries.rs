@@ -8,9 +8,9 @@ use crate::report_request::{ParameterType as Type, QueryParameter, ReportParamet
 use crate::requests;
 use crate::responses::{MinorUnits, ToResponse as _, responses};
 use crate::values::{Date, Id};
-use fen_book::Book;
-use fen_book::loan::order::{LoanId, Reschedule};
+use fen_book::loan::order::Reschedule;
 use fen_book::loan::status::LoanStatus;
+use fen_book::{Book, LoanNumber};
 use fen_terms::Day;
 use schemars::JsonSchema;
 use serde::Deserialize;
@@ -19,7 +19,7 @@ use serde::Deserialize;
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct PayoffQuoteRequest {
     /// The loan.
-    pub loan_id: LoanId,
+    pub loan_id: LoanNumber,
     /// The settlement date. Defaults to the business date.
     pub settlement_date: Option<Day>,
 }
@@ -28,7 +28,7 @@ pub struct PayoffQuoteRequest {
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct ReschedulePreviewRequest {
     /// The loan.
-    pub loan_id: LoanId,
+    pub loan_id: LoanNumber,
     /// The effective date of the rescheduling. Defaults to the business date.
     pub effective_on: Option<Day>,
     /// The rescheduling.
@@ -66,7 +66,7 @@ responses! {
 }
 
 /// Returns the ids of a loan, its product and its account, by which a caller's grants are checked.
-fn loan_authorization_ids(book: &Book, loan_id: LoanId) -> Option<[String; 3]> {
+fn loan_authorization_ids(book: &Book, loan_id: LoanNumber) -> Option<[String; 3]> {
     let loan = book.loans().loan(loan_id, book.accounts())?;
     Some([loan.id.to_string(), loan.product_id.to_string(), loan.account_id.to_string()])
 }
@@ -94,7 +94,7 @@ impl ReportRequest for PayoffQuoteRequest {
 
     fn read(line: Object) -> Result<Self, FieldError> {
         let Quote { loan_id, on } = line.read()?;
-        Ok(Self { loan_id: loan_id.0, settlement_date: on.map(|day| day.0) })
+        Ok(Self { loan_id: LoanNumber(loan_id.0), settlement_date: on.map(|day| day.0) })
     }
 
     fn to_json_fields(&self) -> String {
@@ -157,7 +157,7 @@ impl ReportRequest for ReschedulePreviewRequest {
     fn read(line: Object) -> Result<Self, FieldError> {
         let And(Preview { loan_id, effective_on }, change) = line.read()?;
         let change = requests::loans::Reschedule::into_change(change)?;
-        Ok(Self { loan_id: loan_id.0, effective_on: effective_on.map(|day| day.0), change })
+        Ok(Self { loan_id: LoanNumber(loan_id.0), effective_on: effective_on.map(|day| day.0), change })
     }
 
     fn to_json_fields(&self) -> String {

@@ -2,11 +2,10 @@
 
 use crate::products::rate_period_name;
 use crate::responses::{MinorUnits, ToResponse as _, responses};
-use fen_book::Book;
 use fen_book::loan::money::{Money, Parts};
-use fen_book::loan::order::LoanId;
 use fen_book::loan::row::ScheduleRow;
 use fen_book::loan::view::LoanView;
+use fen_book::{Book, LoanNumber};
 
 responses! {
     /// An amount broken down by component.
@@ -140,7 +139,7 @@ impl ComponentAmounts {
 
 impl LoanResponse {
     /// Returns a loan of a book with all its details, if it exists.
-    pub fn from_book(book: &Book, id: LoanId) -> Option<Self> {
+    pub fn from_book(book: &Book, id: LoanNumber) -> Option<Self> {
         let (loans, accounts) = (book.loans(), book.accounts());
         let (view, pricing) = (loans.view(id, accounts)?, loans.pricing(id, accounts)?);
         Some(Self {

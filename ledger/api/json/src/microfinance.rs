@@ -10,9 +10,9 @@ use fen_book::microfinance::view::{
 responses! {
     /// A loan that is repaid from takings, as of the business date.
     struct TakingsLoanResponse of |loan: &TakingsLoanView| {
-        id: Id = Id(loan.summary.id),
+        id: Id = Id(loan.summary.id.get()),
         account_id: Id = Id(loan.summary.account_id.get()),
-        product_id: Id = Id(loan.summary.product_id),
+        product_id: Id = Id(loan.summary.product_id.get()),
         ledger: u32 = loan.summary.ledger.get(),
         state: String as LoanState = takings_loan_state(&loan.summary).name().to_owned(),
         disbursed_on: Date = Date(loan.summary.disbursed_on),

@@ -3,6 +3,7 @@
 use crate::responses::{MinorUnits, responses};
 use fen_book::receivables::order::LatePaymentTerms;
 use fen_book::receivables::view::{AssignmentView, ReceivableHolding, ReceivableView};
+use fen_ledger::ProductNumber;
 use fen_terms::Percent;
 
 /// Returns the annual penalty rate, if one was agreed.
@@ -47,7 +48,7 @@ responses! {
         penalty_rate: Option<String> as decimal [skip_serializing_if = "Option::is_none"] = annual_penalty_rate(receivable.late).map(|rate| rate.to_string()),
         /// The loan product that takes over overdue amounts.
         overdue_product_id: Option<String> as id [skip_serializing_if = "Option::is_none"]
-            = (receivable.late.product_id != 0).then(|| receivable.late.product_id.to_string()),
+            = (receivable.late.product_id != ProductNumber::ZERO).then(|| receivable.late.product_id.to_string()),
         days_past_due: u32,
         class: String as LoanClass = receivable.class.name().to_owned(),
         holdings: Vec<HoldingResponse>,

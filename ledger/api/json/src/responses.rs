@@ -9,7 +9,7 @@ use crate::schema::string_type;
 pub use crate::values::{Date, Id};
 use fen_book::loan::money::Money;
 use fen_book::{AccountId, Amount, BusinessDate, Code, LedgerCode, TimeoutSeconds, Timestamp, TransferId};
-use fen_ledger::Total;
+use fen_ledger::{LoanNumber, ProductNumber, Total};
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de};
 use std::fmt::{self, Display};
 use std::str::FromStr;
@@ -73,6 +73,8 @@ impl_to_response! {
     u128 as Id: |id| Id(*id);
     AccountId as Id: |id| Id(id.get());
     TransferId as Id: |id| Id(id.get());
+    LoanNumber as Id: |id| Id(id.get());
+    ProductNumber as Id: |id| Id(id.get());
     i128 as MinorUnits: |minor| MinorUnits(*minor);
     Money as MinorUnits: |money| MinorUnits(money.get());
     u128 as MinorUnits<u128>: |minor| MinorUnits(*minor);

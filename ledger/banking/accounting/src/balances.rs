@@ -215,14 +215,15 @@ pub(crate) fn changes_posted_balances(transfer: &Transfer) -> bool {
 mod tests {
     use super::*;
     use fen_book::loan::control::{control_account, product_bits_from_product_id};
+    use fen_ledger::ProductNumber;
 
     #[test]
     fn accounts_are_mapped_by_role_or_code() {
         let account = |id, code| Account { id, code: Code::new(code), ..Account::default() };
-        let control = account(control_account(101, Role::FeeIncome), CONTROL_CODE + 5);
+        let control = account(control_account(ProductNumber(101), Role::FeeIncome), CONTROL_CODE + 5);
         let fee_source = ChartMappingKey::LoanControlAccount {
             role: Role::FeeIncome,
-            product: Some(product_bits_from_product_id(101)),
+            product: Some(product_bits_from_product_id(ProductNumber(101))),
         };
         assert_eq!(ChartMappingKey::from_account(&control), fee_source);
         assert_eq!(

@@ -21,6 +21,7 @@ use fen_book::deposit::product::DepositRole;
 use fen_book::loan::codes::CONTROL_CODE;
 use fen_book::loan::control::{Role, product_bits_from_product_id};
 use fen_book::receivables::DISCOUNT_INCOME_CODE;
+use fen_ledger::ProductNumber;
 use fen_terms::Currency;
 use std::collections::BTreeMap;
 
@@ -192,8 +193,9 @@ impl Chart {
                 let products: Vec<Option<u128>> =
                     if account.products.is_empty() { vec![None] } else { products.collect() };
                 for product in products {
-                    if let Some(other) =
-                        self.index_by_role.insert((*role, product.map(product_bits_from_product_id)), index)
+                    if let Some(other) = self
+                        .index_by_role
+                        .insert((*role, product.map(ProductNumber).map(product_bits_from_product_id)), index)
                     {
                         report_duplicate(MappingKey::Role(*role, product), other, index);
                     }

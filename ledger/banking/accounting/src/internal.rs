@@ -236,6 +236,7 @@ pub fn account_in_slot_of(leg: &Transfer) -> AccountId {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use fen_book::ProductNumber;
     use fen_book::clearing;
     use fen_book::home::slot_route;
     use fen_book::loan::control::{Role, control_account};
@@ -244,7 +245,7 @@ mod tests {
     #[test]
     fn internal_account_ids_are_distinct() {
         let base_currency = Currency::from_code("CNY").unwrap();
-        let control = build_account(control_account(7, Role::InterestIncome), 156, 9_004);
+        let control = build_account(control_account(ProductNumber(7), Role::InterestIncome), 156, 9_004);
         let closing = closing_account(&control);
         let all = [
             position_account(840),

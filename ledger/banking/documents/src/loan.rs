@@ -3,7 +3,7 @@
 use crate::error::DocumentError;
 use crate::model::{CustomerDocument, DocumentTable};
 use crate::source::{DocumentSource, format_account_number};
-use fen_book::AccountId;
+use fen_book::{AccountId, LoanNumber, ProductNumber};
 use fen_connection::{ConnectionError, StoredProduct};
 use fen_messages::fill;
 use fen_messages::labels::DocumentLabels;
@@ -53,7 +53,7 @@ impl DocumentSource<'_> {
 
     fn fetch_loan_with_account(&self, number: u128) -> Result<LoanWithAccount, DocumentError> {
         let name = format_id(number);
-        let loan = self.connection.loan(number)?;
+        let loan = self.connection.loan(LoanNumber(number))?;
         let loan =
             loan.ok_or_else(|| DocumentError::NotFound(message!("error-loan-does-not-exist", loan = name)))?;
         let account = AccountId::new(parse_id(&loan.account_id).unwrap_or_default());
@@ -66,7 +66,7 @@ impl DocumentSource<'_> {
         &self,
         loan: &LoanResponse,
     ) -> Result<Option<StoredProduct>, DocumentError> {
-        match self.connection.products(parse_id(&loan.product_id).into_iter().collect()) {
+        match self.connection.products(parse_id(&loan.product_id).map(ProductNumber).into_iter().collect()) {
             Err(ConnectionError::Rejected(_)) => Ok(None),
             products => Ok(products?.pop().flatten()),
         }

@@ -11,7 +11,7 @@ use fen_book::{AccountId, Transfer, TransferFlags, TransferId};
 use fen_connection::ConnectionError;
 use fen_customers::payment_purpose_key;
 use fen_ledger::search::Bounds;
-use fen_ledger::{Direction, Period, StatementQuery, Timestamp, TransferSearch, loan_posting};
+use fen_ledger::{Direction, LoanNumber, Period, StatementQuery, Timestamp, TransferSearch, loan_posting};
 use fen_messages::labels::DocumentLabels;
 use fen_messages::{fill, message};
 use fen_terms::Day;
@@ -158,7 +158,8 @@ impl DocumentSource<'_> {
         if !is_first_posting_of_loan_event(transfer) || !is_reversible {
             return Ok(false);
         }
-        let events = match self.connection.moved(transfer.user_data_128, vec![transfer.id.get()]) {
+        let events = match self.connection.moved(LoanNumber(transfer.user_data_128), vec![transfer.id.get()])
+        {
             // The caller may have access to the payer's account but not to the loan.
             Err(ConnectionError::Rejected(_)) => return Ok(false),
             events => events?,
@@ -168,7 +169,7 @@ impl DocumentSource<'_> {
         }
         // A posting's id need not be that of an event, so also require that the loan has a reversal.
         let postings = self.connection.loan_postings(
-            transfer.user_data_128,
+            LoanNumber(transfer.user_data_128),
             Direction::NewestFirst,
             LOAN_EVENT_POSTINGS_MAX,
         )?;

@@ -4,7 +4,7 @@ use crate::error::DocumentError;
 use crate::loan::{LoanWithAccount, build_instalment_table};
 use crate::model::CustomerDocument;
 use crate::source::{DocumentSource, format_account_number};
-use fen_book::{Account, AccountFlags, AccountId};
+use fen_book::{Account, AccountFlags, AccountId, LoanNumber};
 use fen_connection::{ConnectionError, report_query};
 use fen_json::microfinance::TakingsLoanResponse;
 use fen_messages::labels::DocumentLabels;
@@ -35,7 +35,7 @@ impl DocumentSource<'_> {
     pub fn build_reminder(&self, number: u128) -> Result<CustomerDocument, DocumentError> {
         match self.fetch_loan_unless_written_off(number) {
             Err(missing @ DocumentError::NotFound(_)) => self.build_takings_loan_reminder(
-                &takings::find_takings_loan(self.connection, number)?.ok_or(missing)?,
+                &takings::find_takings_loan(self.connection, LoanNumber(number))?.ok_or(missing)?,
             ),
             entry => self.build_instalment_reminder(&entry?),
         }

@@ -19,7 +19,10 @@ use crate::row_error::table_error_message;
 use crate::target::ImportTarget;
 use fen_book::loan::order::{LoanAction, LoanOperation, Opening};
 use fen_book::loan::product::SpecifiedTerms;
-use fen_book::{Account, AccountId, Amount, Code, LedgerCode, TimestampedStatus, Transfer, TransferId};
+use fen_book::{
+    Account, AccountId, Amount, Code, LedgerCode, LoanNumber, ProductNumber, TimestampedStatus, Transfer,
+    TransferId,
+};
 use fen_connection::report_query;
 use fen_json::loan_reply::{ComponentAmounts, InstalmentView};
 use fen_json::loans::business_date;
@@ -296,10 +299,10 @@ impl LoanMigration<'_> {
 
         let disbursements = loans.iter().map(|loan| LoanOperation {
             id: self.event_id(loan, "paid out"),
-            loan_id: loan.id,
+            loan_id: LoanNumber(loan.id),
             effective_on: business_date(loan.disbursed_on),
             act: LoanAction::Disburse(Box::new(Opening {
-                product_id: mapping.product.into(),
+                product_id: ProductNumber(mapping.product.into()),
                 account_id: AccountId::new(loan.account),
                 amount: Amount::new(loan.principal.unsigned_abs()),
                 terms: loan.terms.clone(),
@@ -353,8 +356,9 @@ impl LoanMigration<'_> {
         loans: &[&ImportedLoan],
         contra: AccountId,
     ) -> Result<(), ImportError> {
-        let found =
-            self.target.run_report(report_query::Loans(loans.iter().map(|loan| loan.id).collect()))?;
+        let found = self
+            .target
+            .run_report(report_query::Loans(loans.iter().map(|loan| LoanNumber(loan.id)).collect()))?;
         let mut events = Vec::new();
         let mut payers = Vec::new();
         for (loan, found) in loans.iter().zip(&found) {
@@ -365,7 +369,7 @@ impl LoanMigration<'_> {
                 let amount = Amount::new(minor.unsigned_abs());
                 events.push(LoanOperation {
                     id: self.event_id(loan, &format!("paid {already_paid} {number}")),
-                    loan_id: loan.id,
+                    loan_id: LoanNumber(loan.id),
                     effective_on: business_date(on),
                     act: LoanAction::Repay { account_id: contra, amount, in_advance: None },
                 });

@@ -16,7 +16,7 @@ use fen_book::{
 };
 use fen_connection::report_query;
 use fen_json::loan_reply::LoanResponse;
-use fen_ledger::{Body, LoanCommand, LoanReply};
+use fen_ledger::{Body, LoanCommand, LoanNumber, LoanReply, ProductNumber};
 use std::collections::HashSet;
 use std::io;
 use std::ops::Deref;
@@ -316,18 +316,18 @@ impl<'b, B: Deref<Target = dyn fen_connection::Connection + 'b>> PaymentLedger f
         };
         Ok(self
             .0
-            .run_report(report_query::Loans(ids.to_vec()))?
+            .run_report(report_query::Loans(ids.iter().copied().map(LoanNumber).collect()))?
             .into_iter()
             .map(|found| loan(found?))
             .collect())
     }
 
     fn product(&self, id: u128) -> Result<Option<Product>, LedgerError> {
-        Ok(self.0.products(vec![id])?.pop().flatten().and_then(|stored| stored.product))
+        Ok(self.0.products(vec![ProductNumber(id)])?.pop().flatten().and_then(|stored| stored.product))
     }
 
     fn collected(&self, loan: u128, events: &[u128]) -> Result<LoanCollectionState, LedgerError> {
-        let response = self.0.moved(loan, events.to_vec())?;
+        let response = self.0.moved(LoanNumber(loan), events.to_vec())?;
         Ok(LoanCollectionState {
             collected_amounts: response.amounts,
             requires_full_amount: response.collects_in_full,
@@ -336,7 +336,9 @@ impl<'b, B: Deref<Target = dyn fen_connection::Connection + 'b>> PaymentLedger f
 
     fn available(&self, account: u128, loan: u128) -> Result<Option<u128>, LedgerError> {
         let account = if account == 0 {
-            let Some(loan_account) = self.0.moved(loan, Vec::new())?.account else { return Ok(None) };
+            let Some(loan_account) = self.0.moved(LoanNumber(loan), Vec::new())?.account else {
+                return Ok(None);
+            };
             loan_account
         } else {
             AccountId::new(account)

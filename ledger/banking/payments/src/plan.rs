@@ -6,8 +6,8 @@ use crate::rules::{PastDatePolicy, PaymentFileRules};
 use fen_book::clearing::{Step, step_id};
 use fen_book::loan::order::{LoanAction, LoanOperation, Opening, OriginationData};
 use fen_book::{
-    Account, AccountFlags, AccountId, Amount, BusinessDate, Code, LedgerCode, Transfer, TransferFlags,
-    TransferId,
+    Account, AccountFlags, AccountId, Amount, BusinessDate, Code, LedgerCode, LoanNumber, ProductNumber,
+    Transfer, TransferFlags, TransferId,
 };
 use fen_terms::Day;
 
@@ -101,14 +101,14 @@ impl ItemCommandBuilder<'_> {
         LoanOperation {
             id,
             loan_id: if item.opens_loan_without_id() {
-                FileIds::derive_id(id, LOAN_ID_LABEL)
+                LoanNumber(FileIds::derive_id(id, LOAN_ID_LABEL))
             } else {
-                item.loan_id
+                LoanNumber(item.loan_id)
             },
             effective_on: self.effective_on(item),
             act: if item.operation == ItemOperation::Disburse {
                 LoanAction::Disburse(Box::new(Opening {
-                    product_id: item.product_id,
+                    product_id: ProductNumber(item.product_id),
                     account_id: AccountId::new(item.credit_account_id),
                     amount: Amount::new(amount),
                     terms: item.loan_terms.as_deref().cloned().unwrap_or_default(),

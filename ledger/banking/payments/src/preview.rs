@@ -18,7 +18,7 @@ use fen_book::loan::control::{Role, control_account};
 use fen_book::loan::money::Money;
 use fen_book::loan::product::Product;
 use fen_book::loan::status::LoanStatus;
-use fen_book::{AccountFlags, AccountWithReservations, Amount};
+use fen_book::{AccountFlags, AccountWithReservations, Amount, ProductNumber};
 use fen_messages::{LocalizableMessage, message};
 use fen_terms::Day;
 use std::collections::hash_map::Entry;
@@ -375,5 +375,5 @@ fn draws_on_existing_loan(item: &PaymentItem) -> bool {
 /// not disburse a new loan.
 fn product_control_account_id(item: &PaymentItem) -> u128 {
     let is_new = item.operation == ItemOperation::Disburse && item.product_id != 0;
-    if is_new { control_account(item.product_id, Role::Principal).get() } else { 0 }
+    if is_new { control_account(ProductNumber(item.product_id), Role::Principal).get() } else { 0 }
 }

@@ -24,7 +24,7 @@ pub use crate::texts::RegistrationSummary;
 use crate::texts::{INITIATING_PARTY, InstructionTextWriter, RemittanceStore};
 use crate::values::{currency_code, format_id, format_money};
 use fen_book::payment_files::{BatchFile, BatchOperation, BatchStatus, Instruction, InstructionFilter};
-use fen_book::{AccountId, Amount, BusinessDate, LedgerCode};
+use fen_book::{AccountId, Amount, BusinessDate, LedgerCode, LoanNumber};
 use fen_terms::{Day, Period};
 use serde_json::json;
 use std::collections::HashMap;
@@ -227,7 +227,7 @@ fn item_to_instruction(
         name: item.id_in_file().unwrap_or_default().to_owned(),
         debit_account_id: AccountId::new(item.debit_account_id),
         credit_account_id: AccountId::new(if is_transfer { item.credit_account_id } else { 0 }),
-        loan_id: if is_transfer { 0 } else { item.loan_id },
+        loan_id: if is_transfer { LoanNumber::ZERO } else { LoanNumber(item.loan_id) },
         amount: Some(Amount::new(item.amount)).filter(|_| item.amount != AMOUNT_DUE_SENTINEL),
         ledger: LedgerCode::new(item.ledger),
         first_on: BusinessDate::new(first_on.number()),
@@ -250,7 +250,8 @@ fn write_due_instructions(
     )?;
     for instruction in due_instructions {
         let ledger = instruction.ledger.get();
-        let action = if instruction.loan_id == 0 { ItemOperation::Transfer } else { ItemOperation::Repay };
+        let action =
+            if instruction.loan_id.is_zero() { ItemOperation::Transfer } else { ItemOperation::Repay };
         let amount =
             instruction.amount.map_or_else(|| "due".to_owned(), |amount| format_money(amount.get(), ledger));
         let item = json!({
@@ -258,7 +259,7 @@ fn write_due_instructions(
             "act": action.name(),
             "debit_account": format_id(instruction.debit_account_id.get()),
             "credit_account": format_id(instruction.credit_account_id.get()),
-            "loan_id": format_id(instruction.loan_id),
+            "loan_id": format_id(instruction.loan_id.get()),
             "amount": amount,
             "currency": currency_code(ledger),
         });

@@ -7,7 +7,7 @@ use fen_book::agreement::command::{
     AGREEMENT_OPERATIONS_MAX, AgreementAction, AgreementCommand, AgreementOperation,
 };
 use fen_book::collections::{CollectionAction, CollectionCaseOperation, LABEL_BYTES_MAX, is_valid_label};
-use fen_book::{AccountId, Amount, BusinessDate};
+use fen_book::{AccountId, Amount, BusinessDate, LoanNumber};
 use fen_connection::{Connection, ConnectionError, report_query};
 use fen_customers::{ContactNote, CustomerDetails};
 use fen_json::collections::{
@@ -49,7 +49,7 @@ pub fn loans_due_soon(books: &dyn Connection, query: LoansDueSoonQuery) -> Resul
 /// Same as [`Connection::read`].
 pub fn find_collection_case(
     books: &dyn Connection,
-    loan: u128,
+    loan: LoanNumber,
 ) -> Result<Option<CollectionCase>, ConnectionError> {
     Ok(books.run_report(report_query::CollectionCases(vec![loan]))?.pop().flatten())
 }
@@ -143,7 +143,10 @@ fn build_collection_command(case: &CollectionCase, act: CollectionAction) -> Agr
     AgreementOperation {
         account_id: AccountId::new(case.account_id.0),
         effective_on: BusinessDate::default(),
-        act: AgreementAction::Collections(CollectionCaseOperation { loan_id: case.loan_id.0, act }),
+        act: AgreementAction::Collections(CollectionCaseOperation {
+            loan_id: LoanNumber(case.loan_id.0),
+            act,
+        }),
     }
 }
 

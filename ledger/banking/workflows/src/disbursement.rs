@@ -4,7 +4,7 @@
 
 use crate::input::disbursement_action;
 use crate::order::{CommandError, CommandOutcome, candidate_numbers_in_slot, submit_loan_event};
-use fen_book::AccountId;
+use fen_book::{AccountId, LoanNumber, ProductNumber};
 use fen_connection::{Connection, ConnectionError, report_query};
 use fen_terms::{Day, Rate};
 
@@ -26,7 +26,7 @@ impl DisbursementLoanId {
     /// Generates a short number in the borrower's slot that is unused, or belongs to the loan that the event `seed` opened.
     pub fn generate(books: &dyn Connection, borrower: u128, seed: u128) -> Result<Self, ConnectionError> {
         for value in candidate_numbers_in_slot(AccountId::new(borrower), seed) {
-            let existing = books.moved(value, vec![seed])?;
+            let existing = books.moved(LoanNumber(value), vec![seed])?;
             if existing.account.is_none() || existing.amounts.iter().any(Option::is_some) {
                 return Ok(Self { value, seed: Some(seed) });
             }
@@ -43,7 +43,7 @@ pub struct Disbursement {
     /// The loan.
     pub loan: DisbursementLoanId,
     /// The loan product.
-    pub product: u128,
+    pub product: ProductNumber,
     /// The borrower's account.
     pub account: u128,
     /// The amount in minor units.
@@ -77,8 +77,9 @@ impl Disbursement {
     }
 
     fn send_once(&self, books: &dyn Connection) -> Result<CommandOutcome, CommandError> {
-        let action = disbursement_action(self.product, self.account, self.amount, self.rate, self.periods);
-        submit_loan_event(books, self.id, self.loan.value, self.value_date, action)
+        let action =
+            disbursement_action(self.product.get(), self.account, self.amount, self.rate, self.periods);
+        submit_loan_event(books, self.id, LoanNumber(self.loan.value), self.value_date, action)
     }
 
     /// Returns the borrower's loan to which this event was applied.
@@ -86,7 +87,7 @@ impl Disbursement {
         let loans = books.run_report(report_query::AccountLoans(AccountId::new(self.account)))?;
         for loan in loans.into_iter().flatten().filter_map(|loan| loan.id.parse().ok()) {
             if books.moved(loan, vec![self.id])?.amounts.iter().any(Option::is_some) {
-                return Ok(Some(loan));
+                return Ok(Some(loan.get()));
             }
         }
         Ok(None)

@@ -9,7 +9,7 @@ use fen_book::loan::order::{LoanAction, Opening};
 use fen_book::loan::product::SpecifiedTerms;
 use fen_book::restriction::register::PARTIES_MAX;
 use fen_book::restriction::rule::PAYEES_MAX;
-use fen_book::{AccountId, Amount, BusinessDate};
+use fen_book::{AccountId, Amount, BusinessDate, ProductNumber};
 use fen_json::loans::business_date;
 use fen_json::{FieldError, FieldPath, Json, terms};
 use fen_terms::{Day, Percent, Rate};
@@ -86,7 +86,7 @@ pub fn disbursement_action(
     periods: Option<u16>,
 ) -> LoanAction {
     LoanAction::Disburse(Box::new(Opening {
-        product_id,
+        product_id: ProductNumber(product_id),
         account_id: AccountId::new(account),
         amount: Amount::new(minor),
         terms: SpecifiedTerms { rate, periods, ..SpecifiedTerms::default() },

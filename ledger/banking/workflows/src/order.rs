@@ -4,7 +4,9 @@ use crate::input;
 use fen_book::agreement::command::{AgreementAction, AgreementCommand, AgreementOperation};
 use fen_book::home::{Home, home};
 use fen_book::loan::order::{LoanAction, LoanOperation};
-use fen_book::{Account, AccountId, AccountOpening, Amount, LimitChange, TimestampedStatus, Transfer};
+use fen_book::{
+    Account, AccountId, AccountOpening, Amount, LimitChange, LoanNumber, TimestampedStatus, Transfer,
+};
 use fen_connection::{Connection, ConnectionError};
 use fen_json::FieldError;
 use fen_terms::Day;
@@ -125,7 +127,7 @@ pub fn execute_loan_command(
 pub fn submit_loan_event(
     books: &dyn Connection,
     id: u128,
-    loan_id: u128,
+    loan_id: LoanNumber,
     on: Option<Day>,
     act: LoanAction,
 ) -> Result<CommandOutcome, CommandError> {

@@ -18,7 +18,7 @@ use fen_book::{
     TransferId,
 };
 use fen_connection::{Connection, ConnectionError, report_query};
-use fen_ledger::{Period, TransferSearch};
+use fen_ledger::{LoanNumber, Period, TransferSearch};
 use fen_payments::ids::{FileIds, derive_reversal_id};
 
 /// The transfer code of an ordinary payment.
@@ -272,7 +272,7 @@ fn find_receivable_purchase(
 pub fn build_loan_event_reversal(event: u128) -> (u128, LoanOperation) {
     let id = derive_reversal_id(event);
     let act = LoanAction::Reverse { event_id: event };
-    (id, LoanOperation { id, loan_id: 0, effective_on: BusinessDate::default(), act })
+    (id, LoanOperation { id, loan_id: LoanNumber::ZERO, effective_on: BusinessDate::default(), act })
 }
 
 #[cfg(test)]

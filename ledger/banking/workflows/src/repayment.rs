@@ -8,8 +8,8 @@ use crate::order::{CommandError, CommandOutcome, submit_loan_event};
 use fen_book::Amount;
 use fen_book::loan::order::{ALL_AMOUNTS_DUE, LoanAction};
 use fen_connection::{Connection, ConnectionError};
-use fen_ledger::Direction;
 use fen_ledger::statement::LINES_MAX;
+use fen_ledger::{Direction, LoanNumber};
 use fen_terms::Day;
 
 /// The amount to repay.
@@ -29,7 +29,7 @@ pub struct Repayment {
     /// The idempotency key.
     pub id: u128,
     /// The id of the loan to repay.
-    pub loan: u128,
+    pub loan: LoanNumber,
     /// The amount to repay.
     pub amount: RepaymentAmount,
     /// The account to debit. Defaults to the loan's own account.
@@ -79,7 +79,7 @@ impl Repayment {
 /// Same as [`Connection::read`].
 pub fn full_refund_amount(
     books: &dyn Connection,
-    loan: u128,
+    loan: LoanNumber,
     id: Option<u128>,
     overpaid: u128,
 ) -> Result<u128, ConnectionError> {

@@ -1,8 +1,8 @@
 //! Reprices the open loans of a product, by registering a new version of it.
 
 use crate::order::CommandOutcome;
-use fen_book::TimestampedStatus;
 use fen_book::loan::pricing::{FloatingRate, Repricing};
+use fen_book::{ProductNumber, TimestampedStatus};
 use fen_connection::{Connection, ConnectionError};
 use fen_terms::{Day, Percent, Rate};
 
@@ -31,7 +31,7 @@ pub enum RepricingError {
 /// Registers the product's next version, with a new rate from the day `from`.
 pub fn reprice_product(
     books: &dyn Connection,
-    product: u128,
+    product: ProductNumber,
     rate: NewRate,
     from: Day,
 ) -> Result<Result<CommandOutcome, RepricingError>, ConnectionError> {

@@ -11,7 +11,7 @@ use fen_book::reversal::{REVERSAL_ATTEMPTS_MAX, reversal_id_after_rejections};
 use fen_book::{AccountId, Transfer, TransferFlags, TransferId};
 use fen_connection::{Connection, ConnectionError};
 use fen_ledger::search::{Bounds, SEARCH_LIMIT_MAX};
-use fen_ledger::{Period, TransferSearch, loan_posting};
+use fen_ledger::{LoanNumber, Period, TransferSearch, loan_posting};
 use std::sync::Arc;
 
 /// Returns the transfer with this id, for a reversal. An id is unique only on its payer's shard, so `payer` chooses among
@@ -85,7 +85,7 @@ pub fn find_reversal(
     if loan_posting(payment).is_some() {
         // If the reversal of a loan event was given no id, its id is the bitwise complement of the event's id.
         ids.push(TransferId::new(!payment.id.get()));
-        let borrower = find_borrower(books, payment.user_data_128)?;
+        let borrower = find_borrower(books, LoanNumber(payment.user_data_128))?;
         return Ok(lookup_transfers(books, ids, borrower)?.into_iter().flatten().next());
     }
     // The payee pays the reversal. If that is the bank, the customer's shard executes it.
@@ -109,7 +109,7 @@ fn lookup_transfers(
 }
 
 /// Returns the borrower's account, or `None` if the loan does not exist or the caller may not read it.
-fn find_borrower(books: &dyn Connection, loan: u128) -> Result<Option<AccountId>, ConnectionError> {
+fn find_borrower(books: &dyn Connection, loan: LoanNumber) -> Result<Option<AccountId>, ConnectionError> {
     let borrower = books.moved(loan, Vec::new()).and_then(|events| match events.account {
         Some(account) => Ok(Some(account)),
         None => Ok(find_takings_loan(books, loan)?.map(|loan| AccountId::new(loan.account_id.0))),

@@ -1,6 +1,6 @@
 //! Looks up loans that are repaid from takings, wherever staff work with loans of any kind.
 
-use fen_book::AccountId;
+use fen_book::{AccountId, LoanNumber};
 use fen_connection::{Connection, ConnectionError, report_query};
 use fen_json::microfinance::TakingsLoanResponse;
 
@@ -10,7 +10,7 @@ use fen_json::microfinance::TakingsLoanResponse;
 /// Returns an error if the ledger is unavailable.
 pub fn find_takings_loan(
     connection: &dyn Connection,
-    loan: u128,
+    loan: LoanNumber,
 ) -> Result<Option<TakingsLoanResponse>, ConnectionError> {
     Ok(connection.run_report(report_query::TakingsLoans(vec![loan]))?.pop().flatten())
 }

@@ -6,8 +6,7 @@
 
 use crate::prefetch::Prefetch;
 use crate::quantity::{AccountId, Code, Timestamp, TransferId};
-use fen_loans::product::ProductId;
-use fen_loans::record::LoanId;
+use crate::{LoanNumber, ProductNumber};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The inputs that the rules of one command share.
@@ -34,10 +33,10 @@ pub struct CrossShardFacts {
     /// The posts of cross-shard reservations whose payee's account is closed.
     pub posts_to_closed_payees: BTreeSet<TransferId>,
     /// The part of each product's or sandbox's limits that other shards hold.
-    pub remote_usage: BTreeMap<ProductId, ProductUsage>,
+    pub remote_usage: BTreeMap<ProductNumber, ProductUsage>,
     /// For a day-end chunk, whether a loan may have each of these receivables' ids. The chunk ends before a convertible
     /// receivable that is not listed. With `None`, every id that this book does not use is available.
-    pub conversion_loan_ids: Option<BTreeMap<LoanId, bool>>,
+    pub conversion_loan_ids: Option<BTreeMap<LoanNumber, bool>>,
 }
 
 impl CrossShardFacts {
@@ -50,7 +49,7 @@ impl CrossShardFacts {
     }
 
     /// Returns the part of a product's or a sandbox's limits that other shards hold.
-    pub(crate) fn remote_usage_of(&self, product: ProductId) -> ProductUsage {
+    pub(crate) fn remote_usage_of(&self, product: ProductNumber) -> ProductUsage {
         self.remote_usage.get(&product).copied().unwrap_or_default()
     }
 }

@@ -104,8 +104,8 @@ pub use payment::{ChainEnd, clearing, pendings, reversal};
 pub use prefetch::Prefetch;
 pub use preview::Preview;
 pub use quantity::{
-    AccountId, AccountSlot, Amount, BusinessDate, Code, LedgerCode, RecordNumber, TIMESTAMP_MAX,
-    TimeoutSeconds, Timestamp, TransferId,
+    AccountId, AccountSlot, Amount, BusinessDate, Code, LedgerCode, LoanNumber, ProductNumber, RecordNumber,
+    TIMESTAMP_MAX, TimeoutSeconds, Timestamp, TransferId,
 };
 pub use read::{AccountJournalEntry, AccountWithReservations, TimestampRange};
 pub use referenced_keys::ReferencedKeys;

@@ -5,26 +5,25 @@
 //! [sandbox id](crate::decision::CreditDecision::sandbox_id) takes the place of the product id, and the quantities are the
 //! amount and the number of approvals.
 
-use crate::Book;
 use crate::context::ProductUsage;
 use crate::quantity::AccountId;
-use fen_loans::product::ProductId;
+use crate::{Book, ProductNumber};
 
 /// The account named by the copies of a consent withdrawal that a cluster sends to all shards. No account can have this id.
 pub const CONSENT_COPY_ACCOUNT: AccountId = AccountId::MAX;
 
 impl Book {
     /// Returns what this book has lent under a product, or approved in a sandbox.
-    pub fn product_usage(&self, product: ProductId) -> ProductUsage {
+    pub fn product_usage(&self, product: ProductNumber) -> ProductUsage {
         let versions = self.loans.products.get(&product);
         versions.map_or_else(
-            || self.credit_decisions.sandbox_usage(product),
+            || self.credit_decisions.sandbox_usage(product.get()),
             |versions| [versions.exposure.get(), i128::from(versions.borrower_count)],
         )
     }
 
     /// Returns a product's limits on the quantities of [`ProductUsage`].
-    pub fn product_limits(&self, product: ProductId) -> [Option<i128>; 2] {
+    pub fn product_limits(&self, product: ProductNumber) -> [Option<i128>; 2] {
         self.loans.product(product).map_or([None; 2], |product| {
             let limits = &product.limits;
             [limits.exposure.map(fen_loans::money::Money::get), limits.borrowers.map(i128::from)]
@@ -37,7 +36,7 @@ impl Book {
     }
 
     /// Returns the products that have such a limit, in id order.
-    pub fn limited_products(&self) -> impl Iterator<Item = ProductId> {
+    pub fn limited_products(&self) -> impl Iterator<Item = ProductNumber> {
         self.loans.limited_products.iter().copied()
     }
 }

@@ -8,11 +8,11 @@
 
 use crate::agreement::command::AgreementCommand;
 use crate::loan::command::{LoanCommand, LoanReply};
-use crate::loan::order::{LoanAction, LoanId, LoanOperation, Reschedule};
+use crate::loan::order::{LoanAction, LoanOperation, Reschedule};
 use crate::loan::view::LoanView;
 use crate::{
-    Account, AccountId, Book, BusinessDate, Command, Prefetch, RecordNumber, Reply, Timestamp, Transfer,
-    TransferFlags, TransferId,
+    Account, AccountId, Book, BusinessDate, Command, LoanNumber, Prefetch, RecordNumber, Reply, Timestamp,
+    Transfer, TransferFlags, TransferId,
 };
 use fen_loans::status::LoanStatus;
 use fen_terms::Day;
@@ -35,7 +35,7 @@ pub struct Preview<L = LoanView> {
 }
 
 /// Returns a loan of a book in the form that the caller of a preview wants.
-pub type ReadLoan<L> = fn(&Book, LoanId) -> Option<L>;
+pub type ReadLoan<L> = fn(&Book, LoanNumber) -> Option<L>;
 
 impl Book {
     /// Applies a command to this book, which must be a clone that is made for the purpose, and returns the effects. The
@@ -74,7 +74,9 @@ impl Book {
         account_ids.extend(opened.map(|slot| self.accounts.id_of(crate::AccountSlot::new(slot))));
         // A waiver or a reversal may name only the event that it refers to.
         let loan_of = |event: &LoanOperation| {
-            Some(event.loan_id).filter(|id| *id != 0).or_else(|| self.loans.loan_of_event(event.id))
+            Some(event.loan_id)
+                .filter(|id| *id != LoanNumber::ZERO)
+                .or_else(|| self.loans.loan_of_event(event.id))
         };
         let loan_ids: BTreeSet<_> = loan_events.iter().filter_map(loan_of).collect();
         Preview {
@@ -92,7 +94,7 @@ impl Book {
     /// Returns the status with which the rescheduling would be rejected.
     pub fn preview_reschedule(
         &self,
-        loan_id: LoanId,
+        loan_id: LoanNumber,
         change: Reschedule,
         effective_on: Option<Day>,
     ) -> Result<LoanView, LoanStatus> {

@@ -13,15 +13,15 @@ use fen_book::loan::product::{Band, Funder, LendingLimits, Product, SpecifiedTer
 use fen_book::loan::product_status::ProductStatus;
 use fen_book::payment_files::BatchOperation;
 use fen_book::{
-    Account, AccountId, Amount, Behaviour, Book, BusinessDate, Command, LedgerCode, Prefetch, Reply,
-    Timestamp, Transfer,
+    Account, AccountId, Amount, Behaviour, Book, BusinessDate, Command, LedgerCode, LoanNumber, Prefetch,
+    ProductNumber, Reply, Timestamp, Transfer,
 };
 use fen_terms::{Day, Percent};
 use proptest::prelude::*;
 use std::sync::Arc;
 
 fn product() -> Product {
-    Product { id: 900, ledger: LedgerCode::new(156), ..Product::default() }
+    Product { id: ProductNumber(900), ledger: LedgerCode::new(156), ..Product::default() }
 }
 
 fn days(count: usize) -> Vec<Day> {
@@ -74,14 +74,15 @@ fn oversized_lists_are_rejected_with_specific_statuses() {
 #[test]
 fn draw_with_too_many_due_dates_passes_admission() {
     let opening = Opening {
-        product_id: 900,
+        product_id: ProductNumber(900),
         account_id: AccountId::new(1),
         amount: Amount::new(100),
         terms: SpecifiedTerms { due_dates: Some(days(1_201)), ..SpecifiedTerms::default() },
         facts: OriginationData::default(),
     };
     let action = LoanAction::Disburse(Box::new(opening));
-    let operation = LoanOperation { id: 1, loan_id: 1, effective_on: BusinessDate::new(20_000), act: action };
+    let operation =
+        LoanOperation { id: 1, loan_id: LoanNumber(1), effective_on: BusinessDate::new(20_000), act: action };
     assert_eq!(LoanCommand::check(&LoanCommand::Orders(vec![operation]).encode()), Ok(()));
 }
 

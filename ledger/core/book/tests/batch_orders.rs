@@ -6,7 +6,7 @@ use fen_book::payment_files::{
     BatchAcceptanceMode, BatchFile, BatchNextStep, BatchOperation, BatchProgress, BatchReservationDecision,
     Instruction,
 };
-use fen_book::{AccountId, Amount, BusinessDate, LedgerCode};
+use fen_book::{AccountId, Amount, BusinessDate, LedgerCode, LoanNumber};
 use fen_terms::{Period, PeriodUnit};
 
 fn file(acceptance: BatchAcceptanceMode) -> BatchFile {
@@ -31,7 +31,7 @@ fn instruction(last_on: Option<BusinessDate>, amount: Option<Amount>) -> Instruc
         name: "rent".into(),
         debit_account_id: AccountId::new(1),
         credit_account_id: AccountId::new(2 << 64),
-        loan_id: 3,
+        loan_id: LoanNumber(3),
         amount,
         ledger: LedgerCode::new(156),
         first_on: BusinessDate::new(20_530),

@@ -24,7 +24,7 @@ use fen_book::loan::status::LoanStatus;
 use fen_book::loan::view::{LoanState, LoanView};
 use fen_book::{
     Account, AccountFlags, AccountId, Amount, Behaviour, Book, BusinessDate, Code, Command, LedgerCode,
-    Prefetch, Reply, Timestamp, Transfer, TransferFlags, TransferId,
+    LoanNumber, Prefetch, ProductNumber, Reply, Timestamp, Transfer, TransferFlags, TransferId,
 };
 use fen_terms::{
     Accrual, Amortisation, Day, DayCount, Money as Units, Percent, Period, PeriodUnit, Rate, Rounding,
@@ -94,7 +94,7 @@ fn product(id: u128, rng: &mut Rng) -> Product {
         instalment_to: if rng.one_in(4) { Some(Units::new(100)) } else { None },
     };
     let mut product = Product {
-        id,
+        id: ProductNumber(id),
         ledger: CNY,
         terms: SpecifiedTerms {
             rate: Some(rng.choose(&rates)),
@@ -208,7 +208,9 @@ impl Fixture {
 
     fn views(&self) -> Vec<Option<LoanView>> {
         let without_effects = |view: LoanView| LoanView { effects: Vec::new(), ..view };
-        (1..=40).map(|id| self.book.loans().view(id, self.book.accounts()).map(without_effects)).collect()
+        (1..=40)
+            .map(|id| self.book.loans().view(LoanNumber(id), self.book.accounts()).map(without_effects))
+            .collect()
     }
 
     /// Checks the portfolio, which is computed from records, against totals from expanded loan states.
@@ -287,7 +289,7 @@ fn operation(
     let account_id = AccountId::ZERO;
     if loans == 0 || rng.one_in(5) {
         let opening = Opening {
-            product_id: 100 + u128::from(rng.below(PRODUCT_COUNT)),
+            product_id: ProductNumber(100 + u128::from(rng.below(PRODUCT_COUNT))),
             account_id: AccountId::new(1 + u128::from(rng.below(BORROWER_COUNT))),
             amount: Amount::new(u128::from(1 + rng.below(1_000_000))),
             terms: SpecifiedTerms { periods: Some(rng.choose(&[1, 3, 5, 12])), ..SpecifiedTerms::default() },
@@ -298,7 +300,7 @@ fn operation(
             },
         };
         let action = LoanAction::Disburse(Box::new(opening));
-        return LoanOperation { id, loan_id: u128::from(loans) + 1, effective_on, act: action };
+        return LoanOperation { id, loan_id: LoanNumber(u128::from(loans) + 1), effective_on, act: action };
     }
     let loan_id = u128::from(1 + rng.below(loans));
     let action = match rng.below(rarity) {
@@ -311,7 +313,7 @@ fn operation(
         2..=4 if !accepted_ids.is_empty() => {
             return LoanOperation {
                 id,
-                loan_id: 0,
+                loan_id: LoanNumber::ZERO,
                 effective_on,
                 act: LoanAction::Reverse { event_id: rng.choose(accepted_ids) },
             };
@@ -338,7 +340,7 @@ fn operation(
             ]),
         },
     };
-    LoanOperation { id, loan_id, effective_on, act: action }
+    LoanOperation { id, loan_id: LoanNumber(loan_id), effective_on, act: action }
 }
 
 /// Runs one scenario. Returns the final numbers of compact and expanded loans.
@@ -413,7 +415,7 @@ fn run_scenario(seed: u64) -> (usize, usize) {
             assert_eq!(statuses[0], statuses[1], "{operation:?}");
             if statuses[0] == LoanStatus::Created {
                 accepted_ids.push(operation.id);
-                loans += u64::from(operation.loan_id == u128::from(loans) + 1);
+                loans += u64::from(operation.loan_id == LoanNumber(u128::from(loans) + 1));
             }
             for fixture in &fixtures {
                 fixture.audit(&format!("{operation:?} as of {today}"));

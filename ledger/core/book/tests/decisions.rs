@@ -13,7 +13,9 @@ use fen_book::decision::{
 use fen_book::loan::order::{LoanAction, LoanOperation, OriginationData};
 use fen_book::loan::product::Product;
 use fen_book::loan::status::LoanStatus;
-use fen_book::{AccountId, Amount, Behaviour, BusinessDate, Command, LedgerCode, Prefetch, Reply, Timestamp};
+use fen_book::{
+    AccountId, Amount, Behaviour, BusinessDate, Command, LedgerCode, LoanNumber, Prefetch, Reply, Timestamp,
+};
 use fen_terms::Day;
 use world::{ANNA, BOB, LoanFixture, date, microloan, opening};
 
@@ -88,7 +90,12 @@ fn decided_loan(decision: CreditDecision) -> DecidedLoan {
     let action = LoanAction::Disburse(Box::new(draw));
     DecidedLoan {
         decision,
-        order: LoanOperation { id, loan_id, effective_on: BusinessDate::default(), act: action },
+        order: LoanOperation {
+            id,
+            loan_id: LoanNumber(loan_id),
+            effective_on: BusinessDate::default(),
+            act: action,
+        },
     }
 }
 
@@ -108,7 +115,7 @@ fn loan_is_disbursed_with_its_decision() {
     assert_eq!(lend(&mut fixture, &loans), [exists, exists], "a retry does not disburse twice");
     assert_eq!(fixture.debit_balance(ANNA), -2_300_000);
     assert_eq!(fixture.book.decisions().get(17).map(|existing| existing.account_id), Some(ANNA));
-    let loan = fixture.book.loans().view(817, fixture.book.accounts()).unwrap();
+    let loan = fixture.book.loans().view(LoanNumber(817), fixture.book.accounts()).unwrap();
     assert_eq!((loan.facts.decision, loan.drawn.get()), (17, 1_000_000));
 
     let (existing, new) = (decision(17, "440"), decision(19, "440"));
@@ -246,7 +253,7 @@ fn model_performance_is_reported_and_survives_restart() {
             OriginationData { decision: id, is_first_time_borrower: id == 2, ..OriginationData::default() };
         let operation = LoanOperation {
             id: 900 + id,
-            loan_id: 800 + id,
+            loan_id: LoanNumber(800 + id),
             effective_on: date("2018-09-11"),
             act: LoanAction::Disburse(Box::new(draw)),
         };

@@ -11,8 +11,8 @@ use fen_book::loan::order::LoanAction;
 use fen_book::loan::product::{Funder, Product};
 use fen_book::loan::status::LoanStatus;
 use fen_book::{
-    AccountId, Amount, Behaviour, Code, Command, CreateTransferStatus, Prefetch, Reply, Timestamp, Transfer,
-    TransferId,
+    AccountId, Amount, Behaviour, Code, Command, CreateTransferStatus, Prefetch, ProductNumber, Reply,
+    Timestamp, Transfer, TransferId,
 };
 use world::{CASH, CNY, LoanFixture, MICROLOAN, microloan, percent};
 
@@ -97,7 +97,7 @@ fn funder_loses_principal_but_not_unpaid_interest() {
 #[test]
 fn funder_balance_is_settled_by_transfers() {
     let mut fixture = fixture_with_funders(Behaviour::V5);
-    let funder = control_account(MICROLOAN, FUNDER);
+    let funder = control_account(ProductNumber(MICROLOAN), FUNDER);
     assert_eq!(
         pay(&mut fixture, (CASH, funder), 500_000),
         CreateTransferStatus::Created,
@@ -120,7 +120,7 @@ fn funder_balance_is_settled_by_transfers() {
             role.name()
         );
     }
-    let principal = control_account(MICROLOAN, Role::Principal);
+    let principal = control_account(ProductNumber(MICROLOAN), Role::Principal);
     assert_eq!(pay(&mut fixture, (CASH, principal), 1), CreateTransferStatus::CreditAccountIsAControlAccount);
 }
 
@@ -132,7 +132,7 @@ fn existing_loans_use_new_sharing_rule_from_next_day() {
         (fixture.control_balance(Role::InterestReceivable), fixture.control_balance(Role::InterestIncome)),
         (15_000, -15_000)
     );
-    let funder = control_account(MICROLOAN, FUNDER);
+    let funder = control_account(ProductNumber(MICROLOAN), FUNDER);
     assert_eq!(pay(&mut fixture, (CASH, funder), 1), CreateTransferStatus::CreditAccountIsAControlAccount);
     fixture.book.set_behaviour_version(Behaviour::V5);
     assert_eq!(fixture.book.loans().audit(fixture.book.accounts()), Vec::<String>::new());

@@ -1,6 +1,7 @@
 //! Tests that the audit detects a borrower whose loans are not on a single list.
 
 use crate::world::{LoanFixture, date, microloan, opening};
+use fen_book::LoanNumber;
 use fen_book::fault_injection::inject_corrupt_borrower_lists;
 use fen_book::loan::order::{LoanAction, LoanOperation};
 use fen_book::loan::status::LoanStatus;
@@ -10,7 +11,12 @@ fn audit_detects_broken_borrower_list() {
     let mut fixture = LoanFixture::new(&microloan());
     for loan_id in [91, 92] {
         let action = LoanAction::Disburse(Box::new(opening(100_000)));
-        let operation = LoanOperation { id: loan_id, loan_id, effective_on: date("2026-01-11"), act: action };
+        let operation = LoanOperation {
+            id: loan_id,
+            loan_id: LoanNumber(loan_id),
+            effective_on: date("2026-01-11"),
+            act: action,
+        };
         assert_eq!(fixture.submit(operation), LoanStatus::Created);
     }
     let product = microloan().id;

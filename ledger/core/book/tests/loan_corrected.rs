@@ -16,7 +16,7 @@ use fen_book::loan::product::{Product, SpecifiedTerms};
 use fen_book::loan::status::LoanStatus;
 use fen_book::loan::subsidy::Subsidy;
 use fen_book::loan::view::LoanState;
-use fen_book::{AccountId, Amount, BusinessDate};
+use fen_book::{AccountId, Amount, BusinessDate, LoanNumber};
 use fen_terms::{Accrual, Amortisation, Day, InterestMethod, LaterDraws, Percent, Period, PeriodUnit, Rate};
 use proptest::prelude::*;
 use world::{ANNA, LoanFixture, date, microloan, opening, percent};
@@ -66,7 +66,8 @@ fn first_loan_without_a_date_is_dated_by_the_clock() {
         // Noon on 2026-03-02.
         world.clock = 1_772_452_800_000_000_000;
         let act = LoanAction::Disburse(Box::new(opening(90_000)));
-        let order = LoanOperation { id: 7, loan_id: 1, effective_on: BusinessDate::default(), act };
+        let order =
+            LoanOperation { id: 7, loan_id: LoanNumber(1), effective_on: BusinessDate::default(), act };
         assert_eq!(world.submit(order.clone()), LoanStatus::Created);
         assert_eq!(world.view().as_of.to_string(), expected, "{behaviour}");
         world.clock += 86_400_000_000_000;
@@ -522,15 +523,15 @@ fn loan_reserves_only_the_subsidy_it_uses() {
             let view = world.book.loans().view(loan, world.book.accounts());
             view.map_or(0, |view| view.rows.iter().map(|row| row.subsidised.get()).sum())
         };
-        (world.next_id, [1, 2, 3].map(subsidised))
+        (world.next_id, [1, 2, 3].map(LoanNumber).map(subsidised))
     };
     let lend = || LoanAction::Disburse(Box::new(opening(1_000_000)));
-    let (mistake, subsidised) = act(1, lend());
+    let (mistake, subsidised) = act(LoanNumber(1), lend());
     assert_eq!(subsidised, [2_501, 0, 0]);
-    act(1, LoanAction::Reverse { event_id: mistake });
-    assert_eq!(act(2, lend()).1, [0, 2_501, 0], "a reversed loan uses no subsidy");
-    let (settled, _) = act(2, prepay(Money::new(1_000_000)));
-    assert_eq!(act(3, lend()).1, [0, 0, 2_501], "neither does a loan settled on its first day");
-    let (_, subsidised) = act(2, LoanAction::Reverse { event_id: settled });
+    act(LoanNumber(1), LoanAction::Reverse { event_id: mistake });
+    assert_eq!(act(LoanNumber(2), lend()).1, [0, 2_501, 0], "a reversed loan uses no subsidy");
+    let (settled, _) = act(LoanNumber(2), prepay(Money::new(1_000_000)));
+    assert_eq!(act(LoanNumber(3), lend()).1, [0, 0, 2_501], "neither does a loan settled on its first day");
+    let (_, subsidised) = act(LoanNumber(2), LoanAction::Reverse { event_id: settled });
     assert_eq!(subsidised, [0, 499, 2_501], "a reinstated loan gets what the other loan leaves");
 }

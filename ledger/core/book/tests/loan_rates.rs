@@ -9,7 +9,7 @@ use fen_book::loan::product::SpecifiedTerms;
 use fen_book::loan::product_status::ProductStatus;
 use fen_book::loan::status::LoanStatus;
 use fen_book::receivables::order::{LatePaymentTerms, ReceivableAction, ReceivableOperation};
-use fen_book::{Amount, Behaviour, BusinessDate};
+use fen_book::{Amount, Behaviour, BusinessDate, LoanNumber, ProductNumber};
 use fen_terms::{Day, Rate};
 
 fn fixture(behaviour: Behaviour) -> LoanFixture {
@@ -29,12 +29,16 @@ fn earlier_loan_without_a_rate_stays_free_of_interest() {
         act: LoanAction::Disburse(Box::new(Opening { terms: terms.clone(), ..opening(100_000) })),
     };
     let mut world = fixture(Behaviour::V6);
-    assert_eq!(world.submit(draw(1, 1)), LoanStatus::Created);
+    assert_eq!(world.submit(draw(1, LoanNumber(1))), LoanStatus::Created);
 
     world.book.set_behaviour_version(Behaviour::V7);
-    assert_eq!(world.submit(draw(1, 1)), LoanStatus::Exists);
-    assert_eq!(world.submit(draw(2, 1)), LoanStatus::Created, "a further draw may repeat the terms");
-    assert_eq!(world.submit(draw(3, 2)), LoanStatus::TermMissing);
+    assert_eq!(world.submit(draw(1, LoanNumber(1))), LoanStatus::Exists);
+    assert_eq!(
+        world.submit(draw(2, LoanNumber(1))),
+        LoanStatus::Created,
+        "a further draw may repeat the terms"
+    );
+    assert_eq!(world.submit(draw(3, LoanNumber(2))), LoanStatus::TermMissing);
     world.day_end("2026-02-20");
     assert_eq!(world.control_balance(Role::Principal), 200_000);
     assert_eq!(world.control_balance(Role::InterestIncome), 0);
@@ -46,7 +50,7 @@ fn confirm_receivable(world: &mut LoanFixture) {
         amount: Amount::new(100_000),
         due_on: Day::parse("2026-01-31").unwrap(),
         is_elsewhere: false,
-        late: LatePaymentTerms { penalty_rate: 0, product_id: MICROLOAN },
+        late: LatePaymentTerms { penalty_rate: 0, product_id: ProductNumber(MICROLOAN) },
     };
     world.apply_agreement(AgreementAction::Receivable(ReceivableOperation { receivable_id: 1, act }));
 }

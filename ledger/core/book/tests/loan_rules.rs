@@ -18,7 +18,7 @@ use fen_book::loan::row::RowKind;
 use fen_book::loan::status::LoanStatus;
 use fen_book::loan::subsidy::{Compensation, Subsidy};
 use fen_book::loan::view::LoanState;
-use fen_book::{AccountId, Amount, Behaviour};
+use fen_book::{AccountId, Amount, Behaviour, LoanNumber, ProductNumber};
 use fen_terms::{Accrual, Amortisation, Day, Grace, InterestMethod, LaterDraws, Period, PeriodUnit, Weekday};
 use std::sync::Arc;
 use world::{ANNA, LoanFixture, date, microloan, opening, percent};
@@ -417,10 +417,15 @@ fn subsidy_reduces_interest_up_to_the_borrower_cap() {
     let second = |world: &mut LoanFixture| {
         world.next_id += 1;
         let act = LoanAction::Disburse(Box::new(opening(100_000)));
-        world.submit(LoanOperation { id: world.next_id, loan_id: 2, effective_on: date("2018-10-11"), act })
+        world.submit(LoanOperation {
+            id: world.next_id,
+            loan_id: LoanNumber(2),
+            effective_on: date("2018-10-11"),
+            act,
+        })
     };
     assert_eq!(second(&mut world), LoanStatus::Created);
-    let second_loan = world.book.loans().view(2, world.book.accounts()).unwrap();
+    let second_loan = world.book.loans().view(LoanNumber(2), world.book.accounts()).unwrap();
     assert!(second_loan.rows.iter().all(|row| row.subsidised.is_zero()), "the per-borrower cap is exhausted");
 }
 
@@ -528,7 +533,7 @@ fn write_off_does_not_close_the_day_before_the_other_loans() {
     world.book.set_behaviour_version(Behaviour::V6);
     for id in [1, 2] {
         let act = LoanAction::Disburse(Box::new(opening(1_000_000)));
-        let operation = LoanOperation { id, loan_id: id, effective_on: date("2018-09-11"), act };
+        let operation = LoanOperation { id, loan_id: LoanNumber(id), effective_on: date("2018-09-11"), act };
         assert_eq!(world.submit(operation), LoanStatus::Created);
     }
     world.day_end("2019-11-13");
@@ -565,7 +570,7 @@ fn conflicting_retry_reports_the_first_difference() {
     let mut world = LoanFixture::new(&microloan());
     let opening = opening(1_000_000);
     let act = LoanAction::Disburse(Box::new(opening.clone()));
-    let order = LoanOperation { id: 9, loan_id: 1, effective_on: date("2018-09-11"), act };
+    let order = LoanOperation { id: 9, loan_id: LoanNumber(1), effective_on: date("2018-09-11"), act };
     assert_eq!(world.submit(order.clone()), LoanStatus::Created);
     let mut with = |act: LoanAction| world.submit(LoanOperation { act, ..order.clone() });
     let lend = |opening: Opening| LoanAction::Disburse(Box::new(opening));
@@ -575,7 +580,7 @@ fn conflicting_retry_reports_the_first_difference() {
     other_facts.facts.score = 700;
     assert_eq!(with(LoanAction::WriteOff), LoanStatus::ExistsWithDifferentOp);
     assert_eq!(
-        with(lend(Opening { product_id: 8, ..opening.clone() })),
+        with(lend(Opening { product_id: ProductNumber(8), ..opening.clone() })),
         LoanStatus::ExistsWithDifferentProductId
     );
     let other_account = Opening { account_id: AccountId::new(2), ..opening.clone() };

@@ -14,7 +14,7 @@ use fen_book::loan::order::{LoanAction, LoanOperation, Opening};
 use fen_book::loan::product::{Funder, LendingLimits};
 use fen_book::loan::product_status::ProductStatus;
 use fen_book::loan::status::LoanStatus;
-use fen_book::{AccountId, Amount};
+use fen_book::{AccountId, Amount, LoanNumber};
 use fen_terms::Day;
 use world::{ANNA, BOB, LoanFixture, date, microloan, opening, percent};
 
@@ -195,10 +195,11 @@ fn charges_waivers_overpayment_and_refund() {
 fn retry_with_same_id_is_idempotent() {
     let mut world = LoanFixture::new(&microloan());
     let action = LoanAction::Disburse(Box::new(opening(1_000_000)));
-    let order = LoanOperation { id: 9, loan_id: 1, effective_on: date("2018-09-11"), act: action };
+    let order =
+        LoanOperation { id: 9, loan_id: LoanNumber(1), effective_on: date("2018-09-11"), act: action };
     assert_eq!(world.submit(order.clone()), LoanStatus::Created);
     assert_eq!(world.submit(order.clone()), LoanStatus::Exists);
-    let other = LoanOperation { loan_id: 2, ..order };
+    let other = LoanOperation { loan_id: LoanNumber(2), ..order };
     assert_eq!(world.submit(other), LoanStatus::ExistsWithDifferentLoanId);
     assert_eq!(world.repay("2018-09-11", 2_000_000), LoanStatus::ExceedsCredits);
     world.next_id -= 1;
@@ -223,7 +224,7 @@ fn limits_are_enforced_at_disbursement() {
         let action = LoanAction::Disburse(Box::new(opening));
         world.submit(LoanOperation {
             id: world.next_id,
-            loan_id,
+            loan_id: LoanNumber(loan_id),
             effective_on: date("2018-09-11"),
             act: action,
         })
@@ -246,7 +247,12 @@ fn customer_record_and_closed_period_reject_loan_events() {
     let lend = |world: &mut LoanFixture, on: &str, loan_id: u128, amount: u128| {
         world.next_id += 1;
         let action = LoanAction::Disburse(Box::new(opening(amount)));
-        world.submit(LoanOperation { id: world.next_id, loan_id, effective_on: date(on), act: action })
+        world.submit(LoanOperation {
+            id: world.next_id,
+            loan_id: LoanNumber(loan_id),
+            effective_on: date(on),
+            act: action,
+        })
     };
     assert_eq!(lend(&mut world, "2018-09-11", 1, 1_000_000), LoanStatus::Created);
     let record = |state| CustomerRecord {

@@ -17,7 +17,7 @@ use fen_book::snapshot::Restore;
 use fen_book::transfer::EXCHANGE_CODE;
 use fen_book::{
     Account, AccountFlags, AccountId, Amount, Behaviour, Book, BusinessDate, Code, Command, LedgerCode,
-    Prefetch, Reply, Timestamp, Transfer, TransferFlags, TransferId,
+    LoanNumber, Prefetch, ProductNumber, Reply, Timestamp, Transfer, TransferFlags, TransferId,
 };
 use fen_terms::Day;
 use world::{MICROLOAN, microloan, opening};
@@ -64,7 +64,7 @@ impl TestBank {
         ]));
         bank.apply(&Command::Loans(&LoanCommand::PutProduct(Box::new(microloan())).encode()));
         for (loan, account_id) in [(1, FRIEND), (2, ANNA)] {
-            let opening = Opening { account_id, product_id: MICROLOAN, ..opening(100_000) };
+            let opening = Opening { account_id, product_id: ProductNumber(MICROLOAN), ..opening(100_000) };
             assert_eq!(bank.lend(loan, "2026-01-01", LoanAction::Disburse(Box::new(opening))), "created");
         }
         for account in [ANNA, FRIEND] {
@@ -95,7 +95,7 @@ impl TestBank {
 
     fn lend(&mut self, loan_id: u128, on: &str, action: LoanAction) -> &'static str {
         let (id, effective_on) = (self.next_id(), BusinessDate::new(day(on).number()));
-        let order = LoanOperation { id, loan_id, effective_on, act: action };
+        let order = LoanOperation { id, loan_id: LoanNumber(loan_id), effective_on, act: action };
         let command = LoanCommand::Orders(vec![order]).encode();
         let Reply::Loans(LoanReply::Orders(outcomes)) = self.apply(&Command::Loans(&command)) else {
             panic!("unexpected reply")
@@ -217,7 +217,7 @@ fn restrictions() -> [(AgreementAction, &'static str); 5] {
 fn restricted_customer_can_repay_only_own_amount_due() {
     for (restriction, expected_status) in restrictions() {
         let mut bank = TestBank::new();
-        let due = bank.book.loans().view(2, bank.book.accounts()).unwrap();
+        let due = bank.book.loans().view(LoanNumber(2), bank.book.accounts()).unwrap();
         let due = due.rows.iter().filter(|row| row.due_on <= day("2026-02-05"));
         let due = due.map(|row| row.outstanding().total().to_amount().get()).sum::<u128>();
         assert!((20_000..25_000).contains(&due), "one of five instalments: {due}");

@@ -11,7 +11,7 @@ use fen_book::receivables::status::ReceivableStatus as Status;
 use fen_book::snapshot::{Restore, Table};
 use fen_book::{
     Account, AccountFlags, AccountId, Amount, Behaviour, Book, BusinessDate, Code, Command,
-    CreateTransferStatus, LedgerCode, Prefetch, Reply, Timestamp, Transfer, TransferId,
+    CreateTransferStatus, LedgerCode, Prefetch, ProductNumber, Reply, Timestamp, Transfer, TransferId,
 };
 use fen_terms::Day;
 use proptest::prelude::*;
@@ -372,7 +372,7 @@ fn status_numbers_round_trip() {
 fn late_payment_incurs_agreed_penalty_interest() {
     let mut bank = Bank::new();
     // 18 % a year: 5 fen a day on 100.00.
-    bank.late_payment_terms = LatePaymentTerms { penalty_rate: 180_000, product_id: 0 };
+    bank.late_payment_terms = LatePaymentTerms { penalty_rate: 180_000, product_id: ProductNumber::ZERO };
     bank.confirm(1, 10_000, day("2026-04-30"));
     let part = bank.assignment(FIRMS[0], FIRMS[1], 3_333);
     assert_eq!(bank.submit(BUYER, 1, ReceivableAction::Pass(part)).name(), "created");
@@ -397,7 +397,7 @@ fn late_payment_incurs_agreed_penalty_interest() {
     bank.pay_in(BUYER, 10_000);
     bank.close_through(day("2026-05-20"));
     assert_eq!((bank.book.receivable(1).unwrap().outstanding.get(), bank.balance(BUYER)), (0, 5_953));
-    let different_terms = LatePaymentTerms { penalty_rate: 170_000, product_id: 0 };
+    let different_terms = LatePaymentTerms { penalty_rate: 170_000, product_id: ProductNumber::ZERO };
     let (amount, due_on) = (Amount::new(10_000), day("2026-04-30"));
     let action = ReceivableAction::Confirm {
         supplier: FIRMS[0],
@@ -407,7 +407,7 @@ fn late_payment_incurs_agreed_penalty_interest() {
         late: different_terms,
     };
     assert_eq!(bank.submit(BUYER, 1, action.clone()).name(), "exists_with_different_late_terms");
-    let unknown = LatePaymentTerms { penalty_rate: 0, product_id: 9 };
+    let unknown = LatePaymentTerms { penalty_rate: 0, product_id: ProductNumber(9) };
     let action = ReceivableAction::Confirm {
         supplier: FIRMS[0],
         amount,

@@ -8,8 +8,8 @@ use fen_book::loan::command::LoanCommand;
 use fen_book::loan::order::{LoanAction, LoanOperation, Opening, OriginationData};
 use fen_book::loan::product::SpecifiedTerms;
 use fen_book::{
-    Account, AccountId, AccountSlot, Amount, Book, Code, Command, Prefetch, ShardSplitSide, Timestamp,
-    Transfer, TransferFlags, TransferId,
+    Account, AccountId, AccountSlot, Amount, Book, Code, Command, LoanNumber, Prefetch, ProductNumber,
+    ShardSplitSide, Timestamp, Transfer, TransferFlags, TransferId,
 };
 use fen_terms::Rate;
 
@@ -50,9 +50,20 @@ fn bank(customers: u128, borrowers: u128) -> Book {
             });
             if number < borrowers {
                 let (terms, facts) = (terms.clone(), OriginationData::default());
-                let opening = Opening { product_id: MICROLOAN, account_id, amount: amount(), terms, facts };
+                let opening = Opening {
+                    product_id: ProductNumber(MICROLOAN),
+                    account_id,
+                    amount: amount(),
+                    terms,
+                    facts,
+                };
                 let (id, act) = (customers + number, LoanAction::Disburse(Box::new(opening)));
-                loans.push(LoanOperation { id, loan_id: number, effective_on: date("2026-01-05"), act });
+                loans.push(LoanOperation {
+                    id,
+                    loan_id: LoanNumber(number),
+                    effective_on: date("2026-01-05"),
+                    act,
+                });
             }
         }
         apply(&mut book, &Command::CreateAccounts(&accounts));

@@ -5,10 +5,10 @@
 //! hashed into the remaining range.
 
 use crate::money::Money;
-use crate::product::{FUNDERS_MAX, ProductId};
+use crate::product::FUNDERS_MAX;
 use core::ops::{Index, IndexMut};
 use fen_primitives::bank_ids::LOW_64_BITS_MASK;
-use fen_primitives::quantity::{AccountId, AccountSlot};
+use fen_primitives::quantity::{AccountId, AccountSlot, ProductNumber};
 use fen_terms::named;
 use sha2::{Digest, Sha256};
 
@@ -88,12 +88,12 @@ impl Role {
 }
 
 /// Returns the part of a control account's id that identifies its product.
-pub fn product_bits_from_product_id(product: ProductId) -> u64 {
+pub fn product_bits_from_product_id(product: ProductNumber) -> u64 {
     const HASHED_PRODUCT_ID_BIT: u64 = 1 << 55;
-    match u64::try_from(product) {
+    match u64::try_from(product.get()) {
         Ok(small) if small < HASHED_PRODUCT_ID_BIT => small,
         Ok(_) | Err(_) => {
-            let digest = Sha256::digest(product.to_le_bytes());
+            let digest = Sha256::digest(product.get().to_le_bytes());
             let mut first = [0; 8];
             first.copy_from_slice(&digest[..8]);
             HASHED_PRODUCT_ID_BIT | (u64::from_le_bytes(first) & (HASHED_PRODUCT_ID_BIT - 1))
@@ -103,7 +103,7 @@ pub fn product_bits_from_product_id(product: ProductId) -> u64 {
 
 /// Returns the id of a product's control account for a role.
 #[inline]
-pub fn control_account(product: ProductId, role: Role) -> AccountId {
+pub fn control_account(product: ProductNumber, role: Role) -> AccountId {
     let lower = (product_bits_from_product_id(product) << 8) | u64::from(role.number());
     AccountId::new(LOW_64_BITS_MASK << 64 | u128::from(lower))
 }
@@ -325,15 +325,19 @@ pub(crate) fn match_legs_in_role_order(
 #[cfg(test)]
 mod tests {
     use super::*;
+    use fen_primitives::quantity::ProductNumber;
 
     #[test]
     fn control_account_ids_distinguish_products_and_roles() {
-        let principal = control_account(7, Role::Principal).get();
+        let principal = control_account(ProductNumber(7), Role::Principal).get();
         assert_eq!(principal >> 64, u128::from(u64::MAX));
-        assert_eq!(control_account(7, Role::InterestReceivable).get(), principal + 1);
-        assert_ne!(product_bits_from_product_id(u128::MAX - 1), product_bits_from_product_id(u128::MAX - 2));
+        assert_eq!(control_account(ProductNumber(7), Role::InterestReceivable).get(), principal + 1);
+        assert_ne!(
+            product_bits_from_product_id(ProductNumber(u128::MAX - 1)),
+            product_bits_from_product_id(ProductNumber(u128::MAX - 2))
+        );
         assert_eq!(
-            product_bits_from_product_id(u128::MAX - 1) >> 55,
+            product_bits_from_product_id(ProductNumber(u128::MAX - 1)) >> 55,
             1,
             "hashed ids do not collide with plain ids"
         );
@@ -341,8 +345,8 @@ mod tests {
             assert_eq!(usize::from(role.number()), index);
             for product in [1, 7, u128::MAX - 1] {
                 assert_eq!(
-                    product_bits_from_account_id(control_account(product, *role)),
-                    Some(product_bits_from_product_id(product))
+                    product_bits_from_account_id(control_account(ProductNumber(product), *role)),
+                    Some(product_bits_from_product_id(ProductNumber(product)))
                 );
             }
         }

@@ -14,15 +14,12 @@ use crate::pricing::ProductPricingRules;
 use crate::status::LoanStatus;
 use crate::subsidy::{Compensation, Subsidy};
 use fen_primitives::behaviour::Behaviour;
-use fen_primitives::quantity::LedgerCode;
+use fen_primitives::quantity::{LedgerCode, ProductNumber};
 use fen_terms::{
     Accrual, Amortisation, Day, DayCount, FlatBase, Grace, InterestMethod, LaterDraws, Percent, Period, Rate,
     RateBasis, Rounding, Terms, Timing, named,
 };
 use std::sync::Arc;
-
-/// The id of a product.
-pub type ProductId = u128;
 
 /// The maximum number of products in a bank.
 pub const PRODUCTS_MAX: usize = 1 << 16;
@@ -126,7 +123,7 @@ pub struct Funder {
 #[derive(Clone, Default, PartialEq, Eq, Debug)]
 pub struct Product {
     /// The product id.
-    pub id: ProductId,
+    pub id: ProductNumber,
     /// The product's currency, as an ISO 4217 numeric code.
     pub ledger: LedgerCode,
     /// The terms that the product specifies.

@@ -6,16 +6,12 @@ use crate::event::Event;
 use crate::event_behaviours::EventBehaviourVersions;
 use crate::lifecycle::LoanLifecycle;
 use crate::money::Money;
-use crate::product::ProductId;
 use crate::status::LoanStatus;
 use crate::unbilled::UnbilledAccrual;
 use fen_primitives::behaviour::Behaviour;
 use fen_primitives::layout;
-use fen_primitives::quantity::AccountId;
+use fen_primitives::quantity::{AccountId, LoanNumber, ProductNumber};
 use fen_terms::Day;
-
-/// The id of a loan.
-pub type LoanId = u128;
 
 /// Origination data, recorded at approval. It is stored with the loan, but the book reads only the region.
 #[derive(Clone, Copy, Default, PartialEq, Eq, Debug)]
@@ -41,9 +37,9 @@ layout!(OriginationData { decision, model_version, score, region, is_first_time_
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Loan {
     /// The loan's id.
-    pub id: LoanId,
+    pub id: LoanNumber,
     /// The loan's product.
-    pub product_id: ProductId,
+    pub product_id: ProductNumber,
     /// The product version at origination. Later versions apply only to later loans.
     pub product_version: u32,
     /// The borrower's account.

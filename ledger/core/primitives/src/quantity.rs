@@ -10,14 +10,14 @@ use core::str::FromStr;
 use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout};
 
 macro_rules! quantity {
-    ($(#[$doc:meta])* $name:ident($inner:ty)) => {
+    ($(#[$doc:meta])* $name:ident($visibility:vis $inner:ty)) => {
         $(#[$doc])*
         #[derive(
             Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Hash,
             FromBytes, IntoBytes, Immutable, KnownLayout,
         )]
         #[repr(transparent)]
-        pub struct $name($inner);
+        pub struct $name($visibility $inner);
 
         impl $name {
             /// The smallest value; in filters and optional fields it means "absent".
@@ -107,6 +107,14 @@ quantity! {
 quantity! {
     /// A transfer id, chosen by the client. It is the idempotency key.
     TransferId(u128)
+}
+quantity! {
+    /// The id of a loan or credit line.
+    LoanNumber(pub u128)
+}
+quantity! {
+    /// The id of a loan product.
+    ProductNumber(pub u128)
 }
 quantity! {
     /// An amount in minor units (fen, cents) of its ledger's currency. Never negative: the direction is debit

@@ -8,7 +8,7 @@ use fen_book::receivables::view::ReceivableView;
 use fen_book::restriction::register::AccountRestrictions;
 use fen_book::{
     Account, AccountFilter, AccountFlags, AccountId, AccountWithReservations, BalancesAfterEntry, Behaviour,
-    Book, Command, Prefetch, QueryFilter, Reply, Timestamp, Transfer, TransferId,
+    Book, Command, LoanNumber, Prefetch, QueryFilter, Reply, Timestamp, Transfer, TransferId,
 };
 use fen_json::report::{Report, ReportResults};
 
@@ -71,7 +71,7 @@ impl Subject for BookSubject {
         self.book.query_tail_transfers(filter)
     }
     fn loan(&mut self, id: u128) -> Option<LoanView> {
-        self.book.loans().view(id, self.book.accounts())
+        self.book.loans().view(LoanNumber(id), self.book.accounts())
     }
     fn loan_query(&mut self, query: LoanQuery) -> LoanQueryResult {
         query.run(&self.book)
@@ -84,10 +84,10 @@ impl Subject for BookSubject {
         self.book.receivable(id)
     }
     fn takings_loan(&mut self, id: u128) -> Option<TakingsLoanView> {
-        self.book.takings_loan(id)
+        self.book.takings_loan(LoanNumber(id))
     }
     fn loan_security(&mut self, id: u128) -> Option<LoanSecurityView> {
-        self.book.loan_security(id)
+        self.book.loan_security(LoanNumber(id))
     }
     fn report(&mut self, report: Report) -> ReportResults {
         report.compute_results(&self.book)

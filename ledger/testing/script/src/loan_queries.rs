@@ -10,6 +10,7 @@ use crate::loans::{command_from_fields, format_loan_components, set_field, statu
 use crate::output;
 use crate::run::ScriptRunner;
 use crate::subject::{LoanQuery, LoanQueryResult};
+use fen_book::LoanNumber;
 use fen_book::loan::order::LoanAction;
 use fen_json::command::ExecCommand;
 use fen_json::loans::LoanEventRequest;
@@ -24,7 +25,7 @@ impl ScriptRunner<'_> {
         let on =
             args.take_option("on").map(|text| Day::parse(text).ok_or("on= is not a date")).transpose()?;
         let query = if verb == "quote" {
-            LoanQuery::PayoffQuote(loan, on)
+            LoanQuery::PayoffQuote(LoanNumber(loan), on)
         } else {
             let mut fields = Map::new();
             fields.insert("op".to_owned(), Value::from("reschedule"));
@@ -39,7 +40,7 @@ impl ScriptRunner<'_> {
             else {
                 return Err("expected a rescheduling".to_owned());
             };
-            LoanQuery::ReschedulePreview(loan, change, on)
+            LoanQuery::ReschedulePreview(LoanNumber(loan), change, on)
         };
         match self.ledger_under_test.loan_query(query) {
             LoanQueryResult::PayoffQuote(quote) => {

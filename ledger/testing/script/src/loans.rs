@@ -36,7 +36,9 @@ use fen_book::loan::order::ALL_AMOUNTS_DUE;
 use fen_book::loan::sale::is_sale_result_account;
 use fen_book::loan::status::LoanStatus;
 use fen_book::loan::view::LoanView;
-use fen_book::{AccountId, Amount, BusinessDate, Command, LedgerCode, QueryFilter, Reply, Timestamp};
+use fen_book::{
+    AccountId, Amount, BusinessDate, Command, LedgerCode, ProductNumber, QueryFilter, Reply, Timestamp,
+};
 use fen_json::command::{ExecCommand, parse_command};
 use fen_json::loans::LOAN_OPS;
 use fen_json::products::rate_period_name;
@@ -338,7 +340,8 @@ impl ScriptRunner<'_> {
         let product = self.names.product_id(name);
         let currency =
             ScriptCurrency::from_ledger(self.product_ledgers.get(&product).copied().unwrap_or(CNY_LEDGER));
-        let ids: Vec<_> = Role::ALL.iter().map(|role| control_account(product, *role)).collect();
+        let ids: Vec<_> =
+            Role::ALL.iter().map(|role| control_account(ProductNumber(product), *role)).collect();
         self.output.push(format!("control accounts of {name}"));
         let accounts = self.ledger_under_test.lookup_accounts(&ids);
         for (role, account) in Role::ALL.iter().zip(accounts) {

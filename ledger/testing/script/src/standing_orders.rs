@@ -8,7 +8,7 @@ use crate::instructions::ScriptStandingOrders;
 use crate::output;
 use crate::run::ScriptRunner;
 use fen_book::payment_files::{BatchOperation, Instruction};
-use fen_book::{BusinessDate, Command, Reply};
+use fen_book::{BusinessDate, Command, LoanNumber, Reply};
 use fen_terms::{Day, Period, PeriodUnit};
 
 fn parse_business_date(text: &str) -> Result<BusinessDate, String> {
@@ -35,7 +35,7 @@ impl ScriptRunner<'_> {
             name: name.to_owned(),
             debit_account_id: debit,
             credit_account_id: self.names.account_id(payee),
-            loan_id: 0,
+            loan_id: LoanNumber::ZERO,
             amount: Some(currency.parse_amount(amount)?),
             ledger: currency.ledger,
             first_on: parse_business_date(args.take_option("from").ok_or("from= is missing")?)?,

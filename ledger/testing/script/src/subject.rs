@@ -1,7 +1,7 @@
 //! The system under test: anything that accepts the book's commands and can be queried.
 
 use fen_book::deposit::view::DepositView;
-use fen_book::loan::order::{LoanId, Reschedule};
+use fen_book::loan::order::Reschedule;
 use fen_book::loan::quote::PayoffQuote;
 use fen_book::loan::status::LoanStatus;
 use fen_book::loan::view::LoanView;
@@ -10,7 +10,7 @@ use fen_book::receivables::view::ReceivableView;
 use fen_book::restriction::register::AccountRestrictions;
 use fen_book::{
     Account, AccountFilter, AccountId, AccountWithReservations, BalancesAfterEntry, Book, Command,
-    QueryFilter, Reply, Timestamp, Transfer, TransferId,
+    LoanNumber, QueryFilter, Reply, Timestamp, Transfer, TransferId,
 };
 use fen_json::report::{Report, ReportResults};
 use fen_model::ModelLedger;
@@ -20,9 +20,9 @@ use fen_terms::Day;
 #[derive(Clone, Copy, Debug)]
 pub enum LoanQuery {
     /// The amount that settles a loan.
-    PayoffQuote(LoanId, Option<Day>),
+    PayoffQuote(LoanNumber, Option<Day>),
     /// A loan after a rescheduling.
-    ReschedulePreview(LoanId, Reschedule, Option<Day>),
+    ReschedulePreview(LoanNumber, Reschedule, Option<Day>),
 }
 
 /// The result of a [`LoanQuery`].

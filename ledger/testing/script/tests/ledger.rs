@@ -13,7 +13,7 @@ use fen_book::{
 };
 use fen_json::report::{Report, ReportResults};
 use fen_ledger::past::HistorySource;
-use fen_ledger::{Body, Clock, Ledger, LoanView, Options};
+use fen_ledger::{Body, Clock, Ledger, LoanNumber, LoanView, Options};
 use fen_script::Subject;
 use fen_script::golden::{self, MismatchAction};
 use fen_store::disk::{Disk, MemoryDisk};
@@ -121,7 +121,7 @@ impl Subject for CrashingLedgerSubject {
         self.ledger().query_transfers(filter).unwrap()
     }
     fn loan(&mut self, id: u128) -> Option<LoanView> {
-        self.ledger().lookup_loans(&[id]).unwrap().remove(0)
+        self.ledger().lookup_loans(&[LoanNumber(id)]).unwrap().remove(0)
     }
     fn loan_query(&mut self, query: fen_script::LoanQuery) -> fen_script::LoanQueryResult {
         self.ledger().look(move |book| query.run(book)).unwrap()
@@ -135,10 +135,10 @@ impl Subject for CrashingLedgerSubject {
         self.ledger().look(move |book| book.receivable(id)).unwrap()
     }
     fn takings_loan(&mut self, id: u128) -> Option<TakingsLoanView> {
-        self.ledger().look(move |book| book.takings_loan(id)).unwrap()
+        self.ledger().look(move |book| book.takings_loan(LoanNumber(id))).unwrap()
     }
     fn loan_security(&mut self, id: u128) -> Option<LoanSecurityView> {
-        self.ledger().look(move |book| book.loan_security(id)).unwrap()
+        self.ledger().look(move |book| book.loan_security(LoanNumber(id))).unwrap()
     }
     fn report(&mut self, report: Report) -> ReportResults {
         self.ledger().look(move |book| report.compute_results(book)).unwrap()
@@ -186,7 +186,7 @@ impl Subject for InMemorySubject {
         self.0.query_transfers(filter).unwrap()
     }
     fn loan(&mut self, id: u128) -> Option<LoanView> {
-        self.0.lookup_loans(&[id]).unwrap().remove(0)
+        self.0.lookup_loans(&[LoanNumber(id)]).unwrap().remove(0)
     }
     fn loan_query(&mut self, query: fen_script::LoanQuery) -> fen_script::LoanQueryResult {
         self.0.look(move |book| query.run(book)).unwrap()
@@ -200,10 +200,10 @@ impl Subject for InMemorySubject {
         self.0.look(move |book| book.receivable(id)).unwrap()
     }
     fn takings_loan(&mut self, id: u128) -> Option<TakingsLoanView> {
-        self.0.look(move |book| book.takings_loan(id)).unwrap()
+        self.0.look(move |book| book.takings_loan(LoanNumber(id))).unwrap()
     }
     fn loan_security(&mut self, id: u128) -> Option<LoanSecurityView> {
-        self.0.look(move |book| book.loan_security(id)).unwrap()
+        self.0.look(move |book| book.loan_security(LoanNumber(id))).unwrap()
     }
     fn report(&mut self, report: Report) -> ReportResults {
         self.0.look(move |book| report.compute_results(book)).unwrap()

@@ -12,8 +12,8 @@ use fen_book::receivables::order::{
 use fen_book::slots::hash_of;
 use fen_book::snapshot::Table;
 use fen_book::{
-    Account, AccountId, Amount, Behaviour, BusinessDate, Code, Command, LedgerCode, Reply, Timestamp,
-    Transfer, TransferId,
+    Account, AccountId, Amount, Behaviour, BusinessDate, Code, Command, LedgerCode, LoanNumber,
+    ProductNumber, Reply, Timestamp, Transfer, TransferId,
 };
 use fen_ledger::shard::Shard;
 use fen_store::checkpoint::{PageId, PageStore};
@@ -138,7 +138,8 @@ impl Bank {
             rate: Percent::parse("0.05").map(Rate::daily),
             ..SpecifiedTerms::default()
         };
-        let product = Product { id: PRODUCT, ledger: CNY, terms, collects: true, ..Product::default() };
+        let product =
+            Product { id: ProductNumber(PRODUCT), ledger: CNY, terms, collects: true, ..Product::default() };
         bank.send(&LoanCommand::PutProduct(Box::new(product)));
         bank
     }
@@ -176,7 +177,7 @@ impl Bank {
             let account_id = borrower(u128::try_from(self.below(1_000)).unwrap());
             let periods = if self.below(16) == 0 { 60 } else { [1, 2][self.below(2)] };
             let opening = Opening {
-                product_id: PRODUCT,
+                product_id: ProductNumber(PRODUCT),
                 account_id,
                 amount: Amount::new(100_000),
                 terms: SpecifiedTerms { periods: Some(periods), ..SpecifiedTerms::default() },
@@ -184,7 +185,7 @@ impl Bank {
             };
             let (effective_on, act) =
                 (BusinessDate::new(self.today), LoanAction::Disburse(Box::new(opening)));
-            orders.push(LoanOperation { id, loan_id, effective_on, act });
+            orders.push(LoanOperation { id, loan_id: LoanNumber(loan_id), effective_on, act });
             decisions.push(decision(loan_id, account_id));
         }
         self.apply(&Command::Agreements(&AgreementCommand::Orders(decisions).encode()));
@@ -229,8 +230,8 @@ impl Bank {
                 0 => first,
                 1 => other,
                 2 => on(first.loan_id, first.act),
-                3 => LoanOperation { loan_id: id, effective_on, ..first },
-                4 => on(0, LoanAction::Reverse { event_id: other.id }),
+                3 => LoanOperation { loan_id: LoanNumber(id), effective_on, ..first },
+                4 => on(LoanNumber::ZERO, LoanAction::Reverse { event_id: other.id }),
                 5 => on(first.loan_id, LoanAction::Repay { account_id, amount, in_advance: None }),
                 6 => on(first.loan_id, LoanAction::Chargeback { account_id, amount }),
                 7 => on(

@@ -52,7 +52,7 @@ fn assert_same_ledger_state(shard: &Shard, reference: &Shard, loans: &[LoanOpera
             all.applied_operation(order.id, accounts),
             expected.loans().applied_operation(order.id, accounts)
         );
-        assert_eq!(book.decisions().get(order.loan_id), expected.decisions().get(order.loan_id));
+        assert_eq!(book.decisions().get(order.loan_id.get()), expected.decisions().get(order.loan_id.get()));
     }
 }
 
@@ -80,7 +80,7 @@ fn run_random_scenario(seed: u128) {
             let operations = bank.random_operations(2);
             bank.send(&operations);
         }
-        let repeated = vec![decision(bank.disbursements[0].loan_id, borrower(u128::from(month)))];
+        let repeated = vec![decision(bank.disbursements[0].loan_id.get(), borrower(u128::from(month)))];
         bank.apply(&Command::Agreements(&AgreementCommand::Orders(repeated).encode()));
         if month == 7 {
             assert_same_ledger_state(

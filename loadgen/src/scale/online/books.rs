@@ -5,9 +5,9 @@ use crate::error::LoadResult;
 use crate::scale::loans::LOANS_PER_LOOK_UP_MAX;
 use crate::scale::pace::ShardCommand;
 use crate::target::Target;
-use fen_book::loan::order::{LoanAction, LoanId};
+use fen_book::loan::order::LoanAction;
 use fen_connection::report_query;
-use fen_ledger::{AccountFlags, AccountId, Amount, LoanCommand};
+use fen_ledger::{AccountFlags, AccountId, Amount, LoanCommand, LoanNumber};
 use std::collections::HashMap;
 
 /// The amounts that were disbursed and repaid on one loan, in fen.
@@ -23,9 +23,9 @@ pub(super) struct ExpectedBooks {
     balances: HashMap<AccountId, ExpectedBalances>,
     /// The accounts that must not be overdrawn.
     limited_accounts: Vec<AccountId>,
-    loans: HashMap<LoanId, LoanTotals>,
+    loans: HashMap<LoanNumber, LoanTotals>,
     /// The loans, in the order of their acknowledgement.
-    pub(super) loan_ids: Vec<LoanId>,
+    pub(super) loan_ids: Vec<LoanNumber>,
 }
 
 fn minor_units(amount: Amount) -> u64 {
@@ -59,7 +59,7 @@ impl ExpectedBooks {
         }
     }
 
-    fn record_loan_event(&mut self, loan: LoanId, action: &LoanAction) {
+    fn record_loan_event(&mut self, loan: LoanNumber, action: &LoanAction) {
         if let LoanAction::Disburse(opening) = action {
             self.account(opening.account_id).credits_posted += minor_units(opening.amount);
             self.loans.entry(loan).or_default().disbursed += i128::from(minor_units(opening.amount));
@@ -110,11 +110,11 @@ mod tests {
     use crate::scenario::lending::{business_date, close_days, create_product};
     use crate::workload::CNY_LEDGER;
     use fen_book::loan::order::LoanOperation;
-    use fen_ledger::{Code, Ledger, Timestamp, Transfer, TransferId};
+    use fen_ledger::{Code, Ledger, LoanNumber, Timestamp, Transfer, TransferId};
 
     const CUSTOMERS: Borrowers = Borrowers { seed: 1, number_offset: 0, count: 2, auto_debit: false };
 
-    fn loan_event(id: u128, loan_id: LoanId, act: LoanAction) -> LoanCommand {
+    fn loan_event(id: u128, loan_id: LoanNumber, act: LoanAction) -> LoanCommand {
         LoanCommand::Orders(vec![LoanOperation { id, loan_id, effective_on: business_date(1), act }])
     }
 
@@ -140,7 +140,7 @@ mod tests {
         books.record(&ShardCommand::CreateAccounts(accounts));
         for loan in [1, 2] {
             let disbursement = CUSTOMERS.first_loan_terms(0).disbursement_to(CUSTOMERS.account_id(0));
-            let command = loan_event(10 + loan, loan, disbursement);
+            let command = loan_event(10 + loan, LoanNumber(loan), disbursement);
             ledger.execute_loan_command(&command).unwrap();
             books.record(&ShardCommand::Loans(command));
         }
@@ -179,8 +179,8 @@ mod tests {
             amount: Amount::new(500),
             in_advance: None,
         };
-        ledger.execute_loan_command(&loan_event(20, 1, repay.clone())).unwrap();
-        books.record(&ShardCommand::Loans(loan_event(20, 2, repay)));
+        ledger.execute_loan_command(&loan_event(20, LoanNumber(1), repay.clone())).unwrap();
+        books.record(&ShardCommand::Loans(loan_event(20, LoanNumber(2), repay)));
         assert_eq!(count_mismatches(&books, &ledger, "loan "), (2, 2));
     }
 }

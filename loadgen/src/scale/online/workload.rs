@@ -12,9 +12,10 @@ use crate::workload::{
 };
 use clap::ValueEnum;
 use fen_book::loan::command::LOAN_OPERATIONS_MAX;
-use fen_book::loan::order::{LoanAction, LoanId, LoanOperation};
+use fen_book::loan::order::{LoanAction, LoanOperation};
 use fen_ledger::{
-    Account, AccountId, Amount, BusinessDate, Code, LoanCommand, Transfer, TransferFlags, TransferId,
+    Account, AccountId, Amount, BusinessDate, Code, LoanCommand, LoanNumber, Transfer, TransferFlags,
+    TransferId,
 };
 use serde::Serialize;
 
@@ -134,7 +135,7 @@ impl OperationGenerator {
     }
 
     /// Returns the next operation. A repayment is for one of `loans`.
-    pub(super) fn next_operation(&mut self, loans: &[LoanId]) -> Operation {
+    pub(super) fn next_operation(&mut self, loans: &[LoanNumber]) -> Operation {
         let kind = self.workload.kind(self.rng.next_below(100));
         let number = self.rng.next_below(self.customers.count);
         let checking = self.customers.account_id(number);
@@ -203,10 +204,10 @@ impl OperationGenerator {
     /// Returns the disbursement of a new loan, and its principal.
     fn new_loan(&mut self, account_id: AccountId) -> (LoanOperation, u64) {
         let (loan, terms) = (self.next_id(), self.customers.first_loan_terms(self.issued_id_count));
-        (self.loan_event(loan, terms.disbursement_to(account_id)), terms.principal)
+        (self.loan_event(LoanNumber(loan), terms.disbursement_to(account_id)), terms.principal)
     }
 
-    fn loan_event(&mut self, loan_id: LoanId, act: LoanAction) -> LoanOperation {
+    fn loan_event(&mut self, loan_id: LoanNumber, act: LoanAction) -> LoanOperation {
         LoanOperation { id: self.next_id(), loan_id, effective_on: BusinessDate::default(), act }
     }
 }

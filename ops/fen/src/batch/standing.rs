@@ -10,8 +10,8 @@ use crate::i18n;
 use crate::ids::{parse_day, user_name_parser};
 use crate::print::{Table, count};
 use clap::{Args, Subcommand};
-use fen_book::BusinessDate;
 use fen_book::payment_files::Instruction;
+use fen_book::{BusinessDate, LoanNumber};
 use fen_payments::texts::RemittanceStore;
 use fen_payments::values::{currency_code, format_id, format_money};
 use fen_terms::{Day, Period, PeriodUnit};
@@ -243,7 +243,7 @@ fn json_lines(found: &[Instruction], business_date: BusinessDate, texts: &mut Re
             "name": instruction.name,
             "debit_account": format_id(instruction.debit_account_id.get()),
             "credit_account": format_id(instruction.credit_account_id.get()),
-            "loan_id": format_id(instruction.loan_id),
+            "loan_id": format_id(instruction.loan_id.get()),
             "amount": format_instruction_amount(instruction),
             "currency": currency_code(instruction.ledger.get()),
             "every": period_name(instruction.every),
@@ -267,8 +267,8 @@ fn table_text(found: &[Instruction], business_date: BusinessDate, texts: &mut Re
             account => format_id(account),
         })
         .text(text!("cli-common-to"), |row| match row.loan_id {
-            0 => format_id(row.credit_account_id.get()),
-            loan => translate!("cli-batch-loan-loan", loan = format_id(loan)),
+            LoanNumber::ZERO => format_id(row.credit_account_id.get()),
+            loan => translate!("cli-batch-loan-loan", loan = format_id(loan.get())),
         })
         .number(text!("cli-common-amount"), |row| {
             let amount = row

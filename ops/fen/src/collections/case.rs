@@ -13,6 +13,7 @@ use clap::{ArgGroup, Args};
 use fen_connection::Connection;
 use fen_customers::{ContactNote, CustomerDetails, DetailField};
 use fen_json::collections::{CollectionCase, PaymentPromise};
+use fen_ledger::LoanNumber;
 use fen_terms::Day;
 use fen_workflows::collections;
 use serde_json::{Value, json};
@@ -24,7 +25,7 @@ use serde_json::{Value, json};
 pub(super) struct ShowCaseArguments {
     /// The loan.
     #[arg(value_parser = parse_id_or_iban)]
-    loan: u128,
+    loan: LoanNumber,
     #[command(flatten)]
     books: LedgerArguments,
 }
@@ -37,7 +38,7 @@ pub(super) struct ShowCaseArguments {
 pub(super) struct AssignCaseArguments {
     /// The loans.
     #[arg(value_name = "LOAN", value_parser = parse_id_or_iban, required = true)]
-    loans: Vec<u128>,
+    loans: Vec<LoanNumber>,
     /// The loan officer; "" removes the current one.
     #[arg(long, value_name = "NAME")]
     officer: Option<String>,
@@ -55,7 +56,7 @@ pub(super) struct AssignCaseArguments {
 pub(super) struct CaseNoteArguments {
     /// The loan.
     #[arg(value_parser = parse_id_or_iban)]
-    loan: u128,
+    loan: LoanNumber,
     /// The text of the note.
     text: String,
     /// The collector who made the contact.
@@ -75,7 +76,7 @@ pub(super) struct CaseNoteArguments {
 pub(super) struct PaymentPromiseArguments {
     /// The loan.
     #[arg(value_parser = parse_id_or_iban)]
-    loan: u128,
+    loan: LoanNumber,
     /// The amount, such as 300.00.
     amount: String,
     /// The last day for the payment.
@@ -88,9 +89,9 @@ pub(super) struct PaymentPromiseArguments {
     books: LedgerArguments,
 }
 
-fn require_collection_case(books: &dyn Connection, loan: u128) -> Result<CollectionCase, Failure> {
+fn require_collection_case(books: &dyn Connection, loan: LoanNumber) -> Result<CollectionCase, Failure> {
     collections::find_collection_case(books, loan)?.ok_or_else(|| {
-        Failure::not_found(translate!("cli-collections-unknown-loan", loan = print::format_id(loan)))
+        Failure::not_found(translate!("cli-collections-unknown-loan", loan = print::format_id(loan.get())))
     })
 }
 
@@ -132,7 +133,7 @@ pub(super) fn show_case(arguments: &ShowCaseArguments, json: bool) -> Result<Exi
     let case = require_collection_case(books.as_ref(), arguments.loan)?;
     let details = borrower_details(customer::open_customer_file(&arguments.books)?.as_ref(), &case)?;
     let mut notes = details.contact_notes();
-    notes.retain(|note| note.loan_id == arguments.loan);
+    notes.retain(|note| note.loan_id == arguments.loan.get());
     let mut document = case_json(&case, &details);
     document["notes"] = notes.iter().map(ContactNote::to_json).collect::<Value>();
     let mut text = format_case_details(&case, &details);
@@ -165,7 +166,7 @@ pub(super) fn add_case_note(arguments: &CaseNoteArguments, json: bool) -> Result
     let sent = customer::open_customer_file(&arguments.books)?.upsert_customers(vec![change]);
     let missing = require_response_for_id(sent, id)?;
     let document = json!({"id": id.to_string(), "missing": missing});
-    let message = translate_line!("cli-collections-noted", loan = print::format_id(arguments.loan));
+    let message = translate_line!("cli-collections-noted", loan = print::format_id(arguments.loan.get()));
     print_confirmation(&if json { to_json_line(&document)? } else { message }, &[("id", id)])?;
     Ok(Exit::Success)
 }

@@ -7,6 +7,7 @@ use clap::Args;
 use fen_customers::{CustomerDetails, CustomerFile, DetailField};
 use fen_json::collections::{CollectionCase, LoanFilter};
 use fen_json::responses::MinorUnits;
+use fen_ledger::ProductNumber;
 use fen_workflows::collections::borrower_customer_number;
 use serde_json::{Value, json};
 
@@ -15,7 +16,7 @@ use serde_json::{Value, json};
 pub(super) struct LoanSelection {
     /// Only this loan product; repeat it for several.
     #[arg(long, value_name = "PRODUCT", value_parser = parse_id_or_iban)]
-    product: Vec<u128>,
+    product: Vec<ProductNumber>,
     /// Only the loans of this officer; "" selects those without one.
     #[arg(long, value_name = "NAME", value_parser = user_name_parser())]
     officer: Option<String>,

@@ -155,7 +155,7 @@ pub(super) fn format_decision(
         .map_or(String::new(), |status| format!("  not recorded: {}\n", explain_rejection(status)));
     let paid_out = result.disbursement.map_or(String::new(), |paid_out| {
         if paid_out.is_disbursed() {
-            format!("  disbursed: loan {}\n", print::format_id(paid_out.loan_id))
+            format!("  disbursed: loan {}\n", print::format_id(paid_out.loan_id.get()))
         } else {
             format!("  not disbursed: {}\n", paid_out.status.name().replace('_', " "))
         }

@@ -9,7 +9,7 @@ use crate::print::{self, count};
 use crate::verify::found_in_cluster;
 use fen_api::{Client, ClusterConnection};
 use fen_book::loan::order::LoanOperation;
-use fen_book::{AccountFlags, AccountId, CreateTransferStatus, TransferId};
+use fen_book::{AccountFlags, AccountId, CreateTransferStatus, LoanNumber, TransferId};
 use fen_cluster::local::{LocalCluster, LocalClusterLayout, NodeIpAssignment, enable_browser_consoles};
 use fen_connection::{Connection, report_query};
 use fen_json::loans::business_date;
@@ -236,7 +236,7 @@ fn disburse_and_collect_loans(cluster: &dyn Connection) -> Result<LoanPortfolioS
     let effective_on = business_date(input::parse_date("effective_on", "2026-03-02")?);
     let disburse = |number: u128| LoanOperation {
         id: 1 << 100 | number,
-        loan_id: 7_000_000 + number,
+        loan_id: LoanNumber(7_000_000 + number),
         effective_on,
         act: input::disbursement_action(1, borrower_account_id(number).get(), 120_000, None, None),
     };

@@ -17,7 +17,9 @@ use fen_book::agreement::command::{AgreementAction, AgreementCommand, AgreementO
 use fen_book::collections::{CollectionAction, CollectionCaseOperation};
 use fen_book::loan::order::{LoanAction, LoanOperation};
 use fen_book::microfinance::{CollateralKind, MicrofinanceAction, ProvisionCoverPolicy, TakingsTerms};
-use fen_book::{Account, AccountFlags, AccountId, Amount, BusinessDate, Code, Transfer};
+use fen_book::{
+    Account, AccountFlags, AccountId, Amount, BusinessDate, Code, LoanNumber, ProductNumber, Transfer,
+};
 use fen_cluster::local::LocalCluster;
 use fen_connection::Connection;
 use fen_customers::{ContactNote, CustomerDetails, CustomerFile, DetailField};
@@ -161,7 +163,10 @@ fn officer_assignment_action(customer: SampleCustomer) -> (AccountId, AgreementA
     let act = CollectionAction::Assign { officer: Some(officer.to_owned()), branch: Some(branch.to_owned()) };
     (
         customer.account_id(),
-        AgreementAction::Collections(CollectionCaseOperation { loan_id: customer.loan_id(), act }),
+        AgreementAction::Collections(CollectionCaseOperation {
+            loan_id: LoanNumber(customer.loan_id()),
+            act,
+        }),
     )
 }
 
@@ -292,7 +297,7 @@ impl BankSimulation<'_> {
             let effective_on = business_date(self.business_date);
             disbursements.push(LoanOperation {
                 id: self.new_id(),
-                loan_id: customer.loan_id(),
+                loan_id: LoanNumber(customer.loan_id()),
                 effective_on,
                 act,
             });
@@ -359,13 +364,13 @@ impl BankSimulation<'_> {
             )
         };
         send(&|vendor| MicrofinanceAction::Disburse {
-            loan_id: vendor.loan_id(),
-            product_id: TAKINGS_PRODUCT,
+            loan_id: LoanNumber(vendor.loan_id()),
+            product_id: ProductNumber(TAKINGS_PRODUCT),
             terms,
         })?;
         self.execute(vendors.iter().copied().map(officer_assignment_action))?;
         send(&|vendor| MicrofinanceAction::AddGuarantee {
-            loan_id: vendor.loan_id(),
+            loan_id: LoanNumber(vendor.loan_id()),
             guarantor: SampleCustomer(SAVER_INDEXES.start + vendor.0 - VENDOR_INDEXES.start).account_id(),
             amount: Amount::new(800_000),
         })?;
@@ -375,7 +380,7 @@ impl BankSimulation<'_> {
             value: Amount::new(1_500_000),
         })?;
         send(&|vendor| MicrofinanceAction::PledgeCollateral {
-            loan_id: vendor.loan_id(),
+            loan_id: LoanNumber(vendor.loan_id()),
             owner: vendor.account_id(),
             collateral_id: 1,
             amount: Amount::new(1_200_000),
@@ -385,7 +390,8 @@ impl BankSimulation<'_> {
             collateral: whole_percent(50),
             group: Percent::ZERO,
         };
-        let set_policy = MicrofinanceAction::SetCoverPolicy { product_id: TAKINGS_PRODUCT, policy };
+        let set_policy =
+            MicrofinanceAction::SetCoverPolicy { product_id: ProductNumber(TAKINGS_PRODUCT), policy };
         self.execute([(AccountId::ZERO, AgreementAction::Microfinance(set_policy))])?;
         let withdrawals: Vec<Transfer> = vendors
             .iter()
@@ -421,7 +427,7 @@ impl BankSimulation<'_> {
             expect_outcome(submit_loan_event(
                 self.ledger,
                 self.new_id(),
-                case.loan_id.0,
+                LoanNumber(case.loan_id.0),
                 None,
                 LoanAction::WriteOff,
             ))?;

@@ -9,9 +9,9 @@ use crate::ids::{parse_day, parse_id_or_iban};
 use crate::order::parse_amount;
 use crate::print;
 use clap::{Args, ValueEnum};
-use fen_book::Amount;
 use fen_book::loan::event::{ChargeKind, WaivedDebtKind};
 use fen_book::loan::order::{self, LoanAction};
+use fen_book::{Amount, LoanNumber};
 use fen_connection::report_query;
 use fen_json::loan_queries::ReschedulePreviewRequest;
 use fen_json::loans::business_date;
@@ -137,7 +137,7 @@ A restructured loan is put on the watch list: docs/loans.md. Exit codes: 0 resch
 pub(crate) struct RescheduleLoanArguments {
     /// The loan's id.
     #[arg(value_name = "LOAN", value_parser = parse_id_or_iban)]
-    loan: u128,
+    loan: LoanNumber,
     /// The due date to move. All later due dates move with it.
     #[arg(long, value_name = "DATE", value_parser = parse_day, requires = "to")]
     due: Option<Day>,
@@ -173,7 +173,7 @@ pub(crate) struct RescheduleLoanArguments {
 pub(crate) struct SellLoanArguments {
     /// The loan's id.
     #[arg(value_name = "LOAN", value_parser = parse_id_or_iban)]
-    loan: u128,
+    loan: LoanNumber,
     /// The bank's number for the buyer.
     #[arg(value_name = "BUYER", value_parser = parse_id_or_iban)]
     buyer: u128,
@@ -251,7 +251,7 @@ fn print_reschedule_preview(
 
 /// Runs `fen loan reschedule`.
 pub(crate) fn reschedule_loan(arguments: &RescheduleLoanArguments, json: bool) -> Result<Exit, Failure> {
-    let loan = OpenedLoan::open(&arguments.event.books, arguments.loan)?;
+    let loan = OpenedLoan::open(&arguments.event.books, arguments.loan.get())?;
     let change = order::Reschedule {
         shift: input::due_date_shift(arguments.due, arguments.to)?,
         rate: arguments.rate.as_deref().map(|rate| input::parse_percent_field("rate", rate)).transpose()?,
@@ -266,21 +266,21 @@ pub(crate) fn reschedule_loan(arguments: &RescheduleLoanArguments, json: bool) -
         return print_reschedule_preview(&loan, request, json);
     }
     let action = LoanAction::Reschedule(change);
-    let name = print::format_id(arguments.loan);
+    let name = print::format_id(arguments.loan.get());
     let message = translate!("cli-loan-rescheduled-loan-fen-loan-lists-its-instalments", loan = name, name);
     loan.send_event(&arguments.event, action, &message, json)
 }
 
 /// Runs `fen loan sell`.
 pub(crate) fn sell_loan(arguments: &SellLoanArguments, json: bool) -> Result<Exit, Failure> {
-    let (loan, owner) = (OpenedLoan::open(&arguments.event.books, arguments.loan)?, arguments.buyer);
+    let (loan, owner) = (OpenedLoan::open(&arguments.event.books, arguments.loan.get())?, arguments.buyer);
     let action = match &arguments.price {
         Some(price) => LoanAction::SellAt { owner, price: Amount::new(parse_amount(price, loan.ledger)?) },
         None => LoanAction::Sell { owner },
     };
     let message = translate!(
         "cli-loan-sold-loan-to",
-        loan = print::format_id(arguments.loan),
+        loan = print::format_id(arguments.loan.get()),
         buyer = print::format_id(arguments.buyer)
     );
     loan.send_event(&arguments.event, action, &message, json)

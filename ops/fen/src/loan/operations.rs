@@ -11,8 +11,8 @@ use crate::order::{
 };
 use crate::print;
 use clap::Args;
-use fen_book::Amount;
 use fen_book::loan::order::LoanAction;
+use fen_book::{Amount, LoanNumber, ProductNumber};
 use fen_connection::Connection;
 use fen_terms::Day;
 use fen_workflows::disbursement::{Disbursement, DisbursementLoanId};
@@ -39,10 +39,10 @@ pub(crate) struct DisburseLoanArguments {
     amount: String,
     /// The loan product's id.
     #[arg(long, value_name = "PRODUCT", value_parser = parse_id_or_iban)]
-    product: u128,
+    product: ProductNumber,
     /// The loan's id [default: a new one, which is printed].
     #[arg(long, value_name = "LOAN", value_parser = parse_id_or_iban)]
-    loan: Option<u128>,
+    loan: Option<LoanNumber>,
     /// The interest rate, in per cent per year.
     #[arg(long, value_name = "PERCENT", conflicts_with = "daily_rate")]
     annual_rate: Option<String>,
@@ -68,7 +68,7 @@ Without --from the borrower's account pays. Paying all that is owed today settle
 pub(crate) struct RepayLoanArguments {
     /// The loan's id.
     #[arg(value_name = "LOAN", value_parser = parse_id_or_iban)]
-    loan: u128,
+    loan: LoanNumber,
     /// The amount, such as 2150.00; `due` for what is due today; `all` to settle the loan.
     #[arg(value_name = "AMOUNT")]
     amount: String,
@@ -89,7 +89,7 @@ Later payments on the loan are recoveries: `fen loan recover`. Exit codes: 0 wri
 pub(crate) struct WriteOffLoanArguments {
     /// The loan's id.
     #[arg(value_name = "LOAN", value_parser = parse_id_or_iban)]
-    loan: u128,
+    loan: LoanNumber,
     #[command(flatten)]
     event: LoanEventOptions,
 }
@@ -121,7 +121,7 @@ It is credited to the borrower's account. Exit codes: 0 refunded, 1 rejected.")]
 pub(crate) struct LoanRefundArguments {
     /// The loan's id.
     #[arg(value_name = "LOAN", value_parser = parse_id_or_iban)]
-    loan: u128,
+    loan: LoanNumber,
     /// The amount, such as 10.00 [default: all that was overpaid].
     #[arg(value_name = "AMOUNT")]
     amount: Option<String>,
@@ -134,7 +134,7 @@ pub(crate) struct LoanRefundArguments {
 pub(super) struct LoanAndAmountArguments {
     /// The loan's id.
     #[arg(value_name = "LOAN", value_parser = parse_id_or_iban)]
-    loan: u128,
+    loan: LoanNumber,
     /// The amount, such as 300.00.
     #[arg(value_name = "AMOUNT")]
     amount: String,
@@ -150,9 +150,9 @@ impl LoanAndAmountArguments {
         message: impl FnOnce(&str, &str) -> String,
         json: bool,
     ) -> Result<Exit, Failure> {
-        let loan = OpenedLoan::open(&options.books, self.loan)?;
+        let loan = OpenedLoan::open(&options.books, self.loan.get())?;
         let minor = parse_amount(&self.amount, loan.ledger)?;
-        let message = message(&format_money(loan.ledger, minor), &print::format_id(self.loan));
+        let message = message(&format_money(loan.ledger, minor), &print::format_id(self.loan.get()));
         loan.send_event(options, action(Amount::new(minor)), &message, json)
     }
 }
@@ -182,7 +182,7 @@ pub(super) struct OpenedLoan {
 impl OpenedLoan {
     pub(super) fn open(books: &LedgerArguments, id: u128) -> Result<Self, Failure> {
         let connection = books.open()?;
-        let before = fetch_loan(connection.as_ref(), id)?;
+        let before = fetch_loan(connection.as_ref(), LoanNumber(id))?;
         let account =
             parse_id_or_iban(&before.account_id).map_err(|error| Failure::unreachable(error.to_string()))?;
         let ledger = require_account(connection.as_ref(), account)?.ledger.get();
@@ -198,8 +198,10 @@ impl OpenedLoan {
         json: bool,
     ) -> Result<Exit, Failure> {
         let id = options.id.unwrap_or_else(new_id);
-        let outcome =
-            accept_with_id(submit_loan_event(&*self.connection, id, self.id, options.on, action), id)?;
+        let outcome = accept_with_id(
+            submit_loan_event(&*self.connection, id, LoanNumber(self.id), options.on, action),
+            id,
+        )?;
         let (event, reverse_hint) = (print::format_id(id), reverse_hint(id, &options.books));
         let message = translate!("cli-loan-message-event-event-reverse-hint", message, event, reverse_hint);
         print_outcome(&outcome, &[("id", id)], &message, json)
@@ -207,7 +209,7 @@ impl OpenedLoan {
 }
 
 /// Returns a loan's current state.
-fn fetch_loan(connection: &dyn Connection, loan: u128) -> Result<LoanResponse, Failure> {
+fn fetch_loan(connection: &dyn Connection, loan: LoanNumber) -> Result<LoanResponse, Failure> {
     connection.loan(loan)?.ok_or_else(|| super::missing_loan_error(connection, loan))
 }
 
@@ -239,7 +241,7 @@ pub(crate) fn disburse_loan(arguments: &DisburseLoanArguments, json: bool) -> Re
     let ledger = require_account(connection, account)?.ledger.get();
     let amount = parse_amount(&arguments.amount, ledger)?;
     let loan = match arguments.loan {
-        Some(loan) => DisbursementLoanId::chosen(loan),
+        Some(loan) => DisbursementLoanId::chosen(loan.get()),
         None => DisbursementLoanId::generate(connection, account, new_id())?,
     };
     let id = id.unwrap_or_else(new_id);
@@ -255,7 +257,8 @@ pub(crate) fn disburse_loan(arguments: &DisburseLoanArguments, json: bool) -> Re
             amount = format_money(ledger, amount),
             account = print::format_id(account),
             loan = name,
-            price = super::format_rate_and_annual_cost(&fetch_loan(connection, loan)?).unwrap_or_default(),
+            price = super::format_rate_and_annual_cost(&fetch_loan(connection, LoanNumber(loan))?)
+                .unwrap_or_default(),
             event,
             next_step = view_hint(&format!("loan {name}"), books),
             books = reverse_hint(id, books)
@@ -267,7 +270,7 @@ pub(crate) fn disburse_loan(arguments: &DisburseLoanArguments, json: bool) -> Re
 /// Runs `fen loan repay`.
 pub(crate) fn repay_loan(arguments: &RepayLoanArguments, json: bool) -> Result<Exit, Failure> {
     let OpenedLoan { connection, before, ledger, .. } =
-        OpenedLoan::open(&arguments.event.books, arguments.loan)?;
+        OpenedLoan::open(&arguments.event.books, arguments.loan.get())?;
     let amount = match arguments.amount.as_str() {
         "due" => RepaymentAmount::Due,
         "all" => RepaymentAmount::FullBalance,
@@ -278,7 +281,7 @@ pub(crate) fn repay_loan(arguments: &RepayLoanArguments, json: bool) -> Result<E
     let repayment = Repayment { id: event, loan, amount, debit_account_id, value_date };
     let outcome = require_response_for_id(repayment.send(&*connection, before.payoff.0), event)?;
     if amount == RepaymentAmount::Due && outcome.status == "amount_must_not_be_zero" {
-        let name = print::format_id(arguments.loan);
+        let name = print::format_id(arguments.loan.get());
         return Err(Failure::rejected(translate!("cli-loan-nothing-is-due-on-loan", loan = name))
             .with_status(&outcome.status)
             .with_help(translate!(
@@ -312,7 +315,7 @@ fn describe_repayment(
         .collect();
     let total: i128 = parts.iter().map(|(_, part)| part).sum();
     let books = &arguments.event.books;
-    let name = print::format_id(arguments.loan);
+    let name = print::format_id(arguments.loan.get());
     let refund_hint = (after.overpaid.0 > 0).then(|| {
         let amount = format_money(ledger, after.overpaid.0.unsigned_abs());
         next_step(
@@ -339,7 +342,8 @@ fn describe_repayment(
 
 /// Runs `fen loan write-off`.
 pub(crate) fn write_off(arguments: &WriteOffLoanArguments, json: bool) -> Result<Exit, Failure> {
-    let OpenedLoan { connection, ledger, .. } = OpenedLoan::open(&arguments.event.books, arguments.loan)?;
+    let OpenedLoan { connection, ledger, .. } =
+        OpenedLoan::open(&arguments.event.books, arguments.loan.get())?;
     let connection = connection.as_ref();
     let event = arguments.event.id.unwrap_or_else(new_id);
     let sent = submit_loan_event(connection, event, arguments.loan, arguments.event.on, LoanAction::WriteOff);
@@ -349,7 +353,7 @@ pub(crate) fn write_off(arguments: &WriteOffLoanArguments, json: bool) -> Result
         let written_off = after.given_up.unwrap_or_default();
         Ok(translate!(
             "cli-loan-wrote-off-loan",
-            loan = print::format_id(arguments.loan),
+            loan = print::format_id(arguments.loan.get()),
             principal = print::money(ledger, written_off.principal.0),
             interest = print::money(ledger, written_off.interest.0),
             currency = print::currency(ledger),
@@ -369,8 +373,8 @@ pub(crate) fn record_loan_recovery(arguments: &LoanRecoveryArguments, json: bool
 
 /// Runs `fen loan refund`.
 pub(crate) fn refund_loan_overpayment(arguments: &LoanRefundArguments, json: bool) -> Result<Exit, Failure> {
-    let loan = OpenedLoan::open(&arguments.event.books, arguments.loan)?;
-    let (overpaid, name) = (loan.before.overpaid.0.unsigned_abs(), print::format_id(arguments.loan));
+    let loan = OpenedLoan::open(&arguments.event.books, arguments.loan.get())?;
+    let (overpaid, name) = (loan.before.overpaid.0.unsigned_abs(), print::format_id(arguments.loan.get()));
     let minor = match &arguments.amount {
         Some(text) => parse_amount(text, loan.ledger)?,
         None => full_refund_amount(&*loan.connection, arguments.loan, arguments.event.id, overpaid)?,

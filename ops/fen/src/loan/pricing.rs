@@ -9,6 +9,7 @@ use crate::print;
 use clap::Args;
 use fen_connection::report_query;
 use fen_json::loan_queries::PayoffQuoteRequest;
+use fen_ledger::{LoanNumber, ProductNumber};
 use fen_terms::Day;
 use fen_workflows::input;
 use fen_workflows::repricing::{self, NewRate, RepricingError};
@@ -23,7 +24,7 @@ The quote assumes that nothing is paid before that date. Exit codes: 0 quoted, 1
 pub(crate) struct PayoffQuoteArguments {
     /// The loan's id.
     #[arg(value_name = "LOAN", value_parser = parse_id_or_iban)]
-    loan: u128,
+    loan: LoanNumber,
     /// The settlement date [default: the business date].
     #[arg(long, value_name = "DATE", value_parser = parse_day)]
     on: Option<Day>,
@@ -42,7 +43,7 @@ This registers a new version of the product. The day-end of that date changes th
 pub(crate) struct RepriceLoanArguments {
     /// The loan product's id.
     #[arg(value_name = "PRODUCT", value_parser = parse_id_or_iban)]
-    product: u128,
+    product: ProductNumber,
     /// The new reference of a floating rate, in per cent per year. Each loan keeps its margin.
     #[arg(long, value_name = "PERCENT")]
     reference: Option<String>,
@@ -66,7 +67,7 @@ pub(super) fn require_accepted_status(status: &str) -> Result<(), Failure> {
 
 /// Runs `fen loan quote`.
 pub(crate) fn show_payoff_quote(arguments: &PayoffQuoteArguments, json: bool) -> Result<Exit, Failure> {
-    let OpenedLoan { connection, ledger, .. } = OpenedLoan::open(&arguments.books, arguments.loan)?;
+    let OpenedLoan { connection, ledger, .. } = OpenedLoan::open(&arguments.books, arguments.loan.get())?;
     let request = PayoffQuoteRequest { loan_id: arguments.loan, settlement_date: arguments.on };
     let quote = connection.run_report(report_query::LoanQuote(request))?.pop().flatten();
     let quote = quote.ok_or_else(|| super::not_found(arguments.loan))?;
@@ -88,7 +89,7 @@ pub(crate) fn show_payoff_quote(arguments: &PayoffQuoteArguments, json: bool) ->
         "cli-loan-quote",
         amount = print::money(ledger, quote.payoff.0),
         currency = print::currency(ledger),
-        loan = print::format_id(arguments.loan),
+        loan = print::format_id(arguments.loan.get()),
         on = quote.on
     );
     print_text(&(head + &print::labelled_numbers(rows)))
@@ -118,5 +119,5 @@ pub(crate) fn reprice_product(arguments: &RepriceLoanArguments, json: bool) -> R
         RepricingError::RateFloats => Failure::rejected(text!("cli-loan-product-rate-floats")),
     })?;
     let message = translate!("cli-loan-repriced", product, from);
-    print_outcome(&require_success(outcome)?, &[("product_id", product)], &message, json)
+    print_outcome(&require_success(outcome)?, &[("product_id", product.get())], &message, json)
 }

@@ -15,7 +15,7 @@ use crate::order::{
 use crate::print;
 use clap::{Args, Subcommand};
 use fen_book::microfinance::{CollateralKind, MicrofinanceAction, ProvisionCoverPolicy};
-use fen_book::{AccountId, Amount};
+use fen_book::{AccountId, Amount, LoanNumber, ProductNumber};
 use fen_json::microfinance::{CollateralResponse, LoanSecurityResponse};
 use fen_terms::Percent;
 
@@ -98,7 +98,7 @@ struct CollateralItemArguments {
 impl CollateralItemArguments {
     /// Returns the loan, the owner's account and the item.
     fn loan_owner_and_item_ids(&self, loan: &LoanSecurityResponse) -> (u128, AccountId, u128) {
-        (self.secured.loan, AccountId::new(self.owner.unwrap_or(loan.account_id.0)), self.item)
+        (self.secured.loan.get(), AccountId::new(self.owner.unwrap_or(loan.account_id.0)), self.item)
     }
 }
 
@@ -106,7 +106,7 @@ impl CollateralItemArguments {
 struct CollateralCoverPolicyArguments {
     /// The loan product.
     #[arg(value_name = "PRODUCT", value_parser = parse_id_or_iban)]
-    product: u128,
+    product: ProductNumber,
     /// The weight of guarantors' held savings.
     #[arg(long, value_name = "PERCENT", value_parser = parse_percent, default_value = "0")]
     guarantee: Percent,
@@ -132,14 +132,23 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
             let action = |loan: &LoanSecurityResponse| {
                 let (loan_id, owner, collateral_id) = target.loan_owner_and_item_ids(loan);
                 let amount = Amount::new(parse_amount(text, loan.ledger)?);
-                Ok(MicrofinanceAction::PledgeCollateral { loan_id, owner, collateral_id, amount })
+                Ok(MicrofinanceAction::PledgeCollateral {
+                    loan_id: LoanNumber(loan_id),
+                    owner,
+                    collateral_id,
+                    amount,
+                })
             };
             change_loan_security(&target.secured, &action, json)
         }
         CollateralCommand::Release(target) => {
             let action = |loan: &LoanSecurityResponse| {
                 let (loan_id, owner, collateral_id) = target.loan_owner_and_item_ids(loan);
-                Ok(MicrofinanceAction::ReleaseCollateral { loan_id, owner, collateral_id })
+                Ok(MicrofinanceAction::ReleaseCollateral {
+                    loan_id: LoanNumber(loan_id),
+                    owner,
+                    collateral_id,
+                })
             };
             change_loan_security(&target.secured, &action, json)
         }
@@ -151,7 +160,7 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
             print_outcome(
                 &outcome,
                 &[],
-                &translate!("cli-microfinance-policy", product = print::format_id(product)),
+                &translate!("cli-microfinance-policy", product = print::format_id(product.get())),
                 json,
             )
         }

@@ -11,9 +11,9 @@ use crate::order::{
 };
 use crate::print::{self, Table};
 use clap::Args;
-use fen_book::AccountId;
 use fen_book::agreement::command::AgreementAction;
 use fen_book::microfinance::{MicrofinanceAction, MicrofinanceStatus};
+use fen_book::{AccountId, LoanNumber};
 use fen_connection::{Connection, report_query};
 use fen_json::microfinance::{
     AccountSecurityResponse, GuaranteeResponse, LoanSecurityResponse, PledgeResponse,
@@ -27,7 +27,7 @@ use fen_workflows::order::change_agreement;
 pub(super) struct LoanArguments {
     /// The loan's id.
     #[arg(value_name = "LOAN", value_parser = parse_id_or_iban)]
-    pub(super) loan: u128,
+    pub(super) loan: LoanNumber,
     #[command(flatten)]
     pub(super) books: LedgerArguments,
 }
@@ -41,14 +41,14 @@ pub(super) fn format_amount(ledger: u32, amount: MinorUnits) -> String {
     print::unsigned_money(ledger, amount.0.unsigned_abs())
 }
 
-pub(super) fn unknown_loan(loan: u128) -> Failure {
-    Failure::not_found(translate!("cli-microfinance-unknown-loan", loan = print::format_id(loan)))
+pub(super) fn unknown_loan(loan: LoanNumber) -> Failure {
+    Failure::not_found(translate!("cli-microfinance-unknown-loan", loan = print::format_id(loan.get())))
 }
 
 /// Looks up the borrower, the currency and the security of a loan of either kind.
 pub(super) fn fetch_loan_security(
     connection: &dyn Connection,
-    loan: u128,
+    loan: LoanNumber,
 ) -> Result<LoanSecurityResponse, Failure> {
     let found = connection.run_report(report_query::LoanSecurity(vec![loan]))?.pop().flatten();
     found.ok_or_else(|| unknown_loan(loan))

@@ -10,7 +10,7 @@ use crate::order::{AccountArguments, new_id, parse_amount, print_outcome_with_de
 use crate::print;
 use clap::{Args, Subcommand};
 use fen_book::microfinance::{GROUP_MEMBERS_MAX, MicrofinanceAction};
-use fen_book::{AccountId, Amount};
+use fen_book::{AccountId, Amount, LoanNumber};
 use fen_json::microfinance::{AccountSecurityResponse, LoanSecurityResponse};
 use serde_json::json;
 
@@ -101,7 +101,7 @@ struct GuarantorArguments {
 
 impl GuarantorArguments {
     fn loan_and_guarantor_ids(&self) -> (u128, AccountId) {
-        (self.secured.loan, AccountId::new(self.guarantor))
+        (self.secured.loan.get(), AccountId::new(self.guarantor))
     }
 }
 
@@ -115,17 +115,23 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
             let (loan_id, guarantor) = target.loan_and_guarantor_ids();
             let action = |loan: &LoanSecurityResponse| {
                 let amount = Amount::new(parse_amount(text, loan.ledger)?);
-                Ok(MicrofinanceAction::AddGuarantee { loan_id, guarantor, amount })
+                Ok(MicrofinanceAction::AddGuarantee { loan_id: LoanNumber(loan_id), guarantor, amount })
             };
             change_loan_security(&target.secured, &action, json)
         }
         GuaranteeCommand::Call { target, id } => {
             let (id, (loan_id, guarantor)) = (id.unwrap_or_else(new_id), target.loan_and_guarantor_ids());
-            change(&target.secured, MicrofinanceAction::CallGuarantee { id, loan_id, guarantor })
+            change(
+                &target.secured,
+                MicrofinanceAction::CallGuarantee { id, loan_id: LoanNumber(loan_id), guarantor },
+            )
         }
         GuaranteeCommand::Release(target) => {
             let (loan_id, guarantor) = target.loan_and_guarantor_ids();
-            change(&target.secured, MicrofinanceAction::ReleaseGuarantee { loan_id, guarantor })
+            change(
+                &target.secured,
+                MicrofinanceAction::ReleaseGuarantee { loan_id: LoanNumber(loan_id), guarantor },
+            )
         }
         GuaranteeCommand::SetGroup { leader, members } => set_guarantee_group(leader, members, json),
         GuaranteeCommand::AddGroup(target) => {

@@ -12,7 +12,7 @@ use crate::order::{
 use crate::print;
 use clap::{Args, Subcommand};
 use fen_book::microfinance::{MicrofinanceAction, TakingsTerms};
-use fen_book::{AccountId, Amount};
+use fen_book::{AccountId, Amount, LoanNumber, ProductNumber};
 use fen_connection::{Connection, report_query};
 use fen_json::microfinance::TakingsLoanResponse;
 use fen_terms::{Day, Percent};
@@ -75,7 +75,7 @@ struct DisburseTakingsLoanArguments {
     amount: String,
     /// The loan product, which provides the limits, classes and provision rates.
     #[arg(long, value_name = "PRODUCT", value_parser = parse_id_or_iban)]
-    product: u128,
+    product: ProductNumber,
     /// The fixed fee.
     #[arg(long, value_name = "AMOUNT")]
     fee: String,
@@ -135,7 +135,7 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     }
 }
 
-fn require_loan(connection: &dyn Connection, loan: u128) -> Result<TakingsLoanResponse, Failure> {
+fn require_loan(connection: &dyn Connection, loan: LoanNumber) -> Result<TakingsLoanResponse, Failure> {
     find_takings_loan(connection, loan)?.ok_or_else(|| unknown_loan(loan))
 }
 
@@ -143,11 +143,11 @@ fn require_loan(connection: &dyn Connection, loan: u128) -> Result<TakingsLoanRe
 fn submit_and_print_loan(
     connection: &dyn Connection,
     borrower: u128,
-    loan: u128,
+    loan: LoanNumber,
     action: MicrofinanceAction,
     json: bool,
 ) -> Result<Exit, Failure> {
-    let ids = [("id", action.payment_id().unwrap_or(loan)), ("loan_id", loan)];
+    let ids = [("id", action.payment_id().unwrap_or(loan.get())), ("loan_id", loan.get())];
     let outcome = send(connection, borrower, action)?;
     let read_message =
         || require_loan(connection, loan).map(|after| format_takings_loan(&after).trim_end().to_owned());
@@ -174,11 +174,16 @@ fn disburse_takings_loan(options: &DisburseTakingsLoanArguments, json: bool) -> 
     let loan_id = match options.id {
         Some(id) => id,
         None => new_short_id_in_account_slot(options.account, |id| {
-            Ok(connection.run_report(report_query::LoanSecurity(vec![id]))?.pop().flatten().is_some())
+            Ok(connection
+                .run_report(report_query::LoanSecurity(vec![LoanNumber(id)]))?
+                .pop()
+                .flatten()
+                .is_some())
         })?,
     };
-    let action = MicrofinanceAction::Disburse { loan_id, product_id: options.product, terms };
-    submit_and_print_loan(connection.as_ref(), options.account, loan_id, action, json)
+    let action =
+        MicrofinanceAction::Disburse { loan_id: LoanNumber(loan_id), product_id: options.product, terms };
+    submit_and_print_loan(connection.as_ref(), options.account, LoanNumber(loan_id), action, json)
 }
 
 fn list_takings_loans(target: &AccountArguments, json: bool) -> Result<Exit, Failure> {

@@ -6,6 +6,7 @@ use crate::ids::parse_id_or_iban;
 use clap::Args;
 use fen_book::loan::product::Product;
 use fen_json::product_reply::{ProductTerm, TermSource, list_product_terms};
+use fen_ledger::ProductNumber;
 use fen_terms::{Currency, Money};
 use serde_json::Value;
 use std::fmt::Write as _;
@@ -29,7 +30,7 @@ pub(super) struct Arguments {
 pub(super) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     let connection = arguments.books.open()?;
     let id = arguments.product;
-    let Some(found) = connection.products(vec![id])?.pop().flatten() else {
+    let Some(found) = connection.products(vec![ProductNumber(id)])?.pop().flatten() else {
         return Err(Failure::not_found(translate!("cli-common-product-does-not-exist", product = id))
             .with_help(text!("cli-product-fen-portfolio-lists-products-in-force")));
     };

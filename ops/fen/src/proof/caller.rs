@@ -12,7 +12,7 @@ use fen_book::loan::codes::EVENT_CODE;
 use fen_book::non_money::{CALLER_RECORD_CODE, trailing_non_money_record};
 use fen_json::loans::LOAN_OPS;
 use fen_json::report::feed::non_monetary_record_fields;
-use fen_ledger::{Transfer, TransferFlags, TransferId, loan_posting};
+use fen_ledger::{LoanNumber, Transfer, TransferFlags, TransferId, loan_posting};
 use fen_proof::{Digest, Excerpt, RECORD_BYTES, TreeHash};
 use serde_json::{Value, json};
 use std::fmt::Write as _;
@@ -23,7 +23,7 @@ use zerocopy::IntoBytes as _;
 pub(super) struct LoanEventArguments {
     /// Prove an event of this loan instead of a transfer: what it posted, and who requested it.
     #[arg(long, value_name = "ID", value_parser = crate::ids::parse_id_or_iban, requires = "event", conflicts_with_all = ["transfer", "from"])]
-    loan: Option<u128>,
+    loan: Option<LoanNumber>,
     /// With --loan: the kind of event. The latest one is proved.
     #[arg(long, requires = "loan", value_parser = PossibleValuesParser::new(LOAN_OPS))]
     event: Option<String>,
@@ -31,12 +31,12 @@ pub(super) struct LoanEventArguments {
 
 impl LoanEventArguments {
     /// Returns the loan, if one is specified.
-    pub(super) fn loan(&self) -> Option<u128> {
+    pub(super) fn loan(&self) -> Option<LoanNumber> {
         self.loan
     }
 
     /// Returns the event's latest posting. `postings` are the loan's postings, newest first.
-    pub(super) fn transfer(&self, loan: u128, postings: &[Transfer]) -> Result<TransferId, Failure> {
+    pub(super) fn transfer(&self, loan: LoanNumber, postings: &[Transfer]) -> Result<TransferId, Failure> {
         let event_name = self.event.as_deref().unwrap_or_default();
         let found = postings.iter().find(|posting| loan_event_name(posting) == Some(event_name));
         found.map(|posting| posting.id).ok_or_else(|| {

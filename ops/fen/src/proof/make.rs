@@ -12,7 +12,7 @@ use crate::exit::{Exit, Failure, print_stdout};
 use clap::Args;
 use fen_book::RecordNumber;
 use fen_ledger::proof::{HistoryHeadContent, RecordTree};
-use fen_ledger::{Direction, Ledger, Transfer, TransferId};
+use fen_ledger::{Direction, Ledger, LoanNumber, Transfer, TransferId};
 use fen_proof::{Consistency, Digest, Inclusion, TreeHash};
 use std::path::{Path, PathBuf};
 use zerocopy::IntoBytes as _;
@@ -117,7 +117,7 @@ impl Arguments {
         postings: impl Fn(u128) -> Result<Vec<Transfer>, Failure>,
     ) -> Result<ProofRequest, Failure> {
         let (id, is_non_monetary) = match (self.event.loan(), self.transfer, self.order) {
-            (Some(loan), _, _) => (self.event.transfer(loan, &postings(loan)?)?.get(), false),
+            (Some(loan), _, _) => (self.event.transfer(loan, &postings(loan.get())?)?.get(), false),
             (None, Some(id), _) => (id, false),
             (None, None, Some(id)) => (id, true),
             (None, None, None) => return Err(missing_proof_subject_failure()),
@@ -137,7 +137,8 @@ fn prove_on_local_ledger(arguments: &Arguments, data: &Path) -> Result<String, F
         return prove_consistency(&ledger, from, to);
     }
     let request = arguments.proof_request(|loan| {
-        let postings = ledger.loan_postings(loan, Direction::NewestFirst, SEARCHED_LOAN_POSTINGS_MAX);
+        let postings =
+            ledger.loan_postings(LoanNumber(loan), Direction::NewestFirst, SEARCHED_LOAN_POSTINGS_MAX);
         postings.map_err(|error| ledger_stopped_failure(&error))
     })?;
     let stored = load_or_sign_digest(&ledger, data, arguments)?;
@@ -154,7 +155,7 @@ fn prove_on_cluster(arguments: &Arguments, shards: &ShardProofClient) -> Result<
         return shards.prove_consistency(older, newer);
     }
     let request = arguments.proof_request(|loan| {
-        shards.loan_postings(loan, Direction::NewestFirst, SEARCHED_LOAN_POSTINGS_MAX)
+        shards.loan_postings(LoanNumber(loan), Direction::NewestFirst, SEARCHED_LOAN_POSTINGS_MAX)
     })?;
     if let Some(path) = &arguments.digest {
         return shards.prove_inclusion(read_digest(path)?, request);

@@ -11,7 +11,7 @@ use super::stored::{self, StoredDigest};
 use crate::connect::{self, ClusterArgs};
 use crate::exit::Failure;
 use fen_api::{Client, ClientError, proofs, wire};
-use fen_ledger::{Direction, Transfer, TransferId};
+use fen_ledger::{Direction, LoanNumber, Transfer, TransferId};
 use fen_proof::{Consistency, Digest, Inclusion, RECORD_BYTES, SigningKey, TreeHash};
 use std::future::Future;
 use std::path::{Path, PathBuf};
@@ -92,7 +92,7 @@ impl ShardProofClient {
     /// Returns the postings of a loan's events.
     pub(super) fn loan_postings(
         &self,
-        loan: u128,
+        loan: LoanNumber,
         direction: Direction,
         limit: u32,
     ) -> Result<Vec<Transfer>, Failure> {

@@ -14,7 +14,7 @@ use fen_book::{AccountId, Amount, BusinessDate, LedgerCode, TransferId};
 use fen_customers::{CustomerDetails, CustomerRequest, DetailField};
 use fen_ledger::export::ExportRequest;
 use fen_ledger::search::Bounds;
-use fen_ledger::{Period, TransferSearch};
+use fen_ledger::{LoanNumber, Period, TransferSearch};
 use fen_terms::PeriodUnit;
 
 /// The result of a call, formatted as text.
@@ -103,7 +103,7 @@ async fn file_call(client: &Client, operation: Operation, subject: RequestTarget
                 name: format!("rent-{}", subject.first_unused_id),
                 debit_account_id: AccountId::new(subject.account(1).into()),
                 credit_account_id: AccountId::new(subject.account(2).into()),
-                loan_id: 0,
+                loan_id: LoanNumber::ZERO,
                 amount: Some(Amount::new(1)),
                 ledger: LedgerCode::new(subject.ledger),
                 first_on: BusinessDate::new(40_000),
@@ -227,7 +227,9 @@ pub(super) async fn send_dedicated_rpc(
     match operation {
         Op::ReadAccounts => to_debug_reply(client.lookup_position(account).await),
         Op::ReadTransfers => to_debug_reply(client.lookup_transfers(&[transfer]).await),
-        Op::ReadLoans => to_debug_reply(client.lookup_loans(&[subject.loan().into()]).await),
+        Op::ReadLoans => {
+            to_debug_reply(client.lookup_loans(&[fen_book::LoanNumber(subject.loan().into())]).await)
+        }
         Op::Search => {
             let search =
                 TransferSearch { ledger: Bounds::only(ledger), limit: 5, ..TransferSearch::default() };

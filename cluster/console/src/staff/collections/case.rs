@@ -19,6 +19,7 @@ use fen_access::Operation;
 use fen_access::role::Permission;
 use fen_customers::{ContactNote, CustomerDetails, CustomerRequest, DetailField};
 use fen_json::collections::{CollectionCase, PaymentPromise};
+use fen_ledger::LoanNumber;
 use fen_terms::shown::{currency, money};
 use fen_workflows::collections;
 use fen_workflows::formatting::{format_amount_for_input, format_id};
@@ -65,7 +66,8 @@ impl CollectionCaseForm {
 
 async fn load(session: &Session, loan_param: &str) -> Result<CollectionCase, Error> {
     let loan = parse_path_id(loan_param)?;
-    let found = session.query_ledger(move |books| collections::find_collection_case(books, loan)).await?;
+    let found =
+        session.query_ledger(move |books| collections::find_collection_case(books, LoanNumber(loan))).await?;
     found.ok_or_else(|| Error::not_found(fill!(session.messages().staff_pages.no_loan, loan = loan_param)))
 }
 
@@ -145,7 +147,7 @@ fn render_contact_notes(details: &CustomerDetails) -> Markup {
         [
             Cell::text(staff.day, show::render_date_cell(&note.contacted_on)),
             Cell::text(strings.note, &note.text),
-            Cell::text(staff.loan, show::loan_link(note.loan_id)),
+            Cell::text(staff.loan, show::loan_link(LoanNumber(note.loan_id))),
             Cell::text(staff.user, &note.author),
         ]
     };

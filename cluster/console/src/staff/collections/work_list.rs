@@ -15,6 +15,7 @@ use fen_access::Operation;
 use fen_book::collections::WorkListSortOrder;
 use fen_customers::{CustomerDetails, DetailField};
 use fen_json::collections::{CollectionCase, LoansDueSoonQuery, WorkList, WorkListQuery};
+use fen_ledger::LoanNumber;
 use fen_terms::shown::{count, currency, money};
 use fen_workflows::collections;
 use fen_workflows::formatting::format_id;
@@ -158,7 +159,7 @@ fn render_work_list(
             ),
             Cell::text(
                 staff.loan,
-                html! { (show::loan_link(case.loan_id.0)) br; small.quiet { (show::product_name(&case.product_id.0.to_string())) } },
+                html! { (show::loan_link(LoanNumber(case.loan_id.0))) br; small.quiet { (show::product_name(&case.product_id.0.to_string())) } },
             ),
             Cell::text(
                 if is_dues { staff.due_on } else { staff.state },
@@ -206,7 +207,7 @@ pub(super) async fn handle_reminder_form(posted: PostedForm) -> PageResult {
         "{WORK_LIST_URL_PATH}{}",
         Some(posted.field_text("back")).filter(is_query).unwrap_or_default()
     );
-    let loans: Vec<u128> = posted.parse_numbers("loan")?;
+    let loans: Vec<LoanNumber> = posted.parse_numbers("loan")?;
     let reminded = if loans.is_empty() || loans.len() > LOANS_PER_PAGE as usize {
         Err(FormError::for_field("", fill!(strings.select_loans, loans_max = LOANS_PER_PAGE)))
     } else {

@@ -14,9 +14,9 @@ use crate::staff::forms::{
 };
 use crate::staff::{products, show};
 use axum::extract::Path;
-use fen_book::AccountId;
 use fen_book::agreement::command::AgreementAction;
 use fen_book::microfinance::{CollateralKind, MicrofinanceStatus};
+use fen_book::{AccountId, LoanNumber};
 use fen_connection::Connection;
 use fen_workflows::formatting::format_id;
 use fen_workflows::order::change_agreement;
@@ -194,15 +194,15 @@ pub(in crate::staff) fn provision_relief_policy_form(session: &Session, product:
 }
 
 /// Returns the page that shows the result of a command.
-fn result_page_url(form: &PostedForm, command: MicrofinanceForm, loan: u128) -> String {
+fn result_page_url(form: &PostedForm, command: MicrofinanceForm, loan: LoanNumber) -> String {
     let [account, product] =
         ["account_id", "product_id"].map(|field| form.object_id(field).unwrap_or_default());
     match command {
-        MicrofinanceForm::Disburse if loan == 0 => {
+        MicrofinanceForm::Disburse if loan.is_zero() => {
             format!("/console/customers/{}", fen_workflows::customer::customer_number(account))
         }
         MicrofinanceForm::Disburse | MicrofinanceForm::Repay | MicrofinanceForm::WriteOff => {
-            format!("/console/loans/{}", format_id(loan))
+            format!("/console/loans/{}", format_id(loan.get()))
         }
         MicrofinanceForm::RegisterCollateral | MicrofinanceForm::SetLendingGroupMembers => {
             format!("/console/accounts/{}/security", format_id(account))
@@ -214,7 +214,9 @@ fn result_page_url(form: &PostedForm, command: MicrofinanceForm, loan: u128) -> 
         | MicrofinanceForm::PledgeCollateral
         | MicrofinanceForm::ReleaseCollateral
         | MicrofinanceForm::SecureByGroupGuarantee
-        | MicrofinanceForm::CallGroupGuarantee => format!("/console/loans/{}/security", format_id(loan)),
+        | MicrofinanceForm::CallGroupGuarantee => {
+            format!("/console/loans/{}/security", format_id(loan.get()))
+        }
     }
 }
 
@@ -256,7 +258,7 @@ pub(super) async fn submit(Path(name): Path<String>, posted: PostedForm) -> Page
         .into_iter()
         .find(|(_, operation)| operation.name() == name)
         .ok_or_else(Error::page_not_found)?;
-    let back = result_page_url(&posted, command, posted.object_id("loan_id").unwrap_or_default());
+    let back = result_page_url(&posted, command, LoanNumber(posted.object_id("loan_id").unwrap_or_default()));
     let error = match run_setting_form(&posted, &back, move |books, form| send(books, form, command)).await? {
         Ok(page) => return Ok(page),
         Err(error) => error,

@@ -6,7 +6,7 @@ use crate::staff::fields;
 use crate::staff::forms::{ActionError, FormError};
 use fen_access::Operation;
 use fen_book::microfinance::{CollateralKind, MicrofinanceAction, ProvisionCoverPolicy, TakingsTerms};
-use fen_book::{AccountId, Amount};
+use fen_book::{AccountId, Amount, LoanNumber, ProductNumber};
 use fen_json::FieldError;
 use fen_terms::Percent;
 use fen_workflows::input;
@@ -81,7 +81,11 @@ fn parse_disbursement(
     };
     // The form's id determines the loan's, so a resubmitted form opens no second loan.
     let loan_id = candidate_numbers_in_slot(account, form.id()?).next().unwrap_or(form.id()?);
-    Ok(MicrofinanceAction::Disburse { loan_id, product_id: form.object_id("product_id")?, terms })
+    Ok(MicrofinanceAction::Disburse {
+        loan_id: LoanNumber(loan_id),
+        product_id: ProductNumber(form.object_id("product_id")?),
+        terms,
+    })
 }
 
 /// Returns the action on an account that a form describes. `ledger` is the account's currency.
@@ -102,39 +106,45 @@ pub(super) fn parse_action(
     let sum = || amount(form, "amount", ledger);
     Ok(match command {
         Form::Disburse => parse_disbursement(form, account, ledger)?,
-        Form::Repay => Action::Repay { id, loan_id: loan()?, amount: sum()? },
-        Form::WriteOff => Action::WriteOff { loan_id: loan()? },
+        Form::Repay => Action::Repay { id, loan_id: LoanNumber(loan()?), amount: sum()? },
+        Form::WriteOff => Action::WriteOff { loan_id: LoanNumber(loan()?) },
         Form::AddGuarantee => {
-            Action::AddGuarantee { loan_id: loan()?, guarantor: guarantor()?, amount: sum()? }
+            Action::AddGuarantee { loan_id: LoanNumber(loan()?), guarantor: guarantor()?, amount: sum()? }
         }
-        Form::ReleaseGuarantee => Action::ReleaseGuarantee { loan_id: loan()?, guarantor: guarantor()? },
-        Form::CallGuarantee => Action::CallGuarantee { id, loan_id: loan()?, guarantor: guarantor()? },
+        Form::ReleaseGuarantee => {
+            Action::ReleaseGuarantee { loan_id: LoanNumber(loan()?), guarantor: guarantor()? }
+        }
+        Form::CallGuarantee => {
+            Action::CallGuarantee { id, loan_id: LoanNumber(loan()?), guarantor: guarantor()? }
+        }
         Form::RegisterCollateral => Action::PutCollateral {
             kind: form.choice("kind", CollateralKind::ALL, CollateralKind::name)?,
             collateral_id: item()?,
             value: amount(form, "value", ledger)?,
         },
         Form::PledgeCollateral => Action::PledgeCollateral {
-            loan_id: loan()?,
+            loan_id: LoanNumber(loan()?),
             owner: owner()?,
             collateral_id: item()?,
             amount: sum()?,
         },
-        Form::ReleaseCollateral => {
-            Action::ReleaseCollateral { loan_id: loan()?, owner: owner()?, collateral_id: item()? }
-        }
+        Form::ReleaseCollateral => Action::ReleaseCollateral {
+            loan_id: LoanNumber(loan()?),
+            owner: owner()?,
+            collateral_id: item()?,
+        },
         Form::SetLendingGroupMembers => {
             Action::SetGroup { members: form.list("members", fields::parse_id, AccountId::new)? }
         }
-        Form::SecureByGroupGuarantee => Action::SecureByGroup { loan_id: loan()? },
-        Form::CallGroupGuarantee => Action::CallGroup { id, loan_id: loan()? },
+        Form::SecureByGroupGuarantee => Action::SecureByGroup { loan_id: LoanNumber(loan()?) },
+        Form::CallGroupGuarantee => Action::CallGroup { id, loan_id: LoanNumber(loan()?) },
         Form::SetCoverPolicy => {
             let policy = ProvisionCoverPolicy {
                 guarantee_weight: percent(form, "guarantee")?,
                 collateral: percent(form, "collateral")?,
                 group: percent(form, "group")?,
             };
-            Action::SetCoverPolicy { product_id: form.object_id("product_id")?, policy }
+            Action::SetCoverPolicy { product_id: ProductNumber(form.object_id("product_id")?), policy }
         }
     })
 }

@@ -11,7 +11,7 @@ use crate::staff::forms::PageResult;
 use crate::staff::show::{self, parse_path_id};
 use axum::extract::Path;
 use axum::response::IntoResponse;
-use fen_book::AccountId;
+use fen_book::{AccountId, LoanNumber};
 use fen_connection::report_query;
 use fen_json::microfinance::{CollateralResponse, GuaranteeResponse, LoanSecurityResponse, PledgeResponse};
 use fen_json::responses::{Id, MinorUnits};
@@ -31,7 +31,7 @@ pub(super) async fn loan_collateral_page(session: Session, Path(loan_param): Pat
     let (staff, strings) = (&session.messages().staff_pages, &session.messages().loan_servicing);
     let loan = parse_path_id(&loan_param)?;
     let found = session
-        .query_ledger(move |books| books.run_report(report_query::LoanSecurity(vec![loan])))
+        .query_ledger(move |books| books.run_report(report_query::LoanSecurity(vec![LoanNumber(loan)])))
         .await?
         .pop()
         .flatten();
@@ -48,7 +48,7 @@ pub(super) async fn loan_collateral_page(session: Session, Path(loan_param): Pat
     ];
     let leader = security.group_leader_account_id;
     let parties = [
-        (staff.loan, show::loan_link(loan)),
+        (staff.loan, show::loan_link(LoanNumber(loan))),
         (staff.account, render_account_link(security.account_id)),
         (staff.past_due, amount(security.overdue)),
         (strings.group_leader, leader.map(render_account_link).unwrap_or_default()),
@@ -142,7 +142,7 @@ pub(super) async fn account_collateral_page(
     let is_leader = members.first().is_none_or(|leader| leader.0 == account.get());
     let given = security.guarantees.iter().map(|guarantee| {
         [
-            Cell::text(staff.loan, show::loan_link(guarantee.loan_id.0)),
+            Cell::text(staff.loan, show::loan_link(LoanNumber(guarantee.loan_id.0))),
             Cell::number(strings.guaranteed, money(ledger, guarantee.amount.0)),
             Cell::number(strings.held, money(ledger, guarantee.held.0)),
             Cell::number(strings.called, money(ledger, guarantee.called.0)),
@@ -181,7 +181,7 @@ fn render_collateral_register(session: &Session, ledger: u32, collateral: &[Coll
             ),
             Cell::text(
                 staff.loans,
-                html! { @for pledge in &item.pledges { div { (show::loan_link(pledge.loan_id.0)) " " (money(ledger, pledge.amount.0)) } } },
+                html! { @for pledge in &item.pledges { div { (show::loan_link(LoanNumber(pledge.loan_id.0))) " " (money(ledger, pledge.amount.0)) } } },
             ),
             Cell::text(
                 strings.valuations,

@@ -7,7 +7,7 @@ use crate::i18n::{MessageCatalog, fill};
 use crate::layout::{self, Cell, render_key_metrics};
 use crate::session::Session;
 use crate::staff::show;
-use fen_book::{Account, AccountId};
+use fen_book::{Account, AccountId, LoanNumber};
 use fen_json::microfinance::TakingsLoanResponse;
 use fen_json::responses::MinorUnits;
 use fen_terms::shown::{currency, decimal, money};
@@ -92,7 +92,7 @@ fn takings_loan_table(loans: &[TakingsLoanResponse]) -> Markup {
         (&MessageCatalog::current().staff_pages, &MessageCatalog::current().loan_servicing);
     layout::render_responsive_table(loans.iter().map(|loan| {
         [
-            Cell::text(staff.loan, show::loan_link(loan.id.0)),
+            Cell::text(staff.loan, show::loan_link(LoanNumber(loan.id.0))),
             Cell::text(staff.product, show::product_link(&loan.product_id.0.to_string())),
             Cell::text(staff.state, render_loan_status(loan)),
             Cell::number(strings.share_of_sales, decimal(&loan.share) + " %"),

@@ -10,11 +10,10 @@ use fen_access::Principal;
 use fen_access::day_sums::DailyTotalKind;
 use fen_book::clearing::{Step, step_id};
 use fen_book::customer::CustomerRecord;
-use fen_book::loan::order::{LoanAction, LoanId, LoanOperation, PaymentDirection};
-use fen_book::loan::product::ProductId;
+use fen_book::loan::order::{LoanAction, LoanOperation, PaymentDirection};
 use fen_book::pendings::Pending;
 use fen_book::restriction::rule::SpendingRule;
-use fen_book::{AccountId, Amount, LedgerCode, TransferId};
+use fen_book::{AccountId, Amount, LedgerCode, LoanNumber, ProductNumber, TransferId};
 use std::collections::BTreeMap;
 
 /// A shard's ledger at a time of the leader's clock, which determines the day until there is a business date.
@@ -61,31 +60,34 @@ impl AuthorisationFacts for LedgerFacts<'_> {
     fn loan_ledger_and_product(
         &self,
         order: &LoanOperation,
-        specified_product: ProductId,
+        specified_product: ProductNumber,
     ) -> LedgerAndProduct {
-        if specified_product != 0 {
+        if specified_product != ProductNumber::ZERO {
             return (self.ledger_of_product(specified_product), specified_product);
         }
         let (loans, accounts) = (self.ledger.storage.book().loans(), self.ledger.storage.book().accounts());
         let event =
             || order.act.referenced_event_id().and_then(|event| loans.applied_operation(event, accounts));
-        let loan_id =
-            if order.loan_id == 0 { event().map_or(0, |(event, _)| event.loan_id) } else { order.loan_id };
-        let product_id = self.product_of_loan(loan_id);
+        let loan_id = if order.loan_id.is_zero() {
+            event().map_or(0, |(event, _)| event.loan_id.get())
+        } else {
+            order.loan_id.get()
+        };
+        let product_id = self.product_of_loan(LoanNumber(loan_id));
         (self.ledger_of_product(product_id), product_id)
     }
 
-    fn ledger_of_product(&self, product_id: ProductId) -> u32 {
+    fn ledger_of_product(&self, product_id: ProductNumber) -> u32 {
         self.ledger.storage.book().loans().product(product_id).map_or(0, |product| product.ledger.get())
     }
 
-    fn product_of_loan(&self, loan_id: LoanId) -> ProductId {
+    fn product_of_loan(&self, loan_id: LoanNumber) -> ProductNumber {
         let (loans, accounts) = (self.ledger.storage.book().loans(), self.ledger.storage.book().accounts());
         // Collections also apply to takings loans, which are not in the loan register.
         let of_case = || self.ledger.storage.book().collections().case(loan_id).map(|case| case.product_id);
         let product_id =
             loans.loan(loan_id, accounts).map(|loan| loans.product_of(&loan).id).or_else(of_case);
-        product_id.filter(|id| loans.product(*id).is_some()).unwrap_or(0)
+        product_id.filter(|id| loans.product(*id).is_some()).unwrap_or(ProductNumber::ZERO)
     }
 
     fn amount_moved_by(&self, order: &LoanOperation) -> Amount {

@@ -69,14 +69,17 @@ impl CommandAuthoriser<'_> {
                 std::iter::once_with(|| self.authorisation_facts.loan_ledger_and_product(order, product_id))
                     .flat_map(|ledger_and_product| {
                         let (ledger, product) = ledger_and_product;
-                        let by_name = if product_id == 0 { 0 } else { ledger };
+                        let by_name = if product_id.is_zero() { 0 } else { ledger };
                         let by_name = EventAttributes {
                             ledger: by_name,
-                            product: product_id,
+                            product: product_id.get(),
                             amount,
                             ..EventAttributes::default()
                         };
-                        [by_name, EventAttributes { ledger, product, ..EventAttributes::default() }]
+                        [
+                            by_name,
+                            EventAttributes { ledger, product: product.get(), ..EventAttributes::default() },
+                        ]
                     });
             self.authorise(operation, touched)
         }))

@@ -7,14 +7,17 @@ use crate::sim_cluster::first_day;
 use fen_api::{replies, wire};
 use fen_book::loan::command::{LoanCommand, LoanReply};
 use fen_book::loan::event::ChargeKind;
-use fen_book::loan::order::{LoanAction, LoanId, LoanOperation, Opening};
-use fen_book::loan::product::{Product, ProductId, SpecifiedTerms};
+use fen_book::loan::order::{LoanAction, LoanOperation, Opening};
+use fen_book::loan::product::{Product, SpecifiedTerms};
 use fen_book::loan::status::LoanStatus;
-use fen_book::{Account, AccountFlags, AccountId, Amount, BusinessDate, Code, TimestampedStatus};
+use fen_book::{
+    Account, AccountFlags, AccountId, Amount, BusinessDate, Code, LoanNumber, ProductNumber,
+    TimestampedStatus,
+};
 use fen_terms::{Amortisation, Percent, Period, PeriodUnit, Rate, Rounding, RoundingMode};
 
 /// The loan product that all lenders use.
-const PRODUCT: ProductId = 101;
+const PRODUCT: ProductNumber = ProductNumber(101);
 /// Number of borrowers per lender.
 const BORROWERS_PER_LENDER: u128 = 4;
 
@@ -40,7 +43,7 @@ pub struct ObservedBusinessDate {
 
 /// A lender's view of a disbursed loan.
 struct SimLoan {
-    id: LoanId,
+    id: LoanNumber,
     account: AccountId,
     reversible_event_ids: Vec<u128>,
 }
@@ -196,8 +199,8 @@ impl Lender {
             };
             let account = self.borrower(number);
             let opening = Box::new(Opening { account_id: account, ..opening });
-            self.loans.push(SimLoan { id, account, reversible_event_ids: Vec::new() });
-            return order(id, LoanAction::Disburse(opening));
+            self.loans.push(SimLoan { id: LoanNumber(id), account, reversible_event_ids: Vec::new() });
+            return order(LoanNumber(id), LoanAction::Disburse(opening));
         }
         let index = rng.random_index(self.loans.len());
         let loan = &mut self.loans[index];

@@ -16,7 +16,8 @@ use fen_book::receivables::order::{
 use fen_book::receivables::status::ReceivableStatus;
 use fen_book::restriction::rule::SpendingRule;
 use fen_book::{
-    Account, AccountFlags, AccountId, Amount, BusinessDate, Code, CreateTransferStatus, LedgerCode, Transfer,
+    Account, AccountFlags, AccountId, Amount, BusinessDate, Code, CreateTransferStatus, LedgerCode,
+    ProductNumber, Transfer,
 };
 use fen_terms::Day;
 use std::collections::BTreeMap;
@@ -275,7 +276,7 @@ impl TradeFinanceClient {
         let due_on = Day::from_number(self.lending_client.business_date.get() + days).unwrap_or(Day::MAX);
         let amount = Amount::new(u128::from(client.rng.between(1, 3_000)));
         let penalty_rate = if client.rng.chance(500_000) { 180_000 } else { 0 };
-        let late_terms = LatePaymentTerms { penalty_rate, product_id: 0 };
+        let late_terms = LatePaymentTerms { penalty_rate, product_id: ProductNumber::ZERO };
         let is_elsewhere = client.rng.chance(500_000);
         let operation =
             ReceivableAction::Confirm { supplier, amount, due_on, is_elsewhere, late: late_terms };

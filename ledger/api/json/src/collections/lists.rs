@@ -2,10 +2,10 @@
 
 use super::queries::{LoansDueSoonQuery, WorkListQuery, page_size_or_default};
 use crate::responses::{Date, Id, MinorUnits, responses};
-use fen_book::Book;
 use fen_book::collections::{
     CollectionCasePage, ListCursor, LoanCollectionCase, OverdueLoanSelection, PromiseToPay, WorkListSortOrder,
 };
+use fen_book::{Book, LoanNumber};
 use fen_terms::Day;
 
 /// The `sort` of a list of dues.
@@ -72,10 +72,10 @@ impl CollectionCase {
     /// Returns the loan's position in a list with this order.
     fn pagination_cursor(&self, sort: &str) -> ListCursor {
         if sort == WorkListSortOrder::Amount.name() {
-            return ListCursor::by_amount(self.principal.0, self.loan_id.0);
+            return ListCursor::by_amount(self.principal.0, LoanNumber(self.loan_id.0));
         }
         let date = if sort == SORT_BY_DUE_DATE { self.next_due_on } else { self.overdue_since };
-        ListCursor::by_date(date.map_or(Day::MAX, |date| date.0), self.loan_id.0)
+        ListCursor::by_date(date.map_or(Day::MAX, |date| date.0), LoanNumber(self.loan_id.0))
     }
 }
 

@@ -4,8 +4,8 @@ use crate::read::{And, Object};
 use crate::report_request::{ParameterType as Type, QueryParameter, ReportParameters, ReportRequest};
 use crate::values::{Date, Label, Named, text_field};
 use crate::{FieldError, parse_id, write_json_string};
-use fen_book::Book;
 use fen_book::collections::{GroupBy, ListCursor, LoanFilter, WorkListSortOrder};
+use fen_book::{Book, ProductNumber};
 use fen_terms::Day;
 use schemars::JsonSchema;
 use serde::Deserialize;
@@ -110,7 +110,7 @@ struct Selection {
 impl From<Selection> for LoanFilter {
     fn from(selection: Selection) -> Self {
         Self {
-            product_ids: selection.product_ids.map(|ids| ids.0),
+            product_ids: selection.product_ids.map(|ids| ids.0.into_iter().map(ProductNumber).collect()),
             officer: selection.officer.map(|label| label.0),
             branch: selection.branch.map(|label| label.0),
         }
@@ -143,7 +143,7 @@ struct Breakdown {
 
 /// Formats the loan filter and the other parameters of a query as JSON fields with string values. Omits unset ones.
 fn format_filter_fields(filter: &LoanFilter, further: &[(&str, Option<String>)]) -> String {
-    let joined = |ids: &Vec<u128>| ids.iter().map(ToString::to_string).collect::<Vec<_>>().join(",");
+    let joined = |ids: &Vec<ProductNumber>| ids.iter().map(ToString::to_string).collect::<Vec<_>>().join(",");
     let selection = [
         ("product_ids", filter.product_ids.as_ref().map(joined)),
         ("officer", filter.officer.clone()),

@@ -8,7 +8,7 @@ use crate::loan_queries::{LoanPreviewResponse, LoanQuoteResponse};
 use crate::loan_reply::{LoanResponse, LoanSummary};
 use crate::microfinance::{AccountSecurityResponse, LoanSecurityResponse, TakingsLoanResponse};
 use crate::receivables::ReceivableResponse;
-use fen_book::loan::product::ProductId;
+use fen_ledger::ProductNumber;
 
 /// The object whose currency, and perhaps product, a caller's role must cover to read a report's result.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -18,7 +18,7 @@ pub enum ReportOwner {
     /// An account, which determines the currency.
     Account(u128),
     /// A loan product, which determines the currency.
-    LoanProduct(ProductId),
+    LoanProduct(ProductNumber),
 }
 
 /// A result type of a report.
@@ -47,6 +47,6 @@ owners! {
     LoanPreviewResponse, LoanQuoteResponse, LoanResponse, LoanSummary:
         |loan| loan.product_id.parse().ok().map(ReportOwner::LoanProduct);
     CollectionCase, LoanSecurityResponse, TakingsLoanResponse:
-        |loan| Some(ReportOwner::LoanProduct(loan.product_id.0));
+        |loan| Some(ReportOwner::LoanProduct(ProductNumber(loan.product_id.0)));
     PortfolioQuality, RollRates, VintageCurves, WorkList: |_| None;
 }

@@ -29,8 +29,7 @@ use crate::receivables::ReceivableResponse;
 use crate::report_request::{ReportParameters, ReportRequest};
 use crate::values::Id;
 use crate::{FieldError, FieldPath, parse};
-use fen_book::loan::order::LoanId;
-use fen_book::{AccountId, Book};
+use fen_book::{AccountId, Book, LoanNumber};
 use schemars::{JsonSchema, Schema, SchemaGenerator};
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
@@ -263,7 +262,7 @@ reports! {
 
     /// Loans as of the business date, with their instalments.
     "lookup_loans" "/v1/loans/{what}" Loan
-    Loans(ids: Vec<LoanId>) -> LoanResponse, MERGE_BY_ID, |book| ids.iter().map(|id| LoanResponse::from_book(book, *id)).collect();
+    Loans(ids: Vec<LoanNumber>) -> LoanResponse, MERGE_BY_ID, |book| ids.iter().map(|id| LoanResponse::from_book(book, *id)).collect();
 
     /// The amount that settles a loan on the business date or a later date.
     "quote_loan" "/v1/loans/{what}/quote" Loan
@@ -283,7 +282,7 @@ reports! {
 
     /// Loans that are repaid from takings, as of the business date.
     "lookup_takings_loans" "/v1/takings-loans/{id}" Loan
-    TakingsLoans(ids: Vec<LoanId>) -> TakingsLoanResponse, MERGE_BY_ID, |book| {
+    TakingsLoans(ids: Vec<LoanNumber>) -> TakingsLoanResponse, MERGE_BY_ID, |book| {
         lookup_each(ids, |id| book.takings_loan(*id))
     };
 
@@ -295,7 +294,7 @@ reports! {
 
     /// The guarantees, pledges and group of each loan, with its coverage.
     "lookup_loan_security" "/v1/loan-security/{id}" Loan
-    LoanSecurity(ids: Vec<LoanId>) -> LoanSecurityResponse, MERGE_BY_ID, |book| {
+    LoanSecurity(ids: Vec<LoanNumber>) -> LoanSecurityResponse, MERGE_BY_ID, |book| {
         lookup_each(ids, |id| book.loan_security(*id))
     };
 
@@ -359,7 +358,7 @@ reports! {
 
     /// The arrears, officer, branch, reminders and promises to pay of each loan.
     "lookup_collection_cases" "/v1/collections/cases/{id}" Loan
-    CollectionCases(ids: Vec<LoanId>) -> CollectionCase, MERGE_BY_ID, |book| {
+    CollectionCases(ids: Vec<LoanNumber>) -> CollectionCase, MERGE_BY_ID, |book| {
         lookup_each(ids, |id| book.collections().case(*id))
     };
 
@@ -492,25 +491,26 @@ impl ReportRequest for AccountId {
 mod tests {
     use super::*;
     use crate::reply::format_response;
+    use fen_book::{LoanNumber, ProductNumber};
 
     #[test]
     fn report_request_round_trips() {
         let ids = vec![AccountId::new(1), AccountId::MAX];
         let filter = LoanFilter {
-            product_ids: Some(vec![1, 2]),
+            product_ids: Some(vec![ProductNumber(1), ProductNumber(2)]),
             officer: Some("\"Li\" Wei".to_owned()),
             branch: Some(String::new()),
         };
         let reports = [
             Report::Deposits(ids.clone()),
             Report::Rules(ids),
-            Report::Loans(vec![3]),
+            Report::Loans(vec![LoanNumber(3)]),
             Report::LoanQuote(PayoffQuoteRequest {
-                loan_id: 3,
+                loan_id: LoanNumber(3),
                 settlement_date: fen_terms::Day::parse("2026-06-30"),
             }),
             Report::LoanPreview(ReschedulePreviewRequest {
-                loan_id: 3,
+                loan_id: LoanNumber(3),
                 effective_on: None,
                 change: fen_book::loan::order::Reschedule {
                     rate: fen_terms::Percent::parse("9.5"),
@@ -519,9 +519,9 @@ mod tests {
                 },
             }),
             Report::AccountLoans(AccountId::new(9)),
-            Report::TakingsLoans(vec![3]),
+            Report::TakingsLoans(vec![LoanNumber(3)]),
             Report::AccountTakingsLoans(AccountId::new(9)),
-            Report::LoanSecurity(vec![3]),
+            Report::LoanSecurity(vec![LoanNumber(3)]),
             Report::AccountSecurity(AccountId::new(9)),
             Report::Decisions(vec![7]),
             Report::Models(()),
@@ -537,7 +537,7 @@ mod tests {
                 ..WorkListQuery::default()
             }),
             Report::Dues(LoansDueSoonQuery { days_ahead: 7, ..LoansDueSoonQuery::default() }),
-            Report::CollectionCases(vec![3]),
+            Report::CollectionCases(vec![LoanNumber(3)]),
             Report::Quality(PortfolioQuery { filter, earlier_month_count: 3, ..PortfolioQuery::default() }),
             Report::Rolls(PortfolioQuery {
                 as_of: fen_terms::Day::parse("2026-02-28"),

@@ -3,7 +3,7 @@
 use crate::reply::{BalancesResponse, TransferResponse, to_json};
 use crate::responses::{Date, Id, ToResponse as _, responses};
 use fen_book::Transfer;
-use fen_ledger::{LoanId, Statement, StatementLine, loan_posting};
+use fen_ledger::{LoanNumber, Statement, StatementLine, loan_posting};
 
 responses! {
     /// An entry on an account.
@@ -76,13 +76,13 @@ pub fn statement_with_requesters(
 }
 
 /// Formats the postings made by the events of one loan.
-pub fn format_loan_postings(loan: LoanId, postings: &[Transfer]) -> String {
+pub fn format_loan_postings(loan: LoanNumber, postings: &[Transfer]) -> String {
     loan_postings_with_requesters(loan, postings, &[])
 }
 
 /// Formats a loan's postings with the requester of each, where one is given.
 pub fn loan_postings_with_requesters(
-    loan: LoanId,
+    loan: LoanNumber,
     postings: &[Transfer],
     requesters: &[Option<String>],
 ) -> String {
@@ -92,7 +92,7 @@ pub fn loan_postings_with_requesters(
         asked_by: requesters.get(index).cloned(),
     };
     to_json(&LoanStatementResponse {
-        loan_id: Id(loan),
+        loan_id: Id(loan.get()),
         lines: postings.iter().enumerate().map(line).collect(),
     })
 }

@@ -6,6 +6,7 @@ use crate::command_fields::CommandFields;
 use crate::values::{Date, ExactMoney, Id, Label};
 use fen_book::agreement::command::AgreementAction;
 use fen_book::collections::{CollectionAction, CollectionCaseOperation};
+use fen_ledger::LoanNumber;
 use schemars::JsonSchema;
 use serde::Deserialize;
 
@@ -20,7 +21,10 @@ pub(super) struct Case {
 
 impl Case {
     fn with(self, act: CollectionAction) -> Operation {
-        let act = AgreementAction::Collections(CollectionCaseOperation { loan_id: self.loan_id.0, act });
+        let act = AgreementAction::Collections(CollectionCaseOperation {
+            loan_id: LoanNumber(self.loan_id.0),
+            act,
+        });
         OnAccount { account_id: self.account_id, effective_on: None }.with(act)
     }
 }

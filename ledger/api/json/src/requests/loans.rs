@@ -10,6 +10,7 @@ use crate::values::{BookingDate, Date, Id, Money, MoneyOrDue, Named, Percentage}
 use fen_book::loan::allocation::InAdvance;
 use fen_book::loan::event::{ChargeKind, WaivedDebtKind};
 use fen_book::loan::order::{self, LoanAction, LoanOperation, Opening, OriginationData};
+use fen_ledger::{LoanNumber, ProductNumber};
 use schemars::JsonSchema;
 use serde::Deserialize;
 
@@ -30,7 +31,7 @@ impl LoanEvent {
     fn with(self, act: LoanAction) -> Operation {
         Operation::Loan(LoanEventRequest(LoanOperation {
             id: self.id.unwrap_or_default().0,
-            loan_id: self.loan_id.unwrap_or_default().0,
+            loan_id: LoanNumber(self.loan_id.unwrap_or_default().0),
             effective_on: self.effective_on.unwrap_or_default().0,
             act,
         }))
@@ -80,7 +81,7 @@ fn opening(
     own: &Disburse,
 ) -> Result<Box<Opening>, FieldError> {
     Ok(Box::new(Opening {
-        product_id: own.product_id.unwrap_or_default().0,
+        product_id: ProductNumber(own.product_id.unwrap_or_default().0),
         account_id: own.account_id.unwrap_or_default().into(),
         amount: own.amount.0,
         terms: terms.try_into()?,

@@ -10,6 +10,7 @@ use fen_book::microfinance::{
     CollateralKind, GROUP_MEMBERS_MAX, MicrofinanceAction as Action, MicrofinanceStatus,
     ProvisionCoverPolicy, TakingsTerms,
 };
+use fen_ledger::{LoanNumber, ProductNumber};
 use fen_terms::Percent;
 use schemars::JsonSchema;
 use serde::Deserialize;
@@ -68,7 +69,11 @@ impl Request<OnAccount> for DisburseTakingsLoan {
                 Err(FieldError::new("yearly_takings", reason))
             }
             Some(status) => Err(FieldError::new(status.field(), status.reason())),
-            None => Ok(account.with(Microfinance(Action::Disburse { loan_id, product_id, terms }))),
+            None => Ok(account.with(Microfinance(Action::Disburse {
+                loan_id: LoanNumber(loan_id),
+                product_id: ProductNumber(product_id),
+                terms,
+            }))),
         }
     }
 }
@@ -84,7 +89,8 @@ pub(super) struct RepayTakingsLoan {
 
 impl Request<OnAccount> for RepayTakingsLoan {
     fn build(self, account: OnAccount) -> Result<Operation, FieldError> {
-        let action = Action::Repay { id: self.id.0, loan_id: self.loan_id.0, amount: self.amount.0 };
+        let action =
+            Action::Repay { id: self.id.0, loan_id: LoanNumber(self.loan_id.0), amount: self.amount.0 };
         Ok(account.with(Microfinance(action)))
     }
 }
@@ -97,7 +103,7 @@ pub(super) struct WriteOffTakingsLoan {
 
 impl Request<OnAccount> for WriteOffTakingsLoan {
     fn build(self, account: OnAccount) -> Result<Operation, FieldError> {
-        Ok(account.with(Microfinance(Action::WriteOff { loan_id: self.loan_id.0 })))
+        Ok(account.with(Microfinance(Action::WriteOff { loan_id: LoanNumber(self.loan_id.0) })))
     }
 }
 
@@ -113,7 +119,11 @@ pub(super) struct AddGuarantee {
 impl Request<OnAccount> for AddGuarantee {
     fn build(self, account: OnAccount) -> Result<Operation, FieldError> {
         let (loan_id, guarantor) = (self.loan_id.0, self.guarantor_account_id.into());
-        Ok(account.with(Microfinance(Action::AddGuarantee { loan_id, guarantor, amount: self.amount.0 })))
+        Ok(account.with(Microfinance(Action::AddGuarantee {
+            loan_id: LoanNumber(loan_id),
+            guarantor,
+            amount: self.amount.0,
+        })))
     }
 }
 
@@ -130,7 +140,11 @@ pub(super) struct CallGuarantee {
 impl Request<OnAccount> for CallGuarantee {
     fn build(self, account: OnAccount) -> Result<Operation, FieldError> {
         let (loan_id, guarantor) = (self.loan_id.0, self.guarantor_account_id.into());
-        Ok(account.with(Microfinance(Action::CallGuarantee { id: self.id.0, loan_id, guarantor })))
+        Ok(account.with(Microfinance(Action::CallGuarantee {
+            id: self.id.0,
+            loan_id: LoanNumber(loan_id),
+            guarantor,
+        })))
     }
 }
 
@@ -145,7 +159,7 @@ pub(super) struct ReleaseGuarantee {
 impl Request<OnAccount> for ReleaseGuarantee {
     fn build(self, account: OnAccount) -> Result<Operation, FieldError> {
         let (loan_id, guarantor) = (self.loan_id.0, self.guarantor_account_id.into());
-        Ok(account.with(Microfinance(Action::ReleaseGuarantee { loan_id, guarantor })))
+        Ok(account.with(Microfinance(Action::ReleaseGuarantee { loan_id: LoanNumber(loan_id), guarantor })))
     }
 }
 
@@ -180,7 +194,12 @@ impl Request<OnAccount> for PledgeCollateral {
     fn build(self, account: OnAccount) -> Result<Operation, FieldError> {
         let owner = self.owner_account_id.unwrap_or(account.account_id).into();
         let (loan_id, collateral_id, amount) = (self.loan_id.0, self.collateral_id.0, self.amount.0);
-        Ok(account.with(Microfinance(Action::PledgeCollateral { loan_id, owner, collateral_id, amount })))
+        Ok(account.with(Microfinance(Action::PledgeCollateral {
+            loan_id: LoanNumber(loan_id),
+            owner,
+            collateral_id,
+            amount,
+        })))
     }
 }
 
@@ -199,7 +218,11 @@ impl Request<OnAccount> for ReleaseCollateral {
     fn build(self, account: OnAccount) -> Result<Operation, FieldError> {
         let owner = self.owner_account_id.unwrap_or(account.account_id).into();
         let (loan_id, collateral_id) = (self.loan_id.0, self.collateral_id.0);
-        Ok(account.with(Microfinance(Action::ReleaseCollateral { loan_id, owner, collateral_id })))
+        Ok(account.with(Microfinance(Action::ReleaseCollateral {
+            loan_id: LoanNumber(loan_id),
+            owner,
+            collateral_id,
+        })))
     }
 }
 
@@ -223,7 +246,7 @@ pub(super) struct SecureByGroup {
 
 impl Request<OnAccount> for SecureByGroup {
     fn build(self, account: OnAccount) -> Result<Operation, FieldError> {
-        Ok(account.with(Microfinance(Action::SecureByGroup { loan_id: self.loan_id.0 })))
+        Ok(account.with(Microfinance(Action::SecureByGroup { loan_id: LoanNumber(self.loan_id.0) })))
     }
 }
 
@@ -237,7 +260,8 @@ pub(super) struct CallGroup {
 
 impl Request<OnAccount> for CallGroup {
     fn build(self, account: OnAccount) -> Result<Operation, FieldError> {
-        Ok(account.with(Microfinance(Action::CallGroup { id: self.id.0, loan_id: self.loan_id.0 })))
+        Ok(account
+            .with(Microfinance(Action::CallGroup { id: self.id.0, loan_id: LoanNumber(self.loan_id.0) })))
     }
 }
 
@@ -265,14 +289,20 @@ impl Request<BankWide> for SetCoverPolicy {
             collateral: weight("collateral_weight", self.collateral_weight)?,
             group: weight("group_weight", self.group_weight)?,
         };
-        Ok(bank.with(Microfinance(Action::SetCoverPolicy { product_id: self.product_id.0, policy })))
+        Ok(bank.with(Microfinance(Action::SetCoverPolicy {
+            product_id: ProductNumber(self.product_id.0),
+            policy,
+        })))
     }
 }
 
 /// Appends the fields of an applied operation for the change feed.
 pub(super) fn write_microfinance_fields(out: &mut CommandFields, action: &Action) {
-    let ids =
-        [("id", action.payment_id()), ("loan_id", action.loan_id()), ("product_id", action.product_id())];
+    let ids = [
+        ("id", action.payment_id()),
+        ("loan_id", action.loan_id().map(LoanNumber::get)),
+        ("product_id", action.product_id().map(ProductNumber::get)),
+    ];
     for (name, value) in ids {
         if let Some(value) = value {
             out.text(name, value);

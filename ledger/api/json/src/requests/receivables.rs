@@ -6,12 +6,12 @@ use crate::command_fields::CommandFields;
 use crate::read::NoFields;
 use crate::receivables::annual_penalty_rate;
 use crate::values::{Date, Id, Money, ValueError, parse_percent, text_field};
-use fen_book::AccountId;
 use fen_book::agreement::command::AgreementAction;
 use fen_book::operations::WriteOperation;
 use fen_book::receivables::order::{
     LatePaymentTerms, ReceivableAction, ReceivableAssignment, ReceivableOperation,
 };
+use fen_book::{AccountId, ProductNumber};
 use schemars::JsonSchema;
 use serde::Deserialize;
 
@@ -55,7 +55,7 @@ impl Request<NoFields> for ConfirmReceivable {
             is_elsewhere: false,
             late: LatePaymentTerms {
                 penalty_rate: self.penalty_rate.map_or(0, |rate| rate.0),
-                product_id: self.overdue_product_id.unwrap_or_default().0,
+                product_id: ProductNumber(self.overdue_product_id.unwrap_or_default().0),
             },
         };
         Ok(operation(self.debtor_account_id, self.id, action))
@@ -121,7 +121,7 @@ fn write_late_payment_fields(out: &mut CommandFields, late: LatePaymentTerms) {
     if let Some(rate) = annual_penalty_rate(late) {
         out.text("penalty_rate", rate);
     }
-    if late.product_id != 0 {
+    if late.product_id != ProductNumber::ZERO {
         out.text("overdue_product_id", late.product_id);
     }
 }

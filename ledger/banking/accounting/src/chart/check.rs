@@ -7,6 +7,7 @@ use crate::internal;
 use crate::sum::{DebitsAndCredits, PostingSide};
 use fen_book::loan::codes::CONTROL_CODE;
 use fen_book::loan::control::product_bits_from_product_id;
+use fen_ledger::ProductNumber;
 use std::collections::BTreeMap;
 
 /// A ledger balance whose mapping key is not in the chart.
@@ -96,7 +97,7 @@ impl Chart {
             for product in account
                 .products
                 .iter()
-                .filter(|id| !ledger_products.contains(&product_bits_from_product_id(**id)))
+                .filter(|id| !ledger_products.contains(&product_bits_from_product_id(ProductNumber(**id))))
             {
                 let line = account.source_line;
                 unknown.push(format!(

@@ -13,7 +13,7 @@ use fen_book::{
     AccountId, Behaviour, BusinessDate, QueryFilter, Timestamp, Transfer, TransferFlags, TransferId,
 };
 use fen_connection::Connection;
-use fen_ledger::Ledger;
+use fen_ledger::{Ledger, LoanNumber};
 use fen_terms::{Day, Percent, Rate};
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
@@ -100,7 +100,7 @@ impl TestBank {
     }
 
     pub(super) fn loan_view(&self) -> LoanView {
-        self.ledger.lookup_loans(&[LOAN_ID]).unwrap().remove(0).unwrap()
+        self.ledger.lookup_loans(&[LoanNumber(LOAN_ID)]).unwrap().remove(0).unwrap()
     }
 
     pub(super) fn borrower_balance(&self) -> i128 {

@@ -8,7 +8,7 @@ use fen_book::loan::command::LoanCommand;
 use fen_book::loan::control::product_bits_from_product_id;
 use fen_book::loan::day_end::TIMESTAMPS_PER_CHUNK;
 use fen_book::non_money::{NonMoneyCommand, NonMoneyRecord};
-use fen_book::{AccountId, BusinessDate, Code, LedgerCode, Timestamp};
+use fen_book::{AccountId, BusinessDate, Code, LedgerCode, ProductNumber, Timestamp};
 use fen_tabular::TextReader;
 use serde_json::Value;
 use std::collections::HashSet;
@@ -139,7 +139,7 @@ fn parse_record(value: &Value) -> Option<NonMoneyRecord> {
         body: HEXLOWER_PERMISSIVE.decode(value["encoded"].as_str()?.as_bytes()).ok()?,
         ledger: LedgerCode::default(),
         about: 0,
-        product_id: 0,
+        product_id: ProductNumber::ZERO,
         day: BusinessDate::default(),
     })
 }
@@ -155,13 +155,13 @@ impl ControlAccounts {
         while let Some(line) = lines.next()? {
             let LoanExportLine::Command(ExportedCommand { command, .. }) = line else { continue };
             let product = if let NonMoneyCommand::Loans(LoanCommand::PutProduct(product)) = &command {
-                product.id
+                product.id.get()
             } else if let NonMoneyCommand::Agreements(AgreementCommand::PutProduct(product)) = &command {
                 product.id
             } else {
                 continue;
             };
-            products.insert(product_bits_from_product_id(product));
+            products.insert(product_bits_from_product_id(ProductNumber(product)));
         }
         Ok(Self(products))
     }

@@ -26,8 +26,8 @@ use fen_book::receivables;
 use fen_book::reversal::{earlier_attempt_ids, reversed_payment_id};
 use fen_book::{
     Account, AccountFlags, AccountId, AccountOpening, Amount, BusinessDate, CreateAccountStatus,
-    CreateTransferStatus, EVENTS_MAX, LimitChange, SetLimitStatus, Timestamp, Transfer, TransferFlags,
-    TransferId,
+    CreateTransferStatus, EVENTS_MAX, LimitChange, LoanNumber, SetLimitStatus, Timestamp, Transfer,
+    TransferFlags, TransferId,
 };
 use fen_connection::report_query;
 use fen_terms::{Percent, Rate};
@@ -515,7 +515,7 @@ impl<'a> Replay<'a> {
             if batch.len() == LOANS_PER_LOOKUP_MAX || (is_end && !batch.is_empty()) {
                 // No loan has the id 0, so an invalid id is reported as a mismatch.
                 let id = |loan: &Value| loan["id"].as_str().and_then(|id| fen_json::parse_id(id).ok());
-                let ids = batch.iter().map(|(_, loan)| id(loan).unwrap_or(0)).collect();
+                let ids = batch.iter().map(|(_, loan)| LoanNumber(id(loan).unwrap_or(0))).collect();
                 let mut found = self.target.run_report(report_query::Loans(ids))?.into_iter();
                 for (line, loan) in batch.drain(..) {
                     if let Some(mismatch) = first_field_difference(&loan, &json!(found.next().flatten())) {

@@ -13,7 +13,7 @@ use fen_book::{
     Account, AccountFlags, AccountId, Amount, Balances, Book, BusinessDate, Code, Command, LedgerCode,
     Prefetch, Reply, Timestamp, TimestampedStatus, Transfer, TransferId,
 };
-use fen_ledger::{Statement, StatementLine};
+use fen_ledger::{LoanNumber, ProductNumber, Statement, StatementLine};
 use fen_payments::file_store::{FileStore, Submission};
 use fen_payments::ledger::{
     BatchLimits, ItemEventBatch, ItemOutcomes, LedgerError, LoanCollectionState, PaymentLedger,
@@ -151,7 +151,7 @@ fn bank() -> InMemoryLedger {
         account(78, no_overdraft),
     ]));
     let product = Product {
-        id: 101,
+        id: ProductNumber(101),
         ledger: LedgerCode::new(156),
         terms: SpecifiedTerms {
             rate: Some(Rate::annual(Percent::new(72, 10).unwrap())),
@@ -315,7 +315,7 @@ fn interrupted_standing_instruction_run_resumes_and_pays_once() {
         name: "RENT".to_owned(),
         debit_account_id: AccountId::new(9),
         credit_account_id: AccountId::new(77),
-        loan_id: 0,
+        loan_id: LoanNumber::ZERO,
         amount: Some(Amount::new(500)),
         ledger: LedgerCode::new(156),
         first_on: day("2026-03-01"),

@@ -13,7 +13,7 @@ use fen_book::decision::{
     CreditDecision, DecisionCause, DecisionOutcome, ModelTrialLimits, Score, ScoreScale, SignedFeatureSource,
 };
 use fen_book::loan::order::{LoanAction, LoanOperation, Opening, OriginationData};
-use fen_book::loan::product::{ProductId, SpecifiedTerms};
+use fen_book::loan::product::SpecifiedTerms;
 use fen_book::loan::status::LoanStatus;
 use fen_book::{AccountId, Amount, BusinessDate, LedgerCode, Reply};
 use fen_connection::{Connection, report_query};
@@ -21,7 +21,7 @@ use fen_credit::{
     Decider, Decision, DecisionRequest, ModelScale, OutcomeCause, PolicyOutcome, ScorerScratch,
 };
 use fen_json::decisions::DecisionResponse;
-use fen_ledger::Body;
+use fen_ledger::{Body, LoanNumber, ProductNumber};
 use fen_terms::{Money, Rate};
 use serde::{Deserialize, Serialize};
 
@@ -31,7 +31,7 @@ pub struct DecisionRecorder<'b> {
     /// The connection to the ledger.
     pub connection: &'b dyn Connection,
     /// The product under which loans are disbursed, if disbursement is enabled.
-    pub product: Option<ProductId>,
+    pub product: Option<ProductNumber>,
 }
 
 /// The ledger's record of a decision, with the field names of `lookup_decisions`.
@@ -82,7 +82,7 @@ pub struct DisbursementResult {
     /// `created`, `exists` if it was already disbursed, or the reason for rejection.
     pub status: LoanStatus,
     /// The id of the loan.
-    pub loan_id: u128,
+    pub loan_id: LoanNumber,
     /// The id of the disbursement event.
     pub event_id: u128,
 }
@@ -199,7 +199,7 @@ impl DecisionRecorder<'_> {
         id: &str,
         decision: &Decision,
         decider: &Decider,
-        product: Option<ProductId>,
+        product: Option<ProductNumber>,
     ) -> Result<RecordedDecision, CommandError> {
         let entry = Self::build_ledger_decision(case, id, decision, decider);
         let loan = product.and_then(|product| build_disbursement_command(case, id, decision, product));
@@ -278,7 +278,7 @@ fn build_disbursement_command(
     case: &CreditApplication,
     id: &str,
     decision: &Decision,
-    product_id: ProductId,
+    product_id: ProductNumber,
 ) -> Option<LoanOperation> {
     let (PolicyOutcome::Approve, Some(account), Some(amount)) = (decision.outcome, case.account, case.amount)
     else {
@@ -305,7 +305,12 @@ fn build_disbursement_command(
         },
     };
     let act = LoanAction::Disburse(Box::new(opening));
-    Some(LoanOperation { id: event_id, loan_id, effective_on: BusinessDate::default(), act })
+    Some(LoanOperation {
+        id: event_id,
+        loan_id: LoanNumber(loan_id),
+        effective_on: BusinessDate::default(),
+        act,
+    })
 }
 
 impl StoredDecision {
@@ -330,7 +335,7 @@ mod tests {
     use fen_book::loan::product::Product;
     use fen_connection::{ConnectionError, PendingReply, Query, QueryResponse};
     use fen_credit::{ConsentedRecord, FeatureReader, Model, Policy, RecordHash};
-    use fen_ledger::{Account, Ledger};
+    use fen_ledger::{Account, Ledger, ProductNumber};
     use fen_terms::{Amortisation, Day, Period, PeriodUnit};
     use std::path::Path;
     use std::sync::atomic::{AtomicUsize, Ordering};
@@ -412,7 +417,8 @@ bands = [ { below = 5000, points = 50 }, { points = 150 } ]
             amortisation: Some(Amortisation::EqualInstalment),
             ..SpecifiedTerms::default()
         };
-        let product = Product { id: 102, ledger: LedgerCode::new(156), terms, ..Product::default() };
+        let product =
+            Product { id: ProductNumber(102), ledger: LedgerCode::new(156), terms, ..Product::default() };
         ledger.loans(&LoanCommand::PutProduct(Box::new(product))).unwrap();
         let through = BusinessDate::new(Day::from_ymd(2026, 2, 28).unwrap().number());
         ledger.loans(&LoanCommand::DayEnd { through, loans_max: 0 }).unwrap();
@@ -446,7 +452,7 @@ bands = [ { below = 5000, points = 50 }, { points = 150 } ]
         let service = DecisionService::new(
             decider,
             Path::new(""),
-            Some(DecisionRecorder { connection: &connection, product: Some(102) }),
+            Some(DecisionRecorder { connection: &connection, product: Some(ProductNumber(102)) }),
         );
         let mut reader = FeatureReader::new(service.decider().schema());
         let context = ParseContext { policy: service.decider().policy(), decided_at: &|_| 0 };

@@ -2,7 +2,6 @@
 
 use super::command::{TIMESTAMPS_PER_DECIDED_LOAN, TIMESTAMPS_PER_OPERATION};
 use super::lending::DecidedLoan;
-use crate::Book;
 use crate::agreement::command::{AgreementAction, AgreementCommand};
 use crate::bank_ids::Originator;
 use crate::context::CommandContext;
@@ -11,6 +10,7 @@ use crate::outcome::TimestampedStatus;
 use crate::quantity::Timestamp;
 use crate::status::agreement::AgreementStatus as Status;
 use crate::status::receivable::ReceivableStatus;
+use crate::{Book, LoanNumber};
 
 const UNDECODABLE_COMMAND_MESSAGE: &str = "the log accepts only decodable agreement commands";
 
@@ -99,7 +99,7 @@ impl Book {
                     if status == Status::Created {
                         self.microfinance
                             .cross_shard_security
-                            .queue_guarantee_cover_report(operation.account_id, *reference);
+                            .queue_guarantee_cover_report(operation.account_id, LoanNumber(*reference));
                     }
                     status
                 }

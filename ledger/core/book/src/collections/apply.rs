@@ -1,10 +1,9 @@
 //! Connects collections to the book: their operations, their part of day-end, and their queries.
 
-use crate::Book;
 use crate::collections::{AllLoans, CollectionCaseOperation, CollectionCaseRegister, CollectionsView};
-use crate::loan::order::LoanId;
 use crate::quantity::{AccountId, Timestamp};
 use crate::status::agreement::AgreementStatus;
+use crate::{Book, LoanNumber};
 use fen_terms::Day;
 
 impl Book {
@@ -36,7 +35,7 @@ impl Book {
 
     /// Includes a loan in a month-end that is still being recorded. Must precede every change to a loan.
     #[inline]
-    pub(crate) fn record_month_end_before_change(&mut self, loan_id: LoanId) {
+    pub(crate) fn record_month_end_before_change(&mut self, loan_id: LoanNumber) {
         let (collections, book) = self.collections_mut();
         collections.record_month_end_if_pending(book, loan_id);
     }

@@ -2,14 +2,13 @@
 
 use crate::accounts::Accounts;
 use crate::loan::loans::Loans;
-use crate::loan::order::LoanId;
 use crate::loan::register::LoanSlot;
 use crate::microfinance::register::{MicrofinanceRegister, TakingsLoanKey};
 use crate::microfinance::takings::TakingsLoan;
 use crate::quantity::AccountSlot;
+use crate::{LoanNumber, ProductNumber};
 use fen_loans::money::Money;
 use fen_loans::performance::{LoanPerformance, LoanPortfolioStatus};
-use fen_loans::product::ProductId;
 use fen_terms::Day;
 
 /// The location of a loan.
@@ -23,7 +22,7 @@ pub(super) enum LoanLocation {
 #[derive(Clone, Copy)]
 pub(super) struct OpenLoanListEntry {
     pub(super) location: LoanLocation,
-    pub(super) id: LoanId,
+    pub(super) id: LoanNumber,
     pub(super) principal: Money,
     pub(super) oldest_unpaid_due_date: Day,
 }
@@ -42,7 +41,7 @@ impl AllLoans<'_> {
     }
 
     /// Finds a loan that this book serves.
-    pub(super) fn find(self, id: LoanId) -> Option<LoanLocation> {
+    pub(super) fn find(self, id: LoanNumber) -> Option<LoanLocation> {
         let takings = || {
             self.microfinance
                 .takings_loans_by_id
@@ -87,7 +86,7 @@ impl AllLoans<'_> {
 
     /// Returns a loan's id and outstanding principal.
     #[inline]
-    pub(super) fn id_and_principal(self, loan: LoanLocation) -> (LoanId, Money) {
+    pub(super) fn id_and_principal(self, loan: LoanLocation) -> (LoanNumber, Money) {
         match loan {
             LoanLocation::InstalmentLoan(slot) => {
                 let record = self.loans.register.record(slot);
@@ -100,7 +99,7 @@ impl AllLoans<'_> {
     }
 
     #[inline]
-    pub(super) fn product_id(self, loan: LoanLocation) -> ProductId {
+    pub(super) fn product_id(self, loan: LoanLocation) -> ProductNumber {
         match loan {
             LoanLocation::InstalmentLoan(slot) => self.loans.register.agreement(slot).product_id,
             LoanLocation::TakingsLoan(key) => self.microfinance.loan(key).product_id,

@@ -5,12 +5,12 @@
 //! flow of this month, or older than the recording, so that its flows are unknown and left out.
 
 use super::lending::{AllLoans, takings_performance};
+use crate::ProductNumber;
 use crate::loan::register::LoanSlot;
 use crate::microfinance::takings::TakingsLoan;
 use crate::quantity::Timestamp;
 use fen_loans::money::Money;
 use fen_loans::performance::{LoanPerformance, LoanPortfolioStatus};
-use fen_loans::product::ProductId;
 use fen_terms::{Day, named};
 use std::collections::BTreeMap;
 use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout};
@@ -78,7 +78,7 @@ impl CountAndAmountTally {
 }
 
 /// The totals of one month, by product, team, measure and detail.
-pub(super) type MonthlyLoanTotals = BTreeMap<(ProductId, u16, Measure, i32), CountAndAmountTally>;
+pub(super) type MonthlyLoanTotals = BTreeMap<(ProductNumber, u16, Measure, i32), CountAndAmountTally>;
 
 /// Returns the number of months from January of the year 0 to a day's month.
 pub fn month_number(day: Day) -> i32 {
@@ -181,7 +181,7 @@ pub(super) struct ReportingMonth {
 /// Adds to the totals of one product.
 struct ProductTallyWriter<'a> {
     tallies: &'a mut MonthlyLoanTotals,
-    product: ProductId,
+    product: ProductNumber,
 }
 
 impl ProductTallyWriter<'_> {

@@ -9,7 +9,7 @@ use super::measures::{
     CollectionCaseRecord, CountAndAmountTally, MonthlyLoanTotals, ReportingMonth, month_number, month_start,
 };
 use super::register::{CollectionCaseRegister, MonthEndPass, MonthEndTotalRecord, PromiseState};
-use crate::loan::order::LoanId;
+use crate::LoanNumber;
 use crate::loan::register::LoanSlot;
 use crate::quantity::Timestamp;
 use fen_loans::performance::LoanPortfolioStatus;
@@ -47,7 +47,7 @@ impl CollectionCaseRegister {
     /// Includes a loan in the month-end that is being recorded, if any. Must precede every change to a
     /// scheduled loan or its case.
     #[inline]
-    pub(crate) fn record_month_end_if_pending(&mut self, book: AllLoans<'_>, loan_id: LoanId) {
+    pub(crate) fn record_month_end_if_pending(&mut self, book: AllLoans<'_>, loan_id: LoanNumber) {
         if self.month_end_in_progress.is_some()
             && let Some(slot) = book.loans.register.slot_of(loan_id)
         {
@@ -67,7 +67,7 @@ impl CollectionCaseRegister {
     }
 
     /// Drops the promises of a loan that has left the portfolio, unless one is still open.
-    fn drop_closed_loan_promises(&mut self, loan_id: LoanId, now: &CollectionCaseRecord) {
+    fn drop_closed_loan_promises(&mut self, loan_id: LoanNumber, now: &CollectionCaseRecord) {
         let last_promise = self.promises.get(&loan_id).and_then(|promises| promises.last());
         if now.needs_no_month_end_reporting()
             && last_promise.is_some_and(|promise| promise.state != PromiseState::Open)

@@ -1,8 +1,8 @@
 //! The operations of collections and their log encoding.
 
+use crate::LoanNumber;
 use crate::codec::AtMost;
 use crate::layout;
-use crate::loan::order::LoanId;
 use crate::quantity::Amount;
 use fen_terms::Day;
 
@@ -13,7 +13,7 @@ pub const LABEL_BYTES_MAX: usize = 64;
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct CollectionCaseOperation {
     /// The loan, which must belong to the operation's account.
-    pub loan_id: LoanId,
+    pub loan_id: LoanNumber,
     /// The action to perform.
     pub act: CollectionAction,
 }

@@ -13,7 +13,6 @@ use crate::cow::{CowMap, CowSet};
 use crate::error::RestoreError;
 use crate::index::to_usize;
 use crate::layout;
-use crate::loan::order::LoanId;
 use crate::loan::register::LoanSlot;
 use crate::microfinance::register::TakingsLoanKey;
 use crate::pages::{AnyTieredTable, LoadedPage, PageCopy, PagedTable, TieredTable, per_page};
@@ -21,6 +20,7 @@ use crate::quantity::{AccountId, Amount, Timestamp};
 use crate::retirement::first_hashed_page;
 use crate::status::agreement::AgreementStatus as Status;
 use crate::tables::{Table, TablePage};
+use crate::{LoanNumber, ProductNumber};
 use fen_loans::money::Money;
 use fen_terms::{Day, named};
 use std::collections::BTreeMap;
@@ -79,7 +79,7 @@ impl PromiseToPay {
 #[derive(Clone, Copy, Default, PartialEq, Eq, Debug, FromBytes, IntoBytes, Immutable, KnownLayout)]
 #[repr(C)]
 pub(super) struct MonthEndTotalRecord {
-    pub(super) product: u128,
+    pub(super) product: ProductNumber,
     pub(super) amount: i128,
     pub(super) loan_count: i64,
     /// The day number of the month's last day.
@@ -119,9 +119,9 @@ pub struct CollectionCaseRegister {
     teams: Vec<(String, String)>,
     team_numbers: BTreeMap<(String, String), u16>,
     /// Each loan's promises, oldest first. Only the last can be open.
-    pub(super) promises: CowMap<LoanId, Vec<PromiseToPay>>,
+    pub(super) promises: CowMap<LoanNumber, Vec<PromiseToPay>>,
     /// The open promises by due date. Derived from `promises`.
-    pub(super) open_promises: CowSet<(Day, LoanId)>,
+    pub(super) open_promises: CowSet<(Day, LoanNumber)>,
     /// The day after the next month-end to record.
     pub(super) next_month_start: Option<Day>,
     /// When the last recorded month ended.
@@ -304,7 +304,7 @@ impl CollectionCaseRegister {
     /// totals cannot be divided, so they stay with the parent shard.
     pub(crate) fn drop_promises_of_moved_loans(&mut self, book: AllLoans<'_>, is_parent: bool) {
         let is_kept =
-            |id: &LoanId| book.loans.holds(*id) || book.microfinance.takings_loans_by_id.contains_key(id);
+            |id: &LoanNumber| book.loans.holds(*id) || book.microfinance.takings_loans_by_id.contains_key(id);
         self.promises.make_mut().retain(|loan_id, _| is_kept(loan_id));
         self.open_promises.retain(|(_, loan_id)| is_kept(loan_id));
         if !is_parent {
@@ -379,8 +379,8 @@ impl CollectionCaseRegister {
         let (record_count, total_count, inherited_total_count) = (count()?, count()?, count()?);
         let teams: Vec<(String, String)> =
             reader.list(usize::MAX, |reader| Some((Label::read(reader)?, Label::read(reader)?)))?;
-        let promises: CowMap<LoanId, Vec<PromiseToPay>> = reader.map(|reader| {
-            Some((reader.u128()?, reader.list(PROMISES_PER_LOAN_MAX, FieldReader::get::<PromiseToPay>)?))
+        let promises: CowMap<LoanNumber, Vec<PromiseToPay>> = reader.map(|reader| {
+            Some((reader.get()?, reader.list(PROMISES_PER_LOAN_MAX, FieldReader::get::<PromiseToPay>)?))
         })?;
         let open_promises = promises.iter().filter_map(|(loan_id, promises)| {
             let open = promises.last().filter(|last| last.state == PromiseState::Open)?;

@@ -6,13 +6,12 @@
 use super::lending::{AllLoans, LoanLocation, OpenLoanListEntry};
 use super::measures::{CountAndAmountTally, Measure, MonthlyLoanTotals, ReportingMonth, month_start};
 use super::register::{CollectionCaseRegister, PromiseState, PromiseToPay};
-use crate::loan::order::LoanId;
 use crate::quantity::{AccountId, LedgerCode};
+use crate::{LoanNumber, ProductNumber};
 use core::fmt;
 use core::str::FromStr;
 use fen_loans::money::Money;
 use fen_loans::performance::LoanPortfolioStatus;
-use fen_loans::product::ProductId;
 use fen_terms::Day;
 use std::collections::BTreeMap;
 
@@ -20,7 +19,7 @@ use std::collections::BTreeMap;
 #[derive(Clone, Default, PartialEq, Eq, Debug)]
 pub struct LoanFilter {
     /// The products whose loans are selected.
-    pub product_ids: Option<Vec<ProductId>>,
+    pub product_ids: Option<Vec<ProductNumber>>,
     /// The officer whose loans are selected. An empty text selects the loans that have no officer.
     pub officer: Option<String>,
     /// The branch whose loans are selected. An empty text selects the loans that have no branch.
@@ -83,17 +82,17 @@ impl GroupBy {
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub struct ListCursor {
     sort_key: i64,
-    loan_id: LoanId,
+    loan_id: LoanNumber,
 }
 
 impl ListCursor {
     /// Returns a loan's position in a list by earliest date.
-    pub fn by_date(day: Day, loan_id: LoanId) -> Self {
+    pub fn by_date(day: Day, loan_id: LoanNumber) -> Self {
         Self { sort_key: day.number().into(), loan_id }
     }
 
     /// Returns a loan's position in a list by largest amount.
-    pub fn by_amount(amount: i128, loan_id: LoanId) -> Self {
+    pub fn by_amount(amount: i128, loan_id: LoanNumber) -> Self {
         Self { sort_key: i64::try_from(amount).unwrap_or(i64::MAX).saturating_neg(), loan_id }
     }
 }
@@ -138,11 +137,11 @@ pub struct OverdueLoanSelection {
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct LoanCollectionCase {
     /// The loan's id.
-    pub loan_id: LoanId,
+    pub loan_id: LoanNumber,
     /// The borrower's account.
     pub account_id: AccountId,
     /// The loan's product.
-    pub product_id: ProductId,
+    pub product_id: ProductNumber,
     /// The loan's currency.
     pub ledger: LedgerCode,
     /// The loan officer, or an empty text.
@@ -204,13 +203,13 @@ pub struct CollectionsView<'a> {
 
 /// A [`LoanFilter`] that is prepared for a scan.
 struct ScanFilter<'a> {
-    product_ids: Option<&'a [ProductId]>,
+    product_ids: Option<&'a [ProductNumber]>,
     /// Whether each team is selected, unless all are.
     is_team_selected: Option<Vec<bool>>,
 }
 
 impl ScanFilter<'_> {
-    fn matches_product(&self, product: ProductId) -> bool {
+    fn matches_product(&self, product: ProductNumber) -> bool {
         self.product_ids.is_none_or(|ids| ids.contains(&product))
     }
 
@@ -247,7 +246,7 @@ impl<'a> CollectionsView<'a> {
     }
 
     /// Returns the case of a loan, if the loan exists.
-    pub fn case(self, loan_id: LoanId) -> Option<LoanCollectionCase> {
+    pub fn case(self, loan_id: LoanNumber) -> Option<LoanCollectionCase> {
         self.collection_case_at(self.loans.find(loan_id)?)
     }
 
@@ -374,7 +373,7 @@ impl<'a> CollectionsView<'a> {
         let mut sums: BTreeMap<(LedgerCode, String, Day, Measure, i32), CountAndAmountTally> =
             BTreeMap::new();
         let mut add = |month_end: Day,
-                       (product, team, measure, measure_bucket): (ProductId, u16, Measure, i32),
+                       (product, team, measure, measure_bucket): (ProductNumber, u16, Measure, i32),
                        tally| {
             let is_selected = selection.matches_product(product) && selection.matches_team(team);
             let Some(terms) = self.loans.loans.product(product).filter(|_| is_selected) else { return };

@@ -19,7 +19,7 @@ impl Book {
     /// Returns the client-visible id of a task's loan, claim or account.
     pub fn day_end_task_id(&self, task: DayEndTask) -> u128 {
         let slot = match task {
-            DayEndTask::Loan(slot) => return self.loans.register.record(slot).id,
+            DayEndTask::Loan(slot) => return self.loans.register.record(slot).id.get(),
             DayEndTask::Receivable(index) => return self.receivables.claim_at(index).id,
             DayEndTask::Deposit(index) => self.deposits.record(index).account,
             DayEndTask::Rule(slot) | DayEndTask::Borrower(slot) => AccountSlot::new(slot),

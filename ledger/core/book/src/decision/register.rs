@@ -8,6 +8,7 @@
 use super::order::{CreditDecision, DecisionCause, DecisionOutcome, derive_sandbox_id};
 use super::score::{Score, ScoreScale};
 use super::{Hash, MODELS_OR_POLICIES_MAX};
+use crate::ProductNumber;
 use crate::behaviour::Behaviour;
 use crate::codec::{FieldReader, FieldWriter};
 use crate::context::CrossShardFacts;
@@ -251,7 +252,7 @@ impl Decisions {
         let (approvals, approved) = self
             .model_for_decision(decision)
             .map_or((0, 0), |registered| (registered.approval_count, registered.approved_amount));
-        let remote = facts.remote_usage_of(decision.sandbox_id());
+        let remote = facts.remote_usage_of(ProductNumber(decision.sandbox_id()));
         let [remote_amount, remote_approvals] = remote.map(|used| u128::try_from(used).unwrap_or_default());
         let total = approved
             .checked_add(remote_amount)

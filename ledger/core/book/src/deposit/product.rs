@@ -3,6 +3,7 @@
 
 pub use fen_deposits::TIERS_MAX;
 
+use crate::ProductNumber;
 use crate::bank_ids::LOW_64_BITS_MASK;
 use crate::codec::{FieldReader, FieldWriter};
 use crate::layout;
@@ -182,7 +183,8 @@ impl DepositRole {
 
 /// Returns the id of a deposit product's control account.
 pub fn deposit_control_account(product_id: u128, role: DepositRole) -> AccountId {
-    let low = u128::from(product_bits_from_product_id(product_id)) << 8 | u128::from(role.number());
+    let low =
+        u128::from(product_bits_from_product_id(ProductNumber(product_id))) << 8 | u128::from(role.number());
     AccountId::new(LOW_64_BITS_MASK << 64 | low)
 }
 

@@ -5,7 +5,6 @@ pub mod callers;
 pub mod non_money;
 mod recording;
 
-use crate::Book;
 use crate::account_opening::LimitChange;
 use crate::agreement::command::{AgreementAction, AgreementCommand, AgreementOperation};
 use crate::deposit::product::DepositProduct;
@@ -18,8 +17,9 @@ use crate::loan::command::LoanCommand;
 use crate::loan::order::LoanOperation;
 use crate::payment_files::BatchOperation;
 use crate::quantity::{AccountId, Amount, BusinessDate, Code, LedgerCode, Timestamp};
+use crate::{Book, ProductNumber};
 use fen_loans::codes::EVENT_CODE;
-use fen_loans::product::{Product, ProductId};
+use fen_loans::product::Product;
 use fen_terms::Day;
 use zerocopy::IntoBytes;
 
@@ -40,7 +40,7 @@ impl Book {
             code: Code::new(LIMIT_CODE),
             ledger: ledger.unwrap_or_default(),
             about: account_id.get(),
-            product_id: 0,
+            product_id: ProductNumber::ZERO,
             day: BusinessDate::default(),
             stamp: timestamp,
             body: LimitChange { account_id, limit }.as_bytes().to_vec(),
@@ -52,7 +52,7 @@ impl Book {
         self.write_non_money_record(&NonMoneyRecord {
             code: Code::new(PRODUCT_CODE),
             ledger: product.ledger,
-            about: product.id,
+            about: product.id.get(),
             product_id: product.id,
             day: BusinessDate::default(),
             stamp: timestamp,
@@ -64,14 +64,14 @@ impl Book {
     pub(crate) fn record_loan_event(
         &mut self,
         order: &LoanOperation,
-        product_id: ProductId,
+        product_id: ProductNumber,
         timestamp: Timestamp,
     ) {
         let ledger = self.loans.product(product_id).map(|product| product.ledger);
         self.write_non_money_record(&NonMoneyRecord {
             code: Code::new(EVENT_CODE.saturating_add(order.act.number())),
             ledger: ledger.unwrap_or_default(),
-            about: order.loan_id,
+            about: order.loan_id.get(),
             product_id,
             day: order.effective_on,
             stamp: timestamp,
@@ -85,7 +85,7 @@ impl Book {
             code: Code::new(DEPOSIT_PRODUCT_CODE),
             ledger: product.ledger,
             about: product.id,
-            product_id: product.id,
+            product_id: ProductNumber(product.id),
             day: BusinessDate::default(),
             stamp: timestamp,
             body: AgreementCommand::PutProduct(Box::new(product.clone())).encode(),
@@ -103,9 +103,9 @@ impl Book {
             ledger: ledger.unwrap_or_default(),
             about: order.account_id.get(),
             product_id: if let AgreementAction::OpenDeposit { product_id, .. } = order.act {
-                product_id
+                ProductNumber(product_id)
             } else {
-                0
+                ProductNumber::ZERO
             },
             day: BusinessDate::new(self.loans.today().number()),
             stamp: timestamp,
@@ -122,7 +122,7 @@ impl Book {
             code: Code::new(AGREEMENT_CODE),
             ledger,
             about: id,
-            product_id: 0,
+            product_id: ProductNumber::ZERO,
             day: BusinessDate::new(self.loans.today().number()),
             stamp: timestamp,
             body: AgreementCommand::Orders(vec![order]).encode(),
@@ -140,7 +140,7 @@ impl Book {
             code: Code::new(code),
             ledger: LedgerCode::default(),
             about: 0,
-            product_id: 0,
+            product_id: ProductNumber::ZERO,
             day: BusinessDate::default(),
             stamp: self.clock,
             body: text.as_bytes().to_vec(),
@@ -153,7 +153,7 @@ impl Book {
             code: Code::new(PAYMENT_FILE_RECORD_CODE),
             ledger: LedgerCode::default(),
             about: order.key(),
-            product_id: 0,
+            product_id: ProductNumber::ZERO,
             day: BusinessDate::default(),
             stamp: timestamp,
             body: order.encode(),
@@ -172,7 +172,7 @@ impl Book {
             code: Code::new(BUSINESS_DATE_CODE),
             ledger: LedgerCode::default(),
             about: 0,
-            product_id: 0,
+            product_id: ProductNumber::ZERO,
             day: BusinessDate::new(day.number()),
             stamp: last_before,
             body: LoanCommand::DayEnd { through, loans_max: 0 }.encode(),

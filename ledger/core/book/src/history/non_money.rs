@@ -23,6 +23,7 @@
 //! recorded: how a book manages its memory. Tested here, and by ledger tests that rebuild a book from its
 //! feed.
 
+use crate::ProductNumber;
 use crate::account_opening::LimitChange;
 use crate::agreement::command::AgreementCommand;
 use crate::error::DecodeError;
@@ -30,7 +31,6 @@ use crate::loan::command::LoanCommand;
 use crate::payment_files::BatchOperation;
 use crate::quantity::{Amount, BusinessDate, Code, LedgerCode, TimeoutSeconds, Timestamp};
 use crate::transfer::{Transfer, TransferFlags};
-use fen_loans::product::ProductId;
 use zerocopy::FromBytes;
 
 /// The non-money record code for a new business date.
@@ -71,7 +71,7 @@ pub struct NonMoneyRecord {
     /// The id of the account, loan, product or file that the command concerns.
     pub about: u128,
     /// The product that the command concerns, if applicable.
-    pub product_id: ProductId,
+    pub product_id: ProductNumber,
     /// The command's effective date, or the business date that started. 1970-01-01 if not applicable.
     pub day: BusinessDate,
     /// The time at which the command was applied.
@@ -129,7 +129,7 @@ impl NonMoneyRecord {
         let record = Transfer { flags: TransferFlags::NON_MONEY, timestamp, ..Transfer::default() };
         let length = |bytes: usize| TimeoutSeconds::new(u32::try_from(bytes).unwrap_or(u32::MAX));
         let header = Transfer {
-            amount: Amount::new(self.product_id),
+            amount: Amount::new(self.product_id.get()),
             user_data_128: self.about,
             user_data_64: self.stamp.get(),
             user_data_32: self.day.get().cast_unsigned(),
@@ -206,7 +206,7 @@ impl NonMoneyReader {
                 code: record.code,
                 ledger: record.ledger,
                 about: record.user_data_128,
-                product_id: record.amount.get(),
+                product_id: ProductNumber(record.amount.get()),
                 day: BusinessDate::new(record.user_data_32.cast_signed()),
                 stamp: Timestamp::new(record.user_data_64),
                 body: Vec::new(),
@@ -238,13 +238,14 @@ pub fn trailing_non_money_record(records: &[Transfer]) -> Option<NonMoneyRecord>
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::ProductNumber;
 
     fn sample_non_money_record(length: usize) -> NonMoneyRecord {
         NonMoneyRecord {
             code: Code::new(PRODUCT_CODE),
             ledger: LedgerCode::new(156),
             about: 7,
-            product_id: u128::MAX,
+            product_id: ProductNumber::MAX,
             day: BusinessDate::new(-3),
             stamp: Timestamp::new(99),
             body: (0..=u8::MAX).cycle().take(length).collect(),

@@ -7,11 +7,11 @@
 
 use super::loans::Loans;
 use super::register::LoanSlot;
+use crate::ProductNumber;
 use crate::accounts::Accounts;
 use crate::index::to_usize;
 use fen_loans::control::{Position, Role, control_account};
 use fen_loans::money::Money;
-use fen_loans::product::ProductId;
 use fen_loans::unbilled::{ProductUnbilledInterest, UnbilledAccrual};
 use fen_terms::Day;
 use num_traits::Zero;
@@ -99,7 +99,7 @@ impl Loans {
     }
 
     /// Returns the loan totals for each product.
-    fn totals_by_product(&self, accounts: &Accounts) -> BTreeMap<ProductId, ProductLoanTotals> {
+    fn totals_by_product(&self, accounts: &Accounts) -> BTreeMap<ProductNumber, ProductLoanTotals> {
         let loans = self.register.len();
         let threads = thread::available_parallelism().map_or(1, NonZero::get).min(AUDIT_THREADS_MAX);
         let loans_per_thread = loans.div_ceil(threads).max(LOANS_PER_THREAD_MIN);
@@ -125,8 +125,8 @@ impl Loans {
         &self,
         slots: impl Iterator<Item = LoanSlot>,
         accounts: &Accounts,
-    ) -> BTreeMap<ProductId, ProductLoanTotals> {
-        let mut sums: BTreeMap<ProductId, ProductLoanTotals> = BTreeMap::new();
+    ) -> BTreeMap<ProductNumber, ProductLoanTotals> {
+        let mut sums: BTreeMap<ProductNumber, ProductLoanTotals> = BTreeMap::new();
         for slot in slots {
             let record = self.register.record(slot);
             let (posted, unbilled) = self.posted_position_and_accrual(slot, accounts);
@@ -229,7 +229,7 @@ fn are_accruals_equivalent(one: &UnbilledAccrual, other: &UnbilledAccrual, as_of
 }
 
 /// Returns debits minus credits of a control account, whose turnover may exceed the bounds of a single loan.
-fn control_account_balance(accounts: &Accounts, product: u128, role: Role) -> Option<Money> {
+fn control_account_balance(accounts: &Accounts, product: ProductNumber, role: Role) -> Option<Money> {
     let account = accounts.get(accounts.slot_of(control_account(product, role))?);
     let debits = i128::try_from(account.debits_posted.get()).ok()?;
     let credits = i128::try_from(account.credits_posted.get()).ok()?;

@@ -5,7 +5,7 @@
 //! A finding is not corruption. Acknowledged results never change, so the bank corrects them with new events.
 
 use super::loans::Loans;
-use super::order::LoanId;
+use crate::LoanNumber;
 use crate::accounts::Accounts;
 use crate::behaviour::Behaviour;
 use crate::index::to_usize;
@@ -44,7 +44,7 @@ pub struct LoanAmountDiscrepancy {
 #[non_exhaustive]
 pub struct LoanFinding {
     /// The id of the loan that needs review.
-    pub loan_id: LoanId,
+    pub loan_id: LoanNumber,
     /// The loan's currency.
     pub ledger: LedgerCode,
     /// The amounts that differ.
@@ -65,9 +65,9 @@ impl fmt::Display for LoanFinding {
         let rejection =
             self.rejection.map(|status| format!("one of its events would now be rejected: {status}"));
         let details: Vec<String> = self.differences.iter().map(describe).chain(rejection).collect();
-        match u64::try_from(self.loan_id) {
+        match u64::try_from(self.loan_id.get()) {
             Ok(id) => write!(f, "loan {id}")?,
-            Err(_) => write!(f, "loan {}", uuid::Uuid::from_u128(self.loan_id))?,
+            Err(_) => write!(f, "loan {}", uuid::Uuid::from_u128(self.loan_id.get()))?,
         }
         write!(f, " needs review: {}", details.join("; "))
     }

@@ -2,7 +2,7 @@
 
 use super::bank_days::{BankDays, calendar_day};
 use super::catalog::LoanCatalog;
-use super::order::{LoanAction, LoanId, LoanOperation, Opening};
+use super::order::{LoanAction, LoanOperation, Opening};
 use super::register::{BorrowerKey, CreditLineState, LoanRecord, LoanRegister, LoanSlot};
 use crate::accounts::Accounts;
 use crate::behaviour::Behaviour;
@@ -10,6 +10,7 @@ use crate::cow::CowMap;
 use crate::home::customer_id_of;
 use crate::index::to_usize;
 use crate::quantity::{AccountId, AccountSlot, BusinessDate, LedgerCode, Timestamp};
+use crate::{LoanNumber, ProductNumber};
 use fen_loans::compact::{CompactLoanState, CompactLoanTerms};
 use fen_loans::control::{
     ControlAccountSlots, Position, ROLES, Role, control_account, counterparty_product_and_role,
@@ -19,7 +20,7 @@ use fen_loans::event::{Event, EventId};
 use fen_loans::lifecycle::LoanLifecycle;
 use fen_loans::money::Money;
 use fen_loans::position::{compute_loan_position, next_position_change_date};
-use fen_loans::product::{Product, ProductId};
+use fen_loans::product::Product;
 use fen_loans::product_status::ProductStatus;
 pub use fen_loans::record::Loan;
 use fen_loans::status::LoanStatus;
@@ -61,14 +62,14 @@ impl ProductVersions {
 /// The loans of a book. See the module documentation.
 #[derive(Clone, Default)]
 pub struct Loans {
-    pub(crate) products: BTreeMap<ProductId, ProductVersions>,
+    pub(crate) products: BTreeMap<ProductNumber, ProductVersions>,
     /// The products whose current version limits the total exposure or the number of borrowers. Derived from `products`.
-    pub(crate) limited_products: BTreeSet<ProductId>,
+    pub(crate) limited_products: BTreeSet<ProductNumber>,
     /// The set of product bits in use: the part of a control account's id that identifies its product.
     pub(crate) control_account_product_bits: BTreeSet<u64>,
     /// Products that were not activated because an account already exists with the id of one of their control
     /// accounts. The set is bounded by the number of such accounts.
-    pub(crate) blocked_products: BTreeSet<ProductId>,
+    pub(crate) blocked_products: BTreeSet<ProductNumber>,
     pub(crate) register: LoanRegister,
     /// The business date, or `None` before the first event.
     pub(crate) business_date: Option<Day>,
@@ -106,12 +107,12 @@ impl Loans {
     }
 
     /// Returns the current version of a product.
-    pub fn product(&self, id: ProductId) -> Option<&Product> {
+    pub fn product(&self, id: ProductNumber) -> Option<&Product> {
         self.products.get(&id).map(ProductVersions::current)
     }
 
     /// Returns the rate of the latest version of a product that has one.
-    pub(crate) fn last_stated_rate(&self, id: ProductId) -> Option<Rate> {
+    pub(crate) fn last_stated_rate(&self, id: ProductNumber) -> Option<Rate> {
         let mut versions = self.products.get(&id)?.versions.iter().rev();
         versions.find_map(|version| version.terms.rate.or_else(|| version.pricing.floating_rate?.rate()))
     }
@@ -150,7 +151,7 @@ impl Loans {
     }
 
     /// Returns the number of a product's current version, starting at 1.
-    pub fn product_version(&self, id: ProductId) -> Option<u32> {
+    pub fn product_version(&self, id: ProductNumber) -> Option<u32> {
         self.products.get(&id).and_then(|entry| u32::try_from(entry.versions.len()).ok())
     }
 
@@ -170,12 +171,12 @@ impl Loans {
     }
 
     /// Returns whether a loan with this id exists.
-    pub fn holds(&self, id: LoanId) -> bool {
+    pub fn holds(&self, id: LoanNumber) -> bool {
         self.register.slot_of(id).is_some()
     }
 
     /// Returns the id of the loan at a position in order of creation, even if it has moved to another shard.
-    pub fn id_at(&self, position: usize) -> Option<LoanId> {
+    pub fn id_at(&self, position: usize) -> Option<LoanNumber> {
         let slot = u32::try_from(position).ok().filter(|_| position < self.register.len())?;
         Some(self.register.record(slot).id)
     }
@@ -187,14 +188,14 @@ impl Loans {
     }
 
     /// Returns the loan that an operation was applied to, unless that loan has moved to another shard.
-    pub fn loan_of_event(&self, id: EventId) -> Option<LoanId> {
+    pub fn loan_of_event(&self, id: EventId) -> Option<LoanNumber> {
         let event = self.register.events.find_slot(id)?;
         let loan = self.register.record(self.register.events.record(event).loan_slot);
         (!loan.has_moved_to_other_shard()).then_some(loan.id)
     }
 
     /// Returns a loan with its events.
-    pub fn loan(&self, id: LoanId, accounts: &Accounts) -> Option<Cow<'_, Loan>> {
+    pub fn loan(&self, id: LoanNumber, accounts: &Accounts) -> Option<Cow<'_, Loan>> {
         self.register.slot_of(id).map(|slot| self.loan_at(slot, accounts))
     }
 
@@ -204,15 +205,19 @@ impl Loans {
     }
 
     /// Returns an account's loans and credit lines, drawn or not, in order of creation. Scans the recent records.
-    pub fn of_account(&self, account: AccountId, accounts: &Accounts) -> Vec<LoanId> {
+    pub fn of_account(&self, account: AccountId, accounts: &Accounts) -> Vec<LoanNumber> {
         let Some(account) = accounts.slot_of(account) else { return Vec::new() };
         self.register.slots_of_account(account).map(|slot| self.register.record(slot).id).collect()
     }
 
     /// Starts loading into the CPU cache what [`Loans::borrower_account`] reads for these loans, so that the cache misses
     /// overlap. It is effective for a few dozen ids at a time.
-    pub fn prefetch_borrower_accounts(&self, ids: impl Iterator<Item = LoanId> + Clone, accounts: &Accounts) {
-        let hashes = ids.map(crate::slots::hash_of);
+    pub fn prefetch_borrower_accounts(
+        &self,
+        ids: impl Iterator<Item = LoanNumber> + Clone,
+        accounts: &Accounts,
+    ) {
+        let hashes = ids.map(|id| crate::slots::hash_of(id.get()));
         hashes.clone().for_each(|hash| self.register.prefetch_index_entry(hash));
         let slots = hashes.filter_map(|hash| self.register.likely_slot_for_hash(hash));
         slots.clone().for_each(|slot| self.register.prefetch(slot));
@@ -220,7 +225,7 @@ impl Loans {
     }
 
     /// Returns a loan's borrower account, even if the loan has moved to another shard.
-    pub fn borrower_account(&self, id: LoanId, accounts: &Accounts) -> Option<AccountId> {
+    pub fn borrower_account(&self, id: LoanNumber, accounts: &Accounts) -> Option<AccountId> {
         let slot = self.register.find_slot(id, false).or_else(|| self.register.find_slot(id, true))?;
         Some(accounts.get(self.register.record(slot).account).id)
     }
@@ -274,7 +279,7 @@ impl Loans {
     }
 
     /// Returns a specific version of a product.
-    pub(crate) fn product_at_version(&self, product_id: ProductId, version: u32) -> &Product {
+    pub(crate) fn product_at_version(&self, product_id: ProductNumber, version: u32) -> &Product {
         let entry = self.products.get(&product_id).expect("a loan's product is in the catalog");
         let index = usize::try_from(version).unwrap_or(usize::MAX).saturating_sub(1);
         entry.versions.get(index).expect("a loan's product version is retained")
@@ -304,10 +309,11 @@ impl Loans {
     pub(crate) fn fill_defaults(&self, operation: &mut LoanOperation, timestamp: Timestamp) {
         let find_event =
             |id: EventId| self.register.events.find_slot(id).map(|event| self.register.events.record(event));
-        if operation.loan_id == 0 {
+        if operation.loan_id.is_zero() {
             let referenced_event = operation.act.referenced_event_id().and_then(find_event);
             let event = find_event(operation.id).or(referenced_event);
-            operation.loan_id = event.map_or(0, |event| self.register.record(event.loan_slot).id);
+            operation.loan_id =
+                event.map_or(LoanNumber::ZERO, |event| self.register.record(event.loan_slot).id);
         }
         if operation.effective_on.is_zero() {
             let clock_date = || {
@@ -497,7 +503,7 @@ impl Loans {
     /// Records a change in a loan's use of its borrower's subsidy cap.
     pub(crate) fn record_subsidy_usage(
         &mut self,
-        product_id: ProductId,
+        product_id: ProductNumber,
         account_id: AccountId,
         delta: Money,
     ) {
@@ -586,7 +592,12 @@ impl Loans {
     }
 
     /// Updates a product's accruals after a change in a loan's unbilled interest.
-    fn update_accruals(&mut self, product_id: ProductId, before: &UnbilledAccrual, after: &UnbilledAccrual) {
+    fn update_accruals(
+        &mut self,
+        product_id: ProductNumber,
+        before: &UnbilledAccrual,
+        after: &UnbilledAccrual,
+    ) {
         let entry = self.products.get_mut(&product_id).expect("a loan's product is in the catalog");
         entry.unbilled_interest.replace_accrual(before, after);
     }

@@ -1,15 +1,16 @@
 //! Loan operations that clients submit, one per event. This file has all that the book declares about an action: its
 //! fields, its row in the table of [`operations`](crate::operations), its facts, its event and its log encoding.
 
-pub use fen_loans::record::{LoanId, OriginationData};
+pub use fen_loans::record::OriginationData;
 
 use crate::codec::FieldReader;
 use crate::layout;
 use crate::quantity::{AccountId, Amount, BusinessDate};
+use crate::{LoanNumber, ProductNumber};
 use fen_loans::allocation::InAdvance;
 use fen_loans::event::{ChargeKind, EventId, EventKind, WaivedDebtKind};
 use fen_loans::money::Money;
-use fen_loans::product::{ProductId, SpecifiedTerms};
+use fen_loans::product::SpecifiedTerms;
 use fen_loans::status::LoanStatus;
 use fen_terms::{Day, Percent, Period};
 
@@ -25,7 +26,7 @@ const TAG_DISBURSE: u16 = 2;
 #[derive(Clone, Default, PartialEq, Eq, Debug)]
 pub struct Opening {
     /// The id of the loan's product.
-    pub product_id: ProductId,
+    pub product_id: ProductNumber,
     /// The borrower's account, to which the loan is disbursed.
     pub account_id: AccountId,
     /// The amount of the whole loan, of one draw, or of the credit line.
@@ -42,7 +43,7 @@ pub struct LoanOperation {
     /// The event id. It shares a namespace with transfer ids, because the event's first transfer uses it.
     pub id: EventId,
     /// The id of the operation's loan. May be zero in a waiver or reversal, where the referenced event identifies the loan.
-    pub loan_id: LoanId,
+    pub loan_id: LoanNumber,
     /// The operation's effective date. Zero (1970-01-01) means the business date.
     pub effective_on: BusinessDate,
     /// The requested action.
@@ -415,7 +416,7 @@ impl LoanAction {
     }
 
     /// Returns the specified product, if any.
-    pub fn product(&self) -> Option<ProductId> {
+    pub fn product(&self) -> Option<ProductNumber> {
         self.opening().map(|opening| opening.product_id)
     }
 
@@ -544,7 +545,7 @@ layout!(enum LoanAction: u16 {
 
 /// Reads an operation, and returns only its id and the id of the event that it reverses, if any.
 pub(super) fn read_event_and_reversed_id(reader: &mut FieldReader<'_>) -> Option<(EventId, Option<EventId>)> {
-    let (id, _loan_id, _effective_on): (EventId, LoanId, BusinessDate) = reader.get()?;
+    let (id, _loan_id, _effective_on): (EventId, LoanNumber, BusinessDate) = reader.get()?;
     // Loan openings are the most common operations. Decoding them as a boxed `LoanAction` would double the cost.
     if matches!(reader.clone().u16()?, TAG_OPEN_CREDIT_LINE | TAG_DISBURSE) {
         return reader.get::<(u16, Opening)>().map(|_| (id, None));

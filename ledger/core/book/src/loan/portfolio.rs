@@ -5,18 +5,18 @@
 //! written-off loans are counted separately, because they are no longer the bank's assets.
 
 use super::loans::Loans;
-use super::order::{LoanId, OriginationData};
+use super::order::OriginationData;
 use super::register::LoanSlot;
 use crate::accounts::Accounts;
 use crate::index::to_usize;
 use crate::quantity::{BusinessDate, LedgerCode};
+use crate::{LoanNumber, ProductNumber};
 use fen_loans::classes::Class;
 use fen_loans::compact::CompactLoanSummary;
 use fen_loans::control::{Position, Role};
 use fen_loans::lifecycle::LoanLifecycle;
 use fen_loans::money::Money;
 use fen_loans::position::{Classification, classify, compute_loan_position};
-use fen_loans::product::ProductId;
 use fen_terms::Day;
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
@@ -73,7 +73,7 @@ pub struct Vintage {
 #[derive(Clone, Default, PartialEq, Eq, Debug)]
 pub struct ProductPortfolio {
     /// The product's id.
-    pub product_id: ProductId,
+    pub product_id: ProductNumber,
     /// The product's currency.
     pub ledger: LedgerCode,
     /// The number of undrawn credit lines and approvals.
@@ -330,7 +330,7 @@ impl Loans {
     /// Computes the current portfolio. Reads every loan's record and folds the loans that have no compact
     /// state.
     pub(crate) fn compute_portfolio(&self, accounts: &Accounts) -> Portfolio {
-        let mut products: BTreeMap<ProductId, ProductPortfolio> = BTreeMap::new();
+        let mut products: BTreeMap<ProductNumber, ProductPortfolio> = BTreeMap::new();
         for (id, versions) in &self.products {
             let product = versions.current();
             let funders = product.funders.iter().map(|funder| (funder.id, Money::ZERO)).collect();
@@ -349,7 +349,7 @@ impl Loans {
     /// Returns the watch list up to the given length, most days past due first. It contains loans that are
     /// past due or are classified below normal for another reason, such as restructured loans under
     /// observation. It reads every loan that is not retired.
-    pub fn watch_list(&self, accounts: &Accounts, limit: usize) -> Vec<LoanId> {
+    pub fn watch_list(&self, accounts: &Accounts, limit: usize) -> Vec<LoanNumber> {
         let mut found = Vec::new();
         for slot in self.register.active_slots() {
             let PortfolioLoan { classification, lost_principal, category, .. } =

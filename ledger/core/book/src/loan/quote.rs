@@ -1,7 +1,7 @@
 //! Queries that are not part of a loan's view: the payoff amount on a future date, and its pricing details.
 
 use super::loans::Loans;
-use super::order::LoanId;
+use crate::LoanNumber;
 use crate::accounts::Accounts;
 use crate::bank_ids::bank_generated_transfer_id;
 use crate::quantity::Timestamp;
@@ -52,7 +52,7 @@ impl Loans {
     /// Returns a status if the loan does not exist, was not drawn or was written off, or if the date is past.
     pub fn quote_payoff(
         &self,
-        id: LoanId,
+        id: LoanNumber,
         on: Option<Day>,
         accounts: &Accounts,
     ) -> Result<PayoffQuote, LoanStatus> {
@@ -121,7 +121,7 @@ impl Loans {
     }
 
     /// Returns a loan's pricing details as of the business date, if the loan exists.
-    pub fn pricing(&self, id: LoanId, accounts: &Accounts) -> Option<LoanPricing> {
+    pub fn pricing(&self, id: LoanNumber, accounts: &Accounts) -> Option<LoanPricing> {
         let loan = &*self.loan(id, accounts)?;
         let (product, path, today) = (self.product_of(loan), self.announced_rates_for(loan), self.today());
         let (reference, margin) = (path.reference_rate_on(today), path.margin(&loan.events));

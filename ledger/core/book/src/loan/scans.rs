@@ -1,8 +1,8 @@
 //! Reads the repayment performance of loans, for collections and portfolio reports.
 
 use super::loans::Loans;
-use super::order::LoanId;
 use super::register::LoanSlot;
+use crate::LoanNumber;
 use crate::accounts::Accounts;
 use crate::quantity::Timestamp;
 use fen_loans::money::Money;
@@ -33,7 +33,7 @@ impl Loans {
     /// Visits each open loan that this book serves, with its id, its principal and its oldest unpaid date. The
     /// scan reads each record once, and loans that share their terms and dates share the calendar arithmetic.
     #[inline]
-    pub(crate) fn for_each_open(&self, mut visit: impl FnMut(LoanSlot, LoanId, Money, Day)) {
+    pub(crate) fn for_each_open(&self, mut visit: impl FnMut(LoanSlot, LoanNumber, Money, Day)) {
         let mut cache: Vec<Option<(DueDateKey, Option<Day>)>> = vec![None; DUE_DATES_CACHED];
         let served =
             self.register.records.resident_records().filter(|(_, record)| !record.has_moved_to_other_shard());

@@ -1,16 +1,17 @@
 //! The result of a loan lookup, as of the business date.
 
 use super::loans::Loans;
-use super::order::{LoanId, OriginationData};
+use super::order::OriginationData;
 use crate::accounts::Accounts;
 use crate::quantity::{AccountId, Amount};
+use crate::{LoanNumber, ProductNumber};
 use fen_loans::classes::Class;
 use fen_loans::cost::contractual_cash_flows;
 use fen_loans::event::{Event, EventId, EventKind};
 use fen_loans::lifecycle::{LoanEventEffect, LoanLifecycle};
 use fen_loans::money::{Money, Parts};
 use fen_loans::position::{Classification, classify, watch_period_end};
-use fen_loans::product::{Product, ProductId};
+use fen_loans::product::Product;
 use fen_loans::record::Loan;
 use fen_loans::row::ScheduleRow;
 use fen_terms::{AnnualCost, Day, Rate};
@@ -67,9 +68,9 @@ pub struct WriteOffDetails {
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct LoanView {
     /// The loan's id.
-    pub id: LoanId,
+    pub id: LoanNumber,
     /// The loan's product.
-    pub product_id: ProductId,
+    pub product_id: ProductNumber,
     /// The product version that the loan was originated under.
     pub product_version: u32,
     /// Whether the product makes collections all-or-nothing.
@@ -146,7 +147,7 @@ impl LoanView {
 
 impl Loans {
     /// Returns the date from which a loan has its current rate, or `None` if its rate never changed.
-    pub fn current_rate_start_date(&self, id: LoanId, accounts: &Accounts) -> Option<Day> {
+    pub fn current_rate_start_date(&self, id: LoanNumber, accounts: &Accounts) -> Option<Day> {
         let loan = &*self.loan(id, accounts)?;
         // Most loans are never rescheduled, and need not be folded.
         let sets_rate =
@@ -160,7 +161,7 @@ impl Loans {
     }
 
     /// Returns the amount that the borrower of a written-off loan still owes, or `None` for any other loan.
-    pub fn recoverable_amount(&self, id: LoanId, accounts: &Accounts) -> Option<Money> {
+    pub fn recoverable_amount(&self, id: LoanNumber, accounts: &Accounts) -> Option<Money> {
         let loan = &*self.loan(id, accounts)?;
         loan.events.iter().find(|event| event.kind == EventKind::WriteOff)?;
         let state = self.lifecycle(loan);
@@ -168,12 +169,12 @@ impl Loans {
     }
 
     /// Returns whether the loan's own product version makes day-end collect its arrears, if the loan exists.
-    pub fn has_auto_debit(&self, id: LoanId, accounts: &Accounts) -> Option<bool> {
+    pub fn has_auto_debit(&self, id: LoanNumber, accounts: &Accounts) -> Option<bool> {
         Some(self.product_of(&*self.loan(id, accounts)?).collects)
     }
 
     /// Returns the loan with this id as of the business date, if it exists.
-    pub fn view(&self, id: LoanId, accounts: &Accounts) -> Option<LoanView> {
+    pub fn view(&self, id: LoanNumber, accounts: &Accounts) -> Option<LoanView> {
         self.loan(id, accounts).map(|loan| self.view_of(&loan))
     }
 

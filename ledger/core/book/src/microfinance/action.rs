@@ -3,9 +3,8 @@
 
 use super::remote::SecurityMessage;
 use super::terms::TakingsTerms;
-use crate::loan::order::LoanId;
 use crate::quantity::{AccountId, Amount};
-use fen_loans::product::ProductId;
+use crate::{LoanNumber, ProductNumber};
 use fen_terms::{Percent, named};
 
 /// The maximum number of members of a group, including its leader.
@@ -44,9 +43,9 @@ pub enum MicrofinanceAction {
     /// Disburses a takings loan to the account whose sales repay it.
     Disburse {
         /// The new loan's id, which is also the idempotency key.
-        loan_id: LoanId,
+        loan_id: LoanNumber,
         /// The loan product, which provides the control accounts, limits, classes and provision rates.
-        product_id: ProductId,
+        product_id: ProductNumber,
         /// The terms.
         terms: TakingsTerms,
     },
@@ -55,19 +54,19 @@ pub enum MicrofinanceAction {
         /// The repayment's idempotency key, which is unique per loan.
         id: u128,
         /// The loan.
-        loan_id: LoanId,
+        loan_id: LoanNumber,
         /// The amount.
         amount: Amount,
     },
     /// Writes off a takings loan. Later repayments are recoveries.
     WriteOff {
         /// The loan.
-        loan_id: LoanId,
+        loan_id: LoanNumber,
     },
     /// Adds a guarantor and places a hold on their savings.
     AddGuarantee {
         /// The loan.
-        loan_id: LoanId,
+        loan_id: LoanNumber,
         /// The guarantor's account.
         guarantor: AccountId,
         /// The amount guaranteed.
@@ -76,7 +75,7 @@ pub enum MicrofinanceAction {
     /// Ends a guarantee and its hold.
     ReleaseGuarantee {
         /// The loan.
-        loan_id: LoanId,
+        loan_id: LoanNumber,
         /// The guarantor's account.
         guarantor: AccountId,
     },
@@ -85,7 +84,7 @@ pub enum MicrofinanceAction {
         /// The guarantee call's idempotency key, which is unique per loan.
         id: u128,
         /// The loan.
-        loan_id: LoanId,
+        loan_id: LoanNumber,
         /// The guarantor's account.
         guarantor: AccountId,
     },
@@ -101,7 +100,7 @@ pub enum MicrofinanceAction {
     /// Pledges a part of an item's value for a loan.
     PledgeCollateral {
         /// The loan.
-        loan_id: LoanId,
+        loan_id: LoanNumber,
         /// The owner's account.
         owner: AccountId,
         /// The item.
@@ -112,7 +111,7 @@ pub enum MicrofinanceAction {
     /// Ends a pledge.
     ReleaseCollateral {
         /// The loan.
-        loan_id: LoanId,
+        loan_id: LoanNumber,
         /// The owner's account.
         owner: AccountId,
         /// The item.
@@ -126,19 +125,19 @@ pub enum MicrofinanceAction {
     /// Makes the borrower's group liable for a loan.
     SecureByGroup {
         /// The loan.
-        loan_id: LoanId,
+        loan_id: LoanNumber,
     },
     /// Repays the overdue amount from the other members' balances, in equal parts as far as they suffice.
     CallGroup {
         /// The group call's idempotency key, which is unique per loan.
         id: u128,
         /// The loan.
-        loan_id: LoanId,
+        loan_id: LoanNumber,
     },
     /// Sets how cover lowers the provisions of a product. It applies to the entire bank and has no account.
     SetCoverPolicy {
         /// The loan product.
-        product_id: ProductId,
+        product_id: ProductNumber,
         /// The weights.
         policy: ProvisionCoverPolicy,
     },
@@ -148,7 +147,7 @@ pub enum MicrofinanceAction {
 
 impl MicrofinanceAction {
     /// Returns the loan that the action concerns.
-    pub const fn loan_id(&self) -> Option<LoanId> {
+    pub const fn loan_id(&self) -> Option<LoanNumber> {
         match self {
             Self::Disburse { loan_id, .. }
             | Self::Repay { loan_id, .. }
@@ -168,12 +167,12 @@ impl MicrofinanceAction {
     }
 
     /// Returns the id of the loan that the action creates.
-    pub const fn new_loan_id(&self) -> Option<LoanId> {
+    pub const fn new_loan_id(&self) -> Option<LoanNumber> {
         if let Self::Disburse { loan_id, .. } = self { Some(*loan_id) } else { None }
     }
 
     /// Returns the product that the action names.
-    pub const fn product_id(&self) -> Option<ProductId> {
+    pub const fn product_id(&self) -> Option<ProductNumber> {
         if let Self::Disburse { product_id, .. } | Self::SetCoverPolicy { product_id, .. } = self {
             Some(*product_id)
         } else {

@@ -7,11 +7,10 @@ use super::takings::TakingsLoan;
 use super::takings_account::TakingsAccount;
 use crate::accounts::slot_to_index;
 use crate::cow::{CowMap, CowSet, CowVec};
-use crate::loan::order::LoanId;
 use crate::quantity::{AccountId, AccountSlot, Timestamp};
+use crate::{LoanNumber, ProductNumber};
 use fen_loans::control::{Position, Role};
 use fen_loans::money::Money;
-use fen_loans::product::ProductId;
 use fen_terms::Day;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -47,16 +46,16 @@ impl TakingsAccounts {
 #[derive(Clone, Default, PartialEq, Eq, Debug)]
 pub struct MicrofinanceRegister {
     pub(crate) takings_accounts: TakingsAccounts,
-    pub(crate) security_by_loan: CowMap<LoanId, LoanSecurity>,
+    pub(crate) security_by_loan: CowMap<LoanNumber, LoanSecurity>,
     pub(crate) collateral: CowMap<CollateralKey, Collateral>,
     /// The joint-liability groups, by their leader's account.
     pub(crate) joint_liability_groups: CowMap<AccountId, JointLiabilityGroup>,
-    pub(crate) provision_cover_policies: BTreeMap<ProductId, ProvisionCoverPolicy>,
+    pub(crate) provision_cover_policies: BTreeMap<ProductNumber, ProvisionCoverPolicy>,
     /// The payments that were requested on each loan, by id, and whether they were applied.
-    pub(crate) requested_payments: CowMap<(LoanId, u128), (MicrofinanceAction, bool)>,
+    pub(crate) requested_payments: CowMap<(LoanNumber, u128), (MicrofinanceAction, bool)>,
     /// The loans for which day-end must recalculate the provision relief, or retry a rejected refund, at the
     /// start of a day.
-    pub(crate) relief_recalculations: BTreeSet<(Day, LoanId)>,
+    pub(crate) relief_recalculations: BTreeSet<(Day, LoanNumber)>,
     /// The paying party and the amount of each ordinary loan event that a guarantee or group call caused, by event
     /// id. Used if the event is reversed.
     pub(crate) security_call_repayments: CowMap<u128, (SecurityLink, Money)>,
@@ -64,13 +63,13 @@ pub struct MicrofinanceRegister {
 
     /// One bit for each account slot with a takings loan, so that other transfers need no search.
     takings_account_bitmap: Vec<u64>,
-    pub(crate) takings_loans_by_id: CowMap<LoanId, TakingsLoanKey>,
+    pub(crate) takings_loans_by_id: CowMap<LoanNumber, TakingsLoanKey>,
     /// The takings loans by the day at whose start day-end processes them.
     pub(crate) day_end_schedule: CowSet<(Day, TakingsLoanKey)>,
     /// Each member of a group, with its leader. Concurrent changes on two shards can put a member in two groups.
     pub(crate) group_leaders_by_member: CowSet<(AccountId, AccountId)>,
     /// The loans that each account guarantees.
-    pub(crate) loans_by_guarantor: CowSet<(AccountId, LoanId)>,
+    pub(crate) loans_by_guarantor: CowSet<(AccountId, LoanNumber)>,
 }
 
 impl MicrofinanceRegister {
@@ -150,7 +149,7 @@ impl MicrofinanceRegister {
     /// loan's provision relief, so that the relief never exceeds the provision. Returns the reduction.
     pub(crate) fn reduce_provision_release_by_relief(
         &self,
-        id: LoanId,
+        id: LoanNumber,
         change: &mut Position,
         provision: &dyn Fn() -> Money,
     ) -> Money {
@@ -164,7 +163,7 @@ impl MicrofinanceRegister {
         reduction
     }
 
-    pub(crate) fn reduce_provision_relief(&mut self, id: LoanId, reduction: Money) {
+    pub(crate) fn reduce_provision_relief(&mut self, id: LoanNumber, reduction: Money) {
         if let Some(security) = self.security_by_loan.get_mut(&id) {
             security.provision_relief -= reduction;
         }

@@ -27,11 +27,10 @@
 mod codec;
 
 use crate::cow::CowMap;
-use crate::loan::order::LoanId;
 use crate::quantity::{AccountId, LedgerCode};
 use crate::status::microfinance::MicrofinanceStatus;
+use crate::{LoanNumber, ProductNumber};
 use fen_loans::money::Money;
-use fen_loans::product::ProductId;
 use std::collections::BTreeSet;
 
 /// The way in which a party secures a loan.
@@ -49,21 +48,21 @@ pub(crate) enum SecurityProviderRole {
 /// Identifies one party's security for one loan.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub(crate) struct SecurityLink {
-    pub(crate) loan_id: LoanId,
+    pub(crate) loan_id: LoanNumber,
     pub(crate) provider_account: AccountId,
     pub(crate) role: SecurityProviderRole,
     pub(crate) borrower: AccountId,
-    pub(crate) product_id: ProductId,
+    pub(crate) product_id: ProductNumber,
 }
 
 /// The party, its role and the loan.
-pub(crate) type SecurityCommitmentKey = (AccountId, SecurityProviderRole, LoanId);
+pub(crate) type SecurityCommitmentKey = (AccountId, SecurityProviderRole, LoanNumber);
 
 impl SecurityLink {
     /// Returns the lowest possible link of a loan.
-    pub(crate) const fn first_key_for_loan(loan_id: LoanId) -> Self {
+    pub(crate) const fn first_key_for_loan(loan_id: LoanNumber) -> Self {
         let (provider_account, role) = (AccountId::ZERO, SecurityProviderRole::Guarantor);
-        Self { loan_id, provider_account, role, borrower: AccountId::ZERO, product_id: 0 }
+        Self { loan_id, provider_account, role, borrower: AccountId::ZERO, product_id: ProductNumber::ZERO }
     }
 
     pub(crate) const fn commitment_key(&self) -> SecurityCommitmentKey {
@@ -126,7 +125,7 @@ pub(crate) struct SecurityProviderCommitment {
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(crate) enum SecurityMessagePayload {
     /// Lists the undelivered messages of a loan and of the recipient's account.
-    ListUndelivered(LoanId),
+    ListUndelivered(LoanNumber),
     /// Checks whether the recipient can guarantee or pledge an amount.
     CoverInquiry(SecurityLink, Money),
     /// Checks that no loan of this leader's group is overdue.
@@ -159,7 +158,7 @@ pub struct SecurityMessage {
 
 impl SecurityMessage {
     /// Returns the query for the undelivered messages of the recipient's account and of one of its loans.
-    pub const fn outbox_query(loan_id: LoanId) -> Self {
+    pub const fn outbox_query(loan_id: LoanNumber) -> Self {
         Self { from: AccountId::ZERO, payload: SecurityMessagePayload::ListUndelivered(loan_id) }
     }
 
@@ -201,7 +200,7 @@ impl CrossShardLoanSecurity {
     }
 
     /// Returns the total of a loan's calls that are not collected yet.
-    pub(crate) fn uncollected_calls_total(&self, loan_id: LoanId) -> Money {
+    pub(crate) fn uncollected_calls_total(&self, loan_id: LoanNumber) -> Money {
         let links = self.borrower_side_links.range(SecurityLink::first_key_for_loan(loan_id)..);
         links.take_while(|(link, _)| link.loan_id == loan_id).map(|(_, state)| state.called_uncollected).sum()
     }
@@ -212,12 +211,13 @@ impl CrossShardLoanSecurity {
         party: AccountId,
         role: SecurityProviderRole,
     ) -> impl Iterator<Item = &SecurityProviderCommitment> {
-        let commitments = self.provider_commitments.range((party, role, 0)..=(party, role, LoanId::MAX));
+        let commitments =
+            self.provider_commitments.range((party, role, LoanNumber::ZERO)..=(party, role, LoanNumber::MAX));
         commitments.map(|(_, commitment)| commitment).filter(|one| one.fulfilled_request.amount.is_positive())
     }
 
     /// Queues a report of a guarantee's cover, if the hold with this reference secures a loan on another shard.
-    pub(crate) fn queue_guarantee_cover_report(&mut self, guarantor: AccountId, reference: LoanId) {
+    pub(crate) fn queue_guarantee_cover_report(&mut self, guarantor: AccountId, reference: LoanNumber) {
         let key = (guarantor, SecurityProviderRole::Guarantor, reference);
         if self.provider_commitments.contains_key(&key) {
             self.revalued_commitments.insert(key);

@@ -2,10 +2,9 @@
 
 use super::action::CollateralKind;
 use super::remote::{SecurityLink, SecurityProviderRole};
-use crate::loan::order::LoanId;
 use crate::quantity::AccountId;
+use crate::{LoanNumber, ProductNumber};
 use fen_loans::money::Money;
-use fen_loans::product::ProductId;
 use fen_terms::Day;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -57,7 +56,7 @@ impl Guarantee {
 #[derive(Clone, Default, PartialEq, Eq, Debug)]
 pub(crate) struct LoanSecurity {
     pub(crate) borrower: AccountId,
-    pub(crate) product_id: ProductId,
+    pub(crate) product_id: ProductNumber,
     /// Whether the borrower owed anything after the loan's last change. Only then do its pledges count.
     pub(crate) has_outstanding_debt: bool,
     pub(crate) guarantees: BTreeMap<AccountId, Guarantee>,
@@ -72,7 +71,7 @@ pub(crate) struct LoanSecurity {
 
 impl LoanSecurity {
     /// Returns the links to the guarantors and to the owners of pledged items.
-    pub(crate) fn links(&self, loan_id: LoanId) -> Vec<SecurityLink> {
+    pub(crate) fn links(&self, loan_id: LoanNumber) -> Vec<SecurityLink> {
         let (borrower, product_id) = (self.borrower, self.product_id);
         let guarantors =
             self.guarantees.keys().map(|guarantor| (*guarantor, SecurityProviderRole::Guarantor));
@@ -98,7 +97,7 @@ pub(crate) struct Collateral {
     /// The collateral item's latest valuations, oldest first.
     pub(crate) valuations: Vec<(Day, Money)>,
     /// The loans for which the item is pledged.
-    pub(crate) loans: BTreeSet<LoanId>,
+    pub(crate) loans: BTreeSet<LoanNumber>,
 }
 
 impl Collateral {
@@ -113,5 +112,5 @@ pub(crate) struct JointLiabilityGroup {
     /// The members' accounts, the leader's first.
     pub(crate) members: Vec<AccountId>,
     /// The loans for which the group is liable.
-    pub(crate) loans: BTreeSet<LoanId>,
+    pub(crate) loans: BTreeSet<LoanNumber>,
 }

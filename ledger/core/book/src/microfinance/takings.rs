@@ -6,11 +6,10 @@
 
 use super::amortisation::ExpectedAmortisation;
 use super::terms::{TakingsTerms, divide_rounded};
-use crate::loan::order::LoanId;
+use crate::{LoanNumber, ProductNumber};
 use fen_loans::classes::Classes;
 use fen_loans::control::{Position, Role};
 use fen_loans::money::Money;
-use fen_loans::product::ProductId;
 use fen_terms::{Day, Percent};
 
 /// The repayments of one period.
@@ -40,8 +39,8 @@ impl PeriodRepayments {
 /// A takings loan.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(crate) struct TakingsLoan {
-    pub(crate) id: LoanId,
-    pub(crate) product_id: ProductId,
+    pub(crate) id: LoanNumber,
+    pub(crate) product_id: ProductNumber,
     pub(crate) product_version: u32,
     pub(crate) terms: TakingsTerms,
     pub(crate) disbursed_on: Day,
@@ -77,7 +76,12 @@ fn times_days(amount: Money, days: i32) -> Money {
 
 impl TakingsLoan {
     /// Creates a loan from valid terms.
-    pub(crate) fn new(id: LoanId, product: (ProductId, u32), terms: TakingsTerms, today: Day) -> Self {
+    pub(crate) fn new(
+        id: LoanNumber,
+        product: (ProductNumber, u32),
+        terms: TakingsTerms,
+        today: Day,
+    ) -> Self {
         Self {
             id,
             product_id: product.0,

@@ -2,11 +2,10 @@
 
 use super::action::CollateralKind;
 use super::terms::TakingsTerms;
-use crate::loan::order::LoanId;
 use crate::quantity::{AccountId, LedgerCode};
+use crate::{LoanNumber, ProductNumber};
 use fen_loans::classes::Class;
 use fen_loans::money::Money;
-use fen_loans::product::ProductId;
 use fen_terms::{AnnualCost, Day};
 
 /// The balances and the classification of a takings loan.
@@ -14,11 +13,11 @@ use fen_terms::{AnnualCost, Day};
 #[non_exhaustive]
 pub struct TakingsLoanSummary {
     /// The loan's id.
-    pub id: LoanId,
+    pub id: LoanNumber,
     /// The borrower's account.
     pub account_id: AccountId,
     /// The loan's product.
-    pub product_id: ProductId,
+    pub product_id: ProductNumber,
     /// The loan's currency.
     pub ledger: LedgerCode,
     /// The day of disbursement.
@@ -80,7 +79,7 @@ pub struct TakingsLoanView {
 #[non_exhaustive]
 pub struct GuaranteeView {
     /// The guaranteed loan.
-    pub loan_id: LoanId,
+    pub loan_id: LoanNumber,
     /// The guarantor's account.
     pub guarantor_account_id: AccountId,
     /// The amount originally guaranteed.
@@ -96,7 +95,7 @@ pub struct GuaranteeView {
 #[non_exhaustive]
 pub struct PledgeView {
     /// The loan that the pledge secures.
-    pub loan_id: LoanId,
+    pub loan_id: LoanNumber,
     /// The account of the collateral item's owner.
     pub owner_account_id: AccountId,
     /// The id of the pledged collateral item.
@@ -112,9 +111,9 @@ pub struct PledgeView {
 #[non_exhaustive]
 pub struct LoanSecurityView {
     /// The secured loan.
-    pub loan_id: LoanId,
+    pub loan_id: LoanNumber,
     /// The loan's product.
-    pub product_id: ProductId,
+    pub product_id: ProductNumber,
     /// The borrower's account.
     pub account_id: AccountId,
     /// The loan's currency.

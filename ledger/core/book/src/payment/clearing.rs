@@ -209,6 +209,7 @@ pub fn to_submitted_transfer(record: &Transfer) -> Transfer {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::ProductNumber;
     use fen_loans::control::{Role, control_account};
 
     #[test]
@@ -223,7 +224,7 @@ mod tests {
         }
         for role in Role::ALL {
             for product in [1, 255, u128::from(u64::MAX), u128::MAX - 1] {
-                assert!(!is_clearing(control_account(product, *role)));
+                assert!(!is_clearing(control_account(ProductNumber(product), *role)));
             }
         }
         for other in [

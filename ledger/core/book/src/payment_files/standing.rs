@@ -11,6 +11,7 @@
 //! result, which is in that day's file.
 
 use super::{BatchOperation, BatchStatus};
+use crate::LoanNumber;
 use crate::cow::CowMap;
 use crate::quantity::{AccountId, Amount, BusinessDate, LedgerCode};
 use fen_terms::{Day, Period, PeriodUnit};
@@ -30,7 +31,7 @@ pub struct Instruction {
     /// The payee's account, or zero for a loan repayment.
     pub credit_account_id: AccountId,
     /// The loan to repay, or zero for a transfer.
-    pub loan_id: u128,
+    pub loan_id: LoanNumber,
     /// The amount of each payment. `None` means the loan's amount due.
     pub amount: Option<Amount>,
     /// The currency of the instruction's payments.
@@ -73,7 +74,7 @@ impl Instruction {
     /// Returns whether the instruction fully specifies a transfer of an amount or a repayment.
     fn is_fully_specified(&self) -> bool {
         let is_transfer = !self.debit_account_id.is_zero() && !self.credit_account_id.is_zero();
-        let has_parties = if self.loan_id == 0 {
+        let has_parties = if self.loan_id.is_zero() {
             is_transfer && self.amount.is_some()
         } else {
             self.credit_account_id.is_zero()
@@ -215,6 +216,7 @@ impl StandingInstructions {
 mod tests {
     use super::super::Batches;
     use super::*;
+    use crate::LoanNumber;
     use crate::quantity::Timestamp;
 
     fn parse_business_date(text: &str) -> BusinessDate {
@@ -226,7 +228,7 @@ mod tests {
             name: "RENT".into(),
             debit_account_id: AccountId::new(1),
             credit_account_id: AccountId::new(2),
-            loan_id: 0,
+            loan_id: LoanNumber::ZERO,
             amount: Some(Amount::new(500)),
             ledger: LedgerCode::new(156),
             first_on: parse_business_date("2026-01-31"),
@@ -280,7 +282,7 @@ mod tests {
             BatchStatus::InstructionIncomplete
         );
         assert_eq!(
-            apply(create(Instruction { loan_id: 7, ..sample_rent_instruction() })),
+            apply(create(Instruction { loan_id: LoanNumber(7), ..sample_rent_instruction() })),
             BatchStatus::InstructionIncomplete
         );
         assert_eq!(apply(withdraw("bo")), BatchStatus::NotFound);

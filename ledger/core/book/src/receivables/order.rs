@@ -1,9 +1,9 @@
 //! Operations on receivables: their fields, their rows in the table of [`operations`](crate::operations) and their
 //! log encoding.
 
+use crate::ProductNumber;
 use crate::layout;
 use crate::quantity::{AccountId, Amount};
-use fen_loans::product::ProductId;
 use fen_terms::Day;
 
 /// An operation on one receivable.
@@ -86,7 +86,7 @@ pub struct LatePaymentTerms {
     pub penalty_rate: u32,
     /// The loan product under which the unpaid parts that the bank holds become a loan to the debtor. Zero means
     /// none.
-    pub product_id: ProductId,
+    pub product_id: ProductNumber,
 }
 
 impl LatePaymentTerms {
@@ -176,7 +176,7 @@ impl ReceivableAction {
 
 impl LatePaymentTerms {
     /// The terms of a claim that states none.
-    const NONE: Self = Self { penalty_rate: 0, product_id: 0 };
+    const NONE: Self = Self { penalty_rate: 0, product_id: ProductNumber::ZERO };
 }
 
 layout!(ReceivableOperation { receivable_id, act });

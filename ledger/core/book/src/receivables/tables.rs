@@ -1,6 +1,7 @@
 //! The record types that store receivables.
 
 use super::order::LatePaymentTerms;
+use crate::ProductNumber;
 use crate::pages::{PagedTable, TieredTable, per_page};
 use crate::quantity::{AccountId, LedgerCode};
 use fen_terms::named;
@@ -56,7 +57,7 @@ pub(crate) struct Claim {
     pub(crate) outstanding: u128,
     pub(crate) debtor: AccountId,
     /// The loan product under which the unpaid parts that the bank holds become a loan to the debtor.
-    pub(crate) overdue_loan_product_id: u128,
+    pub(crate) overdue_loan_product_id: ProductNumber,
     pub(crate) ledger: LedgerCode,
     pub(crate) due_on: i32,
     pub(crate) confirmed_on: i32,

@@ -1,15 +1,13 @@
 //! The borrower's side of a link: sends requests, and repays the loan from the payments that are reported.
 
-use crate::Book;
 use crate::context::CommandContext;
-use crate::loan::order::LoanId;
 use crate::microfinance::remote::{
     SecurityLink, SecurityLinkReport, SecurityLinkRequest, SecurityProviderRole,
 };
 use crate::quantity::{AccountId, Timestamp};
+use crate::{Book, LoanNumber, ProductNumber};
 use fen_loans::control::Role;
 use fen_loans::money::Money;
-use fen_loans::product::ProductId;
 
 impl Book {
     /// Returns the amount that a party has guaranteed or pledged, and the part of it that counts now.
@@ -54,7 +52,7 @@ impl Book {
 
     /// Requests a new report from a loan's guarantors on other shards. Their books do not report when the bank collects
     /// other debts from the held funds.
-    pub(crate) fn refresh_remote_guarantees(&mut self, loan_id: LoanId) {
+    pub(crate) fn refresh_remote_guarantees(&mut self, loan_id: LoanNumber) {
         let Some(security) = self.microfinance.security_by_loan.get(&loan_id) else { return };
         for link in security.links(loan_id) {
             if link.role == SecurityProviderRole::Guarantor && !self.is_local_account(link.provider_account) {
@@ -77,8 +75,8 @@ impl Book {
     /// Queues the refund of an amount that a loan event has credited to the clearing account.
     pub(crate) fn queue_remote_refund(
         &mut self,
-        product_id: ProductId,
-        loan_id: LoanId,
+        product_id: ProductNumber,
+        loan_id: LoanNumber,
         payee: AccountId,
         amount: Money,
     ) {
@@ -94,7 +92,7 @@ impl Book {
     }
 
     /// Requests a loan's outstanding refunds again.
-    pub(crate) fn retry_remote_refunds(&mut self, loan_id: LoanId) {
+    pub(crate) fn retry_remote_refunds(&mut self, loan_id: LoanNumber) {
         let links = &self.microfinance.cross_shard_security.borrower_side_links;
         let outstanding: Vec<SecurityLink> = links
             .range(SecurityLink::first_key_for_loan(loan_id)..)

@@ -3,8 +3,8 @@
 //! The two sides are read at different times, the party's last. A party whose sequence number is higher has received another
 //! request in between, and is not compared.
 
+use crate::LoanNumber;
 use crate::agreement::command::AgreementOperation;
-use crate::loan::order::LoanId;
 use crate::microfinance::remote::{
     SecurityLink, SecurityLinkReport, SecurityMessagePayload as Payload, SecurityProviderRole,
 };
@@ -16,7 +16,7 @@ use std::collections::BTreeMap;
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct SecurityDifference {
     /// The loan.
-    pub loan_id: LoanId,
+    pub loan_id: LoanNumber,
     /// The account on the other shard.
     pub party: AccountId,
     /// The kind of difference.

@@ -1,14 +1,13 @@
 //! The checks that precede an operation with parties on other shards. They change nothing.
 
 use super::message_delivery_operation;
-use crate::Book;
 use crate::agreement::command::AgreementOperation;
-use crate::loan::order::LoanId;
 use crate::microfinance::remote::{
     SecurityLink, SecurityLinkRequest, SecurityMessagePayload as Payload, SecurityProviderRole,
 };
 use crate::microfinance::{MicrofinanceAction as Action, MicrofinanceStatus as Status};
 use crate::quantity::{AccountId, Amount};
+use crate::{Book, LoanNumber};
 use fen_loans::money::Money;
 
 /// The inquiries for an operation, each with the party that it concerns.
@@ -66,7 +65,7 @@ impl Book {
     fn guarantee_or_pledge_inquiries(
         &self,
         account: AccountId,
-        loan_id: LoanId,
+        loan_id: LoanNumber,
         party: AccountId,
         role: SecurityProviderRole,
         amount: Amount,
@@ -84,7 +83,7 @@ impl Book {
     fn funds_inquiries(
         &self,
         account: AccountId,
-        loan_id: LoanId,
+        loan_id: LoanNumber,
         parties: &[AccountId],
         role: SecurityProviderRole,
     ) -> SecurityInquiries {
@@ -96,7 +95,7 @@ impl Book {
         Some(parties.iter().map(inquiry).collect())
     }
 
-    fn arrears_inquiries(&self, account: AccountId, loan_id: LoanId) -> SecurityInquiries {
+    fn arrears_inquiries(&self, account: AccountId, loan_id: LoanNumber) -> SecurityInquiries {
         let loan = self.find_securable_loan(account, loan_id).ok().filter(|loan| loan.debt.is_positive())?;
         let leader = self.microfinance.group_leader_of(loan.account_id)?;
         let group = self

@@ -6,16 +6,15 @@ mod inquiries;
 mod party;
 mod recovery;
 
-use crate::Book;
 use crate::agreement::command::{AgreementAction, AgreementOperation};
 use crate::context::CommandContext;
-use crate::loan::order::LoanId;
 use crate::microfinance::remote::{
     SecurityCommitmentKey, SecurityLink, SecurityLinkRequest, SecurityMessagePayload as Payload,
     SecurityProviderRole,
 };
 use crate::microfinance::{MicrofinanceAction as Action, MicrofinanceStatus, SecurityMessage};
 use crate::quantity::{AccountId, BusinessDate, Timestamp};
+use crate::{Book, LoanNumber};
 use std::ops::Range;
 
 /// Builds the operation that delivers a message.
@@ -185,13 +184,18 @@ impl Book {
     }
 
     /// Returns the part of the outbox that an operation on an account and a loan can have added.
-    fn outbox_for_account_and_loan(&self, account: AccountId, loan_id: LoanId) -> Vec<AgreementOperation> {
+    fn outbox_for_account_and_loan(
+        &self,
+        account: AccountId,
+        loan_id: LoanNumber,
+    ) -> Vec<AgreementOperation> {
         let remote = &self.microfinance.cross_shard_security;
         let links = remote.unacknowledged_links.range(SecurityLink::first_key_for_loan(loan_id)..);
         let links = links.take_while(|link| link.loan_id == loan_id);
         let members = remote.outdated_members.range((account, AccountId::ZERO)..);
         let members = members.take_while(|(leader, _)| *leader == account);
-        let pledges = remote.revalued_commitments.range((account, SecurityProviderRole::Guarantor, 0)..);
+        let pledges =
+            remote.revalued_commitments.range((account, SecurityProviderRole::Guarantor, LoanNumber::ZERO)..);
         let pledges = pledges.take_while(|(owner, ..)| *owner == account);
         (links.filter_map(|link| self.security_request_message(link)))
             .chain(members.filter_map(|accounts| self.group_membership_message(*accounts)))

@@ -13,14 +13,13 @@
 
 mod packing;
 
-use crate::Book;
 use crate::account::AccountFlags;
 use crate::home::{Home, ShardSplitSide, Slots, home};
 use crate::index::to_usize;
 use crate::quantity::{AccountId, AccountSlot};
+use crate::{Book, ProductNumber};
 use fen_deposits::{AccrualCalculator, Accrued};
 use fen_loans::money::Money;
-use fen_loans::product::ProductId;
 use fen_loans::unbilled::{ProductUnbilledInterest, UnbilledAccrual};
 use std::collections::BTreeMap;
 
@@ -125,7 +124,7 @@ impl Book {
         }
         let Self { loans, accounts, .. } = self;
         let today = loans.today();
-        let mut moved: BTreeMap<ProductId, ProductUnbilledInterest> = BTreeMap::new();
+        let mut moved: BTreeMap<ProductNumber, ProductUnbilledInterest> = BTreeMap::new();
         for slot in loans.register.slots() {
             let record = *loans.register.record(slot);
             let moves = moving.contains_account(accounts.get(record.account).id);

@@ -16,7 +16,7 @@ use fen_book::loan::order::{LoanAction, Opening};
 use fen_book::loan::product::{Funder, Product, SpecifiedTerms};
 use fen_book::loan::row::RowKind;
 use fen_book::loan::status::LoanStatus;
-use fen_book::{AccountId, Amount, BusinessDate};
+use fen_book::{AccountId, Amount, BusinessDate, ProductNumber};
 use fen_terms::{Amortisation, Day, DayCount, Percent, Period, PeriodUnit, Rate, Rounding, RoundingMode};
 use model::{ModelEvent, ModelEventKind, ModelTerms, RepaymentMethod};
 use proptest::prelude::*;
@@ -90,7 +90,7 @@ fn product(model_terms: &ModelTerms, funders: Vec<Funder>) -> Product {
     let direction =
         if model_terms.allocates_by_component { Direction::Vertical } else { Direction::Horizontal };
     Product {
-        id: MICROLOAN,
+        id: ProductNumber(MICROLOAN),
         ledger: CNY,
         terms: SpecifiedTerms {
             rate: Some(Rate::daily(
@@ -143,7 +143,7 @@ impl Scenario {
         let mut fixture = LoanFixture::new(&product(&model_terms, funders));
         fixture.fund_anna(1_000_000_000_000);
         let opening = Opening {
-            product_id: MICROLOAN,
+            product_id: ProductNumber(MICROLOAN),
             account_id: ANNA,
             amount: Amount::new(u128::try_from(model_terms.principal).unwrap()),
             ..Opening::default()

@@ -11,7 +11,7 @@ use fen_book::microfinance::{MicrofinanceAction as Action, TakingsTerms};
 use fen_book::reversal::reversal_id_after_rejections;
 use fen_book::{
     Account, AccountFlags, AccountId, Amount, Behaviour, Book, BusinessDate, Code, Command, CrossShardFacts,
-    LedgerCode, Prefetch, Reply, Timestamp, Transfer, TransferId,
+    LedgerCode, LoanNumber, Prefetch, ProductNumber, Reply, Timestamp, Transfer, TransferId,
 };
 use fen_terms::{Day, Percent};
 
@@ -47,7 +47,7 @@ pub(super) fn square_loans_example_terms() -> TakingsTerms {
 /// Returns a product that provisions 1, 5, 25, 50 and 100 % by class.
 pub(super) fn product() -> Product {
     let classes = Classes { provision: ["1", "5", "25", "50", "100"].map(percent), ..Classes::default() };
-    Product { id: PRODUCT, ledger: LEDGER, classes, ..Product::default() }
+    Product { id: ProductNumber(PRODUCT), ledger: LEDGER, classes, ..Product::default() }
 }
 
 pub(super) fn reversal(sale: &Transfer, rejected: u64) -> Transfer {
@@ -82,7 +82,7 @@ impl Bank {
             bank.open(AccountId::new(id), AccountFlags::DEBITS_MUST_NOT_EXCEED_CREDITS);
         }
         bank.apply(&Command::Loans(&LoanCommand::PutProduct(Box::new(product)).encode()));
-        assert!(bank.book.loans().product(PRODUCT).is_some(), "the product is valid");
+        assert!(bank.book.loans().product(ProductNumber(PRODUCT)).is_some(), "the product is valid");
         bank.close_days(1);
         bank
     }
@@ -161,7 +161,10 @@ impl Bank {
     }
 
     pub(super) fn disburse(&mut self, account: u128, loan_id: u128, terms: TakingsTerms) -> &'static str {
-        self.submit(account, Action::Disburse { loan_id, product_id: PRODUCT, terms })
+        self.submit(
+            account,
+            Action::Disburse { loan_id: LoanNumber(loan_id), product_id: ProductNumber(PRODUCT), terms },
+        )
     }
 
     /// Returns an account's credits less its debits.
@@ -172,11 +175,11 @@ impl Bank {
 
     /// Returns a control account's debits less its credits.
     pub(super) fn control_account_balance(&self, role: Role) -> i128 {
-        -self.balance(control_account(PRODUCT, role).get())
+        -self.balance(control_account(ProductNumber(PRODUCT), role).get())
     }
 
     pub(super) fn loan(&self, id: u128) -> TakingsLoanSummary {
-        self.book.takings_loans().find(|loan| loan.id == id).unwrap()
+        self.book.takings_loans().find(|loan| loan.id == LoanNumber(id)).unwrap()
     }
 
     /// Returns the amount on hold on an account.

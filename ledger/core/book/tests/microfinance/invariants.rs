@@ -4,6 +4,7 @@
 //! L3 applies to the fixed fee, because no interest accrues. L8 is checked at disbursement.
 
 use super::bank::{Bank, PRODUCT};
+use fen_book::ProductNumber;
 use fen_book::loan::control::Role;
 use fen_book::loan::money::Money;
 use fen_book::microfinance::view::TakingsLoanSummary;
@@ -101,7 +102,7 @@ fn check_new_loan_was_eligible(bank: &Bank, before: &[TakingsLoanSummary], loan:
     let is_refinanced =
         |earlier: &TakingsLoanSummary| earlier.account_id == loan.account_id && earlier.owed.is_positive();
     assert!(!before.iter().any(is_refinanced), "L5: {loan:?}");
-    let band = bank.book.loans().product(PRODUCT).unwrap().amount;
+    let band = bank.book.loans().product(ProductNumber(PRODUCT)).unwrap().amount;
     assert!(!band.is_value_below(loan.amount) && !band.is_value_above(loan.amount), "L6: {loan:?}");
 }
 

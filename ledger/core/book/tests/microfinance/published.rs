@@ -4,7 +4,7 @@ use super::bank::{Bank, CASH, day, percent, product, square_loans_example_terms}
 use fen_book::loan::control::Role;
 use fen_book::loan::money::Money;
 use fen_book::microfinance::{MicrofinanceAction as Action, TakingsTerms};
-use fen_book::{Amount, TransferFlags};
+use fen_book::{Amount, LoanNumber, TransferFlags};
 
 const VENDOR: u128 = 2;
 const LOAN: u128 = 100;
@@ -43,7 +43,7 @@ fn fineract_schedules_for_360_and_365_days() {
         let mut bank = Bank::new(product(), [VENDOR]);
         bank.pay(CASH, VENDOR, 100_000);
         assert_eq!(bank.disburse(VENDOR, LOAN, fineract_example_terms(year_days)), "created");
-        let view = bank.book.takings_loan(LOAN).unwrap();
+        let view = bank.book.takings_loan(LoanNumber(LOAN)).unwrap();
         assert_eq!((view.expected_daily_payment.get(), view.expected_payment_count), (payment, count));
         assert!(year_days != 360 || view.daily_rate == 106_781, "{}", view.daily_rate);
         for number in 1..=count {
@@ -51,7 +51,7 @@ fn fineract_schedules_for_360_and_365_days() {
             let amount = bank.loan(LOAN).owed.get().min(payment);
             assert_eq!(amount, if number == count { last } else { payment });
             let amount = Amount::new(amount.unsigned_abs());
-            let action = Action::Repay { id: u128::from(number), loan_id: LOAN, amount };
+            let action = Action::Repay { id: u128::from(number), loan_id: LoanNumber(LOAN), amount };
             assert_eq!(bank.submit(VENDOR, action), "created");
             if let Some(balance) = balances.get(usize::try_from(number).unwrap() - 1) {
                 assert_eq!(bank.control_account_balance(Role::Principal), *balance);
@@ -76,13 +76,14 @@ fn annual_cost_reflects_the_actual_repayment_rate() {
     for (days_per_payment, halfway, at_end) in [(1, 4_763_u64, 4_763), (2, 2_153, 2_150)] {
         let mut bank = Bank::new(product(), [VENDOR]);
         assert_eq!(bank.disburse(VENDOR, LOAN, fineract_example_terms(360)), "created");
-        let view = bank.book.takings_loan(LOAN).unwrap();
+        let view = bank.book.takings_loan(LoanNumber(LOAN)).unwrap();
         assert_eq!((view.expected_annual_cost.unwrap().hundredths(), view.annual_cost), (4_763, None));
         for number in 1..=200 {
             bank.close_days(days_per_payment);
             bank.pay(CASH, VENDOR, 27_778);
             if number % 100 == 0 {
-                let cost = bank.book.takings_loan(LOAN).unwrap().annual_cost.unwrap().hundredths();
+                let cost =
+                    bank.book.takings_loan(LoanNumber(LOAN)).unwrap().annual_cost.unwrap().hundredths();
                 let expected = if number == 100 { halfway } else { at_end };
                 assert!(cost.abs_diff(expected) <= 1, "{cost} after {number} payments");
             }

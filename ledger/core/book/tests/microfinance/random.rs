@@ -9,7 +9,7 @@ use fen_book::loan::control::Role;
 use fen_book::loan::money::Money;
 use fen_book::loan::product::Product;
 use fen_book::microfinance::{MicrofinanceAction as Action, ProvisionCoverPolicy, TakingsTerms};
-use fen_book::{AccountId, Amount, Transfer, TransferFlags};
+use fen_book::{AccountId, Amount, LoanNumber, ProductNumber, Transfer, TransferFlags};
 
 const WRITE_OFF_DAYS: u16 = 100;
 const AMOUNT_MAX: i128 = 490_000;
@@ -50,7 +50,10 @@ impl VendorSimulation {
             collateral: percent("0"),
             group: percent("0"),
         };
-        assert_eq!(bank.submit(0, Action::SetCoverPolicy { product_id: PRODUCT, policy }), "created");
+        assert_eq!(
+            bank.submit(0, Action::SetCoverPolicy { product_id: ProductNumber(PRODUCT), policy }),
+            "created"
+        );
         Self {
             bank,
             vendors: accounts().map(|account| Vendor { account, ..Vendor::default() }).collect(),
@@ -97,7 +100,8 @@ impl VendorSimulation {
             vendor.loans.push(ModelLoan::new(loan_id, terms, self.bank.today));
             self.bank.pay(vendor.account, vendor.account + GUARANTOR_ACCOUNT_OFFSET, amount);
             let guarantor = AccountId::new(vendor.account + GUARANTOR_ACCOUNT_OFFSET);
-            let action = Action::AddGuarantee { loan_id, guarantor, amount: Amount::new(50_000) };
+            let action =
+                Action::AddGuarantee { loan_id: LoanNumber(loan_id), guarantor, amount: Amount::new(50_000) };
             assert_eq!(self.bank.submit(vendor.account, action), "created");
         }
     }
@@ -157,21 +161,32 @@ impl VendorSimulation {
         let (action, repaid) = match choice {
             0 => {
                 loan.is_written_off = true;
-                bank.submit(vendor.account, Action::WriteOff { loan_id });
+                bank.submit(vendor.account, Action::WriteOff { loan_id: LoanNumber(loan_id) });
                 return;
             }
             1..=3 => {
                 let overdue = if loan.is_written_off { loan.owed() } else { loan.arrears(bank.today).0 };
-                let held = bank.book.loan_security(loan_id).unwrap().guarantees[0].held.get();
+                let held = bank.book.loan_security(LoanNumber(loan_id)).unwrap().guarantees[0].held.get();
                 (
-                    Action::CallGuarantee { id, loan_id, guarantor: AccountId::new(guarantor) },
+                    Action::CallGuarantee {
+                        id,
+                        loan_id: LoanNumber(loan_id),
+                        guarantor: AccountId::new(guarantor),
+                    },
                     overdue.min(held),
                 )
             }
             _ => {
                 let repaid = if amount <= vendor.balance.min(loan.owed()) { amount } else { 0 };
                 vendor.balance -= repaid;
-                (Action::Repay { id, loan_id, amount: Amount::new(amount.unsigned_abs()) }, repaid)
+                (
+                    Action::Repay {
+                        id,
+                        loan_id: LoanNumber(loan_id),
+                        amount: Amount::new(amount.unsigned_abs()),
+                    },
+                    repaid,
+                )
             }
         };
         assert_eq!(bank.submit(vendor.account, action) == "created", repaid > 0);
@@ -206,15 +221,15 @@ impl VendorSimulation {
     fn recover_all_written_off_loans(&mut self) {
         let written_off = self.bank.book.takings_loans().filter(|loan| loan.lost_principal.is_some());
         for loan_id in written_off.map(|loan| loan.id).collect::<Vec<_>>() {
-            let loan = self.bank.loan(loan_id);
+            let loan = self.bank.loan(loan_id.get());
             // This payment is a sale too, and its share may already recover a part.
             self.bank.pay(CASH, loan.account_id.get(), 1_000_000_000);
-            let owed = self.bank.loan(loan_id).owed.get().unsigned_abs();
+            let owed = self.bank.loan(loan_id.get()).owed.get().unsigned_abs();
             for (amount, is_accepted) in [(owed + 1, false), (owed, owed > 0)] {
                 let action = Action::Repay { id: self.bank.next_id(), loan_id, amount: Amount::new(amount) };
                 assert_eq!(self.bank.submit(loan.account_id.get(), action) == "created", is_accepted, "L7");
             }
-            assert_eq!(self.bank.loan(loan_id).recovered, loan.recovered + loan.owed, "L7: {loan:?}");
+            assert_eq!(self.bank.loan(loan_id.get()).recovered, loan.recovered + loan.owed, "L7: {loan:?}");
         }
     }
 
@@ -225,7 +240,7 @@ impl VendorSimulation {
             assert_eq!(self.bank.balance(vendor.account), vendor.balance);
             let mut held = 0;
             for model in &vendor.loans {
-                let security = self.bank.book.loan_security(model.id).unwrap();
+                let security = self.bank.book.loan_security(LoanNumber(model.id)).unwrap();
                 let guarantee = security.guarantees[0];
                 let total = (model.terms.amount.get() + model.terms.fee.get()).cast_signed();
                 let pro_rata = (50_000 * model.owed() + total - 1) / total;

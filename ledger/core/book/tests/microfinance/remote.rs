@@ -13,7 +13,8 @@ use fen_book::microfinance::{CollateralKind, MicrofinanceAction as Action};
 use fen_book::read::security_differences::{SecurityDifferenceKind, find_security_differences};
 use fen_book::restriction::rule::SpendingRule;
 use fen_book::{
-    AccountId, Amount, BusinessDate, Command, LedgerCode, Reply, Transfer, TransferFlags, TransferId,
+    AccountId, Amount, BusinessDate, Command, LedgerCode, LoanNumber, Reply, Transfer, TransferFlags,
+    TransferId,
 };
 
 // Even accounts are in the first book, odd ones in the second.
@@ -153,7 +154,7 @@ impl ShardedTestBooks {
     fn state(&mut self) -> Vec<String> {
         let mut state = Vec::new();
         for (borrower, loan_id) in [(ANNA, LOAN), (DORA, TAKINGS_LOAN_ID)] {
-            let view = self.bank_of_account(borrower).book.loan_security(loan_id).unwrap();
+            let view = self.bank_of_account(borrower).book.loan_security(LoanNumber(loan_id)).unwrap();
             let amounts = [
                 view.principal,
                 view.overdue,
@@ -175,11 +176,15 @@ impl ShardedTestBooks {
 }
 
 fn guarantee(loan_id: u128, guarantor: u128, amount: u128) -> Action {
-    Action::AddGuarantee { loan_id, guarantor: AccountId::new(guarantor), amount: Amount::new(amount) }
+    Action::AddGuarantee {
+        loan_id: LoanNumber(loan_id),
+        guarantor: AccountId::new(guarantor),
+        amount: Amount::new(amount),
+    }
 }
 
 fn call_guarantee_action(id: u128) -> Action {
-    Action::CallGuarantee { id, loan_id: LOAN, guarantor: AccountId::new(BO) }
+    Action::CallGuarantee { id, loan_id: LoanNumber(LOAN), guarantor: AccountId::new(BO) }
 }
 
 /// Returns an operation and its account. `id` is unique, and the other arguments are random.
@@ -193,8 +198,8 @@ fn operation(id: u128, choice: u128, amount: u128) -> (u128, Action) {
     let value = Amount::new(amount);
     match choice {
         0 | 1 => (borrower, guarantee(loan_id, guarantor, amount)),
-        2 => (borrower, Action::ReleaseGuarantee { loan_id, guarantor: party }),
-        3 | 4 => (borrower, Action::CallGuarantee { id, loan_id, guarantor: party }),
+        2 => (borrower, Action::ReleaseGuarantee { loan_id: LoanNumber(loan_id), guarantor: party }),
+        3 | 4 => (borrower, Action::CallGuarantee { id, loan_id: LoanNumber(loan_id), guarantor: party }),
         5 => (
             BO,
             Action::PutCollateral {
@@ -203,12 +208,15 @@ fn operation(id: u128, choice: u128, amount: u128) -> (u128, Action) {
                 value: Amount::new(2 * amount),
             },
         ),
-        6 | 7 => (borrower, Action::PledgeCollateral { loan_id, owner, collateral_id, amount: value }),
-        8 => (borrower, Action::ReleaseCollateral { loan_id, owner, collateral_id }),
+        6 | 7 => (
+            borrower,
+            Action::PledgeCollateral { loan_id: LoanNumber(loan_id), owner, collateral_id, amount: value },
+        ),
+        8 => (borrower, Action::ReleaseCollateral { loan_id: LoanNumber(loan_id), owner, collateral_id }),
         9 => (ANNA, members(&[DORA, 6, 7][..usize::try_from(amount % 4).unwrap()])),
-        10 => (borrower, Action::SecureByGroup { loan_id }),
+        10 => (borrower, Action::SecureByGroup { loan_id: LoanNumber(loan_id) }),
         11 => (7, members(&[6][..usize::try_from(amount % 2).unwrap()])),
-        _ => (borrower, Action::CallGroup { id, loan_id }),
+        _ => (borrower, Action::CallGroup { id, loan_id: LoanNumber(loan_id) }),
     }
 }
 
@@ -295,7 +303,7 @@ fn call_in_flight_is_not_repeated_and_its_surplus_is_refunded() {
     books.deliver_all_messages();
     // The repayment released 6 % of the hold, and the call took the 400.00 that was still overdue.
     assert_eq!(books.balance_and_held_amount(BO), (4_960_000, 336_000));
-    assert_eq!(books.bank_of_account(ANNA).book.loan_security(LOAN).unwrap().overdue.get(), 0);
+    assert_eq!(books.bank_of_account(ANNA).book.loan_security(LoanNumber(LOAN)).unwrap().overdue.get(), 0);
     assert_eq!(books.repay(900_000), "created");
     books.deliver_all_messages();
     books.apply(&request);
@@ -326,7 +334,7 @@ fn reversing_a_called_repayment_refunds_the_guarantor_and_restores_the_hold() {
         books.deliver_all_messages();
         assert_eq!(books.balance_and_held_amount(BO), (5_000_000, 400_000));
         assert_eq!(
-            books.bank_of_account(ANNA).book.loan_security(LOAN).unwrap().guarantees[0]
+            books.bank_of_account(ANNA).book.loan_security(LoanNumber(LOAN)).unwrap().guarantees[0]
                 .paid_by_guarantor
                 .get(),
             0
@@ -354,8 +362,8 @@ fn guarantee_survives_a_split_that_separates_its_parties() {
     books.deliver_all_messages();
     assert_eq!(books.balance_and_held_amount(BO), (4_900_000, 300_000));
     let given = books.bank_of_account(BO).book.account_security(AccountId::new(BO)).unwrap().guarantees;
-    assert_eq!(given, books.bank_of_account(ANNA).book.loan_security(LOAN).unwrap().guarantees);
-    let release = Action::ReleaseGuarantee { loan_id: LOAN, guarantor: AccountId::new(BO) };
+    assert_eq!(given, books.bank_of_account(ANNA).book.loan_security(LoanNumber(LOAN)).unwrap().guarantees);
+    let release = Action::ReleaseGuarantee { loan_id: LoanNumber(LOAN), guarantor: AccountId::new(BO) };
     assert_eq!(books.submit(ANNA, &release), "created");
     books.deliver_all_messages();
     assert_eq!(books.balance_and_held_amount(BO), (4_900_000, 0));

@@ -10,7 +10,7 @@ use fen_book::microfinance::{MicrofinanceAction as Action, TakingsTerms};
 use fen_book::transfer::EXCHANGE_CODE;
 use fen_book::{
     Account, AccountFlags, AccountId, Amount, ChainEnd, Code, Command, CreateTransferStatus, CrossShardFacts,
-    LedgerCode, Reply, Transfer, TransferFlags,
+    LedgerCode, LoanNumber, ProductNumber, Reply, Transfer, TransferFlags,
 };
 
 const VENDOR: u128 = 2;
@@ -122,8 +122,11 @@ fn invalid_loans_and_repayments_are_rejected() {
     assert_eq!(bank.disburse(VENDOR, 101, square_loans_example_terms()), "account_has_a_takings_loan");
     assert_eq!(bank.disburse(3, 101, square_loans_example_terms()), "exceeds_exposure");
     assert_eq!(bank.disburse(4, 101, square_loans_example_terms()), "account_not_found");
-    let unknown_product =
-        Action::Disburse { loan_id: 101, product_id: PRODUCT + 1, terms: square_loans_example_terms() };
+    let unknown_product = Action::Disburse {
+        loan_id: LoanNumber(101),
+        product_id: ProductNumber(PRODUCT + 1),
+        terms: square_loans_example_terms(),
+    };
     assert_eq!(bank.submit(3, unknown_product), "product_not_found");
     for (account, id, amount, status) in [
         (3, 1, 100, "loan_not_found"),
@@ -135,7 +138,10 @@ fn invalid_loans_and_repayments_are_rejected() {
         (VENDOR, 3, 100, "id_already_failed"),
     ] {
         assert_eq!(
-            bank.submit(account, Action::Repay { id, loan_id: LOAN, amount: Amount::new(amount) }),
+            bank.submit(
+                account,
+                Action::Repay { id, loan_id: LoanNumber(LOAN), amount: Amount::new(amount) }
+            ),
             status
         );
     }

@@ -7,7 +7,7 @@ use fen_book::loan::control::Role;
 use fen_book::loan::order::{LoanAction, LoanOperation, Opening};
 use fen_book::loan::product::SpecifiedTerms;
 use fen_book::microfinance::{CollateralKind, MicrofinanceAction as Action, ProvisionCoverPolicy};
-use fen_book::{AccountId, Amount, BusinessDate, Command, Reply};
+use fen_book::{AccountId, Amount, BusinessDate, Command, LoanNumber, ProductNumber, Reply};
 use fen_terms::{Period, PeriodUnit, Rate};
 
 const ANNA: u128 = 2;
@@ -16,7 +16,12 @@ const CHEN: u128 = 4;
 const LOAN: u128 = 100;
 
 pub(super) fn loan_event(bank: &mut Bank, loan_id: u128, act: LoanAction) -> &'static str {
-    let order = LoanOperation { id: bank.next_id(), loan_id, effective_on: BusinessDate::default(), act };
+    let order = LoanOperation {
+        id: bank.next_id(),
+        loan_id: LoanNumber(loan_id),
+        effective_on: BusinessDate::default(),
+        act,
+    };
     let reply = bank.apply(&Command::Loans(&LoanCommand::Orders(vec![order]).encode()));
     let Reply::Loans(LoanReply::Orders(outcomes)) = reply else { panic!("unexpected reply") };
     outcomes[0].status.name()
@@ -27,7 +32,7 @@ pub(super) fn disburse_ordinary(bank: &mut Bank, account: u128, loan_id: u128) -
     let period = Some(Period { unit: PeriodUnit::Day, every: 30 });
     let rate = Some(Rate::annual(percent("0")));
     let opening = Opening {
-        product_id: PRODUCT,
+        product_id: ProductNumber(PRODUCT),
         account_id: AccountId::new(account),
         amount: Amount::new(1_000_000),
         terms: SpecifiedTerms { rate, periods: Some(10), period, ..SpecifiedTerms::default() },
@@ -37,11 +42,15 @@ pub(super) fn disburse_ordinary(bank: &mut Bank, account: u128, loan_id: u128) -
 }
 
 fn guarantee(guarantor: u128, amount: u128) -> Action {
-    Action::AddGuarantee { loan_id: LOAN, guarantor: AccountId::new(guarantor), amount: Amount::new(amount) }
+    Action::AddGuarantee {
+        loan_id: LoanNumber(LOAN),
+        guarantor: AccountId::new(guarantor),
+        amount: Amount::new(amount),
+    }
 }
 
 fn call_guarantee_action(id: u128) -> Action {
-    Action::CallGuarantee { id, loan_id: LOAN, guarantor: AccountId::new(BO) }
+    Action::CallGuarantee { id, loan_id: LoanNumber(LOAN), guarantor: AccountId::new(BO) }
 }
 
 fn put_collateral_action(amount: u128) -> Action {
@@ -50,7 +59,7 @@ fn put_collateral_action(amount: u128) -> Action {
 
 fn pledge(loan_id: u128, amount: u128) -> Action {
     Action::PledgeCollateral {
-        loan_id,
+        loan_id: LoanNumber(loan_id),
         owner: AccountId::new(ANNA),
         collateral_id: 7,
         amount: Amount::new(amount),
@@ -63,7 +72,7 @@ pub(super) fn set_cover_policy_action() -> Action {
         collateral: percent("50"),
         group: percent("20"),
     };
-    Action::SetCoverPolicy { product_id: PRODUCT, policy }
+    Action::SetCoverPolicy { product_id: ProductNumber(PRODUCT), policy }
 }
 
 /// Closes a day and returns the provision.
@@ -147,7 +156,7 @@ fn one_collateral_item_covers_several_loans_up_to_its_value() {
     assert_eq!(close_day_and_get_provision(&mut bank), 16_000, "1 % of 20,000.00 less half of 8,000.00");
     assert_eq!(bank.submit(ANNA, put_collateral_action(400_000)), "created");
     assert_eq!(
-        [LOAN, 101].map(|id| bank.book.loan_security(id).unwrap().secured_amount.get()),
+        [LOAN, 101].map(|id| bank.book.loan_security(LoanNumber(id)).unwrap().secured_amount.get()),
         [300_000, 100_000]
     );
     assert_eq!(close_day_and_get_provision(&mut bank), 18_000);
@@ -157,7 +166,11 @@ fn one_collateral_item_covers_several_loans_up_to_its_value() {
         8_000,
         "the repaid loan leaves the entire value to the other"
     );
-    let release = Action::ReleaseCollateral { loan_id: LOAN, owner: AccountId::new(ANNA), collateral_id: 7 };
+    let release = Action::ReleaseCollateral {
+        loan_id: LoanNumber(LOAN),
+        owner: AccountId::new(ANNA),
+        collateral_id: 7,
+    };
     assert_eq!(
         [release.clone(), release].map(|action| bank.submit(ANNA, action)),
         ["created", "pledge_not_found"]
@@ -180,21 +193,21 @@ fn group_pays_arrears_in_equal_parts_as_far_as_balances_allow() {
     );
     for (account, action, status) in [
         (0, set_cover_policy_action(), "created"),
-        (ANNA, Action::SecureByGroup { loan_id: LOAN }, "group_not_found"),
+        (ANNA, Action::SecureByGroup { loan_id: LoanNumber(LOAN) }, "group_not_found"),
         (BO, group(&[ANNA, 9]), "member_not_found"),
         (BO, group(&[ANNA, CHEN, 5]), "created"),
         (CHEN, group(&[ANNA]), "member_is_in_a_group"),
-        (ANNA, Action::SecureByGroup { loan_id: LOAN }, "created"),
+        (ANNA, Action::SecureByGroup { loan_id: LoanNumber(LOAN) }, "created"),
         (BO, group(&[ANNA, 5]), "group_has_loans"),
     ] {
         assert_eq!(bank.submit(account, action), status);
     }
     assert_eq!(close_day_and_get_provision(&mut bank), 18_000);
     bank.close_days(30);
-    assert_eq!(bank.submit(5, Action::SecureByGroup { loan_id: 101 }), "group_in_arrears");
-    assert_eq!(bank.submit(ANNA, Action::CallGroup { id: 1, loan_id: LOAN }), "created");
+    assert_eq!(bank.submit(5, Action::SecureByGroup { loan_id: LoanNumber(101) }), "group_in_arrears");
+    assert_eq!(bank.submit(ANNA, Action::CallGroup { id: 1, loan_id: LoanNumber(LOAN) }), "created");
     assert_eq!([BO, CHEN, 5].map(|account| bank.balance(account)), [0, 55_000, 1_055_000]);
-    assert_eq!(bank.submit(ANNA, Action::CallGroup { id: 2, loan_id: LOAN }), "nothing_overdue");
+    assert_eq!(bank.submit(ANNA, Action::CallGroup { id: 2, loan_id: LoanNumber(LOAN) }), "nothing_overdue");
     assert_eq!(close_day_and_get_provision(&mut bank), 7_200 + 50_000);
 }
 

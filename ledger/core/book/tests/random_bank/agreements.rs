@@ -14,7 +14,9 @@ use fen_book::receivables::order::{
     LatePaymentTerms, ReceivableAction, ReceivableAssignment, ReceivableOperation,
 };
 use fen_book::restriction::rule::SpendingRule;
-use fen_book::{AccountId, Amount, Behaviour, BusinessDate, Code, Command, LedgerCode, TransferId};
+use fen_book::{
+    AccountId, Amount, Behaviour, BusinessDate, Code, Command, LedgerCode, ProductNumber, TransferId,
+};
 use fen_deposits::{
     AfterMaturity, AnnualRate, Backdated, BalanceRule, Booked, ChangeRule, Compounding, DepositDayCount,
     DepositTerms, EarlyWay, EarlyWithdrawalTerms, InterestPostingSchedule, MaturedOn, MinimumBalance,
@@ -175,7 +177,7 @@ impl Bank {
                 is_elsewhere: self.rng.once_in(9),
                 late: LatePaymentTerms {
                     penalty_rate: self.rng.choose(&[0, 180_000, LatePaymentTerms::PENALTY_RATE_MAX]),
-                    product_id: self.rng.choose(&[0, PRODUCTS[0], PRODUCTS[1], 999]),
+                    product_id: ProductNumber(self.rng.choose(&[0, PRODUCTS[0], PRODUCTS[1], 999])),
                 },
             },
             3..=4 => ReceivableAction::Pass(assignment),

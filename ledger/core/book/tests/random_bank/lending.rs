@@ -14,7 +14,7 @@ use fen_book::loan::order::{
 use fen_book::loan::product::{Funder, LendingLimits, LineKind, Product, SpecifiedTerms};
 use fen_book::loan::status::LoanStatus;
 use fen_book::loan::subsidy::{Compensation, Subsidy};
-use fen_book::{AccountId, Amount, BusinessDate, Command, LedgerCode, Reply};
+use fen_book::{AccountId, Amount, BusinessDate, Command, LedgerCode, LoanNumber, ProductNumber, Reply};
 use fen_terms::{
     Accrual, Amortisation, DayCount, FlatBase, Grace, InterestMethod, LaterDraws, Percent, Period,
     PeriodUnit, Rate, Rounding, RoundingMode, Weekday,
@@ -91,7 +91,7 @@ impl Bank {
         }
         let direction = self.rng.choose(&Direction::ALL);
         let product = Product {
-            id: self.rng.choose(&PRODUCTS),
+            id: ProductNumber(self.rng.choose(&PRODUCTS)),
             ledger: LedgerCode::new(156),
             terms: self.terms(),
             allocation: Allocation::new(&order, direction).unwrap(),
@@ -145,7 +145,7 @@ impl Bank {
     pub(super) fn opening(&mut self) -> Opening {
         let borrower = if self.rng.once_in(3) { self.account() } else { AccountId::new(2) };
         Opening {
-            product_id: self.product(),
+            product_id: ProductNumber(self.product()),
             account_id: borrower,
             amount: self.amount(),
             terms: if self.rng.once_in(20) { self.terms() } else { SpecifiedTerms::default() },
@@ -178,7 +178,7 @@ impl Bank {
     /// Returns the due date of an instalment of some loan, since only those dates can be shifted.
     fn due_date(&mut self) -> BusinessDate {
         let loan = self.rng.choose(&LOANS);
-        let view = self.book.loans().view(loan, self.book.accounts());
+        let view = self.book.loans().view(LoanNumber(loan), self.book.accounts());
         let due: Vec<i32> =
             view.iter().flat_map(|view| view.rows.iter().map(|row| row.due_on.number())).collect();
         if due.is_empty() { self.date() } else { BusinessDate::new(self.rng.choose(&due)) }
@@ -218,7 +218,12 @@ impl Bank {
         let omits_loan_id =
             matches!(loan_action, LoanAction::Reverse { .. } | LoanAction::Waive { forgive: None, .. });
         let loan_id = if omits_loan_id && !self.rng.once_in(9) { 0 } else { self.rng.choose(&LOANS) };
-        LoanOperation { id: self.id(), loan_id, effective_on: self.date(), act: loan_action }
+        LoanOperation {
+            id: self.id(),
+            loan_id: LoanNumber(loan_id),
+            effective_on: self.date(),
+            act: loan_action,
+        }
     }
 
     pub(super) fn send_loan_commands(&mut self) {

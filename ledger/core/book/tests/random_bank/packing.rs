@@ -5,7 +5,7 @@ use super::{ACCOUNTS, Bank};
 use crate::common::InMemoryCheckpoint;
 use fen_book::home::{Home, SLOTS, Slots, home};
 use fen_book::pages::PageSourceError;
-use fen_book::{AccountId, AccountSlot, Book, ShardSplitSide, SpillStorage};
+use fen_book::{AccountId, AccountSlot, Book, LoanNumber, ShardSplitSide, SpillStorage};
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Mutex;
 
@@ -65,7 +65,7 @@ fn query_results(bank: &Bank) -> Vec<String> {
     for id in (11..=15).chain(bank.sent_ids.iter().copied()) {
         results.push(format!(
             "{:?} {}",
-            book.loans().borrower_account(id, accounts),
+            book.loans().borrower_account(LoanNumber(id), accounts),
             book.loans().contains_event(id)
         ));
     }

@@ -17,8 +17,8 @@ use fen_book::loan::product_status::ProductStatus;
 use fen_book::loan::status::LoanStatus;
 use fen_book::loan::view::LoanView;
 use fen_book::{
-    Account, AccountFlags, AccountId, Amount, Book, BusinessDate, Code, Command, LedgerCode, Prefetch, Reply,
-    Timestamp, Transfer, TransferId,
+    Account, AccountFlags, AccountId, Amount, Book, BusinessDate, Code, Command, LedgerCode, LoanNumber,
+    Prefetch, ProductNumber, Reply, Timestamp, Transfer, TransferId,
 };
 use fen_terms::{Amortisation, Day, Percent, Period, PeriodUnit, Rate, RoundingMode};
 
@@ -38,7 +38,7 @@ pub(crate) fn percent(text: &str) -> Percent {
 
 pub(crate) fn microloan() -> Product {
     Product {
-        id: MICROLOAN,
+        id: ProductNumber(MICROLOAN),
         ledger: CNY,
         terms: SpecifiedTerms {
             period: Some(Period { unit: PeriodUnit::Month, every: 1 }),
@@ -149,7 +149,12 @@ impl LoanFixture {
 
     pub(crate) fn apply_action(&mut self, on: &str, action: LoanAction) -> LoanStatus {
         self.next_id += 1;
-        self.submit(LoanOperation { id: self.next_id, loan_id: 1, effective_on: date(on), act: action })
+        self.submit(LoanOperation {
+            id: self.next_id,
+            loan_id: LoanNumber(1),
+            effective_on: date(on),
+            act: action,
+        })
     }
 
     pub(crate) fn lend(&mut self, on: &str, amount: u128) -> LoanStatus {
@@ -190,7 +195,7 @@ impl LoanFixture {
 
     /// Returns the loan as a lookup reports it.
     pub(crate) fn view(&self) -> LoanView {
-        self.book.loans().view(1, self.book.accounts()).unwrap()
+        self.book.loans().view(LoanNumber(1), self.book.accounts()).unwrap()
     }
 
     pub(crate) fn debit_balance(&self, id: AccountId) -> i128 {
@@ -200,13 +205,13 @@ impl LoanFixture {
     }
 
     pub(crate) fn control_balance(&self, role: Role) -> i128 {
-        self.debit_balance(control_account(MICROLOAN, role))
+        self.debit_balance(control_account(ProductNumber(MICROLOAN), role))
     }
 }
 
 pub(crate) fn opening(amount: u128) -> Opening {
     Opening {
-        product_id: MICROLOAN,
+        product_id: ProductNumber(MICROLOAN),
         account_id: ANNA,
         amount: Amount::new(amount),
         terms: SpecifiedTerms {

@@ -23,10 +23,10 @@ mod pricing;
 mod scenario;
 pub(crate) mod steps;
 
-use fen_book::Behaviour;
 use fen_book::loan::event::EventKind;
 use fen_book::loan::pricing::Repricing;
 use fen_book::loan::status::LoanStatus;
+use fen_book::{Behaviour, LoanNumber};
 use fen_json::loan_reply::LoanResponse;
 use fen_terms::{Percent, Rate};
 use invariants::{INVARIANTS, LoanTransition, write_off_is_fully_recoverable};
@@ -87,7 +87,7 @@ impl InvariantCheckedLoan {
 
     fn wait(&mut self, days: i64) {
         let (book, start) = (&self.harness.book, self.harness.today);
-        let quote = book.loans().quote_payoff(LOAN_ID, start.plus_days(days), book.accounts());
+        let quote = book.loans().quote_payoff(LoanNumber(LOAN_ID), start.plus_days(days), book.accounts());
         let paid = self.state.view.paid.total() + self.state.view.overpaid;
         self.harness.wait(days);
         self.check(None);
@@ -157,7 +157,7 @@ impl InvariantCheckedLoan {
         for (invariant, result) in results {
             self.record(invariant, result);
         }
-        let exported = LoanResponse::from_book(&self.harness.book, LOAN_ID).unwrap();
+        let exported = LoanResponse::from_book(&self.harness.book, LoanNumber(LOAN_ID)).unwrap();
         self.record("L1", export::export_matches_general_ledger(&exported, &after, &self.harness.product));
         let book = &self.harness.book;
         let errors = book.loans().audit(book.accounts());

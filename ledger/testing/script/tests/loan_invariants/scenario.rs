@@ -14,7 +14,8 @@ use fen_book::loan::sale::sale_result_account;
 use fen_book::loan::status::LoanStatus;
 use fen_book::loan::view::LoanView;
 use fen_book::{
-    Account, AccountId, Behaviour, Book, BusinessDate, Code, Command, LedgerCode, Prefetch, Reply, Timestamp,
+    Account, AccountId, Behaviour, Book, BusinessDate, Code, Command, LedgerCode, LoanNumber, Prefetch,
+    Reply, Timestamp,
 };
 use fen_json::command::{ExecCommand, parse_command};
 use fen_json::loans::LoanEventRequest;
@@ -207,7 +208,7 @@ impl LoanHarness {
         self.reschedule_preview = None;
         if let LoanAction::Reschedule(change) = orders[0].act {
             self.reschedule_preview =
-                Some(self.book.preview_reschedule(LOAN_ID, change, Some(*effective_on)));
+                Some(self.book.preview_reschedule(LoanNumber(LOAN_ID), change, Some(*effective_on)));
         }
         let orders = LoanCommand::Orders(orders);
         writeln!(self.script, "{words} id=e{} on={effective_on}{}", self.event_count, format_options(&named))
@@ -243,7 +244,7 @@ impl LoanHarness {
     }
 
     pub(crate) fn observe(&self) -> Option<ObservedLoanState> {
-        let view = self.book.loans().view(LOAN_ID, self.book.accounts())?;
+        let view = self.book.loans().view(LoanNumber(LOAN_ID), self.book.accounts())?;
         let mut control_balances = Position::default();
         let balance = |id| {
             let account = self.book.account(id)?;
@@ -257,8 +258,10 @@ impl LoanHarness {
         }
         let sale_gain_or_loss = -balance(sale_result_account(self.product.ledger)).unwrap_or_default();
         let (loans, accounts) = (self.book.loans(), self.book.accounts());
-        let (pricing, loan) =
-            (loans.pricing(LOAN_ID, accounts)?, loans.loan(LOAN_ID, accounts)?.into_owned());
+        let (pricing, loan) = (
+            loans.pricing(LoanNumber(LOAN_ID), accounts)?,
+            loans.loan(LoanNumber(LOAN_ID), accounts)?.into_owned(),
+        );
         Some(ObservedLoanState {
             view,
             control_balances,

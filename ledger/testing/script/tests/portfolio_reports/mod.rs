@@ -8,6 +8,7 @@ mod naive;
 
 use bank::{Bank, query};
 use fen_book::home::{SLOTS, ShardSplitSide, Slots};
+use fen_ledger::LoanNumber;
 use fen_terms::Day;
 use naive::{
     ExpectedLoan, MonthEndLoans, ReportSums, add_expected_month_figures, add_to_report_sum,
@@ -113,7 +114,8 @@ impl RandomLoanHistory {
         let (loan, id) =
             (1 + self.random_below(u64::try_from(self.expected_loans.len()).unwrap()), self.new_id());
         let book = &self.banks[0].book;
-        let payoff = book.loans().view(loan.into(), book.accounts()).map_or(0, |view| view.payoff.get());
+        let payoff =
+            book.loans().view(LoanNumber(loan.into()), book.accounts()).map_or(0, |view| view.payoff.get());
         let mut line = json!({"id": id, "loan_id": loan});
         let (op, fields) = match self.random_below(40) {
             0..=9 => return self.assign_officer_and_branch(loan),

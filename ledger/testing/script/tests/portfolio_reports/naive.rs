@@ -1,9 +1,9 @@
 //! The reports, calculated from their definitions over the loan views that were captured at each month-end.
 
-use fen_book::Book;
 use fen_book::loan::row::RowKind;
 use fen_book::loan::view::{LoanState, LoanView};
 use fen_book::microfinance::view::TakingsLoanSummary;
+use fen_book::{Book, LoanNumber};
 use fen_terms::Day;
 use std::collections::BTreeMap;
 
@@ -78,7 +78,7 @@ fn month_end_from_loan_view(view: &LoanView, first_drawn_on: Day, sold_on: Optio
     let is_open = view.state == LoanState::Active;
     let first_due = view.rows.iter().filter(|row| row.kind != RowKind::Arrears);
     MonthEndLoan {
-        product: view.product_id,
+        product: view.product_id.get(),
         bucket_or_exit_reason,
         days_past_due: view.standing.days_past_due,
         principal: if is_open { view.outstanding.principal.get() } else { 0 },
@@ -98,7 +98,7 @@ fn month_end_from_loan_view(view: &LoanView, first_drawn_on: Day, sold_on: Optio
 
 fn month_end_from_takings_loan(loan: &TakingsLoanSummary) -> MonthEndLoan {
     MonthEndLoan {
-        product: loan.product_id,
+        product: loan.product_id.get(),
         bucket_or_exit_reason: if loan.owed.is_zero() {
             "repaid"
         } else {
@@ -127,9 +127,9 @@ pub(super) type MonthEndLoans = BTreeMap<u128, MonthEndLoan>;
 
 pub(super) fn capture_month_end_loans(book: &Book, known: &BTreeMap<u128, ExpectedLoan>) -> MonthEndLoans {
     let takings: BTreeMap<u128, TakingsLoanSummary> =
-        book.takings_loans().map(|loan| (loan.id, loan)).collect();
+        book.takings_loans().map(|loan| (loan.id.get(), loan)).collect();
     let capture_month_end_loans = |(id, known): (&u128, &ExpectedLoan)| {
-        let loan = match book.loans().view(*id, book.accounts()) {
+        let loan = match book.loans().view(LoanNumber(*id), book.accounts()) {
             Some(view) => month_end_from_loan_view(&view, known.drawn_on, known.sold_on),
             None => month_end_from_takings_loan(&takings[id]),
         };

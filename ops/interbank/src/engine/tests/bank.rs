@@ -10,13 +10,12 @@ use crate::ledger_client::{LedgerCallFuture, LedgerClient};
 use crate::payment::{PaymentParty, PaymentRecord, now_ms, saturating_to_i128, timestamp_from_ms};
 use crate::store::PaymentStore;
 use fen_api::ClientError;
-use fen_book::loan::order::LoanId;
 use fen_book::{
     Account, AccountFilter, AccountId, CreateAccountStatus, CreateTransferStatus, LedgerCode, QueryFilter,
     Timestamp, TimestampedStatus, Transfer, TransferId,
 };
 use fen_connection::Connection;
-use fen_ledger::Ledger;
+use fen_ledger::{Ledger, LoanNumber};
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -138,9 +137,10 @@ impl LedgerClient for FailingLedger {
         self.shards.read(true, self.embedded.query_transfers(filter).unwrap())
     }
 
-    fn lookup_loans<'a>(&'a self, ids: &'a [LoanId]) -> LedgerCallFuture<'a, Vec<Option<String>>> {
-        let loan =
-            |id: &LoanId| self.ledger.loan(*id).unwrap().map(|loan| serde_json::to_string(&loan).unwrap());
+    fn lookup_loans<'a>(&'a self, ids: &'a [LoanNumber]) -> LedgerCallFuture<'a, Vec<Option<String>>> {
+        let loan = |id: &LoanNumber| {
+            self.ledger.loan(*id).unwrap().map(|loan| serde_json::to_string(&loan).unwrap())
+        };
         Box::pin(std::future::ready(Ok(ids.iter().map(loan).collect())))
     }
 
@@ -264,7 +264,7 @@ impl TestSchemeBank {
     }
 
     pub(super) fn loan_json(&self, id: u128) -> Value {
-        serde_json::to_value(self.ledger.ledger.loan(id).unwrap()).unwrap()
+        serde_json::to_value(self.ledger.ledger.loan(LoanNumber(id)).unwrap()).unwrap()
     }
 
     pub(super) fn ledger_write_count(&self) -> usize {

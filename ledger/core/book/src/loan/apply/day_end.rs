@@ -11,7 +11,6 @@
 use super::accrued_interest_change;
 use super::posting::{LoanChangeToPost, SharedTransferFields, TimestampPlacement};
 use super::precalculation::{LOANS_PER_BATCH, PrecalculatedLoan, PrecalculationInputs};
-use crate::Book;
 use crate::bank_ids::{Originator, bank_generated_transfer_id};
 use crate::context::CommandContext;
 use crate::day_end_task::DayEndTask;
@@ -24,11 +23,11 @@ use crate::loan::register::LoanSlot;
 use crate::loan::timestamps::TIMESTAMPS_PER_EVENT;
 use crate::outcome::TimestampedStatus;
 use crate::quantity::{AccountId, BusinessDate, Timestamp};
+use crate::{Book, LoanNumber, ProductNumber};
 use fen_loans::codes::DAY_END_CODE;
 use fen_loans::compact::CompactLoanChange;
 use fen_loans::control::Position;
 use fen_loans::money::Money;
-use fen_loans::product::ProductId;
 use fen_loans::status::LoanStatus;
 use fen_terms::Day;
 use std::collections::BTreeMap;
@@ -177,7 +176,7 @@ impl Book {
         let earned = |versions: &ProductVersions| {
             versions.unbilled_interest.accrued_as_of(day) - versions.unbilled_interest.posted
         };
-        let changes: Vec<(ProductId, Money)> = (self.loans.products.iter())
+        let changes: Vec<(ProductNumber, Money)> = (self.loans.products.iter())
             .map(|(id, versions)| (*id, earned(versions)))
             .filter(|(_, change)| !change.is_zero())
             .collect();
@@ -196,7 +195,7 @@ impl Book {
     /// Posts the aggregate change for all loans of a product.
     fn post_aggregate_product_change(
         &mut self,
-        product_id: ProductId,
+        product_id: ProductNumber,
         control_account_change: &Position,
         day: Day,
         timestamp: &mut Timestamp,
@@ -205,7 +204,7 @@ impl Book {
         let marks = SharedTransferFields {
             first_id: None,
             counted_spending: 0,
-            loan_id: 0,
+            loan_id: LoanNumber::ZERO,
             code: DAY_END_CODE,
             day: day.number(),
         };
@@ -231,7 +230,7 @@ impl Book {
         context: &CommandContext<'_>,
     ) -> usize {
         let slots = self.loans.take_loans_due_for_day_end(day, budget);
-        let mut changes: BTreeMap<ProductId, Position> = BTreeMap::new();
+        let mut changes: BTreeMap<ProductNumber, Position> = BTreeMap::new();
         let inputs = PrecalculationInputs::for_loans(&self.loans, &slots, day);
         PrecalculationInputs::run_with_background_calculation(inputs.as_ref(), |batches| {
             for batch_slots in slots.chunks(LOANS_PER_BATCH) {
@@ -258,12 +257,12 @@ impl Book {
         precalculated: Option<&PrecalculatedLoan>,
         day: Day,
         (timestamp, context): (&mut Timestamp, &CommandContext<'_>),
-        changes: &mut BTreeMap<ProductId, Position>,
+        changes: &mut BTreeMap<ProductNumber, Position>,
     ) {
         self.current_day_end_task = Some(DayEndTask::Loan(slot));
         self.loans.register.current_day_end_slot = Some(slot);
         #[cfg(feature = "fault-injection")]
-        crate::fault_injection::fail_loan_if_injected(self.loans.register.record(slot).id);
+        crate::fault_injection::fail_loan_if_injected(self.loans.register.record(slot).id.get());
         if self.reprice_or_requeue(slot, day, timestamp, context) {
             return;
         }

@@ -25,7 +25,7 @@ impl Book {
         let register = &loans.register;
         let operations = operations.get(..LOANS_PER_PREFETCH).unwrap_or(operations);
         for operation in operations {
-            register.prefetch_index_entry(hash_of(operation.loan_id));
+            register.prefetch_index_entry(hash_of(operation.loan_id.get()));
             register.events.prefetch_index_entry(operation.id);
             journal_tail.prefetch_index_entries(TransferId::new(operation.id));
             if let LoanAction::Disburse(opening) = &operation.act {
@@ -43,7 +43,7 @@ impl Book {
                     accounts.prefetch(slot);
                 }
             } else {
-                *loan = register.likely_slot_for_hash(hash_of(operation.loan_id));
+                *loan = register.likely_slot_for_hash(hash_of(operation.loan_id.get()));
             }
         }
         self.prefetch_loans(&existing.into_iter().flatten());

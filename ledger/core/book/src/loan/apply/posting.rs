@@ -7,7 +7,6 @@
 //! **Invariant.** Both paths write the same records. Builds with debug assertions check every fast-path
 //! posting against the plan of its chain.
 
-use crate::Book;
 use crate::account::{Account, AccountFlags};
 use crate::bank_ids::bank_generated_transfer_id;
 use crate::context::CommandContext;
@@ -16,10 +15,10 @@ use crate::payment::plan::{BalanceEffect, PlanningView, SpendingKind, TransferPl
 use crate::quantity::{AccountSlot, Amount, Code, LedgerCode, Timestamp, TransferId};
 use crate::status::CreateTransferStatus;
 use crate::transfer::{Transfer, TransferFlags};
+use crate::{Book, LoanNumber, ProductNumber};
 use fen_loans::control::{Position, TransferLeg, write_legs_for_change};
 use fen_loans::legacy::write_legs_before_v5;
 use fen_loans::money::Money;
-use fen_loans::product::ProductId;
 use fen_loans::status::LoanStatus;
 
 /// Totals below this value cannot overflow from any posting.
@@ -36,14 +35,14 @@ pub(super) struct SharedTransferFields {
     pub(super) first_id: Option<u128>,
     /// The payer's voluntary payment, recorded in the first transfer. See `payer.rs`.
     pub(super) counted_spending: u64,
-    pub(super) loan_id: u128,
+    pub(super) loan_id: LoanNumber,
     pub(super) code: u16,
     pub(super) day: i32,
 }
 
 /// A loan's change to the control accounts and the external account, which is to be posted.
 pub(super) struct LoanChangeToPost<'a> {
-    pub(super) product_id: ProductId,
+    pub(super) product_id: ProductNumber,
     /// The change to the product's control accounts.
     pub(super) control_account_change: &'a Position,
     /// The external account and the amount debited (positive) or credited (negative).
@@ -220,7 +219,7 @@ impl PostingTransferChain<'_> {
             debit_account_id: book.accounts.get(leg.debit).id,
             credit_account_id: book.accounts.get(leg.credit).id,
             amount: leg.amount.to_amount(),
-            user_data_128: shared_fields.loan_id,
+            user_data_128: shared_fields.loan_id.get(),
             user_data_64: if index == 0 { shared_fields.counted_spending } else { 0 },
             user_data_32: shared_fields.day.cast_unsigned(),
             ledger,

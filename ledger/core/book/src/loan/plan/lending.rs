@@ -3,8 +3,9 @@
 
 use super::limits::{DrawLimitInputs, check_amount_in_product_range};
 use super::{CompactLoanDestination, LoanPlan, LoanPlanner, LoanRegisterUpdate, Status};
+use crate::LoanNumber;
 use crate::loan::loans::Loans;
-use crate::loan::order::{LoanId, LoanOperation, Opening};
+use crate::loan::order::{LoanOperation, Opening};
 use crate::quantity::AccountSlot;
 use fen_loans::compact::{CompactLoan, CompactLoanState};
 use fen_loans::control::Position;
@@ -129,7 +130,7 @@ impl LoanPlanner<'_> {
     }
 
     /// Returns the principal of a loan that counts towards limits.
-    pub(super) fn exposure_of(&self, loan_id: LoanId) -> Money {
+    pub(super) fn exposure_of(&self, loan_id: LoanNumber) -> Money {
         let slot = self.loans.register.slot_of(loan_id);
         slot.map_or(Money::ZERO, |slot| self.loans.register.record(slot).principal_towards_limits())
     }

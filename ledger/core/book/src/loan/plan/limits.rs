@@ -3,6 +3,7 @@
 
 use super::LoanPlanner;
 use super::state::events_through;
+use crate::ProductNumber;
 use crate::bank_ids::Originator;
 use crate::customer::CustomerState;
 use crate::home::customer_id_of;
@@ -11,7 +12,7 @@ use crate::loan::register::BorrowerKey;
 use crate::quantity::AccountId;
 use fen_loans::event::EventKind;
 use fen_loans::money::Money;
-use fen_loans::product::{Product, ProductId};
+use fen_loans::product::Product;
 use fen_loans::record::Loan;
 use fen_loans::row::RowKind;
 use fen_loans::status::LoanStatus as Status;
@@ -114,7 +115,7 @@ impl LoanPlanner<'_> {
     /// Checks the limits that apply at disbursement.
     pub(super) fn check_disbursement_limits(
         &self,
-        product_id: ProductId,
+        product_id: ProductNumber,
         draw: &DrawLimitInputs,
     ) -> Result<(), Status> {
         if self.converts_existing_debt() {

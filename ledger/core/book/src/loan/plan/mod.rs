@@ -16,12 +16,13 @@ use crate::loan::order::{LoanAction, LoanOperation, PaymentDirection, event_kind
 use crate::loan::register::LoanSlot;
 use crate::quantity::{AccountId, AccountSlot, Timestamp};
 use crate::restriction::register::AccountRestrictionRegister;
+use crate::{LoanNumber, ProductNumber};
 use fen_loans::allocation::InAdvance;
 use fen_loans::compact::{CompactLoanChange, CompactLoanState, CompactRepayment, PrecalculatedRepayment};
 use fen_loans::control::{Position, Role, control_account};
 use fen_loans::event::{Event, EventId, EventKind};
 use fen_loans::money::Money;
-use fen_loans::product::{Product, ProductId};
+use fen_loans::product::Product;
 use fen_loans::record::Loan;
 use fen_loans::status::LoanStatus as Status;
 use fen_loans::unbilled::UnbilledAccrual;
@@ -32,7 +33,7 @@ use lending::net_disbursement;
 /// The postings and register updates for an operation.
 pub(crate) struct LoanPlan {
     /// The id of the loan's product.
-    pub(crate) product_id: ProductId,
+    pub(crate) product_id: ProductNumber,
     /// The change to the product's control accounts from the loan's own position.
     pub(crate) control_account_change: Position,
     /// The increase in the product's accrued, unbilled interest.
@@ -170,13 +171,13 @@ impl LoanPlanner<'_> {
     }
 
     fn check_ids_and_duplicates(&self, operation: &LoanOperation) -> Result<(), LoanRejection> {
-        if operation.id == 0 || operation.loan_id == 0 {
+        if operation.id == 0 || operation.loan_id.is_zero() {
             return Err((Status::IdMustNotBeZero, None));
         }
         if self.initiator.may_not_use_id(operation.id) {
             return Err((Status::IdMustNotBeTheBanksOwn, None));
         }
-        if operation.id == u128::MAX || operation.loan_id == u128::MAX {
+        if operation.id == u128::MAX || operation.loan_id == LoanNumber::MAX {
             return Err((Status::IdMustNotBeIntMax, None));
         }
         match self.loans.applied_operation(operation.id, self.accounts) {
@@ -226,7 +227,7 @@ impl LoanPlanner<'_> {
     }
 
     /// Returns the product for a new loan or draw, if it is open for lending.
-    fn product_open_for_lending(&self, id: ProductId) -> Result<&Product, Status> {
+    fn product_open_for_lending(&self, id: ProductNumber) -> Result<&Product, Status> {
         let product = self.loans.product(id).ok_or_else(|| {
             let is_blocked = self.loans.blocked_products.contains(&id);
             if is_blocked { Status::ControlAccountExists } else { Status::ProductNotFound }

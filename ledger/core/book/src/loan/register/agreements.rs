@@ -6,12 +6,13 @@
 //! in checkpoints.
 
 use super::blobs::BlobStore;
+use crate::ProductNumber;
 use crate::behaviour::Behaviour;
 use crate::codec::{FieldReader, FieldWriter};
 use crate::cow::{CowMap, CowVec};
 use fen_loans::compact::CompactLoanTerms;
 use fen_loans::contract::Contract;
-use fen_loans::product::{Product, ProductId, SpecifiedTerms};
+use fen_loans::product::{Product, SpecifiedTerms};
 
 /// The number of recent agreements that are scanned before the index is consulted.
 const RECENT_AGREEMENTS_SCANNED_MAX: usize = 16;
@@ -20,7 +21,7 @@ const RECENT_AGREEMENTS_SCANNED_MAX: usize = 16;
 #[derive(Clone)]
 pub(crate) struct LoanAgreement {
     /// The product id.
-    pub(crate) product_id: ProductId,
+    pub(crate) product_id: ProductNumber,
     /// The product version.
     pub(crate) product_version: u32,
     /// The terms that the loan specifies itself.
@@ -44,13 +45,13 @@ pub(crate) struct InternedLoanAgreements {
 /// Encodes an agreement for a checkpoint. The first behaviour version is omitted, because release 0.1.0 had
 /// no others.
 fn encode_agreement(
-    product_id: ProductId,
+    product_id: ProductNumber,
     version: u32,
     loan_terms: &SpecifiedTerms,
     behaviour: Behaviour,
 ) -> Vec<u8> {
     let mut writer = FieldWriter::default();
-    writer.u128(product_id);
+    writer.put(&product_id);
     writer.u32(version);
     writer.put(loan_terms);
     if behaviour > Behaviour::V1 {
@@ -74,7 +75,7 @@ impl InternedLoanAgreements {
     /// Returns the number of an existing agreement.
     pub(crate) fn find_number(
         &self,
-        product_id: ProductId,
+        product_id: ProductNumber,
         version: u32,
         loan_terms: &SpecifiedTerms,
         behaviour: Behaviour,
@@ -141,7 +142,7 @@ impl InternedLoanAgreements {
     /// Restores the agreements from a checkpoint's blob store. Returns `None` if it is invalid.
     pub(crate) fn restore<'a>(
         blobs: BlobStore,
-        product: impl Fn(ProductId, u32) -> Option<&'a Product>,
+        product: impl Fn(ProductNumber, u32) -> Option<&'a Product>,
     ) -> Option<Self> {
         let mut agreements = Self::default();
         for entry in blobs.entries() {
@@ -150,7 +151,7 @@ impl InternedLoanAgreements {
             let (product_id, version) = (reader.u128()?, reader.u32()?);
             let loan_terms = reader.get()?;
             let behaviour = if reader.is_at_end() { Behaviour::V1 } else { Behaviour::new(reader.u16()?) };
-            let product = product(product_id, version).filter(|_| reader.is_at_end())?;
+            let product = product(ProductNumber(product_id), version).filter(|_| reader.is_at_end())?;
             let contract = product.contract_for_behaviour(&loan_terms, behaviour).ok()?;
             agreements.add(bytes.clone(), product, version, &loan_terms, &contract);
         }

@@ -5,6 +5,7 @@
 //! loans has no list. The lists are derived from the loan records and are not stored in checkpoints.
 
 use super::LoanSlot;
+use crate::ProductNumber;
 use crate::slots::{BulkLoader, DuplicateHashPolicy, LoadedIndex, SlotIndex, StoredIndex, hash_of};
 
 const END_OF_LIST: LoanSlot = LoanSlot::MAX;
@@ -12,7 +13,7 @@ const END_OF_LIST: LoanSlot = LoanSlot::MAX;
 /// A borrower of a product, identified by the product id and the customer.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) struct BorrowerKey {
-    pub(crate) product_id: u128,
+    pub(crate) product_id: ProductNumber,
     pub(crate) customer: u128,
 }
 
@@ -161,6 +162,7 @@ impl OpenLoansByBorrower {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::ProductNumber;
     use crate::restored_index::RestoreIndexBuilder;
 
     fn restore_loans(
@@ -175,7 +177,10 @@ mod tests {
 
     #[test]
     fn a_customer_has_one_list_for_each_product() {
-        let borrower_of = |slot: LoanSlot| BorrowerKey { product_id: u128::from(slot % 2), customer: 5 };
+        let borrower_of = |slot: LoanSlot| BorrowerKey {
+            product_id: crate::ProductNumber(u128::from(slot % 2)),
+            customer: 5,
+        };
         let (mut borrowers, additional) = restore_loans(5, borrower_of);
         assert_eq!(additional, [2, 3, 4]);
         assert!(borrowers.open_loan_slots(borrower_of(1), borrower_of).eq([1, 3]));
@@ -192,7 +197,8 @@ mod tests {
 
     #[test]
     fn borrower_lists_track_added_and_removed_loans() {
-        let borrower_of = |slot: LoanSlot| BorrowerKey { product_id: 7, customer: u128::from(slot % 3) };
+        let borrower_of =
+            |slot: LoanSlot| BorrowerKey { product_id: ProductNumber(7), customer: u128::from(slot % 3) };
         let mut borrowers = OpenLoansByBorrower::default();
         let firsts: Vec<bool> = (0..9).map(|slot| borrowers.add(slot, borrower_of)).collect();
         assert_eq!(firsts, [true, true, true, false, false, false, false, false, false]);
@@ -200,8 +206,9 @@ mod tests {
         additional.sort_unstable();
         assert_eq!(additional, [3, 4, 5, 6, 7, 8]);
         let loans = |borrowers: &OpenLoansByBorrower, customer| {
-            let mut loans: Vec<LoanSlot> =
-                borrowers.open_loan_slots(BorrowerKey { product_id: 7, customer }, borrower_of).collect();
+            let mut loans: Vec<LoanSlot> = borrowers
+                .open_loan_slots(BorrowerKey { product_id: ProductNumber(7), customer }, borrower_of)
+                .collect();
             loans.sort_unstable();
             loans
         };

@@ -33,7 +33,8 @@ pub(crate) use record::{
 };
 pub(crate) use snapshot::{LoanTableRecordCounts, LoanTables};
 
-use super::order::{LoanAction, LoanId, LoanOperation, Opening, event_kind};
+use super::order::{LoanAction, LoanOperation, Opening, event_kind};
+use crate::LoanNumber;
 use crate::accounts::Accounts;
 use crate::behaviour::Behaviour;
 use crate::cow::{CowMap, CowSet};
@@ -119,16 +120,16 @@ impl LoanRegister {
     }
 
     /// Returns a loan's slot, or `None` once the loan has moved to another shard.
-    pub(crate) fn slot_of(&self, id: LoanId) -> Option<LoanSlot> {
+    pub(crate) fn slot_of(&self, id: LoanNumber) -> Option<LoanSlot> {
         self.find_slot(id, false)
     }
 
     /// Returns the slot that a loan has, or had before it moved to another shard.
-    pub(crate) fn find_slot(&self, id: LoanId, has_moved_to_other_shard: bool) -> Option<LoanSlot> {
+    pub(crate) fn find_slot(&self, id: LoanNumber, has_moved_to_other_shard: bool) -> Option<LoanSlot> {
         let is_match = |record: &LoanRecord| {
             record.id == id && record.has_moved_to_other_shard() == has_moved_to_other_shard
         };
-        let hash = hash_of(id);
+        let hash = hash_of(id.get());
         let is_match_at = |slot| is_match(&self.records.read(to_usize(slot)));
         let current = self.current_day_end_slot.filter(|slot| is_match(&self.record(*slot)));
         let found = current.or_else(|| self.index.find(hash, |slot| is_match(&self.record(slot))));
@@ -172,7 +173,7 @@ impl LoanRegister {
     pub(crate) fn add(&mut self, record: LoanRecord, facts: OriginationRecord) -> LoanSlot {
         let slot = u32::try_from(self.records.push(record)).expect("a shard holds fewer than 2^32 loans");
         self.origination_records.push(facts);
-        self.index.insert(hash_of(record.id), slot);
+        self.index.insert(hash_of(record.id.get()), slot);
         slot
     }
 

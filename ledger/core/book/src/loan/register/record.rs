@@ -2,6 +2,7 @@
 //! page by page.
 
 use super::super::order::OriginationData;
+use crate::LoanNumber;
 use crate::behaviour::Behaviour;
 use crate::pages::{TieredTable, per_page};
 use crate::quantity::{AccountSlot, Timestamp};
@@ -38,7 +39,7 @@ fn unpack_event_link(low: u32, high: u8) -> Option<EventSlot> {
 #[derive(Clone, Copy, Default, PartialEq, Eq, Debug, FromBytes, IntoBytes, Immutable, KnownLayout)]
 #[repr(C)]
 pub(crate) struct LoanRecord {
-    pub(crate) id: u128,
+    pub(crate) id: LoanNumber,
     /// In the compact state, the amount disbursed. For an expanded loan, the subsidy that it may claim.
     principal: u64,
     /// The outstanding principal that counts towards limits. In the compact state, this is all outstanding principal.
@@ -90,7 +91,7 @@ fn to_money(minor_units: u64) -> Money {
 
 impl LoanRecord {
     /// Creates the record of a loan without events.
-    pub(crate) fn new(id: u128, account: AccountSlot, agreement_number: u32) -> Self {
+    pub(crate) fn new(id: LoanNumber, account: AccountSlot, agreement_number: u32) -> Self {
         Self {
             id,
             account,
@@ -351,6 +352,7 @@ pub(crate) type EventTable = TieredTable<EventRecord, { per_page::<EventRecord>(
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::LoanNumber;
 
     #[test]
     fn links_address_more_than_four_billion_events() {
@@ -358,7 +360,7 @@ mod tests {
             let mut event = EventRecord::with_previous_event(Some(slot));
             event.set_storage_form(STORAGE_FORM_REPAYMENT);
             assert_eq!((event.previous_slot(), event.storage_form()), (Some(slot), STORAGE_FORM_REPAYMENT));
-            let mut loan = LoanRecord::new(1, AccountSlot::ZERO, 0);
+            let mut loan = LoanRecord::new(LoanNumber(1), AccountSlot::ZERO, 0);
             loan.set_last_event(slot);
             loan.mark_moved_to_other_shard(true);
             loan.set_expanded(Money::ZERO, Day::MIN, Money::ZERO, Behaviour::NEWEST);

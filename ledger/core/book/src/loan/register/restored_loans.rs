@@ -4,6 +4,7 @@
 use super::borrowers::{BorrowerKey, OpenLoansByBorrower};
 use super::record::{EventSlot, LoanRecord};
 use super::{InternedLoanAgreements, LoanSlot};
+use crate::ProductNumber;
 use crate::home::customer_id_of;
 use crate::index::to_usize;
 use crate::quantity::AccountId;
@@ -36,7 +37,7 @@ pub(super) struct RestoredLoansSummary {
 /// The state derived from all loans of a register.
 pub(super) struct DerivedLoanState {
     /// The number of open loans of each product. Subtracting those in `repeat_borrower_loans` gives its borrower count.
-    pub(super) open_loan_count_by_product: BTreeMap<u128, u32>,
+    pub(super) open_loan_count_by_product: BTreeMap<ProductNumber, u32>,
     /// Open loans whose borrower has an earlier open loan of the same product.
     pub(super) repeat_borrower_loans: Vec<LoanSlot>,
     /// The loans without a compact state.

@@ -8,6 +8,7 @@
 
 use super::record::STORAGE_FORM_BLOB;
 use super::{EventRecord, LoanRecord, LoanRegister, LoanSlot};
+use crate::LoanNumber;
 use crate::accounts::Accounts;
 use crate::home::customer_id_of;
 use crate::index::to_usize;
@@ -47,8 +48,8 @@ impl LoanRegister {
 
     /// Returns the slots that the stored index has for a loan id.
     #[inline]
-    pub(super) fn stored_slots_for_loan_id(&self, id: u128) -> impl Iterator<Item = LoanSlot> {
-        to_loan_slots(self.records.stored_id_indexes[INDEX_BY_ID].find_slots(id))
+    pub(super) fn stored_slots_for_loan_id(&self, id: LoanNumber) -> impl Iterator<Item = LoanSlot> {
+        to_loan_slots(self.records.stored_id_indexes[INDEX_BY_ID].find_slots(id.get()))
     }
 
     /// Returns an account's loans that have not moved to another shard, in order of creation.
@@ -92,7 +93,7 @@ impl LoanRegister {
         let (mut by_id, mut by_account) = (Vec::new(), Vec::new());
         for index in self.records.indexed_slot_count..opened {
             let (record, slot) = (self.records.read(index), u64::from(to_slot(index)));
-            by_id.push((record.id, slot));
+            by_id.push((record.id.get(), slot));
             by_account.push((u128::from(record.account.get()), slot));
         }
         self.records.stored_id_indexes[INDEX_BY_ID].insert(by_id);
@@ -168,7 +169,7 @@ impl Loans {
                 && self.last_command_timestamp(to_slot(slot)) <= month_ends_recorded_through
         });
         for (index, record) in self.register.records.evict(&slots) {
-            let (hash, slot) = (hash_of(record.id), to_slot(index));
+            let (hash, slot) = (hash_of(record.id.get()), to_slot(index));
             self.register.index.remove_if_present(hash, slot);
             self.register.expanded_loans.remove(&slot);
         }

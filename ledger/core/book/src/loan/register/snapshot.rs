@@ -10,6 +10,7 @@ use super::{
     BlobStore, EventTable, InternedLoanAgreements, LoanDayEndSchedule, LoanEventStore, LoanRegister,
     LoanSlot, LoanTable, OriginationTable, borrower_of,
 };
+use crate::ProductNumber;
 use crate::accounts::Accounts;
 use crate::bank_ids::HighestIds;
 use crate::codec::{FieldReader, FieldWriter};
@@ -112,7 +113,7 @@ impl LoanTables {
             if u64::from(slot) >= self.counts.loans {
                 return;
             }
-            self.loan_index_builder.add(record.id, slot);
+            self.loan_index_builder.add(record.id.get(), slot);
             self.summary.add(slot, record, self.counts.terms_blob_blocks);
             if let Some(day) = record.next_processing_day() {
                 self.day_end_schedule.schedule(day, slot);
@@ -220,7 +221,7 @@ impl LoanRegister {
     /// Returns `None` if a record is invalid.
     fn restore(
         tables: LoanTables,
-        products: &BTreeMap<u128, ProductVersions>,
+        products: &BTreeMap<ProductNumber, ProductVersions>,
         accounts: &Accounts,
     ) -> Option<(Self, DerivedLoanState)> {
         let LoanTables {
@@ -294,7 +295,7 @@ impl Loans {
             .iter()
             .filter(|(_, product_entry)| !product_entry.unbilled_interest.posted_for_moved_loans.is_zero());
         for (id, product_entry) in with_separate_accruals {
-            writer.u128(*id);
+            writer.u128(id.get());
             writer.put(&product_entry.unbilled_interest.posted_for_moved_loans);
         }
         for (id, product_entry) in &self.products {
@@ -303,7 +304,7 @@ impl Loans {
             {
                 // No product has this id. It marks the next entry as an amount that a party has settled.
                 writer.u128(u128::MAX);
-                writer.u128(*id);
+                writer.u128(id.get());
                 writer.u8(role.number());
                 writer.put(&product_entry.third_party_settlements[*role]);
             }
@@ -342,11 +343,12 @@ impl Loans {
         while !reader.is_at_end() {
             let id = reader.u128()?;
             if id == u128::MAX {
-                let product_entry = loans.products.get_mut(&reader.u128()?)?;
+                let product_entry = loans.products.get_mut(&reader.get()?)?;
                 let role = *Role::ALL.get(usize::from(reader.u8()?))?;
                 product_entry.third_party_settlements[role] = reader.get()?;
             } else {
-                loans.products.get_mut(&id)?.unbilled_interest.posted_for_moved_loans = reader.get()?;
+                loans.products.get_mut(&ProductNumber(id))?.unbilled_interest.posted_for_moved_loans =
+                    reader.get()?;
             }
         }
         Some(loans)

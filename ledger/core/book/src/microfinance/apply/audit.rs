@@ -1,15 +1,14 @@
 //! Adds two items to the portfolio report: loans that are repaid from a share of sales, and the reduction in loss
 //! provisions for secured loans. Reconciles both with the control accounts.
 
-use crate::Book;
 use crate::home::customer_id_of;
 use crate::loan::portfolio::{AGEING_BUCKETS, LoanGroupTotals, Portfolio, ProductPortfolio};
 use crate::loan::register::BorrowerKey;
 use crate::microfinance::view::TakingsLoanSummary;
+use crate::{Book, ProductNumber};
 use fen_loans::classes::Class;
 use fen_loans::control::{Position, Role};
 use fen_loans::money::Money;
-use fen_loans::product::ProductId;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The control accounts that takings loans and provision relief post to.
@@ -73,7 +72,7 @@ fn add_takings_loan(product: &mut ProductPortfolio, loan: &TakingsLoanSummary) {
     }
 }
 
-fn product_portfolio_mut(portfolio: &mut Portfolio, id: ProductId) -> &mut ProductPortfolio {
+fn product_portfolio_mut(portfolio: &mut Portfolio, id: ProductNumber) -> &mut ProductPortfolio {
     let index = portfolio.products.binary_search_by_key(&id, |product| product.product_id);
     &mut portfolio.products[index.expect("a loan's product is in the portfolio")]
 }
@@ -116,7 +115,7 @@ impl Book {
     /// loan register compares the same totals with the control accounts.
     pub fn audit_microfinance(&self) -> Vec<String> {
         let mut errors = Vec::new();
-        let mut sums: BTreeMap<ProductId, Position> = BTreeMap::new();
+        let mut sums: BTreeMap<ProductNumber, Position> = BTreeMap::new();
         for loan in self.microfinance.takings_accounts.values().flat_map(|account| &account.loans) {
             sums.entry(loan.product_id).or_default().add(&loan.ledger_position());
             let mut expected = loan.clone();

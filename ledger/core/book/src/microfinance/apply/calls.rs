@@ -6,15 +6,15 @@
 
 use super::lookups::SecuredLoanSummary;
 use super::{OperationResult, require};
-use crate::Book;
 use crate::bank_ids::{Originator, bank_generated_transfer_id};
 use crate::context::CommandContext;
-use crate::loan::order::{LoanAction, LoanId, LoanOperation};
+use crate::loan::order::{LoanAction, LoanOperation};
 use crate::loan::timestamps::TIMESTAMPS_PER_EVENT;
 use crate::microfinance::MicrofinanceStatus as Status;
 use crate::microfinance::remote::{SecurityLink, SecurityProviderRole};
 use crate::quantity::{AccountId, BusinessDate, Timestamp};
 use crate::status::agreement::AgreementStatus;
+use crate::{Book, LoanNumber};
 use fen_loans::control::{Role, control_account};
 use fen_loans::money::Money;
 use fen_loans::status::LoanStatus;
@@ -58,7 +58,7 @@ impl Book {
     pub(super) fn call_guarantee(
         &mut self,
         account: AccountId,
-        loan_id: LoanId,
+        loan_id: LoanNumber,
         guarantor: AccountId,
         after: Timestamp,
         context: &CommandContext<'_>,
@@ -76,7 +76,7 @@ impl Book {
     pub(super) fn call_group_guarantee(
         &mut self,
         account: AccountId,
-        loan_id: LoanId,
+        loan_id: LoanNumber,
         mut after: Timestamp,
         context: &CommandContext<'_>,
     ) -> OperationResult {

@@ -2,13 +2,12 @@
 //! recalculates the provision relief of the secured loans that have changed.
 
 use super::posting::PostingDetails;
-use crate::Book;
 use crate::day_end_task::DayEndTask;
-use crate::loan::order::LoanId;
 use crate::microfinance::register::TakingsLoanKey;
 use crate::microfinance::security::pro_rata;
 use crate::microfinance::{PROVISION_CODE, TAKINGS_REPAYMENT_CODE};
 use crate::quantity::{AccountSlot, Timestamp};
+use crate::{Book, LoanNumber};
 use fen_loans::control::{Position, Role};
 use fen_loans::money::Money;
 use fen_terms::Day;
@@ -89,7 +88,7 @@ impl Book {
     /// Posts the change in the part of a loan's provision that its cover makes unnecessary.
     fn post_provision_relief(
         &mut self,
-        id: LoanId,
+        id: LoanNumber,
         evaluation_date: Day,
         preceding_timestamp: Timestamp,
     ) -> Timestamp {
@@ -127,7 +126,7 @@ impl Book {
             self.microfinance.unschedule_day_end((slot, index));
         }
         let (borrower, secured) = (self.accounts.get(slot).id, &self.microfinance.security_by_loan);
-        let is_other = |id: &LoanId| secured.get(id).is_none_or(|security| security.borrower != borrower);
+        let is_other = |id: &LoanNumber| secured.get(id).is_none_or(|security| security.borrower != borrower);
         self.microfinance.relief_recalculations.retain(|(_, id)| is_other(id));
     }
 }

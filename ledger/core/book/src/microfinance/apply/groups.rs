@@ -3,13 +3,12 @@
 
 use super::lookups::SecuredLoanSummary;
 use super::{OperationResult, require};
-use crate::Book;
 use crate::home::customer_id_of;
-use crate::loan::order::LoanId;
 use crate::microfinance::MicrofinanceStatus as Status;
 use crate::microfinance::security::JointLiabilityGroup;
 use crate::quantity::{AccountId, LedgerCode};
 use crate::status::agreement::AgreementStatus;
+use crate::{Book, LoanNumber};
 use std::collections::BTreeSet;
 
 impl Book {
@@ -72,7 +71,7 @@ impl Book {
     /// Replaces a group's members, the leader first. Without members, the group is dissolved.
     pub(crate) fn store_group(&mut self, leader: AccountId, members: Vec<AccountId>) {
         let owed = self.unpaid_group_loans(leader).filter(|loan| loan.debt.is_positive());
-        let owed: BTreeSet<LoanId> = owed.map(|loan| loan.id).filter(|_| !members.is_empty()).collect();
+        let owed: BTreeSet<LoanNumber> = owed.map(|loan| loan.id).filter(|_| !members.is_empty()).collect();
         let state = &mut self.microfinance;
         let JointLiabilityGroup { members: previous, mut loans } =
             state.joint_liability_groups.remove(&leader).unwrap_or_default();
@@ -95,7 +94,7 @@ impl Book {
         }
     }
 
-    pub(super) fn secure_by_group(&mut self, account: AccountId, loan_id: LoanId) -> OperationResult {
+    pub(super) fn secure_by_group(&mut self, account: AccountId, loan_id: LoanNumber) -> OperationResult {
         let loan = self.find_securable_loan(account, loan_id)?;
         let leader = self.microfinance.group_leader_of(loan.account_id).ok_or(Status::GroupNotFound)?;
         let is_secured = self

@@ -1,7 +1,5 @@
 //! Reads takings loans and security, for queries and for the operations that depend on them.
 
-use crate::Book;
-use crate::loan::order::LoanId;
 use crate::loan::view::LoanState;
 use crate::microfinance::MicrofinanceRegister;
 use crate::microfinance::register::TakingsLoanKey;
@@ -15,17 +13,17 @@ use crate::microfinance::view::{
     TakingsLoanView,
 };
 use crate::quantity::{AccountId, LedgerCode};
+use crate::{Book, LoanNumber, ProductNumber};
 use fen_loans::classes::Class;
 use fen_loans::control::Role;
 use fen_loans::money::Money;
-use fen_loans::product::ProductId;
 
 /// The properties of a loan of either kind that its security depends on.
 #[derive(Clone, Copy)]
 pub(crate) struct SecuredLoanSummary {
-    pub(crate) id: LoanId,
+    pub(crate) id: LoanNumber,
     pub(crate) account_id: AccountId,
-    pub(crate) product_id: ProductId,
+    pub(crate) product_id: ProductNumber,
     pub(crate) ledger: LedgerCode,
     /// The borrower's debt. Guarantees are released in proportion as it falls. A write-off does not reduce it.
     pub(crate) debt: Money,
@@ -64,14 +62,14 @@ impl Book {
     }
 
     /// Returns the borrower's account for a loan of either kind, even if it has moved to another shard.
-    pub fn borrower_of(&self, id: LoanId) -> Option<AccountId> {
+    pub fn borrower_of(&self, id: LoanNumber) -> Option<AccountId> {
         let takings =
             self.microfinance.takings_loans_by_id.get(&id).map(|(slot, _)| self.accounts.get(*slot).id);
         takings.or_else(|| self.loans.borrower_account(id, &self.accounts))
     }
 
     /// Returns the ids of all takings loans in ascending order, including those that have moved to another shard.
-    pub fn takings_loan_ids(&self) -> impl ExactSizeIterator<Item = LoanId> {
+    pub fn takings_loan_ids(&self) -> impl ExactSizeIterator<Item = LoanNumber> {
         self.microfinance.takings_loans_by_id.keys().copied().collect::<Vec<_>>().into_iter()
     }
 
@@ -113,7 +111,7 @@ impl Book {
     }
 
     /// Returns a takings loan as of the business date.
-    pub fn takings_loan(&self, id: LoanId) -> Option<TakingsLoanView> {
+    pub fn takings_loan(&self, id: LoanNumber) -> Option<TakingsLoanView> {
         let key = *self.microfinance.takings_loans_by_id.get(&id)?;
         let loan = self.microfinance.loan(key);
         Some(TakingsLoanView {
@@ -142,7 +140,7 @@ impl Book {
             .collect()
     }
 
-    pub(crate) fn secured_loan_summary(&self, id: LoanId) -> Option<SecuredLoanSummary> {
+    pub(crate) fn secured_loan_summary(&self, id: LoanNumber) -> Option<SecuredLoanSummary> {
         let Some(key) = self.microfinance.takings_loans_by_id.get(&id) else {
             return self.ordinary_loan_summary(id);
         };
@@ -161,7 +159,7 @@ impl Book {
         })
     }
 
-    fn ordinary_loan_summary(&self, id: LoanId) -> Option<SecuredLoanSummary> {
+    fn ordinary_loan_summary(&self, id: LoanNumber) -> Option<SecuredLoanSummary> {
         let (slot, loan) = (self.loans.register.slot_of(id)?, self.loans.view(id, &self.accounts)?);
         let (debt, overdue) = match (loan.state, loan.given_up) {
             (LoanState::WrittenOff, Some(lost)) => {
@@ -192,12 +190,12 @@ impl Book {
     pub(super) fn locally_held_liability(
         &self,
         guarantor: AccountId,
-        loan_id: LoanId,
+        loan_id: LoanNumber,
         liability: Money,
     ) -> Money {
         let restrictions =
             self.accounts.slot_of(guarantor).and_then(|slot| self.account_restrictions.get(slot));
-        let hold = restrictions.and_then(|restrictions| restrictions.holds.get(&loan_id));
+        let hold = restrictions.and_then(|restrictions| restrictions.holds.get(&loan_id.get()));
         Money::from_minor(hold.map_or(0, |hold| hold.amount.get()).min(liability.to_amount().get()))
     }
 
@@ -205,7 +203,7 @@ impl Book {
     pub(crate) fn local_funded_guarantee_amount(
         &self,
         guarantor: AccountId,
-        loan_id: LoanId,
+        loan_id: LoanNumber,
         liability: Money,
     ) -> Money {
         let held = self.locally_held_liability(guarantor, loan_id, liability);
@@ -217,7 +215,7 @@ impl Book {
     /// Returns the amount that a party on another shard last reported as available.
     fn remote_party_available_amount(
         &self,
-        loan_id: LoanId,
+        loan_id: LoanNumber,
         provider_account: AccountId,
         role: SecurityProviderRole,
     ) -> Option<Money> {
@@ -232,7 +230,7 @@ impl Book {
     pub(super) fn funded_guarantee_amount(
         &self,
         guarantor: AccountId,
-        loan_id: LoanId,
+        loan_id: LoanNumber,
         liability: Money,
     ) -> Money {
         if self.is_local_account(guarantor) {
@@ -244,7 +242,7 @@ impl Book {
     }
 
     /// Returns a loan's cover from guarantees and from collateral.
-    fn guarantee_and_collateral_cover(&self, id: LoanId, security: &LoanSecurity) -> (Money, Money) {
+    fn guarantee_and_collateral_cover(&self, id: LoanNumber, security: &LoanSecurity) -> (Money, Money) {
         let guarantees = security.guarantees.iter();
         let held = guarantees
             .map(|(guarantor, guarantee)| {
@@ -270,7 +268,7 @@ impl Book {
             .min(loan.principal)
     }
 
-    fn guarantee_view(&self, loan_id: LoanId, guarantor: AccountId) -> Option<GuaranteeView> {
+    fn guarantee_view(&self, loan_id: LoanNumber, guarantor: AccountId) -> Option<GuaranteeView> {
         let guarantee = self.microfinance.security_by_loan.get(&loan_id)?.guarantees.get(&guarantor)?;
         Some(GuaranteeView {
             loan_id,
@@ -315,7 +313,7 @@ impl Book {
             })
     }
 
-    fn pledge_view(&self, loan_id: LoanId, key: CollateralKey) -> Option<PledgeView> {
+    fn pledge_view(&self, loan_id: LoanNumber, key: CollateralKey) -> Option<PledgeView> {
         let security = self.microfinance.security_by_loan.get(&loan_id)?;
         let amount = *security.pledges.get(&key)?;
         let covered_amount = if security.has_outstanding_debt {
@@ -332,7 +330,7 @@ impl Book {
     }
 
     /// Returns the security of a loan of either kind, which may be empty, or `None` if there is no such loan.
-    pub fn loan_security(&self, id: LoanId) -> Option<LoanSecurityView> {
+    pub fn loan_security(&self, id: LoanNumber) -> Option<LoanSecurityView> {
         let (loan, unsecured) = (self.secured_loan_summary(id)?, LoanSecurity::default());
         let security = self.microfinance.security_by_loan.get(&id).unwrap_or(&unsecured);
         let (held, pledged) = self.guarantee_and_collateral_cover(id, security);
@@ -356,27 +354,28 @@ impl Book {
     /// Returns the guarantees, the collateral and the group of an account, or `None` if it does not exist.
     pub fn account_security(&self, account_id: AccountId) -> Option<AccountSecurityView> {
         let (state, slot) = (&self.microfinance, self.accounts.slot_of(account_id)?);
-        let own = (account_id, 0)..=(account_id, u128::MAX);
-        let guarantees = state.loans_by_guarantor.range(own.clone());
+        let own = (account_id, LoanNumber::ZERO)..=(account_id, LoanNumber::MAX);
+        let guarantees = state.loans_by_guarantor.range(own);
         let remote = state.cross_shard_security.commitments_of(account_id, SecurityProviderRole::Guarantor);
         let mut guarantees: Vec<GuaranteeView> = (guarantees
             .filter_map(|(_, id)| self.guarantee_view(*id, account_id)))
         .chain(remote.map(|commitment| self.remote_guarantee_view(commitment)))
         .collect();
         guarantees.sort_by_key(|guarantee| guarantee.loan_id);
-        let collateral = state.collateral.range(own).map(|(key, item)| {
-            let local = item.loans.iter().filter_map(|id| self.pledge_view(*id, *key));
-            let mut pledges: Vec<PledgeView> = local.chain(self.remote_pledge_views(*key)).collect();
-            pledges.sort_by_key(|pledge| pledge.loan_id);
-            CollateralView {
-                collateral_id: key.1,
-                kind: item.kind,
-                value: item.latest_valuation(),
-                pledged: state.pledged_amount(*key),
-                valuations: item.valuations.clone(),
-                pledges,
-            }
-        });
+        let collateral =
+            state.collateral.range((account_id, 0)..=(account_id, u128::MAX)).map(|(key, item)| {
+                let local = item.loans.iter().filter_map(|id| self.pledge_view(*id, *key));
+                let mut pledges: Vec<PledgeView> = local.chain(self.remote_pledge_views(*key)).collect();
+                pledges.sort_by_key(|pledge| pledge.loan_id);
+                CollateralView {
+                    collateral_id: key.1,
+                    kind: item.kind,
+                    value: item.latest_valuation(),
+                    pledged: state.pledged_amount(*key),
+                    valuations: item.valuations.clone(),
+                    pledges,
+                }
+            });
         let members = state.group_leader_of(account_id).map(|leader| state.group_members_of(leader).to_vec());
         Some(AccountSecurityView {
             account_id,

@@ -10,11 +10,11 @@ mod sales;
 mod security;
 mod takings;
 
-use crate::Book;
 use crate::context::CommandContext;
 use crate::microfinance::{MicrofinanceAction as Action, MicrofinanceStatus};
 use crate::quantity::{AccountId, BusinessDate, Timestamp};
 use crate::status::agreement::AgreementStatus;
+use crate::{Book, LoanNumber};
 use fen_loans::status::LoanStatus;
 
 /// The result of a microfinance operation. The error is any status other than `Created`, including `Exists`.
@@ -71,7 +71,7 @@ impl Book {
     fn retried_payment_status(
         &self,
         account: AccountId,
-        key: (u128, u128),
+        key: (LoanNumber, u128),
         action: &Action,
     ) -> Option<AgreementStatus> {
         let (first, is_applied) = self.microfinance.requested_payments.get(&key)?;

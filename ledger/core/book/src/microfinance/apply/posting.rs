@@ -1,18 +1,16 @@
 //! Posts changes of takings loans and of provision relief to a product's control accounts.
 
-use crate::Book;
 use crate::account::AccountFlags;
 use crate::bank_ids::bank_generated_transfer_id;
-use crate::loan::order::LoanId;
 use crate::microfinance::register::TakingsLoanKey;
 use crate::microfinance::takings::TakingsLoan;
 use crate::payment::plan::{BalanceEffect, SpendingKind, TransferPlan};
 use crate::quantity::{AccountSlot, Code, Timestamp};
 use crate::restriction::register::AccountRestrictions;
 use crate::transfer::{Transfer, TransferFlags};
+use crate::{Book, LoanNumber, ProductNumber};
 use fen_loans::control::{Position, Role, write_legs_for_change};
 use fen_loans::money::Money;
-use fen_loans::product::ProductId;
 use fen_terms::Day;
 
 /// Totals below this value cannot overflow from any posting.
@@ -57,7 +55,7 @@ impl Book {
     /// the customer's account can take it.
     pub(crate) fn post_to_control_accounts(
         &mut self,
-        (product_id, loan_id): (ProductId, LoanId),
+        (product_id, loan_id): (ProductNumber, LoanNumber),
         change: &Position,
         details: PostingDetails,
     ) -> Timestamp {
@@ -82,7 +80,7 @@ impl Book {
                 debit_account_id: self.accounts.get(leg.debit).id,
                 credit_account_id: self.accounts.get(leg.credit).id,
                 amount: leg.amount.to_amount(),
-                user_data_128: loan_id,
+                user_data_128: loan_id.get(),
                 user_data_32: details.evaluation_date.number().cast_unsigned(),
                 ledger,
                 code: Code::new(details.transfer_code),
@@ -107,7 +105,7 @@ impl Book {
 
     /// Adjusts the posting of an ordinary loan's event for its provision relief. Returns the reduction of the
     /// relief, which [`Book::record_relief_reduction`] records once the event is posted.
-    pub(crate) fn adjust_for_provision_relief(&self, id: LoanId, change: &mut Position) -> Money {
+    pub(crate) fn adjust_for_provision_relief(&self, id: LoanNumber, change: &mut Position) -> Money {
         let provision = || {
             let posted = self
                 .loans
@@ -119,7 +117,12 @@ impl Book {
         self.microfinance.reduce_provision_release_by_relief(id, change, &provision)
     }
 
-    pub(crate) fn record_relief_reduction(&mut self, product_id: ProductId, id: LoanId, reduction: Money) {
+    pub(crate) fn record_relief_reduction(
+        &mut self,
+        product_id: ProductNumber,
+        id: LoanNumber,
+        reduction: Money,
+    ) {
         if reduction.is_zero() {
             return;
         }

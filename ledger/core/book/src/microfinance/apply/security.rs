@@ -3,9 +3,7 @@
 use super::lookups::SecuredLoanSummary;
 use super::takings::require_positive;
 use super::{OperationResult, check_id, require};
-use crate::Book;
 use crate::home::customer_id_of;
-use crate::loan::order::LoanId;
 use crate::microfinance::remote::{SecurityLink, SecurityProviderRole};
 use crate::microfinance::security::{
     Collateral, CollateralKey, Guarantee, LoanSecurity, RETAINED_VALUATIONS_MAX, SECURITIES_PER_LOAN_MAX,
@@ -14,8 +12,8 @@ use crate::microfinance::{CollateralKind, MicrofinanceStatus as Status, Provisio
 use crate::quantity::{AccountId, Amount, LedgerCode};
 use crate::restriction::register::HOLDS_MAX;
 use crate::status::agreement::AgreementStatus;
+use crate::{Book, LoanNumber, ProductNumber};
 use fen_loans::money::Money;
-use fen_loans::product::ProductId;
 use fen_loans::status::LoanStatus;
 use fen_terms::Day;
 use std::collections::BTreeSet;
@@ -25,7 +23,7 @@ impl Book {
     pub(crate) fn find_securable_loan(
         &self,
         account: AccountId,
-        id: LoanId,
+        id: LoanNumber,
     ) -> Result<SecuredLoanSummary, AgreementStatus> {
         let exposure = self.secured_loan_summary(id).filter(|exposure| exposure.account_id == account);
         exposure.ok_or(AgreementStatus::Loan(LoanStatus::LoanNotFound))
@@ -42,7 +40,7 @@ impl Book {
 
     /// Updates a loan's security after any change to the loan.
     #[inline]
-    pub(crate) fn update_security(&mut self, id: LoanId) {
+    pub(crate) fn update_security(&mut self, id: LoanNumber) {
         if self.microfinance.security_by_loan.contains_key(&id) {
             self.update_guarantee_holds(id);
         }
@@ -50,7 +48,7 @@ impl Book {
 
     /// Adjusts the guarantors' holds to the loan's debt, and schedules its provision relief for day-end.
     #[cold]
-    fn update_guarantee_holds(&mut self, id: LoanId) {
+    fn update_guarantee_holds(&mut self, id: LoanNumber) {
         let debt = self.secured_loan_summary(id).map_or(Money::ZERO, |exposure| exposure.debt);
         let Some(security) = self.microfinance.security_by_loan.get_mut(&id) else { return };
         let was_owed = core::mem::replace(&mut security.has_outstanding_debt, debt.is_positive());
@@ -84,7 +82,7 @@ impl Book {
     /// Schedules the recalculation of a loan's provision relief for the day-end that starts `day`. Does nothing if
     /// the loan is not secured.
     #[inline]
-    pub(crate) fn schedule_provision_relief(&mut self, id: LoanId, day: Day) {
+    pub(crate) fn schedule_provision_relief(&mut self, id: LoanNumber, day: Day) {
         if self.microfinance.security_by_loan.contains_key(&id) {
             self.microfinance.relief_recalculations.insert((day, id));
         }
@@ -101,16 +99,16 @@ impl Book {
 
     /// Changes a guarantee's hold by a difference, so that a part that the bank released stays released. Does
     /// nothing for a guarantor on another shard.
-    pub(crate) fn adjust_guarantee_hold(&mut self, guarantor: AccountId, loan_id: LoanId, change: Money) {
+    pub(crate) fn adjust_guarantee_hold(&mut self, guarantor: AccountId, loan_id: LoanNumber, change: Money) {
         let Some(slot) = self.accounts.slot_of(guarantor).filter(|_| !change.is_zero()) else { return };
         self.update_account_restrictions(slot, |restrictions| {
-            if restrictions.holds.len() >= HOLDS_MAX && !restrictions.holds.contains_key(&loan_id) {
+            if restrictions.holds.len() >= HOLDS_MAX && !restrictions.holds.contains_key(&loan_id.get()) {
                 return;
             }
-            let hold = restrictions.holds.entry(loan_id).or_default();
+            let hold = restrictions.holds.entry(loan_id.get()).or_default();
             hold.amount = Amount::new(hold.amount.get().saturating_add_signed(change.get()));
             if hold.amount.is_zero() {
-                restrictions.holds.remove(&loan_id);
+                restrictions.holds.remove(&loan_id.get());
             }
         });
     }
@@ -128,7 +126,9 @@ impl Book {
         let holds = self.account_restrictions.get(slot).map(|restrictions| &restrictions.holds);
         if customer_id_of(link.provider_account) == customer_id_of(link.borrower) {
             Err(Status::GuarantorIsTheBorrower)
-        } else if holds.is_some_and(|holds| holds.len() >= HOLDS_MAX || holds.contains_key(&link.loan_id)) {
+        } else if holds
+            .is_some_and(|holds| holds.len() >= HOLDS_MAX || holds.contains_key(&link.loan_id.get()))
+        {
             Err(Status::GuarantorCannotBeHeld)
         } else if amount > self.unencumbered_balance(slot, Money::ZERO) {
             Err(Status::ExceedsFreeFunds)
@@ -158,7 +158,7 @@ impl Book {
     pub(super) fn add_guarantee(
         &mut self,
         account: AccountId,
-        loan_id: LoanId,
+        loan_id: LoanNumber,
         guarantor: AccountId,
         amount: Amount,
     ) -> OperationResult {
@@ -197,7 +197,7 @@ impl Book {
     pub(super) fn release_guarantee(
         &mut self,
         account: AccountId,
-        loan_id: LoanId,
+        loan_id: LoanNumber,
         guarantor: AccountId,
     ) -> OperationResult {
         let loan = self.find_securable_loan(account, loan_id)?;
@@ -238,7 +238,7 @@ impl Book {
     pub(super) fn pledge_collateral(
         &mut self,
         account: AccountId,
-        loan_id: LoanId,
+        loan_id: LoanNumber,
         key: CollateralKey,
         amount: Amount,
     ) -> OperationResult {
@@ -267,7 +267,7 @@ impl Book {
     pub(super) fn release_collateral(
         &mut self,
         account: AccountId,
-        loan_id: LoanId,
+        loan_id: LoanNumber,
         key: CollateralKey,
     ) -> OperationResult {
         let loan = self.find_securable_loan(account, loan_id)?;
@@ -286,7 +286,7 @@ impl Book {
 
     pub(super) fn set_cover_policy(
         &mut self,
-        product_id: ProductId,
+        product_id: ProductNumber,
         policy: ProvisionCoverPolicy,
     ) -> OperationResult {
         let weights = [policy.guarantee_weight, policy.collateral, policy.group];

@@ -2,11 +2,9 @@
 
 use super::posting::PostingDetails;
 use super::{OperationResult, check_id, require};
-use crate::Book;
 use crate::account::AccountFlags;
 use crate::context::CommandContext;
 use crate::home::{Home, customer_id_of, home};
-use crate::loan::order::LoanId;
 use crate::loan::register::BorrowerKey;
 use crate::microfinance::register::TakingsLoanKey;
 use crate::microfinance::takings::TakingsLoan;
@@ -17,9 +15,10 @@ use crate::microfinance::{
 use crate::payment::plan::{PaymentToCheck, PlanningView};
 use crate::quantity::{AccountId, AccountSlot, Amount, Timestamp};
 use crate::status::agreement::AgreementStatus;
+use crate::{Book, LoanNumber, ProductNumber};
 use fen_loans::control::{Position, Role, control_account};
 use fen_loans::money::Money;
-use fen_loans::product::{Product, ProductId};
+use fen_loans::product::Product;
 use fen_loans::status::LoanStatus;
 use fen_terms::Day;
 use std::collections::BTreeSet;
@@ -50,12 +49,12 @@ impl Book {
     pub(super) fn disburse_takings_loan(
         &mut self,
         account_id: AccountId,
-        loan_id: LoanId,
-        product_id: ProductId,
+        loan_id: LoanNumber,
+        product_id: ProductNumber,
         terms: &TakingsTerms,
         preceding_timestamp: Timestamp,
     ) -> OperationResult {
-        check_id(loan_id)?;
+        check_id(loan_id.get())?;
         if let Some(key) = self.microfinance.takings_loans_by_id.get(&loan_id) {
             let loan = self.microfinance.loan(*key);
             let is_same = (self.accounts.get(key.0).id, loan.product_id, loan.terms)
@@ -152,7 +151,7 @@ impl Book {
     fn find_takings_loan_key(
         &self,
         account: AccountId,
-        loan_id: LoanId,
+        loan_id: LoanNumber,
     ) -> Result<TakingsLoanKey, AgreementStatus> {
         let key = self.microfinance.takings_loans_by_id.get(&loan_id).copied();
         let key = key.filter(|key| self.accounts.slot_of(account) == Some(key.0));
@@ -164,7 +163,7 @@ impl Book {
     pub(super) fn repay_takings_loan(
         &mut self,
         account: AccountId,
-        loan_id: LoanId,
+        loan_id: LoanNumber,
         amount: Amount,
         after: Timestamp,
         context: &CommandContext<'_>,
@@ -216,7 +215,7 @@ impl Book {
     pub(super) fn write_off_takings_loan(
         &mut self,
         account: AccountId,
-        loan_id: LoanId,
+        loan_id: LoanNumber,
         after: Timestamp,
     ) -> OperationResult {
         let key = self.find_takings_loan_key(account, loan_id)?;

@@ -4,7 +4,6 @@
 //! The gateway makes the payments to other shards between two day-end chunks. Until then, their amounts are
 //! not available for other claims, and no further day is closed in the same chunk.
 
-use crate::Book;
 use crate::account::AccountFlags;
 use crate::bank_ids::{Originator, bank_generated_transfer_id};
 use crate::context::CommandContext;
@@ -24,6 +23,7 @@ use crate::receivables::{CLAIM_DUE_PAYMENT_CODE, RECOURSE_CODE};
 use crate::restriction::register::AccountRestrictions;
 use crate::status::CreateTransferStatus;
 use crate::transfer::Transfer;
+use crate::{Book, ProductNumber};
 use fen_loans::control::ROLES;
 use fen_loans::product::SpecifiedTerms;
 use fen_loans::status::LoanStatus;
@@ -222,7 +222,8 @@ impl Book {
     /// Returns the holder and the guarantor of each rejected cross-shard recourse payment to the bank, if the
     /// claim can become a loan.
     fn rejected_recourse_of_bank(&self, claim_index: u32) -> BTreeSet<(AccountId, AccountId)> {
-        let has_product = self.receivables.claim_at(claim_index).overdue_loan_product_id != 0;
+        let has_product =
+            self.receivables.claim_at(claim_index).overdue_loan_product_id != ProductNumber::ZERO;
         if !has_product || !self.behaviour().converts_after_rejected_recourse() {
             return BTreeSet::new();
         }

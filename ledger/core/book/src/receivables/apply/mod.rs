@@ -7,7 +7,6 @@ mod loan_ids;
 mod recovery;
 mod sales;
 
-use crate::Book;
 use crate::context::{CommandContext, CrossShardFacts, PaymentStep};
 use crate::payment::batch::{TransferBatch, run};
 use crate::payment::reversal::reversed_payment_id;
@@ -24,6 +23,7 @@ use crate::receivables::{AMOUNT_MAX, CLAIM_PARTS_MAX};
 use crate::status::CreateTransferStatus;
 use crate::status::agreement::AgreementStatus;
 use crate::status::receivable::ReceivableStatus as Status;
+use crate::{Book, ProductNumber};
 use fen_loans::status::LoanStatus;
 use fen_terms::Day;
 
@@ -246,7 +246,7 @@ impl Book {
             return Err(Status::PenaltyRateOutOfRange);
         }
         let product = self.loans.product(request.late_payment_terms.product_id).map(|product| product.ledger);
-        if request.late_payment_terms.product_id != 0 && product != Some(ledger) {
+        if request.late_payment_terms.product_id != ProductNumber::ZERO && product != Some(ledger) {
             return Err(Status::ProductNotFound);
         }
         if request.due_on < self.business_date_at(timestamp) {

@@ -5,7 +5,7 @@ use super::{
     call_guarantee_action, guarantee, operation, seeded_rng,
 };
 use fen_book::read::security_differences::SecurityDifferenceKind;
-use fen_book::{AccountId, Amount};
+use fen_book::{AccountId, Amount, LoanNumber};
 
 impl ShardedTestBooks {
     /// Replaces a book with an earlier copy, and applies the recovery messages.
@@ -21,7 +21,8 @@ impl ShardedTestBooks {
     /// Asserts that each guarantor's hold is the one that the loan shows, and that all members see the same group.
     fn assert_both_sides_agree(&mut self, context: &str) {
         for (borrower, loan_id, guarantor) in [(ANNA, LOAN, BO), (DORA, TAKINGS_LOAN_ID, CHEN)] {
-            let guarantees = self.bank_of_account(borrower).book.loan_security(loan_id).unwrap().guarantees;
+            let guarantees =
+                self.bank_of_account(borrower).book.loan_security(LoanNumber(loan_id)).unwrap().guarantees;
             let held: i128 = guarantees.iter().map(|one| one.held.get()).sum();
             assert_eq!(self.balance_and_held_amount(guarantor).1, held, "{context}");
         }
