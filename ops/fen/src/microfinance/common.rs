@@ -72,7 +72,7 @@ pub(super) fn send(
 ) -> Result<CommandOutcome, Failure> {
     // A disbursement's `--id` is the id of its loan.
     let id = if let MicrofinanceAction::Disburse { loan_id, .. } = &action {
-        Some(*loan_id)
+        Some(loan_id.get())
     } else {
         action.payment_id()
     };
