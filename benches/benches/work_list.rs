@@ -40,6 +40,7 @@ fn bench_overdue_work_list(criterion: &mut Criterion) {
             days_past_due_min: 1,
             days_past_due_max: u32::MAX,
             principal_min: 0,
+            is_written_off: false,
             sort,
         };
         let first = view.overdue_work_list(&all, overdue, (None, LOANS_PER_PAGE));

@@ -67,7 +67,7 @@ impl std::fmt::Display for TableCell {
 }
 
 /// The columns of a loan row.
-pub const LOAN_COLUMNS: [(&str, ColumnKind); 34] = [
+pub const LOAN_COLUMNS: [(&str, ColumnKind); 38] = [
     ("id", ColumnKind::Text),
     ("account_id", ColumnKind::Text),
     ("product_id", ColumnKind::Text),
@@ -102,6 +102,10 @@ pub const LOAN_COLUMNS: [(&str, ColumnKind); 34] = [
     ("decision", ColumnKind::Text),
     ("collateral", ColumnKind::Text),
     ("owner", ColumnKind::Text),
+    ("waived_principal", ColumnKind::Amount),
+    ("waived_interest", ColumnKind::Amount),
+    ("written_off_principal", ColumnKind::Amount),
+    ("recovered", ColumnKind::Amount),
 ];
 
 /// The columns of an instalment row.
@@ -165,6 +169,9 @@ fn loan_row(loan: &LoanResponse, first_draw: FirstDisbursement) -> Result<Vec<Ta
     let text = |text: &str| TableCell::Text(text.to_owned());
     let optional = |text: &Option<String>| TableCell::Text(text.clone().unwrap_or_default());
     let boolean = |flag: bool| TableCell::Integer(u32::from(flag));
+    let waived = |component: fn(&ComponentAmounts) -> MinorUnits| {
+        amount_cell(MinorUnits(loan.instalments.iter().map(|row| component(&row.waived).0).sum()))
+    };
     let last = loan.instalments.iter().map(|instalment| &instalment.due_on).max();
     let mut cells = vec![
         text(&loan.id),
@@ -197,6 +204,10 @@ fn loan_row(loan: &LoanResponse, first_draw: FirstDisbursement) -> Result<Vec<Ta
         text(&loan.decision),
         text(&loan.collateral),
         optional(&loan.owner),
+        waived(|parts| parts.principal)?,
+        waived(|parts| parts.interest)?,
+        amount_cell(loan.given_up.unwrap_or_default().principal)?,
+        amount_cell(loan.recovered.unwrap_or_default())?,
     ]);
     Ok(cells)
 }

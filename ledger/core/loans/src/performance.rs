@@ -41,6 +41,12 @@ pub struct LoanPerformance {
     pub principal_interest_paid: Money,
     /// Everything that the borrower has paid.
     pub total_paid: Money,
+    /// The amount recovered after a write-off, if `total_paid` does not include it.
+    pub recovered: Money,
+    /// The principal waived before any charge-off.
+    pub forgiven: Money,
+    /// For a loan that was written off or charged off and is still owed, since when it is unpaid, and the amount.
+    pub recoverable: Option<(Day, Money)>,
     /// The principal and interest that fell due for the first time in the requested period.
     pub due_in_period: Money,
     /// For a repaid loan, the principal and interest that were scheduled after the period.
@@ -48,6 +54,11 @@ pub struct LoanPerformance {
 }
 
 impl LoanPerformance {
+    /// Returns all payments, including recoveries.
+    pub fn received(&self) -> Money {
+        self.total_paid + self.recovered
+    }
+
     /// Returns the days past due at the start of a day.
     pub fn days_past_due(&self, as_of: Day) -> u32 {
         self.overdue_since.map_or(0, |since| since.days_until(as_of).max(0).unsigned_abs())
@@ -69,6 +80,20 @@ impl LoanLifecycle<'_> {
         } else {
             LoanPortfolioStatus::Repaid
         }
+    }
+
+    /// Returns the principal that was waived before any charge-off.
+    pub fn forgiven_principal(&self) -> Money {
+        self.forgiven_debt.principal_expensed
+    }
+
+    fn recoverable(&self, as_of: Day) -> Option<(Day, Money)> {
+        let (lost_on, owed) = match self.written_off_on {
+            Some(on) => (on, self.owed_at_write_off - self.recovered),
+            None => (self.charged_off.as_ref()?.on, self.payoff(as_of)),
+        };
+        let unpaid = self.rows.iter().find(|row| !row.is_settled() || row.written_off.total().is_positive());
+        owed.is_positive().then(|| (unpaid.map_or(lost_on, |row| row.due_on.min(lost_on)), owed))
     }
 
     /// Returns the due date of the oldest unsettled row, if the loan is an open asset of the bank.
@@ -124,6 +149,9 @@ impl LoanLifecycle<'_> {
                 self.charged_off.as_ref().map_or(&paid, |before| &before.paid),
             ),
             total_paid: paid.total() + self.overpaid,
+            recovered: self.recovered,
+            forgiven: self.forgiven_principal(),
+            recoverable: self.recoverable(as_of),
             due_in_period: self
                 .originally_due_between(first, left_on.into_iter().flatten().fold(as_of, Day::min)),
             due_after_period,

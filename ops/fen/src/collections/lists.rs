@@ -35,6 +35,9 @@ pub(super) struct WorkListArguments {
     /// Put the largest outstanding principal first.
     #[arg(long)]
     by_amount: bool,
+    /// List the written-off and charged-off loans that are still owed, instead of the open ones.
+    #[arg(long)]
+    written_off: bool,
     #[command(flatten)]
     page: PageArguments,
     #[command(flatten)]
@@ -120,6 +123,7 @@ pub(super) fn list_overdue_loans(arguments: &WorkListArguments, json: bool) -> R
     let books = arguments.books.open()?;
     let mut query = WorkListQuery {
         sort: if arguments.by_amount { WorkListSortOrder::Amount } else { WorkListSortOrder::DaysPastDue },
+        is_written_off: arguments.written_off,
         ..arguments.overdue.to_work_list_query(arguments.page.limit, arguments.page.after)
     };
     if let Some(minimum) = &arguments.amount_min {

@@ -38,7 +38,7 @@ responses! {
         /// The due date of the oldest past-due instalment
         overdue_since: Option<Date> = case.overdue_since.map(Date),
         days_past_due: u32,
-        /// The past-due amount, with fees and penalties
+        /// The past-due amount, with fees and penalties; after a write-off or charge-off, all that is still owed
         overdue: MinorUnits,
         /// The outstanding principal
         principal: MinorUnits,
@@ -102,6 +102,7 @@ impl WorkList {
             days_past_due_min,
             days_past_due_max: query.days_past_due_max.unwrap_or(u32::MAX),
             principal_min,
+            is_written_off: query.is_written_off,
             sort,
         };
         let limit = page_size_or_default(query.limit);

@@ -41,6 +41,8 @@ pub struct WorkListQuery {
     pub days_past_due_max: Option<u32>,
     /// The minimum outstanding principal, in minor units.
     pub principal_min: u64,
+    /// Whether to list the written-off and charged-off loans that are still owed, instead of the open ones.
+    pub is_written_off: bool,
     /// The order.
     pub sort: WorkListSortOrder,
     /// The number of loans per page, or 0 for the default.
@@ -122,6 +124,7 @@ struct Overdue {
     days_min: Option<u32>,
     days_max: Option<u32>,
     amount_min: Option<u64>,
+    written_off: Option<bool>,
     sort: Option<Named<WorkListSortOrder>>,
     limit: Option<u32>,
     after: Option<Cursor>,
@@ -191,6 +194,11 @@ impl ReportRequest for WorkListQuery {
         QueryParameter::new("days_min", Type::U32, "The minimum days past due"),
         QueryParameter::new("days_max", Type::U32, "The maximum days past due"),
         QueryParameter::new("amount_min", Type::Money, "The minimum outstanding principal"),
+        QueryParameter::new(
+            "written_off",
+            Type::Boolean,
+            "Lists the written-off loans that are still owed instead",
+        ),
         QueryParameter::new("sort", Type::Text, "days (the default) or amount; the largest comes first"),
         LIMIT_PARAMETER,
         CURSOR_PARAMETER,
@@ -203,6 +211,7 @@ impl ReportRequest for WorkListQuery {
             days_past_due_min: query.days_min.unwrap_or_default(),
             days_past_due_max: query.days_max,
             principal_min: query.amount_min.unwrap_or_default(),
+            is_written_off: query.written_off.unwrap_or_default(),
             sort: query.sort.unwrap_or_default().0,
             limit: at_most(LOANS_PER_PAGE_MAX, "limit", query.limit)?,
             after_cursor: query.after.map(|cursor| cursor.0),
@@ -219,6 +228,7 @@ impl ReportRequest for WorkListQuery {
             ("after", self.after_cursor.map(|cursor| cursor.to_string())),
         ];
         format_filter_fields(&self.filter, &further)
+            + if self.is_written_off { r#","written_off":true"# } else { "" }
     }
 }
 

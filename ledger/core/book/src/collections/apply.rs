@@ -1,7 +1,7 @@
 //! Connects collections to the book: their operations, their part of day-end, and their queries.
 
 use crate::collections::{AllLoans, CollectionCaseOperation, CollectionCaseRegister, CollectionsView};
-use crate::quantity::{AccountId, Timestamp};
+use crate::quantity::{AccountId, BusinessDate, Timestamp};
 use crate::status::agreement::AgreementStatus;
 use crate::{Book, LoanNumber};
 use fen_terms::Day;
@@ -38,6 +38,14 @@ impl Book {
     pub(crate) fn record_month_end_before_change(&mut self, loan_id: LoanNumber) {
         let (collections, book) = self.collections_mut();
         collections.record_month_end_if_pending(book, loan_id);
+    }
+
+    /// Returns whether closing the days up to `through` would skip standing instructions. They cannot run before the
+    /// book has a business date.
+    pub(crate) fn has_standing_instructions_due(&self, through: BusinessDate) -> bool {
+        self.behaviour().enforces_standing_instructions()
+            && self.loans.business_date.is_some()
+            && self.payment_files().standing_instructions().next_due_date().is_some_and(|day| day <= through)
     }
 
     /// Continues a month-end that an earlier chunk of day-end began. Returns whether it is complete.

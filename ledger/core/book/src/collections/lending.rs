@@ -84,6 +84,28 @@ impl AllLoans<'_> {
         }
     }
 
+    /// Visits each loan that was written off or charged off and is still owed. It also reads retired loans.
+    pub(super) fn for_each_recoverable(self, mut visit: impl FnMut(OpenLoanListEntry)) {
+        let register = &self.loans.register;
+        let expanded = register.served_slots().filter(|slot| !register.record(*slot).is_compact());
+        let takings = self.served_takings_loans().map(LoanLocation::TakingsLoan);
+        for location in expanded.map(LoanLocation::InstalmentLoan).chain(takings) {
+            if self.oldest_unpaid_due_date(location).is_none()
+                && let Some(loan) = self.performance(location)
+                && let Some((oldest_unpaid_due_date, owed)) = loan.recoverable
+            {
+                let (id, principal) = (self.id_and_principal(location).0, loan.principal.min(owed));
+                visit(OpenLoanListEntry { location, id, principal, oldest_unpaid_due_date });
+            }
+        }
+    }
+
+    /// Returns whether a loan that has left the portfolio still takes promises to pay.
+    pub(super) fn is_recoverable(self, loan: LoanLocation) -> bool {
+        self.loans.behaviour.bases_promises_on_debt()
+            && self.performance(loan).is_some_and(|loan| loan.recoverable.is_some())
+    }
+
     /// Returns a loan's id and outstanding principal.
     #[inline]
     pub(super) fn id_and_principal(self, loan: LoanLocation) -> (LoanNumber, Money) {
@@ -145,17 +167,23 @@ pub(super) fn takings_performance(loan: &TakingsLoan, as_of: Day) -> LoanPerform
     };
     let (overdue, days) =
         if portfolio_status == LoanPortfolioStatus::Open { loan.arrears(as_of) } else { (Money::ZERO, 0) };
+    let days_before = |days| as_of.plus_days(i64::from(days).saturating_neg());
     LoanPerformance {
         portfolio_status,
         first_drawn_on: Some(loan.disbursed_on),
         drawn: Money::from_minor(loan.terms.amount.get()),
         principal: loan.principal_before_write_off(),
-        overdue_since: as_of.plus_days(i64::from(days).saturating_neg()).filter(|_| days > 0),
+        overdue_since: days_before(days).filter(|_| days > 0),
         overdue,
         next_due: loan.next_due_date_and_amount(as_of),
         is_restructured: false,
         principal_interest_paid: loan.repaid_at_write_off.unwrap_or(loan.repaid),
         total_paid: loan.repaid,
+        recovered: Money::ZERO,
+        forgiven: Money::ZERO,
+        recoverable: (portfolio_status == LoanPortfolioStatus::WrittenOff
+            && loan.amount_owed().is_positive())
+        .then(|| (days_before(loan.arrears(as_of).1).unwrap_or(as_of), loan.amount_owed())),
         due_in_period: Money::ZERO,
         due_after_period: Money::ZERO,
     }

@@ -42,14 +42,14 @@ named! {
         Collected = 4, "collected";
         /// The principal disbursed.
         Disbursed = 5, "disbursed";
-        /// The principal written off or charged off.
+        /// The principal written off, charged off or forgiven.
         WrittenOff = 6, "written_off";
         /// The principal at the previous month-end. The detail is `16 * from + to`, in [`ROLL_RATE_STATES`].
         Roll = 7, "roll";
         /// The change in a vintage's disbursements. For this and the following measures, the detail is the
         /// vintage's [`month_number`].
         VintageDisbursed = 8, "vintage_disbursed";
-        /// The change in a vintage's write-offs.
+        /// The change in a vintage's write-offs and forgiven principal.
         VintageWrittenOff = 9, "vintage_written_off";
         /// A vintage's outstanding principal.
         VintageOutstanding = 10, "vintage_outstanding";
@@ -124,6 +124,11 @@ impl CollectionCaseRecord {
         self.reported_month != 0 && self.roll_rate_state >= STATE_REPAID
     }
 
+    /// Returns whether the loan was in the portfolio at the last month-end.
+    fn is_in_portfolio(&self) -> bool {
+        self.reported_month != 0 && self.roll_rate_state < STATE_REPAID
+    }
+
     /// Returns whether month-ends can skip the loan until its next event: it has left the portfolio and has not
     /// been reassigned since. After a reassignment, its vintage totals must still move to the new team.
     pub(super) fn needs_no_month_end_reporting(&self) -> bool {
@@ -158,6 +163,14 @@ impl CollectionCaseRecord {
             ..*self
         }
     }
+}
+
+/// The figures of a scheduled loan at a month-end.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct LoanFigures {
+    pub(super) case: CollectionCaseRecord,
+    /// See [`LoanPerformance::forgiven`].
+    pub(super) forgiven: Money,
 }
 
 /// The case record of a takings loan.
@@ -244,12 +257,27 @@ impl ProductTallyWriter<'_> {
                 (loan.due_in_period + loan.due_after_period).get(),
             );
         }
-        if before.reported_month != 0 && !before.has_left_portfolio() {
-            let detail = i32::from(before.roll_rate_state)
-                .saturating_mul(16)
-                .saturating_add(now.roll_rate_state.into());
-            self.add_to_measure(now.team_number, Measure::Roll, detail, 1, before.principal.into());
+        if before.is_in_portfolio() {
+            self.add_roll(now.team_number, before, now.roll_rate_state, 1, before.principal.into());
         }
+    }
+
+    /// Counts the principal forgiven in the month as written off, also in the loan's roll. The loan itself counts
+    /// there if that has closed it.
+    fn add_forgiven_flow(&mut self, before: &LoanFigures, now: &LoanFigures) {
+        let (team, forgiven) = (now.case.team_number, (now.forgiven - before.forgiven).get());
+        self.add_to_measure(team, Measure::WrittenOff, 0, 0, forgiven);
+        if forgiven > 0 && before.case.is_in_portfolio() {
+            let (to, lost) = (now.case.roll_rate_state, forgiven.min(before.case.principal.into()));
+            let loans = i64::from(to == STATE_REPAID);
+            self.add_roll(team, &before.case, to, loans.saturating_neg(), lost.saturating_neg());
+            self.add_roll(team, &before.case, STATE_WRITTEN_OFF, loans, lost);
+        }
+    }
+
+    fn add_roll(&mut self, team: u16, before: &CollectionCaseRecord, to: u16, loans: i64, principal: i128) {
+        let detail = i32::from(before.roll_rate_state).saturating_mul(16).saturating_add(to.into());
+        self.add_to_measure(team, Measure::Roll, detail, loans, principal);
     }
 
     /// Replaces the loan's contribution to its vintage's totals. If the loan was reassigned, the contribution moves
@@ -279,21 +307,35 @@ impl ReportingMonth {
         &self,
         book: AllLoans<'_>,
         slot: LoanSlot,
-        before: &CollectionCaseRecord,
+        before: &LoanFigures,
         tallies: &mut MonthlyLoanTotals,
-    ) -> Option<CollectionCaseRecord> {
+    ) -> Option<LoanFigures> {
         let loans = book.loans;
-        if before.needs_no_month_end_reporting()
+        if before.case.needs_no_month_end_reporting()
             && self.began_at.is_some_and(|began_at| loans.last_command_timestamp(slot) <= began_at)
         {
             return None;
         }
         let loan = loans.performance(slot, (self.first_day, self.end_day_exclusive), book.accounts)?;
-        let has_baseline = before.reported_month != 0
+        let has_baseline = before.case.reported_month != 0
             || loan.first_drawn_on.is_none_or(|day| day >= self.first_day)
             || self.began_at.is_some_and(|began_at| loans.first_command_timestamp(slot) > began_at);
-        let contribution = ProductTallyWriter { tallies, product: loans.register.agreement(slot).product_id };
-        Some(self.tally_loan_performance(contribution, &loan, before, has_baseline))
+        let mut contribution =
+            ProductTallyWriter { tallies, product: loans.register.agreement(slot).product_id };
+        let now = LoanFigures {
+            case: self.tally_loan_performance(&mut contribution, &loan, &before.case, has_baseline),
+            forgiven: if loans.behaviour.reports_forgiven_principal() { loan.forgiven } else { Money::ZERO },
+        };
+        if has_baseline {
+            contribution.add_forgiven_flow(before, &now);
+        }
+        if has_baseline || self.began_at.is_none() {
+            for (case, lost) in [(before.case, -before.forgiven), (now.case, now.forgiven)] {
+                let team = case.team_at_last_month_end;
+                contribution.add_to_measure(team, Measure::VintageWrittenOff, case.vintage, 0, lost.get());
+            }
+        }
+        Some(now)
     }
 
     /// Adds a takings loan to the month's totals, and returns its record with the figures of this month. A
@@ -311,7 +353,7 @@ impl ReportingMonth {
             repaid_plus_overdue = repaid_plus_overdue.max(before.repaid_plus_overdue);
         }
         performance.due_in_period = repaid_plus_overdue - before.repaid_plus_overdue;
-        let contribution = ProductTallyWriter { tallies, product: loan.product_id };
+        let contribution = &mut ProductTallyWriter { tallies, product: loan.product_id };
         TakingsLoanCaseRecord {
             case: self.tally_loan_performance(contribution, &performance, &before.case, true),
             repaid_plus_overdue,
@@ -320,7 +362,7 @@ impl ReportingMonth {
 
     fn tally_loan_performance(
         &self,
-        mut contribution: ProductTallyWriter<'_>,
+        contribution: &mut ProductTallyWriter<'_>,
         loan: &LoanPerformance,
         before: &CollectionCaseRecord,
         has_baseline: bool,

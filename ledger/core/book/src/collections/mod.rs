@@ -5,6 +5,7 @@
 //! |---|---|
 //! | `order` | the operations and their log encoding |
 //! | `lending` | one view of scheduled loans and takings loans |
+//! | `promises` | what counts towards a promise to pay |
 //! | `register` | the state, and its checkpoint form |
 //! | `measures` | what one loan contributes to a month's totals |
 //! | `month_end` | the day-end pass that records those totals |
@@ -21,6 +22,7 @@ mod lending;
 mod measures;
 mod month_end;
 mod order;
+mod promises;
 mod register;
 mod retirement;
 mod view;

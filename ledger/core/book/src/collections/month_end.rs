@@ -6,7 +6,8 @@
 
 use super::lending::{AllLoans, LoanLocation};
 use super::measures::{
-    CollectionCaseRecord, CountAndAmountTally, MonthlyLoanTotals, ReportingMonth, month_number, month_start,
+    CollectionCaseRecord, CountAndAmountTally, LoanFigures, MonthlyLoanTotals, ReportingMonth, month_number,
+    month_start,
 };
 use super::register::{CollectionCaseRegister, MonthEndPass, MonthEndTotalRecord, PromiseState};
 use crate::LoanNumber;
@@ -16,20 +17,20 @@ use fen_loans::performance::LoanPortfolioStatus;
 use fen_terms::Day;
 
 impl MonthEndPass {
-    /// Adds a loan to the totals and returns its new record, unless it is already included or is newer than
+    /// Adds a loan to the totals and returns its new figures, unless it is already included or is newer than
     /// the month.
     pub(super) fn add_loan_to_totals(
         &mut self,
         book: AllLoans<'_>,
         slot: LoanSlot,
-        record: &CollectionCaseRecord,
-    ) -> Option<CollectionCaseRecord> {
-        if record.reported_month == month_number(self.month.first_day)
+        before: &LoanFigures,
+    ) -> Option<LoanFigures> {
+        if before.case.reported_month == month_number(self.month.first_day)
             || book.loans.last_command_timestamp(slot) > self.ended_at
         {
             return None;
         }
-        self.month.add_scheduled_loan_to_totals(book, slot, record, &mut self.tallies)
+        self.month.add_scheduled_loan_to_totals(book, slot, before, &mut self.tallies)
     }
 
     /// Returns the last day of the month.
@@ -56,21 +57,28 @@ impl CollectionCaseRegister {
     }
 
     fn record_loan_month_end(&mut self, book: AllLoans<'_>, slot: LoanSlot) {
-        let before = self.case_record(LoanLocation::InstalmentLoan(slot));
+        let before = self.figures(slot);
         let Some(now) =
             self.month_end_in_progress.as_mut().and_then(|pass| pass.add_loan_to_totals(book, slot, &before))
         else {
             return;
         };
-        self.store_case_record(LoanLocation::InstalmentLoan(slot), now);
-        self.drop_closed_loan_promises(book.loans.register.record(slot).id, &now);
+        self.store_figures(slot, now);
+        self.drop_closed_loan_promises(book, LoanLocation::InstalmentLoan(slot), &now.case);
     }
 
-    /// Drops the promises of a loan that has left the portfolio, unless one is still open.
-    fn drop_closed_loan_promises(&mut self, loan_id: LoanNumber, now: &CollectionCaseRecord) {
+    /// Drops the promises of a loan that has left the portfolio, unless one is still open or the debt is recoverable.
+    fn drop_closed_loan_promises(
+        &mut self,
+        book: AllLoans<'_>,
+        loan: LoanLocation,
+        now: &CollectionCaseRecord,
+    ) {
+        let (loan_id, _) = book.id_and_principal(loan);
         let last_promise = self.promises.get(&loan_id).and_then(|promises| promises.last());
         if now.needs_no_month_end_reporting()
             && last_promise.is_some_and(|promise| promise.state != PromiseState::Open)
+            && !book.is_recoverable(loan)
         {
             self.promises.remove(&loan_id);
         }
@@ -114,7 +122,7 @@ impl CollectionCaseRegister {
                 (book.microfinance.loan(key), self.takings_loan_cases.entry(key).or_default());
             *record = month.add_takings_loan_to_totals(loan, record, &mut tallies);
             let now = record.case;
-            self.drop_closed_loan_promises(loan.id, &now);
+            self.drop_closed_loan_promises(book, LoanLocation::TakingsLoan(key), &now);
         }
         tallies
     }
@@ -174,6 +182,7 @@ impl CollectionCaseRegister {
             // No later month-end visits a loan that has already left the portfolio.
             if self.case_record(found).needs_no_month_end_reporting()
                 && book.oldest_unpaid_due_date(found).is_none()
+                && !book.is_recoverable(found)
             {
                 self.promises.remove(&loan_id);
             }

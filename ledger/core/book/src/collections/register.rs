@@ -3,7 +3,7 @@
 
 use super::lending::{AllLoans, LoanLocation};
 use super::measures::{
-    CollectionCaseRecord, CountAndAmountTally, Measure, MonthlyLoanTotals, ReportingMonth,
+    CollectionCaseRecord, CountAndAmountTally, LoanFigures, Measure, MonthlyLoanTotals, ReportingMonth,
     TakingsLoanCaseRecord,
 };
 use super::order::{CollectionAction, CollectionCaseOperation, Label, is_valid_label};
@@ -111,6 +111,8 @@ pub struct CollectionCaseRegister {
     pub(super) records: CollectionCaseTable,
     /// The case records of takings loans, by location.
     pub(super) takings_loan_cases: CowMap<TakingsLoanKey, TakingsLoanCaseRecord>,
+    /// The forgiven principal at the last month-end, for the loans that have any.
+    forgiven: CowMap<LoanSlot, Money>,
     /// The totals of the recorded months, oldest first.
     pub(super) month_end_totals: MonthEndTotalTable,
     /// The number of totals that were inherited in a shard split. The parent reports them.
@@ -180,6 +182,21 @@ impl CollectionCaseRegister {
                 *self.records.get_mut(to_usize(slot)) = record;
             }
             LoanLocation::TakingsLoan(key) => self.takings_loan_cases.entry(key).or_default().case = record,
+        }
+    }
+
+    /// Returns a scheduled loan's figures at the last month-end.
+    pub(super) fn figures(&self, slot: LoanSlot) -> LoanFigures {
+        let forgiven = self.forgiven.get(&slot).copied().unwrap_or_default();
+        LoanFigures { case: self.case_record(LoanLocation::InstalmentLoan(slot)), forgiven }
+    }
+
+    pub(super) fn store_figures(&mut self, slot: LoanSlot, figures: LoanFigures) {
+        self.store_case_record(LoanLocation::InstalmentLoan(slot), figures.case);
+        if figures.forgiven.is_positive() {
+            self.forgiven.insert(slot, figures.forgiven);
+        } else if self.forgiven.contains_key(&slot) {
+            self.forgiven.remove(&slot);
         }
     }
 
@@ -275,11 +292,19 @@ impl CollectionCaseRegister {
         if !(0..=PROMISE_DAYS_MAX).contains(&today.days_until(due_on)) {
             return Status::PromisedDateOutOfRange;
         }
-        let loan = book.oldest_unpaid_due_date(loan).and_then(|_| book.performance(loan));
-        let Some(loan) = loan else { return Status::LoanHasNothingToCollect };
+        let is_owed = book.oldest_unpaid_due_date(loan).is_some() || book.is_recoverable(loan);
+        let Some(loan) = book.performance(loan).filter(|_| is_owed) else {
+            return Status::LoanHasNothingToCollect;
+        };
+        let next_due = loan.next_due.map_or(Money::ZERO, |(_, due)| due);
+        let debt = loan.recoverable.map_or(loan.principal + loan.overdue + next_due, |(_, owed)| owed);
+        // The margin is for rounded amounts, and for the interest and penalties until the promised day.
+        if amount > debt + debt && book.loans.behaviour.bases_promises_on_debt() {
+            return Status::PromisedAmountOutOfRange;
+        }
         let promises = self.promises.entry(loan_id).or_default();
         if let Some(open) = promises.last_mut().filter(|last| last.state == PromiseState::Open) {
-            open.update_amount_paid(loan.total_paid);
+            open.update_amount_paid(loan.received());
             open.state = if open.paid >= open.amount { PromiseState::Kept } else { PromiseState::Replaced };
             self.open_promises.remove(&(open.due_on, loan_id));
         }
@@ -294,7 +319,7 @@ impl CollectionCaseRegister {
             amount,
             paid,
             state,
-            total_paid_before_promise: loan.total_paid,
+            total_paid_before_promise: loan.received(),
         });
         self.open_promises.insert((due_on, loan_id));
         Status::Created
@@ -360,6 +385,9 @@ impl CollectionCaseRegister {
         writer.put(&self.next_month_start);
         writer.put(&self.last_month_ended_at);
         writer.put(&self.month_end_in_progress);
+        if !self.forgiven.is_empty() {
+            writer.put(&self.forgiven);
+        }
         writer.bytes
     }
 
@@ -389,6 +417,7 @@ impl CollectionCaseRegister {
         let open_promises = open_promises.collect();
         let (takings_loan_cases, next_month_start, last_month_ended_at, month_end_in_progress) =
             reader.get()?;
+        let forgiven = if reader.has_only_zeros() { CowMap::default() } else { reader.get()? };
         let is_complete = reader.has_only_zeros()
             && records.restore_len(record_count)
             && month_end_totals.restore_len(total_count);
@@ -396,6 +425,7 @@ impl CollectionCaseRegister {
         is_complete.then_some(Self {
             records,
             takings_loan_cases,
+            forgiven,
             month_end_totals,
             inherited_total_count,
             teams,

@@ -129,6 +129,8 @@ pub struct OverdueLoanSelection {
     pub days_past_due_max: u32,
     /// The minimum outstanding principal, in minor units.
     pub principal_min: u64,
+    /// Whether the list has the written-off and charged-off loans that are still owed, instead of the open ones.
+    pub is_written_off: bool,
     /// The sort order of the work list.
     pub sort: WorkListSortOrder,
 }
@@ -152,7 +154,7 @@ pub struct LoanCollectionCase {
     pub overdue_since: Option<Day>,
     /// The loan's days past due, counted from `overdue_since`.
     pub days_past_due: u32,
-    /// The past-due amount, with fees and penalties.
+    /// The past-due amount, with fees and penalties. After a write-off or charge-off, all that is still owed.
     pub overdue: Money,
     /// The outstanding principal.
     pub principal: Money,
@@ -252,11 +254,19 @@ impl<'a> CollectionsView<'a> {
 
     fn collection_case_at(self, found: LoanLocation) -> Option<LoanCollectionCase> {
         let (today, (loan_id, _)) = (self.loans.loans.today(), self.loans.id_and_principal(found));
-        let (loan, record) = (self.loans.performance(found)?, self.register.case_record(found));
+        let (mut loan, record) = (self.loans.performance(found)?, self.register.case_record(found));
+        if let Some((since, owed)) = loan.recoverable {
+            (loan.overdue_since, loan.overdue, loan.principal) =
+                (Some(since), owed, loan.principal.min(owed));
+        } else if loan.portfolio_status != LoanPortfolioStatus::Open {
+            loan.principal = Money::ZERO;
+        }
         let (officer, branch) = self.register.officer_and_branch(record.team_number);
         let product_id = self.loans.product_id(found);
         let mut promises = self.register.promises.get(&loan_id).cloned().unwrap_or_default();
-        if let Some(open) = promises.last_mut().filter(|last| last.state == PromiseState::Open) {
+        if let LoanLocation::InstalmentLoan(slot) = found {
+            self.loans.evaluate_promises(slot, &mut promises);
+        } else if let Some(open) = promises.last_mut().filter(|last| last.state == PromiseState::Open) {
             open.update_amount_paid(loan.total_paid);
         }
         Some(LoanCollectionCase {
@@ -269,11 +279,7 @@ impl<'a> CollectionsView<'a> {
             overdue_since: loan.overdue_since,
             days_past_due: loan.days_past_due(today),
             overdue: loan.overdue,
-            principal: if loan.portfolio_status == LoanPortfolioStatus::Open {
-                loan.principal
-            } else {
-                Money::ZERO
-            },
+            principal: loan.principal,
             next_due: loan.next_due,
             reminded_on: Day::from_number(record.reminded_on).filter(|_| record.reminder_count > 0),
             reminder_count: record.reminder_count.into(),
@@ -289,8 +295,9 @@ impl<'a> CollectionsView<'a> {
         (after, limit): (Option<ListCursor>, usize),
     ) -> CollectionCasePage {
         let today = self.loans.loans.today();
-        let days = i64::from(overdue.days_past_due_min.max(1))..=i64::from(overdue.days_past_due_max);
-        self.select_case_page(filter, after, limit, |loan| {
+        let days_min = overdue.days_past_due_min.max(u32::from(!overdue.is_written_off));
+        let days = i64::from(days_min)..=i64::from(overdue.days_past_due_max);
+        self.select_case_page(filter, overdue.is_written_off, after, limit, |loan| {
             let OpenLoanListEntry { id, principal, oldest_unpaid_due_date: since, .. } = loan;
             let is_listed = days.contains(&i64::from(since.days_until(today)))
                 && principal.get() >= i128::from(overdue.principal_min);
@@ -311,7 +318,7 @@ impl<'a> CollectionsView<'a> {
     ) -> CollectionCasePage {
         let today = self.loans.loans.today();
         let last = today.plus_days(days.into()).unwrap_or(Day::MAX);
-        self.select_case_page(filter, after, limit, |loan| {
+        self.select_case_page(filter, false, after, limit, |loan| {
             let mut due_on = loan.oldest_unpaid_due_date;
             // A takings loan's sales may already have covered its next minimum.
             if due_on < today || matches!(loan.location, LoanLocation::TakingsLoan(_)) {
@@ -325,6 +332,7 @@ impl<'a> CollectionsView<'a> {
     fn select_case_page(
         self,
         filter: &LoanFilter,
+        is_written_off: bool,
         after: Option<ListCursor>,
         limit: usize,
         position: impl Fn(OpenLoanListEntry) -> Option<ListCursor>,
@@ -334,7 +342,7 @@ impl<'a> CollectionsView<'a> {
         // Whenever there are more than two pages of candidates, keep the best page. The first cursor that was
         // dropped becomes the bound that later candidates must precede.
         let (mut candidates, mut bound) = (Vec::<(ListCursor, LoanLocation)>::new(), None::<ListCursor>);
-        self.loans.for_each_open(|open| {
+        let consider = |open: OpenLoanListEntry| {
             let loan = open.location;
             let Some(cursor) = self.is_selected(&selection, loan).then(|| position(open)).flatten() else {
                 return;
@@ -351,7 +359,12 @@ impl<'a> CollectionsView<'a> {
                     candidates.truncate(limit);
                 }
             }
-        });
+        };
+        if is_written_off {
+            self.loans.for_each_recoverable(consider);
+        } else {
+            self.loans.for_each_open(consider);
+        }
         candidates.sort_unstable();
         candidates.truncate(limit);
         CollectionCasePage {
@@ -433,7 +446,7 @@ impl<'a> CollectionsView<'a> {
                 let loan = LoanLocation::InstalmentLoan(slot);
                 if self.is_selected(selection, loan) {
                     measured.extend(
-                        pass.add_loan_to_totals(book, slot, &self.register.case_record(loan))
+                        pass.add_loan_to_totals(book, slot, &self.register.figures(slot))
                             .map(|now| (slot, now)),
                     );
                 }
@@ -452,8 +465,7 @@ impl<'a> CollectionsView<'a> {
         for loan in loans.take_while(|_| with_current).filter(|loan| self.is_selected(selection, *loan)) {
             match loan {
                 LoanLocation::InstalmentLoan(slot) => {
-                    let before =
-                        measured.get(&slot).copied().unwrap_or_else(|| self.register.case_record(loan));
+                    let before = measured.get(&slot).copied().unwrap_or_else(|| self.register.figures(slot));
                     month.add_scheduled_loan_to_totals(book, slot, &before, &mut current);
                 }
                 LoanLocation::TakingsLoan(key) => {

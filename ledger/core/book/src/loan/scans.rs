@@ -99,6 +99,9 @@ impl Loans {
             overdue: as_of.plus_days(-1).map_or(Money::ZERO, |yesterday| run.amount_due_through(yesterday)),
             next_due: run.next_due_date_and_amount(as_of),
             is_restructured: false,
+            recovered: Money::ZERO,
+            forgiven: Money::ZERO,
+            recoverable: None,
             principal_interest_paid,
             total_paid: principal_interest_paid
                 + compact.settled_penalty_interest

@@ -116,10 +116,7 @@ impl Field for StandingInstructions {
 
     fn read(reader: &mut FieldReader<'_>) -> Option<Self> {
         let by_name = |instruction: Instruction| (instruction.name.clone(), instruction);
-        Some(Self {
-            started_through: reader.get()?,
-            by_name: reader.map(|reader| reader.get().map(by_name))?,
-        })
+        Some(Self::new(reader.get()?, reader.map(|reader| reader.get().map(by_name))?))
     }
 }
 

@@ -260,7 +260,7 @@ impl Batches {
         self.apply_with_behaviour(Behaviour::NEWEST, command, now)
     }
 
-    /// Applies a command under a given behaviour version. All versions accept the same commands.
+    /// Applies a command under a given behaviour version.
     pub fn apply_with_behaviour(
         &mut self,
         version: Behaviour,
@@ -341,7 +341,7 @@ impl Batches {
                 exceeds_items.then_some(BatchStatus::MoreThanItsItems)
             }
             BatchOperation::Instruct(_) | BatchOperation::Withdraw { .. } | BatchOperation::Begin { .. } => {
-                self.standing_instructions.validate(command)
+                self.standing_instructions.validate(command, version)
             }
         }
         .or_else(|| command.has_overlong_text().then_some(BatchStatus::TextTooLong))

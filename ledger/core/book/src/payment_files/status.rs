@@ -14,7 +14,8 @@ named! {
         Exists = 30, "exists";
         /// The file has no items.
         ItemsMustNotBeZero = 40, "items_must_not_be_zero";
-        /// A standing instruction must specify the payer, payee, amount and frequency.
+        /// A standing instruction must specify the payer, another payee, the amount and the frequency, and must
+        /// not end before it starts.
         InstructionIncomplete = 42, "instruction_incomplete";
         /// The instructions for that day are already fixed. A standing instruction must start on a later day.
         DayHasBegun = 44, "day_has_begun";
