@@ -101,7 +101,10 @@ pub(crate) fn build_rest_router(gateway: Gateway) -> Router {
             "/v1/loans/{what}/statement",
             json_get_route(parameters::LOAN_STATEMENT_PARAMETERS, reports::serve_loan_statement),
         )
-        .route("/v1/day-ends", json_get_route(&[], reports::day_end_status).merge(command_route("day_end")))
+        .route(
+            "/v1/day-ends",
+            json_get_route(&[], reports::day_end_status).merge(post(workflows::close_days)),
+        )
         .route("/v1/feed", get(feed::stream_change_feed))
         .route(
             "/v1/general-ledger",

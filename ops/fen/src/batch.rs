@@ -17,7 +17,7 @@ mod statement;
 mod submit;
 mod text_erasure;
 
-pub(crate) use location::{LedgerWithPaymentFiles, PaymentFilesLocation};
+pub(crate) use location::{CUSTOMER_FILE_DIR, LedgerWithPaymentFiles, PaymentFilesLocation};
 pub(crate) use text_erasure::TextErasure;
 
 use crate::argument_error::ArgumentError;

@@ -114,6 +114,7 @@ mod screening;
 mod search;
 mod start;
 mod statement;
+mod suspense;
 mod transfer;
 mod trial_balance;
 mod turnover;
@@ -213,6 +214,7 @@ enum Command {
     Search(search::Arguments),
     Start(start::Arguments),
     Statement(statement::Arguments),
+    Suspense(suspense::Arguments),
     TrialBalance(trial_balance::Arguments),
     Turnover(turnover::Arguments),
     Verify(verify::Arguments),
@@ -302,6 +304,7 @@ fn writes_private_files(command: &Command) -> bool {
             | Command::Reverse(_)
             | Command::Rule(_)
             | Command::Start(_)
+            | Command::Suspense(_)
             | Command::Void(_)
     )
 }
@@ -360,6 +363,7 @@ fn run(fen: &Cli) -> Result<Exit, Failure> {
         Command::Search(arguments) => search::run(arguments, fen.json),
         Command::Start(arguments) => start::run(arguments),
         Command::Statement(arguments) => statement::run(arguments, fen.json),
+        Command::Suspense(arguments) => suspense::run(arguments, fen.json),
         Command::TrialBalance(arguments) => trial_balance::run(arguments, fen.json),
         Command::Turnover(arguments) => turnover::run(arguments, fen.json),
         Command::Verify(arguments) => verify::run(arguments, fen.json),

@@ -11,6 +11,8 @@ use crate::fen;
 use crate::nodes;
 #[path = "batch/atomic.rs"]
 mod atomic;
+#[path = "batch/collecting.rs"]
+mod collecting;
 #[path = "batch/duplicates.rs"]
 mod duplicates;
 #[path = "batch/over_nodes.rs"]

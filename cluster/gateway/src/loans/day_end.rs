@@ -7,7 +7,7 @@ use bytes::Bytes;
 use fen_api::wire;
 use fen_base::clock::ProposalClock as _;
 use fen_base::error::ServeError;
-use fen_base::peer_request;
+use fen_base::peer_request::{self, PeerRequest};
 use fen_book::BusinessDate;
 use fen_book::loan::command::LoanCommand;
 use fen_book::loan::status::LoanStatus;
@@ -90,14 +90,23 @@ impl Gateway {
         })
     }
 
-    /// Returns the response to a day-end that a shard would reject. The cluster directory must not record its day.
+    /// Returns the response to a day-end that a shard would reject, or that would skip the standing instructions in
+    /// the cluster directory. The directory must not record its day.
     async fn reject_invalid_day_end(
         &self,
         through: BusinessDate,
         call: &CallContext,
     ) -> Result<Option<wire::DayEndStepResult>, ServeError> {
         let business_date = self.earliest_business_date(&call.with_leader_only_reads()).await?;
-        Ok(day_end_rejection(business_date, through).map(|status| wire::DayEndStepResult {
+        let mut rejection = day_end_rejection(business_date, through);
+        if rejection.is_none() && business_date.is_some_and(|today| today <= through) {
+            let request = PeerRequest::ListStandingInstructions(wire::StandingInstructionQuery::default());
+            let list: wire::StandingInstructionList =
+                self.read_from_directory(request, call.deadline).await?;
+            let is_due = list.next_on.is_some_and(|day| day <= through.get());
+            rejection = is_due.then_some(LoanStatus::StandingInstructionsDue);
+        }
+        Ok(rejection.map(|status| wire::DayEndStepResult {
             result: Some(wire::Result {
                 timestamp: self.router().clocks().now(),
                 status: u32::from(status.number()),

@@ -8,9 +8,12 @@ use super::body::FullBody;
 use super::customers::{CustomerChange, customer_number};
 use super::parameters::RestQueryParameter;
 use super::reports::{ParsedQueryString, invalid_field, parse_id};
-use super::{error_response, error_response_for_status, error_response_with_code, ok_json, to_json};
+use super::{
+    error_response, error_response_for_status, error_response_with_code, execute_body_as_op, ok_json, to_json,
+};
 use crate::{ExecuteError, Gateway};
-use axum::extract::RawPathParams;
+use axum::body::to_bytes;
+use axum::extract::{RawPathParams, State};
 use axum::http::request::Parts;
 use axum::http::{HeaderValue, StatusCode, header};
 use axum::response::{IntoResponse, Response};
@@ -18,6 +21,8 @@ use axum::routing::{MethodFilter, MethodRouter, on};
 use fen_access::audit::format_timestamp;
 use fen_api::OUTCOME_UNKNOWN_METADATA_KEY;
 use fen_api::request_id::RequestId;
+use fen_book::BusinessDate;
+use fen_book::loan::status::LoanStatus;
 use fen_book::payment_files::{BatchEntry, BatchState};
 use fen_console::services::{
     DocumentFormat, DocumentSubject, Download, DuplicatePolicy, Language, PaymentFileAction, ReportFormat,
@@ -26,8 +31,10 @@ use fen_console::services::{
 use fen_console::{AuthenticationError, Credential, Host};
 use fen_json::responses::{Date, Id, MinorUnits};
 use fen_json::schema::StringKind;
+use fen_terms::Day;
 use schemars::JsonSchema;
 use serde::Serialize;
+use serde_json::Value;
 use std::sync::Arc;
 use thiserror::Error;
 
@@ -186,6 +193,28 @@ fn download_response(download: Download) -> Response {
 pub(super) fn erase_customer(request: &WorkflowRequest<'_>) -> WorkflowResult {
     let missing = request.user_workflows.erase_customer(customer_number(parse_id(request.path_id)?))?;
     Ok(ok_json(to_json(&CustomerChange { missing })))
+}
+
+/// Closes days. If standing instructions are due on them, it first runs the workflow that executes those.
+pub(super) async fn close_days(
+    State(gateway): State<Gateway>,
+    parts: Parts,
+    FullBody(body): FullBody,
+) -> Response {
+    let (head, reply) = execute_body_as_op("day_end", &gateway, &parts.headers, &body).await.into_parts();
+    let reply = to_bytes(reply, usize::MAX).await.unwrap_or_default();
+    let parse = |bytes: &[u8]| serde_json::from_slice::<Value>(bytes).unwrap_or_default();
+    let is_due = parse(&reply)["results"][0]["status"] == LoanStatus::StandingInstructionsDue.name();
+    let through = parse(&body)["through"].as_str().and_then(Day::parse).filter(|_| is_due);
+    let Some((through, services)) = through.and_then(|day| Some((day, services_for_caller(&parts).ok()?)))
+    else {
+        return Response::from_parts(head, reply.into());
+    };
+    let opened = tokio::task::spawn_blocking(move || services.open_day(BusinessDate::new(through.number())));
+    if let Ok(Err(error)) = opened.await {
+        return failure_response(&error.into());
+    }
+    execute_body_as_op("day_end", &gateway, &parts.headers, &body).await
 }
 
 fn download_document(request: &WorkflowRequest<'_>, subject: DocumentSubject) -> WorkflowResult {

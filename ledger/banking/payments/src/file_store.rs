@@ -19,7 +19,9 @@ use crate::ledger::{LedgerError, PaymentLedger, known_accounts};
 use crate::reason::FileError;
 use crate::rules::PaymentFileRules;
 use crate::run::RunError;
-use crate::texts::{self, RegistrationSummary, RemittanceNodes, RemittanceStore, erase_texts_on_nodes};
+use crate::texts::{
+    self, ErasedPayment, RegistrationSummary, RemittanceNodes, RemittanceStore, erase_texts_on_nodes,
+};
 use data_encoding::HEXLOWER;
 use draft::{write_file_durably, write_staging_directory};
 use fen_book::Amount;
@@ -193,15 +195,17 @@ impl FileStore {
     pub fn erase_instruction(
         &self,
         name: &str,
+        includes_block: bool,
         nodes: Option<&Arc<dyn RemittanceNodes>>,
     ) -> Result<(Vec<String>, bool), RunError> {
         let item = PaymentItem { end_to_end_id: name.to_owned(), ..PaymentItem::default() };
+        let payment = |ids: FileIds| ErasedPayment { id: ids.item_id(&item, 0), includes_block };
         let (mut missing, mut existed) = (Vec::new(), false);
         for (key, directory) in
             self.payment_file_directories().filter(|(key, _)| texts::is_instruction_key(*key))
         {
             let names = FileIds::from_key(key);
-            existed |= texts::erase_payment_texts(&directory, names, names.item_id(&item, 0))
+            existed |= texts::erase_payment_texts(&directory, names, payment(names))
                 .map_err(io_error_at(&directory))?;
         }
         let Some(nodes) = nodes else { return Ok((missing, existed)) };
@@ -210,7 +214,7 @@ impl FileStore {
         for key in keys.into_iter().filter(|key| texts::is_instruction_key(*key)) {
             let names = FileIds::from_key(key);
             let (unreachable_nodes, existed_on_nodes) =
-                erase_texts_on_nodes(nodes, names, Some(names.item_id(&item, 0)))?;
+                erase_texts_on_nodes(nodes, names, Some(payment(names)))?;
             missing.extend(unreachable_nodes);
             existed |= existed_on_nodes;
         }
@@ -276,20 +280,6 @@ pub(crate) fn has_outcomes(directory: &Path, entry: &BatchEntry) -> Result<bool,
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(false),
         Err(error) => Err(io_error_at(&path)(error)),
     }
-}
-
-/// Erases the payer texts of one payment or of all payments in a file on every cluster node, wherever the
-/// file is stored. Returns the unreachable nodes, each with the reason, and whether any text existed.
-///
-/// # Errors
-/// Returns an error if no node is reachable.
-pub fn erase_texts_on_all_nodes(
-    nodes: &Arc<dyn RemittanceNodes>,
-    entry: &BatchEntry,
-    item: Option<&PaymentItem>,
-) -> Result<(Vec<String>, bool), LedgerError> {
-    let names = FileIds::from_key(entry.file.key);
-    erase_texts_on_nodes(nodes, names, item.map(|item| names.item_id(item, 0)))
 }
 
 /// Formats a file's registry sum in major units. The registry stores minor units for a single currency and a

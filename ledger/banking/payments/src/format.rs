@@ -16,7 +16,7 @@ pub(crate) const HEADER_BYTES: usize = 16;
 
 pub(crate) const PARSE_CACHE_FORMAT: StoreFormat = StoreFormat { magic: *b"FENEXTRA", version: 2 };
 pub(crate) const TEXT_STORE_FORMAT: StoreFormat = StoreFormat { magic: *b"FENTEXTS", version: 1 };
-pub(crate) const PAYMENT_INDEX_FORMAT: StoreFormat = StoreFormat { magic: *b"FENPAYED", version: 2 };
+pub(crate) const PAYMENT_INDEX_FORMAT: StoreFormat = StoreFormat { magic: *b"FENPAYED", version: 3 };
 
 impl StoreFormat {
     /// Returns the header: magic, version and 4 zero bytes.

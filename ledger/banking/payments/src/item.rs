@@ -3,6 +3,7 @@
 pub use crate::values::ControlSum;
 
 use crate::reason::{FileError, ItemError};
+use crate::suspense::suspense_account;
 use fen_book::loan::product::SpecifiedTerms;
 use fen_book::payment_files::BatchAcceptanceMode;
 use fen_terms::{Currency, Day};
@@ -199,6 +200,12 @@ impl PaymentItem {
             return Some(&self.end_to_end_id);
         }
         Some(self.instruction_id.as_str()).filter(|name| !name.is_empty())
+    }
+
+    /// Returns whether the item books received money to suspense.
+    pub(crate) fn is_receipt(&self) -> bool {
+        self.operation == ItemOperation::Transfer
+            && self.credit_account_id == suspense_account(self.ledger).id.get()
     }
 
     /// Returns whether the item opens a loan without specifying its id.

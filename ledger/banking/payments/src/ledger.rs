@@ -89,6 +89,8 @@ pub struct LoanSummary {
     pub account: u128,
     /// The display name of the loan's state.
     pub state: String,
+    /// The amount that settles the loan today.
+    pub payoff: u128,
 }
 
 /// A handle that waits for the results of a command in flight.
@@ -312,7 +314,8 @@ impl<'b, B: Deref<Target = dyn fen_connection::Connection + 'b>> PaymentLedger f
 
     fn loans(&self, ids: &[u128]) -> Result<Vec<Option<LoanSummary>>, LedgerError> {
         let loan = |loan: LoanResponse| {
-            Some(LoanSummary { account: loan.account_id.parse().ok()?, state: loan.state })
+            let payoff = u128::try_from(loan.payoff.0).unwrap_or(0);
+            Some(LoanSummary { account: loan.account_id.parse().ok()?, state: loan.state, payoff })
         };
         Ok(self
             .0

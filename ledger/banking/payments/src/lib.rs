@@ -44,6 +44,7 @@ pub mod run;
 mod shared_ids;
 pub mod standing;
 pub mod submission;
+pub mod suspense;
 pub mod texts;
 mod throttle;
 pub mod uploads;

@@ -1,6 +1,6 @@
 //! An index, stored next to a file, for recognising its payments later. Each entry holds a hash of the
 //! sender's id, payee and currency, plus the amount, the position in the file and the requested date. Later
-//! files are compared against these 24 bytes per item instead of the file itself.
+//! files are compared against these 24 bytes per entry instead of the file itself. An item has one entry or two.
 //!
 //! Hashes are stored in sorted runs of [`ITEMS_PER_SORTED_RUN`], so memory use is independent of the size of either
 //! file. The index is only a cache: if it is invalid or missing, as for files from earlier releases, it is
@@ -8,7 +8,9 @@
 
 use crate::encrypted::{self, StorePartWriter};
 use crate::format::{HEADER_BYTES, PAYMENT_INDEX_FORMAT};
-use crate::item::{FileElement, ItemOperation, ItemSource, PaymentFileFormat, PaymentItem};
+use crate::item::{
+    AMOUNT_DUE_SENTINEL, FileElement, ItemOperation, ItemSource, PaymentFileFormat, PaymentItem,
+};
 use crate::normalize_id::normalize_id;
 use crate::reason::{FileError, Reason};
 use fen_terms::Day;
@@ -39,13 +41,23 @@ pub(crate) struct IndexedPayment {
     pub(crate) execution_date: Option<i32>,
     /// Whether the item has its own id. Not available for entries read from an index.
     pub(crate) has_explicit_id: bool,
+    /// Whether the payment never recurs, so that a match of any age counts. Not available for entries read from an
+    /// index.
+    pub(crate) is_one_off: bool,
 }
 
 impl IndexedPayment {
-    /// Builds an item's entry. A direct debit is identified by its debtor, and a repayment by its loan
+    /// Builds an item's entries. A direct debit is identified by its debtor, and a repayment by its loan
     /// regardless of the paying account. Items without an id count as different payments if their amounts
     /// differ.
-    pub(crate) fn from_item(item: &PaymentItem, position: u64, format: PaymentFileFormat) -> Self {
+    ///
+    /// A second entry identifies a disbursement or a receipt at any later time, or a repayment by its paying account
+    /// regardless of the loan. It needs the same id and amount.
+    pub(crate) fn entries(
+        item: &PaymentItem,
+        position: u64,
+        format: PaymentFileFormat,
+    ) -> impl Iterator<Item = Self> + use<> {
         let payee = match item.operation {
             ItemOperation::Repay => (item.loan_id, 0),
             ItemOperation::Transfer if matches!(format, PaymentFileFormat::DirectDebit(_)) => {
@@ -54,15 +66,27 @@ impl IndexedPayment {
             ItemOperation::Transfer | ItemOperation::Disburse => (item.credit_account_id, 0),
         };
         let name = item.id_in_file().map_or_else(|| format!("\0{}", item.amount), normalize_id);
-        let key = format!("{name}\0{}\0{payee:?}\0{}", item.operation.name(), item.ledger);
-        let (hash, _) = Uuid::new_v5(&NAMESPACE, key.as_bytes()).as_u64_pair();
-        Self {
-            hash,
-            amount: u64::try_from(item.amount).unwrap_or(u64::MAX),
-            position: u32::try_from(position).unwrap_or(u32::MAX),
-            execution_date: item.execution_date.map(Day::number),
-            has_explicit_id: item.id_in_file().is_some(),
-        }
+        let entry = |parties: &str, is_one_off| {
+            let key = format!("{name}\0{}\0{parties}\0{}", item.operation.name(), item.ledger);
+            Self {
+                hash: Uuid::new_v5(&NAMESPACE, key.as_bytes()).as_u64_pair().0,
+                amount: u64::try_from(item.amount).unwrap_or(u64::MAX),
+                position: u32::try_from(position).unwrap_or(u32::MAX),
+                execution_date: item.execution_date.map(Day::number),
+                has_explicit_id: item.id_in_file().is_some(),
+                is_one_off,
+            }
+        };
+        let PaymentItem { debit_account_id: debit, credit_account_id: credit, loan_id, amount, .. } = *item;
+        let second = match item.operation {
+            _ if item.id_in_file().is_none() || amount == AMOUNT_DUE_SENTINEL => None,
+            ItemOperation::Disburse => Some(entry(&format!("{credit} {loan_id} {amount}"), true)),
+            ItemOperation::Repay | ItemOperation::Transfer => {
+                let has_payer = debit != 0 && (item.operation == ItemOperation::Repay || item.is_receipt());
+                has_payer.then(|| entry(&format!("{debit} {amount}"), item.is_receipt()))
+            }
+        };
+        std::iter::once(entry(&format!("{payee:?}"), false)).chain(second)
     }
 
     fn to_bytes(self) -> [u8; INDEX_ENTRY_BYTES] {
@@ -88,6 +112,7 @@ impl IndexedPayment {
             position: u32::from_le_bytes(*position),
             execution_date,
             has_explicit_id: false,
+            is_one_off: false,
         })
     }
 }
@@ -123,18 +148,15 @@ impl<S: ItemSource, W: Write> ItemSource for IndexWritingSource<S, W> {
     fn next_element(&mut self) -> Result<Option<FileElement>, FileError> {
         let element = self.source.next_element()?;
         if let Some(FileElement::Item(item)) = &element {
-            if item.error.is_none() {
-                self.buffered_entries.push(IndexedPayment::from_item(
-                    item,
-                    self.position,
-                    self.source.format(),
-                ));
+            let entries = IndexedPayment::entries(item, self.position, self.source.format());
+            for entry in entries.filter(|_| item.error.is_none()) {
+                self.buffered_entries.push(entry);
+                if self.buffered_entries.len() == ITEMS_PER_SORTED_RUN {
+                    self.flush_run()
+                        .map_err(|error| FileError::with_reason(Reason::Narrative, "", error.to_string()))?;
+                }
             }
             self.position += 1;
-            if self.buffered_entries.len() == ITEMS_PER_SORTED_RUN {
-                self.flush_run()
-                    .map_err(|error| FileError::with_reason(Reason::Narrative, "", error.to_string()))?;
-            }
         }
         Ok(element)
     }

@@ -48,6 +48,10 @@ impl ItemCommandBuilder<'_> {
             credit_account_id: AccountId::new(item.credit_account_id),
             amount: Amount::new(item.amount),
             user_data_128: self.ids.key(),
+            user_data_32: item
+                .execution_date
+                .filter(|_| item.is_receipt())
+                .map_or(0, |on| on.number().cast_unsigned()),
             ledger: LedgerCode::new(item.ledger),
             code: self.rules.transfer_code(),
             ..Transfer::default()
@@ -127,13 +131,15 @@ impl ItemCommandBuilder<'_> {
     /// Returns the credit account to open, if one should be opened.
     pub(crate) fn account_to_open(&self, item: &PaymentItem) -> Option<Account> {
         let rule = self.rules.auto_open_accounts.as_ref()?;
-        (item.operation != ItemOperation::Repay && item.credit_account_id != 0).then(|| Account {
-            id: AccountId::new(item.credit_account_id),
-            ledger: LedgerCode::new(item.ledger),
-            code: Code::new(rule.code),
-            flags: self.new_account_flags,
-            ..Account::default()
-        })
+        (item.operation != ItemOperation::Repay && item.credit_account_id != 0 && !item.is_receipt()).then(
+            || Account {
+                id: AccountId::new(item.credit_account_id),
+                ledger: LedgerCode::new(item.ledger),
+                code: Code::new(rule.code),
+                flags: self.new_account_flags,
+                ..Account::default()
+            },
+        )
     }
 
     /// Returns the effective date. Zero means the business date at the time the command arrives.

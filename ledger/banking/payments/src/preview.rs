@@ -49,14 +49,7 @@ pub fn preview_items(
     source: &mut dyn ItemSource,
     today: Day,
 ) -> Result<PredictedRejections, RunError> {
-    let mut preview = PreviewSimulator {
-        opens_accounts: rules.auto_open_accounts.is_some(),
-        today,
-        accounts: HashMap::new(),
-        products: HashMap::new(),
-        loans: HashMap::new(),
-        disbursed_loan_ids: HashSet::new(),
-    };
+    let mut preview = PreviewSimulator::new(rules.auto_open_accounts.is_some(), today);
     let (mut rejections, mut position, mut batch) = (PredictedRejections::default(), 0, Vec::new());
     loop {
         let element = source.next_element()?;
@@ -84,6 +77,17 @@ pub fn preview_items(
             return Ok(rejections);
         }
     }
+}
+
+/// Returns why the ledger would reject an item whatever the payer's funds, if it would.
+pub(crate) fn check_parties(
+    books: &dyn PaymentLedger,
+    item: &PaymentItem,
+) -> Result<Option<ItemError>, RunError> {
+    // The funds for a future item are not checked.
+    let mut preview = PreviewSimulator::new(false, Day::MIN);
+    let items = [(1, PaymentItem { execution_date: Some(Day::MAX), ..item.clone() })];
+    Ok(if preview.look_up(books, &items)? { preview.simulate_item(&items[0].1).err() } else { None })
 }
 
 /// An account's simulated state after the items so far.
@@ -128,6 +132,11 @@ struct PreviewSimulator {
 }
 
 impl PreviewSimulator {
+    fn new(opens_accounts: bool, today: Day) -> Self {
+        let (accounts, loans, products) = (HashMap::new(), HashMap::new(), HashMap::new());
+        Self { opens_accounts, today, accounts, loans, products, disbursed_loan_ids: HashSet::new() }
+    }
+
     /// Fetches the accounts, loans and products that the items refer to. Returns whether the ledger supports
     /// the lookup.
     fn look_up(&mut self, books: &dyn PaymentLedger, items: &[(u64, PaymentItem)]) -> Result<bool, RunError> {
@@ -194,6 +203,7 @@ impl PreviewSimulator {
                             let message = format!("loan {} is {}", format_id(item.loan_id), loan.state);
                             return Err(ItemError::new(Reason::AccountBlocked, message));
                         }
+                        self.check_currency(item, loan.account)?;
                         if item.debit_account_id == 0 { loan.account } else { item.debit_account_id }
                     }
                     _ if self.disbursed_loan_ids.contains(&item.loan_id) => item.debit_account_id,
@@ -285,7 +295,8 @@ impl PreviewSimulator {
 
     /// Checks that the payee's account can be credited.
     fn check_credit(&self, item: &PaymentItem, amount: u128) -> Result<(), ItemError> {
-        let account = self.validate_account(item, item.credit_account_id, self.opens_accounts)?;
+        let account =
+            self.validate_account(item, item.credit_account_id, self.opens_accounts || item.is_receipt())?;
         let headroom =
             account.and_then(|account| account.credit_capacity).filter(|headroom| *headroom < amount);
         if headroom.is_none() || item.execution_date.is_some_and(|on| on > self.today) {
@@ -325,15 +336,19 @@ impl PreviewSimulator {
                 message!("error-account-is-closed", account = format_id(id)),
             );
         }
-        if account.ledger != item.ledger {
-            let message = message!(
-                "error-account-is-denominated-in",
-                account = format_id(id),
-                currency = currency_code(account.ledger)
-            );
-            return reject(Reason::CurrencyNotAllowed, message);
-        }
+        self.check_currency(item, id)?;
         Ok(Some(*account))
+    }
+
+    fn check_currency(&self, item: &PaymentItem, id: u128) -> Result<(), ItemError> {
+        let account = self.accounts.get(&id).copied().flatten();
+        let Some(account) = account.filter(|account| account.ledger != item.ledger) else { return Ok(()) };
+        let message = message!(
+            "error-account-is-denominated-in",
+            account = format_id(id),
+            currency = currency_code(account.ledger)
+        );
+        Err(ItemError::new(Reason::CurrencyNotAllowed, message))
     }
 
     fn apply_transfer(&mut self, item: &PaymentItem, from: u128, amount: u128) {

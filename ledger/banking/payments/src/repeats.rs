@@ -7,14 +7,15 @@
 //! | different | equal | yes: the amount already paid is reported, so that an operator can pay the difference |
 //! | either | less than [`REGENERATED_FILE_WINDOW_DAYS`] apart | only if most of the file matches the earlier one with equal amounts: the list was regenerated on another day |
 //!
-//! A payment without a date is dated on the day its file is received.
+//! A payment without a date is dated on the day its file is received. A disbursement or a receipt never recurs, so
+//! without a date it matches one of any age.
 //!
 //! Earlier files in the same directory are compared using their index (`crate::payment_index`) and the
 //! outcome of each payment. For a remote file (one not stored in this directory), the ledger is queried for
 //! the ids that the items would have under that file's message id.
 //!
 //! **Limits.** A file that ended at least [`DUPLICATE_WINDOW_DAYS`] before the new file's first date cannot
-//! overlap it and is not read. Memory use is `WINDOW` items plus 48 bytes per duplicate. Each remote file
+//! overlap it otherwise, and is compared only if it is stored locally and the new file has such items. Memory use is `WINDOW` items plus 48 bytes per duplicate. Each remote file
 //! costs a lookup of the new file's items. Among payments with the same id, payee and amount, only the
 //! first `DATE_MATCH_CANDIDATES_MAX` unmatched ones are compared with an earlier payment.
 
@@ -32,6 +33,7 @@ use crate::shared_ids::repeated_id_qualifier;
 use fen_book::payment_files::{BatchEntry, BatchFile};
 use parties::is_same_party;
 use remote::find_in_remote_files;
+use std::collections::HashSet;
 use window::DuplicateMatchWindow;
 
 /// Two otherwise identical payments, one of which has no date, are duplicates if they are fewer than this
@@ -123,8 +125,8 @@ enum MatchConfidence {
 /// The overlap between one earlier file and the new file.
 #[derive(Clone, Default, Debug)]
 struct FileOverlap {
-    /// Number of matching items with equal amounts.
-    equal_amount_count: u64,
+    /// The positions of the matching items with equal amounts.
+    equal_amounts: HashSet<u64>,
     /// Whether any matching item has an explicit id.
     has_explicit_id: bool,
     /// Whether the earlier file or its outcomes are not stored locally.
@@ -140,7 +142,7 @@ impl FileOverlap {
         duplicate: DuplicateMatch,
         certain: &mut Vec<DuplicateMatch>,
     ) {
-        self.equal_amount_count += u64::from(!duplicate.is_amount_changed);
+        self.equal_amounts.extend((!duplicate.is_amount_changed).then_some(duplicate.position));
         self.has_explicit_id |= duplicate.has_explicit_id;
         if confidence == MatchConfidence::Certain {
             certain.push(duplicate);
@@ -152,7 +154,8 @@ impl FileOverlap {
     /// Returns whether most of a file's `items` items are in the earlier file. A single payment without an id
     /// does not count as a list, because some are made daily.
     fn is_regenerated_file(&self, items: u64) -> bool {
-        self.equal_amount_count * 2 > items && (self.has_explicit_id || self.equal_amount_count > 1)
+        let count = self.equal_amounts.len() as u64;
+        count * 2 > items && (self.has_explicit_id || count > 1)
     }
 }
 
@@ -171,17 +174,23 @@ pub fn find_duplicate_payments<'a>(
     if files.is_empty() {
         return Ok(DuplicateReport::default());
     }
+    let file = &inspected.registry_record;
+    let first_item_date = inspected.validation_summary.item_counts_by_date.keys().next();
+    let first = first_item_date.map_or(file.first_on.get(), |day| day.number().min(file.first_on.get()));
+    let is_old =
+        |entry: &BatchEntry| entry.state.has_ended() && entry.next_on.get() <= first - DUPLICATE_WINDOW_DAYS;
     let mut found = Vec::new();
     let mut overlaps = vec![FileOverlap::default(); files.len()];
     let (mut items, mut count) = (ItemReader::new(open()?), 0);
     loop {
-        let mut window = DuplicateMatchWindow::read(&mut items, &inspected.registry_record)?;
+        let mut window = DuplicateMatchWindow::read(&mut items, file)?;
         if window.payments.is_empty() {
             break;
         }
-        count += window.payments.len() as u64;
+        count += window.item_count;
+        let has_one_offs = window.payments.iter().any(|payment| payment.is_one_off);
         for ((entry, overlap), file_index) in files.iter().zip(&mut overlaps).zip(0..) {
-            if overlap.is_remote {
+            if overlap.is_remote || (is_old(entry) && !has_one_offs) {
                 continue;
             }
             let mut record = |confidence, duplicate| {
@@ -191,7 +200,7 @@ pub fn find_duplicate_payments<'a>(
                     &mut found,
                 );
             };
-            overlap.is_remote = !window.match_earlier_file(file_dir, entry, &mut record)?;
+            overlap.is_remote = !window.match_earlier_file(file_dir, entry, &mut record)? && !is_old(entry);
         }
     }
     merge_matches(&mut found, &mut overlaps, count);
@@ -270,20 +279,12 @@ fn build_report(
     Ok(duplicates)
 }
 
-/// Returns the same party's other files that have paid or will pay something in the new file's date range, in
-/// order of submission.
+/// Returns the same party's other files that have paid or will pay something, in order of submission.
 fn earlier_files(
     ledger: &dyn PaymentLedger,
     inspected: &FileInspection,
 ) -> Result<Vec<BatchEntry>, RunError> {
     let file = &inspected.registry_record;
-    let first_item_date = inspected
-        .validation_summary
-        .item_counts_by_date
-        .keys()
-        .next()
-        .map_or(file.first_on.get(), |day| day.number());
-    let first = first_item_date.min(file.first_on.get()) - DUPLICATE_WINDOW_DAYS;
     let mut entries = ledger.batches(None)?;
     let party = &inspected.validation_summary.header.initiator;
     // The registry truncates long names, so compare such parties by their files' keys.
@@ -296,8 +297,7 @@ fn earlier_files(
     };
     entries.retain(|entry| {
         let other = &entry.file;
-        let is_irrelevant =
-            entry.state.has_ended() && (entry.progress.taken == 0 || entry.next_on.get() <= first);
+        let is_irrelevant = entry.state.has_ended() && entry.progress.taken == 0;
         !is_irrelevant && other.key != file.key && is_same_party_as(other)
     });
     entries.sort_by_key(|entry| entry.submitted_at);

@@ -5,6 +5,7 @@ pub use crate::rules::ITEM_FIELDS;
 use crate::item::{AMOUNT_DUE_SENTINEL, ItemOperation, LegacyIds, Party, PayerTexts, PaymentItem};
 use crate::reason::{ItemError, Reason};
 use crate::rules::{DateOrder, PaymentFileRules};
+use crate::suspense::suspense_account;
 use crate::values::{self, AmountSeparators, excerpt};
 use fen_book::loan::product::SpecifiedTerms;
 use fen_messages::message;
@@ -36,6 +37,9 @@ pub(crate) fn parse_item(
     separators: AmountSeparators,
     order: Option<DateOrder>,
 ) -> PaymentItem {
+    if canonical_name(row[2]) == "receive" {
+        return parse_receipt(row, rules, separators, order);
+    }
     let [id, instruction_id, act, loan_id, product_id, debit, credit, amount, currency, on, ..] = *row;
     let mut item = PaymentItem {
         end_to_end_id: truncate_id(id).to_owned(),
@@ -111,6 +115,29 @@ pub(crate) fn parse_item(
         ..PayerTexts::default()
     };
     item.payer_texts = Some(Box::new(texts)).filter(|texts| **texts != PayerTexts::default());
+    item
+}
+
+/// Parses a row of received money as a transfer to suspense. The loan or account that the payer quoted may be wrong, so
+/// it becomes the payment's reference.
+fn parse_receipt(
+    row: &FieldRow<'_>,
+    rules: &PaymentFileRules,
+    separators: AmountSeparators,
+    order: Option<DateOrder>,
+) -> PaymentItem {
+    let mut transfer = *row;
+    let [_, _, act, loan, _, _, account, ..] = &mut transfer;
+    *act = ItemOperation::Transfer.name();
+    let (loan, account) = (std::mem::take(loan), std::mem::take(account));
+    let quoted = truncate(if loan.is_empty() { account } else { loan }, NAME_CHARACTERS_MAX);
+    let mut item = parse_item(&transfer, rules, separators, order);
+    item.credit_account_id = suspense_account(item.ledger).id.get();
+    let texts = item.payer_texts.get_or_insert_default();
+    quoted.clone_into(&mut texts.reference);
+    if !quoted.is_empty() {
+        texts.creditor.account = parse_id(quoted, rules).map(values::format_id).unwrap_or_default();
+    }
     item
 }
 

@@ -52,8 +52,8 @@ use fen_book::payment_files::{
 };
 use fen_book::{Account, BusinessDate, EVENTS_MAX, Transfer};
 use fen_terms::Day;
-use order::CommandParties;
-use std::collections::{HashSet, VecDeque};
+use order::{CommandParties, PayerFunds};
+use std::collections::{HashMap, HashSet, VecDeque};
 use tokio::time::Instant;
 
 /// The inputs of a run, other than the ledger.
@@ -79,6 +79,8 @@ pub struct RunResult {
     pub progress: BatchProgress,
     /// The next date on which an item is due.
     pub next_due_on: Option<Day>,
+    /// Whether the run sent receipts to suspense.
+    pub has_receipts: bool,
 }
 
 /// The action that a run applies to each item.
@@ -181,6 +183,12 @@ pub(crate) struct RunContext<'a, B: PaymentLedger + ?Sized> {
     limits: BatchLimits,
     /// Whether dependent items need separate commands.
     separates_dependent_items: bool,
+    /// The accounts that were debited since the run last waited for all its commands.
+    payers: HashMap<u128, PayerFunds>,
+    /// The loans that standing instructions have repaid since then.
+    repaid_loans: HashSet<u128>,
+    /// The currencies in which the run has sent receipts.
+    receipt_ledgers: HashSet<u32>,
     next_command: CommandBuilder,
     /// Whether a command was sent while the current item was processed.
     has_sent_command: bool,
@@ -217,7 +225,7 @@ pub fn run<B: PaymentLedger + ?Sized>(
         run.next_due_on = Some(day);
         // A repeated report could arrive after another run has started to reserve, and mark the file as waiting.
         if run.item_action == ItemAction::Reserve && run.state == BatchState::Waits {
-            return Ok(RunResult { state: run.state, progress: run.progress, next_due_on: run.next_due_on });
+            return Ok(run.result());
         }
         return run.finish(on_progress);
     }
@@ -271,6 +279,9 @@ impl<'a, B: PaymentLedger + ?Sized> RunContext<'a, B> {
             separates_dependent_items: file.acceptance == BatchAcceptanceMode::Items
                 && !file_run.registry_entry.state.has_ended()
                 && ledger.is_sharded(),
+            payers: HashMap::new(),
+            repaid_loans: HashSet::new(),
+            receipt_ledgers: HashSet::new(),
             next_command: CommandBuilder::default(),
             has_sent_command: false,
             has_reported_start: false,
@@ -343,7 +354,7 @@ impl<'a, B: PaymentLedger + ?Sized> RunContext<'a, B> {
             self.next_due_on = Some(self.next_due_on.map_or(on, |next_due_on| next_due_on.min(on)));
             return Some(ItemOutcome::default());
         }
-        let is_late = rejects_past && business_day < self.planner.today;
+        let is_late = rejects_past && business_day < self.planner.today && !item.is_receipt();
         is_late.then(|| ItemOutcome::rejected(Reason::DateInvalid))
     }
 
@@ -391,7 +402,12 @@ impl<'a, B: PaymentLedger + ?Sized> RunContext<'a, B> {
         } else {
             self.report_progress(next)?;
         }
-        Ok(RunResult { state: self.state, progress: self.progress, next_due_on: self.next_due_on })
+        Ok(self.result())
+    }
+
+    fn result(&self) -> RunResult {
+        let has_receipts = !self.receipt_ledgers.is_empty();
+        RunResult { state: self.state, progress: self.progress, next_due_on: self.next_due_on, has_receipts }
     }
 
     /// Decides whether to post or void after the reservation pass. The first decision to reach the registry

@@ -17,6 +17,7 @@ use crate::item::{AMOUNT_DUE_SENTINEL, FileElement, ItemOperation, PayerTexts, P
 use crate::ledger::PaymentLedger;
 use crate::normalize_id::normalize_id;
 use crate::open::open;
+use crate::preview::check_parties;
 use crate::reason::{FileError, ItemError, Reason};
 use crate::rules::PaymentFileRules;
 use crate::run::RunError;
@@ -58,6 +59,8 @@ enum InstructionError {
     NeedsApproval,
     #[error("its first date, {first_on}, is in the past: the business date is {today}")]
     StartsInPast { first_on: Day, today: Day },
+    #[error("its last date, {last_on}, is before its first date, {first_on}")]
+    EndsBeforeStart { first_on: Day, last_on: Day },
 }
 
 /// The standing instructions of a ledger on a business date.
@@ -115,6 +118,12 @@ impl StandingInstructions<'_> {
                 requested.name.clone_from(&existing.name);
             }
             let name = &*requested.name.clone();
+            if same_name.iter().all(|existing| existing.name != name)
+                && let Some(error) = check_parties(books, item)?
+            {
+                summary.rejected.push((name.to_owned(), error.to_string()));
+                continue;
+            }
             same_name.push(requested.clone());
             let status = books.registry(&BatchOperation::Instruct(Box::new(requested)))?.outcome.status;
             summary.created += u64::from(status == BatchStatus::Created);
@@ -221,6 +230,9 @@ fn item_to_instruction(
         item.execution_date.or(recurrence.start_date).or_else(|| today.plus_days(1)).unwrap_or(today);
     if first_on < today {
         return Err(InstructionError::StartsInPast { first_on, today });
+    }
+    if let Some(last_on) = recurrence.end_date.filter(|last_on| *last_on < first_on) {
+        return Err(InstructionError::EndsBeforeStart { first_on, last_on });
     }
     let is_transfer = item.operation == ItemOperation::Transfer;
     Ok(Instruction {

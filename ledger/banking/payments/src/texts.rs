@@ -28,8 +28,10 @@ pub use fen_connection::{RemittanceNodes, RemittanceUploadChunk};
 pub use instructions::RegistrationSummary;
 pub(crate) use instructions::{INITIATING_PARTY, InstructionTextWriter, is_instruction_key};
 pub use lookup::RemittanceStore;
-pub(crate) use nodes::{erase_texts_on_nodes, replicate_texts};
+pub use nodes::erase_texts_on_nodes;
+pub(crate) use nodes::replicate_texts;
 pub use search::{SearchCursor, SearchTerms, TextSearchPage};
+pub use store::ErasedPayment;
 pub(crate) use store::erase_payment_texts;
 
 use crate::encrypted::{self, StorePartWriter};
@@ -397,12 +399,12 @@ mod tests {
         assert_eq!(collected(&mut store, 77, "2026-03-05"), None);
         assert_eq!(collected(&mut store, 78, "2026-03-04"), None);
         let erased_id = file_ids.item_id(&item(70), 0);
-        assert!(erase_payment_texts(directory.path(), file_ids, erased_id).unwrap());
+        assert!(erase_payment_texts(directory.path(), file_ids, ErasedPayment::item(erased_id)).unwrap());
         assert!(
-            erase_payment_texts(directory.path(), file_ids, erased_id).unwrap(),
+            erase_payment_texts(directory.path(), file_ids, ErasedPayment::item(erased_id)).unwrap(),
             "erasure can be repeated for a node that was down"
         );
-        assert!(!erase_payment_texts(directory.path(), file_ids, 7).unwrap());
+        assert!(!erase_payment_texts(directory.path(), file_ids, ErasedPayment::item(7)).unwrap());
         assert_eq!(store.find_texts(erased_id).unwrap(), None);
         assert!(
             store.find_texts(file_ids.item_id(&item(71), 0)).unwrap().is_some(),

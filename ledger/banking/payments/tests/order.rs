@@ -127,6 +127,15 @@ fn only_dependent_items_on_several_shards_end_a_command() {
 }
 
 #[test]
+fn debit_waits_for_an_earlier_one_that_may_leave_it_the_funds() {
+    // Account 2 receives 1.00. Its payment to the missing account 77 must have failed before the next one is sent.
+    let (progress, sizes) = execute(Some(2), &[(1, 2), (2, 77), (2, 3)], false);
+    assert_eq!((progress.taken, sizes), (2, vec![1, 1, 1]));
+    // Payments that an empty account cannot make anyway wait only once.
+    assert_eq!(execute(Some(2), &[(2, 3); 5], false).1, [1, 4]);
+}
+
+#[test]
 fn resumed_file_gives_the_one_book_result() {
     // The filler puts the two dependent items into separate full commands.
     let filler = vec![(1, 4); 5_000];

@@ -12,6 +12,7 @@ mod payee_names;
 mod report;
 mod standing;
 mod submit;
+mod suspense;
 mod texts;
 
 pub use check::{FileCheckResult, check_offline};
@@ -22,10 +23,14 @@ pub use parties::{FileParties, PartyTotal};
 pub use payee_names::{NAMED_PAYEES_MAX, NamedPayees, named_payees};
 pub use report::{ReportFormat, utc_now};
 pub use submit::{DuplicatePolicy, FileSubmission, SubmittedFile};
+pub use suspense::{Clue, Receipt};
 pub use texts::{EraseRemittanceTextsResult, payment_narrative, to_single_line};
 
 use fen_book::payment_files::{BatchEntry, BatchFile, BatchOperation, BatchProgress, BatchStatus};
-use fen_connection::RemittanceNodes;
+use fen_connection::{ConnectionError, RemittanceNodes};
+use fen_customers::CustomerFile;
+use fen_ledger::statement::LINES_MAX;
+use fen_ledger::{AccountId, Direction, Period, StatementLine, StatementQuery};
 use fen_payments::file_store::FileStore;
 use fen_payments::ledger::{ConnectedLedger, PaymentLedger as _};
 use fen_payments::rules::PaymentFileRules;
@@ -40,6 +45,8 @@ pub struct PaymentFiles<'b> {
     store: FileStore,
     /// The cluster nodes that store remittance texts.
     remittance_nodes: Option<Arc<dyn RemittanceNodes>>,
+    /// The customers, whose names and telephone numbers identify receipts.
+    customers: Option<Arc<dyn CustomerFile>>,
     on_progress: Option<&'b dyn Fn(FileProgressEvent<'_>)>,
 }
 
@@ -66,6 +73,7 @@ impl<'b> PaymentFiles<'b> {
             ledger: ConnectedLedger(books),
             store: FileStore::new(dir),
             remittance_nodes: books.remittance_nodes(),
+            customers: None,
             on_progress: None,
         }
     }
@@ -74,6 +82,33 @@ impl<'b> PaymentFiles<'b> {
     #[must_use]
     pub fn with_progress_callback(self, on_progress: &'b dyn Fn(FileProgressEvent<'_>)) -> Self {
         Self { on_progress: Some(on_progress), ..self }
+    }
+
+    /// Sets the customer file. Without one, receipts are matched by their references only.
+    #[must_use]
+    pub fn with_customers(self, customers: Option<Arc<dyn CustomerFile>>) -> Self {
+        Self { customers, ..self }
+    }
+
+    /// Passes an account's statement to `visit` page by page, newest first, for as long as it returns `true`.
+    fn visit_statement(
+        &self,
+        account_id: AccountId,
+        mut visit: impl FnMut(&[StatementLine]) -> Result<bool, PaymentFilesError>,
+    ) -> Result<(), PaymentFilesError> {
+        let (direction, mut after) = (Direction::NewestFirst, None);
+        loop {
+            let query =
+                StatementQuery { account_id, period: Period::All, direction, after: None, limit: LINES_MAX };
+            let Some((page, next)) = self.ledger.0.statement(query, after)? else { return Ok(()) };
+            if let Some(fault) = page.faults.first() {
+                return Err(ConnectionError::Unreachable(fault.to_string()).into());
+            }
+            if !visit(&page.lines)? || next.is_none() {
+                return Ok(());
+            }
+            after = next;
+        }
     }
 
     fn report_progress(&self, event: FileProgressEvent<'_>) {

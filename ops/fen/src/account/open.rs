@@ -13,7 +13,7 @@ use clap::Args;
 use fen_book::home::{Home, home};
 use fen_book::{Account, AccountFlags, AccountId, Code, LedgerCode};
 use fen_terms::Currency;
-use fen_workflows::order::open_account;
+use fen_workflows::order::{new_id, open_account, short_number_from_id};
 
 /// Open an account. Customers' accounts cannot be overdrawn unless --overdraft allows it.
 #[derive(Args, Debug)]
@@ -58,6 +58,8 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     let connection = arguments.books.open_or_create()?;
     let id = match arguments.account {
         Some(id) => id,
+        // Every shard has a part of such an account, so it can pay any loan. No built-in account ends in this byte.
+        None if arguments.bank => u128::MAX << 64 | short_number_from_id(new_id()) << 8 | 0xaa,
         None => new_account_id(|candidates| Ok(connection.find_unused_account_id(candidates)?))?,
     };
     let account = Account {

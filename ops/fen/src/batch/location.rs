@@ -6,6 +6,7 @@ use crate::exit::Failure;
 use crate::print::shell_quote;
 use clap::Args;
 use fen_connection::Connection;
+use fen_customers::{CustomerFile, CustomerStore};
 use fen_ledger::Ledger;
 use fen_payments::texts::RemittanceStore;
 use fen_workflows::files;
@@ -14,6 +15,9 @@ use std::sync::Arc;
 
 /// The default directory for files that are submitted to a cluster.
 pub(crate) const DEFAULT_PAYMENT_FILES_DIR: &str = "batches";
+
+/// The customer file's subdirectory within a data directory.
+pub(crate) const CUSTOMER_FILE_DIR: &str = "customers";
 
 /// The location of the ledger and its payment files.
 #[derive(Args, Clone, Debug)]
@@ -29,6 +33,7 @@ pub(crate) struct PaymentFilesLocation {
 pub(crate) struct LedgerWithPaymentFiles {
     pub(crate) ledger: Arc<dyn Connection>,
     directory: PathBuf,
+    customers: Option<Arc<dyn CustomerFile>>,
     /// The command-line arguments that identify the ledger, for commands printed for copy and paste.
     pub(crate) ledger_cli_arguments: String,
 }
@@ -40,7 +45,7 @@ impl LedgerWithPaymentFiles {
             || PathBuf::from(DEFAULT_PAYMENT_FILES_DIR),
             |data| data.join(DEFAULT_PAYMENT_FILES_DIR),
         );
-        Self { ledger, directory, ledger_cli_arguments: String::new() }
+        Self { ledger, directory, customers: None, ledger_cli_arguments: String::new() }
     }
 
     /// Returns the directory of payment files.
@@ -50,7 +55,7 @@ impl LedgerWithPaymentFiles {
 
     /// Returns the interface for operations on the payment files.
     pub(crate) fn payment_files(&self) -> files::PaymentFiles<'_> {
-        files::PaymentFiles::new(&*self.ledger, &self.directory)
+        files::PaymentFiles::new(&*self.ledger, &self.directory).with_customers(self.customers.clone())
     }
 }
 
@@ -110,10 +115,13 @@ impl PaymentFilesLocation {
         &self,
         open: impl FnOnce(&Path) -> Result<Ledger, Failure>,
     ) -> Result<LedgerWithPaymentFiles, Failure> {
-        let books: Arc<dyn Connection> = match self.at.location() {
-            crate::books::LedgerLocation::Directory(data) => Arc::new(open(data)?),
+        let (books, customers): (Arc<dyn Connection>, Arc<dyn CustomerFile>) = match self.at.location() {
+            crate::books::LedgerLocation::Directory(data) => {
+                (Arc::new(open(data)?), Arc::new(CustomerStore::new(data.join(CUSTOMER_FILE_DIR), 0)))
+            }
             crate::books::LedgerLocation::Cluster(connect) => {
-                Arc::new(connect_for_long_job(&connect)?.with_sequential_commands())
+                let cluster = Arc::new(connect_for_long_job(&connect)?.with_sequential_commands());
+                (cluster.clone(), cluster)
             }
         };
         let default_bank = LedgerWithPaymentFiles::with_default_directory(books, self.at.data_directory());
@@ -125,6 +133,7 @@ impl PaymentFilesLocation {
             directory: self.files.clone().unwrap_or(default_bank.directory),
             ledger_cli_arguments: self.at.to_shell_arguments() + &files_argument.unwrap_or_default(),
             ledger: default_bank.ledger,
+            customers: Some(customers),
         })
     }
 }

@@ -60,13 +60,15 @@ fn rate_and_seconds_remaining(entry: &BatchEntry) -> Option<(f64, f64)> {
     Some((rate, to_f64(entry.file.items.saturating_sub(entry.progress.position)) / rate))
 }
 
-/// Formats a file's total with its currency, or returns an empty string if it is hidden from the caller.
-fn format_file_total(file: &BatchFile) -> String {
-    let ledger = file.ledger.get();
+/// Formats a file's total with its currency, or returns an empty string if it is hidden from the caller. A file
+/// that collects amounts due has no total in advance, and shows what it has collected.
+fn format_file_total(entry: &BatchEntry) -> String {
+    let (file, ledger) = (&entry.file, entry.file.ledger.get());
     if ledger == 0 {
         String::new()
     } else {
-        format!("{} {}", format_registry_total(file, file.sum), currency_code(ledger))
+        let sum = if file.sum.is_zero() { entry.progress.taken_sum } else { file.sum };
+        format!("{} {}", format_registry_total(file, sum), currency_code(ledger))
     }
 }
 
@@ -101,7 +103,7 @@ fn format_files_table(entries: &[BatchEntry], now: Option<Timestamp>) -> String 
         .number(text!("cli-batch-items"), |entry| count(entry.file.items))
         .number(text!("cli-batch-done"), |entry| count(entry.progress.taken))
         .number(text!("cli-common-rejected"), |entry| count(entry.progress.refused))
-        .number(text!("cli-batch-sum"), |entry| format_file_total(&entry.file))
+        .number(text!("cli-batch-sum"), |entry| format_file_total(entry))
         .text(text!("cli-batch-by"), |entry| {
             let names = [&*entry.file.submitted_by, &entry.released_by].into_iter();
             names.filter(|name| !name.is_empty()).collect::<Vec<_>>().join(", ")

@@ -6,12 +6,13 @@ use data_encoding::HEXLOWER;
 use fen_book::payment_files::BatchFile;
 use fen_connection::Connection;
 use fen_customers::ErasureList;
+use fen_ledger::{Clock as _, SystemClock};
 use fen_workflows::files::{PaymentFiles, PaymentFilesError};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
-/// One run of `fen batch erase` or `fen batch standing erase`.
+/// One run of `fen batch erase`, `fen batch standing erase` or `fen customer erase`.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub(crate) enum TextErasure {
@@ -19,6 +20,8 @@ pub(crate) enum TextErasure {
     File { id: String, item: Option<String> },
     /// The texts of a standing instruction.
     Instruction { name: String },
+    /// The texts that name a customer. The time tells it from a later erasure of the same customer.
+    Customer { number: u64, erased_at: u64 },
 }
 
 fn file_id(file: &BatchFile) -> String {
@@ -28,6 +31,10 @@ fn file_id(file: &BatchFile) -> String {
 impl TextErasure {
     pub(crate) fn of_file(file: &BatchFile, item: Option<String>) -> Self {
         Self::File { id: file_id(file), item }
+    }
+
+    pub(crate) fn of_customer(number: u64) -> Self {
+        Self::Customer { number, erased_at: SystemClock.now().get() }
     }
 
     pub(crate) fn list(data: &Path) -> ErasureList {
@@ -59,6 +66,7 @@ impl TextErasure {
                         files.erase_remittance_texts(entry, item.as_deref())?
                     }
                     Self::Instruction { name } => files.erase_standing_instruction_texts(name)?,
+                    Self::Customer { number, .. } => files.erase_texts_of_customer(*number)?,
                 };
                 count += usize::from(erased.had_texts);
             }

@@ -1,7 +1,8 @@
 //! `fen customer find`, `import`, `erase`, `restore`: the customer file, which stores the names
 //! that the ledger does not.
 
-use crate::batch::LedgerWithPaymentFiles;
+pub(crate) use crate::batch::CUSTOMER_FILE_DIR;
+use crate::batch::{LedgerWithPaymentFiles, TextErasure};
 use crate::books::{LedgerArguments, LedgerLocation, connect_to_cluster};
 use crate::confirm;
 use crate::encoding::parse_encoding;
@@ -23,9 +24,6 @@ use std::fs::File;
 use std::io::Read;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
-
-/// The customer file's subdirectory within a data directory.
-pub(crate) const CUSTOMER_FILE_DIR: &str = "customers";
 
 /// Number of customers imported per batch.
 const IMPORT_BATCH_SIZE: usize = 500;
@@ -272,7 +270,12 @@ pub(super) fn run_erase_customer(options: &EraseCustomerArguments, json: bool) -
     {
         return Err(Failure::rejected(text!("cli-customer-nothing-was-erased")));
     }
-    report_lagging_nodes(&file.erase(number)?);
+    let mut erased = bank.payment_files().erase_customer(file.as_ref(), number)?;
+    if erased.had_texts {
+        TextErasure::of_customer(number).record(options.books.data_directory())?;
+    }
+    erased.unerased_nodes.extend(file.erase(number)?);
+    report_lagging_nodes(&erased.unerased_nodes);
     SentStatementDirectory::truncate_erased_files_in_all(bank.directory(), file.as_ref())
         .map_err(|error| Failure::unreachable(error.to_string()))?;
     let output = json!({"customer": number.to_string(), "status": "erased"});

@@ -14,7 +14,7 @@ use std::sync::atomic::Ordering;
 
 /// The commands used by bank staff, which are translated. All others stay in English, because their output is
 /// mostly read by programs.
-pub(super) const STAFF_COMMANDS: [&str; 30] = [
+pub(super) const STAFF_COMMANDS: [&str; 31] = [
     "account",
     "approve",
     "batch",
@@ -41,6 +41,7 @@ pub(super) const STAFF_COMMANDS: [&str; 30] = [
     "schedule",
     "search",
     "statement",
+    "suspense",
     "takings",
     "trial-balance",
     "turnover",

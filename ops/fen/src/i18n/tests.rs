@@ -13,7 +13,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 /// The modules of the staff commands, and those shared by all commands.
-const STAFF_MODULES: [&str; 30] = [
+const STAFF_MODULES: [&str; 31] = [
     "access/proposals",
     "account",
     "batch",
@@ -38,6 +38,7 @@ const STAFF_MODULES: [&str; 30] = [
     "receivable",
     "interest_breakdown",
     "rule",
+    "suspense",
     "schedule",
     "search",
     "statement",

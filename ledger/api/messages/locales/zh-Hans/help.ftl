@@ -508,6 +508,7 @@ help-fen-collections-list = 列出逾期贷款及借款人的联系方式，逾�
     .arg-amount-min = 只看未还本金不少于此金额的贷款，如 500.00
     .arg-currency = --amount-min 的币种，ISO 4217 代码 [默认：贷款的币种]
     .arg-by-amount = 未还本金最多的在前
+    .arg-written-off = 改为列出已核销但仍未收回的贷款
     .arg-limit = 每页的贷款笔数
     .arg-after = { -after }
     .arg-data = { -data }
@@ -2203,6 +2204,50 @@ help-fen-statement = 打印账户或贷款的对账单
     .arg-after = { -after }
     .value-by-booked = 记账日
     .value-by-value = 起息日
+
+help-fen-suspense = 列出尚未计入贷款的挂账来款及可能的贷款，并认领或退回
+    .after-help =
+        示例：
+          fen suspense --data ./books
+          fen suspense assign TX-77 --loan 100 --data ./books
+
+        付款文件中 act 为 receive 的明细先记入挂账。
+    .arg-data = { -data }
+    .arg-endpoint = { -account-endpoint }
+    .arg-certificates = { -account-certificates }
+    .arg-files = { -files }
+
+help-fen-suspense-match = 认领参考号或电话号码现在恰好对应一笔贷款的来款
+    .after-help =
+        示例：
+          fen suspense match --data ./books
+    .arg-data = { -data }
+    .arg-endpoint = { -account-endpoint }
+    .arg-certificates = { -account-certificates }
+    .arg-files = { -files }
+
+help-fen-suspense-assign = 把来款记为还款；贷款已核销的，记为核销后收回
+    .after-help =
+        示例：
+          fen suspense assign TX-77 --loan 100 --data ./books
+    .arg-RECEIPT = 来款：发送方编号或付款编号
+    .arg-loan = { -loan }
+    .arg-on = 起息日 [默认：收到款项的日期]
+    .arg-data = { -data }
+    .arg-endpoint = { -account-endpoint }
+    .arg-certificates = { -account-certificates }
+    .arg-files = { -files }
+
+help-fen-suspense-return = 退回来款，或付至其他账户
+    .after-help =
+        示例：
+          fen suspense return TX-77 --data ./books
+    .arg-RECEIPT = 来款：发送方编号或付款编号
+    .arg-to = 收款账户 [默认：款项的来源账户]
+    .arg-data = { -data }
+    .arg-endpoint = { -account-endpoint }
+    .arg-certificates = { -account-certificates }
+    .arg-files = { -files }
 
 help-fen-trial-balance = 打印试算平衡表，并检查借贷是否平衡
     .after-help =

@@ -9,7 +9,7 @@ use crate::booking_dates::LateSubmission;
 use crate::check::validate_file;
 use crate::encrypted::{self, StorePartWriter};
 use crate::extract::ParseCacheReader;
-use crate::item::{FileElement, ItemSource, PayerTexts, PaymentItem};
+use crate::item::{FileElement, ItemSource, PayerTexts, PaymentFileFormat, PaymentItem};
 use crate::item_outcomes::OutcomeFile;
 use crate::ledger::{PaymentLedger, known_accounts};
 use crate::legacy_accounts::AccountResolvingSource;
@@ -17,7 +17,7 @@ use crate::open::open_stored;
 use crate::reason::{FileError, Reason};
 use crate::run::{FileRun, RunError, RunResult, discard_lost_outcomes, run};
 use crate::shared_ids::{RepeatedIdHashes, RepeatedIdMarkingSource};
-use crate::texts::{self, RecordWriter, RemittanceNodes};
+use crate::texts::{self, ErasedPayment, RecordWriter, RemittanceNodes};
 use fen_book::payment_files::{BatchAcceptanceMode, BatchEntry, BatchFile, BatchProgress, BatchState};
 use fen_book::{AccountId, LedgerCode};
 use fen_terms::Day;
@@ -181,21 +181,56 @@ impl StoredFile {
         if !self.verify_and_sync_parse_cache(item)? {
             return Ok(false);
         }
+        let payment = item.map(|item| ErasedPayment::item(self.ids.item_id(item, 0)));
+        self.erase(payment.as_ref().map(std::slice::from_ref))?;
+        Ok(true)
+    }
+
+    /// Erases the texts of the items that involve some accounts or loans, and returns those items. If there are any,
+    /// it also deletes the copy of the file.
+    ///
+    /// # Errors
+    /// Same as [`Self::erase_remittance_texts`].
+    pub fn erase_texts_of(
+        &self,
+        is_erased: &dyn Fn(u128) -> bool,
+        loans: &[u128],
+    ) -> Result<Vec<ErasedPayment>, FileStoreError> {
+        let (mut source, mut payments, mut position) = (self.open_items()?, Vec::new(), 0);
+        while let Some(element) = source.next_element()? {
+            let FileElement::Item(item) = element else { continue };
+            let (is_payer, is_payee) = (is_erased(item.debit_account_id), is_erased(item.credit_account_id));
+            if is_payer || is_payee || loans.contains(&item.loan_id) {
+                let is_direct_debit = matches!(source.format(), PaymentFileFormat::DirectDebit(_));
+                let includes_block = if is_direct_debit { is_payee } else { is_payer };
+                payments.push(ErasedPayment { id: self.ids.item_id(&item, position), includes_block });
+            }
+            position += 1;
+        }
+        if !payments.is_empty() {
+            self.verify_and_sync_parse_cache(None)?;
+            self.erase(Some(&payments))?;
+        }
+        Ok(payments)
+    }
+
+    /// Deletes the copy of the file, and erases the texts of some payments or of all.
+    fn erase(&self, payments: Option<&[ErasedPayment]>) -> Result<(), FileStoreError> {
         let copy = self.directory.join("file");
         let store = texts::FILE_NAMES.map(|name| self.directory.join(name));
-        let has_store = store.iter().all(|path| path.exists());
-        if let Some(item) = item.filter(|_| has_store) {
-            texts::erase_payment_texts(&self.directory, self.ids, self.ids.item_id(item, 0))
-                .map_err(io_error_at(&store[0]))?;
+        if store.iter().all(|path| path.exists()) {
+            for payment in payments.unwrap_or_default() {
+                texts::erase_payment_texts(&self.directory, self.ids, *payment)
+                    .map_err(io_error_at(&store[0]))?;
+            }
         }
-        let text_files: &[PathBuf] = if item.is_none() { &store } else { &[] };
+        let text_files: &[PathBuf] = if payments.is_none() { &store } else { &[] };
         for path in std::iter::once(&copy).chain(text_files).filter(|path| path.exists()) {
             fs::remove_file(path).map_err(io_error_at(path))?;
         }
         File::open(&self.directory)
             .and_then(|directory| directory.sync_all())
-            .map_err(io_error_at(&self.directory))?;
-        Ok(true)
+            .map_err(io_error_at(&self.directory))
     }
 
     /// Rewrites the payer texts of a file whose items do not carry them.

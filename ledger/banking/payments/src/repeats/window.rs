@@ -61,6 +61,7 @@ struct MatchedSlot {
 /// A window of the new file's items, sorted by their matching key.
 pub(super) struct DuplicateMatchWindow {
     pub(super) payments: Vec<IndexedPayment>,
+    pub(super) item_count: u64,
     /// The items not matched yet, so that none is counted twice.
     unmatched_items: UnmatchedItems,
     /// The date of items that specify none.
@@ -70,16 +71,23 @@ pub(super) struct DuplicateMatchWindow {
 
 impl DuplicateMatchWindow {
     pub(super) fn read(items: &mut ItemReader<'_>, file: &BatchFile) -> Result<Self, RunError> {
-        let mut payments = Vec::new();
+        let (mut payments, mut item_count) = (Vec::new(), 0);
         while payments.len() < WINDOW
             && let Some((position, item)) = items.next()?
         {
-            payments.push(IndexedPayment::from_item(&item, position, items.source.format()));
+            payments.extend(IndexedPayment::entries(&item, position, items.source.format()));
+            item_count += 1;
         }
         payments.sort_unstable();
         let unmatched_items = UnmatchedItems::all_unmatched(payments.len());
         let filter = HashFilter::from_hashes(payments.iter().map(|payment| payment.hash));
-        Ok(Self { payments, unmatched_items, default_execution_date: file.first_on.get(), filter })
+        Ok(Self {
+            payments,
+            item_count,
+            unmatched_items,
+            default_execution_date: file.first_on.get(),
+            filter,
+        })
     }
 
     /// Searches an earlier file for the items. Returns `false` if that file or its outcomes are not stored
@@ -144,6 +152,9 @@ impl DuplicateMatchWindow {
             let Some(payment) = self.payments.get(slot).filter(|other| is_candidate(other)) else { break };
             let date = PaymentDate::new(payment.execution_date, self.default_execution_date);
             let earlier = PaymentDate::new(previous.execution_date, entry.file.first_on.get());
+            if payment.is_one_off && !(date.is_specified && earlier.is_specified) {
+                return Some(MatchedSlot { slot, confidence: MatchConfidence::Certain });
+            }
             match match_confidence(date, earlier, payment.amount == previous.amount) {
                 Some(confidence @ MatchConfidence::Certain) => return Some(MatchedSlot { slot, confidence }),
                 Some(confidence) => likely = likely.or(Some(MatchedSlot { slot, confidence })),

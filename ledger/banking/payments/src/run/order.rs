@@ -5,7 +5,9 @@
 //! command can also fail while the next one succeeds, so it waits for the results of those that it depends on.
 //!
 //! Items are compared by customer, because a sweep lets one account spend the funds of another. Two debits or
-//! two credits of one customer count as independent, so that payrolls and collections fill their commands.
+//! two credits of one customer count as independent, so that payrolls and collections fill their commands. The
+//! exception is a debit that the account covers only if an earlier one fails: a debit to another shard holds its funds
+//! until that shard has accepted or rejected it.
 
 use crate::item::{ItemOperation, PaymentItem};
 use fen_book::AccountId;
@@ -55,9 +57,20 @@ impl CommandParties {
     }
 }
 
+/// The funds of an account with debits in flight.
+#[derive(Clone, Copy, Default)]
+pub(super) struct PayerFunds {
+    /// The total of those debits that the account covers.
+    pub(super) debited: u128,
+    /// The available funds. They are looked up at the second debit.
+    pub(super) available: Option<u128>,
+    /// Whether no debit was in flight during the lookup. Otherwise the account may have more.
+    pub(super) is_exact: bool,
+}
+
 /// The customers that a transfer or a disbursement debits and credits. The bank is not a customer.
 pub(super) struct ItemParties {
-    debtor: Option<u128>,
+    pub(super) debtor: Option<u128>,
     creditor: Option<u128>,
     may_cross_shards: bool,
 }

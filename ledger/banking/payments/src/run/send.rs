@@ -1,17 +1,22 @@
 //! Adds items to the next command, and sends it once the commands that it depends on have their results.
 
-use super::order::{CommandParties, ItemParties};
+use super::order::{CommandParties, ItemParties, PayerFunds};
 use super::{ChunkItem, InFlightCommand, InFlightItem, ItemAction, RunContext, RunError};
-use crate::item::{ItemOperation, PaymentItem};
-use crate::ledger::{ItemEventBatch, PaymentLedger, PendingOutcomes};
+use crate::item::{AMOUNT_DUE_SENTINEL, ItemOperation, PaymentItem};
+use crate::ledger::{ItemEventBatch, PaymentLedger, PendingOutcomes, known_accounts};
 use crate::outcome::{ItemOutcome, ItemStatus};
 use crate::plan::ItemCommandBuilder;
+use crate::suspense::suspense_account;
+use crate::texts::INITIATING_PARTY;
 use fen_book::TransferFlags;
 use fen_book::payment_files::{BatchAcceptanceMode, BatchNextStep};
 use std::time::Duration;
 
 /// The interval at which outcomes are synced and reported to the registry.
 const PROGRESS_REPORT_INTERVAL: Duration = Duration::from_secs(1);
+
+/// The number of paying accounts after which a run waits for its commands and forgets them.
+const TRACKED_PAYERS_MAX: usize = 1 << 16;
 
 impl<'a, B: PaymentLedger + ?Sized> RunContext<'a, B> {
     /// Adds an item to the command. To preserve the file's order, the command is sent first if it holds
@@ -22,13 +27,39 @@ impl<'a, B: PaymentLedger + ?Sized> RunContext<'a, B> {
         position: u64,
         previous_outcome: ItemOutcome,
     ) -> Result<(), RunError> {
+        let mut sent_item =
+            InFlightItem { id: self.planner.ids.item_id(&item, position), position, previous_outcome, item };
+        if sent_item.item.operation == ItemOperation::Repay
+            && self.file_run.registry_entry.file.initiator == INITIATING_PARTY
+        {
+            sent_item.item.amount = self.amount_owed(&sent_item)?;
+            if sent_item.item.amount == 0 {
+                let outcome = ItemOutcome { status: ItemStatus::NothingDue, ..ItemOutcome::default() };
+                self.next_command.entries.push(ChunkItem::DecidedLocally(
+                    position,
+                    sent_item.item.ledger,
+                    outcome,
+                ));
+                return Ok(());
+            }
+        }
+        self.make_room_for(&sent_item.item)?;
+        self.add_events(sent_item);
+        Ok(())
+    }
+
+    /// Sends the command if the item must not be in it, and records the item's parties.
+    fn make_room_for(&mut self, item: &PaymentItem) -> Result<(), RunError> {
         let is_transfer = item.operation == ItemOperation::Transfer;
         let kind_changes = if is_transfer {
             !self.next_command.loan_operations.is_empty() || self.next_command.parties.has_repayments
         } else {
             !self.next_command.transfers.is_empty()
         };
-        let parties = self.separates_dependent_items.then(|| ItemParties::of(&item));
+        let parties = self.separates_dependent_items.then(|| ItemParties::of(item));
+        if parties.as_ref().is_some_and(|parties| parties.debtor.is_some()) {
+            self.await_competing_debits(item)?;
+        }
         let conflicts =
             parties.as_ref().is_some_and(|parties| self.next_command.parties.conflicts_with(parties));
         if kind_changes || conflicts {
@@ -38,12 +69,23 @@ impl<'a, B: PaymentLedger + ?Sized> RunContext<'a, B> {
         if let Some(parties) = &parties {
             self.next_command.parties.add_customers(parties);
         }
-        self.next_command.accounts_to_create.extend(self.planner.account_to_open(&item));
-        let sent_item =
-            InFlightItem { id: self.planner.ids.item_id(&item, position), position, previous_outcome, item };
+        self.next_command.accounts_to_create.extend(self.planner.account_to_open(item));
+        if item.is_receipt() && self.receipt_ledgers.insert(item.ledger) {
+            // Only the first receipt needs the right to open an account.
+            let account = suspense_account(item.ledger);
+            if known_accounts(self.ledger, &[account.id])?.is_empty() {
+                self.next_command.accounts_to_create.push(account);
+            }
+        }
+        Ok(())
+    }
+
+    fn add_events(&mut self, sent_item: InFlightItem) {
+        let (is_transfer, previous_outcome) =
+            (sent_item.item.operation == ItemOperation::Transfer, sent_item.previous_outcome);
         if previous_outcome.status == ItemStatus::ShortfallToRetry {
             self.next_command.entries.push(ChunkItem::ShortfallRetry(sent_item));
-            return Ok(());
+            return;
         }
         let (planner, source_item) = (&self.planner, &sent_item.item);
         match self.item_action {
@@ -71,6 +113,59 @@ impl<'a, B: PaymentLedger + ?Sized> RunContext<'a, B> {
             }
         }
         self.next_command.entries.push(ChunkItem::InCommand(sent_item));
+    }
+
+    /// Limits a standing repayment to what settles the loan.
+    fn amount_owed(&mut self, sent_item: &InFlightItem) -> Result<u128, RunError> {
+        let PaymentItem { loan_id, amount, .. } = sent_item.item;
+        if self.repaid_loans.contains(&loan_id) {
+            self.await_all_items()?;
+        }
+        self.repaid_loans.insert(loan_id);
+        if amount == AMOUNT_DUE_SENTINEL {
+            return Ok(amount);
+        }
+        let loan = self.ledger.loans(&[loan_id])?.pop().flatten();
+        let Some(loan) = loan.filter(|loan| loan.payoff < amount) else { return Ok(amount) };
+        // What an earlier run collected for this item has lowered the payoff amount.
+        let collected = self.ledger.collected(loan_id, &self.usable_event_ids(sent_item))?.collected_amounts;
+        let owed = loan.payoff + collected.iter().flatten().sum::<u128>();
+        Ok(collected.first().copied().flatten().unwrap_or(owed).min(amount))
+    }
+
+    /// Waits for the earlier items if the payer covers a transfer only without one of them.
+    fn await_competing_debits(&mut self, item: &PaymentItem) -> Result<(), RunError> {
+        if self.payers.len() >= TRACKED_PAYERS_MAX {
+            self.await_all_items()?;
+        }
+        let (ledger, payer, amount) = (self.ledger, item.debit_account_id, item.amount);
+        let look_up = || ledger.available(payer, item.loan_id).map(|funds| funds.unwrap_or(u128::MAX));
+        let mut funds = self.payers.get(&payer).copied().unwrap_or_default();
+        if funds.debited > 0 {
+            let available = funds.available.map_or_else(look_up, Ok)?;
+            funds.available = Some(available);
+            if funds.debited.saturating_add(amount) > available && (amount <= available || !funds.is_exact) {
+                self.await_all_items()?;
+                funds = PayerFunds { debited: 0, available: Some(look_up()?), is_exact: true };
+            }
+        }
+        if funds.available.is_none_or(|available| amount <= available) {
+            funds.debited = funds.debited.saturating_add(amount);
+        }
+        self.payers.insert(payer, funds);
+        Ok(())
+    }
+
+    /// Waits until every earlier item has its result.
+    fn await_all_items(&mut self) -> Result<(), RunError> {
+        if !self.next_command.entries.is_empty() {
+            self.send()?;
+        }
+        while !self.in_flight.is_empty() {
+            self.await_oldest_command()?;
+        }
+        self.payers.clear();
+        self.repaid_loans.clear();
         Ok(())
     }
 

@@ -4,7 +4,7 @@
 //! followed by the length of the first. They are read in pages.
 
 use super::node_part::{RemoteRemittanceRange, texts_unavailable_error};
-use super::store::{ByteSource, FileRemittanceStore};
+use super::store::{ByteSource, ErasedPayment, FileRemittanceStore};
 use super::{FILE_NAMES, HAS_LOANS_MARKER_FILE};
 use crate::encrypted;
 use crate::ids::FileIds;
@@ -67,10 +67,13 @@ pub(crate) fn replicate_texts(
 
 /// Erases the texts of a file, or of one of its payments, on all nodes. Returns the nodes on which the
 /// erasure is not confirmed, and whether any texts existed.
-pub(crate) fn erase_texts_on_nodes(
+///
+/// # Errors
+/// Returns an error if no node is reachable.
+pub fn erase_texts_on_nodes(
     nodes: &Arc<dyn RemittanceNodes>,
     file_ids: FileIds,
-    payment: Option<u128>,
+    payment: Option<ErasedPayment>,
 ) -> Result<(Vec<String>, bool), LedgerError> {
     let (size, unconfirmed_nodes) = nodes.size_for_erasure(file_ids.key())?;
     let Some(payment) = payment else { return Ok((nodes.erase(file_ids.key(), None)?, size > 0)) };
@@ -183,7 +186,8 @@ mod tests {
             let flaky = Arc::new(FlakyNodes { failing_read, is_failure_silent, ..FlakyNodes::default() });
             let nodes: Arc<dyn RemittanceNodes> = flaky.clone();
             replicate_texts(directory.path(), file_ids.key(), &*nodes).unwrap().unwrap();
-            let result = erase_texts_on_nodes(&nodes, file_ids, Some(file_ids.item_id(&item, 0)));
+            let result =
+                erase_texts_on_nodes(&nodes, file_ids, Some(ErasedPayment::item(file_ids.item_id(&item, 0))));
             let has_failed = flaky.read_count.load(Ordering::Relaxed) > failing_read;
             let expected = if is_failure_silent && failing_read == 0 {
                 Some((vec!["node 2".to_owned()], false))
@@ -198,7 +202,7 @@ mod tests {
     fn erasure_of_an_instruction_reports_nodes_that_did_not_list_their_texts() {
         let directory = tempfile::tempdir().unwrap();
         let nodes: Arc<dyn RemittanceNodes> = Arc::new(FlakyNodes::default());
-        let erased = FileStore::new(directory.path()).erase_instruction("RENT", Some(&nodes));
+        let erased = FileStore::new(directory.path()).erase_instruction("RENT", false, Some(&nodes));
         assert_eq!(erased.unwrap(), (vec!["node 2".to_owned()], false));
     }
 }

@@ -15,6 +15,22 @@ use fen_terms::Day;
 use std::io::{self, Read};
 use std::path::Path;
 
+/// A payment whose texts are to be erased.
+#[derive(Clone, Copy, Debug)]
+pub struct ErasedPayment {
+    /// The payment's id in the ledger.
+    pub id: u128,
+    /// Whether to erase the party that the payment's block names too.
+    pub includes_block: bool,
+}
+
+impl ErasedPayment {
+    /// Selects a payment's own texts.
+    pub fn item(id: u128) -> Self {
+        Self { id, includes_block: false }
+    }
+}
+
 /// A random-access byte source: a local file, or data on the nodes of a cluster.
 #[derive(Debug)]
 pub(super) enum ByteSource {
@@ -219,18 +235,27 @@ impl FileRemittanceStore {
     /// Returns the offset and length of the texts of a payment and of those that share its id. Erasure
     /// overwrites these spans. They can still be found afterwards, so that erasure can be repeated for a node
     /// that was down.
-    pub(super) fn text_byte_ranges(&self, payment_id: u128) -> io::Result<Vec<(u64, u64)>> {
-        let mut spans = Vec::new();
-        for offset in self.record_offsets(upper_half(payment_id))? {
-            let is_match = match self.read(offset)? {
+    pub(super) fn text_byte_ranges(&self, payment: ErasedPayment) -> io::Result<Vec<(u64, u64)>> {
+        let mut offsets = Vec::new();
+        for offset in self.record_offsets(upper_half(payment.id))? {
+            match self.read(offset)? {
                 Some((RemittanceRecord::Item(item), _)) => {
-                    [item.id(self.file_ids), item.first_payment_id(self.file_ids)].contains(&payment_id)
+                    let id = item.id(self.file_ids);
+                    if [id, item.first_payment_id(self.file_ids), leg_post_id(id)].contains(&payment.id) {
+                        // The block comes first, because only the item leads to it.
+                        offsets
+                            .extend(Some(item.block_offset).filter(|at| payment.includes_block && *at > 0));
+                        offsets.push(offset);
+                    }
                 }
-                Some((RemittanceRecord::Block(_), _)) => false,
-                None => true,
-            };
+                Some((RemittanceRecord::Block(_), _)) => {}
+                None => offsets.push(offset),
+            }
+        }
+        let mut spans = Vec::new();
+        for offset in offsets {
             let mut header = [0; 8];
-            if is_match && try_read_exact(&mut OffsetReader(&self.texts, offset), &mut header)? {
+            if try_read_exact(&mut OffsetReader(&self.texts, offset), &mut header)? {
                 let length = u64::try_from(decode_record_length(header)?).map_err(io::Error::other)?;
                 spans.push((offset + 8, length));
             }
@@ -241,8 +266,12 @@ impl FileRemittanceStore {
 
 /// Overwrites a payment's texts. Returns whether the file contains the payment, even if it was already
 /// erased.
-pub(crate) fn erase_payment_texts(directory: &Path, file_ids: FileIds, payment_id: u128) -> io::Result<bool> {
-    let spans = FileRemittanceStore::open(directory, file_ids)?.text_byte_ranges(payment_id)?;
+pub(crate) fn erase_payment_texts(
+    directory: &Path,
+    file_ids: FileIds,
+    payment: ErasedPayment,
+) -> io::Result<bool> {
+    let spans = FileRemittanceStore::open(directory, file_ids)?.text_byte_ranges(payment)?;
     for (offset, size) in &spans {
         encrypted::erase_range(&directory.join(FILE_NAMES[0]), *offset, *size)?;
     }

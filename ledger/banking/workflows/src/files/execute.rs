@@ -45,7 +45,7 @@ pub(super) fn needs_outcome_fetch(store: &FileStore, entry: &BatchEntry) -> Resu
 
 impl PaymentFiles<'_> {
     /// Executes the items that are due, or returns `None` if none are. Replicates the remittance texts to all
-    /// nodes.
+    /// nodes, and assigns the file's receipts to their loans.
     ///
     /// # Errors
     /// After an error, completed work is kept and a retry resumes.
@@ -62,6 +62,9 @@ impl PaymentFiles<'_> {
         if self.is_stored_locally(entry) {
             self.report_replication_failures(self.replicate_texts(entry));
         }
+        if finished.is_some_and(|run| run.has_receipts) {
+            self.match_receipts(Some(entry.file.key))?;
+        }
         Ok(finished)
     }
 
@@ -75,7 +78,7 @@ impl PaymentFiles<'_> {
     /// Registers the standing instruction files up to the business date, then calls `each` for every file
     /// with items due on that date, in submission order. Returns the next date on which anything is due. If
     /// the user who closes the day may not register those files, `each` receives the error instead. The day
-    /// is still closed, and the instructions execute once an authorised user runs them.
+    /// can then be closed only after an authorised user has run them.
     ///
     /// # Errors
     /// After an error, a retry resumes.

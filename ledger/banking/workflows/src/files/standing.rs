@@ -78,7 +78,7 @@ impl PaymentFiles<'_> {
         name: &str,
     ) -> Result<EraseRemittanceTextsResult, PaymentFilesError> {
         let (unerased_nodes, had_texts) =
-            self.store.erase_instruction(name, self.remittance_nodes.as_ref())?;
+            self.store.erase_instruction(name, false, self.remittance_nodes.as_ref())?;
         Ok(EraseRemittanceTextsResult { had_texts, unerased_nodes })
     }
 

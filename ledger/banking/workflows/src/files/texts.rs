@@ -1,10 +1,14 @@
 //! The remittance texts of payment files: their replication to the nodes, their erasure, and their form on a statement.
 
 use super::{FileProgressEvent, PaymentFiles, PaymentFilesError};
+use crate::customer::{customer_accounts, customer_number, loans_with_ledgers};
+use fen_book::Account;
 use fen_book::payment_files::BatchEntry;
-use fen_payments::file_store::erase_texts_on_all_nodes;
+use fen_customers::CustomerFile;
+use fen_payments::ids::FileIds;
 use fen_payments::item::PaymentItem;
-use fen_payments::texts::{RemittanceInfo, RemittanceStore};
+use fen_payments::texts::{ErasedPayment, RemittanceInfo, RemittanceStore, erase_texts_on_nodes};
+use std::collections::HashMap;
 
 /// The result of erasing remittance texts.
 #[derive(Clone, Default, PartialEq, Eq, Debug)]
@@ -57,8 +61,108 @@ impl PaymentFiles<'_> {
         let Some(nodes) = &self.remittance_nodes else {
             return Ok(EraseRemittanceTextsResult { had_texts: erased_locally, unerased_nodes: Vec::new() });
         };
-        let (unerased_nodes, erased_on_nodes) = erase_texts_on_all_nodes(nodes, entry, item.as_ref())?;
+        let ids = FileIds::from_key(entry.file.key);
+        let payment = item.map(|item| ErasedPayment::item(ids.item_id(&item, 0)));
+        let (unerased_nodes, erased_on_nodes) = erase_texts_on_nodes(nodes, ids, payment)?;
         Ok(EraseRemittanceTextsResult { had_texts: erased_locally || erased_on_nodes, unerased_nodes })
+    }
+
+    /// The first step of erasing a customer: [`Self::erase_texts_of_customer`], unless the customer has no readable
+    /// record. The record is erased last, so that an interrupted erasure can be repeated. If the caller has no right to
+    /// change payment files, the result names them as not erased.
+    ///
+    /// # Errors
+    /// Same as [`Self::erase_texts_of_customer`].
+    pub fn erase_customer(
+        &self,
+        customers: &dyn CustomerFile,
+        customer: u64,
+    ) -> Result<EraseRemittanceTextsResult, PaymentFilesError> {
+        if customers.lookup_details(customer)?.is_none() {
+            return Ok(EraseRemittanceTextsResult::default());
+        }
+        match self.erase_texts_of_customer(customer) {
+            Err(error) if error.is_permission_denied() => Ok(EraseRemittanceTextsResult {
+                had_texts: false,
+                unerased_nodes: vec![format!("payment files and standing instructions: {error}")],
+            }),
+            result => result,
+        }
+    }
+
+    /// Cancels the standing instructions that a customer pays, and erases the texts of all instructions and payment
+    /// file items that involve the customer's accounts or loans.
+    ///
+    /// # Errors
+    /// Returns an error if the disk or a request fails. A retry resumes.
+    pub fn erase_texts_of_customer(
+        &self,
+        customer: u64,
+    ) -> Result<EraseRemittanceTextsResult, PaymentFilesError> {
+        let instructions = self.list_standing_instructions()?.found;
+        let accounts = customer_accounts(self.ledger.0, customer)?;
+        let loans = loans_with_ledgers(self.ledger.0, &accounts)?;
+        let loans: Vec<u128> = loans.iter().filter_map(|(_, loan)| loan.id.parse().ok()).collect();
+        let is_own = |account: u128| account != 0 && customer_number(account) == customer;
+        let mut result = EraseRemittanceTextsResult::default();
+        for instruction in instructions {
+            let (name, is_borrower) = (&instruction.name, loans.contains(&instruction.loan_id.get()));
+            let payer = instruction.debit_account_id;
+            let is_payer = is_own(payer.get()) || (payer.is_zero() && is_borrower);
+            if is_payer && instruction.cancelled_by.is_empty() {
+                // With access control, the cluster fills in the caller's name.
+                self.cancel_standing_instruction(name, "")
+                    .or_else(|_unnamed| self.cancel_standing_instruction(name, "erasure"))?;
+            }
+            if is_payer || is_borrower || is_own(instruction.credit_account_id.get()) {
+                let (unerased_nodes, _) =
+                    self.store.erase_instruction(name, true, self.remittance_nodes.as_ref())?;
+                result.unerased_nodes.extend(unerased_nodes);
+                result.had_texts = true;
+            }
+        }
+        let (mut payments, mut remote_files) = (Vec::new(), HashMap::new());
+        for entry in self.list_files()? {
+            if let Ok(stored) = self.store.open_entry(&entry) {
+                let erased = stored.erase_texts_of(&is_own, &loans)?;
+                payments.extend(erased.into_iter().map(|payment| (entry.file.key, payment)));
+            } else {
+                remote_files.insert(entry.file.key, entry);
+            }
+        }
+        if let Some(nodes) = &self.remittance_nodes {
+            payments.extend(self.posted_payments(&accounts, &remote_files)?);
+            for (key, payment) in &payments {
+                result
+                    .unerased_nodes
+                    .extend(erase_texts_on_nodes(nodes, FileIds::from_key(*key), Some(*payment))?.0);
+            }
+        }
+        result.had_texts |= !payments.is_empty();
+        result.unerased_nodes.sort_unstable();
+        result.unerased_nodes.dedup();
+        Ok(result)
+    }
+
+    /// Returns the transfers that some files have posted to some accounts, each with its file's key.
+    fn posted_payments(
+        &self,
+        accounts: &[Account],
+        files: &HashMap<u128, BatchEntry>,
+    ) -> Result<Vec<(u128, ErasedPayment)>, PaymentFilesError> {
+        let mut payments = Vec::new();
+        for account in accounts.iter().filter(|_| !files.is_empty()) {
+            self.visit_statement(account.id, |lines| {
+                payments.extend(lines.iter().filter_map(|line| {
+                    let file = &files.get(&line.transfer.user_data_128)?.file;
+                    let is_payer = line.transfer.debit_account_id == account.id;
+                    let includes_block = is_payer != file.format.starts_with("pain.008");
+                    Some((file.key, ErasedPayment { id: line.transfer.id.get(), includes_block }))
+                }));
+                Ok(true)
+            })?;
+        }
+        Ok(payments)
     }
 }
 
