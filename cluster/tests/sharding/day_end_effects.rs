@@ -135,7 +135,7 @@ async fn hold_is_released_within_a_day_end_of_several_days() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn provision_follows_a_valuation_and_a_released_hold_after_a_split() {
+async fn provision_follows_a_valuation_and_a_released_guarantee_after_a_split() {
     let (mut clusters, [borrower, _, party]) = start(1).await;
     let valuation = |value: u32| json!({"op": "put_collateral", "account_id": party.to_string(), "collateral_id": 1, "kind": "vehicle", "value": value});
     let pledge = json!({"op": "pledge_collateral", "account_id": borrower.to_string(), "loan_id": 400,
@@ -143,7 +143,10 @@ async fn provision_follows_a_valuation_and_a_released_hold_after_a_split() {
     run(&mut clusters, loan(borrower, false)).await;
     run(&mut clusters, [valuation(1_000), pledge, guarantee(borrower, party)]).await;
     clusters.add_shard(2).await;
-    let release = json!({"op": "release", "account_id": party.to_string(), "reference": 400});
+    let release_hold = json!({"op": "release", "account_id": party.to_string(), "reference": 400});
+    clusters.expect(Request::Json(release_hold.to_string()), &["hold_is_a_guarantee"]).await;
+    let release = json!({"op": "release_guarantee", "account_id": borrower.to_string(), "loan_id": 400,
+        "guarantor_account_id": party.to_string()});
     run(&mut clusters, [day_end("2026-05-01"), valuation(0), day_end("2026-05-05"), release]).await;
     let security = wait_for_same_loan_security(&clusters, &[borrower, party]).await;
     assert!(security[0].contains(r#""secured":"0""#), "{security:?}");

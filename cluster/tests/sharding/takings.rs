@@ -45,6 +45,20 @@ fn guarantee(borrower: AccountId, guarantor: AccountId) -> String {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn takings_loans_of_all_shards_share_their_products_limit() {
+    let [first, second] = [1, 2].map(|shard| customer_on_shard(shard, 2, 0));
+    let mut clusters = SingleAndShardedClusters::with_customers(2, &[first, second], 1).await;
+    let product = r#"{"op":"put_product","id":7,"ledger":156,"limits":{"exposure":"19999"}}"#;
+    run(&mut clusters, product.to_owned(), "created").await;
+    run(&mut clusters, r#"{"op":"day_end","through":"2026-04-30"}"#.to_owned(), "created").await;
+    run(&mut clusters, disburse(first), "created").await;
+    let next = disburse(second).replace(r#""loan_id":400"#, r#""loan_id":401"#);
+    run(&mut clusters, next.clone(), "exceeds_exposure").await;
+    run(&mut clusters, next.replace(r#""amount":10000"#, r#""amount":9999"#), "created").await;
+    clusters.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn cross_shard_sales_and_reversals_change_loans_as_on_one_shard() {
     let customers = [(1, 0), (1, 1), (2, 0)].map(|(shard, index)| customer_on_shard(shard, 2, index));
     let [vendor, neighbour, buyer] = customers;

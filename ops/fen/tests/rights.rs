@@ -350,6 +350,7 @@ const PRODUCT_SCOPED_OPERATIONS: [Operation; 36] = [
     Operation::DisburseTakingsLoan,
     Operation::RepayTakingsLoan,
     Operation::WriteOffTakingsLoan,
+    Operation::AllowNewLoans,
     Operation::AddGuarantee,
     Operation::CallGuarantee,
     Operation::ReleaseGuarantee,

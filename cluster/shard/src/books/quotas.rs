@@ -9,10 +9,12 @@ use crate::lending_quotas::{
 use bytes::Bytes;
 use fen_base::error::ServeError;
 use fen_base::peer_request::CommandOutcome;
+use fen_book::Amount;
 use fen_book::agreement::command::{AgreementAction, AgreementCommand, AgreementOperation};
 use fen_book::decision::CreditDecision;
 use fen_book::loan::command::LoanCommand;
 use fen_book::loan::order::{LoanAction, LoanOperation};
+use fen_book::microfinance::MicrofinanceAction;
 use fen_book::{ProductNumber, ProductUsage};
 use std::collections::BTreeMap;
 use std::io;
@@ -88,6 +90,30 @@ impl ShardLedger {
         })
     }
 
+    /// Returns the product and the amount of each disbursement in a command that is not a retry.
+    fn new_draws(&self, number: u16, body: &[u8]) -> Vec<(ProductNumber, Amount)> {
+        let book = self.storage.book();
+        if number == kind::AGREEMENTS
+            && book.behaviour().counts_takings_loans_in_limits()
+            && let Ok(AgreementCommand::Orders(orders)) = AgreementCommand::decode(body)
+        {
+            let draw = |order: &AgreementOperation| {
+                let MicrofinanceAction::Disburse { loan_id, product_id, terms } =
+                    order.act.as_microfinance()?
+                else {
+                    return None;
+                };
+                book.borrower_of(*loan_id).is_none().then_some((*product_id, terms.amount))
+            };
+            return orders.iter().filter_map(draw).collect();
+        }
+        let draw = |order: &LoanOperation| {
+            let LoanAction::Disburse(opening) = &order.act else { return None };
+            (!book.loans().contains_event(order.id)).then_some((opening.product_id, opening.amount))
+        };
+        decode_loan_events(number, body).iter().filter_map(draw).collect()
+    }
+
     /// Returns, for each product with limits, an upper bound on the usage that a command adds.
     fn quota_demands(&self, number: u16, body: &[u8]) -> Vec<QuotaDemand> {
         let book = self.storage.book();
@@ -98,14 +124,13 @@ impl ShardLedger {
             return Vec::new();
         }
         let mut demands: BTreeMap<ProductNumber, QuotaDemand> = BTreeMap::new();
-        for order in decode_loan_events(number, body) {
-            let LoanAction::Disburse(opening) = &order.act else { continue };
-            let (product, limits) = (opening.product_id, book.product_limits(opening.product_id));
-            if limits == [None; 2] || book.loans().contains_event(order.id) {
+        for (product, amount) in self.new_draws(number, body) {
+            let limits = book.product_limits(product);
+            if limits == [None; 2] {
                 continue;
             }
             let exposure =
-                i128::try_from(opening.amount.get().saturating_mul(QUOTA_DEMAND_FACTOR)).unwrap_or(i128::MAX);
+                i128::try_from(amount.get().saturating_mul(QUOTA_DEMAND_FACTOR)).unwrap_or(i128::MAX);
             let amount = &mut demands
                 .entry(product)
                 .or_insert(QuotaDemand { product: product.get(), limits, added_usage_max: [0; 2] })

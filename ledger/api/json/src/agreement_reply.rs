@@ -49,6 +49,10 @@ responses! {
         sweep_suspended: bool [default, skip_serializing_if = "std::ops::Not::not"] = false,
         /// The interest terms, with the field names of `fen interest`.
         terms: Value as object [default] = deposit_terms_json(deposit.ledger, &deposit.terms),
+        /// For savings whose product has several versions, terms that give each period since the opening the rates
+        /// of its version. Absent if those versions differ in more than their rates.
+        terms_since_opening: Option<Value> as object [default, skip_serializing_if = "Option::is_none"] =
+            deposit.terms_since_opening.as_ref().map(|terms| deposit_terms_json(deposit.ledger, terms)),
         value_dates: Vec<ValueDateView> [default],
         next_posting_on: Option<String> as date,
     }

@@ -40,6 +40,12 @@ impl Book {
         if activates(Behaviour::discards_sweeps_of_other_shards) {
             self.discard_sweeps_of_other_shards(|book, source| !book.serves_deposit_of(source));
         }
+        if activates(Behaviour::repays_only_from_real_sales) && self.microfinance.has_takings_loans() {
+            self.microfinance.cash_was_sale_until = self.clock;
+        }
+        if activates(Behaviour::bars_borrowers_after_write_off) {
+            self.bar_borrowers_of_earlier_write_offs();
+        }
         if activates(Behaviour::counts_queued_remainders) {
             self.discard_copied_bank_account_remainders();
         }

@@ -15,11 +15,8 @@ pub const CONSENT_COPY_ACCOUNT: AccountId = AccountId::MAX;
 impl Book {
     /// Returns what this book has lent under a product, or approved in a sandbox.
     pub fn product_usage(&self, product: ProductNumber) -> ProductUsage {
-        let versions = self.loans.products.get(&product);
-        versions.map_or_else(
-            || self.credit_decisions.sandbox_usage(product.get()),
-            |versions| [versions.exposure.get(), i128::from(versions.borrower_count)],
-        )
+        self.loan_product_usage(product, self.behaviour().counts_takings_loans_in_limits())
+            .unwrap_or_else(|| self.credit_decisions.sandbox_usage(product))
     }
 
     /// Returns a product's limits on the quantities of [`ProductUsage`].

@@ -468,6 +468,7 @@ impl Restore {
         }
         let accounts =
             Accounts::restore(self.accounts, self.limits, self.account_index_builder.finish().index);
+        let microfinance = MicrofinanceRegister::restore(&self.microfinance_bytes, &accounts)?;
         let mut loans = Loans::restore(loans, self.loan_tables, &accounts)?;
         loans.behaviour = self.behaviour;
         let slot = |id, record| accounts.slot_of(id).ok_or(RestoreError::UnknownAccount { record });
@@ -493,7 +494,7 @@ impl Restore {
             payment_files: Batches::from_bytes(&self.payment_file_bytes)?,
             callers: self.callers,
             account_restrictions: AccountRestrictionRegister::restore(&self.restriction_bytes)?,
-            microfinance: MicrofinanceRegister::restore(&self.microfinance_bytes)?,
+            microfinance,
             credit_decisions: Decisions::restore(&self.decision_bytes, self.decision_records)?,
             collections: CollectionCaseRegister::restore(self.collections)?,
             receivables: Receivables::restore(self.receivables)?,

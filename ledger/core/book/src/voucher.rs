@@ -18,6 +18,21 @@ pub const VOUCHER_USER_DATA_MARKER: u32 = 0x6665_6e76;
 /// The lowest byte of the ids of the accounts that the general ledger opens.
 pub const GENERAL_LEDGER_ID_MARKER: u128 = 0xfe;
 
+/// Returns the id of the bank's position in a foreign currency, which every shard has from the first exchange on.
+pub fn position_account_id(currency: u32) -> AccountId {
+    AccountId::new(u128::MAX << 64 | u128::from(currency) << 12 | 1 << 8 | GENERAL_LEDGER_ID_MARKER)
+}
+
+/// Whether the value of the bank's currency positions on a period's last day was checked. The check needs exchange
+/// rates and the totals of all shards, so a book cannot make it.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum PositionValuation {
+    /// Nothing was checked. A bank with currency positions rejects the close.
+    Unchecked,
+    /// There was no position on that day, or each is carried at its value.
+    Checked,
+}
+
 /// Returns whether a transfer is a leg of a voucher, or the reversal of one.
 pub fn is_voucher(transfer: &Transfer) -> bool {
     transfer.code.get() == VOUCHER_CODE && transfer.user_data_32 == VOUCHER_USER_DATA_MARKER

@@ -106,6 +106,25 @@ fn lend(fixture: &mut LoanFixture, loans: &[DecidedLoan]) -> Vec<Status> {
 }
 
 #[test]
+fn loans_on_decisions_use_up_the_approved_limit() {
+    let mut fixture = LoanFixture::new(&microloan());
+    fixture.lend("2018-09-11", 300_000);
+    let [created, exceeded] = [LoanStatus::Created, LoanStatus::ExceedsApprovedLimit].map(Status::Loan);
+    let loans = [1, 2, 3].map(|id| decided_loan(decision(id, "440")));
+    assert_eq!(lend(&mut fixture, &loans), [created, created, exceeded]);
+
+    // A later disbursement on a recorded decision has that decision's limit, however large it is.
+    for (id, limit) in [(4, 2_999_999), (5, 3_000_000), (6, 7_000_000_000_000)] {
+        let approval = CreditDecision { limit: Amount::new(limit), ..decision(id, "440") };
+        assert_eq!(decide(&mut fixture, &approval), Status::Created);
+    }
+    fixture.checkpoint.checkpoint(&mut fixture.book, 1);
+    fixture.book = fixture.checkpoint.restore();
+    let statuses = [4, 5, 6].map(|id| Status::Loan(fixture.submit(decided_loan(decision(id, "440")).order)));
+    assert_eq!(statuses, [exceeded, created, created]);
+}
+
+#[test]
 fn loan_is_disbursed_with_its_decision() {
     let mut fixture = LoanFixture::new(&microloan());
     fixture.lend("2018-09-11", 300_000);

@@ -272,7 +272,10 @@ fn customer_record_and_closed_period_reject_loan_events() {
     world.apply_agreement(AgreementAction::SetCustomer(Box::new(record(CustomerState::Blocked))));
     assert_eq!(lend(&mut world, "2018-09-11", 3, 100_000), LoanStatus::CustomerMayNotBorrow);
     assert_eq!(world.day_end("2018-10-01"), LoanStatus::Created);
-    world.apply_agreement(AgreementAction::ClosePeriod { through: Day::parse("2018-09-30").unwrap() });
+    world.apply_agreement(AgreementAction::ClosePeriod {
+        through: Day::parse("2018-09-30").unwrap(),
+        valuation: fen_book::voucher::PositionValuation::Unchecked,
+    });
     assert_eq!(world.repay("2018-09-30", 1_000), LoanStatus::PeriodIsClosed);
     assert_eq!(world.repay("2018-10-01", 1_000), LoanStatus::Created);
 }

@@ -407,7 +407,10 @@ fn customer_limits_apply_to_all_accounts() {
 fn ended_period_can_be_closed_and_reopened() {
     let mut bank = Bank::new();
     let close = |bank: &mut Bank, through| {
-        bank.apply_agreement_action(AgreementAction::ClosePeriod { through: day(through) })
+        bank.apply_agreement_action(AgreementAction::ClosePeriod {
+            through: day(through),
+            valuation: fen_book::voucher::PositionValuation::Unchecked,
+        })
     };
     let reopen = |bank: &mut Bank, from| {
         bank.apply_agreement_action(AgreementAction::ReopenPeriod { from: day(from) })

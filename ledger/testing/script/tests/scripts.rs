@@ -45,15 +45,19 @@ fn book_matches_golden_output_for_loans_agreements_and_deposits() {
 }
 
 /// Statuses that no script can reach: loan events are never linked, a well-formed date is never out of range,
-/// and no scripted balance overflows 128 bits. The book's own tests cover customer records and closed
-/// periods.
-const UNREACHABLE_STATUSES: [&str; 7] = [
+/// and no scripted balance overflows 128 bits. The book's own tests cover customer records, closed
+/// periods, credit decisions and the override of a write-off.
+const UNREACHABLE_STATUSES: [&str; 10] = [
+    // A script pays its standing orders before it closes their day.
+    "standing_instructions_due",
     "linked_event_failed",
     "date_out_of_range",
     "overflows",
     "due_date_out_of_range",
     "period_is_closed",
     "customer_may_not_borrow",
+    "borrower_has_a_write_off",
+    "exceeds_approved_limit",
     "exceeds_customer_owed_max",
 ];
 

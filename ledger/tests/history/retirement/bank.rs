@@ -267,7 +267,7 @@ pub(super) fn decision(id: u128, account_id: AccountId) -> AgreementOperation {
         score: "440".parse::<Score>().unwrap(),
         ledger: CNY,
         amount: Amount::new(100_000),
-        limit: Amount::new(100_000),
+        limit: Amount::new(100_000_000),
         annual_rate: None,
         periods: None,
         shared: Vec::new(),

@@ -440,6 +440,7 @@ pub(super) fn request_for(operation: Operation, subject: RequestTargets) -> Oper
         | Op::SecureByGroup
         | Op::CallGroup
         | Op::WriteOffTakingsLoan
+        | Op::AllowNewLoans
         | Op::SetCoverPolicy => microfinance_request(operation, subject),
         Op::CreateAccounts
         | Op::CreateTransfers

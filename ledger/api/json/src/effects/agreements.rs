@@ -175,6 +175,7 @@ fn microfinance_effect(action: &Action, account: AccountId, ledger: u32) -> Effe
         }
         Action::Repay { amount, .. } => ("owed", format!("{} repaid", money(amount))),
         Action::WriteOff { .. } => ("owed", "written off".to_owned()),
+        Action::AllowNewLoans { .. } => ("written off", "the borrower may take new loans".to_owned()),
         Action::AddGuarantee { guarantor, amount, .. } => {
             ("owed", format!("guaranteed by account {guarantor} for {}", money(amount)))
         }

@@ -9,7 +9,7 @@ use crate::FieldError;
 use crate::command_fields::CommandFields;
 use crate::values::{Date, Id, List, Money, Named, text_field};
 use data_encoding::HEXLOWER;
-use fen_book::agreement::command::{AgreementAction, AgreementOperation, Correction};
+use fen_book::agreement::command::{AgreementAction, AgreementOperation, Correction, PositionValuation};
 use fen_book::customer::{CustomerRecord, CustomerState};
 use fen_book::deposit::sweep::Sweep;
 use fen_book::restriction::register::PARTIES_MAX;
@@ -244,7 +244,8 @@ pub(super) struct ClosePeriod {
 
 impl Request<BankWide> for ClosePeriod {
     fn build(self, bank: BankWide) -> Result<Operation, FieldError> {
-        Ok(bank.with(AgreementAction::ClosePeriod { through: self.through.0 }))
+        let (through, valuation) = (self.through.0, PositionValuation::Unchecked);
+        Ok(bank.with(AgreementAction::ClosePeriod { through, valuation }))
     }
 }
 
@@ -301,7 +302,7 @@ pub(crate) fn write_agreement_fields(out: &mut CommandFields, order: &AgreementO
             }
         }
         AgreementAction::Microfinance(action) => write_microfinance_fields(out, action),
-        AgreementAction::ClosePeriod { through } => _ = out.text("through", through),
+        AgreementAction::ClosePeriod { through, .. } => _ = out.text("through", through),
         AgreementAction::ReopenPeriod { from } => _ = out.text("from", from),
         AgreementAction::Collections(order) => write_collection_command(out, order),
         AgreementAction::CloseDeposit

@@ -239,6 +239,18 @@ impl Request<OnAccount> for SetGroup {
 }
 
 #[derive(Deserialize, JsonSchema)]
+pub(super) struct AllowNewLoans {
+    /// The loan that was written off or charged off.
+    loan_id: Id,
+}
+
+impl Request<OnAccount> for AllowNewLoans {
+    fn build(self, account: OnAccount) -> Result<Operation, FieldError> {
+        Ok(account.with(Microfinance(Action::AllowNewLoans { loan_id: LoanNumber(self.loan_id.0) })))
+    }
+}
+
+#[derive(Deserialize, JsonSchema)]
 pub(super) struct SecureByGroup {
     /// The loan.
     loan_id: Id,
@@ -338,6 +350,7 @@ pub(super) fn write_microfinance_fields(out: &mut CommandFields, action: &Action
             out.text("group_weight", group);
         }
         Action::WriteOff { .. }
+        | Action::AllowNewLoans { .. }
         | Action::SecureByGroup { .. }
         | Action::CallGroup { .. }
         | Action::Message(_) => {}

@@ -238,6 +238,7 @@ term-set_group = 设定联保小组
 term-secure_by_group = 设定联保
 term-call_group = 要求联保小组代偿
 term-write_off_takings_loan = 核销流水贷款
+term-allow_new_loans = 允许再次借款
 term-set_cover_policy = 设定担保抵减规则
 term-confirm_receivable = 确认应收账款
 term-pass_receivable = 转付应收账款

@@ -89,7 +89,9 @@ impl Book {
                     self.apply_collection_case_operation(operation.account_id, order)
                 }
                 AgreementAction::SetCustomer(record) => self.set_customer(operation.account_id, record),
-                AgreementAction::ClosePeriod { through } => self.close_accounting_period(*through),
+                AgreementAction::ClosePeriod { through, valuation } => {
+                    self.close_accounting_period(*through, *valuation)
+                }
                 AgreementAction::ReopenPeriod { from } => self.reopen_accounting_period(*from),
                 AgreementAction::Hold { reference, amount, released_by } => {
                     self.place_hold(operation.account_id, *reference, *amount, released_by)

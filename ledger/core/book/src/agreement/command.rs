@@ -7,6 +7,7 @@
 mod action;
 
 pub use crate::deposit::value_date::Correction;
+pub use crate::voucher::PositionValuation;
 pub use action::{AgreementAction, AgreementOperation};
 
 use super::lending::DecidedLoan;

@@ -60,7 +60,11 @@ impl Book {
             if deposit.is_some_and(|index| self.deposits.record(index).is_open()) {
                 return Some(Status::CustomerHasADeposit);
             }
-            let lent = self.loans.customer_debt(account_id, account.ledger, &self.accounts);
+            let lent = self.customer_debt(
+                account_id,
+                account.ledger,
+                self.behaviour().counts_takings_loans_in_limits(),
+            );
             if lent != 0
                 || self.microfinance.has_outstanding_takings_loan(slot)
                 || self.loans.register.has_unsettled_loan(customer_id_of(account_id))

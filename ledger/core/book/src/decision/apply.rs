@@ -20,7 +20,7 @@ impl Book {
         let day = self.business_day_number(timestamp);
         match self.validate_credit_decision(account, decision, day, facts) {
             Ok(()) => {
-                self.credit_decisions.insert(account, decision, timestamp, day);
+                self.credit_decisions.insert(account, decision, (timestamp, day), self.loans.behaviour);
                 Status::Created
             }
             Err(rejection) => rejection,

@@ -5,7 +5,8 @@
 //! hashes. Models, policies and features are defined in `fen-credit`; to the book each is 32 bytes.
 //!
 //! **Invariants.** A case is decided once: its id returns `exists` from then on. A withdrawn consent covers
-//! no later decision. A model on trial approves no more than its [`ModelTrialLimits`] allows. **Limits.**
+//! no later decision. A model on trial approves no more than its [`ModelTrialLimits`] allows. The loans of a
+//! customer on decisions stay within the limit of the approval that is drawn on. **Limits.**
 //! [`MODELS_OR_POLICIES_MAX`] models and as many policies. A decision uses 128 bytes of memory and about a kilobyte of
 //! history.
 

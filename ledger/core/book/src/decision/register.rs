@@ -17,7 +17,7 @@ use crate::error::RestoreError;
 use crate::home::{ShardSplitSide, Slots};
 use crate::index::{to_u32, to_usize};
 use crate::pages::{TieredTable, per_page};
-use crate::quantity::{AccountId, LedgerCode, Timestamp};
+use crate::quantity::{AccountId, Amount, LedgerCode, Timestamp};
 use crate::retirement::first_hashed_page;
 use crate::tables::{Table, TablePage};
 use fen_terms::Day;
@@ -46,18 +46,33 @@ pub struct DecisionRecord {
     score: i64,
     /// The business date on which the record was made, or the date of its timestamp if there was no business date yet.
     day: i32,
-    /// The indices of the model and the policy among those registered in the book.
-    model_index: u32,
-    policy_index: u32,
+    /// The index of the model among those registered in the book.
+    model_index: u16,
+    /// The halves of the limit's digits. The limit fills the bytes that the first format left zero: see [`pack_limit`].
+    limit_low: [u8; 2],
+    /// The index of the policy among those registered in the book.
+    policy_index: u16,
+    limit_high: [u8; 2],
     /// The number of a [`DecisionOutcome`], or [`CONSENT_WITHDRAWN_OUTCOME`].
     outcome: u8,
     cause: u8,
     /// Non-zero if the customer has moved to another shard.
     has_moved_to_other_shard: u8,
-    padding: u8,
+    limit_exponent: u8,
 }
 
 const _: () = assert!(size_of::<DecisionRecord>() == 128);
+
+/// Returns a limit as digits and a power of ten, rounded up in the rare case that it has over nine significant digits.
+fn pack_limit(mut limit: u128) -> ([u8; 4], u8) {
+    let mut exponent = 0_u8;
+    loop {
+        match u32::try_from(limit) {
+            Ok(digits) => return (digits.to_le_bytes(), exponent),
+            Err(_) => (limit, exponent) = (limit.div_ceil(10), exponent.saturating_add(1)),
+        }
+    }
+}
 
 /// A model, registered for the currency of its policy.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -133,7 +148,7 @@ impl DecisionRecord {
     }
 
     pub(crate) fn model_index(&self) -> usize {
-        to_usize(self.model_index)
+        usize::from(self.model_index)
     }
 }
 
@@ -151,10 +166,20 @@ impl Decisions {
             cause,
             score: record.score(),
             model: self.models.get(record.model_index())?.hash,
-            policy: *self.policies.get(to_usize(record.policy_index))?,
+            policy: *self.policies.get(usize::from(record.policy_index))?,
             features: record.features_hash,
             hash: record.decision_hash,
         })
+    }
+
+    /// Returns the limit of an approval. Approvals from before behaviour version 7 have none.
+    #[inline]
+    pub(crate) fn approved_limit(&self, id: u128) -> Option<Amount> {
+        let record = if id == 0 { None } else { self.find(id) }?;
+        let ([first, second], [third, fourth]) = (record.limit_low, record.limit_high);
+        let digits = u128::from(u32::from_le_bytes([first, second, third, fourth]));
+        (digits > 0)
+            .then(|| Amount::new(digits.saturating_mul(10_u128.saturating_pow(record.limit_exponent.into()))))
     }
 
     /// Returns the applications awaiting manual review, newest first, up to the given limit. These were
@@ -281,8 +306,8 @@ impl Decisions {
         &mut self,
         account: AccountId,
         decision: &CreditDecision,
-        timestamp: Timestamp,
-        day: i32,
+        (timestamp, day): (Timestamp, i32),
+        behaviour: Behaviour,
     ) {
         let policy_index = self.policy_indices.get(&decision.policy).copied().unwrap_or_else(|| {
             let position = to_u32(self.policies.len());
@@ -311,6 +336,11 @@ impl Decisions {
             registered.approved_amount =
                 registered.approved_amount.saturating_add(decision.approved_amount().get());
         }
+        let has_limit = decision.is_approval() && behaviour.uses_up_approved_limits();
+        let ([first, second, third, fourth], limit_exponent) =
+            pack_limit(if has_limit { decision.limit.get() } else { 0 });
+        let [model_index, policy_index] = [model_index, policy_index]
+            .map(|index| u16::try_from(index).expect("validation bounds the number of models and policies"));
         let position = self.records.push(DecisionRecord {
             id: decision.id,
             account: account.get(),
@@ -320,11 +350,13 @@ impl Decisions {
             score: decision.score.get(),
             day,
             model_index,
+            limit_low: [first, second],
             policy_index,
+            limit_high: [third, fourth],
             outcome: decision.outcome.number(),
             cause: decision.cause.number(),
             has_moved_to_other_shard: 0,
-            padding: 0,
+            limit_exponent,
         });
         self.add_record_to_index(to_u32(position));
     }
@@ -437,7 +469,7 @@ impl Decisions {
         let is_valid = |record: &DecisionRecord| {
             record.outcome == CONSENT_WITHDRAWN_OUTCOME
                 || (record.model_index() < decisions.models.len()
-                    && to_usize(record.policy_index) < decisions.policies.len()
+                    && usize::from(record.policy_index) < decisions.policies.len()
                     && record.outcome().is_some())
         };
         if !reader.has_only_zeros()

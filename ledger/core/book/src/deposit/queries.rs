@@ -45,6 +45,8 @@ impl Book {
             None => self.interest_earned_between(index, from, today, &balances),
         };
         let next_processing_day = Some(record.next_processing_day).filter(|on| *on != NO_PROCESSING_DAY);
+        let has_versions = matures_on.is_none() && self.deposits.version_number(version) > 1;
+        let end = if is_open { today.max(from).plus_days(1) } else { Some(from) };
         Some(DepositView {
             account_id,
             product_id: product.id,
@@ -60,6 +62,9 @@ impl Book {
             dormant_since: self.deposits.dormant_since(index),
             sweep: self.deposits.sweeps.get(index).copied(),
             terms: product.terms.clone(),
+            terms_since_opening: end
+                .filter(|_| has_versions)
+                .and_then(|end| self.terms_of_periods(index, opened_on, end)),
             ledger: product.ledger,
             value_dates: self.deposits.value_dates(index),
             next_posting_on: next_processing_day.and_then(|on| day_from_number(on).plus_days(-1)),

@@ -1,7 +1,8 @@
 //! Sweeps: at the end of each day, a current account's balance above a ceiling moves to savings, and a
 //! shortfall below a floor is topped up from savings as far as they cover it.
 //!
-//! Day-end checks only accounts whose balance changed and accounts that are still below their floor. Sweeps
+//! What the account's loans collect on the next day is added to both limits. Day-end checks only accounts whose
+//! balance changed, that are still below their floor, or that have a loan. Sweeps
 //! run before interest is posted, so a day's closing balances include its sweeps.
 //!
 //! **Invariants.** Only available funds are swept: a sweep never violates a reservation, hold or spending

@@ -37,6 +37,9 @@ pub struct DepositView {
     pub sweep: Option<Sweep>,
     /// The terms used to calculate interest. For savings, those of the product's latest version.
     pub terms: DepositTerms,
+    /// For savings whose product has several versions, terms that give each period since the opening the rates of its
+    /// version. `None` if those versions differ in more than their rates.
+    pub terms_since_opening: Option<DepositTerms>,
     /// The deposit's currency.
     pub ledger: LedgerCode,
     /// The deposit's transfers whose value date differs from their booking date, each with its value date.

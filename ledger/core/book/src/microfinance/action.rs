@@ -141,6 +141,11 @@ pub enum MicrofinanceAction {
         /// The weights.
         policy: ProvisionCoverPolicy,
     },
+    /// Lets the borrower take new loans although this one was written off or charged off and is still owed.
+    AllowNewLoans {
+        /// The loan that was written off or charged off.
+        loan_id: LoanNumber,
+    },
     /// Delivers a message from another shard to the account. A cluster rejects it from its clients.
     Message(Box<SecurityMessage>),
 }
@@ -152,6 +157,7 @@ impl MicrofinanceAction {
             Self::Disburse { loan_id, .. }
             | Self::Repay { loan_id, .. }
             | Self::WriteOff { loan_id }
+            | Self::AllowNewLoans { loan_id }
             | Self::AddGuarantee { loan_id, .. }
             | Self::ReleaseGuarantee { loan_id, .. }
             | Self::CallGuarantee { loan_id, .. }
@@ -209,6 +215,7 @@ impl MicrofinanceAction {
             Self::Disburse { .. }
             | Self::Repay { .. }
             | Self::WriteOff { .. }
+            | Self::AllowNewLoans { .. }
             | Self::SetCoverPolicy { .. }
             | Self::Message(_) => false,
         }

@@ -7,6 +7,7 @@ use super::security::{Collateral, Guarantee, JointLiabilityGroup, LoanSecurity, 
 use super::takings::{PeriodRepayments, TakingsLoan};
 use super::takings_account::{RepaymentInterval, SaleReversalRefund};
 use super::terms::TakingsTerms;
+use crate::accounts::{Accounts, slot_to_index};
 use crate::codec::{AtMost, Field, FieldReader, FieldWriter};
 use crate::error::RestoreError;
 use crate::layout;
@@ -30,6 +31,7 @@ layout!(enum Action: u8 {
     12 => CallGroup { id, loan_id },
     13 => SetCoverPolicy { product_id, policy },
     14 => Message(message),
+    15 => AllowNewLoans { loan_id },
 });
 layout!(numbered CollateralKind);
 layout!(TakingsTerms {
@@ -101,6 +103,10 @@ impl MicrofinanceRegister {
             writer.u8(STATE_VERSION);
             self.write_takings_state(&mut writer);
             self.write_security_state(&mut writer);
+            if !self.barring_write_offs.is_empty() || !self.cash_was_sale_until.is_zero() {
+                writer.put(&self.barring_write_offs);
+                writer.put(&self.cash_was_sale_until);
+            }
         }
         writer.bytes
     }
@@ -111,11 +117,11 @@ impl MicrofinanceRegister {
     }
 
     /// Restores the state from the zero-padded bytes of a checkpoint.
-    pub(crate) fn restore(bytes: &[u8]) -> Result<Self, RestoreError> {
+    pub(crate) fn restore(bytes: &[u8], accounts: &Accounts) -> Result<Self, RestoreError> {
         let (mut state, mut reader) = (Self::default(), FieldReader::new(bytes));
         let is_valid = reader.is_at_end()
             || reader.u8() == Some(STATE_VERSION)
-                && state.read_takings_state(&mut reader).is_some()
+                && state.read_takings_state(&mut reader, accounts).is_some()
                 && state.read_security_state(&mut reader).is_some()
                 && reader.has_only_zeros();
         is_valid.then_some(state).ok_or(RestoreError::CorruptMicrofinance)
@@ -133,11 +139,11 @@ impl MicrofinanceRegister {
         }
     }
 
-    fn read_takings_state(&mut self, reader: &mut FieldReader<'_>) -> Option<()> {
+    fn read_takings_state(&mut self, reader: &mut FieldReader<'_>, accounts: &Accounts) -> Option<()> {
         for _ in 0..reader.u32()? {
-            let slot = reader.get()?;
+            let slot = reader.get().filter(|slot| slot_to_index(*slot) < accounts.len())?;
             for _ in 0..reader.u32()? {
-                self.add_loan(slot, reader.get()?);
+                self.add_loan(slot, accounts.get_copy(slot).id, reader.get()?);
             }
             let account = self.takings_accounts.get_mut(slot)?;
             for _ in 0..reader.u32()? {
@@ -179,6 +185,9 @@ impl MicrofinanceRegister {
         self.relief_recalculations = reader.get()?;
         self.security_call_repayments = reader.get()?;
         self.cross_shard_security = reader.get()?;
+        if !reader.has_only_zeros() {
+            (self.barring_write_offs, self.cash_was_sale_until) = reader.get()?;
+        }
         for (leader, group) in &self.joint_liability_groups {
             self.group_leaders_by_member.extend(group.members.iter().map(|member| (*member, *leader)));
         }

@@ -34,6 +34,9 @@ pub use register::MicrofinanceRegister;
 pub use remote::SecurityMessage;
 pub use terms::TakingsTerms;
 
+/// The account code of the bank's cash. A deposit from such an account is not a sale.
+pub const CASH_ACCOUNT_CODE: u16 = 1_001;
+
 /// The code of the disbursement of a takings loan.
 pub const TAKINGS_DISBURSEMENT_CODE: u16 = 9_501;
 /// The code of a repayment that is a share of a sale.

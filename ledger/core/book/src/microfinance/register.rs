@@ -7,6 +7,7 @@ use super::takings::TakingsLoan;
 use super::takings_account::TakingsAccount;
 use crate::accounts::slot_to_index;
 use crate::cow::{CowMap, CowSet, CowVec};
+use crate::home::customer_id_of;
 use crate::quantity::{AccountId, AccountSlot, Timestamp};
 use crate::{LoanNumber, ProductNumber};
 use fen_loans::control::{Position, Role};
@@ -60,10 +61,16 @@ pub struct MicrofinanceRegister {
     /// id. Used if the event is reversed.
     pub(crate) security_call_repayments: CowMap<u128, (SecurityLink, Money)>,
     pub(crate) cross_shard_security: CrossShardLoanSecurity,
+    /// The loans of either kind, by customer, whose write-off or charge-off bars new loans while it is owed.
+    pub(crate) barring_write_offs: CowSet<(u128, LoanNumber)>,
+    /// The last timestamp at which a cash deposit counted as a sale. Reversing such a deposit still refunds its share.
+    pub(crate) cash_was_sale_until: Timestamp,
 
     /// One bit for each account slot with a takings loan, so that other transfers need no search.
     takings_account_bitmap: Vec<u64>,
     pub(crate) takings_loans_by_id: CowMap<LoanNumber, TakingsLoanKey>,
+    /// The accounts with takings loans, by customer.
+    pub(crate) takings_slots_by_customer: CowSet<(u128, AccountSlot)>,
     /// The takings loans by the day at whose start day-end processes them.
     pub(crate) day_end_schedule: CowSet<(Day, TakingsLoanKey)>,
     /// Each member of a group, with its leader. Concurrent changes on two shards can put a member in two groups.
@@ -113,7 +120,13 @@ impl MicrofinanceRegister {
     }
 
     /// Adds a takings loan and returns its location.
-    pub(crate) fn add_loan(&mut self, slot: AccountSlot, loan: TakingsLoan) -> TakingsLoanKey {
+    pub(crate) fn add_loan(
+        &mut self,
+        slot: AccountSlot,
+        account: AccountId,
+        loan: TakingsLoan,
+    ) -> TakingsLoanKey {
+        self.takings_slots_by_customer.insert((customer_id_of(account), slot));
         let index = slot_to_index(slot);
         if self.takings_account_bitmap.len() <= index / 64 {
             self.takings_account_bitmap.resize((index / 64).saturating_add(1), 0);

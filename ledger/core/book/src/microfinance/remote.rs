@@ -224,11 +224,10 @@ impl CrossShardLoanSecurity {
         }
     }
 
-    /// Queues reports of a collateral item's cover for the borrowers on other shards whose loans it secures.
-    pub(crate) fn queue_collateral_cover_reports(&mut self, (owner, id): (AccountId, u128)) {
-        let owed = self
-            .commitments_of(owner, SecurityProviderRole::CollateralOwner(id))
-            .filter(|one| one.fulfilled_request.amount_on_hold.is_positive());
+    /// Queues reports of a party's cover in one role, for the borrowers on other shards whose loans it secures.
+    pub(crate) fn queue_cover_reports(&mut self, party: AccountId, role: SecurityProviderRole) {
+        let owed =
+            self.commitments_of(party, role).filter(|one| one.fulfilled_request.amount_on_hold.is_positive());
         let keys: Vec<SecurityCommitmentKey> = owed.map(|one| one.link.commitment_key()).collect();
         self.revalued_commitments.extend(keys);
     }

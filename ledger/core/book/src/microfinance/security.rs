@@ -2,6 +2,7 @@
 
 use super::action::CollateralKind;
 use super::remote::{SecurityLink, SecurityProviderRole};
+use crate::behaviour::Behaviour;
 use crate::quantity::AccountId;
 use crate::{LoanNumber, ProductNumber};
 use fen_loans::money::Money;
@@ -28,7 +29,7 @@ pub(crate) fn pro_rata(amount: Money, part: Money, total: Money) -> Money {
 pub(crate) struct Guarantee {
     /// The amount originally guaranteed.
     pub(crate) amount: Money,
-    /// The guarantor's liability when the guarantee was given or last called, and the loan's debt at that time.
+    /// The guarantor's liability when the guarantee was given or a party last paid, and the loan's debt at that time.
     pub(crate) baseline_liability: Money,
     pub(crate) baseline_loan_debt: Money,
     /// The guarantor's liability when the hold on their account was last adjusted.
@@ -38,17 +39,45 @@ pub(crate) struct Guarantee {
 }
 
 impl Guarantee {
-    /// Returns the liability for a debt. It falls in proportion to the debt, rounded up.
-    pub(crate) fn liability_for(&self, debt: Money) -> Money {
+    /// Returns the liability for a debt. It follows the debt in proportion, up to the unpaid part of the guarantee.
+    pub(crate) fn liability_for(&self, debt: Money, behaviour: Behaviour) -> Money {
+        let (liability, baseline) = (self.baseline_liability, self.baseline_loan_debt);
         if debt.is_zero() {
-            return Money::ZERO;
+            Money::ZERO
+        } else if debt > baseline && behaviour.keeps_security_until_repaid() {
+            let raised = liability.get().saturating_mul(debt.get()).checked_div(baseline.get());
+            raised.map_or(liability, Money::new).min(self.amount - self.paid_by_guarantor)
+        } else {
+            liability - pro_rata(liability, (baseline - debt).clamp_to_non_negative(), baseline)
         }
-        self.baseline_liability
-            - pro_rata(
-                self.baseline_liability,
-                (self.baseline_loan_debt - debt).clamp_to_non_negative(),
-                self.baseline_loan_debt,
-            )
+    }
+
+    /// Records the guarantor's own payment, or its reversal if the amount is negative. `debt` is the debt after it.
+    pub(crate) fn record_payment(
+        &mut self,
+        liability: Money,
+        amount: Money,
+        debt: Money,
+        behaviour: Behaviour,
+    ) {
+        // A call that repaid the loan ended the hold, and left the rest of the liability in the baseline.
+        let has_ended = self.baseline_loan_debt.is_zero() && behaviour.keeps_security_until_repaid();
+        let liability = if has_ended { self.baseline_liability } else { liability };
+        // Clamping to the guaranteed amount matters only if the guarantee was released and given again between
+        // a payment and its reversal.
+        self.paid_by_guarantor = (self.paid_by_guarantor + amount).clamp_to_non_negative().min(self.amount);
+        self.baseline_liability =
+            (liability - amount).clamp_to_non_negative().min(self.amount - self.paid_by_guarantor);
+        self.baseline_loan_debt = debt;
+    }
+
+    /// Keeps the liability unchanged by another party's payment, or by its reversal if the amount is negative.
+    pub(crate) fn disregard_payment(&mut self, amount: Money, debt: Money) {
+        if amount.is_positive() {
+            (self.baseline_liability, self.baseline_loan_debt) = (self.amount_on_hold, debt);
+        } else {
+            self.baseline_loan_debt = self.baseline_loan_debt.max(debt);
+        }
     }
 }
 

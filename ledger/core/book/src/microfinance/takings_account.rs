@@ -6,6 +6,7 @@
 
 use super::takings::TakingsLoan;
 use super::terms::{LEDGER_POSTING_CODES, share_of_sale};
+use crate::ProductNumber;
 use crate::home::customer_id_of;
 use crate::payment::reversal::is_reversal;
 use crate::quantity::{Timestamp, TransferId};
@@ -45,10 +46,11 @@ pub(crate) struct TakingsAccount {
     pub(crate) refunds_in_flight: BTreeMap<TransferId, SaleReversalRefund>,
 }
 
-/// Returns whether a posted credit is a sale for a loan. Cross-shard credits come from a clearing account.
-pub(crate) fn is_sale(record: &Transfer, loan: &TakingsLoan) -> bool {
-    let code = record.code.get();
-    [0, code].contains(&loan.terms.sale_transfer_code)
+/// Returns whether a posted credit is a sale for a loan. Cross-shard credits come from a clearing account. A cash
+/// deposit is a sale only if it has the code that the loan names.
+fn is_sale(record: &Transfer, is_cash: bool, loan: &TakingsLoan) -> bool {
+    let (code, sale_code) = (record.code.get(), loan.terms.sale_transfer_code);
+    (if sale_code == 0 { !is_cash } else { code == sale_code })
         && !LEDGER_POSTING_CODES.contains(&code)
         && !record.flags.contains(TransferFlags::IMPORTED)
         && customer_id_of(record.debit_account_id) != customer_id_of(record.credit_account_id)
@@ -57,8 +59,8 @@ pub(crate) fn is_sale(record: &Transfer, loan: &TakingsLoan) -> bool {
 
 impl TakingsLoan {
     /// Returns the loan's share of a credit, regardless of the amount owed.
-    pub(crate) fn loan_share_of_incoming_transfer(&self, record: &Transfer) -> Money {
-        if is_sale(record, self) {
+    pub(crate) fn loan_share_of_incoming_transfer(&self, record: &Transfer, is_cash: bool) -> Money {
+        if is_sale(record, is_cash, self) {
             share_of_sale(record.amount, self.terms.share_millionths())
         } else {
             Money::ZERO
@@ -74,6 +76,15 @@ impl TakingsAccount {
 
     pub(crate) fn total_owed(&self) -> Money {
         self.loans.iter().map(TakingsLoan::amount_owed).sum()
+    }
+
+    /// Returns the principal that the account owes on a product.
+    pub(crate) fn principal_on(&self, product_id: ProductNumber) -> Money {
+        self.loans
+            .iter()
+            .filter(|loan| loan.product_id == product_id)
+            .map(TakingsLoan::carrying_principal)
+            .sum()
     }
 
     /// Starts a new interval if a change at timestamp `at` has changed which loan sales repay. `repaid` is the
@@ -95,16 +106,20 @@ impl TakingsAccount {
     }
 
     /// Returns the refund for a credit that was posted on a day.
-    pub(crate) fn refund_for_sale(&self, sale: &Transfer, paid_on: Day) -> Option<SaleReversalRefund> {
+    pub(crate) fn refund_for_sale(
+        &self,
+        sale: &Transfer,
+        is_cash: bool,
+        paid_on: Day,
+    ) -> Option<SaleReversalRefund> {
         let interval =
             self.repayment_intervals.iter().rfind(|interval| interval.starts_after < sale.timestamp)?;
         let loan = self.loans.get(interval.loan_index)?;
+        let share = loan.loan_share_of_incoming_transfer(sale, is_cash);
         let amount = match interval.end {
             Some((end, _)) if end < sale.timestamp => return None,
-            Some((end, repaid)) if end == sale.timestamp => {
-                repaid.min(loan.loan_share_of_incoming_transfer(sale))
-            }
-            Some(_) | None => loan.loan_share_of_incoming_transfer(sale),
+            Some((end, repaid)) if end == sale.timestamp => repaid.min(share),
+            Some(_) | None => share,
         };
         Some(SaleReversalRefund {
             loan_index: interval.loan_index,

@@ -84,7 +84,7 @@ pub struct GuaranteeView {
     pub guarantor_account_id: AccountId,
     /// The amount originally guaranteed.
     pub amount: Money,
-    /// The amount currently on hold in the guarantor's account.
+    /// The amount on hold in the guarantor's account, as far as its balance covers the hold.
     pub held: Money,
     /// The amount that the guarantor has paid.
     pub paid_by_guarantor: Money,

@@ -52,6 +52,7 @@ impl Book {
             Action::Disburse { .. }
             | Action::Repay { .. }
             | Action::WriteOff { .. }
+            | Action::AllowNewLoans { .. }
             | Action::ReleaseGuarantee { .. }
             | Action::PutCollateral { .. }
             | Action::ReleaseCollateral { .. }

@@ -16,6 +16,7 @@ use crate::restriction::register::{
 use crate::restriction::rule::SpendingRule;
 use crate::status::agreement::AgreementStatus as Status;
 use crate::transfer::Transfer;
+use crate::voucher::{PositionValuation, position_account_id};
 use fen_terms::Day;
 use sha2::{Digest, Sha256};
 use std::collections::BTreeMap;
@@ -139,6 +140,9 @@ impl Book {
         let held =
             self.account_restrictions.get(slot).and_then(|restrictions| restrictions.holds.get(&reference));
         let Some(held) = held else { return Status::HoldNotFound };
+        if self.is_guarantee_hold(account_id, reference) {
+            return Status::HoldIsAGuarantee;
+        }
         if left > held.amount {
             return Status::ExceedsHold;
         }
@@ -172,12 +176,20 @@ impl Book {
     }
 
     /// Closes the accounting period through a day. No later event may have a value date on or before it.
-    pub(crate) fn close_accounting_period(&mut self, through: Day) -> Status {
+    pub(crate) fn close_accounting_period(&mut self, through: Day, valuation: PositionValuation) -> Status {
         if self.loans.business_date.is_none_or(|today| through >= today) {
             return Status::PeriodIsNotOver;
         }
         if self.account_restrictions.periods_closed_through >= Some(through) {
             return Status::Exists;
+        }
+        // The existence of an account decides, and not its balance, so that all shards agree.
+        let has_position = |currency| self.accounts.slot_of(position_account_id(currency)).is_some();
+        if valuation == PositionValuation::Unchecked
+            && self.behaviour().closes_periods_only_when_valued()
+            && (1..=999).any(has_position)
+        {
+            return Status::PositionsNeedValuation;
         }
         self.account_restrictions.periods_closed_through = Some(through);
         Status::Created

@@ -42,6 +42,8 @@ named! {
         PeriodIsNotOver = 152, "period_is_not_over";
         /// The period is already open for value dates.
         PeriodIsNotClosed = 154, "period_is_not_closed";
+        /// The bank has currency positions, and their value at the end of the period was not checked.
+        PositionsNeedValuation = 155, "positions_need_valuation";
         /// A deposit can be opened or closed only on the current business date.
         EffectiveOnMustBeTheBusinessDate = 160, "effective_on_must_be_the_business_date";
         /// The account is not a deposit.
@@ -100,6 +102,8 @@ named! {
         NotForThisPartyToRelease = 203, "not_for_this_party_to_release";
         /// The hold names its releasing parties, so the release must specify one.
         ReleaseNeedsAName = 204, "release_needs_a_name";
+        /// The hold secures a loan, and ends only with the loan's repayment or the release of the guarantee.
+        HoldIsAGuarantee = 205, "hold_is_a_guarantee";
         /// The customer to be closed has a credit or debit balance.
         CustomerHasABalance = 210, "customer_has_a_balance";
         /// The customer has a pending credit or debit.

@@ -45,8 +45,8 @@ named! {
         GuarantorCannotBeHeld = 22, "guarantor_cannot_be_held", "guarantor_account_id", "has too many holds, or one with the loan's id as its reference";
         /// The account does not guarantee this loan.
         GuaranteeNotFound = 23, "guarantee_not_found", "guarantor_account_id", "does not guarantee this loan";
-        /// The guarantee or pledge exists with another amount.
-        SecurityHasDifferentAmount = 24, "security_has_different_amount", "amount", "differs from that of the existing security; release it first";
+        /// The guarantee or pledge exists with another amount, or the guarantee is no longer held in full.
+        SecurityHasDifferentAmount = 24, "security_has_different_amount", "amount", "differs from what the existing security covers; release it first";
         /// The loan has the maximum number of guarantees or pledges.
         TooMuchSecurity = 25, "too_many_securities", "loan_id", "a loan has at most 30 guarantors and 30 pledges";
         /// Security can be called only for overdue amounts.

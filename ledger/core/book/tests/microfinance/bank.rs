@@ -16,6 +16,8 @@ use fen_book::{
 use fen_terms::{Day, Percent};
 
 pub(super) const CASH: u128 = 1;
+/// The bank's account with the code of cash. [`CASH`] has an ordinary code, so its payments are sales.
+pub(super) const TILL: u128 = 999;
 pub(super) const PRODUCT: u128 = 7;
 pub(super) const LEDGER: LedgerCode = LedgerCode::new(156);
 
@@ -74,10 +76,25 @@ pub(super) struct Bank {
 impl Bank {
     /// Creates a bank with a cash account and the given accounts, which cannot be overdrawn.
     pub(super) fn new(product: Product, accounts: impl IntoIterator<Item = u128>) -> Self {
+        Self::with_behaviour(product, accounts, Behaviour::NEWEST)
+    }
+
+    pub(super) fn with_behaviour(
+        product: Product,
+        accounts: impl IntoIterator<Item = u128>,
+        behaviour: Behaviour,
+    ) -> Self {
         let mut book = Book::new();
-        book.set_behaviour_version(Behaviour::NEWEST);
+        book.set_behaviour_version(behaviour);
         let mut bank = Self { book, today: -1, last_id: 1 << 40, checkpoint: InMemoryCheckpoint::default() };
         bank.open(AccountId::new(CASH), AccountFlags::NONE);
+        let till = Account {
+            id: AccountId::new(TILL),
+            ledger: LEDGER,
+            code: Code::new(1_001),
+            ..Account::default()
+        };
+        bank.apply(&Command::CreateAccounts(&[till]));
         for id in accounts {
             bank.open(AccountId::new(id), AccountFlags::DEBITS_MUST_NOT_EXCEED_CREDITS);
         }
@@ -144,7 +161,11 @@ impl Bank {
     }
 
     pub(super) fn submit(&mut self, account: u128, action: Action) -> &'static str {
-        let (account_id, act) = (AccountId::new(account), AgreementAction::Microfinance(action));
+        self.agree(account, AgreementAction::Microfinance(action))
+    }
+
+    pub(super) fn agree(&mut self, account: u128, act: AgreementAction) -> &'static str {
+        let account_id = AccountId::new(account);
         let order = AgreementOperation { account_id, effective_on: BusinessDate::default(), act };
         let command = AgreementCommand::Orders(vec![order]);
         assert_eq!(AgreementCommand::decode(&command.encode()).as_ref(), Ok(&command));

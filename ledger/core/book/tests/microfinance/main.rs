@@ -2,6 +2,7 @@
 
 mod bank;
 mod invariants;
+mod limits;
 mod model;
 mod published;
 mod random;

@@ -2,7 +2,7 @@
 //! vendors with good and bad months.
 //! `FEN_VENDORS=1000` runs the year at full size, and `FEN_TAKINGS_SEEDS` sets the number of sequences.
 
-use super::bank::{Bank, CASH, PRODUCT, day, percent, product, reversal, square_loans_example_terms};
+use super::bank::{Bank, CASH, PRODUCT, TILL, day, percent, product, reversal, square_loans_example_terms};
 use super::invariants::{StepKind, check_step};
 use super::model::ModelLoan;
 use fen_book::loan::control::Role;
@@ -144,6 +144,19 @@ impl VendorSimulation {
             for loan in &mut vendor.loans {
                 loan.repayments.remove(&sale.id.get());
             }
+        }
+    }
+
+    /// Posts what is no sale: a cash deposit, which may be reversed later, or a chain with a sale and its reversal.
+    fn post_no_sale(&mut self, index: usize, amount: i128) {
+        let vendor = &mut self.vendors[index];
+        if amount % 2 == 0 {
+            vendor.sales.push((self.bank.pay(TILL, vendor.account, amount), 0));
+            vendor.balance += amount;
+        } else {
+            let sale =
+                Transfer { flags: TransferFlags::LINKED, ..self.bank.transfer(CASH, vendor.account, amount) };
+            assert_eq!(self.bank.post(&[sale, reversal(&sale, 0)]), ["created"; 2]);
         }
     }
 
@@ -299,6 +312,10 @@ fn random_sequences_match_the_model() {
                     market.close_days(i64::try_from(count).unwrap());
                 }
                 63 => market.bank.restart(),
+                94..=99 => {
+                    let amount = 1 + market.below(60_000);
+                    market.post_no_sale(index, amount);
+                }
                 _ => {
                     let amount = market.below(if choice < 70 { 2_000_000 } else { 60_000 });
                     market.sell(index, amount);

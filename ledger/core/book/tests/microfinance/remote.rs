@@ -1,5 +1,6 @@
 //! Security whose parties are in different books. A single book with all of them is the oracle.
 
+mod guarantors;
 mod recovery;
 
 use super::bank::{Bank, CASH, day, product, square_loans_example_terms};
@@ -13,8 +14,8 @@ use fen_book::microfinance::{CollateralKind, MicrofinanceAction as Action};
 use fen_book::read::security_differences::{SecurityDifferenceKind, find_security_differences};
 use fen_book::restriction::rule::SpendingRule;
 use fen_book::{
-    AccountId, Amount, BusinessDate, Command, LedgerCode, LoanNumber, Reply, Transfer, TransferFlags,
-    TransferId,
+    AccountId, Amount, Behaviour, BusinessDate, Command, LedgerCode, LoanNumber, Reply, Transfer,
+    TransferFlags, TransferId,
 };
 
 // Even accounts are in the first book, odd ones in the second.
@@ -37,7 +38,17 @@ struct ShardedTestBooks {
 impl ShardedTestBooks {
     /// Creates books in which both borrowers have spent their loans, and both guarantors have 50,000.00.
     fn new(count: u128) -> Self {
-        let bank = |index| Bank::new(product(), ACCOUNTS.into_iter().filter(move |id| id % count == index));
+        Self::with_behaviour(count, Behaviour::NEWEST)
+    }
+
+    fn with_behaviour(count: u128, behaviour: Behaviour) -> Self {
+        let bank = |index| {
+            Bank::with_behaviour(
+                product(),
+                ACCOUNTS.into_iter().filter(move |id| id % count == index),
+                behaviour,
+            )
+        };
         let mut books = Self { banks: (0..count).map(bank).collect(), delivered_messages: Vec::new() };
         for bank in &mut books.banks {
             assert_eq!(bank.submit(0, set_cover_policy_action()), "created");
@@ -581,9 +592,11 @@ fn payer_who_was_closed_at_a_split_is_refunded_after_reopening() {
 }
 
 #[test]
-fn call_does_not_restore_a_released_hold() {
-    for count in [1, 2] {
-        let mut books = ShardedTestBooks::new(count);
+fn call_does_not_restore_a_hold_that_was_released_before_the_upgrade() {
+    for (count, behaviour) in
+        [(1, Behaviour::V6), (2, Behaviour::V6), (1, Behaviour::NEWEST), (2, Behaviour::NEWEST)]
+    {
+        let mut books = ShardedTestBooks::with_behaviour(count, Behaviour::V6);
         assert_eq!(books.submit(ANNA, &guarantee(LOAN, BO, 3_000_000)), "created");
         books.close_days(35);
         books.deliver_all_messages();
@@ -594,6 +607,11 @@ fn call_does_not_restore_a_released_hold() {
             act,
         });
         books.deliver_all_messages();
+        for bank in &mut books.banks {
+            bank.book.set_behaviour_version(behaviour);
+        }
+        let again = if behaviour == Behaviour::V6 { "exists" } else { "security_has_different_amount" };
+        assert_eq!(books.submit(ANNA, &guarantee(LOAN, BO, 3_000_000)), again);
         assert_eq!(books.submit(ANNA, &call_guarantee_action(1)), "created");
         books.deliver_all_messages();
         assert_eq!(books.balance_and_held_amount(BO), (4_950_000, 0), "{count} books");

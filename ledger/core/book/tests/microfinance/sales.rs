@@ -1,6 +1,6 @@
 //! Sales in every form, their reversal, and the rejection of invalid loans.
 
-use super::bank::{Bank, CASH, LEDGER, PRODUCT, day, product, reversal, square_loans_example_terms};
+use super::bank::{Bank, CASH, LEDGER, PRODUCT, TILL, day, product, reversal, square_loans_example_terms};
 use fen_book::clearing::{
     build_reservation_resolution, clearing_account, incoming_leg, outgoing_reservation,
 };
@@ -9,8 +9,8 @@ use fen_book::loan::money::Money;
 use fen_book::microfinance::{MicrofinanceAction as Action, TakingsTerms};
 use fen_book::transfer::EXCHANGE_CODE;
 use fen_book::{
-    Account, AccountFlags, AccountId, Amount, ChainEnd, Code, Command, CreateTransferStatus, CrossShardFacts,
-    LedgerCode, LoanNumber, ProductNumber, Reply, Transfer, TransferFlags,
+    Account, AccountFlags, AccountId, Amount, Behaviour, ChainEnd, Code, Command, CreateTransferStatus,
+    CrossShardFacts, LedgerCode, LoanNumber, ProductNumber, Reply, Transfer, TransferFlags,
 };
 
 const VENDOR: u128 = 2;
@@ -41,6 +41,36 @@ fn linked_chain_cannot_spend_the_repayment_share_of_its_own_sale() {
         assert_eq!(bank.post(&chain), statuses);
     }
     assert_eq!(repaid_and_balance(&bank), (1_300, 0));
+}
+
+#[test]
+fn only_the_sale_that_its_chain_reverses_exactly_repays_nothing() {
+    let mut bank = bank_with_loan(square_loans_example_terms());
+    let [first, second, third] = [10_000, 20_000, 30_000].map(|amount| bank.transfer(CASH, VENDOR, amount));
+    let partial = Transfer { amount: Amount::new(100), ..reversal(&third, 0) };
+    assert_eq!(bank.post(&link(vec![first, second, reversal(&first, 0)])), ["created"; 3]);
+    assert_eq!(repaid_and_balance(&bank), (2_600, 17_400));
+    if bank.post(&link(vec![third, partial])) == ["created"; 2] {
+        assert_eq!(repaid_and_balance(&bank), (6_500, 43_400));
+    }
+}
+
+#[test]
+fn cash_deposit_is_a_sale_only_with_the_sale_code_or_before_the_upgrade() {
+    let mut bank = Bank::with_behaviour(product(), [VENDOR], Behaviour::V6);
+    assert_eq!(bank.disburse(VENDOR, LOAN, square_loans_example_terms()), "created");
+    let before = bank.pay(TILL, VENDOR, 10_000);
+    bank.book.set_behaviour_version(Behaviour::NEWEST);
+    bank.restart();
+    let after = bank.pay(TILL, VENDOR, 20_000);
+    assert_eq!(bank.post(&[reversal(&after, 0)]), ["created"]);
+    assert_eq!(repaid_and_balance(&bank), (1_300, 1_008_700));
+    assert_eq!(bank.post(&[reversal(&before, 0)]), ["created"]);
+    assert_eq!(repaid_and_balance(&bank), (0, 1_000_000));
+
+    let mut bank = bank_with_loan(TakingsTerms { sale_transfer_code: 1, ..square_loans_example_terms() });
+    bank.pay(TILL, VENDOR, 10_000);
+    assert_eq!(repaid_and_balance(&bank), (1_300, 8_700));
 }
 
 #[test]

@@ -246,7 +246,10 @@ impl Bank {
             20 if self.rng.once_in(2) => AgreementAction::EndSweep,
             20 => AgreementAction::Reactivate,
             21..=22 => AgreementAction::SetCustomer(Box::new(self.customer())),
-            _ if self.rng.once_in(2) => AgreementAction::ClosePeriod { through: self.day() },
+            _ if self.rng.once_in(2) => AgreementAction::ClosePeriod {
+                through: self.day(),
+                valuation: fen_book::voucher::PositionValuation::Unchecked,
+            },
             _ => AgreementAction::ReopenPeriod { from: self.day() },
         }
     }

@@ -1,4 +1,4 @@
-//! Versioned rules for deposits.
+//! Versioned rules for deposits, loan security, takings loans, lending limits and accounting periods.
 
 use super::Behaviour;
 
@@ -64,4 +64,19 @@ rules! {
     /// A cross-shard receivable, recourse or remainder that is due on the last day of an interest period counts from
     /// the next day, for payer and payee, as it does within one shard.
     values_day_end_payments_after_interest since V6;
+    /// A sweep keeps what the account's loans collect next in the account, and tops it up from the savings.
+    leaves_loan_dues_unswept since V7;
+    /// Only the borrower's repayments or a release of the guarantee lower a guarantor's hold. Another party's payment
+    /// and the sale of the loan do not, and the hold cannot be released on the account.
+    keeps_security_until_repaid since V7;
+    /// Takings loans count towards every limit of their product and their customer, also across shards.
+    counts_takings_loans_in_limits since V7;
+    /// Neither a cash deposit nor a sale that its own linked chain reverses repays a takings loan.
+    repays_only_from_real_sales since V7;
+    /// A customer's loans on credit decisions use up the limit that an approval states.
+    uses_up_approved_limits since V7;
+    /// A customer who owes a loan that was written off or charged off cannot borrow until that is allowed.
+    bars_borrowers_after_write_off since V7;
+    /// A bank with currency positions closes a period only if the request states that their value was checked.
+    closes_periods_only_when_valued since V7;
 }

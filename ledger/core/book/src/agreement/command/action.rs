@@ -13,6 +13,7 @@ use crate::quantity::{AccountId, Amount, BusinessDate, TransferId};
 use crate::receivables::order::ReceivableOperation;
 use crate::restriction::register::PARTIES_MAX;
 use crate::restriction::rule::SpendingRule;
+use crate::voucher::PositionValuation;
 use fen_terms::Day;
 
 /// An operation on one account.
@@ -96,6 +97,8 @@ pub enum AgreementAction {
     ClosePeriod {
         /// The last day of the period.
         through: Day,
+        /// Whether the value of the currency positions on that day was checked.
+        valuation: PositionValuation,
     },
     /// Reopens an accounting period bank-wide: value dates from this day on are accepted again.
     ReopenPeriod {
@@ -308,6 +311,12 @@ macro_rules! with_agreement_rows {
         area: Microfinance, routing: Account,
         example: r#""account_id":1,"loan_id":400"#,
     }
+    /// Lets a borrower take new loans although this loan was written off or charged off and is still owed.
+    AllowNewLoans "allow_new_loans" Lend Always {
+        action: microfinance!(AllowNewLoans { .. }) => 0,
+        area: Microfinance, routing: Account,
+        example: r#""account_id":1,"loan_id":400"#,
+    }
     /// Sets how cover lowers the provisions of a loan product.
     SetCoverPolicy "set_cover_policy" ManageProducts Always {
         action: microfinance!(SetCoverPolicy { .. }) => 0,
@@ -368,13 +377,14 @@ layout!(enum AgreementAction: u8 {
     5 => Hold { reference, amount, released_by as AtMost<PARTIES_MAX> },
     6 => Release { reference, left, by },
     7 => SetCustomer(record),
-    8 => ClosePeriod { through },
+    8 => ClosePeriod { through; valuation: PositionValuation::Unchecked },
     9 => ReopenPeriod { from },
     10 => ValueTransfer { transfer_id, value_on; correction: None },
     11 => SetSweep(sweep),
     12 => EndSweep,
     13 => Reactivate,
     14 => ValueTransfer { transfer_id, value_on, correction as Present },
+    19 => ClosePeriod { through; valuation: PositionValuation::Checked },
     20 => Decide(decision),
     21 => WithdrawConsent { consent },
     30 => Receivable(operation),

@@ -101,7 +101,7 @@ impl Book {
                 starting_day.plus_days(-1).map(|yesterday| yesterday.max(self.loans.today()));
             if !self.deposits.record(agreement.target_deposit_index).is_open() {
                 self.deposits.sweeps.remove(deposit_index);
-            } else if self.sweep_account(deposit_index, &agreement, timestamp, context) {
+            } else if self.sweep_account(deposit_index, &agreement, starting_day, timestamp, context) {
                 self.deposits.sweeps.mark_changed(deposit_index, starting_day);
             }
         }
@@ -127,12 +127,24 @@ impl Book {
         available_balance(account).saturating_sub(held).max(0)
     }
 
-    /// Sweeps one account. Returns whether it is still below its floor, since the savings account may have
-    /// more funds tomorrow.
+    /// Returns what an account's loans collect from it by the end of a day, or `None` if it has no open loan.
+    fn loan_dues(&self, slot: AccountSlot, day: Day) -> Option<i128> {
+        let account = self.accounts.get(slot);
+        let own = self.open_loans_of(account.id, account.ledger);
+        let own = own.filter(|loan| self.loans.register.account_slot(*loan) == slot);
+        let takings = self.microfinance.find_takings_account(slot).into_iter().flat_map(|one| &one.loans);
+        let takings = takings.filter(|loan| loan.carrying_principal().is_positive());
+        let ordinary = own.map(|loan| self.unpaid_amount_due_through(loan, day).get());
+        ordinary.chain(takings.map(|loan| loan.arrears(day).0.get())).reduce(i128::saturating_add)
+    }
+
+    /// Sweeps one account. Returns whether it must be checked again tomorrow: it is still below its floor, or it has a
+    /// loan, whose next instalment may fall due.
     fn sweep_account(
         &mut self,
         deposit_index: u32,
         agreement: &SweepEntry,
+        starting_day: Day,
         timestamp: &mut Timestamp,
         context: &CommandContext<'_>,
     ) -> bool {
@@ -143,7 +155,15 @@ impl Book {
         if !self.serves_deposit_of(source.id) || !self.accounts.serves(other.id) {
             return false;
         }
-        let available = available_balance(&source);
+        let dues = self
+            .behaviour()
+            .leaves_loan_dues_unswept()
+            .then(|| self.loan_dues(slots[0], starting_day))
+            .flatten();
+        let due = dues.unwrap_or(0);
+        let available = available_balance(&source).saturating_sub(due);
+        // Without a floor, the savings cover what is due, but not an overdraft.
+        let uncovered = available.saturating_neg().min(due);
         let excess = agreement
             .sweep
             .ceiling
@@ -151,14 +171,14 @@ impl Book {
         let shortfall = agreement
             .sweep
             .floor
-            .map_or(0, |floor| saturating_signed_amount(floor).saturating_sub(available));
+            .map_or(uncovered, |floor| saturating_signed_amount(floor).saturating_sub(available));
         let (debit, credit, amount) = if excess > 0 {
             (source.id, other.id, excess.min(self.sweepable_amount(slots[0])))
         } else {
             (other.id, source.id, shortfall.min(self.sweepable_amount(slots[1])))
         };
         if amount <= 0 {
-            return shortfall > 0;
+            return dues.is_some() || shortfall > 0;
         }
         *timestamp = timestamp.plus(1);
         let transfer = Transfer {
@@ -180,7 +200,7 @@ impl Book {
         for deposit_index in [deposit_index, agreement.target_deposit_index] {
             self.deposits.record_mut(deposit_index).last_activity_on = last_activity_on.unwrap_or_default();
         }
-        shortfall > 0 && (!is_swept || amount < shortfall)
+        dues.is_some() || shortfall > 0 && (!is_swept || amount < shortfall)
     }
 
     /// Returns the end-of-day sweep configured for an account.

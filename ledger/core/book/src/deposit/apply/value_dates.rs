@@ -259,7 +259,7 @@ impl Book {
         if current.term.is_some() || first >= from {
             return Ok((DepositAmountsToPost::default(), Vec::new()));
         }
-        let historical = self.terms_of_posted_periods(movement_change.deposit_index, first);
+        let historical = self.terms_of_periods(movement_change.deposit_index, first, from);
         let terms = historical.as_ref().or(specified.and(Some(current))).ok_or(Status::InterestIsPosted)?;
         // A caller with the account's history can calculate the difference exactly.
         let specified = specified.filter(|_| {
@@ -318,20 +318,23 @@ impl Book {
         Ok((due, posted))
     }
 
-    /// Returns terms that give each posted period from a day on the rates of its product version. Returns
+    /// Returns terms that give each period from `first` until `end` the rates of its product version. Returns
     /// `None` if those versions differ in more than their rates.
-    fn terms_of_posted_periods(&self, index: u32, first: Day) -> Option<DepositTerms> {
+    pub(crate) fn terms_of_periods(&self, index: u32, first: Day, end: Day) -> Option<DepositTerms> {
         let record = self.deposits.record(index);
-        let (current, end) = (
-            &self.deposits.product_version_by_index(record.product_version_index).terms,
-            day_from_number(record.period_start),
-        );
+        let current = &self.deposits.product_version_by_index(record.product_version_index).terms;
         let mut terms = current.clone();
         let (mut from, mut previous) = (first, None);
         while from < end && self.behaviour().backdates_at_rates_of_each_period() {
             let period =
                 self.interest_period_from(index, from, Some(end)).filter(|period| period.to > from)?;
-            let version = period.product_version_index.min(record.product_version_index);
+            let newest =
+                if from.number() < record.period_start { record.product_version_index } else { u32::MAX };
+            let version = period.product_version_index.min(newest);
+            if previous == Some(version) {
+                from = period.to;
+                continue;
+            }
             let DepositTerms { tiers, changes, .. } = &self.deposits.product_version_by_index(version).terms;
             let with_rates =
                 DepositTerms { tiers: tiers.clone(), changes: changes.clone(), ..current.clone() };
@@ -340,7 +343,7 @@ impl Book {
             }
             if previous.is_none() {
                 terms = with_rates;
-            } else if previous != Some(version) {
+            } else {
                 let tiers =
                     changes.iter().rfind(|change| change.on <= from).map_or(tiers, |last| &last.tiers);
                 terms.changes.retain(|change| change.on < from);

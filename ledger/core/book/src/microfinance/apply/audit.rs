@@ -1,15 +1,13 @@
 //! Adds two items to the portfolio report: loans that are repaid from a share of sales, and the reduction in loss
 //! provisions for secured loans. Reconciles both with the control accounts.
 
-use crate::home::customer_id_of;
 use crate::loan::portfolio::{AGEING_BUCKETS, LoanGroupTotals, Portfolio, ProductPortfolio};
-use crate::loan::register::BorrowerKey;
 use crate::microfinance::view::TakingsLoanSummary;
 use crate::{Book, ProductNumber};
 use fen_loans::classes::Class;
 use fen_loans::control::{Position, Role};
 use fen_loans::money::Money;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 /// The control accounts that takings loans and provision relief post to.
 const MICROFINANCE_CONTROL_ROLES: [Role; 6] = [
@@ -80,18 +78,12 @@ fn product_portfolio_mut(portfolio: &mut Portfolio, id: ProductNumber) -> &mut P
 impl Book {
     /// Adds the takings loans and the provision relief to the portfolio of the ordinary loans.
     pub(crate) fn add_microfinance_totals(&self, mut portfolio: Portfolio) -> Portfolio {
-        let mut counted = BTreeSet::new();
         for loan in self.takings_loans() {
-            let product = product_portfolio_mut(&mut portfolio, loan.product_id);
-            add_takings_loan(product, &loan);
-            let borrower =
-                BorrowerKey { product_id: loan.product_id, customer: customer_id_of(loan.account_id) };
-            if loan.principal.is_positive()
-                && self.loans.register.principal_owed_by(borrower, &self.accounts).is_none()
-                && counted.insert((borrower.product_id, borrower.customer))
-            {
-                product.borrowers = product.borrowers.saturating_add(1);
-            }
+            add_takings_loan(product_portfolio_mut(&mut portfolio, loan.product_id), &loan);
+        }
+        for product in &mut portfolio.products {
+            product.borrowers =
+                product.borrowers.saturating_add(self.takings_usage(product.product_id).1.into());
         }
         for (id, security) in &self.microfinance.security_by_loan {
             if security.provision_relief.is_zero() || !self.accounts.serves(security.borrower) {

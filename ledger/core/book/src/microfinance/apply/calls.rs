@@ -44,7 +44,7 @@ impl Book {
     }
 
     /// Returns a guarantor's current liability.
-    fn guarantor_liability(&self, link: &SecurityLink) -> Option<Money> {
+    pub(super) fn guarantor_liability(&self, link: &SecurityLink) -> Option<Money> {
         Some(
             self.microfinance
                 .security_by_loan
@@ -133,12 +133,30 @@ impl Book {
         after: Timestamp,
         context: &CommandContext<'_>,
     ) -> OperationResult {
+        if !self.behaviour().keeps_security_until_repaid() {
+            return self.repay_from_security_provider_before_v7(loan, link, amount, after, context);
+        }
+        let liability = self.guarantor_liability(&link).unwrap_or_default();
+        // The guarantees are set aside meanwhile, so that the repayment lowers no hold, not even for a moment on
+        // another shard.
+        let guarantees = core::mem::take(&mut self.security_mut(loan).guarantees);
+        let posted = self.post_called_repayment(loan, link, amount, after, context);
+        self.security_mut(loan).guarantees = guarantees;
+        posted.map(|()| self.record_guarantee_call_payment(link, liability, amount))
+    }
+
+    pub(super) fn post_called_repayment(
+        &mut self,
+        loan: &SecuredLoanSummary,
+        link: SecurityLink,
+        amount: Money,
+        after: Timestamp,
+        context: &CommandContext<'_>,
+    ) -> OperationResult {
         let is_local = self.is_local_account(link.provider_account);
         let account_id =
             if is_local { link.provider_account } else { control_account(loan.product_id, Role::Clearing) };
         let payer = self.accounts.slot_of(account_id).ok_or(AgreementStatus::AccountNotFound)?;
-        let liability = self.guarantor_liability(&link).unwrap_or_default();
-        let held_before = self.locally_held_liability(link.provider_account, loan.id, liability);
         let id = bank_generated_transfer_id(after.plus(1)).get();
         if let Some(key) = self.microfinance.takings_loans_by_id.get(&loan.id).copied() {
             self.post_takings_repayment(key, payer, amount, after);
@@ -156,12 +174,6 @@ impl Book {
             self.microfinance.security_call_repayments.insert(id, (link, amount));
         }
         self.record_remote_party_clearing(link, amount);
-        self.record_guarantee_call_payment(link, liability, amount);
-        // The repayment lowered the hold in proportion to the debt, at most to zero, and recording the payment raised it
-        // again. That must not restore a part that the bank has released.
-        let held = self.locally_held_liability(link.provider_account, loan.id, liability);
-        let restored = (held - (held_before - amount).clamp_to_non_negative()).clamp_to_non_negative();
-        self.adjust_guarantee_hold(link.provider_account, loan.id, -restored);
         Ok(())
     }
 
@@ -184,20 +196,24 @@ impl Book {
 
     /// Records a party's payment, or its reversal if the amount is negative. `liability` is the guarantor's
     /// liability before the loan changed.
-    fn record_guarantee_call_payment(&mut self, link: SecurityLink, liability: Money, amount: Money) {
+    pub(super) fn record_guarantee_call_payment(
+        &mut self,
+        link: SecurityLink,
+        liability: Money,
+        amount: Money,
+    ) {
+        let (behaviour, is_by_member) = (self.behaviour(), link.role == SecurityProviderRole::GroupMember);
         let debt = self.secured_loan_summary(link.loan_id).map_or(Money::ZERO, |loan| loan.debt);
         let Some(security) = self.microfinance.security_by_loan.get_mut(&link.loan_id) else { return };
-        if link.role == SecurityProviderRole::GroupMember {
+        if is_by_member {
             security.paid_by_group += amount;
-        } else if let Some(guarantee) = security.guarantees.get_mut(&link.provider_account) {
-            // Clamping to the guaranteed amount matters only if the guarantee was released and given again between
-            // a payment and its reversal.
-            guarantee.paid_by_guarantor =
-                (guarantee.paid_by_guarantor + amount).clamp_to_non_negative().min(guarantee.amount);
-            guarantee.baseline_liability = (liability - amount)
-                .clamp_to_non_negative()
-                .min(guarantee.amount - guarantee.paid_by_guarantor);
-            guarantee.baseline_loan_debt = debt;
+        }
+        for (guarantor, guarantee) in &mut security.guarantees {
+            if *guarantor == link.provider_account && !is_by_member {
+                guarantee.record_payment(liability, amount, debt, behaviour);
+            } else if behaviour.keeps_security_until_repaid() {
+                guarantee.disregard_payment(amount, debt);
+            }
         }
         self.update_security(link.loan_id);
     }
@@ -220,5 +236,23 @@ impl Book {
             self.sync_remote_security_link(link);
         }
         self.update_security(operation.loan_id);
+        if matches!(operation.act, LoanAction::WriteOff | LoanAction::ChargeOff) {
+            self.bar_borrower_of(operation.loan_id);
+        }
+        if !self.microfinance.cross_shard_security.provider_commitments.is_empty() {
+            self.report_guarantees_of_borrower(operation.loan_id);
+        }
+    }
+
+    /// Reports the cover from a borrower's guarantees to other shards, because the borrower's own loan can collect
+    /// from the held savings.
+    #[cold]
+    fn report_guarantees_of_borrower(&mut self, loan_id: LoanNumber) {
+        let is_reported = self.behaviour().keeps_security_until_repaid();
+        if let Some(borrower) = self.borrower_of(loan_id).filter(|_| is_reported) {
+            self.microfinance
+                .cross_shard_security
+                .queue_cover_reports(borrower, SecurityProviderRole::Guarantor);
+        }
     }
 }

@@ -34,6 +34,8 @@ pub(crate) struct SecuredLoanSummary {
     /// The loan's posted provision, before any relief.
     pub(super) provision: Money,
     pub(super) is_written_off: bool,
+    /// Whether the loan was written off or charged off.
+    pub(super) is_lost: bool,
     /// The loan's days past due, class and stage, and whether it is in non-accrual.
     pub(super) classification: (u32, Class, u8, bool),
 }
@@ -155,19 +157,24 @@ impl Book {
             overdue: loan.overdue,
             provision: loan.provision,
             is_written_off: loan.lost_principal.is_some(),
+            is_lost: loan.lost_principal.is_some(),
             classification: (loan.days_past_due, loan.class, loan.stage, loan.is_non_accrual),
         })
     }
 
     fn ordinary_loan_summary(&self, id: LoanNumber) -> Option<SecuredLoanSummary> {
         let (slot, loan) = (self.loans.register.slot_of(id)?, self.loans.view(id, &self.accounts)?);
+        let follows_debt = self.behaviour().keeps_security_until_repaid();
         let (debt, overdue) = match (loan.state, loan.given_up) {
             (LoanState::WrittenOff, Some(lost)) => {
                 let claim = (lost.parts.total() - lost.recovered).clamp_to_non_negative();
                 (claim.min(lost.parts.principal), claim)
             }
-            (LoanState::Active | LoanState::ChargedOff, _) => {
-                (loan.outstanding.principal, loan.overdue.total())
+            (LoanState::Sold, _) if !follows_debt => (Money::ZERO, Money::ZERO),
+            (LoanState::Active | LoanState::ChargedOff | LoanState::Sold, _) => {
+                // Arrears of interest or fees stay secured after the last principal is repaid.
+                let (principal, overdue) = (loan.outstanding.principal, loan.overdue.total());
+                (if principal.is_zero() && follows_debt { overdue } else { principal }, overdue)
             }
             _ => (Money::ZERO, Money::ZERO),
         };
@@ -178,10 +185,11 @@ impl Book {
             product_id: loan.product_id,
             ledger: self.loans.product(loan.product_id)?.ledger,
             debt,
-            principal: if loan.state == LoanState::Active { debt } else { Money::ZERO },
+            principal: if loan.state == LoanState::Active { loan.outstanding.principal } else { Money::ZERO },
             overdue,
             provision: -self.loans.posted_position_and_accrual(slot, &self.accounts).0[Role::Provision],
             is_written_off: loan.state == LoanState::WrittenOff,
+            is_lost: loan.given_up.is_some(),
             classification: (standing.days_past_due, standing.class, standing.stage, standing.is_non_accrual),
         })
     }
@@ -274,11 +282,7 @@ impl Book {
             loan_id,
             guarantor_account_id: guarantor,
             amount: guarantee.amount,
-            held: if self.is_local_account(guarantor) {
-                self.locally_held_liability(guarantor, loan_id, guarantee.amount_on_hold)
-            } else {
-                self.funded_guarantee_amount(guarantor, loan_id, guarantee.amount_on_hold)
-            },
+            held: self.funded_guarantee_amount(guarantor, loan_id, guarantee.amount_on_hold),
             paid_by_guarantor: guarantee.paid_by_guarantor,
         })
     }
@@ -289,7 +293,7 @@ impl Book {
         SecurityProviderCommitment { link, fulfilled_request, paid_by_guarantor }: &SecurityProviderCommitment,
     ) -> GuaranteeView {
         let SecurityLinkRequest { amount, amount_on_hold: held, .. } = *fulfilled_request;
-        let held = self.locally_held_liability(link.provider_account, link.loan_id, held);
+        let held = self.local_funded_guarantee_amount(link.provider_account, link.loan_id, held);
         GuaranteeView {
             loan_id: link.loan_id,
             guarantor_account_id: link.provider_account,

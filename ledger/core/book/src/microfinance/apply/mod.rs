@@ -4,6 +4,8 @@ mod audit;
 mod calls;
 mod day_end;
 mod groups;
+mod legacy;
+mod limits;
 mod lookups;
 pub(crate) mod posting;
 mod sales;
@@ -93,12 +95,13 @@ impl Book {
     ) -> OperationResult {
         match action {
             Action::Disburse { loan_id, product_id, terms } => {
-                self.disburse_takings_loan(account, *loan_id, *product_id, terms, after)
+                self.disburse_takings_loan(account, *loan_id, *product_id, terms, (after, context))
             }
             Action::Repay { loan_id, amount, .. } => {
                 self.repay_takings_loan(account, *loan_id, *amount, after, context)
             }
             Action::WriteOff { loan_id } => self.write_off_takings_loan(account, *loan_id, after),
+            Action::AllowNewLoans { loan_id } => self.allow_new_loans(account, *loan_id),
             Action::AddGuarantee { loan_id, guarantor, amount } => {
                 self.add_guarantee(account, *loan_id, *guarantor, *amount)
             }

@@ -14,11 +14,13 @@
 
 use super::posting::{OVERFLOW_SAFE_TOTAL_MAX, PostingDetails};
 use crate::Book;
+use crate::account::{Account, AccountFlags};
 use crate::bank_ids::Originator;
 use crate::context::CommandContext;
+use crate::home::{Home, home};
 use crate::microfinance::takings::TakingsLoan;
 use crate::microfinance::takings_account::{SaleReversalRefund, TakingsAccount};
-use crate::microfinance::{TAKINGS_REFUND_CODE, TAKINGS_SHARE_CODE};
+use crate::microfinance::{CASH_ACCOUNT_CODE, TAKINGS_REFUND_CODE, TAKINGS_SHARE_CODE};
 use crate::outcome::{TIMESTAMPS_PER_TRANSFER_WITH_TAKINGS, TimestampedStatus};
 use crate::payment::batch::{BatchProcessor, EventPosition, run};
 use crate::payment::clearing::{Step, is_clearing, step_id};
@@ -45,6 +47,15 @@ const FLAGS_EXCLUDING_EXACT_REVERSAL: TransferFlags = TransferFlags::PENDING
     .with(TransferFlags::BALANCING_DEBIT)
     .with(TransferFlags::BALANCING_CREDIT);
 
+/// A planned transfer, and its effect on takings loans.
+struct SalePlan {
+    plan: TransferPlan,
+    /// The refund, if the transfer reverses a sale.
+    refund: Option<Box<SaleReversalRefund>>,
+    /// Whether the transfer credits a borrower, and its chain does not reverse it.
+    may_repay: bool,
+}
+
 /// A batch of transfers, extended by the repayments and refunds that they cause.
 struct BatchWithSalesRepayments<B>(PhantomData<B>);
 
@@ -52,7 +63,7 @@ impl<B: BatchProcessor<Event = Transfer, Plan = TransferPlan>> BatchProcessor
     for BatchWithSalesRepayments<B>
 {
     type Event = Transfer;
-    type Plan = (TransferPlan, Option<Box<SaleReversalRefund>>);
+    type Plan = SalePlan;
     type Status = B::Status;
     type Output = B::Output;
 
@@ -80,10 +91,19 @@ impl<B: BatchProcessor<Event = Transfer, Plan = TransferPlan>> BatchProcessor
         });
         let view =
             PlanningView { planned_chain_changes: refunded.as_ref().or(view.planned_chain_changes), ..view };
-        Ok((B::plan(view, events, position)?, refund.map(|(_, refund)| Box::new(refund))))
+        let plan = B::plan(view, events, position)?;
+        let may_repay = is_posted(&plan)
+            && view.book.microfinance.find_takings_account(plan.credit).is_some()
+            && !(view.book.behaviour().repays_only_from_real_sales()
+                && is_reversed_in_chain(&plan.record, &events[position.index..]));
+        Ok(SalePlan { plan, refund: refund.map(|(_, refund)| Box::new(refund)), may_repay })
     }
 
-    fn preview(overlay: &mut PlannedChainChanges, book: &Book, (plan, refund): &Self::Plan) {
+    fn preview(
+        overlay: &mut PlannedChainChanges,
+        book: &Book,
+        SalePlan { plan, refund, may_repay }: &SalePlan,
+    ) {
         if let Some(refund) = refund {
             overlay.record_takings_repayment(book, plan.debit, -refund.amount);
         }
@@ -92,14 +112,17 @@ impl<B: BatchProcessor<Event = Transfer, Plan = TransferPlan>> BatchProcessor
             book.has_overflow_safe_totals(plan.credit) && plan.record.amount.get() < OVERFLOW_SAFE_TOTAL_MAX
         };
         let Some(account) =
-            book.microfinance.find_takings_account(plan.credit).filter(|_| is_posted(plan) && is_safe())
+            book.microfinance.find_takings_account(plan.credit).filter(|_| *may_repay && is_safe())
         else {
             return;
         };
         let (planned, may_reopen) = overlay.planned_takings_repayment(plan.credit);
         let loans = account.loans.iter().filter(|loan| may_reopen || loan.amount_owed().is_positive());
-        let share =
-            loans.map(|loan| loan.loan_share_of_incoming_transfer(&plan.record)).max().unwrap_or_default();
+        let is_cash = book.is_cash_deposit(&plan.record);
+        let share = loans
+            .map(|loan| loan.loan_share_of_incoming_transfer(&plan.record, is_cash))
+            .max()
+            .unwrap_or_default();
         // After a refund in the chain, any of the loans may be owed again.
         let repayment = if may_reopen {
             share
@@ -109,12 +132,12 @@ impl<B: BatchProcessor<Event = Transfer, Plan = TransferPlan>> BatchProcessor
         overlay.record_takings_repayment(book, plan.credit, repayment);
     }
 
-    fn timestamp((plan, _): &Self::Plan) -> Timestamp {
+    fn timestamp(SalePlan { plan, .. }: &SalePlan) -> Timestamp {
         B::timestamp(plan)
     }
 
     #[inline]
-    fn post(book: &mut Book, (plan, refund): &Self::Plan) -> B::Output {
+    fn post(book: &mut Book, SalePlan { plan, refund, may_repay }: &SalePlan) -> B::Output {
         if let Some(refund) = refund {
             book.post_sale_reversal_refund(plan, **refund);
         }
@@ -123,7 +146,7 @@ impl<B: BatchProcessor<Event = Transfer, Plan = TransferPlan>> BatchProcessor
             if book.microfinance.find_takings_account(plan.debit).is_some() {
                 book.resolve_in_flight_refund(plan);
             }
-        } else if book.microfinance.find_takings_account(plan.credit).is_some() && is_posted(plan) {
+        } else if *may_repay {
             book.repay_from_sale(plan);
         }
         output
@@ -146,6 +169,17 @@ const fn is_posted(plan: &TransferPlan) -> bool {
     matches!(plan.effect, BalanceEffect::Post | BalanceEffect::PostReservation { .. })
 }
 
+/// Returns whether a later member of a sale's chain reverses it. The sale is the first of `events`.
+fn is_reversed_in_chain(sale: &Transfer, events: &[Transfer]) -> bool {
+    let linked = events.iter().take_while(|event| event.flags.contains(TransferFlags::LINKED));
+    linked.zip(events.iter().skip(1)).any(|(_, later)| {
+        (later.debit_account_id, later.credit_account_id, later.amount)
+            == (sale.credit_account_id, sale.debit_account_id, sale.amount)
+            && !later.flags.intersects(FLAGS_EXCLUDING_EXACT_REVERSAL)
+            && reversed_payment_id(later) == Some(sale.id)
+    })
+}
+
 /// Returns the borrower's account and the refund if a transfer reverses a sale that repaid a loan.
 fn plan_sale_reversal_refund(
     view: PlanningView<'_>,
@@ -161,12 +195,14 @@ fn plan_sale_reversal_refund(
     let request =
         TransferRequest { transfer, timestamp, chain_start_timestamp, initiator: Originator::Client };
     let Ok(SpendingKind::Reversal(_)) = view.classify_spending(request) else { return None };
-    // A sale of the same chain has repaid nothing yet, and reversing it there refunds nothing.
+    // A sale of the same chain repays nothing, so reversing it there refunds nothing.
     let posted = PlanningView { planned_chain_changes: None, ..view };
     let is_credit = |record: &&Transfer| record.credit_account_id == transfer.debit_account_id;
     let sale = posted.find_record(payment).filter(is_credit);
     let refund = match sale.or_else(|| posted.find_record(step_id(payment, Step::Leg)).filter(is_credit)) {
-        Some(sale) => account.refund_for_sale(sale, book.booking_date_of(sale.timestamp)),
+        Some(sale) => {
+            account.refund_for_sale(sale, book.is_cash_deposit(sale), book.booking_date_of(sale.timestamp))
+        }
         None if is_clearing(transfer.credit_account_id) => account.refund_for_unidentified_sale(transfer),
         None => None,
     }?;
@@ -182,6 +218,19 @@ impl Book {
     /// Returns the number of timestamps per transfer in this book.
     pub(crate) fn timestamps_per_transfer(&self) -> u64 {
         if self.microfinance.has_takings_loans() { TIMESTAMPS_PER_TRANSFER_WITH_TAKINGS_U64 } else { 1 }
+    }
+
+    /// Returns whether a credit comes from the bank's cash. A customer's account with that code has a debit limit.
+    fn is_cash_deposit(&self, credit: &Transfer) -> bool {
+        let is_cash = |payer: Account| {
+            payer.code.get() == CASH_ACCOUNT_CODE
+                && (home(payer.id) == Home::Everywhere
+                    || !payer.flags.contains(AccountFlags::DEBITS_MUST_NOT_EXCEED_CREDITS))
+        };
+        self.behaviour().repays_only_from_real_sales()
+            && credit.timestamp > self.microfinance.cash_was_sale_until
+            && (self.accounts.slot_including_unserved(credit.debit_account_id))
+                .is_some_and(|slot| is_cash(self.accounts.get_copy(slot)))
     }
 
     /// Runs a client's transfers, whose timestamps end at `last`.
@@ -209,7 +258,8 @@ impl Book {
             return;
         };
         let loan = self.microfinance.loan((slot, index));
-        let amount = loan.loan_share_of_incoming_transfer(sale).min(loan.amount_owed());
+        let amount =
+            loan.loan_share_of_incoming_transfer(sale, self.is_cash_deposit(sale)).min(loan.amount_owed());
         // A sale that was reserved on another shard and posted later is reversed under the id of its post, which
         // only the payer's shard knows.
         let is_unidentified =

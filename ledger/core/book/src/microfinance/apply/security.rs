@@ -54,7 +54,7 @@ impl Book {
         let was_owed = core::mem::replace(&mut security.has_outstanding_debt, debt.is_positive());
         let mut changes = Vec::new();
         for (guarantor, guarantee) in &mut security.guarantees {
-            let liability = guarantee.liability_for(debt);
+            let liability = guarantee.liability_for(debt, self.loans.behaviour);
             changes
                 .push((*guarantor, liability - core::mem::replace(&mut guarantee.amount_on_hold, liability)));
         }
@@ -90,7 +90,8 @@ impl Book {
 
     pub(crate) fn schedule_relief_for_collateral(&mut self, key: CollateralKey) {
         if self.is_local_account(key.0) {
-            self.microfinance.cross_shard_security.queue_collateral_cover_reports(key);
+            let role = SecurityProviderRole::CollateralOwner(key.1);
+            self.microfinance.cross_shard_security.queue_cover_reports(key.0, role);
         }
         let day = self.next_business_date();
         let loans = self.microfinance.collateral.get(&key).into_iter().flat_map(|item| &item.loans);
@@ -111,6 +112,15 @@ impl Book {
                 restrictions.holds.remove(&loan_id.get());
             }
         });
+    }
+
+    /// Returns whether an account's hold with this reference belongs to a guarantee, and so cannot be released.
+    pub(crate) fn is_guarantee_hold(&self, account: AccountId, reference: u128) -> bool {
+        let (state, loan_id) = (&self.microfinance, LoanNumber(reference));
+        let mut remote = state.cross_shard_security.commitments_of(account, SecurityProviderRole::Guarantor);
+        self.behaviour().keeps_security_until_repaid()
+            && (state.loans_by_guarantor.contains(&(account, loan_id))
+                || remote.any(|commitment| commitment.link.loan_id == loan_id))
     }
 
     /// Checks that an account in this book can guarantee an amount.
@@ -166,7 +176,11 @@ impl Book {
         let guarantees =
             self.microfinance.security_by_loan.get(&loan.id).map(|security| &security.guarantees);
         if let Some(existing) = guarantees.and_then(|guarantees| guarantees.get(&guarantor)) {
-            require(existing.amount == amount, Status::SecurityHasDifferentAmount)?;
+            // A guarantee whose hold is gone or has no funds must be released, and given again.
+            let is_held = !self.behaviour().keeps_security_until_repaid()
+                || self.funded_guarantee_amount(guarantor, loan.id, existing.amount_on_hold)
+                    == existing.amount_on_hold;
+            require(existing.amount == amount && is_held, Status::SecurityHasDifferentAmount)?;
             return Err(AgreementStatus::Exists);
         }
         require(loan.debt.is_positive(), Status::NothingOwed)?;

@@ -4,8 +4,8 @@ use super::posting::PostingDetails;
 use super::{OperationResult, check_id, require};
 use crate::account::AccountFlags;
 use crate::context::CommandContext;
-use crate::home::{Home, customer_id_of, home};
-use crate::loan::register::BorrowerKey;
+use crate::home::{Home, home};
+use crate::loan::lending_limits::DrawLimitInputs;
 use crate::microfinance::register::TakingsLoanKey;
 use crate::microfinance::takings::TakingsLoan;
 use crate::microfinance::{
@@ -18,10 +18,9 @@ use crate::status::agreement::AgreementStatus;
 use crate::{Book, LoanNumber, ProductNumber};
 use fen_loans::control::{Position, Role, control_account};
 use fen_loans::money::Money;
-use fen_loans::product::Product;
+use fen_loans::record::OriginationData;
 use fen_loans::status::LoanStatus;
 use fen_terms::Day;
-use std::collections::BTreeSet;
 
 /// Converts the amount of an operation, which must be positive.
 pub(super) fn require_positive(amount: Amount) -> Result<Money, AgreementStatus> {
@@ -52,7 +51,7 @@ impl Book {
         loan_id: LoanNumber,
         product_id: ProductNumber,
         terms: &TakingsTerms,
-        preceding_timestamp: Timestamp,
+        (preceding_timestamp, context): (Timestamp, &CommandContext<'_>),
     ) -> OperationResult {
         check_id(loan_id.get())?;
         if let Some(key) = self.microfinance.takings_loans_by_id.get(&loan_id) {
@@ -77,12 +76,23 @@ impl Book {
         require(!has_third_parties && product.limits.regions.is_empty(), Status::ProductNotForTakings)?;
         require(!self.microfinance.has_outstanding_takings_loan(slot), Status::AccountHasATakingsLoan)?;
         let amount = require_positive(terms.amount)?;
-        if let Some(status) = self.first_exceeded_lending_limit(product, account_id, amount, today) {
-            return Err(AgreementStatus::Loan(status));
-        }
+        require(!product.is_stopped, AgreementStatus::Loan(LoanStatus::ProductStopped))?;
+        let draw = DrawLimitInputs {
+            draw_date: today,
+            amount,
+            account_id,
+            facts: OriginationData::default(),
+            exposure_increase: amount,
+            exceeds_credit_line: false,
+            draw_count: 0,
+        };
+        self.check_limits(product_id, &draw, context.cross_shard, true).map_err(AgreementStatus::Loan)?;
         let version = self.loans.product_version(product_id).unwrap_or(0);
-        let key =
-            self.microfinance.add_loan(slot, TakingsLoan::new(loan_id, (product_id, version), *terms, today));
+        let key = self.microfinance.add_loan(
+            slot,
+            account_id,
+            TakingsLoan::new(loan_id, (product_id, version), *terms, today),
+        );
         let external_account_change = Some((slot, -amount));
         let details = PostingDetails {
             external_account_change,
@@ -92,59 +102,6 @@ impl Book {
         };
         self.post_takings_loan(key, &Position::default(), details, &|_| {});
         Ok(())
-    }
-
-    /// Checks the limits of the product and the customer against their ordinary and takings loans together.
-    fn first_exceeded_lending_limit(
-        &self,
-        product: &Product,
-        account: AccountId,
-        amount: Money,
-        today: Day,
-    ) -> Option<LoanStatus> {
-        let (limits, customers) = (&product.limits, &self.account_restrictions.customers);
-        let versions = self.loans.products.get(&product.id)?;
-        let borrower = BorrowerKey { product_id: product.id, customer: customer_id_of(account) };
-        let ordinary = self.loans.register.principal_owed_by(borrower, &self.accounts);
-        let (mut exposure, mut own) = (versions.exposure + amount, ordinary.unwrap_or_default() + amount);
-        let (mut in_currency, mut borrowers) = (amount, BTreeSet::new());
-        let has_limits = limits.borrowers.is_some()
-            || limits.exposure.is_some()
-            || limits.exposure_per_borrower.is_some()
-            || customers.owner_of(account).is_some_and(|entry| entry.record.owed_max.is_some());
-        let loans = has_limits.then(|| self.takings_loans()).into_iter().flatten();
-        for loan in loans.filter(|loan| loan.principal.is_positive() && loan.ledger == product.ledger) {
-            let is_own = customer_id_of(loan.account_id) == borrower.customer;
-            in_currency += if is_own { loan.principal } else { Money::ZERO };
-            if loan.product_id == product.id {
-                exposure += loan.principal;
-                own += if is_own { loan.principal } else { Money::ZERO };
-                borrowers.insert(customer_id_of(loan.account_id));
-            }
-        }
-        let is_new = ordinary.is_none() && !borrowers.contains(&borrower.customer);
-        let count =
-            versions.borrower_count.saturating_add(u32::try_from(borrowers.len()).unwrap_or(u32::MAX));
-        let account_at = |slot| *self.accounts.get(slot);
-        let loan_debt = || self.loans.customer_debt(account, product.ledger, &self.accounts);
-        let may_owe = customers.owner_of(account).is_none_or(|entry| {
-            entry.may_increase_debt(product.ledger, in_currency.get(), account_at, loan_debt)
-        });
-        let rules = [
-            (product.is_stopped, LoanStatus::ProductStopped),
-            (product.amount.is_value_below(amount), LoanStatus::AmountBelowProductMinimum),
-            (product.amount.is_value_above(amount), LoanStatus::AmountAboveProductMaximum),
-            (limits.ends_on.is_some_and(|last| today > last), LoanStatus::ProductEnded),
-            (is_new && limits.borrowers.is_some_and(|limit| count >= limit), LoanStatus::ExceedsBorrowers),
-            (limits.exposure.is_some_and(|limit| exposure > limit), LoanStatus::ExceedsExposure),
-            (
-                limits.exposure_per_borrower.is_some_and(|limit| own > limit),
-                LoanStatus::ExceedsExposurePerBorrower,
-            ),
-            (!customers.may_pay(account), LoanStatus::CustomerMayNotBorrow),
-            (!may_owe, LoanStatus::ExceedsCustomerOwedMax),
-        ];
-        rules.into_iter().find_map(|(is_violated, status)| is_violated.then_some(status))
     }
 
     /// Finds a takings loan of an account.
@@ -232,6 +189,7 @@ impl Book {
         evaluation_date: Day,
         preceding_timestamp: Timestamp,
     ) -> Timestamp {
+        self.bar_borrower_of(self.microfinance.loan(key).id);
         let details = PostingDetails {
             external_account_change: None,
             transfer_code: TAKINGS_WRITE_OFF_CODE,
