@@ -175,6 +175,10 @@ fn closing_a_month_needs_rates_and_posts_a_missing_revaluation() {
     assert!(preview["forgotten"].to_string().contains(warning), "{preview}");
     let (exit, _, errors) = bank.try_run(&["gl", "close", "2027-01"]);
     assert!(exit == 1 && errors.contains("--rates"), "{errors}");
+    let data = bank.directory.path().join("books");
+    let raw =
+        run(&["exec", "--data", text(&data)], b"{\"op\":\"close_period\",\"through\":\"2027-01-31\"}\n");
+    assert!(stdout_text(&raw).contains("positions_need_valuation"), "{raw:?}");
     bank.gl(&["close", "2026-12"]);
     let wrong_rates = bank.directory.path().join("wrong.csv");
     std::fs::write(&wrong_rates, "currency,rate,date\nUSD,7.00,2027-01-01\nUSD,7.50,2027-01-31\n").unwrap();
@@ -218,6 +222,38 @@ fn closing_a_year_transfers_the_missing_revaluation_to_retained_earnings() {
 }
 
 #[test]
+fn claim_on_a_funder_is_an_asset_and_a_debt_to_it_a_liability() {
+    let bank = Bank::new();
+    let lines = || -> Vec<String> {
+        let sheet = bank.gl_json(&["balance-sheet", "2027-01-01"]);
+        let figures = sheet["sheets"][0]["figures"].as_array().unwrap().iter();
+        let lines = figures.filter(|line| line["account"] == "2200" && line["balance"] != "0");
+        lines
+            .map(|line| format!("{} {}", line["kind"].as_str().unwrap(), line["balance"].as_str().unwrap()))
+            .collect()
+    };
+    bank.run_ok(&["product", text(&example("products/start-up.toml"))]);
+    bank.run_ok(&[
+        "loan",
+        "disburse",
+        "1001",
+        "10000.00",
+        "--product",
+        "105",
+        "--annual-rate",
+        "5",
+        "--periods",
+        "12",
+    ]);
+    assert_eq!(lines(), ["asset 700000"]);
+    let funder = "ffffffff-ffff-ffff-0000-000000006910";
+    bank.run_ok(&["pay", "10", funder, "3000.00"]);
+    assert_eq!(lines(), ["asset 400000"]);
+    bank.run_ok(&["pay", "10", funder, "4500.00"]);
+    assert_eq!(lines(), ["liability 50000"]);
+}
+
+#[test]
 fn overdrafts_are_not_netted_against_deposits() {
     let bank = Bank::new();
     bank.run_ok(&["account", "open", "1004", "--currency", "CNY", "--overdraft", "300.00"]);
@@ -248,8 +284,8 @@ fn exports_agree_with_the_general_ledger() {
         (24, balance(&sheet, "1300"))
     );
     let customers = bank.table(&["customers"]);
-    let current: Vec<_> = customers.into_iter().filter(|row| row["code"] == "1").collect();
-    assert_eq!(sum(&current, "balance") - sum(&current, "overdrawn"), balance(&sheet, "2000"));
+    assert_eq!(customers.iter().map(|row| row["customer"].as_str()).collect::<Vec<_>>(), ["1001", "1002"]);
+    assert_eq!(sum(&customers, "balance") - sum(&customers, "overdrawn"), balance(&sheet, "2000"));
     let accounts = bank.table(&["accounts", "--as-of", "2026-12-31"]);
     let customers: Vec<_> = accounts.into_iter().filter(|row| row["code"] == "1").collect();
     let closed = bank.gl_json(&["balance-sheet", "2026-12-31"]);

@@ -6,7 +6,7 @@
 
 use crate::error::AccountingError;
 use crate::internal;
-use crate::sum::DebitsAndCredits;
+use crate::sum::{DebitsAndCredits, PostingSide};
 use fen_book::loan::codes::CONTROL_CODE;
 use fen_book::loan::control::Role;
 use fen_book::{Account, AccountId, Balances, BusinessDate, Code, LedgerCode, Transfer, TransferFlags};
@@ -59,6 +59,11 @@ impl ChartMappingKey {
     }
 }
 
+/// Returns whether the counterparty of a control account can both owe and be owed: a funder, or the buyers of loans.
+pub(crate) fn is_two_sided(role: Role) -> bool {
+    role == Role::Sold || role.name().starts_with("funder_payable")
+}
+
 /// The totals of the accounts that share a mapping key.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct MappingKeyBalance {
@@ -104,18 +109,22 @@ pub fn balances_by_mapping_key(
             continue;
         }
         for account in accounts_with_code(books, line.ledger, line.code)? {
-            let net_balances = match as_of {
+            let balances = match as_of {
                 Some(date) => opening_and_closing_balances(books, account.id, None, date)?.1,
                 None => account_balances(&account),
             };
             let mapping_key = ChartMappingKey::from_account(&account);
-            let turnover = posted_debits_and_credits(&net_balances);
+            let turnover = posted_debits_and_credits(&balances);
+            let net_balances = match turnover.net_balance() {
+                (PostingSide::Debit, debits) => DebitsAndCredits { debits, ..DebitsAndCredits::default() },
+                (PostingSide::Credit, credits) => DebitsAndCredits { credits, ..DebitsAndCredits::default() },
+            };
             all.push(MappingKeyBalance {
                 ledger: line.ledger,
                 mapping_key,
                 account_count: 1,
                 turnover,
-                net_balances: turnover,
+                net_balances,
             });
         }
     }

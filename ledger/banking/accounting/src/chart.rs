@@ -15,7 +15,7 @@ pub use check::UnmappedBalance;
 pub use error::{ChartAccountError, ChartError, MappingKey};
 pub use kind::AccountKind;
 
-use crate::balances::ChartMappingKey;
+use crate::balances::{ChartMappingKey, is_two_sided};
 use crate::sum::PostingSide;
 use fen_book::deposit::product::DepositRole;
 use fen_book::loan::codes::CONTROL_CODE;
@@ -55,6 +55,19 @@ impl ChartAccount {
     pub fn title(&self) -> String {
         let branch = if self.branch.is_empty() { String::new() } else { format!(" ({})", self.branch) };
         format!("{} {}{branch}", self.number, self.name)
+    }
+
+    /// Returns the kind of the line for balances on the opposite side and the end of its name, if there can be any.
+    fn opposite_side(&self) -> Option<(AccountKind, &'static str)> {
+        let has_two_sides = self.control_account_roles.iter().copied().any(is_two_sided);
+        match (self.kind, has_two_sides) {
+            (AccountKind::Liability, _) if !self.ledger_account_codes.is_empty() => {
+                Some((AccountKind::Asset, "overdrawn"))
+            }
+            (AccountKind::Liability, true) => Some((AccountKind::Asset, "receivable")),
+            (AccountKind::Asset, true) => Some((AccountKind::Liability, "payable")),
+            _ => None,
+        }
     }
 }
 
@@ -97,18 +110,24 @@ impl Chart {
         .copied()
     }
 
-    /// Returns the index of the balance sheet account for a mapping key whose balance is on `side`. The bank's own
-    /// accounts map to the same index on either side.
+    /// Returns the index of the balance sheet account for a mapping key whose balance is on `side`. Only the
+    /// accounts of customers, funders and buyers of loans change their place with their side.
     pub fn balance_sheet_index(&self, source: ChartMappingKey, side: PostingSide) -> Option<usize> {
         let index = self.index_of(source)?;
-        let is_debit = self.accounts[index].kind.is_debit();
-        let is_customer_account = matches!(source, ChartMappingKey::AccountCode(code) if code < CONTROL_CODE);
-        let is_overdrawn = is_customer_account && is_debit != (side == PostingSide::Debit);
+        let account = &self.accounts[index];
+        let is_debit = account.kind.is_debit();
+        let has_counterparty = match source {
+            ChartMappingKey::AccountCode(code) => {
+                code < CONTROL_CODE && (!is_debit || account.overdraft_account_number.is_some())
+            }
+            ChartMappingKey::LoanControlAccount { role, .. } => is_two_sided(role),
+        };
+        let is_overdrawn = has_counterparty && is_debit != (side == PostingSide::Debit);
         self.overdraft_account_indexes.get(&index).copied().filter(|_| is_overdrawn).or(Some(index))
     }
 
     /// Assigns an account for opposite-side balances to each chart account that may have them: the one it
-    /// names or, for a liability, a generated one.
+    /// names, or else a generated one.
     fn assign_overdrawn_accounts(&mut self) -> Vec<ChartError> {
         let mut errors = Vec::new();
         for index in 0..self.accounts.len() {
@@ -130,12 +149,12 @@ impl Chart {
                         );
                     }
                 }
-            } else if account.kind == AccountKind::Liability && !account.ledger_account_codes.is_empty() {
-                let name = format!("{}, overdrawn", account.name);
+            } else if let Some((kind, suffix)) = account.opposite_side() {
+                let name = format!("{}, {suffix}", account.name);
                 let (ledger_account_codes, control_account_roles, products) = Default::default();
                 let added = ChartAccount {
                     name,
-                    kind: AccountKind::Asset,
+                    kind,
                     ledger_account_codes,
                     control_account_roles,
                     products,

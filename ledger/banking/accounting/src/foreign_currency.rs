@@ -37,8 +37,10 @@ pub fn translated_income(
         rates.rate_change_dates().filter(|day| *day > first && *day <= last).collect();
     let middle = changes.iter().nth(changes.len() / 2).filter(|_| !earned.is_empty());
     let Some(middle) = middle else {
+        // One rate covers the whole part. Asking for it within the last year rejects a table that ended long before.
+        let day = last.plus_months(-12).map_or(first, |earliest| earliest.max(first));
         for ((ledger, _), sum) in &mut earned {
-            *sum = translate_net_amount(rates, *ledger, sum, first)?;
+            *sum = translate_net_amount(rates, *ledger, sum, day)?;
         }
         return Ok(earned);
     };

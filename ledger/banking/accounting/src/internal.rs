@@ -65,7 +65,7 @@ fn build_account(id: AccountId, ledger: u32, code: u16) -> Account {
 /// Returns the position account of a foreign currency. It has a credit balance if the bank holds more of the
 /// currency than it owes.
 pub fn position_account(foreign: u32) -> Account {
-    build_account(id(purpose::FX_POSITION_ACCOUNT, foreign.into()), foreign, POSITION_ACCOUNT_CODE)
+    build_account(fen_book::voucher::position_account_id(foreign), foreign, POSITION_ACCOUNT_CODE)
 }
 
 /// Returns the account for the cost of a position in the base currency.

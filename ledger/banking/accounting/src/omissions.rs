@@ -131,19 +131,18 @@ fn find_balance_anomalies(
     chart: &Chart,
     day: Day,
 ) -> Result<Vec<PeriodEndOmission>, AccountingError> {
-    // These may be on either side: allowances offset assets, positions are long or short, loan participants
-    // may owe or be owed, and borrowers may pay interest before it is earned.
+    // These may be on either side: allowances offset assets, positions are long or short, and borrowers may pay
+    // interest before it is earned.
     let is_two_sided = |index: usize| {
         let account = &chart.accounts[index];
         let is_position_account = [internal::POSITION_ACCOUNT_CODE, internal::EQUIVALENT_ACCOUNT_CODE]
             .iter()
             .any(|code| chart.index_of(ChartMappingKey::AccountCode(*code)) == Some(index));
         is_position_account
-            || account.control_account_roles.iter().any(|role| {
-                let is_funder_account = role.name().starts_with("funder_payable");
-                is_funder_account
-                    || matches!(role, Role::Provision | Role::Sold | Role::Suspense | Role::InterestAccrued)
-            })
+            || account
+                .control_account_roles
+                .iter()
+                .any(|role| matches!(role, Role::Provision | Role::Suspense | Role::InterestAccrued))
     };
     let mut omissions = Vec::new();
     for ((ledger, index), sum) in balance_sheet_totals(books, chart, day)? {

@@ -2,7 +2,7 @@
 //!
 //! Each row gives a foreign currency and its price in the base currency: `USD,7.1054`. `per` is the number of
 //! units quoted, since many rates are published per hundred (`JPY,4.7120,100`). `date` allows one file to
-//! cover many days; the latest rate on or before a day applies. A table is rejected if an unknown column
+//! cover many days; the latest rate on or before a day applies, for up to a month. A table is rejected if an unknown column
 //! might give the number of units, or if it has two rates for the same day. Arithmetic is exact. A value is
 //! rounded once, half to even; an amount paid to a customer is rounded down.
 
@@ -17,12 +17,15 @@ use fen_tabular::{
     AmountFormat, SeparatorDetector, Separators, TableConfig, TableReader, TableRow, canonical_name,
     parse_formatted_integer,
 };
-use fen_terms::{Currency, Day};
+use fen_terms::{Currency, Day, shown};
 use num_bigint::BigUint;
 use std::collections::HashMap;
 
 /// The number of decimal places in a stored rate.
 const RATE_DECIMALS: u8 = 9;
+
+/// The number of days after its date for which a rate applies, so that a monthly table suffices.
+const RATE_AGE_DAYS_MAX: i32 = 31;
 
 /// The denominator of a margin: margins are in parts per million.
 pub const PARTS_PER_MILLION: u128 = 1_000_000;
@@ -170,17 +173,21 @@ impl ExchangeRates {
     /// Returns the latest rate of a ledger on or before `day`.
     ///
     /// # Errors
-    /// Returns an error if there is no such rate.
+    /// Returns an error if there is no such rate, or if it is more than 31 days old.
     pub fn rate_on(&self, ledger: u32, day: Day) -> Result<ExchangeRate, AccountingError> {
         let is_in_force =
             |rate: &&ExchangeRate| rate.currency.number() == ledger && rate.date.is_none_or(|on| on <= day);
-        self.rates.iter().filter(is_in_force).max_by_key(|rate| rate.date).copied().ok_or_else(|| {
-            let name = Currency::from_number(ledger)
-                .map_or_else(|| format!("ledger {ledger}"), |currency| currency.code().to_owned());
-            AccountingError::rejected(
-                message!("error-no-exchange-rate-for-on", currency = name, day),
-                message!("error-add-row-with-currency"),
-            )
+        let latest = self.rates.iter().filter(is_in_force).max_by_key(|rate| rate.date).copied();
+        // A ledger without business dates asks for the last day, and gets the latest rates.
+        let is_stale = |date: &Day| day != Day::MAX && date.days_until(day) > RATE_AGE_DAYS_MAX;
+        let stale = latest.and_then(|rate| rate.date).filter(is_stale);
+        latest.filter(|_| stale.is_none()).ok_or_else(|| {
+            let currency = shown::currency(ledger);
+            let message = match stale {
+                Some(date) => message!("error-exchange-rate-is-stale", currency, day, date),
+                None => message!("error-no-exchange-rate-for-on", currency, day),
+            };
+            AccountingError::rejected(message, message!("error-add-row-with-currency"))
         })
     }
 
@@ -189,7 +196,7 @@ impl ExchangeRates {
     /// # Errors
     /// Returns an error if there is no rate or the value overflows an amount.
     pub fn to_base_currency(&self, ledger: u32, amount: u128, day: Day) -> Result<u128, AccountingError> {
-        if ledger == self.base_currency.number() {
+        if ledger == self.base_currency.number() || amount == 0 {
             return Ok(amount);
         }
         let rate = self.rate_on(ledger, day)?;
@@ -329,6 +336,21 @@ mod tests {
         let error = rates.to_base_currency(840, 1, parse_day("2026-12-29")).unwrap_err();
         assert!(error.to_string().contains("no exchange rate for USD on 2026-12-29"), "{error}");
         assert!(rates.to_base_currency(840, u128::MAX, last).is_err(), "too large for an amount");
+    }
+
+    #[test]
+    fn rate_expires_after_31_days() {
+        let rates =
+            ExchangeRates::parse(Currency::from_code("CNY").unwrap(), SAMPLE_RATES_FILE.as_bytes()).unwrap();
+        assert_eq!(rates.to_base_currency(840, 100, parse_day("2027-01-31")).unwrap(), 720);
+        let day = parse_day("2027-02-01");
+        for result in
+            [rates.to_base_currency(840, 100, day), rates.exchange_proceeds(720, (156, 840), 0, day)]
+        {
+            let error = result.unwrap_err().to_string();
+            assert!(error.contains("USD") && error.contains("2026-12-31"), "{error}");
+        }
+        assert_eq!(rates.to_base_currency(840, 0, day).unwrap(), 0, "a closed position needs no rate");
     }
 
     #[test]

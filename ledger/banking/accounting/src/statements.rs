@@ -7,7 +7,7 @@
 
 use crate::balances::{
     ChartMappingKey, MappingKeyBalance, accounts_page, balances_by_mapping_key, changes_posted_balances,
-    opening_and_closing_balances, posted_debits_and_credits,
+    is_two_sided, opening_and_closing_balances, posted_debits_and_credits,
 };
 use crate::chart::Chart;
 use crate::days::{ensure_not_future, to_business_date};
@@ -16,6 +16,7 @@ use crate::internal;
 use crate::late;
 use crate::rates::ExchangeRates;
 use crate::sum::{DebitsAndCredits, PostingSide};
+use fen_book::loan::control::Role;
 use fen_book::{Account, AccountId, Amount, Code};
 use fen_connection::Connection;
 use fen_ledger::search::{Bounds, SEARCH_LIMIT_MAX};
@@ -85,8 +86,8 @@ fn chart_totals_with_balances(
     Ok((totals, sources))
 }
 
-/// Returns the totals as a balance sheet presents them: customer overdrafts are an asset and are not offset
-/// against the bank's liabilities to others (IAS 32.42).
+/// Returns the totals as a balance sheet presents them: customer overdrafts and claims on funders are assets, and
+/// are not offset against the bank's liabilities to others (IAS 32.42).
 ///
 /// # Errors
 /// Same as [`chart_totals`].
@@ -95,7 +96,20 @@ pub fn balance_sheet_totals(
     chart: &Chart,
     as_of: Day,
 ) -> Result<ChartTotals, AccountingError> {
-    let (mut totals, sources) = chart_totals_with_balances(books, chart, as_of)?;
+    let (mut totals, mut sources) = chart_totals_with_balances(books, chart, as_of)?;
+    // The trial balance nets each shard's part of a control account separately, so these are read as a whole.
+    let is_used = |role| {
+        let key = ChartMappingKey::LoanControlAccount { role, product: None };
+        sources
+            .iter()
+            .any(|source| source.mapping_key == key && source.turnover != DebitsAndCredits::default())
+    };
+    let used: Vec<Role> =
+        Role::ALL.iter().copied().filter(|role| is_two_sided(*role) && is_used(*role)).collect();
+    if !used.is_empty() {
+        let splits = |role| chart.splits_by_product(role) || used.contains(&role);
+        sources = balances_by_mapping_key(books, Some(to_business_date(as_of)), &splits)?;
+    }
     let zero = fen_ledger::Total::default();
     for sources in &sources {
         let default_index = chart_index(chart, sources.mapping_key)?;

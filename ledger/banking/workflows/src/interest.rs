@@ -1,7 +1,7 @@
 //! Explains a deposit's interest by rerunning the `fen interest` calculation on its terms and history.
 //!
 //! The ledger stores only what it needs for the current period, so earlier interest is reconstructed from the
-//! account's transfers. The posted amount is reported next to the amount calculated from the current terms,
+//! account's transfers. The posted amount is reported next to the amount calculated from the terms,
 //! so that any difference is visible.
 
 use fen_book::agreement::command::Correction;
@@ -73,13 +73,15 @@ fn net_credit_balance(balances: &Balances) -> i128 {
     signed(balances.credits_posted).saturating_sub(signed(balances.debits_posted))
 }
 
-/// A deposit's full history under its current terms.
+/// A deposit's full history.
 struct DepositHistory {
     currency: Currency,
     product_id: String,
     today: Option<Day>,
     /// Whether the deposit has stopped earning interest.
     is_closed: bool,
+    /// Whether the terms are those of every period. They are only the latest if versions differ in more than rates.
+    has_exact_terms: bool,
     deposit: Deposit,
     /// The payments to or from the deposit that were reversed.
     reversals: Vec<ReversedPayment>,
@@ -101,8 +103,9 @@ fn load_deposit_history(
     let ledger = books.account(account)?.map_or(0, |account| account.ledger.get());
     let currency = Currency::from_number(ledger)
         .ok_or_else(|| InterestError::Terms(format!("ledger {ledger} is not a currency")))?;
-    let mut terms =
-        parse_terms(&view.terms, currency).map_err(|error| invalid_response_error(&error.reason))?;
+    let has_exact_terms = view.product_version == 1 || view.terms_since_opening.is_some();
+    let mut terms = parse_terms(view.terms_since_opening.as_ref().unwrap_or(&view.terms), currency)
+        .map_err(|error| invalid_response_error(&error.reason))?;
     if terms.term.is_none() {
         // The ledger does not record which savings withdrawals had notice, so it treats none as early.
         terms.early = None;
@@ -139,7 +142,16 @@ fn load_deposit_history(
     // Drops pairs in which the payment or its reversal is still in the future.
     reversals.retain(|reversal| today.is_none_or(|today| reversal.disregarded_from() <= today));
     let (is_closed, product_id) = (closed_on.is_some(), view.product_id);
-    Ok(DepositHistory { currency, product_id, today, is_closed, deposit, reversals, posted_interest_by_date })
+    Ok(DepositHistory {
+        currency,
+        product_id,
+        today,
+        is_closed,
+        has_exact_terms,
+        deposit,
+        reversals,
+        posted_interest_by_date,
+    })
 }
 
 fn calculation_error(status: fen_deposits::DepositStatus) -> InterestError {
@@ -164,6 +176,7 @@ pub fn explain_deposit_interest(
         deposit,
         reversals,
         posted_interest_by_date,
+        ..
     } = load_deposit_history(books, account, None)?;
     let calculations = if deposit.through <= deposit.opened_on {
         Vec::new()
@@ -198,8 +211,13 @@ pub fn value_date_correction(
     on: Day,
 ) -> Result<Correction, InterestError> {
     let earned = |value_date_override| -> Result<Correction, InterestError> {
-        let DepositHistory { deposit, reversals, today, .. } =
+        let DepositHistory { deposit, reversals, today, has_exact_terms, .. } =
             load_deposit_history(books, account, value_date_override)?;
+        if !has_exact_terms {
+            return Err(InterestError::Terms(
+                "the product's versions differ in more than their rates".to_owned(),
+            ));
+        }
         let through = first_day_of_unposted_interest(&deposit, today.unwrap_or(deposit.through));
         if through <= deposit.opened_on {
             return Ok(Correction { interest: 0, tax: 0 });

@@ -1,8 +1,8 @@
 //! The end of an accounting period: revaluation, and closing a month, a quarter or a year.
 //!
 //! **Invariant.** A period in which the bank had currency positions is closed only with their value posted on its last
-//! day. Every step is idempotent, so an interrupted close resumes. **Limits.** The positions are not checked for a user
-//! who may close months but may not read totals, which is the operator's role.
+//! day. Every step is idempotent, so an interrupted close resumes. A user who may not read totals, as an operator,
+//! cannot check the positions, so the ledger accepts that user's close only in a bank that has none.
 
 use crate::order::{CommandError, CommandOutcome, change_agreement};
 use fen_accounting::business_year::BusinessYear;
@@ -13,6 +13,7 @@ use fen_accounting::omissions::{PeriodEndOmission, check_period_end, find_open_p
 use fen_accounting::rates::ExchangeRates;
 use fen_accounting::{AccountingError, Chart};
 use fen_book::agreement::command::AgreementAction;
+use fen_book::voucher::PositionValuation;
 use fen_connection::{Connection, ErrorCode};
 use fen_terms::Day;
 use thiserror::Error;
@@ -79,6 +80,14 @@ impl PeriodEnd<'_> {
     /// # Errors
     /// May return any [`AccountingError`].
     pub fn find_omissions(&self, books: &dyn Connection) -> Result<Vec<PeriodEndOmission>, AccountingError> {
+        Ok(self.check(books)?.0)
+    }
+
+    /// Returns the likely omissions, and whether the positions could be checked.
+    fn check(
+        &self,
+        books: &dyn Connection,
+    ) -> Result<(Vec<PeriodEndOmission>, PositionValuation), AccountingError> {
         let found = match self.chart {
             Some(chart) => check_period_end(books, chart, self.rates, self.last_day),
             None => find_open_positions(books, self.last_day).map(Vec::from_iter),
@@ -88,9 +97,9 @@ impl PeriodEnd<'_> {
             Err(AccountingError::Ledger(error))
                 if error.code() == ErrorCode::PermissionDenied && self.rates.is_none() =>
             {
-                Ok(Vec::new())
+                Ok((Vec::new(), PositionValuation::Unchecked))
             }
-            found => found,
+            found => Ok((found?, PositionValuation::Checked)),
         }
     }
 
@@ -99,9 +108,9 @@ impl PeriodEnd<'_> {
     /// # Errors
     /// May return any [`CloseError`].
     pub fn close(&self, books: &dyn Connection) -> Result<ClosedPeriod, CloseError> {
-        let mut omissions = self.find_omissions(books)?;
+        let (mut omissions, valuation) = self.check(books)?;
         let is_revalued = self.post_missing_revaluation(books, &mut omissions)?;
-        Ok(ClosedPeriod { outcome: self.close_value_dates(books)?, is_revalued, omissions })
+        Ok(ClosedPeriod { outcome: self.close_value_dates(books, valuation)?, is_revalued, omissions })
     }
 
     /// Posts the revaluations that `omissions` lists, and removes them from it. Returns whether there were any.
@@ -127,8 +136,12 @@ impl PeriodEnd<'_> {
         Ok(true)
     }
 
-    fn close_value_dates(&self, books: &dyn Connection) -> Result<CommandOutcome, CommandError> {
-        change_agreement(books, 0, None, AgreementAction::ClosePeriod { through: self.last_day })
+    fn close_value_dates(
+        &self,
+        books: &dyn Connection,
+        valuation: PositionValuation,
+    ) -> Result<CommandOutcome, CommandError> {
+        change_agreement(books, 0, None, AgreementAction::ClosePeriod { through: self.last_day, valuation })
     }
 }
 
@@ -177,13 +190,14 @@ impl<'a> YearEnd<'a> {
     pub fn close(&self, books: &dyn Connection) -> Result<ClosedYear, CloseError> {
         // Planning comes first, so that a year that cannot be closed is not revalued either.
         let (mut plan, end) = (self.plan(books)?, self.period_end());
-        let mut omissions = end.find_omissions(books)?;
+        let (mut omissions, valuation) = end.check(books)?;
         let is_revalued = end.post_missing_revaluation(books, &mut omissions)?;
         if is_revalued {
             plan = self.plan(books)?;
         }
         let (posted_count, already_posted_count) = plan.execute(books)?;
-        let period = ClosedPeriod { outcome: end.close_value_dates(books)?, is_revalued, omissions };
+        let period =
+            ClosedPeriod { outcome: end.close_value_dates(books, valuation)?, is_revalued, omissions };
         Ok(ClosedYear { period, plan, posted_count, already_posted_count })
     }
 }

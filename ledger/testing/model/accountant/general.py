@@ -121,8 +121,7 @@ class GeneralLedger:
                 self.day = min(begins - DAY, self.day + self.rng.randrange(1, 9) * DAY)
                 session.submit_ok("day_end", through=str(self.day - DAY)) if self.day > self.first else None
             session.close()
-            if self.rng.random() < 0.4:
-                self.set_rate()
+            self.set_rate()
             if month == 11 or self.rng.random() < 0.3:
                 self.revalue()
             session = Session(self.fen, str(self.directory / "data"))
