@@ -321,7 +321,7 @@ impl ScopedRoleGrant {
 }
 
 /// Operations scoped by product: loan operations, and those that reveal all activity in a currency.
-const PRODUCT_SCOPED_OPERATIONS: [Operation; 36] = [
+const PRODUCT_SCOPED_OPERATIONS: [Operation; 37] = [
     Operation::Release,
     Operation::PutCollateral,
     Operation::PutProduct,
@@ -359,10 +359,11 @@ const PRODUCT_SCOPED_OPERATIONS: [Operation; 36] = [
     Operation::SecureByGroup,
     Operation::CallGroup,
     Operation::SetCoverPolicy,
+    Operation::MigrateLoan,
 ];
 
 /// Operations that move an amount or approve one.
-const AMOUNT_LIMITED_OPERATIONS: [Operation; 18] = [
+const AMOUNT_LIMITED_OPERATIONS: [Operation; 19] = [
     Operation::CreateTransfers,
     Operation::OpenLine,
     Operation::Disburse,
@@ -381,6 +382,7 @@ const AMOUNT_LIMITED_OPERATIONS: [Operation; 18] = [
     Operation::ReleaseFile,
     Operation::DisburseTakingsLoan,
     Operation::RepayTakingsLoan,
+    Operation::MigrateLoan,
 ];
 
 /// Returns the documented outcome of a request: some role must grant the operation, cover its scope and allow

@@ -278,6 +278,10 @@ fn loan_request(operation: Operation, subject: RequestTargets) -> Option<Operati
         Op::OpenLine => line(format!(
             "{{\"op\":\"open_line\",\"id\":\"{first_unused_id}\",\"loan_id\":\"{first_unused_id}\",\"product_id\":\"{product}\",\"account_id\":\"{account}\",\"amount\":\"{amount}\"}}"
         )),
+        Op::MigrateLoan => line(format!(
+            "{{\"op\":\"migrate_loan\",\"id\":\"{first_unused_id}\",\"loan_id\":\"{first_unused_id}\",\"product_id\":\"{product}\",\"account_id\":\"{account}\",\"amount\":\"{amount}\",\
+             \"disbursed_on\":\"2026-01-02\",\"paid\":\"0\",\"migration_account_id\":\"{account}\"}}"
+        )),
         Op::Disburse => line(format!(
             "{{\"op\":\"disburse\",\"id\":\"{first_unused_id}\",\"loan_id\":\"{first_unused_id}\",\"product_id\":\"{product}\",\"account_id\":\"{account}\",\"amount\":\"{amount}\",\
              \"annual_rate\":\"12\",\"periods\":12}}"
@@ -481,6 +485,7 @@ pub(super) fn request_for(operation: Operation, subject: RequestTargets) -> Oper
         | Op::ChargeOff
         | Op::WriteOff
         | Op::WaiveDebt
+        | Op::MigrateLoan
         | Op::SettleLoan
         | Op::SellLoan => loan_request(operation, subject).unwrap_or_default(),
     }
