@@ -199,7 +199,7 @@ impl FileStore {
         nodes: Option<&Arc<dyn RemittanceNodes>>,
     ) -> Result<(Vec<String>, bool), RunError> {
         let item = PaymentItem { end_to_end_id: name.to_owned(), ..PaymentItem::default() };
-        let payment = |ids: FileIds| ErasedPayment { id: ids.item_id(&item, 0), includes_block };
+        let payment = |ids: FileIds| ErasedPayment::exactly(ids.item_id(&item, 0), includes_block);
         let (mut missing, mut existed) = (Vec::new(), false);
         for (key, directory) in
             self.payment_file_directories().filter(|(key, _)| texts::is_instruction_key(*key))

@@ -160,7 +160,7 @@ fn transfer_rejection_reason(status: Transfer) -> Option<Reason> {
 }
 
 /// ISO 20022 reasons for rejected loan events.
-const LOAN_REJECTION_REASONS: [(Loan, Reason); 38] = [
+const LOAN_REJECTION_REASONS: [(Loan, Reason); 39] = [
     (Loan::LinkedEventFailed, Reason::SettlementFailed),
     (Loan::ExistsWithDifferentFields, Reason::Duplicate),
     (Loan::LoanExists, Reason::Duplicate),
@@ -185,6 +185,7 @@ const LOAN_REJECTION_REASONS: [(Loan, Reason); 38] = [
     (Loan::LoanSold, Reason::AccountBlocked),
     (Loan::ExceedsCredits, Reason::FundsInsufficient),
     (Loan::ExceedsDebits, Reason::LimitExceeded),
+    (Loan::ExceedsApprovedLimit, Reason::LimitExceeded),
     (Loan::ExceedsLine, Reason::LimitExceeded),
     (Loan::ExceedsBorrowers, Reason::LimitExceeded),
     (Loan::ExceedsExposure, Reason::LimitExceeded),

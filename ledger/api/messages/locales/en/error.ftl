@@ -74,6 +74,7 @@ error-run-fen-verify-to-check-integrity = run `fen verify` to check the integrit
 error-journal-and-trial-balance-do-not-agree = the journal and the trial balance do not agree: { $detail }
 error-run-fen-verify-to-recalculate-all-totals = run `fen verify` to recalculate all totals and locate the discrepancy
 error-no-exchange-rate-for-on = no exchange rate for { $currency } on { $day }
+error-exchange-rate-is-stale = the latest exchange rate for { $currency } is from { $date }, more than 31 days before { $day }
 error-add-row-with-currency = add a row with the currency, its rate, and the date if the file has dates
 error-fen-search-accounts-lists-accounts = `fen search accounts` lists accounts
 error-download-statements-again = download the statements again

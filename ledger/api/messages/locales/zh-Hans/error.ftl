@@ -74,6 +74,7 @@ error-run-fen-verify-to-check-integrity = `fen verify` 可核对账务是否完�
 error-journal-and-trial-balance-do-not-agree = 日记账与试算平衡表不符：{ $detail }
 error-run-fen-verify-to-recalculate-all-totals = `fen verify` 会重新汇总并指出错误
 error-no-exchange-rate-for-on = 缺少 { $currency } 在 { $day } 的汇率
+error-exchange-rate-is-stale = { $currency } 的最新汇率日期为 { $date }，比 { $day } 早 31 天以上
 error-add-row-with-currency = 请加入一行：币种、汇率，若文件有日期列则写明日期
 error-fen-search-accounts-lists-accounts = `fen search accounts` 列出账户
 error-download-statements-again = 请重新获取

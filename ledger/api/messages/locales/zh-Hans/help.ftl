@@ -1201,6 +1201,8 @@ help-fen-hold-release = 解除冻结，或登记一方的同意
     .arg-by = 表示同意的持有人的账户（如解除需要同意）
 
 help-fen-import = 导入银行的 CSV 文件；可以中断和重复执行，每行只入账一次
+    .arg-preview = 用于贷款：列出与原系统数据的差异，不作任何更改
+    .arg-compare = 用于贷款：将账务与该日（最近已日终的一天）日终的贷款文件比对
     .arg-encoding = 配合 --guess：文件的文本编码，如 gb18030 [默认：UTF-8，除非文件另有说明]
     .arg-data = 账务数据目录；不存在时新建
     .arg-endpoint = { -account-endpoint }

@@ -203,7 +203,7 @@ impl StoredFile {
             if is_payer || is_payee || loans.contains(&item.loan_id) {
                 let is_direct_debit = matches!(source.format(), PaymentFileFormat::DirectDebit(_));
                 let includes_block = if is_direct_debit { is_payee } else { is_payer };
-                payments.push(ErasedPayment { id: self.ids.item_id(&item, position), includes_block });
+                payments.push(ErasedPayment::exactly(self.ids.item_id(&item, position), includes_block));
             }
             position += 1;
         }

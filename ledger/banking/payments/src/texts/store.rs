@@ -19,15 +19,22 @@ use std::path::Path;
 #[derive(Clone, Copy, Debug)]
 pub struct ErasedPayment {
     /// The payment's id in the ledger.
-    pub id: u128,
+    id: u128,
     /// Whether to erase the party that the payment's block names too.
-    pub includes_block: bool,
+    includes_block: bool,
+    /// Whether to erase the later payments with the same end-to-end id too.
+    includes_shared_ids: bool,
 }
 
 impl ErasedPayment {
-    /// Selects a payment's own texts.
+    /// Selects the texts of all payments with one end-to-end id, by the id of the first.
     pub fn item(id: u128) -> Self {
-        Self { id, includes_block: false }
+        Self { id, includes_block: false, includes_shared_ids: true }
+    }
+
+    /// Selects the texts of exactly one payment.
+    pub fn exactly(id: u128, includes_block: bool) -> Self {
+        Self { id, includes_block, includes_shared_ids: false }
     }
 }
 
@@ -241,7 +248,9 @@ impl FileRemittanceStore {
             match self.read(offset)? {
                 Some((RemittanceRecord::Item(item), _)) => {
                     let id = item.id(self.file_ids);
-                    if [id, item.first_payment_id(self.file_ids), leg_post_id(id)].contains(&payment.id) {
+                    let shares_id =
+                        payment.includes_shared_ids && item.first_payment_id(self.file_ids) == payment.id;
+                    if shares_id || [id, leg_post_id(id)].contains(&payment.id) {
                         // The block comes first, because only the item leads to it.
                         offsets
                             .extend(Some(item.block_offset).filter(|at| payment.includes_block && *at > 0));

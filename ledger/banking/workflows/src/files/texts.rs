@@ -157,7 +157,7 @@ impl PaymentFiles<'_> {
                     let file = &files.get(&line.transfer.user_data_128)?.file;
                     let is_payer = line.transfer.debit_account_id == account.id;
                     let includes_block = is_payer != file.format.starts_with("pain.008");
-                    Some((file.key, ErasedPayment { id: line.transfer.id.get(), includes_block }))
+                    Some((file.key, ErasedPayment::exactly(line.transfer.id.get(), includes_block)))
                 }));
                 Ok(true)
             })?;
