@@ -20,7 +20,9 @@ pub use fen_book::loan::money::{MONEY_MAX, Money};
 pub use fen_book::loan::order::{
     ALL_AMOUNTS_DUE, LoanAction, LoanOperation, Opening, OriginationData, Reschedule,
 };
-pub use fen_book::loan::pricing::{FloatingRate, PercentagePoints, ProductPricingRules, Repricing};
+pub use fen_book::loan::pricing::{
+    FloatingRate, PercentagePoints, ProductPricingRules, Repricing, SignedPercent,
+};
 pub use fen_book::loan::product::{Band, Funder, LendingLimits, LineKind, Product, SpecifiedTerms};
 pub use fen_book::loan::product_status::ProductStatus;
 pub use fen_book::loan::quote::{LoanPricing, PayoffQuote};

@@ -3,7 +3,7 @@
 use crate::read::{And, Object, Units};
 use crate::schema::string_type;
 use crate::terms::{LoanTerms, annual_or_daily_rate};
-use crate::values::{Choice, Date, Id, Named, Percentage, TermsMoney};
+use crate::values::{Choice, Date, Id, Named, Percentage, TermsMoney, text_field};
 use crate::{FieldError, IntegerError};
 use fen_book::loan::allocation::{self, ALLOCATION_TARGET_COUNT, AllocationTarget, Direction, InAdvance};
 use fen_book::loan::classes::{Class, Classes, ProbationPolicy};
@@ -11,7 +11,7 @@ use fen_book::loan::contract::{DownPaymentFrom, InterestOn, Prepayment, Settleme
 use fen_book::loan::fees::{self, FeeRule};
 use fen_book::loan::holidays::{self, Roll};
 use fen_book::loan::money::{MONEY_MAX, Money};
-use fen_book::loan::pricing::{self, ProductPricingRules};
+use fen_book::loan::pricing::{self, ProductPricingRules, SignedPercent};
 use fen_book::loan::product::{Band, Funder, LendingLimits, LineKind, Product};
 use fen_book::loan::subsidy;
 use fen_book::{LedgerCode, ProductNumber};
@@ -421,12 +421,25 @@ impl TryFrom<Watch> for ProbationPolicy {
     }
 }
 
+/// A percentage that can be negative.
+struct SignedPercentage(SignedPercent);
+text_field!(SignedPercentage, "decimal", "a string such as \"7.2\"", parse_reference_rate);
+
+/// Parses a reference rate in percent.
+///
+/// # Errors
+/// Returns the reason if the text is not a percentage.
+pub fn parse_reference_rate(text: &str) -> Result<SignedPercent, String> {
+    SignedPercent::parse(text)
+        .ok_or_else(|| format!("'{text}' is not a percentage; write it like \"3.1\" or \"-0.5\""))
+}
+
 /// A rate that follows a reference rate. Each loan keeps its margin.
 #[derive(Deserialize, JsonSchema)]
 struct FloatingRate {
-    /// In percent a year.
-    reference: Percentage,
-    /// The day from which the reference applies to the loans of earlier versions.
+    /// In percent a year. It may be negative.
+    reference: SignedPercentage,
+    /// The first day of this reference. It applies until the next date that any version of the product has stated.
     from: Date,
     /// The margin of a loan for which no rate is specified, in percentage points.
     margin: Option<Percentage>,

@@ -76,18 +76,13 @@ impl DocumentSource<'_> {
         if loan.state != "active" {
             return Ok(None);
         }
-        let product = self.current_product(loan)?;
-        let Some(product) = product
-            .filter(|product| product.version_and_terms_json["product_version"] != loan.product_version)
-        else {
-            return Ok(None);
+        let Some(product) = self.current_product(loan)? else { return Ok(None) };
+        let terms = &product.version_and_terms_json;
+        let change = if loan.reference_rate.is_some() {
+            terms.get("floating")
+        } else {
+            terms.get("repricing").filter(|_| terms["product_version"] != loan.product_version)
         };
-        let (rule, rate) = match (&loan.reference_rate, loan.rate_per.as_deref()) {
-            (Some(_), _) => ("floating", "reference"),
-            (None, Some("day")) => ("repricing", "daily_rate"),
-            (None, _) => ("repricing", "annual_rate"),
-        };
-        let change = product.version_and_terms_json.get(rule).filter(|change| change.get(rate).is_some());
         let from = change.and_then(|change| Day::parse(change["from"].as_str()?));
         // A rate that staff set on that date prevails.
         let rate_since = loan.rate_since.as_deref().and_then(Day::parse);

@@ -1,18 +1,29 @@
 //! Reprices the open loans of a product, by registering a new version of it.
 
 use crate::order::CommandOutcome;
-use fen_book::loan::pricing::{FloatingRate, Repricing};
+use fen_book::loan::pricing::{FloatingRate, Repricing, SignedPercent};
 use fen_book::{ProductNumber, TimestampedStatus};
 use fen_connection::{Connection, ConnectionError};
-use fen_terms::{Day, Percent, Rate};
+use fen_terms::{Day, Rate};
 
 /// The new rate of a product's loans.
 #[derive(Clone, Copy, Debug)]
 pub enum NewRate {
     /// The annual reference of a floating rate. Each loan keeps its margin.
-    Reference(Percent),
+    Reference(SignedPercent),
     /// A fixed rate.
     Fixed(Rate),
+}
+
+impl NewRate {
+    /// Parses a reference rate from the named input field.
+    ///
+    /// # Errors
+    /// Returns an error if the text is not a percentage.
+    pub fn parse_reference(field: &str, text: &str) -> Result<Self, fen_json::FieldError> {
+        let reference = fen_json::products::parse_reference_rate(text);
+        reference.map(Self::Reference).map_err(|reason| crate::input::field_error(field, reason))
+    }
 }
 
 /// The reason why a product cannot be repriced.

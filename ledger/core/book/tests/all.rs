@@ -24,6 +24,7 @@ mod loan_invariants;
 mod loan_limits;
 #[path = "loan_model/main.rs"]
 mod loan_model;
+mod loan_pricing;
 mod loan_products;
 mod loan_rates;
 mod loan_rules;

@@ -165,6 +165,6 @@ proptest! {
         };
         let days = |is_by_day: bool| if is_by_day { day_count.year_days() } else { 1 };
         let is_above = exact(percent, days(is_daily)) > exact(max, days(!is_daily));
-        prop_assert_eq!(product.is_converted_rate_outside_band(rate, day_count), is_above);
+        prop_assert_eq!(product.is_rate_outside_band(rate, day_count, fen_book::Behaviour::NEWEST), is_above);
     }
 }

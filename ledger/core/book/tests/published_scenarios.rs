@@ -4,7 +4,8 @@
 //!
 //! Known Fineract behaviours that Fen does not follow: a rate takes effect the day before its stated date; a
 //! re-aged loan's arrears are merged into its new instalments; amounts overdue beyond the last open
-//! instalment are added to that instalment.
+//! instalment are added to that instalment. Fineract applies a new flat rate to a whole instalment, so here that change
+//! is dated on the first day of the instalment's period.
 //!
 //! Table row format: n, due date, principal, interest, fees, penalties | due, paid, paid early, paid late,
 //! outstanding.

@@ -48,7 +48,7 @@ impl Class {
         }
     }
 
-    const fn index(self) -> usize {
+    pub(crate) const fn index(self) -> usize {
         match self {
             Self::Normal => 0,
             Self::SpecialMention => 1,

@@ -11,7 +11,7 @@ use crate::event::{ChargeKind, WaivedDebtKind};
 use crate::fees::{FeeRule, Fees, LateFee};
 use crate::holidays::{HOLIDAYS_MAX, Holidays, Roll, WEEKDAYS};
 use crate::money::Money;
-use crate::pricing::{FloatingRate, ProductPricingRules, Repricing};
+use crate::pricing::{FloatingRate, ProductPricingRules, Repricing, SignedPercent};
 use crate::product::{
     Band, FUNDERS_MAX, Funder, LendingLimits, LineKind, Product, REGIONS_MAX, SpecifiedTerms,
 };
@@ -30,8 +30,13 @@ const HAS_OBSERVATION_PERIOD: u16 = 2;
 const HAS_FLOATING_RATE: u16 = 4;
 const HAS_REPRICING: u16 = 8;
 const AMORTISES_FEE: u16 = 16;
-const EXTENSION_MASK: u16 =
-    HAS_RATE_BAND_BASIS | HAS_OBSERVATION_PERIOD | HAS_FLOATING_RATE | HAS_REPRICING | AMORTISES_FEE;
+const HAS_NEGATIVE_REFERENCE: u16 = 32;
+const EXTENSION_MASK: u16 = HAS_RATE_BAND_BASIS
+    | HAS_OBSERVATION_PERIOD
+    | HAS_FLOATING_RATE
+    | HAS_REPRICING
+    | AMORTISES_FEE
+    | HAS_NEGATIVE_REFERENCE;
 
 layout!(SpecifiedTerms {
     rate, periods, period, first_due_on, due_dates as Option<DueDates>, amortisation, interest, accrual,
@@ -49,7 +54,6 @@ layout!(LateFee { rule, after_days });
 layout!(Subsidy { party, points, share_max, borrower_max as Option<Limit> });
 layout!(Compensation { party, share, loan_max as Option<Limit> });
 layout!(ProbationPolicy { months, class, stage } if |policy| (1..=3).contains(&policy.stage));
-layout!(FloatingRate { reference, from, margin });
 layout!(Repricing { rate, from });
 
 /// Implements the encoding of enums that are stored as their index in `ALL`.
@@ -165,6 +169,8 @@ fn write_extensions(product: &Product, writer: &mut FieldWriter) {
     let present = present | if pricing.floating_rate.is_some() { HAS_FLOATING_RATE } else { 0 };
     let present = present | if pricing.repricing.is_some() { HAS_REPRICING } else { 0 };
     let present = present | if pricing.amortises_fee { AMORTISES_FEE } else { 0 };
+    let is_negative = pricing.floating_rate.is_some_and(|rate| rate.reference.is_negative);
+    let present = present | if is_negative { HAS_NEGATIVE_REFERENCE } else { 0 };
     let collects_in_full = if product.collects_in_full { FLAG_COLLECTS_IN_FULL } else { 0 };
     if present == 0 {
         return writer.u8(collects_in_full);
@@ -173,7 +179,7 @@ fn write_extensions(product: &Product, writer: &mut FieldWriter) {
     writer.u16(present);
     rate_per.inspect(|basis| writer.put(basis));
     watch.inspect(|policy| writer.put(policy));
-    pricing.floating_rate.inspect(|rate| writer.put(rate));
+    pricing.floating_rate.inspect(|rate| writer.put(&(rate.reference.magnitude, rate.from, rate.margin)));
     pricing.repricing.inspect(|repricing| writer.put(repricing));
 }
 
@@ -191,8 +197,14 @@ fn read_extensions(product: &mut Product, reader: &mut FieldReader<'_>) -> Optio
     if present & HAS_OBSERVATION_PERIOD != 0 {
         product.watch = Some(reader.get()?);
     }
+    let is_negative = present & HAS_NEGATIVE_REFERENCE != 0;
     if present & HAS_FLOATING_RATE != 0 {
-        product.pricing.floating_rate = Some(reader.get()?);
+        let reference = SignedPercent { magnitude: reader.get()?, is_negative };
+        product.pricing.floating_rate =
+            Some(FloatingRate { reference, from: reader.get()?, margin: reader.get()? });
+    }
+    if is_negative && product.pricing.floating_rate.is_none_or(|rate| rate.reference.magnitude.is_zero()) {
+        return None;
     }
     if present & HAS_REPRICING != 0 {
         product.pricing.repricing = Some(reader.get()?);

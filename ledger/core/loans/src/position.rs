@@ -16,7 +16,7 @@ use crate::money::{Money, Parts};
 use crate::product::Product;
 use crate::row::{RowKind, ScheduleRow};
 use crate::share;
-use fen_terms::Day;
+use fen_terms::{Day, Percent};
 
 /// The credit classification of a loan.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -75,8 +75,13 @@ pub fn watch_period_end(state: &LoanLifecycle<'_>, product: &Product) -> Option<
     first.plus_months(months).max(after_second)
 }
 
-/// Computes the position of a loan.
-pub fn compute_loan_position(state: &LoanLifecycle<'_>, product: &Product, as_of: Day) -> Position {
+/// Computes the position of a loan, with a provision at the given rates by class.
+pub fn compute_loan_position(
+    state: &LoanLifecycle<'_>,
+    product: &Product,
+    provision_rates: &[Percent; 5],
+    as_of: Day,
+) -> Position {
     let mut position = match &state.charged_off {
         Some(snapshot) => charged_off_position(state, snapshot),
         None => on_balance_sheet_position(state, product, as_of),
@@ -99,7 +104,10 @@ pub fn compute_loan_position(state: &LoanLifecycle<'_>, product: &Product, as_of
         state.add_sale_gain_to_position(&mut position);
     }
     state.defer_fees(&mut position, product, as_of);
-    apply_provision(&mut position, product, classify(state, product, as_of).class);
+    let rate = provision_rates[classify(state, product, as_of).class.index()];
+    let provision = accrual::calculate_provision(position[Role::Principal], rate);
+    position[Role::ProvisionExpense] = provision;
+    position[Role::Provision] = -provision;
     position
 }
 
@@ -126,14 +134,15 @@ fn on_balance_sheet_position(state: &LoanLifecycle<'_>, product: &Product, as_of
     position[Role::WrittenOff] =
         sum(|row| row.written_off) + written_off.principal + written_off.fees + written_off.penalties
             - deferred.1;
-    let (suspended_interest, suspended_penalties) =
-        state.suspended_interest_and_penalties(&product.classes, as_of);
-    let (waived_penalties, lost_penalties) = state.penalties_cancelled_in_suspense(&product.classes);
-    position[Role::InterestIncome] += suspended_interest;
-    position[Role::PenaltyIncome] += suspended_penalties + waived_penalties + lost_penalties;
-    position[Role::Suspense] = -(suspended_interest + suspended_penalties);
-    position[Role::Waived] -= waived_penalties;
-    position[Role::WrittenOff] -= lost_penalties;
+    let suspended = state.suspended_income(&product.classes, as_of);
+    let (waived_in_suspense, lost_in_suspense) = state.charges_cancelled_in_suspense(&product.classes, until);
+    let unearned = suspended + waived_in_suspense + lost_in_suspense;
+    position[Role::InterestIncome] += unearned.interest;
+    position[Role::FeeIncome] += unearned.fees;
+    position[Role::PenaltyIncome] += unearned.penalties;
+    position[Role::Suspense] = -suspended.total();
+    position[Role::Waived] -= waived_in_suspense.total();
+    position[Role::WrittenOff] -= lost_in_suspense.total();
     position
 }
 
@@ -188,20 +197,14 @@ fn transfer_to_buyer(
     position[Role::Sold] -= since.total();
 }
 
-fn apply_provision(position: &mut Position, product: &Product, class: Class) {
-    let provision =
-        accrual::calculate_provision(position[Role::Principal], product.classes.provision_rate(class));
-    position[Role::ProvisionExpense] = provision;
-    position[Role::Provision] = -provision;
-}
-
 /// Returns the next date after `as_of` on which the position changes without an event.
 pub fn next_position_change_date(state: &LoanLifecycle<'_>, product: &Product, as_of: Day) -> Option<Day> {
     let open = state.rows.iter().filter(|row| !row.is_settled());
     let billed = state.rows.iter().filter(|row| row.due_on > as_of).map(|row| row.due_on);
     let missed = open.clone().filter(|row| row.due_on >= as_of).filter_map(|row| row.due_on.plus_days(1));
     let overdue = state.overdue_since(as_of);
-    let runs_daily = overdue.is_some() && (state.accrues_penalty_interest() || product.collects);
+    let runs_daily = (overdue.is_some() && (state.accrues_penalty_interest() || product.collects))
+        || state.uncharged_chargeback_principal(as_of).is_positive();
     let tomorrow = if runs_daily { as_of.plus_days(1) } else { None };
     let late_fee = product.fees.late.and_then(|late| {
         let unpaid = open.clone().filter(|row| !row.has_late_fee && row.kind == RowKind::Instalment);

@@ -2,12 +2,52 @@
 
 use fen_terms::{Day, Percent, Rate};
 
+/// A percentage that can be negative.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub struct SignedPercent {
+    pub(crate) magnitude: Percent,
+    /// Never set for zero.
+    pub(crate) is_negative: bool,
+}
+
+impl SignedPercent {
+    /// Parses a decimal such as `-0.5`.
+    pub fn parse(text: &str) -> Option<Self> {
+        let digits = text.strip_prefix('-');
+        let magnitude = Percent::parse(digits.unwrap_or(text))?;
+        Some(Self { magnitude, is_negative: digits.is_some() && !magnitude.is_zero() })
+    }
+
+    /// Returns the percentage, or zero if it is negative.
+    pub const fn clamp_to_non_negative(self) -> Percent {
+        if self.is_negative { Percent::ZERO } else { self.magnitude }
+    }
+
+    /// Converts to percentage points.
+    pub fn points(self) -> PercentagePoints {
+        let points = PercentagePoints::from_percent(self.magnitude);
+        if self.is_negative { PercentagePoints(points.0.saturating_neg()) } else { points }
+    }
+}
+
+impl From<Percent> for SignedPercent {
+    fn from(magnitude: Percent) -> Self {
+        Self { magnitude, is_negative: false }
+    }
+}
+
+impl core::fmt::Display for SignedPercent {
+    fn fmt(&self, f: &mut core::fmt::Formatter<'_>) -> core::fmt::Result {
+        write!(f, "{}{}", if self.is_negative { "-" } else { "" }, self.magnitude)
+    }
+}
+
 /// A rate that follows a reference rate. Each loan keeps its margin over the reference.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct FloatingRate {
     /// The reference rate, in percent a year.
-    pub reference: Percent,
-    /// The day from which this reference applies to the loans of earlier product versions.
+    pub reference: SignedPercent,
+    /// The first day of this reference. It applies until the next date that any version of the product has stated.
     pub from: Day,
     /// The margin of a loan for which no rate is specified, in percentage points a year.
     pub margin: Option<Percent>,
@@ -16,7 +56,7 @@ pub struct FloatingRate {
 /// A new rate for the open fixed-rate loans of earlier product versions.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Repricing {
-    /// The new interest rate. It applies only to loans whose rate has the same basis, annual or daily.
+    /// The new interest rate. It is converted to each loan's basis, annual or daily.
     pub rate: Rate,
     /// The first day on which the new rate applies.
     pub from: Day,
@@ -73,7 +113,8 @@ impl core::fmt::Display for PercentagePoints {
 impl FloatingRate {
     /// Returns the reference plus the product's margin, if it has one.
     pub fn rate(&self) -> Option<Rate> {
-        PercentagePoints::from_percent(self.reference)
+        self.reference
+            .points()
             .plus(PercentagePoints::from_percent(self.margin?))
             .to_percent()
             .map(Rate::annual)

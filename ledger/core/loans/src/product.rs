@@ -134,8 +134,7 @@ pub struct Product {
     pub periods: Band<u16>,
     /// The allowed interest rates, in percent per the period given by `rate_per`.
     pub rate: Band<Percent>,
-    /// Whether `rate` is annual or daily. With `None`, as in products of the first release, the band is
-    /// compared with a loan's numeric rate regardless of its basis.
+    /// Whether `rate` is annual or daily. For `None`, see [`Product::rate_limit_basis`].
     pub rate_per: Option<RateBasis>,
     /// How repayments are allocated.
     pub allocation: Allocation,
@@ -230,17 +229,20 @@ impl Product {
         ids.windows(2).any(|pair| pair[0] == pair[1])
     }
 
-    /// Returns whether a numeric rate is outside the product's band. [`Self::is_converted_rate_outside_band`] also takes the
-    /// rate's basis into account.
-    pub fn is_rate_outside_band(&self, rate: Percent) -> bool {
-        self.rate.min.is_some_and(|min| percent_exceeds(min, rate))
-            || self.rate.max.is_some_and(|max| percent_exceeds(rate, max))
+    /// Returns the basis of the rate limits, if it is known. A product that does not state it has the basis of its own
+    /// rate, or else annual limits if the maximum is at least 1 %. Lower limits are compared with the bare number.
+    pub fn rate_limit_basis(&self, behaviour: Behaviour) -> Option<RateBasis> {
+        if self.rate_per.is_some() || !behaviour.infers_basis_of_rate_limits() {
+            return self.rate_per;
+        }
+        let is_annual = self.rate.max.is_some_and(|max| max.numerator() >= max.denominator());
+        self.terms.rate.map(|rate| rate.basis).or(is_annual.then_some(RateBasis::Annual))
     }
 
     /// Returns whether a rate is outside the product's band. If one is annual and the other daily, the day
     /// count's year length converts between them.
-    pub fn is_converted_rate_outside_band(&self, rate: Rate, day_count: DayCount) -> bool {
-        let band = self.rate_per.unwrap_or(rate.basis);
+    pub fn is_rate_outside_band(&self, rate: Rate, day_count: DayCount, behaviour: Behaviour) -> bool {
+        let band = self.rate_limit_basis(behaviour).unwrap_or(rate.basis);
         let is_converted = band != rate.basis;
         let days = |basis| if is_converted && basis == RateBasis::Daily { day_count.year_days() } else { 1 };
         let (rate_days, band_days) = (days(rate.basis), days(band));
@@ -310,7 +312,7 @@ impl Product {
         if behaviour.requires_stated_rate() && !self.has_rate() && loan_terms.rate.is_none() {
             return Err(LoanStatus::TermMissing);
         }
-        if self.is_converted_rate_outside_band(terms.rate, terms.day_count) {
+        if self.is_rate_outside_band(terms.rate, terms.day_count, behaviour) {
             return Err(LoanStatus::RateOutsideProduct);
         }
         Ok(Contract {

@@ -4,6 +4,7 @@ use crate::contract::InterestOn;
 use crate::holidays::{HOLIDAYS_MAX, WEEKDAYS};
 use crate::money::Money;
 use crate::product::{FUNDERS_MAX, Product, REGIONS_MAX, percent_exceeds};
+use fen_primitives::behaviour::Behaviour;
 use fen_primitives::quantity::ProductNumber;
 use fen_terms::{DayCount, Grace, PERIODS_MAX, Percent, Rate, RateBasis, named};
 
@@ -120,7 +121,7 @@ impl Product {
             ),
             (terms.rate.is_some_and(is_daily_above_hundred), Status::RateTooLarge),
             (
-                terms.rate.is_some_and(|rate| self.is_converted_rate_outside_band(rate, day_count)),
+                terms.rate.is_some_and(|rate| self.is_rate_outside_band(rate, day_count, Behaviour::NEWEST)),
                 Status::RateOutsideBand,
             ),
             (

@@ -2,7 +2,7 @@
 
 use crate::contract::Contract;
 use crate::control::Position;
-use crate::event::Event;
+use crate::event::{Event, EventKind};
 use crate::event_behaviours::EventBehaviourVersions;
 use crate::lifecycle::LoanLifecycle;
 use crate::money::Money;
@@ -11,7 +11,7 @@ use crate::unbilled::UnbilledAccrual;
 use fen_primitives::behaviour::Behaviour;
 use fen_primitives::layout;
 use fen_primitives::quantity::{AccountId, LoanNumber, ProductNumber};
-use fen_terms::Day;
+use fen_terms::{Day, Percent};
 
 /// Origination data, recorded at approval. It is stored with the loan, but the book reads only the region.
 #[derive(Clone, Copy, Default, PartialEq, Eq, Debug)]
@@ -42,6 +42,8 @@ pub struct Loan {
     pub product_id: ProductNumber,
     /// The product version at origination. Later versions apply only to later loans.
     pub product_version: u32,
+    /// The provision rates, by class, at which the loan's position is posted.
+    pub provision_rates: [Percent; 5],
     /// The borrower's account.
     pub account_id: AccountId,
     /// The agreed terms.
@@ -77,6 +79,37 @@ impl Loan {
             self.event_behaviours.record(event.sequence, behaviour);
         }
         self.events.push(event);
+    }
+
+    /// Returns the events that take effect on or before a date.
+    pub fn events_through(&self, on: Day) -> Vec<Event> {
+        self.events.iter().filter(|event| event.takes_effect_on() <= on).cloned().collect()
+    }
+
+    /// Returns whether the newest event is a backdated rate, term or schedule that makes more fall due by some day up to
+    /// `today`. The borrower would then be late with an amount that was never billed. Later events are ignored, because
+    /// payments would hide the difference.
+    pub fn last_event_raises_billed_instalments(&self, today: Day) -> bool {
+        use EventKind::{ChangePeriods, ChangeRate, Reamortise, Restructure};
+        let Some(change) = self.events.last().filter(|event| {
+            event.effective_on < today
+                && matches!(
+                    event.kind,
+                    ChangeRate { .. } | ChangePeriods { .. } | Restructure { .. } | Reamortise
+                )
+        }) else {
+            return false;
+        };
+        let mut events = self.events_through(change.effective_on);
+        let Ok(after) = self.replay_events(&events, today) else { return false };
+        events.pop();
+        let Ok(before) = self.replay_events(&events, today) else { return false };
+        let unpaid_by = |state: &LoanLifecycle<'_>, day: Day| -> Money {
+            let rows = state.rows.iter().filter(|row| row.due_on <= day);
+            rows.map(|row| row.outstanding().principal + row.outstanding().interest).sum()
+        };
+        let mut days = after.rows.iter().map(|row| row.due_on).filter(|day| *day <= today);
+        days.any(|day| unpaid_by(&after, day) > unpaid_by(&before, day))
     }
 
     /// Folds some or all of the loan's events, each under its own behaviour version.

@@ -2,7 +2,9 @@
 //!
 //! **Invariant.** `due = paid + waived + written_off + subsidised + outstanding` for each component.
 
+use crate::accrual::round_interest;
 use crate::allocation::Age;
+use crate::contract::Contract;
 use crate::money::{Component, Money, Parts};
 use fen_terms::{Day, Span};
 use num_rational::BigRational;
@@ -174,6 +176,14 @@ impl ScheduleRow {
             *total += interest - self.interest_planned;
         }
         self.interest_planned = interest;
+    }
+
+    /// Adds exact penalty interest. The row's total is rounded once.
+    pub(crate) fn add_penalty_interest(&mut self, contract: &Contract, interest: BigRational) {
+        self.late_exact += interest;
+        let rounded = round_interest(contract, &self.late_exact);
+        self.due.penalties += rounded - self.late_interest;
+        self.late_interest = rounded;
     }
 
     /// Returns the scheduled principal: the principal due, excluding credited-back amounts.

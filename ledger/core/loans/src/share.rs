@@ -118,7 +118,7 @@ pub(crate) fn share_with_funders(
     let billed = interest_collected + interest_waived + interest_written_off + interest_unpaid;
     let unpaid_share = funders_share(billed, funders) - with_written_off;
     // A charged-off loan has no unpaid interest in the books.
-    let suspended = state.suspended_interest_and_penalties(&product.classes, as_of).0.min(interest_unpaid);
+    let suspended = state.suspended_income(&product.classes, as_of).interest.min(interest_unpaid);
     let suspended_share = funders_share(billed, funders) - funders_share(billed - suspended, funders);
     position[Role::Suspense] += suspended_share;
     position[Role::InterestIncome] += unpaid_share - suspended_share;

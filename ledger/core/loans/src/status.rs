@@ -135,6 +135,8 @@ named! {
         DueDateMustNotBePast = 355, "due_date_must_not_be_past";
         /// The due date is outside the supported calendar.
         DueDateOutOfRange = 360, "due_date_out_of_range";
+        /// A backdated change would raise instalments that have already fallen due. Date it on or after the last of them.
+        RaisesBilledInstalments = 365, "raises_billed_instalments";
         /// The number of instalments does not exceed the number already past, or all instalments are past.
         PeriodsMustExceedPast = 370, "periods_must_exceed_past";
         /// An explicit list of due dates cannot be extended without a period.
@@ -170,8 +172,12 @@ named! {
         ExceedsExposurePerBorrower = 510, "exceeds_exposure_per_borrower";
         /// The customer is blocked, deceased or closed.
         CustomerMayNotBorrow = 512, "customer_may_not_borrow";
+        /// The customer still owes a loan that was written off or charged off, and nobody has allowed new loans.
+        BorrowerHasAWriteOff = 513, "borrower_has_a_write_off";
         /// The customer's combined debt on accounts and loans would exceed their limit.
         ExceedsCustomerOwedMax = 514, "exceeds_customer_owed_max";
+        /// The customer's loans on credit decisions would exceed the limit that this loan's decision approves.
+        ExceedsApprovedLimit = 516, "exceeds_approved_limit";
         /// The amount exceeds the undrawn part of the credit line.
         ExceedsLine = 520, "exceeds_line";
         /// The loan has reached the product's maximum number of draws.
@@ -188,6 +194,8 @@ named! {
         DayAlreadyClosed = 560, "day_already_closed";
         /// Days must be closed in sequence.
         DayMustFollowBusinessDate = 570, "day_must_follow_business_date";
+        /// Standing instructions are due on one of the days, and have not been executed.
+        StandingInstructionsDue = 580, "standing_instructions_due";
         /// The event was applied.
         Created = 0, "created";
     }

@@ -14,7 +14,8 @@ from typing import Any
 
 from deposit_model import DAY, months_later, rounded
 
-PARTS = ("penalties", "fees", "interest", "principal")
+INCOME = ("penalties", "fees", "interest")
+PARTS = (*INCOME, "principal")
 """The components of an instalment, in payment allocation order."""
 CLASSES = ("normal", "special_mention", "substandard", "doubtful", "loss")
 YEAR = {"act/365": 365, "act/360": 360, "30/360": 360}
@@ -85,8 +86,8 @@ class Loan:
     """Interest that was recognised by the day of the write-off."""
     cancelled: dict[str, int] = field(default_factory=zero_amounts)
     """Amounts that were written off while in suspense, and so were never income."""
-    waived_in_suspense: int = 0
-    """Penalties that were waived while in suspense."""
+    waived_in_suspense: dict[str, int] = field(default_factory=zero_amounts)
+    """Fees and penalties that were waived while in suspense."""
     observation: tuple[date, int] | None = None
     """After a waiver cleared arrears: the last day with anything past due, and the days past due before the waiver."""
     waived_days: int = 0
@@ -271,7 +272,7 @@ class Loan:
         for row in self.rows:
             waived = min(amount, row.open(part))
             row.waived[part] += waived
-            self.waived_in_suspense += waived if part in row.held and self.sold is None else 0
+            self.waived_in_suspense[part] += waived if part in row.held and self.sold is None else 0
             amount -= waived
         if self.days_past_due(day) < late:
             self.observation = (day, max(late, self.observation[1] if self.observation else 0))
@@ -313,19 +314,19 @@ class Loan:
         """Before an event: amounts that are in suspense now stay there, even if the event ends the non-accrual."""
         for row in self.rows if self.lost is None and self.is_non_accrual(day) else []:
             if row.due_on <= day and not row.is_settled:
-                row.held |= {"interest", "penalties"}
-            elif row.open("penalties"):
-                row.held.add("penalties")
+                row.held |= set(INCOME)
+            else:
+                row.held |= {part for part in ("fees", "penalties") if row.open(part)}
 
     def suspended(self, part: str, day: date) -> int:
-        """Returns the billed interest or the penalties in suspense."""
-        rows = [row for row in self.rows if part == "penalties" or row.due_on <= day]
+        """Returns the billed interest, the fees or the penalties in suspense."""
+        rows = [row for row in self.rows if part != "interest" or row.due_on <= day]
         return sum(row.open(part) for row in rows if part in row.held or self.is_non_accrual(day))
 
     def write_off(self, day: date) -> None:
         """Writes the loan off. Interest paid for future days repays principal, and suspended amounts are cancelled."""
         ahead = copy.deepcopy(self).cancel_future_interest(day)
-        self.cancelled = zero_amounts() | {part: self.suspended(part, day) for part in ("interest", "penalties")}
+        self.cancelled = zero_amounts() | {part: self.suspended(part, day) for part in INCOME}
         self.lost = {part: self.owed(part, day if part == "interest" else date.max) for part in PARTS}
         ahead = min(ahead, self.lost["principal"])
         self.lost["principal"] -= ahead

@@ -324,8 +324,10 @@ class Portfolio:
         own = self.shares.own(principal)
         rate = Fraction(self.terms.get("provisioning", {}).get(CLASSES[loan.class_of(day)], 0)) / 100
         provision = rounded(own * rate, "up")
-        waived_charges -= loan.waived_in_suspense
-        billed, held_penalties = collected + waived + unpaid, loan.suspended("penalties", day)
+        cancelled = loan.waived_in_suspense
+        waived_charges -= sum(cancelled.values())
+        billed = collected + waived + unpaid
+        held_fees, held_penalties = loan.suspended("fees", day), loan.suspended("penalties", day)
         held = self.shares.own(billed) - self.shares.own(billed - loan.suspended("interest", day))
         if loan.sold is not None:
             interest, fees, penalties = loan.sold
@@ -333,8 +335,8 @@ class Portfolio:
             since = loan.recognised(day) - interest + charged["fees"] - fees + charged["penalties"] - penalties
             return {
                 "interest income": interest,
-                "fee income": fees,
-                "penalty income": penalties - loan.waived_in_suspense,
+                "fee income": fees - cancelled["fees"],
+                "penalty income": penalties - cancelled["penalties"],
                 "waived": -waived_share - waived_charges,
                 "sold": since - assets,
                 "overpaid": loan.overpaid,
@@ -346,9 +348,9 @@ class Portfolio:
             "fee receivable": -loan.owed("fees"),
             "penalty receivable": -loan.owed("penalties"),
             "interest income": paid_share + waived_share + receivable - held,
-            "fee income": charged["fees"],
-            "penalty income": charged["penalties"] - held_penalties - loan.waived_in_suspense,
-            "suspense": held + held_penalties,
+            "fee income": charged["fees"] - held_fees - cancelled["fees"],
+            "penalty income": charged["penalties"] - held_penalties - cancelled["penalties"],
+            "suspense": held + held_fees + held_penalties,
             "waived": -waived_share - waived_charges,
             "overpaid": loan.overpaid,
             "provision expense": -provision,
@@ -366,7 +368,7 @@ class Portfolio:
         paid_share, waived_share, unpaid = self.interest(loan, collected, lost["interest"])
         shared = lost["principal"] + lost["interest"]
         recovered = min(loan.recovered, loan.lost["principal"] + loan.lost["interest"])
-        never_income = loan.cancelled["penalties"] + loan.waived_in_suspense
+        never_income = {part: loan.cancelled[part] + loan.waived_in_suspense[part] for part in PARTS}
         compensation, shared_compensation = (
             self.compensated(sum(lost.values()) - loan.recovered),
             self.compensated(shared - recovered),
@@ -381,9 +383,9 @@ class Portfolio:
         )
         return {
             "interest income": paid_share + waived_share + unpaid,
-            "fee income": sum(row.due["fees"] for row in loan.rows),
-            "penalty income": sum(row.due["penalties"] for row in loan.rows) - never_income,
-            "waived": -waived_share - waived_charges + loan.waived_in_suspense,
+            "fee income": sum(row.due["fees"] for row in loan.rows) - never_income["fees"],
+            "penalty income": sum(row.due["penalties"] for row in loan.rows) - never_income["penalties"],
+            "waived": -waived_share - waived_charges + sum(loan.waived_in_suspense.values()),
             "written off": -own_loss + compensation - shares.funder_part(shared_compensation),
             "recovery": loan.recovered - shares.funder_part(recovered),
             "overpaid": loan.overpaid,

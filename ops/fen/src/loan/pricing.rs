@@ -45,12 +45,12 @@ pub(crate) struct RepriceLoanArguments {
     #[arg(value_name = "PRODUCT", value_parser = parse_id_or_iban)]
     product: ProductNumber,
     /// The new reference of a floating rate, in per cent per year. Each loan keeps its margin.
-    #[arg(long, value_name = "PERCENT")]
+    #[arg(long, value_name = "PERCENT", allow_negative_numbers = true)]
     reference: Option<String>,
-    /// The new rate of the loans with a fixed annual rate, in per cent.
+    /// The new fixed rate, in per cent per year.
     #[arg(long, value_name = "PERCENT")]
     annual_rate: Option<String>,
-    /// The new rate of the loans with a fixed daily rate, in per cent.
+    /// The new fixed rate, in per cent per day.
     #[arg(long, value_name = "PERCENT")]
     daily_rate: Option<String>,
     /// The first day at the new rate.
@@ -102,10 +102,7 @@ pub(crate) fn reprice_product(arguments: &RepriceLoanArguments, json: bool) -> R
         input::parse_interest_rate(arguments.annual_rate.as_deref(), arguments.daily_rate.as_deref())?;
     let rate = match fixed {
         Some(rate) => NewRate::Fixed(rate),
-        None => NewRate::Reference(input::parse_percent_field(
-            "reference",
-            arguments.reference.as_deref().unwrap_or_default(),
-        )?),
+        None => NewRate::parse_reference("reference", arguments.reference.as_deref().unwrap_or_default())?,
     };
     let outcome = repricing::reprice_product(&*arguments.books.open()?, product, rate, from)?;
     let outcome = outcome.map_err(|error| match error {

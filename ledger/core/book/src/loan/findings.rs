@@ -92,7 +92,7 @@ impl Loans {
         state.posting_behaviour = loan.behaviour;
         let mut differences = ledger_differences(&state, &loan.posted_position, product, as_of);
         let mut rejection = None;
-        // The last version that corrected a loan rule.
+        // Later versions correct only new events, so their loans need no review.
         if loan.contract.behaviour < Behaviour::V6 {
             let newest = EventBehaviourVersions::uniform(Behaviour::NEWEST);
             match LoanLifecycle::replay_with_behaviour_versions(&loan.contract, &loan.events, &newest, as_of)
@@ -191,7 +191,7 @@ fn non_accrual_income_max(state: &LoanLifecycle<'_>, product: &Product, as_of: D
 
 /// Returns the amounts that a corrected rule can change.
 fn compared_amounts(state: &LoanLifecycle<'_>, product: &Product, as_of: Day) -> [(&'static str, Money); 9] {
-    let position = compute_loan_position(state, product, as_of);
+    let position = compute_loan_position(state, product, &product.classes.provision, as_of);
     let mut accruals = ProductUnbilledInterest::default();
     accruals.replace_accrual(&UnbilledAccrual::default(), &state.unbilled_accrual(product, as_of));
     [

@@ -3,13 +3,13 @@
 use super::bank_days::{BankDays, calendar_day};
 use super::catalog::LoanCatalog;
 use super::order::{LoanAction, LoanOperation, Opening};
-use super::register::{BorrowerKey, CreditLineState, LoanRecord, LoanRegister, LoanSlot};
+use super::register::{CreditLineState, LoanRecord, LoanRegister, LoanSlot};
 use crate::accounts::Accounts;
 use crate::behaviour::Behaviour;
 use crate::cow::CowMap;
 use crate::home::customer_id_of;
 use crate::index::to_usize;
-use crate::quantity::{AccountId, AccountSlot, BusinessDate, LedgerCode, Timestamp};
+use crate::quantity::{AccountId, AccountSlot, BusinessDate, Timestamp};
 use crate::{LoanNumber, ProductNumber};
 use fen_loans::compact::{CompactLoanState, CompactLoanTerms};
 use fen_loans::control::{
@@ -48,8 +48,11 @@ pub(crate) struct ProductVersions {
     pub(crate) subsidy_used_by_borrower: CowMap<u128, Money>,
     /// The interest that the loans have accrued but not billed.
     pub(crate) unbilled_interest: ProductUnbilledInterest,
-    /// Whether any version has a floating rate or a repricing. Derived from the versions.
+    /// Whether any version has a floating rate or a repricing, or changes the provision rates. Derived from the versions.
     pub(crate) has_rate_changes: bool,
+    /// The number of latest versions that were registered under the rule `dates_product_rates`. Counting starts with
+    /// `has_rate_changes`.
+    pub(crate) dated_version_count: usize,
 }
 
 impl ProductVersions {
@@ -80,16 +83,6 @@ pub struct Loans {
 }
 
 impl Loans {
-    /// Returns the principal that the customer of an account owes in a currency.
-    pub(crate) fn customer_debt(&self, account: AccountId, ledger: LedgerCode, accounts: &Accounts) -> i128 {
-        let products = self.products.iter().filter(|(_, versions)| versions.current().ledger == ledger);
-        let lent = products.filter_map(|(product_id, _)| {
-            let borrower = BorrowerKey { product_id: *product_id, customer: customer_id_of(account) };
-            self.register.principal_owed_by(borrower, accounts)
-        });
-        lent.map(Money::get).fold(0, i128::saturating_add)
-    }
-
     /// Returns the business date.
     pub fn business_date(&self) -> Option<BusinessDate> {
         self.business_date.map(|day| BusinessDate::new(day.number()))
@@ -259,6 +252,7 @@ impl Loans {
             id: record.id,
             product_id: agreement.product_id,
             product_version: agreement.product_version,
+            provision_rates: agreement.provision_rates,
             account_id: accounts.get(record.account).id,
             contract,
             facts: (*self.register.origination_records.get(to_usize(slot))).into(),
@@ -324,11 +318,23 @@ impl Loans {
             operation.effective_on =
                 original.or(self.business_date()).or_else(clock_date).unwrap_or_default();
         }
+        if let LoanAction::Disburse(opening) = &mut operation.act
+            && self.behaviour.takes_product_of_draw_from_loan()
+        {
+            opening.product_id = self.product_of_draw(operation.loan_id, opening);
+        }
         if let LoanAction::Charge { due_on, .. } = &mut operation.act
             && due_on.is_zero()
         {
             *due_on = operation.effective_on;
         }
+    }
+
+    /// Returns the product that a draw names, or else that of its loan.
+    pub fn product_of_draw(&self, loan_id: LoanNumber, opening: &Opening) -> ProductNumber {
+        let is_omitted = opening.product_id == ProductNumber::default();
+        let slot = is_omitted.then(|| self.register.slot_of(loan_id)).flatten();
+        slot.map_or(opening.product_id, |slot| self.register.agreement(slot).product_id)
     }
 
     /// Checks whether a product can be registered, and returns the reason if not.
@@ -362,9 +368,11 @@ impl Loans {
             subsidy_used_by_borrower: CowMap::default(),
             unbilled_interest: ProductUnbilledInterest::default(),
             has_rate_changes: false,
+            dated_version_count: 0,
         });
-        entry.has_rate_changes |=
-            product.pricing.floating_rate.is_some() || product.pricing.repricing.is_some();
+        entry.has_rate_changes |= product.pricing.floating_rate.is_some()
+            || product.pricing.repricing.is_some()
+            || entry.versions.last().is_some_and(|last| last.classes.provision != product.classes.provision);
         entry.versions.push(product.clone());
         if product.limits.exposure.is_some() || product.limits.borrowers.is_some() {
             self.limited_products.insert(product.id);
@@ -420,7 +428,7 @@ impl Loans {
         let compact_terms =
             if loan.line.is_none() { CompactLoanTerms::from_contract(&loan.contract, product) } else { None };
         Ok(LoanEvaluation {
-            position: compute_loan_position(&state_of, product, as_of),
+            position: compute_loan_position(&state_of, product, &loan.provision_rates, as_of),
             exposure: if is_derecognised { Money::ZERO } else { state_of.outstanding().principal },
             next_processing_day: next_position_change_date(&state_of, product, as_of),
             compact_state: compact_terms
@@ -491,8 +499,7 @@ impl Loans {
         };
         let mut planned = subsidy_after(&loan.events)?;
         if self.behaviour.allows_subsidy_of_backdated_plan() {
-            let mut earlier = loan.events.clone();
-            earlier.retain(|event| event.takes_effect_on() <= on);
+            let earlier = loan.events_through(on);
             if earlier.len() < loan.events.len() {
                 planned = planned.max(subsidy_after(&earlier)?);
             }
@@ -525,8 +532,9 @@ impl Loans {
             accounts.slot_of(opening.account_id).expect("a planned event's borrower account exists");
         let entry = self.products.get(&opening.product_id).expect("a planned event's product exists");
         let version = u32::try_from(entry.versions.len()).unwrap_or(u32::MAX);
-        let agreement =
-            self.register.agreements.intern(entry.current(), version, &opening.terms, self.behaviour);
+        let on = Day::from_number(operation.effective_on.get()).expect("a planned event has a valid date");
+        let terms = self.terms_of_new_loan(opening, on);
+        let agreement = self.register.agreements.intern(entry.current(), version, &terms, self.behaviour);
         self.open_with_agreement(operation, agreement, account)
     }
 

@@ -5,7 +5,7 @@
 //! | modules | responsibility |
 //! |---|---|
 //! | [`command`], [`order`] | the requests and their encoding |
-//! | `plan`, `apply` | check an operation against the book; post it, and run day-end |
+//! | `plan`, `lending_limits`, `apply` | check an operation against the book; post it, and run day-end |
 //! | [`loans`], `register`, [`bank_days`] | the state: products, loans and operations in pages, business dates |
 //! | [`view`], [`quote`], [`portfolio`], [`findings`], `audit`, `scans` | queries |
 
@@ -16,6 +16,7 @@ pub(crate) mod catalog;
 pub mod command;
 pub mod day_end;
 pub mod findings;
+pub(crate) mod lending_limits;
 pub mod loans;
 pub mod order;
 mod plan;

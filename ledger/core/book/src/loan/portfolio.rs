@@ -154,6 +154,7 @@ impl ProductPortfolio {
         let vintage = self.vintages.entry((year, month)).or_default();
         vintage.loans = vintage.loans.saturating_add(1);
         vintage.drawn += drawn;
+        vintage.written_off += entry.forgiven_principal;
         if let Some(lost) = entry.lost_principal {
             vintage.written_off += lost;
             self.given_up.count_loan(lost, Money::ZERO);
@@ -198,6 +199,8 @@ struct PortfolioLoan {
     provision: Money,
     /// The principal lost, if the loan was written off or charged off.
     lost_principal: Option<Money>,
+    /// The principal waived before any charge-off.
+    forgiven_principal: Money,
     /// The amount recovered since the write-off or charge-off, including the funders' shares.
     recovered: Money,
     category: LoanCategoryIgnoringWriteOff,
@@ -232,6 +235,7 @@ impl Loans {
                 classification,
                 provision,
                 lost_principal: None,
+                forgiven_principal: Money::ZERO,
                 recovered: Money::ZERO,
                 category: if is_closed {
                     LoanCategoryIgnoringWriteOff::Closed
@@ -242,7 +246,7 @@ impl Loans {
         }
         let loan = self.loan_at(slot, accounts);
         let (state, product) = (self.lifecycle(&loan), self.product_of(&loan));
-        let control_position = compute_loan_position(&state, product, self.today());
+        let control_position = compute_loan_position(&state, product, &loan.provision_rates, self.today());
         let category = if loan.is_cancelled {
             LoanCategoryIgnoringWriteOff::Cancelled
         } else if state.sold.is_some() {
@@ -262,6 +266,7 @@ impl Loans {
             classification: classify(&state, product, self.today()),
             provision: -control_position[Role::Provision],
             lost_principal: lost_principal(&state),
+            forgiven_principal: state.forgiven_principal(),
             recovered: recovered_amount(&state),
             category,
         }

@@ -6,8 +6,8 @@ use crate::accounts::Accounts;
 use crate::bank_ids::bank_generated_transfer_id;
 use crate::quantity::Timestamp;
 use fen_loans::event::{Event, EventKind};
-use fen_loans::money::{Money, Parts};
-use fen_loans::pricing::PercentagePoints;
+use fen_loans::money::{Component, Money, Parts};
+use fen_loans::pricing::{PercentagePoints, SignedPercent};
 use fen_loans::record::Loan;
 use fen_loans::status::LoanStatus;
 use fen_terms::{Day, Percent};
@@ -33,7 +33,7 @@ pub struct PayoffQuote {
 #[non_exhaustive]
 pub struct LoanPricing {
     /// The reference of a floating rate on the business date, in percent a year.
-    pub reference: Option<Percent>,
+    pub reference: Option<SignedPercent>,
     /// The loan's margin over the reference rate, which may be negative.
     pub margin: Option<PercentagePoints>,
     /// The amortised disbursement fees that are not income yet.
@@ -49,7 +49,7 @@ impl Loans {
     /// rates that the product has announced.
     ///
     /// # Errors
-    /// Returns a status if the loan does not exist, was not drawn or was written off, or if the date is past.
+    /// Returns a status if the loan does not exist or was not drawn, or if the date is past.
     pub fn quote_payoff(
         &self,
         id: LoanNumber,
@@ -70,7 +70,15 @@ impl Loans {
         }
         let state = loan.replay_events(&loan.events, on)?.with_event_behaviour(self.behaviour);
         if state.written_off_on.is_some() {
-            return Err(LoanStatus::LoanWrittenOff);
+            let payoff = (state.owed_at_write_off - state.recovered).clamp_to_non_negative();
+            let mut owed = self.view_of(&loan).given_up.map_or(Parts::ZERO, |loss| loss.parts);
+            // Recoveries have no components, so they count as principal last.
+            for component in [Component::Penalty, Component::Fee, Component::Interest, Component::Principal] {
+                let recovered = (owed.total() - payoff).min(owed[component]);
+                owed[component] -= recovered;
+            }
+            let (interest_paid_in_advance, overpaid) = (Money::ZERO, Money::ZERO);
+            return Ok(PayoffQuote { on, payoff, owed, interest_paid_in_advance, overpaid });
         }
         let (payoff, owed, overpaid) = (state.payoff(on), state.ledger_amounts_owed_on(on), state.overpaid);
         let interest_paid_in_advance = (owed.total() - overpaid - payoff).clamp_to_non_negative();
@@ -85,23 +93,19 @@ impl Loans {
 
     /// Adds the changes of rate that the day-ends before a date will make.
     fn add_announced_rate_changes(&self, loan: &mut Loan, before: Day) {
-        let (mut closing, mut applied_on) = (self.today(), None);
-        while let Some(due) = self
-            .announced_rates_for(loan)
-            .next_repricing_date(&loan.events)
-            .filter(|due| applied_on < Some(*due))
-        {
-            closing = closing.max(due);
-            if closing >= before {
-                return;
-            }
-            let mut attempts = self.repricing_attempts(loan, due, closing).into_iter();
-            let Some(repriced) =
-                attempts.find_map(|(on, rate)| Some((self.loan_with_rate_change(loan, on, rate)?, Some(on))))
-            else {
-                return;
+        let dates: Vec<Day> =
+            self.announced_rates_for(loan).dates().map(|day| day.max(self.today())).collect();
+        for closing in dates.into_iter().filter(|day| *day < before) {
+            let reprice = |loan: &Loan| {
+                let mut attempts = self.announced_rates_for(loan).attempts(closing, None).into_iter();
+                attempts.find_map(|(on, rate)| {
+                    let repriced = self.loan_with_rate_change(loan, on, rate);
+                    repriced.filter(|loan| !loan.last_event_raises_billed_instalments(closing))
+                })
             };
-            (*loan, applied_on) = repriced;
+            while let Some(repriced) = reprice(loan) {
+                *loan = repriced;
+            }
         }
     }
 
@@ -124,7 +128,7 @@ impl Loans {
     pub fn pricing(&self, id: LoanNumber, accounts: &Accounts) -> Option<LoanPricing> {
         let loan = &*self.loan(id, accounts)?;
         let (product, path, today) = (self.product_of(loan), self.announced_rates_for(loan), self.today());
-        let (reference, margin) = (path.reference_rate_on(today), path.margin(&loan.events));
+        let (reference, margin) = (path.reference_rate_on(today), path.margin());
         let mut pricing = LoanPricing { reference, margin, ..LoanPricing::default() };
         let has_price = loan.events.iter().any(|event| matches!(event.kind, EventKind::SellAt { .. }));
         if has_price || product.pricing.amortises_fee {

@@ -9,7 +9,7 @@ use fen_loans::classes::Class;
 use fen_loans::cost::contractual_cash_flows;
 use fen_loans::event::{Event, EventId, EventKind};
 use fen_loans::lifecycle::{LoanEventEffect, LoanLifecycle};
-use fen_loans::money::{Money, Parts};
+use fen_loans::money::{Component, Money, Parts};
 use fen_loans::position::{Classification, classify, watch_period_end};
 use fen_loans::product::Product;
 use fen_loans::record::Loan;
@@ -230,9 +230,33 @@ impl Loans {
             owner: lifecycle.sold.map(|sold| sold.owner),
             facts: loan.facts,
             effects: lifecycle.effects.iter().map(|effect| (effect.event, *effect)).collect(),
-            rows: if loan.events.is_empty() { schedule_if_fully_drawn(loan) } else { lifecycle.rows },
+            rows: if loan.events.is_empty() {
+                schedule_if_fully_drawn(loan)
+            } else {
+                reported_rows(loan, lifecycle)
+            },
         }
     }
+}
+
+/// Returns the schedule without the future interest and fees that a write-off cancelled, which were never owed.
+fn reported_rows(loan: &Loan, lifecycle: LoanLifecycle<'_>) -> Vec<ScheduleRow> {
+    let LoanLifecycle { mut rows, effects, .. } = lifecycle;
+    let write_off = loan.events.iter().find(|event| event.kind == EventKind::WriteOff);
+    let Some(effect) = write_off.and_then(|event| effects.iter().find(|effect| effect.event == event.id))
+    else {
+        return rows;
+    };
+    let mut cancelled = rows.iter().map(|row| row.written_off).sum::<Parts>() - effect.parts;
+    for row in rows.iter_mut().rev() {
+        for component in [Component::Interest, Component::Fee, Component::Penalty] {
+            let part = cancelled[component].min(row.written_off[component]).clamp_to_non_negative();
+            row.due[component] -= part;
+            row.written_off[component] -= part;
+            cancelled[component] -= part;
+        }
+    }
+    rows
 }
 
 /// Returns the amounts owed when the loan was first charged off or written off, excluding future interest.

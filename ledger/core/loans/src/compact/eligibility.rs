@@ -11,7 +11,7 @@ use crate::fees::Fees;
 use crate::money::{Component, Money};
 use crate::position::Classification;
 use crate::product::Product;
-use fen_terms::{DayCount, Instalment, Plain, RateBasis, Rounding, Terms, TickRate};
+use fen_terms::{DayCount, Instalment, Percent, Plain, RateBasis, Rounding, Terms, TickRate};
 
 /// Upper bound on the numerator and denominator of the penalty rate, so that no multiplication overflows 128
 /// bits.
@@ -113,6 +113,11 @@ impl CompactLoanTerms {
             classification_rules: *classes,
             write_off_days: *write_off_days,
         })
+    }
+
+    /// Replaces the provision rates.
+    pub fn set_provision_rates(&mut self, rates: [Percent; 5]) {
+        self.classification_rules.provision = rates;
     }
 
     /// Returns whether `fen_terms::Plain` can calculate a loan's instalments.

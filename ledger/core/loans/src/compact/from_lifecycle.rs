@@ -60,8 +60,10 @@ impl CompactLoanState {
             is_schedule_frozen: _,
             frozen_interest_subsidy_fractions: _,
             interest_days_past_due_max: _,
-            penalty_days_past_due_max: _,
-            waived_penalties: _,
+            charge_days_past_due_max: _,
+            waived_charges: _,
+            days_past_due_max_at_loss: _,
+            has_chargeback: _,
             owed_at_write_off: _,
             forgiven_debt,
             // The next three lifecycle fields are ignored: only a sale, a fee, or a change of rate sets them.

@@ -11,9 +11,8 @@ impl LoanLifecycle<'_> {
     /// Accrues penalty interest and late fees on overdue amounts up to a day.
     pub(crate) fn accrue_late_charges_to(&mut self, to: Day) {
         if to > self.penalties_accrued_to {
-            if self.contract.penalty_multiple.is_some() {
-                self.accrue_penalty_interest(to);
-            }
+            self.accrue_chargeback_interest(to);
+            self.accrue_penalty_interest(to);
             self.charge_late_fees(to);
             self.penalties_accrued_to = to;
             let is_late = self.overdue_since(to).is_some();
@@ -119,7 +118,7 @@ impl LoanLifecycle<'_> {
         let parts = Parts::of(component, waived);
         row.waived += parts;
         let key = row.key;
-        self.record_waived_penalty(key, parts.penalties);
+        self.record_waived_charges(key, parts);
         Ok(parts)
     }
 
@@ -136,7 +135,7 @@ impl LoanLifecycle<'_> {
             row.waived[component] += part;
             rest -= part;
             let key = row.key;
-            self.record_waived_penalty(key, Parts::of(component, part).penalties);
+            self.record_waived_charges(key, Parts::of(component, part));
         }
         Ok(Parts::of(component, amount - rest))
     }

@@ -193,6 +193,6 @@ impl LoanLifecycle<'_> {
         if self.charged_off.is_none() {
             self.forgiven_debt.principal_expensed += parts.principal;
         }
-        self.record_waived_penalty(row_key, parts.penalties);
+        self.record_waived_charges(row_key, parts);
     }
 }

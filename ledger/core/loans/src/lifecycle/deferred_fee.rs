@@ -69,6 +69,19 @@ impl LoanLifecycle<'_> {
         charged_off.or_else(|| self.written_off_on.map(written_off))
     }
 
+    /// Returns the loan's highest days past due so far. A restructuring does not reset it, and so releases no fee that
+    /// non-accrual has deferred.
+    fn days_past_due_max(&self, day: Day) -> u32 {
+        self.interest_days_past_due_max.values().copied().fold(self.days_past_due(day), u32::max)
+    }
+
+    /// Fixes the earned part of the fees, before the loan's first charge-off or write-off.
+    pub(crate) fn end_fee_amortisation(&mut self, on: Day) {
+        if self.loss_date_and_principal().is_none() && self.event_behaviour.keeps_earned_fee_at_loss() {
+            self.days_past_due_max_at_loss = Some(self.days_past_due_max(on));
+        }
+    }
+
     /// Returns the disbursement fees that are not income as of a day.
     fn unearned_disbursement_fees(&self, product: &Product, as_of: Day) -> Money {
         if !product.pricing.amortises_fee {
@@ -81,11 +94,9 @@ impl LoanLifecycle<'_> {
         }
         let scheduled: Money =
             self.fee_amortisations.iter().map(|fee| fee.unearned_fee_on(first_of_month(day))).sum();
-        // A restructuring does not reset `interest_days_past_due_max`, so it releases no fee that non-accrual
-        // has deferred.
         let days_max =
-            self.interest_days_past_due_max.values().copied().fold(self.days_past_due(day), u32::max);
-        if loss.is_none() && !product.classes.is_non_accrual(days_max) {
+            if loss.is_some() { self.days_past_due_max_at_loss } else { Some(self.days_past_due_max(day)) };
+        if days_max.is_some_and(|days| !product.classes.is_non_accrual(days)) {
             return scheduled;
         }
         let fees: Money = self.fee_amortisations.iter().map(|schedule| schedule.fee).sum();

@@ -173,7 +173,7 @@ impl LoanLifecycle<'_> {
 
     /// Freezes the fixed interest that the current period has accrued by a day, so that interest added to the
     /// period accrues only over its remaining days.
-    fn freeze_accrued_fixed_interest(&mut self, on: Day) {
+    pub(crate) fn freeze_accrued_fixed_interest(&mut self, on: Day) {
         if !self.is_interest_fixed() || !self.event_behaviour.draw_keeps_past_interest() {
             return;
         }

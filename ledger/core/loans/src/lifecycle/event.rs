@@ -229,6 +229,8 @@ impl LoanLifecycle<'_> {
             }
             EventKind::Chargeback { amount } | EventKind::Refund { amount } => {
                 effect.parts.principal = self.refund_to_borrower(amount, on);
+                self.has_chargeback |= matches!(event.kind, EventKind::Chargeback { .. })
+                    && self.event_behaviour.charges_interest_on_chargebacks();
             }
             EventKind::ShiftDueDate { from, to } => {
                 self.amend_schedule(effect, |state| state.shift_due_date(from, to, on))?;

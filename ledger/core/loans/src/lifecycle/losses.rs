@@ -7,6 +7,7 @@ use fen_terms::Day;
 impl LoanLifecycle<'_> {
     /// Charges off the loan, and returns the outstanding amounts.
     pub(crate) fn charge_off(&mut self, on: Day) -> Parts {
+        self.end_fee_amortisation(on);
         let mut outstanding = self.outstanding();
         let mut paid: Parts = self.rows.iter().map(|row| row.paid).sum();
         if self.event_behaviour.charges_off_net_of_advance_interest() {
@@ -24,6 +25,7 @@ impl LoanLifecycle<'_> {
     }
 
     pub(crate) fn write_off(&mut self, on: Day) -> Parts {
+        self.end_fee_amortisation(on);
         let owed = self.net_debt_for_write_off(on);
         self.owed_at_write_off = owed.total();
         let mut parts = Parts::ZERO;

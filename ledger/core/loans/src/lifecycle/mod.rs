@@ -22,6 +22,7 @@
 mod advance;
 mod amendment;
 mod bullet;
+mod chargeback;
 mod charges;
 pub(crate) mod concession;
 mod deferred_fee;
@@ -227,10 +228,14 @@ pub struct LoanLifecycle<'a> {
     pub(crate) frozen_interest_subsidy_fractions: BTreeMap<u32, BigRational>,
     /// The loan's highest days past due while a row's interest was unpaid, by row key. See `suspense.rs`.
     pub(crate) interest_days_past_due_max: BTreeMap<u32, u32>,
-    /// The loan's highest days past due while a row's penalties were unpaid, by row key.
-    pub(crate) penalty_days_past_due_max: BTreeMap<u32, u32>,
-    /// The waived penalties, each with its row's value in `penalty_days_past_due_max` at the time of the waiver.
-    pub(crate) waived_penalties: Vec<(u32, Money)>,
+    /// The loan's highest days past due while a row's fees or penalties were unpaid, by row key and component.
+    pub(crate) charge_days_past_due_max: BTreeMap<(u32, Component), u32>,
+    /// The waived fees and penalties, each with its row's value in `charge_days_past_due_max` at the time of the waiver.
+    pub(crate) waived_charges: Vec<(u32, Parts)>,
+    /// The loan's highest days past due up to its charge-off or write-off, unless that is of an earlier behaviour version.
+    pub(crate) days_past_due_max_at_loss: Option<u32>,
+    /// Whether a chargeback's principal bears interest before it is due. See `chargeback.rs`.
+    pub(crate) has_chargeback: bool,
     /// The amount that would have settled the loan when it was written off.
     pub owed_at_write_off: Money,
     /// The interest and principal that were forgiven.
@@ -322,8 +327,10 @@ impl<'a> LoanLifecycle<'a> {
             is_schedule_frozen: false,
             frozen_interest_subsidy_fractions: BTreeMap::new(),
             interest_days_past_due_max: BTreeMap::new(),
-            penalty_days_past_due_max: BTreeMap::new(),
-            waived_penalties: Vec::new(),
+            charge_days_past_due_max: BTreeMap::new(),
+            waived_charges: Vec::new(),
+            days_past_due_max_at_loss: None,
+            has_chargeback: false,
             owed_at_write_off: Money::ZERO,
             forgiven_debt: ForgivenDebt::default(),
             sale_price: None,

@@ -340,11 +340,9 @@ impl LoanLifecycle<'_> {
                 ];
                 for (from, to, multiple) in intervals.into_iter().filter(|(from, to, _)| from < to) {
                     let factor = accrual::overdue_interest_factor(self.contract, &rate, from, to);
-                    row.late_exact += crate::rational::money_to_rational(overdue) * factor * multiple;
+                    let interest = crate::rational::money_to_rational(overdue) * factor * multiple;
+                    row.add_penalty_interest(self.contract, interest);
                 }
-                let late = accrual::round_interest(self.contract, &row.late_exact);
-                row.due.penalties += late - row.late_interest;
-                row.late_interest = late;
             }
         }
     }

@@ -296,6 +296,10 @@ impl LoanLifecycle<'_> {
         }
         self.freeze_billed_subsidies(on);
         self.freeze_interest_of_repaid_loan(on);
+        let is_flat = self.terms.interest == InterestMethod::Flat;
+        if is_flat && !self.is_settled_early && self.event_behaviour.changes_flat_rate_from_its_date() {
+            self.freeze_accrued_fixed_interest(on);
+        }
         self.save_plan_before_rate_change(on);
         self.rates.push((on, rate));
         self.terms.rate = rate;
@@ -308,8 +312,7 @@ impl LoanLifecycle<'_> {
         self.switch_bullet_to_daily();
         let first = self.first_instalment_due_after(on);
         if !self.restore_plan_if_rate_is_reversed() {
-            if self.terms.interest == InterestMethod::Flat && self.terms.amortisation != Amortisation::Bullet
-            {
+            if is_flat && self.terms.amortisation != Amortisation::Bullet {
                 self.recalculate_flat_interest(first);
             } else {
                 self.solve_equal_instalment_amounts(first, rate)?;
@@ -336,8 +339,8 @@ impl LoanLifecycle<'_> {
         remaining + draws.map(|draw| from_schedule_money(self.flat_interest_base(draw.amount))).sum::<Money>()
     }
 
-    /// Recalculates flat interest for the instalments from index `first`, at the new rate for each entire period.
-    /// Their principal is unchanged.
+    /// Recalculates flat interest for the instalments from index `first`, at the new rate from their first accrual
+    /// days. Their principal is unchanged.
     fn recalculate_flat_interest(&mut self, first: usize) {
         let schedule_start = self.schedule_start();
         let first_accruing =
@@ -356,6 +359,9 @@ impl LoanLifecycle<'_> {
             let interest = accrual::round_interest(self.contract, &exact);
             let Some(row) = self.rows.get_mut(index) else { continue };
             (row.due.interest, row.interest_planned, row.planned_from) = (interest, interest, row.from);
+            if self.event_behaviour.changes_flat_rate_from_its_date() {
+                row.due.interest += row.interest_settled;
+            }
             row.level = planned_constant_amount(row, matches!(row.level, ConstantAmount::Total(_)));
         }
     }

@@ -1,9 +1,9 @@
-//! The rules that hold a loan's interest and penalties in suspense until they are paid.
+//! The rules that hold a loan's interest, fees and penalties in suspense until they are paid.
 //!
 //! While a loan is in non-accrual, everything billed and unpaid is suspended. An event can end the non-accrual
 //! without paying those amounts: a partial repayment, a rescheduling, a write-off. Before each event, the fold
 //! therefore records the loan's days past due in each unpaid row, which keeps the peak value. A row whose peak
-//! reaches the product's non-accrual threshold is **held**: its unpaid interest and penalties stay in suspense, and
+//! reaches the product's non-accrual threshold is **held**: its unpaid interest and charges stay in suspense, and
 //! if they are waived or written off, they leave suspense without becoming income or expense.
 //!
 //! The rows store days because the threshold belongs to the product, which the fold does not read.
@@ -11,12 +11,27 @@
 use super::LoanLifecycle;
 use super::recognition::{RecognisedInterest, recognised_interest};
 use crate::classes::Classes;
-use crate::money::Money;
+use crate::money::{Component, Money, Parts};
 use crate::row::{RowKind, ScheduleRow};
+use fen_primitives::behaviour::Behaviour;
 use fen_terms::Day;
 use std::collections::BTreeMap;
 
-fn raise_peak_days_past_due(marks: &mut BTreeMap<u32, u32>, key: u32, days: u32) {
+/// Returns the kinds of charges that a behaviour version holds in suspense.
+fn suspended_charges(behaviour: Behaviour) -> &'static [Component] {
+    if behaviour.suspends_fees_until_paid() {
+        &[Component::Fee, Component::Penalty]
+    } else {
+        &[Component::Penalty]
+    }
+}
+
+/// Returns a row's unpaid fees or penalties, without an instalment fee that is not earned by a day.
+fn unpaid_charge(row: &ScheduleRow, component: Component, until: Day) -> Money {
+    (row.outstanding() - Parts::of(Component::Fee, row.fees_deferred(until).0))[component]
+}
+
+fn raise_peak_days_past_due<K: Ord>(marks: &mut BTreeMap<K, u32>, key: K, days: u32) {
     let mark = marks.entry(key).or_default();
     *mark = days.max(*mark);
 }
@@ -32,8 +47,10 @@ impl LoanLifecycle<'_> {
             if row.due_on <= on {
                 raise_peak_days_past_due(&mut self.interest_days_past_due_max, row.key, days);
             }
-            if row.due_on <= on || row.outstanding().penalties.is_positive() {
-                raise_peak_days_past_due(&mut self.penalty_days_past_due_max, row.key, days);
+            for component in suspended_charges(self.event_behaviour) {
+                if row.due_on <= on || row.outstanding()[*component].is_positive() {
+                    raise_peak_days_past_due(&mut self.charge_days_past_due_max, (row.key, *component), days);
+                }
             }
         }
     }
@@ -41,12 +58,13 @@ impl LoanLifecycle<'_> {
     /// Returns the peak days past due of the unsettled rows. Arrears that are moved to a new row inherit it.
     pub(crate) fn peak_days_past_due(&self) -> u32 {
         let marks = self.rows.iter().map(|row| {
-            let unpaid = row.outstanding();
-            let interest =
-                self.interest_days_past_due_max.get(&row.key).filter(|_| unpaid.interest.is_positive());
-            let penalties =
-                self.penalty_days_past_due_max.get(&row.key).filter(|_| unpaid.penalties.is_positive());
-            interest.max(penalties).copied().unwrap_or(0)
+            let is_unpaid = row.outstanding().interest.is_positive();
+            let interest = self.interest_days_past_due_max.get(&row.key).filter(|_| is_unpaid);
+            let charge = |component| {
+                let is_unpaid = unpaid_charge(row, component, self.penalties_accrued_to).is_positive();
+                self.charge_days_past_due_max.get(&(row.key, component)).filter(|_| is_unpaid)
+            };
+            interest.max(charge(Component::Fee)).max(charge(Component::Penalty)).copied().unwrap_or(0)
         });
         marks.max().unwrap_or(0)
     }
@@ -59,7 +77,10 @@ impl LoanLifecycle<'_> {
                 raise_peak_days_past_due(&mut self.interest_days_past_due_max, row.key, days);
             }
             raise_peak_days_past_due(&mut self.interest_days_past_due_max, self.arrears_row_key, days);
-            raise_peak_days_past_due(&mut self.penalty_days_past_due_max, self.arrears_row_key, days);
+            for component in suspended_charges(self.event_behaviour) {
+                let key = (self.arrears_row_key, *component);
+                raise_peak_days_past_due(&mut self.charge_days_past_due_max, key, days);
+            }
         }
     }
 
@@ -72,13 +93,14 @@ impl LoanLifecycle<'_> {
             .is_some_and(|days| *days > self.days_past_due_for_non_accrual(on))
     }
 
-    /// Records that penalties of a row were waived.
-    pub(crate) fn record_waived_penalty(&mut self, key: u32, amount: Money) {
-        if self.event_behaviour.suspends_income_until_paid()
-            && self.sold.is_none()
-            && let Some(days) = self.penalty_days_past_due_max.get(&key)
-        {
-            self.waived_penalties.push((*days, amount));
+    /// Records that fees or penalties of a row were waived.
+    pub(crate) fn record_waived_charges(&mut self, key: u32, waived: Parts) {
+        if !self.event_behaviour.suspends_income_until_paid() || self.sold.is_some() {
+            return;
+        }
+        for component in suspended_charges(self.event_behaviour) {
+            let days = self.charge_days_past_due_max.get(&(key, *component));
+            self.waived_charges.extend(days.map(|days| (*days, Parts::of(*component, waived[*component]))));
         }
     }
 
@@ -87,19 +109,23 @@ impl LoanLifecycle<'_> {
         self.sold.is_some() && self.posting_behaviour.keeps_interest_before_sale()
     }
 
-    fn is_held_in_suspense(&self, marks: &BTreeMap<u32, u32>, row: &ScheduleRow, classes: &Classes) -> bool {
-        !self.is_debt_owed_by_buyer() && marks.get(&row.key).is_some_and(|days| classes.is_non_accrual(*days))
+    fn is_held_in_suspense(&self, peak: Option<&u32>, classes: &Classes) -> bool {
+        !self.is_debt_owed_by_buyer() && peak.is_some_and(|days| classes.is_non_accrual(*days))
+    }
+
+    fn is_charge_held_in_suspense(&self, row: &ScheduleRow, component: Component, classes: &Classes) -> bool {
+        self.is_held_in_suspense(self.charge_days_past_due_max.get(&(row.key, component)), classes)
     }
 
     /// Returns whether a row's unpaid interest stays in suspense because of its peak days past due.
     pub(crate) fn is_interest_held_in_suspense(&self, row: &ScheduleRow, classes: &Classes) -> bool {
-        self.is_held_in_suspense(&self.interest_days_past_due_max, row, classes)
+        self.is_held_in_suspense(self.interest_days_past_due_max.get(&row.key), classes)
     }
 
     /// Returns whether the rows' peak days past due affect the position, now or on a later day without a further event.
     pub(crate) fn depends_on_peak_days_past_due(&self, classes: &Classes, as_of: Day) -> bool {
         let is_held = |row: &ScheduleRow| {
-            !row.is_settled() && self.is_held_in_suspense(&self.penalty_days_past_due_max, row, classes)
+            !row.is_settled() && self.is_charge_held_in_suspense(row, Component::Penalty, classes)
         };
         !self.suspends_all_income(classes, as_of) && self.rows.iter().any(is_held)
     }
@@ -132,29 +158,36 @@ impl LoanLifecycle<'_> {
         })
     }
 
-    /// Returns the interest and the penalties that are in suspense on a day.
-    pub(crate) fn suspended_interest_and_penalties(&self, classes: &Classes, as_of: Day) -> (Money, Money) {
+    /// Returns the interest, fees and penalties that are in suspense on a day.
+    pub(crate) fn suspended_income(&self, classes: &Classes, as_of: Day) -> Parts {
         let is_all = self.suspends_all_income(classes, as_of);
         let until = self.written_off_on.map_or(as_of, |day| day.min(as_of));
-        let (mut interest, mut penalties) = (Money::ZERO, Money::ZERO);
-        for (row, row_interest) in self.rows.iter().zip(self.recognised_interest_by_row(classes, until)) {
+        let mut suspended = Parts::ZERO;
+        for (row, interest) in self.rows.iter().zip(self.recognised_interest_by_row(classes, until)) {
             if is_all || self.is_interest_held_in_suspense(row, classes) {
-                interest += row_interest.unpaid;
+                suspended.interest += interest.unpaid;
             }
-            if is_all || self.is_held_in_suspense(&self.penalty_days_past_due_max, row, classes) {
-                penalties += row.outstanding().penalties;
+            for component in suspended_charges(self.posting_behaviour) {
+                if is_all || self.is_charge_held_in_suspense(row, *component, classes) {
+                    suspended[*component] += unpaid_charge(row, *component, until);
+                }
             }
         }
-        (interest, penalties)
+        suspended
     }
 
-    /// Returns the penalties that were waived, and those that were written off, while they were in suspense.
-    pub(crate) fn penalties_cancelled_in_suspense(&self, classes: &Classes) -> (Money, Money) {
-        let waived = self.waived_penalties.iter().filter(|(days, _)| classes.is_non_accrual(*days));
-        let held = self
-            .rows
-            .iter()
-            .filter(|row| self.is_held_in_suspense(&self.penalty_days_past_due_max, row, classes));
-        (waived.map(|(_, amount)| *amount).sum(), held.map(|row| row.written_off.penalties).sum())
+    /// Returns the fees and penalties that were waived, and those that were written off, while they were in suspense.
+    pub(crate) fn charges_cancelled_in_suspense(&self, classes: &Classes, until: Day) -> (Parts, Parts) {
+        let waived = self.waived_charges.iter().filter(|(days, _)| classes.is_non_accrual(*days));
+        let mut lost = Parts::ZERO;
+        for row in &self.rows {
+            if self.is_charge_held_in_suspense(row, Component::Fee, classes) {
+                lost.fees += row.written_off.fees - row.fees_deferred(until).1;
+            }
+            if self.is_charge_held_in_suspense(row, Component::Penalty, classes) {
+                lost.penalties += row.written_off.penalties;
+            }
+        }
+        (waived.map(|(_, parts)| *parts).sum(), lost)
     }
 }

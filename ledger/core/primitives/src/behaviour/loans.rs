@@ -185,4 +185,24 @@ rules! {
     /// product that a new receivable names for overdue amounts must have a rate, which still applies if a later
     /// version has none.
     requires_stated_rate since V7;
+    /// Rate limits without a basis have that of the product's own rate, or are annual if the maximum is at least 1 %.
+    infers_basis_of_rate_limits since V7;
+    /// A further draw need not name the loan's product.
+    takes_product_of_draw_from_loan since V7;
+    /// A backdated rate, term or schedule is rejected if it raises what has already fallen due.
+    protects_billed_instalments since V7;
+    /// A new flat rate applies from its own date, not from the start of the current period.
+    changes_flat_rate_from_its_date since V7;
+    /// With interest on the schedule, charged-back principal bears the loan's rate until it is due.
+    charges_interest_on_chargebacks since V7;
+    /// Fees are held in suspense in non-accrual, like penalties.
+    suspends_fees_until_paid since V7;
+    /// A charge-off or write-off leaves the earned part of an amortised fee in income.
+    keeps_earned_fee_at_loss since V7;
+    /// A reversal whose id is derived from its event can be retried after a rejection.
+    retries_loan_reversals since V7;
+    /// A product's reference rates and repricings are a series by date, whatever the order of entry. They apply from
+    /// their dates even in a closed period, and to loans of either rate basis. The product's current provision rates
+    /// apply to all of its loans.
+    dates_product_rates since V7;
 }

@@ -8,8 +8,11 @@ use fen_book::loan::money::Money;
 use fen_book::loan::row::{RowKind, ScheduleRow};
 use fen_book::loan::view::LoanView;
 
-pub(crate) const FEE_INVARIANTS: [Invariant; 2] =
-    [("L2", rescheduling_keeps_charges), ("fee", late_fee_is_charged_once)];
+pub(crate) const FEE_INVARIANTS: [Invariant; 3] = [
+    ("L2", rescheduling_keeps_charges),
+    ("fee", late_fee_is_charged_once),
+    ("L4", unpaid_fees_are_no_income),
+];
 
 /// Returns the unpaid fees of the instalments that are not due yet, in date order. They are not income yet.
 pub(crate) fn future_instalment_fees(view: &LoanView) -> impl Iterator<Item = Money> {
@@ -69,5 +72,18 @@ fn late_fee_is_charged_once(step: &LoanTransition<'_>) -> InvariantResult {
         let is_dropped = added < 0 && after.outstanding.total().is_zero();
         require!(range.contains(&added) || is_dropped, "{}: a fee of {added}, not {range:?}", row.due_on);
     }
+    Ok(())
+}
+
+/// In non-accrual, the fee income is at most what was paid or waived.
+fn unpaid_fees_are_no_income(step: &LoanTransition<'_>) -> InvariantResult {
+    let ObservedLoanState { view, control_balances, .. } = step.after;
+    let cleared: Money = view.rows.iter().map(|row| row.paid.fees + row.waived.fees).sum();
+    let income = -control_balances[Role::FeeIncome];
+    let is_checked = view.standing.is_non_accrual && view.owner.is_none();
+    require!(
+        !is_checked || income <= cleared,
+        "the fee income is {income:?}, but {cleared:?} was paid or waived"
+    );
     Ok(())
 }

@@ -83,6 +83,13 @@ impl LoanTransition<'_> {
         })
     }
 
+    /// Returns whether the step sets only a new rate today, on a loan that is not older than behaviour version 6.
+    fn sets_only_rate(&self) -> bool {
+        self.after.loan.contract.behaviour >= Behaviour::V6
+            && self.is_one_of_events_today(&["reschedule"])
+            && self.operation.is_some_and(|event| event.options.len() == 1 && event.option("rate").is_some())
+    }
+
     fn has_flat_interest(&self) -> bool {
         self.product.terms.interest == Some(InterestMethod::Flat)
     }
@@ -269,8 +276,8 @@ fn rescheduling_keeps_funder_balances(step: &LoanTransition<'_>) -> InvariantRes
 /// A rescheduling does not change what the days so far have cost, and closing days adds their interest once.
 fn past_interest_is_charged_once(step: &LoanTransition<'_>) -> InvariantResult {
     let (before, after) = (&step.before.view, &step.after.view);
-    // A change of rate or term recalculates flat interest for the whole current period.
-    if step.has_flat_interest() || before.given_up.is_some() {
+    // A change of term recalculates flat interest for the whole current period.
+    if (step.has_flat_interest() && !step.sets_only_rate()) || before.given_up.is_some() {
         return Ok(());
     }
     // Fees have their own invariants.
@@ -301,7 +308,7 @@ fn past_interest_is_charged_once(step: &LoanTransition<'_>) -> InvariantResult {
             * daily_cost_percent_max(step.product)
             / 100;
         let in_time = after.rows.iter().filter(|row| row.due_on >= after.as_of);
-        let in_time = in_time.map(|row| row.outstanding().principal - row.unpaid_credited_principal()).sum();
+        let in_time = in_time.map(|row| row.outstanding().principal).sum();
         let borrower_percent = if step.product.subsidy.is_some() { 42 } else { 85 };
         let charged_days =
             interest_free_until(step.after).map_or(days, |end| end.days_until(after.as_of).clamp(0, days));
@@ -433,14 +440,7 @@ fn flat_draw_interest_is_bounded(step: &LoanTransition<'_>) -> InvariantResult {
 /// A lower rate does not raise flat interest, and a higher one raises it at most in proportion.
 fn flat_interest_follows_the_rate(step: &LoanTransition<'_>) -> InvariantResult {
     let (before, after) = (&step.before.view, &step.after.view);
-    let is_current = step.after.loan.contract.behaviour >= Behaviour::V6;
-    let sets_only_rate =
-        step.operation.is_some_and(|event| event.options.len() == 1 && event.option("rate").is_some());
-    if !step.has_flat_interest()
-        || !is_current
-        || !sets_only_rate
-        || !step.is_one_of_events_today(&["reschedule"])
-    {
+    if !step.has_flat_interest() || !step.sets_only_rate() {
         return Ok(());
     }
     let future = |view: &LoanView| -> i128 {
@@ -483,7 +483,7 @@ fn no_unearned_income_is_booked(step: &LoanTransition<'_>) -> InvariantResult {
         let paid_on = |view: &LoanView| -> Money {
             let billed =
                 view.rows.iter().filter(|row| row.due_on <= view.as_of || row.kind == RowKind::Arrears);
-            billed.map(|row| row.paid.interest).sum::<Money>() + view.paid.penalties
+            billed.map(|row| row.paid.interest).sum::<Money>() + view.paid.penalties + view.paid.fees
         };
         let paid = (paid_on(&after.view) - paid_on(&before.view)).get();
         require!(released <= paid + ROUNDING_TOLERANCE, "{released} left suspense, but {paid} was paid");
@@ -507,6 +507,7 @@ fn no_unearned_income_is_booked(step: &LoanTransition<'_>) -> InvariantResult {
         };
         let is_exempt = step.has_flat_interest()
             && step.is_one_of_events_today(&["reschedule"])
+            && !step.sets_only_rate()
             && !before.view.standing.is_non_accrual;
         require!(is_exempt || gain <= allowed, "income rose by {gain} without a payment");
     }
@@ -625,6 +626,8 @@ fn write_off_equals_amount_owed(step: &LoanTransition<'_>) -> InvariantResult {
         let is_equal =
             taken.is_some_and(|taken| (taken - owed).get().abs() <= step.settlement_day_interest_max());
         require!(is_equal, "{taken:?} written off, {owed:?} owed");
+        let shown: Money = after.rows.iter().map(|row| row.written_off.total()).sum();
+        require!(Some(shown) <= taken, "the schedule shows {shown:?} as written off, not {taken:?}");
     }
     Ok(())
 }

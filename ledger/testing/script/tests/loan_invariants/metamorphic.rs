@@ -1,7 +1,7 @@
 //! Pairs of event sequences that must give the same loan.
 
 use super::scenario::{LoanSetup, Operation, ScriptOptions};
-use super::steps::{LoanStepKind, Rng, Step, example, random_rate};
+use super::steps::{LoanStepKind, Rng, STEP_KINDS, Step, example, random_rate};
 use super::{InvariantCheckedLoan, SETUP_STEPS_BY_LOAN_STATE, seeded_steps};
 use fen_book::Behaviour;
 use fen_book::loan::control::Role;
@@ -61,7 +61,9 @@ fn different_allowed_rate(loan: &InvariantCheckedLoan) -> String {
     let (rng, view) = (&mut Rng(0), &loan.state.view);
     let is_allowed = |rate: &&str| {
         let percent = fen_terms::Percent::parse(rate).unwrap();
-        percent != view.rate.percent && !loan.harness.product.is_rate_outside_band(percent)
+        let (rate, day_count) =
+            (fen_terms::Rate { percent, ..view.rate }, loan.state.loan.contract.terms.day_count);
+        rate != view.rate && !loan.harness.product.is_rate_outside_band(rate, day_count, Behaviour::NEWEST)
     };
     std::iter::repeat_with(|| random_rate(rng, view)).find(is_allowed).unwrap().to_owned()
 }
@@ -111,6 +113,29 @@ fn split_repayment_equals_single_repayment_up_to_rounding() {
         repay(&mut split, amount / 7);
         repay(&mut split, amount - amount / 7);
         assert_amounts_within_tolerance(&split, &comparable_loan_amounts(&whole), 1);
+    }
+}
+
+/// Only a change that would raise billed instalments may be rejected because it is late.
+#[test]
+fn backdated_event_equals_a_twin_that_was_booked_on_time() {
+    let kinds = STEP_KINDS.into_iter().filter(|kind| *kind != LoanStepKind::Reverse);
+    for (number, kind) in kinds.enumerate() {
+        let setup = example(INSTALMENT_PRODUCT_INDICES[number % INSTALMENT_PRODUCT_INDICES.len()]);
+        let state: &[_] = &[LoanStepKind::Wait(31), LoanStepKind::RepayPart, LoanStepKind::Wait(9)];
+        let [mut timely, mut late] = [(); 2].map(|()| loan_after_steps(&setup, state));
+        let Some(operation) = Step::of(kind, 7).operation(&timely.harness, &timely.state.view) else {
+            continue;
+        };
+        let status = timely.submit(&operation);
+        timely.wait(25);
+        late.wait(25);
+        let late_status = late.submit(&operation);
+        if late_status != LoanStatus::RaisesBilledInstalments {
+            assert_eq!(late_status, status, "{}", late.harness.script);
+            assert_amounts_within_tolerance(&late, &comparable_loan_amounts(&timely), 0);
+            assert_eq!(late.state.view.standing, timely.state.view.standing, "{}", late.harness.script);
+        }
     }
 }
 

@@ -8,12 +8,14 @@
 //! Seeds from 10,000,000 instead draw their events from four kinds, and seeds from 20,000,000 use products that combine
 //! many rare rules. Seeds from 30,000,000 combine the events that recalculate a period within one or two periods,
 //! and seeds from 40,000,000 add the other kinds, a low subsidy cap and interest to the next due date.
+//! Seeds from 50,000,000 reprice the loan of a punctual borrower late and out of order.
 //! `FEN_LOAN_TRACE=1` prints the loan after each step.
 
 mod advance;
 #[macro_use]
 mod invariants;
 // These modules use the macro above.
+mod borrower;
 mod export;
 mod fees;
 mod grace;
@@ -79,7 +81,13 @@ impl InvariantCheckedLoan {
                 self.state.view.rows.iter().map(|row| today.days_until(row.due_on)).find(|days| *days > 0);
             self.wait(next.unwrap_or(1).min(100).into());
         } else if step.kind == LoanStepKind::Reprice {
-            self.announce_rate_change(&mut Rng(step.seed));
+            // Announces a rate from one of the next days, unless an earlier one is still to come.
+            if self.harness.announced_repricings.last().is_none_or(|last| last.from < self.harness.today) {
+                self.announce_rate_change(&mut Rng(step.seed), 0);
+            }
+        } else if step.kind == LoanStepKind::RepriceOnAnyDate {
+            let age = i64::from(self.state.loan.opened_on.days_until(self.harness.today));
+            self.announce_rate_change(&mut Rng(step.seed), -(age - 1).min(100));
         } else if let Some(operation) = step.operation(&self.harness, &self.state.view) {
             self.submit(&operation);
         }
@@ -97,26 +105,19 @@ impl InvariantCheckedLoan {
         }
         self.record(
             "repricing",
-            announced_rate_is_applied(
-                &self.harness.announced_repricings,
-                start,
-                &self.state,
-                &self.harness.product,
-            ),
+            announced_rate_is_applied(&self.harness.announced_repricings, &self.state, &self.harness.product),
         );
     }
 
-    /// Announces a rate from one of the next days, unless an earlier one is still to come.
-    fn announce_rate_change(&mut self, rng: &mut Rng) {
+    /// Announces a rate from a date between `days_min` and 20 days after today.
+    fn announce_rate_change(&mut self, rng: &mut Rng, days_min: i64) {
         let (today, view) = (self.harness.today, &self.state.view);
-        if self.harness.announced_repricings.last().is_none_or(|last| last.from < today) {
-            let rate = Rate { percent: Percent::parse(random_rate(rng, view)).unwrap(), ..view.rate };
-            self.harness
-                .announce_rate_change(Repricing { rate, from: today.plus_days(rng.between(0, 20)).unwrap() });
-            let book = &self.harness.book;
-            let errors = book.loans().audit(book.accounts());
-            self.record("L1", if errors.is_empty() { Ok(()) } else { Err(errors.join("; ")) });
-        }
+        let rate = Rate { percent: Percent::parse(random_rate(rng, view)).unwrap(), ..view.rate };
+        let from = today.plus_days(rng.between(days_min, 20)).unwrap();
+        self.harness.announce_rate_change(Repricing { rate, from });
+        let book = &self.harness.book;
+        let errors = book.loans().audit(book.accounts());
+        self.record("L1", if errors.is_empty() { Ok(()) } else { Err(errors.join("; ")) });
     }
 
     fn submit(&mut self, operation: &Operation) -> LoanStatus {
@@ -152,7 +153,10 @@ impl InvariantCheckedLoan {
             eprintln!("{}\n{after}", self.harness.script.lines().last().unwrap_or_default());
         }
         let checks = INVARIANTS.iter().chain(&payments::PAYMENT_INVARIANTS).chain(&PRICING_INVARIANTS);
-        let checks = checks.chain(&grace::GRACE_INVARIANTS).chain(&fees::FEE_INVARIANTS);
+        let checks = checks
+            .chain(&grace::GRACE_INVARIANTS)
+            .chain(&fees::FEE_INVARIANTS)
+            .chain(&borrower::BORROWER_INVARIANTS);
         let results: Vec<_> = checks.map(|(name, check)| (*name, check(&transition))).collect();
         for (invariant, result) in results {
             self.record(invariant, result);
@@ -267,6 +271,45 @@ fn invariants_hold_after_random_events() {
 fn invariants_hold_after_many_events_in_one_period() {
     for seed in 39_999_980..40_000_020 {
         assert_eq!(find_failure_for_seed(seed), None, "seed {seed}");
+    }
+}
+
+#[test]
+fn invariants_hold_after_late_repricing() {
+    let failures: Vec<_> =
+        (50_000_000..50_000_024).filter_map(|seed| Some((seed, find_failure_for_seed(seed)?))).collect();
+    assert_eq!(failures, []);
+}
+
+/// Behaviour version 6 has the defects that the invariants were extended for.
+#[test]
+fn invariants_detect_the_defects_of_behaviour_version_6() {
+    use LoanStepKind::{
+        ChangeRate, Chargeback, Prepay, RepayDue, RepriceOnAnyDate, Wait, WaitUntilDue, WriteOff,
+    };
+    let with = |terms: &[(&'static str, &str)]| {
+        let mut setup = example(1);
+        setup.product_overrides.extend(terms.iter().map(|(key, value)| (*key, (*value).to_owned())));
+        setup
+    };
+    let late_fee = [("fees.late.amount", "2000"), ("fees.late.after_days", "1")];
+    let amortised_fee = [("fees.disbursement.percent", "2"), ("amortise_disbursement_fee", "yes")];
+    let defects: [(&str, LoanSetup, &[LoanStepKind]); 6] = [
+        ("L9", example(0), &[WaitUntilDue, RepayDue, Wait(9), RepriceOnAnyDate, Wait(1)]),
+        ("repricing", example(0), &[Wait(45), RepriceOnAnyDate, RepriceOnAnyDate, Wait(45)]),
+        ("L3", with(&[("interest", "flat")]), &[Wait(20), ChangeRate]),
+        ("L3", with(&[("prepayment", "smaller_instalments")]), &[Wait(1), Prepay, Chargeback, Wait(20)]),
+        ("L4", with(&late_fee), &[Wait(130)]),
+        ("fee", with(&amortised_fee), &[Wait(20), WriteOff]),
+    ];
+    for (invariant, setup, kinds) in defects {
+        let detects = |steps: &Vec<Step>| {
+            let violations = run(&setup, steps, (Behaviour::V6, Behaviour::V6));
+            violations.iter().any(|violation| violation.invariant == invariant)
+        };
+        let steps = (0..40).map(|seed| seeded_steps(kinds, seed)).find(detects);
+        let steps = steps.unwrap_or_else(|| panic!("{invariant} detects nothing after {kinds:?}"));
+        assert_eq!(minimized_failure(&setup, &steps, NEWEST), None, "{kinds:?}");
     }
 }
 

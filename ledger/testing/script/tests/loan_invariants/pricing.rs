@@ -15,7 +15,7 @@ use fen_book::loan::quote::PayoffQuote;
 use fen_book::loan::row::RowKind;
 use fen_book::loan::status::LoanStatus;
 use fen_book::loan::view::{LoanState, LoanView};
-use fen_terms::{Day, Percent};
+use fen_terms::Percent;
 
 pub(crate) const PRICING_INVARIANTS: [Invariant; 5] = [
     ("quote", paying_payoff_amount_closes_loan),
@@ -139,8 +139,12 @@ fn fee_is_earned_once(step: &LoanTransition<'_>) -> InvariantResult {
     if is_asset {
         let charged: Money = view.rows.iter().map(|row| row.due.fees).sum();
         let charged = charged - future_instalment_fees(view).sum::<Money>();
+        // Only fees that were not paid can be in suspense, or have been waived there.
+        let waived: Money = view.rows.iter().map(|row| row.waived.fees).sum();
+        let is_all_earned = control_balances[Role::Suspense] == -unearned && waived.is_zero();
+        let earned_min = if is_all_earned { charged } else { view.paid.fees };
         require!(
-            unearned - control_balances[Role::FeeIncome] == charged,
+            (earned_min..=charged).contains(&(unearned - control_balances[Role::FeeIncome])),
             "{charged:?} was charged: {control_balances:?}"
         );
     }
@@ -155,6 +159,8 @@ fn fee_is_earned_once(step: &LoanTransition<'_>) -> InvariantResult {
             earned.get() <= ROUNDING_TOLERANCE || is_paid_ahead(&step.before.view),
             "a write-off earned {earned:?} of fees"
         );
+        let is_kept = earned.get() >= -ROUNDING_TOLERANCE || is_paid_ahead(&step.before.view);
+        require!(is_kept, "a write-off took back {earned:?} of fees");
     }
     Ok(())
 }
@@ -197,16 +203,17 @@ fn percent_to_basis_points(percent: Percent) -> i128 {
     i128::from(percent.numerator()) * 100 / i128::from(percent.denominator())
 }
 
-/// Checks that the day-ends since `start` gave an open loan the announced rate, unless staff set one since.
+/// Checks after a day-end that an open loan has the rate with the latest date that has passed, unless staff set one since.
 pub(crate) fn announced_rate_is_applied(
     announced: &[Repricing],
-    start: Day,
     state: &ObservedLoanState,
     product: &Product,
 ) -> InvariantResult {
-    let is_closed_now = |change: &&Repricing| (start..state.view.as_of).contains(&change.from);
     let is_open = state.view.state == LoanState::Active && state.view.outstanding.principal.is_positive();
-    let Some(change) = announced.last().filter(is_closed_now).filter(|_| is_open) else { return Ok(()) };
+    let Some(change) = announced.iter().rfind(|change| change.from < state.view.as_of).filter(|_| is_open)
+    else {
+        return Ok(());
+    };
     // The scenario's own events have small ids.
     let agreed = rate_changes(state).into_iter().rfind(|(event, _)| u32::try_from(event.id).is_ok());
     if agreed.is_some_and(|(event, _)| event.effective_on >= change.from) {
@@ -216,7 +223,8 @@ pub(crate) fn announced_rate_is_applied(
     if let Some(floating) = product.pricing.floating_rate {
         let earlier = agreed
             .and_then(|(event, _)| announced.iter().rfind(|earlier| earlier.from <= event.effective_on));
-        let reference = earlier.map_or(floating.reference, |earlier| earlier.rate.percent);
+        let reference =
+            earlier.map_or(floating.reference.clamp_to_non_negative(), |earlier| earlier.rate.percent);
         let rate = agreed.map_or(state.loan.contract.terms.rate.percent, |(_, rate)| rate);
         expected += percent_to_basis_points(rate) - percent_to_basis_points(reference);
     }

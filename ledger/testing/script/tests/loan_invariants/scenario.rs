@@ -222,7 +222,7 @@ impl LoanHarness {
         let mut product = self.product.clone();
         let Repricing { rate: Rate { basis, percent }, from } = change;
         let terms = if let Some(floating) = &mut product.pricing.floating_rate {
-            *floating = FloatingRate { reference: percent, from, ..*floating };
+            *floating = FloatingRate { reference: percent.into(), from, ..*floating };
             format!("floating.reference={percent} floating.from={from}")
         } else {
             product.pricing.repricing = Some(change);
@@ -231,7 +231,9 @@ impl LoanHarness {
         let first = self.script.lines().find(|line| line.starts_with("product ")).unwrap().to_owned();
         writeln!(self.script, "{first} {terms}").unwrap();
         self.run(&LoanCommand::PutProduct(Box::new(product)));
+        self.announced_repricings.retain(|earlier| earlier.from != from);
         self.announced_repricings.push(change);
+        self.announced_repricings.sort_by_key(|change| change.from);
     }
 
     /// Closes a number of business days.

@@ -57,6 +57,8 @@ pub(crate) enum LoanStepKind {
     SellAt,
     /// A new reference rate or fixed rate for the whole product.
     Reprice,
+    /// The same from a date up to 100 days ago or 20 days ahead, in any order.
+    RepriceOnAnyDate,
     /// A moved due date or a new schedule that starts up to three years later.
     LongDeferral,
     /// Closes the days before the next due date.
@@ -134,8 +136,34 @@ const FIRST_SINGLE_PERIOD_SEED: u64 = 30_000_000;
 /// The first dense seed that also uses every other kind, a subsidy cap that is reached, and interest to the next due date.
 const FIRST_MIXED_SINGLE_PERIOD_SEED: u64 = 40_000_000;
 
-/// Returns the product and the ten steps of a seed.
+/// The first seed whose borrower mostly pays on time, while the bank reprices out of order, charges back and sells.
+const FIRST_SEED_WITH_LATE_REPRICING: u64 = 50_000_000;
+
+fn late_repricing_sequence(seed: u64) -> (LoanSetup, Vec<Step>) {
+    use LoanStepKind::{
+        ChangeRate, Chargeback, Prepay, RepayDue, RepriceOnAnyDate, SellAt, Wait, WaitUntilDue,
+    };
+    let rng = &mut Rng(seed);
+    let (setup, _) = generate_sequence(FIRST_SEED_WITH_GRACE_PERIODS + rng.next() % 2_000_000 * 3 + seed % 3);
+    let mut steps = Vec::new();
+    for _ in 0..3 {
+        let others = [RepriceOnAnyDate, RepriceOnAnyDate, ChangeRate, ChangeRate, Chargeback, Prepay, SellAt];
+        for kind in
+            [WaitUntilDue, RepayDue, Wait(rng.choose(&[1, 3, 9])), rng.choose(&others), RepriceOnAnyDate]
+        {
+            let backdated_days = if kind == ChangeRate { rng.between(1, 40) } else { 0 };
+            steps.push(Step { kind, seed: rng.next(), backdated_days });
+        }
+    }
+    steps.push(Step::of(Wait(1), 0));
+    (setup, steps)
+}
+
+/// Returns the product and the steps of a seed.
 pub(crate) fn random_sequence(seed: u64) -> (LoanSetup, Vec<Step>) {
+    if seed >= FIRST_SEED_WITH_LATE_REPRICING {
+        return late_repricing_sequence(seed);
+    }
     if seed >= FIRST_SINGLE_PERIOD_SEED {
         return single_period_event_sequence(seed);
     }
@@ -393,7 +421,10 @@ impl Step {
         let later = |rng: &mut Rng| on.plus_days(rng.between(1, 70)).unwrap().to_string();
         let kind = |kind| options(&[("kind", kind)]);
         let (op, amount, options): (_, _, ScriptOptions) = match self.kind {
-            LoanStepKind::Wait(_) | LoanStepKind::WaitUntilDue | LoanStepKind::Reprice => return None,
+            LoanStepKind::Wait(_)
+            | LoanStepKind::WaitUntilDue
+            | LoanStepKind::Reprice
+            | LoanStepKind::RepriceOnAnyDate => return None,
             LoanStepKind::RepayDue => ("repay", Some(due), vec![]),
             LoanStepKind::RepayPart => ("repay", Some(due * percent / 100), vec![]),
             LoanStepKind::RepayAhead => ("repay", Some(due + (payoff - due) * percent / 100), vec![]),

@@ -8,7 +8,7 @@ cli-product-was-already-in-force = was already in force, unchanged
 cli-product-is-valid-it-was-only-checked-because = is valid; it was only checked, because no ledger was specified
 cli-product-fen-exec-help-names-every-field = `fen exec --help` names every field of put_product
 cli-product-set-by-each-loan = set by each loan
-cli-product-rate-min-and-rate-max-do-not = rate_min and rate_max do not specify whether they are annual or daily, so a loan at 12 % a day is accepted just like one at 12 % a year; add rate_per = "year" or rate_per = "day"
+cli-product-rate-min-and-rate-max-do-not = rate_min and rate_max do not specify whether they are annual or daily, so their unit is inferred from the product's rate or the size of rate_max; add rate_per = "year" or rate_per = "day"
 cli-product-name-required = { $name } (required)
 cli-product-periods-or-due-dates-one-must-be = periods or due_dates (one must be specified)
 cli-product-name-default-term = { $name } (default { $term })

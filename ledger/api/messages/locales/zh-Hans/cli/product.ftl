@@ -8,7 +8,7 @@ cli-product-was-already-in-force = 已经生效，内容相同
 cli-product-is-valid-it-was-only-checked-because = 正确；未指定账务，因此只作检查
 cli-product-fen-exec-help-names-every-field = put_product 的全部字段见 `fen exec --help`
 cli-product-set-by-each-loan = 每笔贷款自定
-cli-product-rate-min-and-rate-max-do-not = rate_min 和 rate_max 没有说明按年还是按日，因此日利率 12% 的贷款也会像年利率 12% 的一样通过；请加上 rate_per = "year" 或 rate_per = "day"
+cli-product-rate-min-and-rate-max-do-not = rate_min 和 rate_max 没有说明按年还是按日，因此按产品利率或 rate_max 的大小推断单位；请加上 rate_per = "year" 或 rate_per = "day"
 cli-product-name-required = { $name }（必须填写）
 cli-product-periods-or-due-dates-one-must-be = periods 或 due_dates（必须填写其一）
 cli-product-name-default-term = { $name }（默认 { $term }）

@@ -65,6 +65,9 @@ impl Book {
         if self.loans.business_date.is_some_and(skips_too_far) {
             return reply(self, LoanStatus::DayMustFollowBusinessDate, true, 0);
         }
+        if self.has_standing_instructions_due(through) {
+            return reply(self, LoanStatus::StandingInstructionsDue, true, 0);
+        }
         let budget = u64::try_from(TIMESTAMPS_PER_CHUNK).unwrap_or(u64::MAX);
         let mut timestamp = last.minus(budget);
         let mut loans = 0_u32;
@@ -282,8 +285,11 @@ impl Book {
         total: &mut Position,
     ) {
         let Self { loans, accounts, .. } = self;
-        let calculate = || loans.register.compact_loan(slot).map(|mut loan| loan.roll_forward(day));
-        let known = precalculated
+        // The compact state cannot change its provision rates, so such a loan is folded once.
+        let new_rates = loans.new_provision_rates(slot);
+        let compact_loan = || loans.register.compact_loan(slot).filter(|_| new_rates.is_none());
+        let calculate = || compact_loan().map(|mut loan| loan.roll_forward(day));
+        let known = (precalculated.filter(|_| new_rates.is_none()))
             .and_then(|known| known.next_day_change_if_valid(loans.register.record(slot).compact_state()));
         debug_assert!(known.is_none() || known == calculate().as_ref(), "a precalculated roll is exact");
         let calculated = if known.is_none() { calculate() } else { None };
@@ -304,7 +310,11 @@ impl Book {
             );
             return total.add(control_account_change);
         }
-        let loan = loans.loan_at(slot, accounts).into_owned();
+        let mut loan = loans.loan_at(slot, accounts).into_owned();
+        if let Some(rates) = new_rates {
+            loan.provision_rates = rates;
+            loans.register.set_provision_rates(slot, rates);
+        }
         let projection = loans.evaluate_loan(&loan, &loan.events, day);
         let projection =
             projection.expect("a loan's events were folded successfully before they were accepted");
@@ -404,7 +414,7 @@ impl Book {
     }
 
     /// Returns the unpaid amount of a loan that was due on or before a day.
-    pub(super) fn unpaid_amount_due_through(&self, slot: LoanSlot, day: Day) -> Money {
+    pub(crate) fn unpaid_amount_due_through(&self, slot: LoanSlot, day: Day) -> Money {
         if let Some(loan) = self.loans.register.compact_loan(slot) {
             return loan.amount_due_with_penalties_to(day, self.loans.today());
         }

@@ -18,6 +18,7 @@ use crate::loan::plan::{CompactLoanDestination, LoanPlan, LoanPlanner, LoanRegis
 use crate::loan::register::LoanSlot;
 use crate::loan::timestamps::TIMESTAMPS_PER_EVENT;
 use crate::outcome::TimestampedStatus;
+use crate::payment::reversal::reversal_id;
 use crate::quantity::{AccountSlot, Amount, Code, Timestamp, TransferId};
 use fen_loans::codes::{CONTROL_CODE, EVENT_CODE};
 use fen_loans::compact::PrecalculatedRepayment;
@@ -151,6 +152,7 @@ impl Book {
         self.record_month_end_before_change(operation.loan_id);
         self.resolve_due_amount(operation);
         let planner = LoanPlanner {
+            book: self,
             loans: &self.loans,
             accounts: &self.accounts,
             account_restrictions: &self.account_restrictions,
@@ -160,7 +162,12 @@ impl Book {
             precalculated_repayment,
         };
         let records = self.journal_tail.next_number();
-        match planner.plan(operation) {
+        let planned =
+            planner.plan(operation).and_then(|plan| match self.retryable_rejection(operation, &plan) {
+                Some(status) => Err((status, None)),
+                None => Ok(plan),
+            });
+        match planned {
             Ok(plan) => match self.check_payer_and_post(operation, &plan, initiator, timestamp, context) {
                 Ok(()) => {
                     let product_id = plan.product_id;
@@ -185,9 +192,31 @@ impl Book {
         }
     }
 
+    /// Returns the status with which an account rejects a reversal whose id is derived from its event. The caller has no
+    /// other id to retry with, so this rejection does not use it up.
+    fn retryable_rejection(&self, operation: &LoanOperation, plan: &LoanPlan) -> Option<LoanStatus> {
+        let LoanAction::Reverse { event_id } = operation.act else { return None };
+        let (slot, money) = plan.external_account_change.filter(|(_, money)| !money.is_zero())?;
+        let is_derived = [!event_id, reversal_id(TransferId::new(event_id)).get()].contains(&operation.id);
+        if !is_derived
+            || !self.behaviour().retries_loan_reversals()
+            || self.account_accepts_posting(slot, money)
+        {
+            return None;
+        }
+        Some(if self.accounts.get(slot).flags.contains(AccountFlags::CLOSED) {
+            LoanStatus::AccountAlreadyClosed
+        } else if money.is_positive() {
+            LoanStatus::ExceedsCredits
+        } else {
+            LoanStatus::ExceedsDebits
+        })
+    }
+
     /// Returns the status with which planning would reject a client's event, if it were the latest one.
     pub(crate) fn loan_event_rejection(&self, operation: &LoanOperation) -> Option<LoanStatus> {
         let planner = LoanPlanner {
+            book: self,
             loans: &self.loans,
             accounts: &self.accounts,
             account_restrictions: &self.account_restrictions,

@@ -127,7 +127,7 @@ impl Book {
     }
 
     /// Returns whether an account may be debited (positive) or credited (negative) by this amount.
-    fn account_accepts_posting(&self, slot: AccountSlot, money: Money) -> bool {
+    pub(super) fn account_accepts_posting(&self, slot: AccountSlot, money: Money) -> bool {
         let account = self.accounts.get(slot);
         let sum = |one: Amount, other: Amount| one.get().saturating_add(other.get());
         let debits = sum(account.debits_posted, account.debits_pending);

@@ -23,11 +23,8 @@ impl Book {
         timestamp: &mut Timestamp,
         context: &CommandContext<'_>,
     ) -> bool {
-        let Some(applied_on) = self.apply_next_repricing(slot, day, timestamp, context) else {
-            return false;
-        };
-        let next = self.loans.next_repricing_date_of(slot, &self.accounts);
-        let is_due = next.is_some_and(|due| applied_on < due && due < day)
+        let is_due = self.apply_next_repricing(slot, day, timestamp, context).is_some()
+            && self.loans.next_repricing_date_of(slot, &self.accounts).is_some_and(|due| due < day)
             && self.loans.register.record(slot).next_processing_day() == Some(day);
         if is_due {
             self.loans.register.day_end_schedule.schedule(day, slot);
@@ -43,18 +40,14 @@ impl Book {
         timestamp: &mut Timestamp,
         context: &CommandContext<'_>,
     ) -> Option<Day> {
-        let due = self.loans.next_repricing_date_of(slot, &self.accounts).filter(|due| *due < day)?;
+        self.loans.next_repricing_date_of(slot, &self.accounts).filter(|due| *due < day)?;
         let yesterday = day.plus_days(-1)?;
         let id = bank_generated_transfer_id(timestamp.plus(1)).get();
         *timestamp = timestamp.plus(TIMESTAMPS_PER_EVENT);
         self.loans.business_date = Some(yesterday.max(self.loans.today()));
         let loan_id = self.loans.register.record(slot).id;
-        // A repricing starts after any closed period.
-        let first_open =
-            self.account_restrictions.periods_closed_through.and_then(|closed| closed.plus_days(1));
-        let earliest = first_open.map_or(due, |open| open.max(due)).min(yesterday);
-        let attempts =
-            self.loans.repricing_attempts(&self.loans.loan_at(slot, &self.accounts), earliest, yesterday);
+        let attempts = (self.loans.announced_rates_for(&self.loans.loan_at(slot, &self.accounts)))
+            .attempts(yesterday, self.account_restrictions.periods_closed_through);
         for (on, rate) in attempts {
             let act = LoanAction::Reschedule(Reschedule { rate: Some(rate), ..Reschedule::default() });
             let mut operation =

@@ -1,9 +1,9 @@
 //! Planning of credit lines and draws: whether a loan is created or increased, on which terms, and the amount
 //! disbursed.
 
-use super::limits::{DrawLimitInputs, check_amount_in_product_range};
 use super::{CompactLoanDestination, LoanPlan, LoanPlanner, LoanRegisterUpdate, Status};
 use crate::LoanNumber;
+use crate::loan::lending_limits::{DrawLimitInputs, check_amount_in_product_range};
 use crate::loan::loans::Loans;
 use crate::loan::order::{LoanOperation, Opening};
 use crate::quantity::AccountSlot;
@@ -93,7 +93,7 @@ impl LoanPlanner<'_> {
             draw_date,
             amount: if loan.line.is_some() { amount } else { drawn },
             account_id: loan.account_id,
-            region: loan.facts.region,
+            facts: loan.facts,
             exposure_increase: evaluation.exposure - exposure_before,
             exceeds_credit_line: loan.line.is_some_and(|line| used > line),
             draw_count: draws.len(),
@@ -109,16 +109,19 @@ impl LoanPlanner<'_> {
         opening: &Opening,
         product: &Product,
     ) -> Result<Loan, Status> {
+        let opened_on = Day::from_number(operation.effective_on.get()).ok_or(Status::DateOutOfRange)?;
+        let terms = self.loans.terms_of_new_loan(opening, opened_on);
         Ok(Loan {
             id: operation.loan_id,
             product_id: product.id,
             product_version: self.loans.product_version(product.id).unwrap_or(0),
             account_id: opening.account_id,
-            contract: product.contract_for_behaviour(&opening.terms, self.loans.behaviour)?,
+            provision_rates: product.classes.provision,
+            contract: product.contract_for_behaviour(&terms, self.loans.behaviour)?,
             facts: opening.facts,
             line: None,
             is_cancelled: false,
-            opened_on: Day::from_number(operation.effective_on.get()).ok_or(Status::DateOutOfRange)?,
+            opened_on,
             events: Vec::new(),
             posted_position: Position::default(),
             unbilled_interest: UnbilledAccrual::default(),
@@ -146,8 +149,9 @@ impl LoanPlanner<'_> {
     ) -> Result<Option<LoanPlan>, Status> {
         let register = &self.loans.register;
         let version = self.loans.product_version(product.id).unwrap_or(0);
+        let terms = self.loans.terms_of_new_loan(opening, draw_date);
         let agreement_index =
-            register.agreements.find_number(product.id, version, &opening.terms, self.loans.behaviour);
+            register.agreements.find_number(product.id, version, &terms, self.loans.behaviour);
         let Some(agreement_index) = agreement_index else { return Ok(None) };
         let Some(compact_terms) = &register.agreements.get(agreement_index).compact_terms else {
             return Ok(None);
@@ -158,12 +162,11 @@ impl LoanPlanner<'_> {
         }
         let mut run = CompactLoan::load(CompactLoanState::new(amount, draw_date), compact_terms);
         run.advance_to(today);
-        let (account_id, region) = (opening.account_id, opening.facts.region);
         let draw = DrawLimitInputs {
             draw_date,
             amount,
-            account_id,
-            region,
+            account_id: opening.account_id,
+            facts: opening.facts,
             exposure_increase: amount,
             exceeds_credit_line: false,
             draw_count: 1,
@@ -210,6 +213,14 @@ impl LoanPlanner<'_> {
         if state.sold.is_some() {
             return Err(Status::LoanSold);
         }
+        // Tranches need a credit line, or a product that states their number.
+        let product = self.loans.product_of(loan);
+        let is_paid_out_once =
+            product.line == LineKind::ClosedEnd && product.draws_max.is_none() && loan.line.is_none();
+        if is_paid_out_once && !state.draws.is_empty() && self.loans.behaviour.pays_out_closed_end_loan_once()
+        {
+            return Err(Status::ExceedsDraws);
+        }
         let days_past_due = state.days_past_due_for_non_accrual(self.loans.today());
         if self.loans.behaviour.rejects_draws_in_non_accrual()
             && self.loans.product_of(loan).classes.is_non_accrual(days_past_due)
@@ -218,9 +229,12 @@ impl LoanPlanner<'_> {
         }
         let specifies_terms = opening.terms != SpecifiedTerms::default();
         if specifies_terms {
-            let origination_behaviour = loan.contract.behaviour;
-            let mut specified =
-                self.loans.product_of(loan).contract_for_behaviour(&opening.terms, origination_behaviour)?;
+            let (product, behaviour) = (self.loans.product_of(loan), loan.contract.behaviour);
+            // The reference on the loan's first day need not be that of its product version.
+            let floats = product.pricing.floating_rate.is_some() && behaviour.dates_product_rates();
+            let rate = opening.terms.rate.or(floats.then_some(loan.contract.terms.rate));
+            let mut specified = product
+                .contract_for_behaviour(&SpecifiedTerms { rate, ..opening.terms.clone() }, behaviour)?;
             specified.subsidy_room = loan.contract.subsidy_room;
             if specified != loan.contract {
                 return Err(Status::TermFixedByProduct);

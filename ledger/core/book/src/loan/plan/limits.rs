@@ -1,36 +1,18 @@
-//! Product limits that are checked at disbursement: amount, region, end date, number of borrowers and
-//! exposure per borrower. The limits on rate and term also apply to a rescheduling.
+//! The limits on an event: the customer's state, and the product's rate and term. Those on new debt are in
+//! [`lending_limits`](crate::loan::lending_limits).
 
 use super::LoanPlanner;
-use super::state::events_through;
 use crate::ProductNumber;
 use crate::bank_ids::Originator;
-use crate::customer::CustomerState;
-use crate::home::customer_id_of;
+use crate::loan::lending_limits::DrawLimitInputs;
 use crate::loan::order::{LoanAction, LoanOperation};
-use crate::loan::register::BorrowerKey;
 use crate::quantity::AccountId;
 use fen_loans::event::EventKind;
-use fen_loans::money::Money;
 use fen_loans::product::Product;
 use fen_loans::record::Loan;
 use fen_loans::row::RowKind;
 use fen_loans::status::LoanStatus as Status;
 use fen_terms::{Day, Period, PeriodUnit, Rate, Timing};
-
-/// The properties of a draw that limits apply to.
-pub(super) struct DrawLimitInputs {
-    pub(super) draw_date: Day,
-    /// The total loan amount including this draw, or for a credit line the draw alone.
-    pub(super) amount: Money,
-    pub(super) account_id: AccountId,
-    pub(super) region: u32,
-    /// The amount by which the draw increases the outstanding principal, for the limit checks.
-    pub(super) exposure_increase: Money,
-    pub(super) exceeds_credit_line: bool,
-    /// The number of draws on the loan, including this one.
-    pub(super) draw_count: usize,
-}
 
 impl LoanPlanner<'_> {
     /// Returns whether the bank itself is converting an existing debt into a loan. No limit applies to that.
@@ -105,7 +87,7 @@ impl LoanPlanner<'_> {
         let terms = &loan.contract.terms;
         let rate = new_rate.map(|percent| Rate { basis: terms.rate.basis, percent });
         if rate.is_some_and(|rate| {
-            all_exclude(&|product| product.is_converted_rate_outside_band(rate, terms.day_count))
+            all_exclude(&|product| product.is_rate_outside_band(rate, terms.day_count, self.loans.behaviour))
         }) {
             return Err(Status::RateOutsideProduct);
         }
@@ -121,66 +103,14 @@ impl LoanPlanner<'_> {
         if self.converts_existing_debt() {
             return Ok(());
         }
-        let versions = self.loans.products.get(&product_id).ok_or(Status::ProductNotFound)?;
-        let product = versions.current();
-        check_amount_in_product_range(product, draw.amount)?;
-        let limits = &product.limits;
-        if !limits.regions.is_empty() && !limits.regions.contains(&draw.region) {
-            return Err(Status::RegionNotServed);
-        }
-        if limits.ends_on.is_some_and(|last| draw.draw_date > last) {
-            return Err(Status::ProductEnded);
-        }
-        let owed = if limits.borrowers.is_some() || limits.exposure_per_borrower.is_some() {
-            let borrower = BorrowerKey { product_id, customer: customer_id_of(draw.account_id) };
-            self.loans.register.principal_owed_by(borrower, self.accounts)
-        } else {
-            None
-        };
-        let [remote_exposure, remote_borrowers] = self.cross_shard.remote_usage_of(product_id);
-        let exposure = versions.exposure + Money::new(remote_exposure);
-        let borrowers = i128::from(versions.borrower_count).saturating_add(remote_borrowers);
-        if owed.is_none() && limits.borrowers.is_some_and(|limit| borrowers >= i128::from(limit)) {
-            return Err(Status::ExceedsBorrowers);
-        }
-        if limits.exposure.is_some_and(|limit| exposure + draw.exposure_increase > limit) {
-            return Err(Status::ExceedsExposure);
-        }
-        if limits
-            .exposure_per_borrower
-            .is_some_and(|limit| owed.unwrap_or_default() + draw.exposure_increase > limit)
-        {
-            return Err(Status::ExceedsExposurePerBorrower);
-        }
-        let customers = &self.account_restrictions.customers;
-        if !customers.is_empty() {
-            let entry = customers.owner_of(draw.account_id);
-            if entry.is_some_and(|entry| entry.record.state != CustomerState::Active) {
-                return Err(Status::CustomerMayNotBorrow);
-            }
-            let account_at = |slot| *self.accounts.get(slot);
-            let loan_debt = || self.loans.customer_debt(draw.account_id, product.ledger, self.accounts);
-            let increase = draw.exposure_increase.get();
-            if entry.is_some_and(|entry| {
-                !entry.may_increase_debt(product.ledger, increase, account_at, loan_debt)
-            }) {
-                return Err(Status::ExceedsCustomerOwedMax);
-            }
-        }
-        if draw.exceeds_credit_line {
-            return Err(Status::ExceedsLine);
-        }
-        if product.draws_max.is_some_and(|limit| draw.draw_count > usize::from(limit)) {
-            return Err(Status::ExceedsDraws);
-        }
-        Ok(())
+        self.book.check_lending_limits(product_id, draw, self.cross_shard)
     }
 }
 
 /// Returns the last due date, before holiday adjustment, if an event defers a due date or starts a new schedule.
 #[allow(clippy::wildcard_enum_match_arm, reason = "the other events specify no due date")]
 fn maturity_after_event(loan: &Loan, kind: &EventKind, on: Day) -> Option<Day> {
-    let state = || loan.replay_events(&events_through(loan, on), on).ok();
+    let state = || loan.replay_events(&loan.events_through(on), on).ok();
     let (first, later, period) = match *kind {
         EventKind::ShiftDueDate { from, to } if to > from => {
             let state = state()?;
@@ -223,15 +153,4 @@ fn exceeds_product_term_limit(product: &Product, periods: u16, period: Option<Pe
         unit.saturating_mul(u64::from(period.every)).saturating_mul(u64::from(count))
     };
     twelfths_of_days(periods, period) > twelfths_of_days(periods_max, fixed)
-}
-
-/// Checks that the amount of a loan or a draw is within the product's range.
-pub(super) fn check_amount_in_product_range(product: &Product, amount: Money) -> Result<(), Status> {
-    if product.amount.is_value_below(amount) {
-        return Err(Status::AmountBelowProductMinimum);
-    }
-    if product.amount.is_value_above(amount) {
-        return Err(Status::AmountAboveProductMaximum);
-    }
-    Ok(())
 }

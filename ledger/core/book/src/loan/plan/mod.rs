@@ -114,6 +114,7 @@ impl LoanPlan {
 
 /// The read-only context for planning.
 pub(crate) struct LoanPlanner<'a> {
+    pub(crate) book: &'a crate::Book,
     pub(crate) loans: &'a Loans,
     pub(crate) accounts: &'a Accounts,
     /// The restriction register, from which the loan planner reads customer debt limits and closed periods.
@@ -411,6 +412,11 @@ impl LoanPlanner<'_> {
         let evaluation = self.loans.evaluate_within_subsidy_cap(&mut loan, product, today)?;
         // A change that is impossible is reported before one that the product does not allow.
         within_limits?;
+        if self.loans.behaviour.protects_billed_instalments()
+            && loan.last_event_raises_billed_instalments(today)
+        {
+            return Err(Status::RaisesBilledInstalments);
+        }
         let plan = LoanPlan::for_expanded_loan(loan, &evaluation, external_account_change, None, today);
         Ok(LoanPlan { remote_payee, ..plan })
     }

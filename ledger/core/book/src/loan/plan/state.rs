@@ -3,7 +3,6 @@
 use super::{LoanPlanner, Status};
 use crate::behaviour::Behaviour;
 use crate::loan::order::{LoanAction, LoanOperation, Reschedule};
-use fen_loans::event::Event;
 use fen_loans::lifecycle::LoanLifecycle;
 use fen_loans::money::Money;
 use fen_loans::record::Loan;
@@ -82,7 +81,7 @@ impl LoanPlanner<'_> {
             return Ok(());
         }
         check_amount_against_history(
-            &loan.replay_events(&events_through(loan, on), on)?,
+            &loan.replay_events(&loan.events_through(on), on)?,
             action,
             amount,
             self.loans.behaviour,
@@ -111,12 +110,7 @@ impl LoanPlanner<'_> {
 /// Returns whether the loan was already fully repaid on a date. An event backdated to before then applies to
 /// an open loan.
 fn was_closed_on(loan: &Loan, on: Day) -> Result<bool, Status> {
-    Ok(loan.replay_events(&events_through(loan, on), on)?.is_closed())
-}
-
-/// Returns a loan's events that took effect on or before a date.
-pub(super) fn events_through(loan: &Loan, on: Day) -> Vec<Event> {
-    loan.events.iter().filter(|event| event.takes_effect_on() <= on).cloned().collect()
+    Ok(loan.replay_events(&loan.events_through(on), on)?.is_closed())
 }
 
 #[allow(clippy::wildcard_enum_match_arm, reason = "the loan's history bounds only these amounts")]

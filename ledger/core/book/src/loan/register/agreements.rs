@@ -1,6 +1,6 @@
 //! Interned loan agreements. An agreement is a product version, the terms that a loan specifies itself, and
 //! the behaviour version under which it was made. Ten million loans of a few products share a few hundred
-//! contracts, and each loan record references one.
+//! contracts, and each loan record references one. A loan takes new provision rates by moving to a copy of its agreement.
 //!
 //! **Invariant.** Agreements are append-only and immutable. An agreement's number never changes, in memory or
 //! in checkpoints.
@@ -13,6 +13,7 @@ use crate::cow::{CowMap, CowVec};
 use fen_loans::compact::CompactLoanTerms;
 use fen_loans::contract::Contract;
 use fen_loans::product::{Product, SpecifiedTerms};
+use fen_terms::Percent;
 
 /// The number of recent agreements that are scanned before the index is consulted.
 const RECENT_AGREEMENTS_SCANNED_MAX: usize = 16;
@@ -28,8 +29,26 @@ pub(crate) struct LoanAgreement {
     pub(crate) loan_terms: SpecifiedTerms,
     /// The product's and the loan's terms combined.
     pub(crate) contract: Contract,
+    /// The provision rates of the agreement's loans, by class.
+    pub(crate) provision_rates: [Percent; 5],
     /// The parameters that the agreement's loans share in the compact state, if they are eligible for it.
     pub(crate) compact_terms: Option<CompactLoanTerms>,
+}
+
+impl LoanAgreement {
+    fn new(product: &Product, product_version: u32, loan_terms: SpecifiedTerms, contract: Contract) -> Self {
+        let compact_terms = CompactLoanTerms::from_contract(&contract, product);
+        let (product_id, provision_rates) = (product.id, product.classes.provision);
+        Self { product_id, product_version, loan_terms, contract, provision_rates, compact_terms }
+    }
+
+    fn with_provision_rates(mut self, rates: [Percent; 5]) -> Self {
+        self.provision_rates = rates;
+        if let Some(terms) = &mut self.compact_terms {
+            terms.set_provision_rates(rates);
+        }
+        self
+    }
 }
 
 /// The table of interned agreements. See the module documentation.
@@ -108,7 +127,7 @@ impl InternedLoanAgreements {
                 .expect("the terms were validated during planning");
             let bytes = encode_agreement(product.id, version, loan_terms, behaviour);
             self.blobs.write(&bytes);
-            self.add(bytes, product, version, loan_terms, &contract)
+            self.add(bytes, LoanAgreement::new(product, version, loan_terms.clone(), contract))
         });
         if !self.recently_used.contains(&number) {
             if self.recently_used.len() == RECENT_AGREEMENTS_SCANNED_MAX {
@@ -119,22 +138,25 @@ impl InternedLoanAgreements {
         number
     }
 
-    fn add(
-        &mut self,
-        bytes: Vec<u8>,
-        product: &Product,
-        product_version: u32,
-        loan_terms: &SpecifiedTerms,
-        contract: &Contract,
-    ) -> u32 {
+    /// Interns a copy of an agreement with other provision rates, and returns its number.
+    pub(crate) fn intern_with_provision_rates(&mut self, number: u32, rates: [Percent; 5]) -> u32 {
+        let agreement = self.get(number);
+        let (product_id, version) = (agreement.product_id, agreement.product_version);
+        let mut writer = FieldWriter::default();
+        writer.bytes = encode_agreement(product_id, version, &agreement.loan_terms, Behaviour::V1);
+        writer.u16(agreement.contract.behaviour.get());
+        writer.put(&rates);
+        if let Some(number) = self.number_by_encoding.get(&writer.bytes) {
+            return *number;
+        }
+        let agreement = agreement.clone().with_provision_rates(rates);
+        self.blobs.write(&writer.bytes);
+        self.add(writer.bytes, agreement)
+    }
+
+    fn add(&mut self, bytes: Vec<u8>, agreement: LoanAgreement) -> u32 {
         let number = u32::try_from(self.agreements.len()).expect("there are fewer than 2^32 agreements");
-        self.agreements.push(LoanAgreement {
-            product_id: product.id,
-            product_version,
-            loan_terms: loan_terms.clone(),
-            contract: contract.clone(),
-            compact_terms: CompactLoanTerms::from_contract(contract, product),
-        });
+        self.agreements.push(agreement);
         self.number_by_encoding.insert(bytes, number);
         number
     }
@@ -151,9 +173,12 @@ impl InternedLoanAgreements {
             let (product_id, version) = (reader.u128()?, reader.u32()?);
             let loan_terms = reader.get()?;
             let behaviour = if reader.is_at_end() { Behaviour::V1 } else { Behaviour::new(reader.u16()?) };
-            let product = product(ProductNumber(product_id), version).filter(|_| reader.is_at_end())?;
-            let contract = product.contract_for_behaviour(&loan_terms, behaviour).ok()?;
-            agreements.add(bytes.clone(), product, version, &loan_terms, &contract);
+            let product = product(ProductNumber(product_id), version)?;
+            let rates = if reader.is_at_end() { product.classes.provision } else { reader.get()? };
+            let contract =
+                product.contract_for_behaviour(&loan_terms, behaviour).ok().filter(|_| reader.is_at_end())?;
+            let agreement = LoanAgreement::new(product, version, loan_terms, contract);
+            agreements.add(bytes.clone(), agreement.with_provision_rates(rates));
         }
         agreements.blobs = blobs;
         Some(agreements)

@@ -48,7 +48,7 @@ use fen_loans::event::Event;
 use fen_loans::event_behaviours::EventBehaviourVersions;
 use fen_loans::money::Money;
 use fen_loans::record::Loan;
-use fen_terms::Day;
+use fen_terms::{Day, Percent};
 use std::borrow::Cow;
 
 /// The index of a loan's record. Slots are dense and in order of creation.
@@ -167,6 +167,12 @@ impl LoanRegister {
     #[inline]
     pub(crate) fn agreement(&self, slot: LoanSlot) -> &LoanAgreement {
         self.agreements.get(self.record(slot).agreement_number)
+    }
+
+    /// Gives a loan new provision rates. The caller posts the change in its position.
+    pub(crate) fn set_provision_rates(&mut self, slot: LoanSlot, rates: [Percent; 5]) {
+        let record = self.records.get_mut(to_usize(slot));
+        record.agreement_number = self.agreements.intern_with_provision_rates(record.agreement_number, rates);
     }
 
     /// Adds a record for a new loan.

@@ -308,6 +308,12 @@ impl Loans {
                 writer.u8(role.number());
                 writer.put(&product_entry.third_party_settlements[*role]);
             }
+            if product_entry.dated_version_count > 0 {
+                // No product has this id either.
+                writer.u128(0);
+                writer.u128(id.get());
+                writer.put(&product_entry.dated_version_count);
+            }
         }
         writer.bytes
     }
@@ -346,6 +352,9 @@ impl Loans {
                 let product_entry = loans.products.get_mut(&reader.get()?)?;
                 let role = *Role::ALL.get(usize::from(reader.u8()?))?;
                 product_entry.third_party_settlements[role] = reader.get()?;
+            } else if id == 0 {
+                let product_entry = loans.products.get_mut(&ProductNumber(reader.u128()?))?;
+                product_entry.dated_version_count = reader.get()?;
             } else {
                 loans.products.get_mut(&ProductNumber(id))?.unbilled_interest.posted_for_moved_loans =
                     reader.get()?;
