@@ -6,8 +6,8 @@
 //! a normal result, as everywhere: 200 with a status for each event. A request that the caller's grants do not
 //! allow returns 403, and an unauthenticated one 401. `Busy` is 503 with `Retry-After`, and a full disk is 507.
 //! `Fen-Timeout-Ms` sets the timeout. `Fen-Read: member` lets any replica serve a read, and the response then
-//! carries `Fen-Age-Ms`. `Fen-Read: snapshot` makes `lookup_accounts` show one point in time across shards.
-//! `Fen-Priority: bulk` lets cross-shard transfers wait for others, and `Fen-Fail-Fast: true` limits waiting for a lost shard.
+//! carries `Fen-Age-Ms`. `Fen-Read: per-shard` lets a read of accounts show each shard at a different instant.
+//! `Fen-Fail-Fast: true` limits waiting for a lost shard.
 //! `Fen-Allow-Future: true` permits a day-end or a first business date after today.
 //! `Fen-Numbers: text` encodes integers that can exceed 2^53 as strings.
 
@@ -257,7 +257,7 @@ async fn apply_body_limit_and_number_encoding(mut request: Request, next: Next) 
     Response::from_parts(parts, Body::from(quote_large_numbers(&text)))
 }
 
-/// Reads the timeout, read consistency and priority from the request headers.
+/// Reads the timeout and the read consistency from the request headers.
 fn call_from_headers(headers: &HeaderMap) -> CallContext {
     let text = |key: &str| headers.get(key).and_then(|value| value.to_str().ok());
     let timeout = text(TIMEOUT_METADATA_KEY).and_then(|text| text.parse().ok()).map(Duration::from_millis);

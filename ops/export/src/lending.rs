@@ -109,7 +109,7 @@ pub const LOAN_COLUMNS: [(&str, ColumnKind); 38] = [
 ];
 
 /// The columns of an instalment row.
-pub const INSTALMENT_COLUMNS: [(&str, ColumnKind); 18] = [
+pub const INSTALMENT_COLUMNS: [(&str, ColumnKind); 19] = [
     ("loan_id", ColumnKind::Text),
     ("ledger", ColumnKind::Integer),
     ("as_of", ColumnKind::Date),
@@ -128,6 +128,7 @@ pub const INSTALMENT_COLUMNS: [(&str, ColumnKind); 18] = [
     ("outstanding_interest", ColumnKind::Amount),
     ("outstanding_fees", ColumnKind::Amount),
     ("outstanding_penalties", ColumnKind::Amount),
+    ("state", ColumnKind::Text),
 ];
 
 /// The data taken from a loan's first draw.
@@ -228,6 +229,7 @@ fn instalment_row(
     for parts in [&instalment.due, &instalment.paid, &instalment.outstanding] {
         cells.extend(component_amount_cells(parts)?);
     }
+    cells.push(TableCell::Text(fen_workflows::state::instalment_state(loan, instalment).to_owned()));
     Ok(cells)
 }
 

@@ -89,6 +89,7 @@ mod huge_pages;
 mod i18n;
 mod ids;
 mod import;
+mod init;
 mod interbank;
 mod interest;
 mod interest_breakdown;
@@ -189,6 +190,7 @@ enum Command {
     Gl(gl::Arguments),
     Hold(rule::HoldArguments),
     Import(import::Arguments),
+    Init(init::Arguments),
     Interbank(interbank::InterbankArguments),
     Interest(interest::Arguments),
     Loan(loan::Arguments),
@@ -290,6 +292,7 @@ fn writes_private_files(command: &Command) -> bool {
             | Command::Gl(_)
             | Command::Hold(_)
             | Command::Import(_)
+            | Command::Init(_)
             | Command::Loan(_)
             | Command::Document(_)
             | Command::Pay(_)

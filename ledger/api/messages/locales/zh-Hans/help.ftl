@@ -1208,6 +1208,8 @@ help-fen-import = 导入银行的 CSV 文件；可以中断和重复执行，每
     .arg-endpoint = { -account-endpoint }
     .arg-certificates = { -account-certificates }
 
+help-fen-init = 建立初始银行：会计科目表、内部账户、示例产品和营业日
+
 help-fen-interbank = 与其他银行收付款
 
 help-fen-interest = 按 JSON 格式的条款和收支计算存款的利息入账
@@ -1418,8 +1420,8 @@ help-fen-loan-reprice = 对一个产品的全部存量贷款重定价：设置�
         退出码：0 已登记，1 被拒绝。
     .arg-PRODUCT = 贷款产品的编号
     .arg-reference = 浮动利率的新基准年利率（%）；各笔贷款的加点不变
-    .arg-annual-rate = 固定年利率贷款的新利率（%）
-    .arg-daily-rate = 固定日利率贷款的新利率（%）
+    .arg-annual-rate = 新的固定年利率（%）
+    .arg-daily-rate = 新的固定日利率（%）
     .arg-from = 新利率的起始日
     .arg-data = { -data }
     .arg-endpoint = { -account-endpoint }

@@ -229,8 +229,11 @@ impl<'a> CollectionsView<'a> {
     fn prepare_scan_filter(self, filter: &LoanFilter) -> ScanFilter<'_> {
         let is_selected = |team: u16| {
             let (officer, branch) = self.register.officer_and_branch(team);
-            filter.officer.as_deref().is_none_or(|wanted| wanted == officer)
-                && filter.branch.as_deref().is_none_or(|wanted| wanted == branch)
+            filter.officer.as_deref().is_none_or(|wanted| wanted.to_lowercase() == officer.to_lowercase())
+                && filter
+                    .branch
+                    .as_deref()
+                    .is_none_or(|wanted| wanted.to_lowercase() == branch.to_lowercase())
         };
         let has_team_filter = filter.officer.is_some() || filter.branch.is_some();
         ScanFilter {
