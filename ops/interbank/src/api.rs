@@ -7,10 +7,11 @@ mod metrics;
 mod pages;
 mod payments;
 
-use crate::cards::{ApiRequest, CardService};
+use crate::cards::CardService;
 use crate::config::{ApiRole, ApiUser};
 use crate::engine::PaymentEngine;
 use crate::error::InterbankError;
+use crate::request::ApiRequest;
 use auth::ApiCaller;
 use axum::Router;
 use axum::body::Body;
@@ -181,8 +182,8 @@ impl InterbankApi {
                     services.engine.screening.as_ref().map(|screening| screening.handle_request(&request)),
                 )
             };
-            let missing = || InterbankError::NotFound(format!("the configuration has no table [{table}]"));
-            result.ok_or_else(missing)?.ok_or_else(route_not_found_error)
+            result
+                .ok_or_else(|| InterbankError::NotFound(format!("the configuration has no table [{table}]")))
         });
         let (status, value) = task.await.map_err(|error| InterbankError::unavailable("request", error))??;
         Ok(json_response(status, &value))

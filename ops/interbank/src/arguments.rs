@@ -18,9 +18,9 @@ Exit codes: 0 done, 1 rejected, 2 invalid arguments, 3 the service or the ledger
 pub(crate) struct InterbankArguments {
     #[command(subcommand)]
     pub(crate) task: Option<InterbankSubcommand>,
-    /// The configuration.
-    #[arg(long, global = true, value_name = "FILE", default_value = "/etc/fen/interbank.toml")]
-    pub(crate) config: PathBuf,
+    /// The configuration. The default is the variable `FEN_INTERBANK_CONFIG`, or else /etc/fen/interbank.toml.
+    #[arg(long, global = true, value_name = "FILE")]
+    pub(crate) config: Option<PathBuf>,
 }
 
 #[derive(Subcommand, Debug)]

@@ -9,12 +9,11 @@
 //!
 //! **Invariants.** All state is in the ledger. A message has at most one step, which is posted atomically with its
 //! transfers, so it takes effect once, whichever instances receive it and wherever they stop. The settlement account is
-//! credited with every capture and debited with every refund, in full.
+//! credited with every capture and debited with every refund, in full, and a reversal of either undoes that.
 //!
 //! **Not implemented.** ISO 8583, currency conversion, partial approvals, fees and chargebacks.
 
-mod api;
-pub mod arguments;
+pub(crate) mod arguments;
 mod config;
 mod history;
 mod message;
@@ -28,26 +27,27 @@ mod tests;
 mod token;
 mod transaction;
 
-pub use api::{ApiError, ApiRequest};
-pub use config::CardsConfig;
+pub(crate) use config::CardsConfig;
 
 use crate::record_log::RecordLogLedger;
+use crate::request::{ApiError, ApiRequest, check_identifier};
 use arguments::CardCommand;
 use config::ProgrammeId;
 use fen_book::AccountId;
 use fen_connection::Connection;
+use fen_payments::values::format_decimal;
 use fen_terms::Currency;
 use history::CardTransactionHistory;
-use message::{CardMessageRequest, format_amount};
+use message::CardMessageRequest;
 use registry::{BankCardAccounts, CardRegistry, CardState};
 use serde::Deserialize;
 use serde_json::{Value, json};
 use std::sync::Arc;
-use token::{CardToken, check_identifier, looks_like_card_number};
+use token::{CardToken, looks_like_card_number};
 use transaction::{CardStep, CardTransaction};
 
 /// The card API. Any number of instances can serve the same cards.
-pub struct CardService {
+pub(crate) struct CardService {
     config: CardsConfig,
     registry: CardRegistry,
 }
@@ -66,7 +66,7 @@ fn parse_body<T: serde::de::DeserializeOwned>(request: &ApiRequest<'_>) -> Resul
         // The second test does not depend on how the parser quotes a value.
         let message = error.to_string();
         if message.split(['`', '"']).any(looks_like_card_number) || looks_like_card_number(&message) {
-            ApiError::Invalid("the body is invalid, and seems to contain a card number".to_owned())
+            ApiError::CardNumber
         } else {
             error
         }
@@ -74,13 +74,14 @@ fn parse_body<T: serde::de::DeserializeOwned>(request: &ApiRequest<'_>) -> Resul
 }
 
 fn transaction_totals_json(state: &CardTransaction, currency: Currency) -> Value {
-    let amount = |amount| format_amount(amount, currency);
+    let amount = |amount| format_decimal(amount, currency.decimals());
     json!({
         "closed": state.is_closed,
         "currency": currency.code(),
         "approved": amount(state.approved_amount),
         "reserved": amount(state.reserved_amount),
         "captured": amount(state.captured_amount),
+        "capture_reversed": amount(state.capture_reversed_amount),
         "refunded": amount(state.refunded_amount),
         "refund_reversed": amount(state.refund_reversed_amount),
         "suspense_debits": amount(state.suspense_debits),
@@ -94,7 +95,7 @@ fn card_step_json(step: &CardStep, currency: Currency) -> Value {
         None if step.message.kind.is_declinable() => "approved",
         None => "accepted",
     };
-    let amount = format_amount(step.message.amount, currency);
+    let amount = format_decimal(step.message.amount, currency.decimals());
     json!({"type": step.message.kind, "amount": amount, "result": result, "reason": step.decline_reason})
 }
 
@@ -104,14 +105,14 @@ impl CardService {
         Self { config: config.clone(), registry: CardRegistry::new(ledger) }
     }
 
-    /// Serves a request, and returns the HTTP status and body. Returns `None` if the path is not under `/v1/cards`.
-    pub fn handle_request(&self, request: &ApiRequest<'_>) -> Option<(u16, Value)> {
-        let segments = request.path_segments();
-        let route = segments.strip_prefix(&["v1", "cards"])?;
-        Some(self.route_request(request, route).map_or_else(|error| error.to_response(), |body| (200, body)))
+    /// Serves a request for a path under `/v1/cards`, and returns the HTTP status and body.
+    pub(crate) fn handle_request(&self, request: &ApiRequest<'_>) -> (u16, Value) {
+        self.route_request(request).map_or_else(|error| error.to_response(), |body| (200, body))
     }
 
-    fn route_request(&self, request: &ApiRequest<'_>, route: &[&str]) -> Result<Value, ApiError> {
+    fn route_request(&self, request: &ApiRequest<'_>) -> Result<Value, ApiError> {
+        let segments = request.path_segments();
+        let route = segments.strip_prefix(&["v1", "cards"]).ok_or(ApiError::NotFound("route"))?;
         let card = match (request.method, route) {
             ("POST", ["messages"]) => return self.execute(&parse_body(request)?),
             ("GET", [card, "transactions", id]) => {
@@ -121,7 +122,7 @@ impl CardService {
             ("GET", [card]) => self.registry.load(CardToken::parse(card)?)?,
             ("POST", [card, "block"]) => self.registry.set_blocked(CardToken::parse(card)?, true)?,
             ("POST", [card, "unblock"]) => self.registry.set_blocked(CardToken::parse(card)?, false)?,
-            _ => return Err(ApiError::NotFound("no such route".to_owned())),
+            _ => return Err(ApiError::NotFound("route")),
         };
         let accounts = BankCardAccounts::for_currency(card.currency);
         let programme = (card.programme != ProgrammeId::default())
@@ -141,18 +142,18 @@ impl CardService {
         let account: AccountId = request
             .account
             .parse()
-            .map_err(|_| ApiError::Invalid("account must be an account id".to_owned()))?;
+            .map_err(|_| ApiError::InvalidField { field: "account", rule: "must be an account id" })?;
         let programme = request.programme.as_deref().map(ProgrammeId::from_name);
         if programme.is_some_and(|programme| self.config.programme_name(programme).is_none()) {
-            return Err(ApiError::Invalid("the programme is not configured".to_owned()));
+            return Err(ApiError::InvalidField { field: "programme", rule: "is not configured" });
         }
         self.registry.register_card(token, account, programme.unwrap_or_default())
     }
 
     fn execute(&self, request: &CardMessageRequest) -> Result<Value, ApiError> {
-        let card = self.registry.load(request.parse_card_token()?)?;
+        let card = self.registry.load(CardToken::parse(&request.card)?)?;
         let message = request.validate(card.currency)?;
-        let mut history = CardTransactionHistory::load(&*self.registry.ledger, card, request.transaction())?;
+        let mut history = CardTransactionHistory::load(&*self.registry.ledger, card, &request.transaction)?;
         let ((step, state), is_duplicate) = history.execute(message, &self.config)?;
         let mut response = card_step_json(&step, card.currency);
         response["duplicate"] = is_duplicate.into();
@@ -164,7 +165,7 @@ impl CardService {
         let card = self.registry.load(token)?;
         let history = CardTransactionHistory::load(&*self.registry.ledger, card, id)?;
         if history.entries.is_empty() {
-            return Err(ApiError::NotFound("the card has no such transaction".to_owned()));
+            return Err(ApiError::NotFound("transaction"));
         }
         let mut state = history.current_state();
         if state.reserved_amount > 0 {
@@ -185,7 +186,7 @@ impl CardService {
 }
 
 /// Returns the method, path and body of the request for a command. A card number is rejected before it is sent.
-pub fn http_request_for_card_command(
+pub(crate) fn http_request_for_card_command(
     command: &CardCommand,
 ) -> Result<(&'static str, String, Vec<u8>), ApiError> {
     let (CardCommand::Issue { card, .. }

@@ -78,7 +78,12 @@ async fn run(program: &FenInterbank) -> Result<(Vec<u8>, u8), InterbankError> {
     if let Some(InterbankSubcommand::User { name, role, out }) = &program.arguments.task {
         return Ok((create_user(name, role, out, program.json)?.into_bytes(), 0));
     }
-    let config = InterbankConfig::read(&program.arguments.config)?;
+    let file = program
+        .arguments
+        .config
+        .clone()
+        .or_else(|| std::env::var_os("FEN_INTERBANK_CONFIG").map(PathBuf::from));
+    let config = InterbankConfig::read(file.as_deref().unwrap_or(Path::new("/etc/fen/interbank.toml")))?;
     let Some(task) = &program.arguments.task else {
         return service::run(config).await.map(|()| (Vec::new(), 0));
     };

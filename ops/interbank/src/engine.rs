@@ -267,19 +267,17 @@ impl PaymentEngine {
     }
 
     async fn save(&self, edit: &mut PaymentEdit<'_>) -> Result<(), InterbankError> {
+        self.stage_posting_status(edit);
         let (payment, mut staged) = (&edit.payment, std::mem::take(&mut edit.staged_changes));
         staged.writes.push(encode(payment)?);
-        match (
-            lock_ignoring_poison(&self.tracker).contains(payment.id),
-            WorkList::is_on_any_work_list(payment),
-        ) {
-            (false, true) => {
-                staged
-                    .writes
-                    .push(StoreTable::TrackedPaymentIds.build_put(&payment.id.to_bytes(), Vec::new()));
-            }
-            (true, false) => staged.writes.push(StoreTable::TrackedPaymentIds.delete(&payment.id.to_bytes())),
-            (true, true) | (false, false) => {}
+        let (table, key) = (StoreTable::TrackedPaymentIds, payment.id.to_bytes());
+        let is_tracked = WorkList::is_on_any_work_list(payment);
+        if lock_ignoring_poison(&self.tracker).contains(payment.id) != is_tracked {
+            staged.writes.push(if is_tracked {
+                table.build_put(&key, Vec::new())
+            } else {
+                table.delete(&key)
+            });
         }
         self.flush(staged).await?;
         self.update_payment_tracker(payment);
@@ -330,16 +328,10 @@ impl PaymentEngine {
     fn stage_outgoing_message(
         &self,
         staged: &mut StagedChanges,
-        id: String,
-        body: iso::IsoMessageBody,
+        message: &iso::IsoMessage,
     ) -> Result<String, InterbankError> {
-        let PaymentRules { scheme_profile, own_bank_id, clearing_house_id, .. } = &*self.rules;
-        let (from, to) =
-            (scheme_profile.agent_from_id(own_bank_id), scheme_profile.agent_from_id(clearing_house_id));
-        let message =
-            iso::Message { id, created_at: crate::payment::timestamp_from_ms(now_ms()), from, to, body };
-        let bytes =
-            scheme_profile.write(&message).map_err(|error| InterbankError::Invalid(error.to_string()))?;
+        let bytes = self.rules.scheme_profile.write(message);
+        let bytes = bytes.map_err(|error| InterbankError::Invalid(error.to_string()))?;
         let hash = ids::sha256_hex(&bytes);
         staged.writes.push(StoreTable::Messages.build_put(hash.as_bytes(), bytes.clone()));
         staged.writes.push(StoreTable::Outbox.build_put(hash.as_bytes(), Vec::new()));
@@ -388,6 +380,9 @@ impl PaymentEngine {
                 self.position_limit.finish(payment.id, event != PaymentEvent::ActionRejected);
             }
             compose::record_posting_result(payment, posting, (event, reason));
+            if posting == PaymentPosting::Reserve {
+                self.assign_message_id(edit);
+            }
             if let Some(credit) = recorded_credit {
                 return self.resume_recorded_credit(edit, credit).await;
             }
@@ -440,15 +435,13 @@ impl PaymentEngine {
     /// Checks the parties against the sanctions lists: `Done` is clear, `Hold` a review, `Refused` a block.
     fn screen_parties(&self, payment: &PaymentRecord) -> Result<PostingResult, InterbankError> {
         let Some(screening) = &self.screening else { return Ok((PaymentEvent::ActionSucceeded, None)) };
-        let terms = &payment.terms;
-        let other = if payment.kind.is_outgoing() { &terms.creditor } else { &terms.debtor };
         let account = AccountId::new(payment.account);
         let is_customer = !account.is_zero() && account != self.rules.accounts.suspense;
         let parties = PaymentParties {
             payment_id: &payment.id.to_string(),
-            names: &terms.party_names(),
+            names: &payment.party_names(),
             customer_account: is_customer.then_some(account),
-            counterparty_account: &other.account,
+            counterparty_account: &payment.counterparty().account,
             always_screens_names: !is_customer
                 || self.rules.scheme_profile.screening == scheme::Screening::Payments,
         };

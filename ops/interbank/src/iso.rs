@@ -8,8 +8,11 @@
 //! | pacs.028 | status request | `StatusRequests` |
 //! | camt.056 | recall | `Recalls` |
 //! | camt.029 | response to a recall | `RecallResolutions` |
-//! | camt.053, camt.054 | statement, debit or credit notification | `Statements`, `Notifications` |
+//! | camt.052, camt.053 | activity report, statement (read only) | `Statements` |
+//! | camt.054 | debit or credit notification (read only) | `Notifications` |
 //! | admi.002 | rejection of an unreadable message | `Rejection` |
+//! | admi.004 | broadcast (read only) | `Broadcast` |
+//! | admi.007 | receipt acknowledgement | `Receipt` |
 //!
 //! **Invariants.** Amounts are exact integers of minor units and are never rounded. Every identifier that
 //! [`read()`] returns can be quoted in a response. [`write()`] returns a schema-valid document or an error.
@@ -29,21 +32,14 @@ mod write;
 mod writer;
 
 pub use error::{ReadError, ReadErrorKind, WriteError};
+pub(crate) use fields::NOT_PROVIDED;
 pub use message::{
     CreditTransfer, IsoMessage, IsoMessageBody, IsoMessageKind, MessageRejection, OriginalReference,
-    PaymentReturn, RecallOutcome, RecallRequest, RecallResolution, SettlementEntry, SettlementStatement,
-    StatementBalance, StatusCode, StatusRequest, TransactionStatus,
+    PaymentReturn, RecallOutcome, RecallRequest, RecallResolution, Receipt, SettlementEntry,
+    SettlementStatement, StatementBalance, StatusCode, StatusRequest, TransactionStatus,
 };
-pub(crate) use read::read_supported_message;
 pub use read::{IsoLimits, read};
 pub use reason::Reason;
 pub use values::{AccountNumber, AddressPart, Agent, CurrencyAmount, Party, currency_decimals};
 pub(crate) use values::{is_bic, is_iban, is_uetr, is_valid_xml_text};
-pub use write::{WireFormat, write};
-
-// Short names, for use as `iso::Transfer`.
-pub use {
-    AccountNumber as Account, CreditTransfer as Transfer, CurrencyAmount as Money, IsoLimits as Limits,
-    IsoMessage as Message, IsoMessageKind as Kind, MessageRejection as Rejection, SettlementEntry as Entry,
-    SettlementStatement as Statement, TransactionStatus as Status,
-};
+pub use write::{Guideline, WireFormat, write};

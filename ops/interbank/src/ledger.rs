@@ -222,6 +222,9 @@ impl SchemeLedger {
             let outcomes = self.client.create_transfers(&[self.build_transfer(payment, posting)]).await?;
             let outcome =
                 outcomes.first().ok_or_else(|| InterbankError::unavailable("ledger", "no result"))?;
+            if posting == P::Reserve && payment.kind.is_outgoing() && outcome.timestamp != Timestamp::ZERO {
+                payment.created_ms = i64::try_from(outcome.timestamp.get() / 1_000_000).unwrap_or(i64::MAX);
+            }
             if outcome.status != S::IdAlreadyFailed
                 || !payment.follow_up.consumed_ids.try_advance_transfer_id(posting)
             {

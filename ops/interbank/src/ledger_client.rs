@@ -23,6 +23,7 @@ pub(crate) trait LedgerClient: Send + Sync {
         &'a self,
         transfers: &'a [Transfer],
     ) -> LedgerCallFuture<'a, Vec<TimestampedStatus<CreateTransferStatus>>>;
+    /// Reads each shard separately, because no caller compares two accounts.
     fn lookup_accounts<'a>(&'a self, ids: &'a [AccountId]) -> LedgerCallFuture<'a, Vec<Option<Account>>>;
     fn lookup_transfers<'a>(&'a self, ids: &'a [TransferId]) -> LedgerCallFuture<'a, Vec<Option<Transfer>>>;
     fn account_transfers<'a>(&'a self, filter: &'a AccountFilter) -> LedgerCallFuture<'a, Vec<Transfer>>;
@@ -49,7 +50,7 @@ impl LedgerClient for Client {
     }
 
     fn lookup_accounts<'a>(&'a self, ids: &'a [AccountId]) -> LedgerCallFuture<'a, Vec<Option<Account>>> {
-        Box::pin(Self::lookup_accounts(self, ids))
+        Box::pin(self.lookup_accounts_per_shard(ids))
     }
 
     fn lookup_transfers<'a>(&'a self, ids: &'a [TransferId]) -> LedgerCallFuture<'a, Vec<Option<Transfer>>> {

@@ -10,14 +10,14 @@
 //! | [`iso`], [`scheme`] | ISO 20022 messages; the rules of a scheme |
 //! | `transport`, `http` | directories and HTTPS |
 //! | `api`, `cli`, `service` | the JSON API and the pages; the command line; startup and takeover |
-//! | [`screening`], [`cards`] | sanctions screening and Verification of Payee; card authorisations |
+//! | `screening`, `cards`, `request` | sanctions screening and Verification of Payee; card authorisations; their requests and errors |
 //!
 //! **Invariant.** Each step is durable before its effects, and each effect is idempotent, so the program can be
 //! killed at any point.
 
 mod api;
 mod arguments;
-pub mod cards;
+mod cards;
 mod cipher;
 mod cli;
 mod config;
@@ -36,8 +36,9 @@ mod payment_file;
 mod position;
 mod private_files;
 mod record_log;
+mod request;
 pub mod scheme;
-pub mod screening;
+mod screening;
 mod service;
 mod store;
 mod tracker;

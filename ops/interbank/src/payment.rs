@@ -45,10 +45,10 @@ impl PaymentKind {
     }
 
     /// Returns the type of the message that carries such a payment.
-    pub(crate) const fn message_kind(self) -> iso::Kind {
+    pub(crate) const fn message_kind(self) -> iso::IsoMessageKind {
         match self {
-            Self::Outgoing | Self::Incoming => iso::Kind::Transfer,
-            Self::OutgoingReturn | Self::IncomingReturn => iso::Kind::Return,
+            Self::Outgoing | Self::Incoming => iso::IsoMessageKind::Transfer,
+            Self::OutgoingReturn | Self::IncomingReturn => iso::IsoMessageKind::Return,
         }
     }
 }
@@ -124,7 +124,6 @@ pub(crate) struct PaymentRecall {
     pub(crate) rejection_reason_code: Option<String>,
     #[serde(rename = "answer_by")]
     pub(crate) response_deadline: String,
-    pub(crate) requested_ms: i64,
 }
 
 /// A clerk's proposed outcome for a payment in doubt, without a message from the clearing house. A second clerk must
@@ -209,6 +208,8 @@ pub(crate) struct MessageReferences {
     pub(crate) instruction_id: Option<String>,
     pub(crate) uetr: Option<String>,
     pub(crate) settlement_date: Option<String>,
+    /// For a received payment or return: when the other bank accepted it, or else created its message.
+    pub(crate) original_ms: Option<i64>,
 }
 
 /// A payment's events other than its settlement. Empty for most payments.
@@ -236,6 +237,10 @@ pub(crate) struct PaymentFollowUp {
     pub(crate) proposed_outcome: Option<ProposedInDoubtOutcome>,
     /// Whether money in suspense waits only for screening, and then goes to the payment's account.
     pub(crate) awaits_screening: bool,
+    /// For a payment that was accepted without posting: the latest status that the other bank has been sent.
+    pub(crate) reported_status: Option<String>,
+    /// For an incoming return: the names in its message, which may differ from those of the returned payment.
+    pub(crate) quoted_names: Vec<String>,
     /// The ids of messages that were rejected as duplicates. A status for such a message does not apply to this
     /// payment.
     #[serde(rename = "duplicates")]
@@ -270,6 +275,7 @@ pub(crate) struct PaymentRecord {
     pub(crate) order_id: Option<String>,
     pub(crate) ordered_by: Option<String>,
     pub(crate) reason: Option<PaymentReason>,
+    /// For an outgoing payment that has been reserved, the ledger's time of that, which outlasts the journal.
     pub(crate) created_ms: i64,
     /// When the payment was sent or answered. The scheme's clock starts here.
     pub(crate) sent_ms: i64,
@@ -349,8 +355,21 @@ impl PaymentRecord {
         self.follow_up.original_payment_id.into_iter().chain([self.id]).map(PaymentId::get).collect()
     }
 
-    pub(crate) fn currency_amount(&self) -> iso::Money {
-        iso::Money { minor: self.terms.amount, currency: self.terms.currency.clone() }
+    /// Returns the party at the other bank.
+    pub(crate) const fn counterparty(&self) -> &PaymentParty {
+        if self.kind.is_outgoing() { &self.terms.creditor } else { &self.terms.debtor }
+    }
+
+    /// Returns the names to screen.
+    pub(crate) fn party_names(&self) -> Vec<&str> {
+        let own = self.terms.party_names();
+        let quoted =
+            self.follow_up.quoted_names.iter().map(String::as_str).filter(|name| !own.contains(name));
+        own.iter().copied().chain(quoted).collect()
+    }
+
+    pub(crate) fn currency_amount(&self) -> iso::CurrencyAmount {
+        iso::CurrencyAmount { minor: self.terms.amount, currency: self.terms.currency.clone() }
     }
 
     /// Returns the payment's effect on the settlement position.

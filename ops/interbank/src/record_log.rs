@@ -166,7 +166,7 @@ impl RecordLog {
                 }
                 Some((0, Status::IdAlreadyFailed, _)) => {
                     let accounts =
-                        ledger.accounts(vec![record.debit_account_id, record.credit_account_id])?;
+                        ledger.accounts_per_shard(&[record.debit_account_id, record.credit_account_id])?;
                     if accounts
                         .iter()
                         .any(|found| found.is_none_or(|account| account.flags.contains(AccountFlags::CLOSED)))
@@ -174,7 +174,7 @@ impl RecordLog {
                         return Err(rejected(&"one of them is closed or missing"));
                     }
                 }
-                Some((0, status, _)) if is_duplicate_id_status(status) => {
+                Some((0, status, _)) if status.means_id_is_used() => {
                     return Ok(AppendOutcome::PositionTaken);
                 }
                 Some((0, status, _)) => return Err(rejected(&status)),
@@ -186,23 +186,4 @@ impl RecordLog {
         }
         Err(rejected(&"too many earlier records were rejected"))
     }
-}
-
-/// Returns whether a status reports that a transfer with the same id exists.
-fn is_duplicate_id_status(status: Status) -> bool {
-    matches!(
-        status,
-        Status::Exists
-            | Status::ExistsWithDifferentFlags
-            | Status::ExistsWithDifferentPendingId
-            | Status::ExistsWithDifferentTimeout
-            | Status::ExistsWithDifferentDebitAccountId
-            | Status::ExistsWithDifferentCreditAccountId
-            | Status::ExistsWithDifferentAmount
-            | Status::ExistsWithDifferentUserData128
-            | Status::ExistsWithDifferentUserData64
-            | Status::ExistsWithDifferentUserData32
-            | Status::ExistsWithDifferentLedger
-            | Status::ExistsWithDifferentCode
-    )
 }

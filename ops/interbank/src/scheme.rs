@@ -1,5 +1,5 @@
-//! Scheme profiles: the currency, message versions, timeouts, settlement cycles and recall periods of a payment
-//! scheme, read from a TOML file. The built-in profiles are the files in `profiles/`.
+//! Scheme profiles: the currency, message versions, timeouts, settlement cycles, recall periods, reasons and
+//! follow-ups of a payment scheme, read from a TOML file. The built-in profiles are the files in `profiles/`.
 //!
 //! A profile covers the rules that decide whether and when money moves. It is not a scheme's full usage
 //! guideline, and no profile has been certified by a scheme.
@@ -13,11 +13,9 @@ mod timing;
 pub use calendar::SchemeCalendar;
 pub use error::ScheduleError;
 pub use file::ProfileError;
+pub(crate) use profile::is_allowed_reason;
 pub use profile::{
-    AccountFormat, AgentFormat, RejectionFormat, ReturnSettlement, SchemeProfile, SchemeStatusCodes,
-    Screening, SettlementOutcome, UniqueKey,
+    AccountFormat, AgentFormat, FollowUps, RejectionFormat, ReturnSettlement, SchemeProfile, SchemeReasons,
+    SchemeStatusCodes, Screening, SettlementOutcome, UniqueKey,
 };
 pub use timing::{CycleSchedule, RecallPeriod, RecallRules, SchemeTimeouts, SettlementCycle};
-
-// Short names, for use as `scheme::Outcome`.
-pub use {SchemeTimeouts as Clock, SettlementOutcome as Outcome};

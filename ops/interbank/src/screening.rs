@@ -14,18 +14,19 @@
 //! within the ledger.
 
 mod alerts;
-pub mod arguments;
+pub(crate) mod arguments;
 mod cases;
 mod lists;
 mod routes;
 #[cfg(test)]
 mod tests;
 
-pub use crate::cards::{ApiError, ApiRequest};
-pub use routes::{ScreeningRequestError, build_screening_request};
+pub(crate) use routes::build_screening_request;
 
 use crate::cipher::StateCipher;
 use crate::record_log::account_customer_number;
+use crate::request::ApiError;
+use crate::store::lock_ignoring_poison;
 use alerts::{AlertSubject, CustomerAlerts, alert_unless_clear, screen_customers};
 use cases::{Alert, CaseStore, ScreeningCase};
 use fen_book::AccountId;
@@ -37,9 +38,8 @@ use lists::{LoadedSanctionsLists, SanctionsListChange, SanctionsListRegistry};
 use serde::Deserialize;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
-use std::fmt::Display;
 use std::path::Path;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex};
 
 const DAY_SECONDS: i64 = 24 * 3_600;
 /// Published lists change every few days, and an old one clears everyone who has been listed since.
@@ -50,7 +50,7 @@ const RETRY_DELAY_SECONDS: i64 = 30;
 /// The `[screening]` table of the configuration.
 #[derive(Clone, Default, Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub struct ScreeningConfig {
+pub(crate) struct ScreeningConfig {
     /// The names of the lists without which no payment is clear.
     #[serde(default)]
     required_lists: Vec<String>,
@@ -59,40 +59,40 @@ pub struct ScreeningConfig {
 }
 
 /// Maps an IBAN or another account number to an account id.
-pub type AccountResolver = Box<dyn Fn(&str) -> Option<AccountId> + Send + Sync>;
+pub(crate) type AccountResolver = Box<dyn Fn(&str) -> Option<AccountId> + Send + Sync>;
 
 /// The bank whose payments and customers are screened.
-pub struct ScreenedBank {
+pub(crate) struct ScreenedBank {
     /// The ledger.
-    pub ledger: Arc<dyn Connection>,
+    pub(crate) ledger: Arc<dyn Connection>,
     /// The customers' names.
-    pub customers: Arc<dyn CustomerFile>,
+    pub(crate) customers: Arc<dyn CustomerFile>,
     /// Two open accounts of the bank. Lists are registered as transfers of zero between them.
-    pub list_registry_accounts: [AccountId; 2],
+    pub(crate) list_registry_accounts: [AccountId; 2],
     /// The bank's rule for account numbers.
-    pub account_resolver: AccountResolver,
+    pub(crate) account_resolver: AccountResolver,
 }
 
 /// The parties to a payment.
 #[derive(Clone, Copy, Debug)]
-pub struct PaymentParties<'a> {
+pub(crate) struct PaymentParties<'a> {
     /// The payment's id.
-    pub payment_id: &'a str,
+    pub(crate) payment_id: &'a str,
     /// The names of the debtor, the creditor and any ultimate parties.
-    pub names: &'a [&'a str],
+    pub(crate) names: &'a [&'a str],
     /// The account of the bank's own customer, if it is known.
-    pub customer_account: Option<AccountId>,
+    pub(crate) customer_account: Option<AccountId>,
     /// The other side's account number, or an empty string. A decision also applies to the customer's later payments
     /// with the same number and name.
-    pub counterparty_account: &'a str,
+    pub(crate) counterparty_account: &'a str,
     /// Whether the scheme screens each payment. If not, the names are screened only if the customer's own screening is
     /// not up to date.
-    pub always_screens_names: bool,
+    pub(crate) always_screens_names: bool,
 }
 
 /// The result of screening a payment, from the least to the most severe.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug)]
-pub enum ScreeningVerdict {
+pub(crate) enum ScreeningVerdict {
     /// The payment may proceed.
     Clear,
     /// The payment must wait for a decision.
@@ -128,17 +128,6 @@ struct CompletedRescreening {
     alert_count: usize,
 }
 
-/// The reason why payments cannot be screened.
-#[derive(Debug, thiserror::Error)]
-enum SanctionsListsError {
-    #[error(transparent)]
-    Load(Arc<ApiError>),
-    #[error("the required list {name} is not registered")]
-    Missing { name: String },
-    #[error("the list {name} was registered more than {days} days ago")]
-    Expired { name: String, days: u16 },
-}
-
 struct ScreeningState {
     /// The lists in force, or the reason why there are none.
     sanctions_lists: Result<Arc<LoadedSanctionsLists>, Arc<ApiError>>,
@@ -160,7 +149,7 @@ impl ScreeningState {
 }
 
 /// The screening service.
-pub struct ScreeningService {
+pub(crate) struct ScreeningService {
     config: ScreeningConfig,
     bank: ScreenedBank,
     /// Locked while the lists change. Always locked before `state`.
@@ -169,16 +158,12 @@ pub struct ScreeningService {
     cases: Mutex<CaseStore>,
 }
 
-fn lock_ignoring_poison<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
-}
-
 fn now_rfc3339() -> String {
     format!("{:.0}", Timestamp::now())
 }
 
-fn storage_error(path: &Path, error: &dyn Display) -> ApiError {
-    ApiError::Unavailable(format!("{}: {error}", path.display()))
+fn storage_error(path: &Path, source: std::io::Error) -> ApiError {
+    ApiError::File { path: path.to_owned(), source }
 }
 
 /// Returns whether an alert repeats a case on the customer's own name.
@@ -220,25 +205,25 @@ impl ScreeningService {
         &self,
         state: &ScreeningState,
         now: Timestamp,
-    ) -> Result<Arc<LoadedSanctionsLists>, SanctionsListsError> {
-        let lists = state.sanctions_lists.clone().map_err(SanctionsListsError::Load)?;
+    ) -> Result<Arc<LoadedSanctionsLists>, ApiError> {
+        let lists = state.sanctions_lists.clone().map_err(ApiError::ListsNotLoaded)?;
         let registered = &lists.manifest.lists;
         if let Some(name) = self.config.required_lists.iter().find(|name| !registered.contains_key(*name)) {
-            return Err(SanctionsListsError::Missing { name: name.clone() });
+            return Err(ApiError::ListMissing(name.clone()));
         }
         let days = self.config.list_age_days_max.unwrap_or(LIST_AGE_DAYS_MAX_DEFAULT);
         let is_recent = |at: Timestamp| now.as_second() - at.as_second() <= i64::from(days) * DAY_SECONDS;
         if let Some((name, _)) =
             registered.iter().find(|(_, list)| !list.registered_at.parse().is_ok_and(is_recent))
         {
-            return Err(SanctionsListsError::Expired { name: name.clone(), days });
+            return Err(ApiError::ListExpired { name: name.clone(), days });
         }
         Ok(lists)
     }
 
     /// Screens a payment, and opens a case for each name that is not clear. It can be called again to learn whether the
     /// cases have been decided.
-    pub fn screen_payment(&self, parties: &PaymentParties<'_>) -> Result<ScreeningVerdict, ApiError> {
+    pub(crate) fn screen_payment(&self, parties: &PaymentParties<'_>) -> Result<ScreeningVerdict, ApiError> {
         self.screen_payment_at(parties, Timestamp::now())
     }
 
@@ -299,7 +284,10 @@ impl ScreeningService {
             &SanctionsListChange { list_name, file_contents, caller, may_reset_manifest },
         );
         // After any other error, the ledger may still have recorded the change, so reload the lists.
-        if !matches!(changed, Err(ApiError::Invalid(_) | ApiError::NotFound(_) | ApiError::Conflict(_))) {
+        if !matches!(
+            changed,
+            Err(ApiError::InvalidList(_) | ApiError::NotFound(_) | ApiError::ManifestLost(_))
+        ) {
             self.reload_lists(&registry);
         }
         changed
@@ -315,7 +303,7 @@ impl ScreeningService {
 
     /// Does the background work: rescreens all customers after a start, after a change of the lists, and daily. Call it
     /// about once a second from one thread. It blocks while it rescreens.
-    pub fn rescreen_if_due(&self) -> Result<(), ApiError> {
+    pub(crate) fn rescreen_if_due(&self) -> Result<(), ApiError> {
         self.rescreen_if_due_at(Timestamp::now())
     }
 
@@ -350,7 +338,7 @@ impl ScreeningService {
     }
 
     /// Returns the lists in force, the last rescreening, and the number of cases that wait for a decision.
-    pub fn status_json(&self) -> Value {
+    pub(crate) fn status_json(&self) -> Value {
         let cases = lock_ignoring_poison(&self.cases);
         let open_cases =
             cases.all().filter(|case| matches!(cases.case_status(case), "open" | "proposed")).count();

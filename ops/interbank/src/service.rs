@@ -1,5 +1,5 @@
 //! Starts the service: waits until no other instance holds the state directory, resumes its work, and runs until
-//! a signal. Stopping is never graceful, because a kill at any point must be safe anyway.
+//! a signal. Stopping waits for no payment, because a kill at any point must be safe anyway.
 
 use crate::api::{ActiveServices, InterbankApi};
 use crate::cards::CardService;
@@ -43,27 +43,30 @@ fn connect(config: &InterbankConfig) -> Result<Client, InterbankError> {
 pub(crate) async fn run(config: InterbankConfig) -> Result<(), InterbankError> {
     let (mut terminated, mut interrupted) =
         (signal(SignalKind::terminate())?, signal(SignalKind::interrupt())?);
+    let api = Arc::new(InterbankApi { users: config.users.clone(), active_services: OnceLock::new() });
     tokio::select! {
-        result = Box::pin(serve(config)) => result,
-        _signal = terminated.recv() => Ok(()),
-        _signal = interrupted.recv() => Ok(()),
+        result = Box::pin(serve(&config, &api)) => return result,
+        _signal = terminated.recv() => {}
+        _signal = interrupted.recv() => {}
     }
+    let closed =
+        api.active_services.get().map(|active| active.engine.store.close_index(&config.state_directory));
+    Ok(closed.unwrap_or(Ok(()))?)
 }
 
-async fn serve(config: InterbankConfig) -> Result<(), InterbankError> {
+async fn serve(config: &InterbankConfig, api: &Arc<InterbankApi>) -> Result<(), InterbankError> {
     let (rules, transport) =
         (Arc::new(config.load_payment_rules()?), SchemeTransport::new(&config.transport)?);
-    let client = connect(&config)?;
+    let client = connect(config)?;
     let network = Arc::new(ClusterConnection::from_client(Handle::current(), client.clone()));
     let cards = config.cards.as_ref().map(|cards| CardService::new(cards, network.clone()));
-    let api = Arc::new(InterbankApi { users: config.users.clone(), active_services: OnceLock::new() });
     let tls = config
         .tls
         .as_ref()
         .map(|tls| TlsListener::new(TlsIdentity { certificate: &tls.certificate, key: &tls.key }, None));
     http::serve(config.listen, tls.transpose()?, api.clone().into_router()).await?;
 
-    let store = wait_for_store_lock(&config).await?;
+    let store = wait_for_store_lock(config).await?;
     check_settings_unchanged(&store, &rules).await?;
     let ledger =
         SchemeLedger::new(Box::new(client), LedgerCode::new(rules.currency.number()), rules.accounts);
@@ -74,7 +77,7 @@ async fn serve(config: InterbankConfig) -> Result<(), InterbankError> {
         tracing::warn!(%error, "waiting for the ledger");
         tokio::time::sleep(HOUSEKEEPING_INTERVAL).await;
     }
-    let screening = start_screening(&config, &rules, network, store.cipher()).await?;
+    let screening = start_screening(config, &rules, network, store.cipher()).await?;
     let (engine, outbox) = PaymentEngine::start(rules, store, ledger, screening).await?;
     transport.start(engine.clone(), outbox).await?;
     tokio::spawn(engine.clone().run_timers());

@@ -1,13 +1,14 @@
 //! The state directory: a key-value store for messages and payments.
 //!
 //! `journal` holds the data, with [encrypted](crate::cipher) values. Keys are only ids and hashes. `index` maps each
-//! key to the location of its latest value, and is rebuilt from the journal if it is missing. Recent changes are looked
-//! up in memory until a background thread has moved them to the index, so memory use does not grow with the number of
+//! key to the location of its latest value, and is rebuilt from the journal unless it is known to be intact. Recent
+//! changes are looked up in memory until a background thread has moved them to the index, so memory use does not grow with the number of
 //! payments.
 //!
 //! **Invariants.** The writes of one commit are atomic. Commits become durable, and then visible, in the order of
 //! their calls; concurrent ones share a flush. After a failed write, every later commit fails.
 
+mod index;
 mod journal;
 mod segments;
 
@@ -31,7 +32,6 @@ use tokio::sync::oneshot;
 /// The size at which a frame takes no further commits.
 const FRAME_BYTES_MAX: usize = 8 << 20;
 const INDEX_UPDATE_INTERVAL: Duration = Duration::from_secs(1);
-const INDEX_CACHE_BYTES: u64 = 256 << 20;
 /// The key under which the index records how much of the journal it covers. No table has the number 0.
 const INDEXED_POSITION_KEY: &[u8] = b"\0";
 /// The number of values that are copied out of expired segments while commits wait.
@@ -139,15 +139,6 @@ fn open_file(path: &Path) -> io::Result<File> {
     OpenOptions::new().read(true).write(true).create(true).truncate(false).open(path)
 }
 
-fn open_index(path: &Path) -> io::Result<sled::Db> {
-    let config = sled::Config::new().path(path).cache_capacity(INDEX_CACHE_BYTES).flush_every_ms(None);
-    config.open().or_else(|error| {
-        tracing::warn!(%error, "rebuilding the index from the journal");
-        fs::remove_dir_all(path)?;
-        Ok(config.open()?)
-    })
-}
-
 impl PaymentStore {
     /// Opens the directory, or returns `None` while another instance holds it.
     pub(crate) fn open(directory: &Path, keys: Option<&Keys>) -> io::Result<Option<Self>> {
@@ -166,7 +157,7 @@ impl PaymentStore {
         fs::create_dir_all(&journal)?;
         let journal = JournalSegments::open(journal, now_ms())?;
         File::open(directory)?.sync_all()?;
-        let index = open_index(&directory.join("index"))?;
+        let index = index::open(&directory.join("index"))?;
         let indexed_journal_end =
             index.get(INDEXED_POSITION_KEY)?.and_then(|bytes| <[u8; 8]>::try_from(&*bytes).ok());
         let journal_end =
@@ -201,6 +192,12 @@ impl PaymentStore {
             let _stopped = queue.send((writes, done));
         }
         PendingCommit(pending)
+    }
+
+    /// Closes the index of the store in `directory` before the process exits. It blocks all later updates of the index.
+    pub(crate) fn close_index(&self, directory: &Path) -> io::Result<()> {
+        std::mem::forget(lock_ignoring_poison(&self.files.indexed_journal_end));
+        index::close(&self.files.index, &directory.join("index"))
     }
 
     /// Returns the error that stopped the store, if any.
@@ -323,6 +320,10 @@ impl StoreFiles {
         }
     }
 
+    fn check_not_failed(&self) -> io::Result<()> {
+        self.first_write_error.get().map_or(Ok(()), |failure| Err(io::Error::other(failure.clone())))
+    }
+
     fn indexed_location(&self, key: &[u8]) -> io::Result<Option<ValueLocation>> {
         Ok(self.index.get(key)?.and_then(|bytes| ValueLocation::from_bytes(&bytes)))
     }
@@ -337,9 +338,7 @@ impl StoreFiles {
 
     /// Makes entries durable, and then visible. An error puts the store in its failed state.
     fn append(&self, end: &mut u64, entries: &[u8], now_ms: i64) -> io::Result<()> {
-        if let Some(failure) = self.first_write_error.get() {
-            return Err(io::Error::other(failure.clone()));
-        }
+        self.check_not_failed()?;
         let changes = self.journal.writable_segment(*end, now_ms).and_then(|segment| {
             if entries.is_empty() { Ok(Vec::new()) } else { journal::append(&segment, end, entries) }
         });
@@ -384,21 +383,17 @@ impl StoreFiles {
     /// Moves the recent changes to the index. An error puts the store in its failed state.
     fn update_index(&self) -> io::Result<()> {
         let mut indexed = lock_ignoring_poison(&self.indexed_journal_end);
+        self.check_not_failed()?;
         let (moving, end) = {
             let mut recent = lock_ignoring_poison(&self.unindexed_changes);
-            if recent.journal_end == *indexed || self.first_write_error.get().is_some() {
-                return self
-                    .first_write_error
-                    .get()
-                    .map_or(Ok(()), |failure| Err(io::Error::other(failure.clone())));
+            if recent.journal_end == *indexed {
+                return Ok(());
             }
             recent.changes_being_indexed = Arc::new(std::mem::take(&mut recent.newest_changes));
             (recent.changes_being_indexed.clone(), recent.journal_end)
         };
         let write = || -> io::Result<()> {
             moving.iter().try_for_each(|(key, location)| write_index_entry(&self.index, key, *location))?;
-            // Flush first: the indexed position must not reach the disk before the changes that it covers.
-            self.index.flush()?;
             self.index.insert(INDEXED_POSITION_KEY, &end.to_le_bytes()[..])?;
             Ok(self.index.flush().map(drop)?)
         };
@@ -468,6 +463,21 @@ mod tests {
         segments.sort();
         fs::remove_file(&segments[1]).unwrap();
         assert_eq!(open().err().unwrap().kind(), io::ErrorKind::InvalidData);
+    }
+
+    #[tokio::test]
+    async fn index_that_was_open_at_a_power_failure_is_not_trusted() {
+        let (directory, table) = (tempfile::tempdir().unwrap(), StoreTable::Inbox);
+        let open = || PaymentStore::open(directory.path(), None).unwrap().unwrap();
+        let store = open();
+        store.commit(vec![table.build_put(b"a", b"1".to_vec())]).wait_until_durable().await.unwrap();
+        store.files.update_index().unwrap();
+        // The indexed position reached the disk, and the key that it covers did not.
+        store.files.index.remove(table.prefixed_key(b"a")).unwrap();
+        store.files.index.flush().unwrap();
+        drop(store);
+        fs::write(directory.path().join("index/mark"), "an earlier boot").unwrap();
+        assert_eq!(open().get(table, b"a").unwrap().unwrap(), b"1");
     }
 
     #[tokio::test]

@@ -1,12 +1,13 @@
 //! Reading and writing of ISO 20022 messages.
 //!
 //! If `FEN_ISO20022` names a directory with the official schemas in `xsd/` and third-party messages in `samples/`,
-//! the written messages are also validated with `xmllint`, and the samples are read.
+//! the written messages are also validated with `xmllint`, and the samples are read. If `FEN_FEDNOW_SAMPLES`
+//! names a directory with the Federal Reserve's samples, those are read too.
 
 use fen_interbank::iso::{
-    self, Account, Agent, Entry, IsoMessageBody, Kind, Limits, Message, Money, OriginalReference, Party,
-    PaymentReturn, Reason, RecallOutcome, RecallRequest, RecallResolution, Rejection, Statement,
-    StatementBalance, Status, StatusCode, StatusRequest, Transfer,
+    self, AccountNumber, Agent, CreditTransfer, CurrencyAmount, IsoMessage, IsoMessageBody, IsoMessageKind,
+    MessageRejection, OriginalReference, Party, PaymentReturn, Reason, RecallOutcome, RecallRequest,
+    RecallResolution, Receipt, StatusCode, StatusRequest, TransactionStatus,
 };
 use fen_interbank::scheme::SchemeProfile;
 use jiff::civil::date;
@@ -14,7 +15,7 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-pub(crate) type TransferMutation = fn(&mut Transfer);
+pub(crate) type TransferMutation = fn(&mut CreditTransfer);
 
 pub(crate) fn profile(name: &str) -> SchemeProfile {
     SchemeProfile::load(name).expect("the built-in profile is valid")
@@ -25,7 +26,7 @@ fn non_empty_string(text: &str) -> Option<String> {
 }
 
 /// Returns a transfer that has every optional field.
-pub(crate) fn transfer(profile: &SchemeProfile) -> Transfer {
+pub(crate) fn transfer(profile: &SchemeProfile) -> CreditTransfer {
     let banks =
         if profile.name == "fednow" { ["011000015", "021000021"] } else { ["FENBDEFFXXX", "BNPAFRPP"] };
     let parts = "department sub_department street building_number building_name floor post_box room postcode town \
@@ -34,17 +35,17 @@ pub(crate) fn transfer(profile: &SchemeProfile) -> Transfer {
         .split(' ')
         .map(|part| (serde_json::from_value(part.into()).expect("the part exists"), part.to_owned()))
         .collect();
-    Transfer {
+    CreditTransfer {
         instruction_id: non_empty_string("instruction-1"),
         end_to_end_id: "invoice <7> & \"8\"".to_owned(),
         transaction_id: "T".repeat(35),
         uetr: non_empty_string("8a562c67-ca16-48ba-b074-65581be6f011"),
-        amount: Money { minor: 123_405, currency: profile.currency.clone() },
+        amount: CurrencyAmount { minor: 123_405, currency: profile.currency.clone() },
         settlement_date: Some(date(2026, 3, 2)),
         accepted_at: "2026-03-02T09:00:00.125Z".parse().ok(),
         debtor: Party {
             name: non_empty_string("Zoë Müller 王"),
-            account: Some(Account::parse("de89 3704 0044 0532 0130 00")),
+            account: Some(AccountNumber::parse("de89 3704 0044 0532 0130 00")),
             agent: profile.agent_from_id(banks[0]),
             country: non_empty_string("DE"),
             address: vec!["Hauptstraße 1".to_owned(), "Berlin".to_owned()],
@@ -57,7 +58,7 @@ pub(crate) fn transfer(profile: &SchemeProfile) -> Transfer {
         },
         creditor: Party {
             name: non_empty_string("Jean Dupont"),
-            account: Some(Account::parse(if profile.name == "fednow" {
+            account: Some(AccountNumber::parse(if profile.name == "fednow" {
                 "4711"
             } else {
                 "FR7630001007941234567890185"
@@ -73,45 +74,36 @@ pub(crate) fn transfer(profile: &SchemeProfile) -> Transfer {
     }
 }
 
-fn message(profile: &SchemeProfile, body: IsoMessageBody) -> Message {
-    let Transfer { debtor, creditor, accepted_at, .. } = transfer(profile);
+fn message(profile: &SchemeProfile, body: IsoMessageBody) -> IsoMessage {
+    let CreditTransfer { debtor, creditor, accepted_at, .. } = transfer(profile);
     let created_at = accepted_at.expect("the example has a timestamp");
-    Message { id: "message-1".to_owned(), created_at, from: debtor.agent, to: creditor.agent, body }
+    let (id, via) = ("message-1".to_owned(), Agent::Bic("CLRHDEFF".to_owned()));
+    IsoMessage { id, created_at, from: debtor.agent, to: creditor.agent, via, body }
 }
 
-fn statement(transfer: &Transfer) -> Statement {
-    let entry = Entry {
-        amount: transfer.amount.clone(),
-        is_credit: false,
-        is_booked: true,
-        booking_date: transfer.settlement_date,
-        message_id: non_empty_string("message-0"),
-        message_name: non_empty_string("pacs.008.001.08"),
-        end_to_end_id: non_empty_string("invoice"),
-        transaction_id: non_empty_string("transaction"),
-    };
-    let pending = Entry { amount: transfer.amount.clone(), is_credit: true, ..Entry::default() };
-    let balance = |is_credit| {
-        Some(StatementBalance { amount: transfer.amount.clone(), is_credit, date: date(2026, 3, 2) })
-    };
-    let (id, account) = ("day-1".to_owned(), "9001".to_owned());
-    Statement {
-        id,
-        account,
-        opening_balance: balance(true),
-        closing_balance: balance(false),
-        entries: vec![entry, pending],
+fn reference_to(id: &str, transfer: &CreditTransfer) -> OriginalReference {
+    OriginalReference {
+        message_id: id.to_owned(),
+        message_name: "pacs.008.001.08".to_owned(),
+        instruction_id: transfer.instruction_id.clone(),
+        end_to_end_id: Some(transfer.end_to_end_id.clone()),
+        transaction_id: Some(transfer.transaction_id.clone()),
+        uetr: transfer.uetr.clone(),
+        amount: Some(transfer.amount.clone()),
+        settlement_date: transfer.settlement_date,
+        sent_at: transfer.accepted_at,
+        debtor: transfer.debtor.clone(),
+        creditor: transfer.creditor.clone(),
     }
 }
 
-/// Returns a message of each type, with full and with minimal content.
+/// Returns a message of each type that a bank sends, with full and with minimal content.
 fn examples(profile: &SchemeProfile) -> Vec<Message> {
     let transfer = transfer(profile);
     let (id, amount, settlement_date) =
-        ("id-1".to_owned(), transfer.amount.clone(), transfer.settlement_date);
+        ("message-1".to_owned(), transfer.amount.clone(), transfer.settlement_date);
     let reason = Reason::new("AC04").with_text("the account is closed");
-    let statement = statement(&transfer);
-    let minimal = Transfer {
+    let minimal = CreditTransfer {
         end_to_end_id: id.clone(),
         transaction_id: id.clone(),
         amount: amount.clone(),
@@ -122,49 +114,47 @@ fn examples(profile: &SchemeProfile) -> Vec<Message> {
         message_name: "pacs.008.001.08".to_owned(),
         ..OriginalReference::default()
     };
+    let bare = OriginalReference { transaction_id: non_empty_string("id-1"), ..group.clone() };
+    let status = |original: &OriginalReference, code, reason: Option<&Reason>| {
+        let (original, reason) = (original.clone(), reason.cloned());
+        IsoMessageBody::Statuses(vec![TransactionStatus { original, code, reason, settlement_date: None }])
+    };
+    let message_name = non_empty_string("camt.056.001.08");
     let mut bodies = vec![
         IsoMessageBody::Transfers(vec![transfer.clone()]),
         IsoMessageBody::Transfers(vec![minimal]),
-        IsoMessageBody::Statuses(vec![Status {
-            original: group,
-            code: StatusCode::Rejected,
-            reason: Some(reason.clone()),
-            settlement_date: None,
-        }]),
-        IsoMessageBody::Statements(vec![statement.clone()]),
-        IsoMessageBody::Notifications(vec![Statement {
-            opening_balance: None,
-            closing_balance: None,
-            ..statement
-        }]),
-        IsoMessageBody::Rejection(Rejection { reference: "message-1".to_owned(), reason: reason.clone() }),
+        status(&group, StatusCode::REJECTED, Some(&reason)),
+        IsoMessageBody::Rejection(MessageRejection { reference: id.clone(), reason: reason.clone() }),
+        IsoMessageBody::Receipt(Receipt {
+            message_id: "message-0".to_owned(),
+            message_name,
+            code: "TS02".to_owned(),
+        }),
     ];
-    let full = OriginalReference::from_transfer("message-0", profile.message_name(Kind::Transfer), &transfer);
-    let bare = OriginalReference { transaction_id: Some(id.clone()), ..OriginalReference::default() };
-    for (original, reason) in [(full, reason), (bare, Reason::new("PROPRIETARY"))] {
-        let status =
-            Status { original: original.clone(), code: StatusCode::Settled, reason: None, settlement_date };
-        let rejection = Status { code: StatusCode::Rejected, reason: Some(reason.clone()), ..status.clone() };
-        let resolution = |outcome| RecallResolution {
-            id: id.clone(),
-            recall_id: non_empty_string("recall-1"),
-            original: original.clone(),
-            outcome,
-            reason: Some(reason.clone()),
+    for (original, reason) in
+        [(reference_to("message-0", &transfer), reason), (bare, Reason::new("PROPRIETARY"))]
+    {
+        let resolution = |outcome| {
+            IsoMessageBody::RecallResolutions(vec![RecallResolution {
+                id: id.clone(),
+                recall_id: non_empty_string("recall-1"),
+                original: original.clone(),
+                outcome,
+                reason: Some(reason.clone()),
+            }])
         };
+        bodies.extend(
+            [RecallOutcome::Accepted, RecallOutcome::Pending, RecallOutcome::Rejected].map(resolution),
+        );
         bodies.extend([
-            IsoMessageBody::Statuses(vec![status, rejection]),
-            IsoMessageBody::RecallResolutions(
-                [RecallOutcome::Accepted, RecallOutcome::Pending, RecallOutcome::Rejected]
-                    .map(resolution)
-                    .to_vec(),
-            ),
+            status(&original, profile.acceptance_status(), None),
+            status(&original, StatusCode::REJECTED, Some(&reason)),
             IsoMessageBody::StatusRequests(vec![StatusRequest {
                 id: id.clone(),
                 original: original.clone(),
             }]),
             IsoMessageBody::Recalls(vec![RecallRequest {
-                id: id.clone(),
+                id: "recall-1".to_owned(),
                 original: original.clone(),
                 reason: reason.clone(),
             }]),
@@ -174,13 +164,49 @@ fn examples(profile: &SchemeProfile) -> Vec<Message> {
                 amount: amount.clone(),
                 settlement_date,
                 reason,
+                party_names: Vec::new(),
             }]),
         ]);
     }
     bodies.into_iter().map(|body| message(profile, body)).collect()
 }
 
-fn xml(profile: &SchemeProfile, message: &Message) -> String {
+/// Removes what only some guidelines have in a message, or what the reader skips.
+fn essentials(mut message: IsoMessage, profile: &SchemeProfile) -> IsoMessage {
+    let (kind, is_fednow) = (message.body.kind(), profile.wire_format.is_fednow());
+    if matches!(kind, IsoMessageKind::Rejection | IsoMessageKind::Receipt) {
+        (message.from, message.to) = (Agent::Unknown, Agent::Unknown);
+    }
+    message.via = if is_fednow { message.via } else { Agent::Unknown };
+    let original = match &mut message.body {
+        IsoMessageBody::Transfers(items) => {
+            items[0].accepted_at.take_if(|_| is_fednow);
+            return message;
+        }
+        IsoMessageBody::Statuses(items) => &mut items[0].original,
+        IsoMessageBody::StatusRequests(items) => &mut items[0].original,
+        IsoMessageBody::Recalls(items) => &mut items[0].original,
+        IsoMessageBody::RecallResolutions(items) => &mut items[0].original,
+        IsoMessageBody::Returns(items) => {
+            items[0].party_names.clear();
+            &mut items[0].original
+        }
+        IsoMessageBody::Statements(_)
+        | IsoMessageBody::Notifications(_)
+        | IsoMessageBody::Rejection(_)
+        | IsoMessageBody::Broadcast(_)
+        | IsoMessageBody::Receipt(_) => return message,
+    };
+    let agent = if is_fednow { Agent::Unknown } else { original.debtor.agent.clone() };
+    (original.debtor, original.creditor) = (Party { agent, ..Party::default() }, Party::default());
+    original.sent_at = None;
+    if !matches!(kind, IsoMessageKind::Return | IsoMessageKind::Recall) {
+        (original.amount, original.settlement_date) = (None, None);
+    }
+    message
+}
+
+fn xml(profile: &SchemeProfile, message: &IsoMessage) -> String {
     String::from_utf8(profile.write(message).expect("the example is valid")).expect("the output is UTF-8")
 }
 
@@ -190,7 +216,7 @@ fn transfer_xml() -> String {
 }
 
 fn read(text: &str) -> Result<Message, iso::ReadError> {
-    iso::read(text.as_bytes(), &Limits::default())
+    profile("batch").read(text.as_bytes())
 }
 
 /// Validates each `Document` and `AppHdr` of a message against its official schema.
@@ -201,6 +227,9 @@ fn validate(directory: &Path, text: &str, message_name: &str) {
         let file = tempfile::NamedTempFile::new().expect("a temporary file can be created");
         std::fs::write(file.path(), &text[start..stop + end.len()]).expect("the file is writable");
         let schema = directory.join(format!("xsd/{schema}.xsd"));
+        if message_name == "admi.007.001.01" && !schema.exists() {
+            continue;
+        }
         let output =
             Command::new("xmllint").args(["--noout", "--schema"]).arg(schema).arg(file.path()).output();
         let output = output.expect("xmllint is installed (Debian: libxml2-utils)");
@@ -212,11 +241,8 @@ fn validate(directory: &Path, text: &str, message_name: &str) {
 fn read_samples(directory: &Path) {
     let read = |name: &str| read(&std::fs::read_to_string(directory.join("samples").join(name)).expect(name));
     for (name, expected) in [
-        (
-            "cbpr/camt.054.min.xml",
-            "Notifications([SettlementStatement { id: \"EXId\", account: \"GB57TUVW67890178901234\"",
-        ),
-        ("cbpr/pacs.002.min.xml", "code: Other(\"EXTx\")"),
+        ("cbpr/camt.054.min.xml", "Notifications([SettlementStatement { id: \"EXId\""),
+        ("cbpr/pacs.002.min.xml", "code: StatusCode(\"EXTx\")"),
         ("cbpr/pacs.002.max.xml", "message_name: \"pacs.008.001.08\""),
         ("cbpr/pacs.004.min.xml", "id: \"EXRtrId\""),
         ("cbpr/pacs.004.max.xml", "minor: 100000, currency: \"EUR\""),
@@ -225,8 +251,8 @@ fn read_samples(directory: &Path) {
         ("cbpr/pacs.008_stp.min.xml", "Iban(\"GB91VWXY45678956789012\")"),
         ("rtp/camt029.xml", "outcome: Accepted"),
         ("rtp/camt056.refund.xml", "minor: 4238938, currency: \"USD\""),
-        ("rtp/pacs002.ACTC.xml", "code: TechnicallyAccepted"),
-        ("rtp/pacs002.RJCT.xml", "code: Rejected, reason: Some(Reason { code: \"AC03\""),
+        ("rtp/pacs002.ACTC.xml", "code: StatusCode(\"ACTC\")"),
+        ("rtp/pacs002.RJCT.xml", "code: StatusCode(\"RJCT\"), reason: Some(Reason { code: \"AC03\""),
         ("rtp/pacs008.xml", "minor: 4615449, currency: \"USD\""),
     ] {
         let message = format!("{:?}", read(name).expect(name));
@@ -247,22 +273,69 @@ fn read_samples(directory: &Path) {
 fn every_message_type_is_written_and_read() {
     let directory = std::env::var_os("FEN_ISO20022").map(PathBuf::from);
     for profile in ["sepa-instant", "fednow"].map(profile) {
-        for mut message in examples(&profile) {
+        for message in examples(&profile) {
             let (text, kind) = (xml(&profile, &message), message.body.kind());
             if let Some(directory) = &directory {
                 validate(directory, &text, profile.message_name(kind));
             }
-            if !profile.wire_format.has_application_header
-                && matches!(kind, Kind::Statement | Kind::DebitCreditNotification | Kind::Rejection)
-            {
-                (message.from, message.to) = (Agent::Unknown, Agent::Unknown);
-            }
-            assert_eq!(profile.read(text.as_bytes()), Ok(message));
+            let read = profile.read(text.as_bytes()).expect(&text);
+            assert_eq!(essentials(read, &profile), essentials(message, &profile), "{text}");
         }
     }
     if let Some(directory) = &directory {
         read_samples(directory);
     }
+    if let Some(directory) = std::env::var_os("FEN_FEDNOW_SAMPLES") {
+        assert!(read_fednow_samples(Path::new(&directory), &profile("fednow")) > 0);
+    }
+}
+
+/// Reads each sample of a supported type in a directory and below it, and returns their number.
+fn read_fednow_samples(path: &Path, fednow: &SchemeProfile) -> usize {
+    if let Ok(entries) = std::fs::read_dir(path) {
+        return entries.flatten().map(|entry| read_fednow_samples(&entry.path(), fednow)).sum();
+    }
+    let result = fednow.read(&std::fs::read(path).expect("the sample is readable"));
+    let kind = result
+        .as_ref()
+        .err()
+        .and_then(|error| IsoMessageKind::from_message_name(error.message_name.as_deref()?));
+    assert!(kind.is_none(), "{}: {result:?}", path.display());
+    println!("{}: {}", path.display(), result.as_ref().map_or_else(iso::ReadError::code, |_| "read"));
+    result.is_ok().into()
+}
+
+#[test]
+fn each_guideline_has_its_own_elements() {
+    for (name, present, absent) in [
+        (
+            "fednow",
+            "<Prtry>FDNA< <Prtry>CONS< <Id>frb.fednow.01< <Id>frb.fednow.rrr.01< </ChrgBr><InstgAgt> <Case> <Conf>IPAY< \
+             <OrgnlCreDtTm>2026-03-02T09:00:00.125Z< <RtrChain><UltmtDbtr><Pty><Nm>Dupont",
+            "<TtlIntrBkSttlmAmt <AccptncDtTm> <OrgnlGrpInfAndSts> <RtrId> <StsId> <TxCxlSts> </CreDtTm><InstgAgt>",
+        ),
+        (
+            "sepa-instant",
+            "<GrpSts>ACCP< <StsId> <AccptncDtTm> <OrgnlTxRef><PmtTpInf> <StsRsnInf><Orgtr> <Cd>INST<",
+            "<TxSts>ACCP< <RtrChain> <MktPrctc> </ChrgBr><InstgAgt>",
+        ),
+    ] {
+        let profile = profile(name);
+        let text =
+            examples(&profile).iter().map(|message| xml(&profile, message)).collect::<Vec<_>>().concat();
+        for (parts, is_expected) in [(present, true), (absent, false)] {
+            for part in parts.split_whitespace() {
+                assert_eq!(text.contains(part), is_expected, "{name}: {part}");
+            }
+        }
+    }
+}
+
+#[test]
+fn broadcast_is_read() {
+    let text = "<Document xmlns='urn:iso:std:iso:20022:tech:xsd:admi.004.001.02'><SysEvtNtfctn><EvtInf>
+        <EvtCd>FPOF</EvtCd><EvtParam>987654320</EvtParam></EvtInf></SysEvtNtfctn></Document>";
+    assert_eq!(read(text).unwrap().body, IsoMessageBody::Broadcast("FPOF 987654320".to_owned()));
 }
 
 #[test]
@@ -283,9 +356,13 @@ fn amounts_are_exact() {
         (".", "EUR", None),
         ("1", "eur", None),
     ] {
-        assert_eq!(Money::parse(text, currency).map(|money| money.minor), minor, "{text} {currency}");
+        assert_eq!(
+            CurrencyAmount::parse(text, currency).map(|money| money.minor),
+            minor,
+            "{text} {currency}"
+        );
     }
-    assert_eq!(Money { minor: 5, currency: "KWD".to_owned() }.to_string(), "0.005 KWD");
+    assert_eq!(CurrencyAmount { minor: 5, currency: "KWD".to_owned() }.to_string(), "0.005 KWD");
 }
 
 #[test]
@@ -314,7 +391,11 @@ fn invalid_messages_are_rejected_with_their_id() {
         read(&valid.replace("<Document", "<!DOCTYPE a []><Document")).unwrap_err().code(),
         "malformed"
     );
-    let two = xml(&sepa, &message(&sepa, IsoMessageBody::Transfers(vec![transfer(&sepa); 2])));
+    let item = &valid[valid.find("<CdtTrfTxInf>").unwrap()..valid.find("</FIToFI").unwrap()];
+    let two = valid
+        .replace(item, &item.repeat(2))
+        .replace("Txs>1", "Txs>2")
+        .replace("1234.05</Ttl", "2468.10</Ttl");
     assert_eq!(sepa.read(two.as_bytes()).unwrap_err().code(), "too_large");
     assert!(profile("batch").read(two.as_bytes()).is_ok());
 }
@@ -332,9 +413,9 @@ fn every_corrupt_message_can_be_answered_with_a_rejection() {
         damaged[at] = [b'<', 0, 0xff, b'9', b' '][at % 5];
         let answer = match profile.read(&damaged) {
             Err(error) => profile.build_rejection(&error, "unknown"),
-            Ok(Message { id, body: IsoMessageBody::Transfers(transfers), .. }) => {
-                let original = OriginalReference::from_transfer(&id, "pacs.008.001.08", &transfers[0]);
-                IsoMessageBody::Statuses(vec![Status {
+            Ok(IsoMessage { id, body: IsoMessageBody::Transfers(transfers), .. }) => {
+                let original = reference_to(&id, &transfers[0]);
+                IsoMessageBody::Statuses(vec![TransactionStatus {
                     original,
                     code: profile.acceptance_status(),
                     reason: None,

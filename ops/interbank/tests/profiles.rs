@@ -1,8 +1,8 @@
 //! Scheme profiles: loading, transfer checks, cycles and deadlines.
 
 use crate::messages::{TransferMutation, profile, transfer};
-use fen_interbank::iso::{Account, Kind, StatusCode};
-use fen_interbank::scheme::{Outcome, SchemeProfile};
+use fen_interbank::iso::{AccountNumber, IsoMessageKind, StatusCode};
+use fen_interbank::scheme::{SchemeProfile, SettlementOutcome};
 use jiff::civil::date;
 use std::time::Duration;
 
@@ -13,7 +13,7 @@ fn profile_file_overrides_a_built_in_profile() {
     assert_eq!(profile.amount_max, Some(50_000));
     assert_eq!(profile.timeouts.incoming_payment_age_max(), Some(Duration::from_secs(1)));
     assert_eq!(profile.timeouts.first_status_request_delay(), Duration::from_secs(25));
-    assert_eq!(profile.message_name(Kind::Return), "pacs.004.001.10");
+    assert_eq!(profile.message_name(IsoMessageKind::Return), "pacs.004.001.10");
 }
 
 #[test]
@@ -46,9 +46,11 @@ fn transfers_are_checked_against_the_scheme() {
         (|transfer| transfer.amount.currency = "USD".to_owned(), "AM03"),
         (|transfer| transfer.amount.minor = 0, "AM01"),
         (|transfer| transfer.amount.minor = 100_000_000_000, "AM02"),
-        (|transfer| transfer.creditor.account = Some(Account::parse("4711")), "AC01"),
+        (|transfer| transfer.creditor.account = Some(AccountNumber::parse("4711")), "AC01"),
         (
-            |transfer| transfer.creditor.account = Some(Account::Iban("DE88370400440532013000".to_owned())),
+            |transfer| {
+                transfer.creditor.account = Some(AccountNumber::Iban("DE88370400440532013000".to_owned()))
+            },
             "AC01",
         ),
         (|transfer| transfer.creditor.name = Some(" ".to_owned()), "RR03"),
@@ -64,8 +66,11 @@ fn transfers_are_checked_against_the_scheme() {
 #[test]
 fn acceptance_is_settlement_only_in_sepa_instant() {
     let outcomes = ["sepa-instant", "fednow", "batch"]
-        .map(|name| profile(name).settlement_outcome(&StatusCode::Accepted));
-    assert_eq!(outcomes, [Outcome::Settled, Outcome::Pending, Outcome::Pending]);
+        .map(|name| profile(name).settlement_outcome(&StatusCode::new("ACCP")));
+    assert_eq!(
+        outcomes,
+        [SettlementOutcome::Settled, SettlementOutcome::Pending, SettlementOutcome::Pending]
+    );
 }
 
 #[test]
@@ -94,4 +99,7 @@ fn recall_deadlines_depend_on_the_reason() {
     assert_eq!(sepa.recall_deadline(date(2026, 1, 31), "FRAD"), Some(date(2027, 2, 28)));
     assert_eq!(profile("fednow").recall_deadline(date(2026, 1, 31), "FRAD"), None);
     assert_eq!(profile("fednow").recall_response_deadline(date(2026, 3, 6)), date(2026, 3, 9));
+    // A recall of Friday is repeated when Monday ends in New York.
+    let repeated = profile("fednow").recall_repetition_time("2026-03-06T15:00:00Z".parse().unwrap());
+    assert_eq!(repeated.unwrap().to_string(), "2026-03-10T04:00:00Z");
 }

@@ -6,7 +6,7 @@ mod annotations;
 mod csv;
 mod xml;
 
-use fen_tabular::{EncodingError, TextEncoding, TextReader};
+use fen_tabular::{EncodingError, TableError, TextEncoding, TextReader};
 use serde::Serialize;
 use sha2::{Digest as _, Sha256};
 
@@ -55,12 +55,29 @@ impl ListEntry {
 }
 
 /// The reason why a list cannot be used.
-#[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
+#[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum ListError {
-    /// The file is not well-formed XML or CSV.
+    /// The file is not text.
     #[error("the list is malformed: {0}")]
-    Malformed(String),
+    NotText(std::io::Error),
+    /// The file is not well-formed CSV.
+    #[error("the list is malformed: {0}")]
+    Csv(#[from] TableError),
+    /// The file is not well-formed XML.
+    #[error("the list is malformed at byte {offset}: {source}")]
+    Xml {
+        /// The position of the error.
+        offset: u64,
+        /// The cause.
+        source: quick_xml::Error,
+    },
+    /// The XML has a DOCTYPE, or other content beside its root element.
+    #[error("the list is malformed: it has a DOCTYPE, text or a second element outside its root element")]
+    ContentOutsideRoot,
+    /// The XML ends inside this element.
+    #[error("the list is malformed: the file ends inside <{0}>")]
+    UnclosedElement(String),
     /// The list is not in the encoding that was used to read it.
     #[error(transparent)]
     Encoding(EncodingError),
@@ -69,11 +86,15 @@ pub enum ListError {
         "the list is valid UTF-8, but {0} was specified; save it as UTF-8 with a byte-order mark, or specify no encoding"
     )]
     AmbiguousEncoding(TextEncoding),
-    /// The file is in none of the supported formats.
-    #[error(
-        "unknown list format: {0}; expected the UN's XML, OFAC's sdn.xml, sdn.csv or alt.csv, or CSV with a column `name`"
-    )]
-    UnknownFormat(String),
+    /// The XML has this root element, which no supported list has.
+    #[error("unknown list format: the root element is <{0}>; expected the UN's XML or OFAC's sdn.xml")]
+    UnknownRoot(String),
+    /// The row on this line of a CSV file without a header has the columns of none of OFAC's files.
+    #[error("unknown list format: line {0} has neither the columns of OFAC's sdn.csv nor those of alt.csv")]
+    UnknownRow(u64),
+    /// None of these columns of a CSV file holds the name.
+    #[error("unknown list format: the columns are {}; expected a column `name`", .0.join(", "))]
+    NoNameColumn(Vec<String>),
     /// An entry has no name.
     #[error("entry {0} has no name")]
     EntryWithoutName(String),
@@ -90,16 +111,10 @@ pub enum ListError {
     Empty,
 }
 
-impl ListError {
-    fn malformed(error: impl std::fmt::Display) -> Self {
-        Self::Malformed(error.to_string())
-    }
-}
-
 /// Decodes a file. Without a byte-order mark or an `encoding`, it must be UTF-8.
 fn decode(file: &[u8], encoding: Option<TextEncoding>) -> Result<String, ListError> {
     std::io::read_to_string(TextReader::new(file, encoding)).map_err(|error| {
-        EncodingError::from_io_error(&error).map_or_else(|| ListError::malformed(&error), ListError::Encoding)
+        EncodingError::from_io_error(&error).map_or(ListError::NotText(error), ListError::Encoding)
     })
 }
 

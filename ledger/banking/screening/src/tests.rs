@@ -386,10 +386,12 @@ fn incomplete_lists_are_rejected() {
         parse(&SAMPLE_OFAC_LIST.replace("Count>1", "Count>2")),
         ListError::EntryCountMismatch { found: 1, .. }
     ));
-    assert!(matches!(parse("<html></html>"), ListError::UnknownFormat(_)));
-    assert!(matches!(parse("surname\nVetrov\n"), ListError::UnknownFormat(_)));
-    assert_eq!(parse("id,name\n4,\n"), ListError::EntryWithoutName("4".to_owned()));
-    assert_eq!(parse("name\n"), ListError::Empty);
+    assert!(matches!(parse("<html></html>"), ListError::UnknownRoot(root) if root == "html"));
+    assert!(matches!(parse("<sdnList>"), ListError::UnclosedElement(_)));
+    assert!(matches!(parse("<sdnList/><sdnList/>"), ListError::ContentOutsideRoot));
+    assert!(matches!(parse("surname\nVetrov\n"), ListError::NoNameColumn(_)));
+    assert!(matches!(parse("id,name\n4,\n"), ListError::EntryWithoutName(id) if id == "4"));
+    assert!(matches!(parse("name\n"), ListError::Empty));
     assert!(Screener::new(Vec::new()).is_err());
 }
 

@@ -136,12 +136,9 @@ async fn submit(
             let [reason, account, loan, outcome, evidence] =
                 ["reason", "account", "loan", "outcome", "evidence"].map(|name| fields.remove(name));
             let request = OperationRequest { reason, account, loan, outcome, evidence };
-            Ok(redirect_to_payment(
-                engine
-                    .perform_operation(engine.lookup_payment(id)?.id, operation, &request, caller.name())
-                    .await?
-                    .id,
-            ))
+            let id = engine.lookup_payment(id)?.id;
+            engine.perform_operation(id, operation, &request, caller.name()).await?;
+            Ok(redirect_to_payment(id))
         }
         _ => Err(route_not_found_error()),
     }

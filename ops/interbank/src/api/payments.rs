@@ -57,15 +57,8 @@ pub(super) async fn handle_payments_request(
         ("POST", ["payments"]) => engine.submit_order(parse(&body)?, user).await?.to_json(),
         ("POST", ["payments", id, operation]) => {
             let request = if body.is_empty() { OperationRequest::default() } else { parse(&body)? };
-            engine
-                .perform_operation(
-                    engine.lookup_payment(&decode_path_segment(id)?)?.id,
-                    operation,
-                    &request,
-                    user,
-                )
-                .await?
-                .to_json()
+            let id = engine.lookup_payment(&decode_path_segment(id)?)?.id;
+            engine.perform_operation(id, operation, &request, user).await?.to_json()
         }
         ("POST", ["files"]) => {
             let (today, content) =

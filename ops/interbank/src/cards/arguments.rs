@@ -4,7 +4,7 @@ use clap::Subcommand;
 
 /// Register, block and inspect cards.
 #[derive(Subcommand, Debug)]
-pub enum CardCommand {
+pub(crate) enum CardCommand {
     /// Register a card for a customer's account.
     #[command(after_help = "Example:
   fen interbank card issue tok_8Zq1 1001 --programme meals")]

@@ -11,7 +11,7 @@ const AUTH_EXPIRY_SECONDS_DEFAULT: u32 = 7 * 24 * 3_600;
 /// The configuration of card authorisations.
 #[derive(Clone, Default, Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub struct CardsConfig {
+pub(crate) struct CardsConfig {
     #[serde(rename = "expiry_seconds")]
     auth_expiry_seconds: Option<NonZeroU32>,
     /// The rules of each programme. The first rule that lists a category applies, and other categories are declined.

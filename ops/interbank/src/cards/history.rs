@@ -10,15 +10,14 @@
 //! | `user_data_64` | the amount of the reservation after the step |
 //! | `user_data_32` | from the highest byte: the decline reason; the type, plus 128 if final; the category in two bytes |
 
-use super::api::ApiError;
 use super::config::CardsConfig;
 use super::message::{CardMessage, CardMessageKind};
-use super::registry::{BankCardAccounts, CardState, WRITE_CONFLICT_ATTEMPTS_MAX, contention_error};
-use super::token::check_identifier;
+use super::registry::{BankCardAccounts, CardState, WRITE_CONFLICT_ATTEMPTS_MAX};
 use super::transaction::{CardPostingPlan, CardStep, CardTransaction, DeclineReason};
 use crate::record_log::{
     AppendOutcome, RecordLog, RecordLogLedger, account_customer_number, hash_fields, split_high_low,
 };
+use crate::request::{ApiError, check_identifier};
 use fen_book::{Amount, CreateTransferStatus as Status, TimeoutSeconds, Transfer, TransferFlags, TransferId};
 
 const CARD_STEP_RECORD_CODE: u16 = 9_701;
@@ -51,7 +50,7 @@ fn encode(card: &CardState, step: &CardStep) -> Transfer {
         ]),
         ..card.zero_amount_transfer(CARD_STEP_RECORD_CODE)
     };
-    if message.kind == CardMessageKind::Refund { swap_debit_and_credit(&record) } else { record }
+    if message.kind.is_credit() { swap_debit_and_credit(&record) } else { record }
 }
 
 fn decode(record: &Transfer) -> Option<CardStep> {
@@ -120,9 +119,7 @@ impl<'a> CardTransactionHistory<'a> {
 
     fn read_new_records(&mut self) -> Result<(), ApiError> {
         for record in self.log.read_from_single_shard(self.ledger)? {
-            let unreadable =
-                || ApiError::Unavailable(format!("this release cannot read the card record {}", record.id));
-            self.push(decode(&record).ok_or_else(unreadable)?);
+            self.push(decode(&record).ok_or(ApiError::UnreadableRecord(record.id))?);
         }
         Ok(())
     }
@@ -150,8 +147,8 @@ impl<'a> CardTransactionHistory<'a> {
     /// Returns the transfers on the cardholder's account. A reservation cannot change, so it is resolved and replaced.
     fn build_cardholder_transfers(&self, plan: &CardPostingPlan, expiry_seconds: u32) -> Vec<Transfer> {
         let (step, reserved) = (&plan.step, self.current_state().reserved_amount);
-        let is_refund = step.message.kind == CardMessageKind::Refund;
-        let has_refund_code = is_refund || step.message.kind == CardMessageKind::ReverseRefund;
+        let kind = step.message.kind;
+        let has_refund_code = kind.is_credit() || kind == CardMessageKind::ReverseRefund;
         let transfer = |purpose: &[u8], amount: u128, flags: TransferFlags| Transfer {
             id: self.next_transfer_id(step, purpose),
             debit_account_id: self.card.account,
@@ -187,7 +184,7 @@ impl<'a> CardTransactionHistory<'a> {
         }
         if plan.posted_without_reservation > 0 {
             let debit = transfer(b"direct", plan.posted_without_reservation, TransferFlags::NONE);
-            transfers.push(if is_refund { swap_debit_and_credit(&debit) } else { debit });
+            transfers.push(if kind.is_credit() { swap_debit_and_credit(&debit) } else { debit });
         }
         transfers
     }
@@ -217,30 +214,19 @@ impl<'a> CardTransactionHistory<'a> {
                         | Status::PendingTransferAlreadyVoided
                         | Status::PendingTransferAlreadyPosted
                 ) {
-                    self.append(
-                        CardStep {
-                            message: CardMessage::RESERVATION_TIMED_OUT,
-                            decline_reason: None,
-                            reserved_amount_after: 0,
-                            suspense_amount: 0,
-                        },
-                        &[],
-                    )?;
+                    let step = state.plan_without_postings(CardMessage::RESERVATION_TIMED_OUT, None).step;
+                    self.append(CardStep { reserved_amount_after: 0, ..step }, &[])?;
                     return Ok(false);
                 }
                 if !message.kind.is_declinable() {
                     continue;
                 }
-                appended = self.append(
-                    state
-                        .plan_without_postings(message, Some(DeclineReason::from_transfer_status(status)))
-                        .step,
-                    &[],
-                )?;
+                let reason = DeclineReason::from_transfer_status(status);
+                appended = self.append(state.plan_without_postings(message, Some(reason)).step, &[])?;
             }
             return Ok(appended != AppendOutcome::PositionTaken);
         }
-        Err(ApiError::Unavailable("the ledger rejected every way to book the message".to_owned()))
+        Err(ApiError::Unbookable)
     }
 
     /// Executes a message unless a step for it is already recorded. Returns the step with the resulting state, and
@@ -253,7 +239,7 @@ impl<'a> CardTransactionHistory<'a> {
         let mut is_new = false;
         for _ in 0..WRITE_CONFLICT_ATTEMPTS_MAX {
             // An adjustment precedes any response and any other step, even if its message came before a crash.
-            if let Some(adjustment) = self.current_state().due_refund_adjustment() {
+            if let Some(adjustment) = self.current_state().due_adjustment() {
                 self.try_append_step(adjustment, config)?;
                 continue;
             }
@@ -263,20 +249,16 @@ impl<'a> CardTransactionHistory<'a> {
                 .skip_while(|(step, _)| step.message.message_id_hash != message.message_id_hash);
             match entries.next() {
                 Some((step, state)) if step.message == message => {
-                    let adjusted = entries.take_while(|(step, _)| step.message.is_refund_adjustment()).last();
+                    let adjusted = entries.take_while(|(step, _)| step.message.is_adjustment()).last();
                     return Ok(((*step, adjusted.map_or(*state, |(_, state)| *state)), !is_new));
                 }
-                Some(_) => {
-                    return Err(ApiError::Conflict("the id belongs to a different message".to_owned()));
-                }
+                Some(_) => return Err(ApiError::MessageIdTaken),
                 None if self.current_state().is_ambiguous_reversal(message) => {
-                    return Err(ApiError::Conflict(
-                        "the purchase has nothing left to release; to reverse its refund, send reverse_refund".to_owned(),
-                    ));
+                    return Err(ApiError::NothingToRelease);
                 }
                 None => is_new = self.try_append_step(message, config)?,
             }
         }
-        Err(contention_error())
+        Err(ApiError::Contention)
     }
 }

@@ -1,9 +1,8 @@
 //! The messages of a card processor, and their validation.
 
-use super::api::ApiError;
 use super::config::parse_merchant_category;
-use super::token::{CardToken, check_identifier};
 use crate::record_log::{hash_fields, split_high_low};
+use crate::request::{ApiError, check_identifier};
 use fen_terms::Currency;
 use serde::{Deserialize, Serialize};
 
@@ -26,10 +25,15 @@ pub(super) enum CardMessageKind {
     #[serde(rename = "present")]
     CaptureWithoutAuth = 7,
     ReverseRefund = 8,
+    /// A request that is captured as soon as it is approved, such as a cash withdrawal.
+    Purchase = 9,
+    ReverseCapture = 10,
+    /// An approval that the scheme or the processor gave in the bank's place.
+    StandIn = 11,
 }
 
 impl CardMessageKind {
-    pub(super) const ALL: [Self; 8] = [
+    pub(super) const ALL: [Self; 11] = [
         Self::Authorise,
         Self::IncrementalAuth,
         Self::Capture,
@@ -38,11 +42,24 @@ impl CardMessageKind {
         Self::Refund,
         Self::CaptureWithoutAuth,
         Self::ReverseRefund,
+        Self::Purchase,
+        Self::ReverseCapture,
+        Self::StandIn,
     ];
 
     /// Returns whether the bank may decline the message. The other types report what has already happened.
     pub(super) fn is_declinable(self) -> bool {
-        matches!(self, Self::Authorise | Self::IncrementalAuth)
+        matches!(self, Self::Authorise | Self::IncrementalAuth | Self::Purchase)
+    }
+
+    /// Returns whether the message approves or captures money, which the rules for its merchant category govern.
+    pub(super) fn is_spending(self) -> bool {
+        self.is_declinable() || matches!(self, Self::StandIn | Self::Capture | Self::CaptureWithoutAuth)
+    }
+
+    /// Returns whether the money of a message goes to the cardholder.
+    pub(super) fn is_credit(self) -> bool {
+        matches!(self, Self::Refund | Self::ReverseCapture)
     }
 }
 
@@ -68,8 +85,8 @@ impl CardMessage {
         is_final: true,
     };
 
-    /// Returns whether the service added this step to book a `reverse` against refunds, or to undo that.
-    pub(super) fn is_refund_adjustment(self) -> bool {
+    /// Returns whether the service added this step to book a reversal, or to undo that.
+    pub(super) fn is_adjustment(self) -> bool {
         self.message_id_hash == 0 && self.kind != CardMessageKind::Expire
     }
 }
@@ -81,8 +98,8 @@ pub(super) struct CardMessageRequest {
     id: String,
     #[serde(rename = "type")]
     kind: CardMessageKind,
-    card: String,
-    transaction: String,
+    pub(super) card: String,
+    pub(super) transaction: String,
     amount: Option<String>,
     currency: Option<String>,
     mcc: Option<String>,
@@ -101,66 +118,37 @@ fn parse_amount(text: &str, currency: Currency) -> Option<u128> {
     format!("{whole}{fraction:0<decimals$}").parse().ok().filter(|amount| is_number && *amount <= AMOUNT_MAX)
 }
 
-/// Formats minor units as major units.
-pub(super) fn format_amount(amount: u128, currency: Currency) -> String {
-    let (decimals, unit) = (usize::from(currency.decimals()), 10_u128.pow(currency.decimals().into()));
-    if decimals == 0 { amount.to_string() } else { format!("{}.{:0decimals$}", amount / unit, amount % unit) }
-}
-
 impl CardMessageRequest {
-    pub(super) fn parse_card_token(&self) -> Result<CardToken, ApiError> {
-        CardToken::parse(&self.card)
-    }
-
-    pub(super) fn transaction(&self) -> &str {
-        &self.transaction
-    }
-
     /// Validates the message for a card in `currency`.
     pub(super) fn validate(&self, currency: Currency) -> Result<CardMessage, ApiError> {
-        let invalid = |message: &str| ApiError::Invalid(message.to_owned());
+        let invalid = |field, rule| ApiError::InvalidField { field, rule };
         check_identifier("id", &self.id)?;
         let kind = self.kind;
         if self.currency.as_deref().map_or(self.amount.is_some(), |code| code != currency.code()) {
-            return Err(invalid(&format!(
-                "currency must be {}, the card's billing currency",
-                currency.code()
-            )));
+            return Err(ApiError::OtherCurrency(currency));
         }
         let amount = match (&self.amount, kind) {
             (None, CardMessageKind::Reverse | CardMessageKind::Expire) => 0,
-            (None, _) => return Err(invalid("amount is missing")),
-            (Some(_), CardMessageKind::Expire) => return Err(invalid("an expiry has no amount")),
+            (None, _) => return Err(invalid("amount", "is missing")),
+            (Some(_), CardMessageKind::Expire) => {
+                return Err(invalid("amount", "is not allowed in an expiry"));
+            }
             (Some(text), _) => parse_amount(text, currency)
                 .filter(|amount| *amount > 0 || kind == CardMessageKind::Authorise)
-                .ok_or_else(|| {
-                    invalid(&format!(
-                        "amount must be positive, with at most {} decimals, and at most {}",
-                        currency.decimals(),
-                        format_amount(AMOUNT_MAX, currency)
-                    ))
-                })?,
+                .ok_or(ApiError::InvalidAmount(currency))?,
         };
         let merchant_category = match &self.mcc {
             Some(text) => {
-                Some(parse_merchant_category(text).ok_or_else(|| invalid("mcc must be four digits"))?)
+                Some(parse_merchant_category(text).ok_or_else(|| invalid("mcc", "must be four digits"))?)
             }
-            None if matches!(
-                kind,
-                CardMessageKind::Reverse
-                    | CardMessageKind::Expire
-                    | CardMessageKind::Refund
-                    | CardMessageKind::ReverseRefund
-            ) =>
-            {
-                None
-            }
-            None => return Err(invalid("mcc is missing")),
+            None if kind.is_spending() => return Err(invalid("mcc", "is missing")),
+            None => None,
         };
         let is_final = match (kind, self.is_final) {
             (CardMessageKind::Capture, is_final) => is_final == Some(true),
-            (_, Some(_)) => return Err(invalid("only a capture can have the field final")),
-            (_, None) => kind == CardMessageKind::CaptureWithoutAuth || self.amount.is_none(),
+            (_, Some(_)) => return Err(invalid("final", "is allowed only in a capture")),
+            (CardMessageKind::CaptureWithoutAuth | CardMessageKind::Purchase, None) => true,
+            (_, None) => self.amount.is_none(),
         };
         let message_id_hash = split_high_low(hash_fields(&[b"message", self.id.as_bytes()])).0.max(1);
         Ok(CardMessage { message_id_hash, kind, amount, merchant_category, is_final })

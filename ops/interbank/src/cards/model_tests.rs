@@ -102,11 +102,12 @@ struct ModelPurchase {
 }
 
 impl ModelPurchase {
-    /// Returns whether a `reverse` could only be meant for the refund of a purchase.
+    /// Returns whether a `reverse` could only be meant for the capture or the refund of a purchase.
     fn rejects_reversal(&self, amount: i64) -> bool {
         let unused = self.approved - self.captured - self.reversed;
         self.is_purchase
-            && self.refunded > self.taken_back[0]
+            && (self.refunded > self.taken_back[0]
+                || (self.captured > 0 && (self.is_closed || self.approved > 0)))
             && (self.is_closed || unused <= 0)
             && unused < amount.max(1)
     }

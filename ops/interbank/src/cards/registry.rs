@@ -4,13 +4,13 @@
 //! account in `user_data_128` and the programme in `user_data_64`. That never changes, so it is cached. Its status is on
 //! the cardholder's shard, with 1 in `user_data_32` if the card is blocked.
 
-use super::api::ApiError;
 use super::config::ProgrammeId;
 use super::token::CardToken;
 use crate::customer_account::is_customer_account;
 use crate::record_log::{
     AppendOutcome, RecordLog, RecordLogLedger, account_customer_number, hash_fields, split_high_low,
 };
+use crate::request::ApiError;
 use crate::store::lock_ignoring_poison;
 use fen_book::{Account, AccountId, Code, CreateAccountStatus, LedgerCode, Transfer};
 use fen_connection::Connection;
@@ -61,10 +61,7 @@ impl BankCardAccounts {
             };
             for outcome in ledger.create_accounts(&[account])? {
                 if !matches!(outcome.status, CreateAccountStatus::Created | CreateAccountStatus::Exists) {
-                    return Err(ApiError::Unavailable(format!(
-                        "cannot open account {id}: {}",
-                        outcome.status
-                    )));
+                    return Err(ApiError::AccountNotOpened(id, outcome.status));
                 }
             }
         }
@@ -80,14 +77,6 @@ pub(super) struct CardState {
     pub(super) currency: Currency,
     pub(super) programme: ProgrammeId,
     pub(super) is_blocked: bool,
-}
-
-pub(super) fn contention_error() -> ApiError {
-    ApiError::Unavailable("too many concurrent requests for this card; retry".to_owned())
-}
-
-fn unknown_card_error() -> ApiError {
-    ApiError::NotFound("the card is not registered".to_owned())
 }
 
 impl CardState {
@@ -153,7 +142,7 @@ impl CardRegistry {
 
     /// Returns a card, and the end of its status log.
     fn read(&self, token: CardToken) -> Result<(CardState, RecordLog), ApiError> {
-        let card = self.find_registration(token)?.ok_or_else(unknown_card_error)?;
+        let card = self.find_registration(token)?.ok_or(ApiError::NotFound("card"))?;
         let mut log = card.card_status_log();
         let is_blocked =
             log.read_from_single_shard(&*self.ledger)?.last().is_some_and(|record| record.user_data_32 != 0);
@@ -172,17 +161,10 @@ impl CardRegistry {
         programme: ProgrammeId,
     ) -> Result<CardState, ApiError> {
         let ledger: &dyn Connection = &*self.ledger;
-        let found = ledger
-            .account(account)?
-            .ok_or_else(|| ApiError::Invalid("the account does not exist".to_owned()))?;
-        let currency = Currency::from_number(found.ledger.get())
-            .filter(|_| is_customer_account(&found))
-            .ok_or_else(|| {
-                ApiError::Invalid(
-                    "the account must be a customer's, in an ISO 4217 currency, with a balance limit"
-                        .to_owned(),
-                )
-            })?;
+        let rule = "must be a customer's, in an ISO 4217 currency, with a balance limit";
+        let found = ledger.account(account)?.filter(is_customer_account);
+        let currency = found.and_then(|found| Currency::from_number(found.ledger.get()));
+        let currency = currency.ok_or(ApiError::InvalidField { field: "account", rule })?;
         BankCardAccounts::open(ledger, currency)?;
         let record = Transfer {
             user_data_128: account.get(),
@@ -192,10 +174,8 @@ impl CardRegistry {
         };
         // If the token is registered, this conflicts and changes nothing.
         Self::registration_log(token).append(ledger, &record, &[])?;
-        let conflict =
-            || ApiError::Conflict("the card is registered with another account or programme".to_owned());
         let card = Some(self.load(token)?);
-        card.filter(|card| (card.account, card.programme) == (account, programme)).ok_or_else(conflict)
+        card.filter(|card| (card.account, card.programme) == (account, programme)).ok_or(ApiError::CardTaken)
     }
 
     pub(super) fn set_blocked(&self, token: CardToken, is_blocked: bool) -> Result<CardState, ApiError> {
@@ -209,6 +189,6 @@ impl CardRegistry {
                 return Ok(CardState { is_blocked, ..card });
             }
         }
-        Err(contention_error())
+        Err(ApiError::Contention)
     }
 }

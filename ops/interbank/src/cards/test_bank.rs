@@ -1,8 +1,9 @@
 //! An in-memory ledger with cardholders, and a connection to it that injects faults.
 
+use super::CardService;
 use super::registry::BankCardAccounts;
-use super::{ApiRequest, CardService};
 use crate::record_log::RecordLogLedger;
+use crate::request::ApiRequest;
 use fen_book::{
     Account, AccountFlags, AccountId, Amount, Code, LedgerCode, Reply, Timestamp, Transfer, TransferId,
 };
@@ -100,7 +101,7 @@ fn send_to_new_instance(
         std::sync::LazyLock::new(|| toml::from_str(TEST_CONFIG_TOML).unwrap());
     let (path, body) = (format!("/v1/cards{path}"), body.to_string());
     let request = ApiRequest { method, path: &path, body: body.as_bytes(), caller: "processor" };
-    CardService::new(&PARSED_TEST_CONFIG, ledger).handle_request(&request).unwrap()
+    CardService::new(&PARSED_TEST_CONFIG, ledger).handle_request(&request)
 }
 
 /// Returns a message. The amount is in whole euros, and zero omits it.

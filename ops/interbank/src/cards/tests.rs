@@ -130,6 +130,74 @@ fn refund_of_a_purchase_is_reversed_only_by_name() {
     assert_eq!(bank.balances_in_euros(), [20, 0, 80, 0]);
 }
 
+#[test]
+fn capture_is_reversed_only_by_name() {
+    for (capture, euros) in [("capture", 80), ("capture", 0), ("final", 80), ("present", 30)] {
+        let bank = TestBank::with_balance(100);
+        bank.send(&unrestricted_card_message("1", "authorise", 80));
+        bank.send(&unrestricted_card_message("2", capture, 80));
+        let reversal = unrestricted_card_message("3", "reverse", euros);
+        assert_eq!(bank.send_request("POST", "/messages", &reversal).0, 409, "{capture} {euros}");
+        assert_eq!(bank.send(&unrestricted_card_message("3", "reverse_capture", 80)), "accepted");
+        assert_eq!(bank.balances_in_euros(), [100, 0, 0, 0]);
+    }
+}
+
+fn permutations(count: usize) -> Vec<Vec<usize>> {
+    (0..count).fold(vec![Vec::new()], |orders, next| {
+        let insertions =
+            |order: Vec<usize>| (0..=next).map(move |at| [&order[..at], &[next], &order[at..]].concat());
+        orders.into_iter().flat_map(insertions).collect()
+    })
+}
+
+/// Each transaction has the amounts that it spends and leaves reserved, worked out by hand.
+#[test]
+fn every_order_and_repetition_ends_in_the_same_balances() {
+    for (messages, spent, reserved) in [
+        (vec![("purchase", 60), ("reverse", 0)], 0, 0),
+        (vec![("purchase", 60), ("reverse", 20), ("refund", 15), ("reverse_refund", 5)], 30, 0),
+        (vec![("purchase", 60), ("reverse_capture", 60), ("reverse", 60)], 0, 0),
+        (vec![("purchase", 9_000), ("reverse", 0), ("reverse_capture", 70)], 0, 0),
+        (vec![("authorise", 80), ("stand_in", 80), ("capture", 30), ("reverse", 20)], 30, 30),
+        (vec![("authorise", 50), ("stand_in", 80), ("increment", 10)], 0, 80),
+        (vec![("stand_in", 80), ("final", 90), ("reverse_capture", 40), ("expire", 0)], 50, 0),
+        (vec![("authorise", 80), ("reverse", 80), ("present", 80)], 80, 0),
+    ] {
+        let bank = TestBank::with_balance(5_000);
+        for (count, order) in (1..).zip(permutations(messages.len())) {
+            let transaction = format!("T{count}");
+            for index in order.iter().chain(order.iter().rev()) {
+                let (kind, euros) = messages[*index];
+                let message = sample_card_message("tok_any", &transaction, kind, kind, euros);
+                let (status, response) = bank.send_request("POST", "/messages", &message);
+                assert!(status == 200 || (status == 409 && kind == "reverse"), "{message}: {response}");
+            }
+            let expected = [5_000 - count * spent, count * reserved, count * spent, 0];
+            assert_eq!(bank.balances_in_euros(), expected, "{messages:?} in the order {order:?}");
+        }
+    }
+}
+
+#[test]
+fn purchase_can_be_declined_and_a_stand_in_bypasses_no_rule() {
+    let bank = TestBank::with_balance(100);
+    bank.send_request("POST", "/tok_meals/block", &json!({}));
+    for (card, transaction, kind, euros, result, balances) in [
+        ("tok_any", "A", "purchase", 101, "insufficient_funds", [100, 0, 0, 0]),
+        ("tok_meals", "B", "purchase", 10, "card_blocked", [100, 0, 0, 0]),
+        ("tok_any", "C", "purchase", 10, "approved", [90, 0, 10, 0]),
+        ("tok_meals", "D", "stand_in", 20, "accepted", [90, 0, 10, 0]),
+        ("tok_meals", "D", "final", 20, "accepted", [90, 0, 30, 20]),
+        ("tok_meals", "D", "reverse_capture", 20, "accepted", [90, 0, 10, 0]),
+        ("tok_any", "E", "stand_in", 200, "accepted", [90, 0, 10, 0]),
+        ("tok_any", "E", "final", 200, "accepted", [90, 0, 210, 200]),
+    ] {
+        let sent = bank.send(&sample_card_message(card, transaction, kind, kind, euros));
+        assert_eq!((sent.as_str(), bank.balances_in_euros()), (result, balances), "{transaction}: {kind}");
+    }
+}
+
 fn close(bank: &TestBank, account: u128) {
     let closing = json!({"id": 50, "debit_account_id": account.to_string(), "credit_account_id": 1, "amount": 0,
         "ledger": 978, "code": 1, "flags": ["pending", "closing_debit"]});

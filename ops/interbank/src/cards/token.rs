@@ -1,7 +1,7 @@
 //! Card tokens. A token is an opaque string from the processor, and only its hash reaches the ledger.
 
-use super::api::ApiError;
 use crate::record_log::hash_fields;
+use crate::request::{ApiError, check_identifier};
 
 /// The hash of a valid token.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -35,19 +35,10 @@ pub(super) fn looks_like_card_number(text: &str) -> bool {
     has_number(text) || has_number(&compact)
 }
 
-/// Checks a token or an id. The error does not repeat the text, which may be a card number.
-pub(super) fn check_identifier(field: &str, text: &str) -> Result<(), ApiError> {
-    let is_allowed = |byte: u8| byte.is_ascii_alphanumeric() || byte == b'-' || byte == b'_';
-    if (1..=128).contains(&text.len()) && text.bytes().all(is_allowed) {
-        return Ok(());
-    }
-    Err(ApiError::Invalid(format!("{field} must be 1 to 128 ASCII letters, digits, hyphens or underscores")))
-}
-
 impl CardToken {
     pub(super) fn parse(text: &str) -> Result<Self, ApiError> {
         if looks_like_card_number(text) {
-            return Err(ApiError::Invalid("card looks like a card number; send an opaque token".to_owned()));
+            return Err(ApiError::CardNumber);
         }
         check_identifier("card", text)?;
         Ok(Self(hash_fields(&[b"card", text.as_bytes()])))

@@ -1,13 +1,25 @@
 //! Builds the messages about a payment, and the lines of its history.
 
 use super::{PaymentEdit, PaymentEngine, StagedChanges};
+use crate::config::PaymentRules;
 use crate::error::InterbankError;
 use crate::ids::fresh_message_id;
 use crate::iso::{self, IsoMessageBody, StatusCode, reason};
 use crate::ledger::PostingResult;
 use crate::machine::{PaymentEvent, PaymentPhase, PaymentPosting};
-use crate::payment::{PaymentKind, PaymentParty, PaymentRecord, now_ms, timestamp_from_ms};
+use crate::payment::{PaymentParty, PaymentRecord, now_ms, timestamp_from_ms};
+use crate::scheme::{SettlementOutcome, is_allowed_reason};
 use uuid::Uuid;
+
+/// The events which say that a posting was decided before, with their descriptions.
+const EARLIER_RESULTS: [(PaymentEvent, &str); 6] = [
+    (PaymentEvent::AlreadyPosted, "the ledger has already posted it"),
+    (PaymentEvent::AlreadyVoided, "the ledger has already voided it"),
+    (PaymentEvent::AlreadyCovered, "the bank has already taken over the reservation"),
+    (PaymentEvent::CoverAlreadyPosted, "the bank has already paid from its account for payments in doubt"),
+    (PaymentEvent::AlreadyPaidByBank, "the bank has already paid from its account for payments in doubt"),
+    (PaymentEvent::IdAlreadyConsumed, "the ledger has already rejected this attempt"),
+];
 
 pub(super) const fn posting_description(posting: PaymentPosting) -> &'static str {
     match posting {
@@ -39,24 +51,8 @@ pub(super) fn record_posting_result(
             payment.reason = Some(reason);
         }
         (event, _) => {
-            let result = match event {
-                PaymentEvent::AlreadyPosted => "the ledger has already posted it",
-                PaymentEvent::AlreadyVoided => "the ledger has already voided it",
-                PaymentEvent::AlreadyCovered => "the bank has already taken over the reservation",
-                PaymentEvent::CoverAlreadyPosted | PaymentEvent::AlreadyPaidByBank => {
-                    "the bank has already paid from its account for payments in doubt"
-                }
-                PaymentEvent::IdAlreadyConsumed => "the ledger has already rejected this attempt",
-                PaymentEvent::ActionSucceeded
-                | PaymentEvent::ActionRejected
-                | PaymentEvent::HoldRequired
-                | PaymentEvent::Settled
-                | PaymentEvent::RejectedByClearingHouse
-                | PaymentEvent::Timeout
-                | PaymentEvent::PayerFundsReleaseDue
-                | PaymentEvent::Retry
-                | PaymentEvent::AssignFromSuspense(_) => "done",
-            };
+            let result =
+                EARLIER_RESULTS.iter().find(|(known, _)| *known == event).map_or("done", |(_, text)| text);
             let transfer = Uuid::from_u128(payment.transfer_id(posting).get()).to_string();
             payment.add_history_line(format!("{action}: {result}")).transfer = Some(transfer);
             if matches!(posting, PaymentPosting::RecoverFromPayer(_) | PaymentPosting::AssignFromSuspense(_))
@@ -74,30 +70,46 @@ pub(super) fn build_status_report(
     reason: Option<&str>,
 ) -> IsoMessageBody {
     let reason = reason.map(iso::Reason::new);
-    IsoMessageBody::Statuses(vec![iso::Status { original, code, reason, settlement_date: None }])
+    IsoMessageBody::Statuses(vec![iso::TransactionStatus { original, code, reason, settlement_date: None }])
 }
 
-/// Builds the camt.029 that rejects a recall.
-pub(super) fn build_recall_rejection(
+/// Builds the camt.029 that answers a recall. With a reason it is a rejection.
+pub(super) fn build_recall_resolution(
     recall_id: &str,
     original: iso::OriginalReference,
-    code: &str,
+    reason: Option<&str>,
 ) -> IsoMessageBody {
     IsoMessageBody::RecallResolutions(vec![iso::RecallResolution {
         id: fresh_message_id(),
         recall_id: Some(recall_id.to_owned()),
         original,
-        outcome: iso::RecallOutcome::Rejected,
-        reason: Some(iso::Reason::new(code)),
+        outcome: if reason.is_some() { iso::RecallOutcome::Rejected } else { iso::RecallOutcome::Accepted },
+        reason: reason.map(iso::Reason::new),
     }])
+}
+
+/// Returns what has become of a settled payment that was accepted without posting.
+fn posting_status(payment: &PaymentRecord) -> Option<StatusCode> {
+    let is_stopped = payment.reason.as_ref().is_some_and(|it| it.code == reason::REGULATORY_REASON);
+    if payment.state.phase != PaymentPhase::Suspense {
+        (payment.state.phase == PaymentPhase::Credited).then_some(StatusCode::CREDITED)
+    } else if payment.follow_up.returned_amount > 0 {
+        Some(StatusCode::REJECTED)
+    } else if is_stopped && !payment.follow_up.awaits_screening {
+        Some(StatusCode::BLOCKED)
+    } else {
+        Some(StatusCode::PENDING)
+    }
 }
 
 impl PaymentEngine {
     fn to_iso_party(&self, party: &PaymentParty) -> iso::Party {
+        let profile = &self.rules.scheme_profile;
+        let bank = Some(&party.bank).filter(|bank| profile.is_valid_bank_id(bank));
         iso::Party {
             name: Some(party.name.clone()).filter(|name| !name.is_empty()),
-            account: Some(iso::Account::parse(&party.account)),
-            agent: self.rules.scheme_profile.agent_from_id(&party.bank),
+            account: (!party.account.is_empty()).then(|| iso::AccountNumber::parse(&party.account)),
+            agent: bank.map(|bank| profile.agent_from_id(bank)).unwrap_or_default(),
             country: party.country.clone(),
             address: party.address.clone(),
             address_parts: party.address_parts.clone(),
@@ -106,10 +118,10 @@ impl PaymentEngine {
     }
 
     /// Returns an outgoing payment as the transaction of a pacs.008.
-    pub(super) fn build_credit_transfer(&self, payment: &PaymentRecord) -> iso::Transfer {
+    pub(super) fn build_credit_transfer(&self, payment: &PaymentRecord) -> iso::CreditTransfer {
         let (terms, references) = (&payment.terms, &payment.references);
-        iso::Transfer {
-            instruction_id: None,
+        iso::CreditTransfer {
+            instruction_id: references.instruction_id.clone(),
             end_to_end_id: terms.end_to_end_id.clone(),
             transaction_id: references.transaction_id.clone(),
             uetr: references.uetr.clone(),
@@ -128,7 +140,6 @@ impl PaymentEngine {
     /// Returns the references by which a later message names the payment.
     pub(super) fn original_reference(&self, payment: &PaymentRecord) -> iso::OriginalReference {
         let (profile, references) = (&self.rules.scheme_profile, &payment.references);
-        let bank = &payment.terms.debtor.bank;
         iso::OriginalReference {
             message_id: references.message_id.clone(),
             message_name: profile.message_name(payment.kind.message_kind()).to_owned(),
@@ -138,18 +149,41 @@ impl PaymentEngine {
             uetr: references.uetr.clone(),
             amount: Some(payment.currency_amount()),
             settlement_date: payment.settlement_date(),
-            debtor_agent: if profile.is_valid_bank_id(bank) {
-                profile.agent_from_id(bank)
-            } else {
-                iso::Agent::Unknown
-            },
+            sent_at: Some(timestamp_from_ms(references.original_ms.unwrap_or(payment.sent_ms))),
+            debtor: self.to_iso_party(&payment.terms.debtor),
+            creditor: self.to_iso_party(&payment.terms.creditor),
+        }
+    }
+
+    /// Returns a message with a new id. A status request is for the clearing house in every scheme.
+    fn new_message(&self, other_bank: &str, body: IsoMessageBody) -> iso::IsoMessage {
+        let PaymentRules { scheme_profile: profile, own_bank_id, clearing_house_id, .. } = &*self.rules;
+        let (created_at, via) = (timestamp_from_ms(now_ms()), profile.agent_from_id(clearing_house_id));
+        let is_for_bank = profile.wire_format.is_fednow()
+            && profile.is_valid_bank_id(other_bank)
+            && body.kind() != iso::IsoMessageKind::StatusRequest;
+        let to = if is_for_bank { profile.agent_from_id(other_bank) } else { via.clone() };
+        let id = profile.message_id(own_bank_id, created_at, &fresh_message_id());
+        iso::IsoMessage { id, created_at, from: profile.agent_from_id(own_bank_id), to, via, body }
+    }
+
+    /// Gives an outgoing payment the id of its message. A date in it is the reservation's, so that a payment that the
+    /// journal has lost is never sent under a second id.
+    pub(super) fn assign_message_id(&self, edit: &mut PaymentEdit<'_>) {
+        let (payment, profile) = (&mut edit.payment, &self.rules.scheme_profile);
+        if payment.kind.is_outgoing() && profile.wire_format.is_fednow() {
+            let (reserved, id) = (timestamp_from_ms(payment.created_ms), payment.id.to_string());
+            payment.references.message_id = profile.message_id(&self.rules.own_bank_id, reserved, &id);
+            payment.references.instruction_id = payment.order_id.is_some().then_some(id);
+            self.stage_index_entries(edit);
         }
     }
 
     /// Stages the pacs.008 or pacs.004 of an outgoing payment.
     pub(super) fn stage_payment_message(&self, edit: &mut PaymentEdit<'_>) -> Result<(), InterbankError> {
-        let payment = &mut edit.payment;
-        let date = self.rules.scheme_profile.settlement_date(timestamp_from_ms(payment.sent_ms));
+        self.assign_message_id(edit);
+        let created_at = timestamp_from_ms(edit.payment.sent_ms);
+        let (payment, date) = (&mut edit.payment, self.rules.scheme_profile.settlement_date(created_at));
         payment.references.settlement_date = Some(date.to_string());
         let body = match payment.follow_up.original_payment_id {
             None => IsoMessageBody::Transfers(vec![self.build_credit_transfer(payment)]),
@@ -159,14 +193,13 @@ impl PaymentEngine {
                 amount: payment.currency_amount(),
                 settlement_date: Some(date),
                 reason: iso::Reason::new(payment.follow_up.return_reason.clone().unwrap_or_default()),
+                party_names: Vec::new(),
             }]),
         };
-        let name = body.kind().name();
-        let hash = self.stage_outgoing_message(
-            &mut edit.staged_changes,
-            payment.references.message_id.clone(),
-            body,
-        )?;
+        let (name, id) = (body.kind().name(), payment.references.message_id.clone());
+        let message =
+            iso::IsoMessage { id, created_at, ..self.new_message(&payment.counterparty().bank, body) };
+        let hash = self.stage_outgoing_message(&mut edit.staged_changes, &message)?;
         payment.add_message_to_history(format!("Sent to the clearing house ({name})"), &hash);
         Ok(())
     }
@@ -174,7 +207,8 @@ impl PaymentEngine {
     /// Stages a message that moves no money, and adds it to the history.
     pub(super) fn send(&self, edit: &mut PaymentEdit<'_>, text: &str, body: IsoMessageBody) {
         let name = body.kind().name();
-        match self.stage_outgoing_message(&mut edit.staged_changes, fresh_message_id(), body) {
+        let message = self.new_message(&edit.payment.counterparty().bank, body);
+        match self.stage_outgoing_message(&mut edit.staged_changes, &message) {
             Ok(hash) => edit.payment.add_message_to_history(format!("{text} ({name})"), &hash),
             Err(error) => {
                 tracing::error!(payment = %edit.payment.id, %error, "cannot write a {name}");
@@ -184,9 +218,9 @@ impl PaymentEngine {
     }
 
     /// Sends a message that belongs to no stored payment.
-    pub(super) async fn send_standalone_message(&self, body: IsoMessageBody) -> Result<(), InterbankError> {
+    pub(super) async fn reply(&self, bank: &str, body: IsoMessageBody) -> Result<(), InterbankError> {
         let mut staged = StagedChanges::default();
-        if let Err(error) = self.stage_outgoing_message(&mut staged, fresh_message_id(), body) {
+        if let Err(error) = self.stage_outgoing_message(&mut staged, &self.new_message(bank, body)) {
             tracing::error!(%error, "cannot write a response");
         }
         self.flush(staged).await
@@ -194,27 +228,37 @@ impl PaymentEngine {
 
     /// Stages this bank's answer to an incoming payment or return.
     pub(super) fn stage_status_response(&self, edit: &mut PaymentEdit<'_>) {
-        let (payment, profile) = (&edit.payment, &self.rules.scheme_profile);
-        let original = self.original_reference(payment);
+        let (payment, profile) = (&mut edit.payment, &self.rules.scheme_profile);
+        let (unposted, follow_up) = (StatusCode::ACCEPTED_WITHOUT_POSTING, &mut payment.follow_up);
         // A repeated request gets the first response, even if the clearing house has rejected the payment since.
-        if payment.state.phase == PaymentPhase::DeclinedByThisBank {
-            let code = payment
-                .reason
-                .as_ref()
-                .map_or(reason::REASON_NOT_SPECIFIED, |reason| &reason.code)
-                .to_owned();
-            self.send(
-                edit,
-                &format!("Rejected with {code}"),
-                build_status_report(original, StatusCode::Rejected, Some(&code)),
-            );
+        let (code, cause) = if payment.state.phase == PaymentPhase::DeclinedByThisBank {
+            let cause = payment.reason.as_ref().map(|reason| reason.code.as_str());
+            let cause = cause.filter(|code| is_allowed_reason(&profile.reasons.rejection, code));
+            (StatusCode::REJECTED, Some(cause.unwrap_or(reason::REASON_NOT_SPECIFIED).to_owned()))
         } else {
-            let without_posting = StatusCode::AcceptedWithoutPosting;
-            let is_unposted = payment.kind == PaymentKind::Incoming
-                && payment.follow_up.awaits_screening
-                && profile.settlement_outcome(&without_posting) == crate::scheme::Outcome::Settled;
-            let code = if is_unposted { without_posting } else { profile.acceptance_status() };
-            self.send(edit, "Accepted", build_status_report(original, code, None));
+            if follow_up.awaits_screening
+                && profile.settlement_outcome(&unposted) == SettlementOutcome::Settled
+            {
+                follow_up.reported_status.get_or_insert_with(|| unposted.as_str().to_owned());
+            }
+            let reported = follow_up.reported_status.as_deref();
+            let code = reported.map_or_else(|| profile.acceptance_status(), StatusCode::new);
+            let is_stopped = [StatusCode::BLOCKED, StatusCode::REJECTED].contains(&code);
+            (code, is_stopped.then(|| reason::REGULATORY_REASON.to_owned()))
+        };
+        let text = format!("Answered {} {}", code.as_str(), cause.as_deref().unwrap_or_default());
+        let body = build_status_report(self.original_reference(payment), code, cause.as_deref());
+        self.send(edit, text.trim_end(), body);
+    }
+
+    /// Tells the other bank when the status of a payment that was accepted without posting changes.
+    pub(super) fn stage_posting_status(&self, edit: &mut PaymentEdit<'_>) {
+        if let Some(status) = posting_status(&edit.payment)
+            && let Some(reported) = &mut edit.payment.follow_up.reported_status
+            && *reported != status.as_str()
+        {
+            status.as_str().clone_into(reported);
+            self.stage_status_response(edit);
         }
     }
 

@@ -7,10 +7,10 @@ use super::{EngineFuture, PaymentEdit, PaymentEngine, compose, run_concurrently}
 use crate::config::normalize_bank_id;
 use crate::error::InterbankError;
 use crate::ids::{self, PaymentId};
-use crate::iso::{self, IsoMessageBody, Kind, StatusCode, reason};
+use crate::iso::{self, IsoMessageBody, IsoMessageKind, StatusCode, reason};
 use crate::machine::{DuplicateRejection, PaymentEvent};
 use crate::payment::{PaymentKind, PaymentReason, PaymentRecord, now_ms, timestamp_from_ms};
-use crate::scheme::{Outcome, RejectionFormat, UniqueKey};
+use crate::scheme::{RejectionFormat, SettlementOutcome, UniqueKey};
 use crate::store::{PendingCommit, StoreTable};
 use bytes::Bytes;
 use serde_json::json;
@@ -21,12 +21,18 @@ use tokio::sync::OwnedSemaphorePermit;
 
 const RETRY_DELAY_MIN: Duration = Duration::from_millis(100);
 const RETRY_DELAY_MAX: Duration = Duration::from_secs(5);
+const ACKNOWLEDGED_KINDS: [IsoMessageKind; 3] =
+    [IsoMessageKind::Recall, IsoMessageKind::RecallResolution, IsoMessageKind::StatusRequest];
+/// The status in an admi.007 from a bank.
+const RECEIVED_BY_BANK: &str = "TS02";
 
 /// The message that a transaction came in.
 #[derive(Clone, Copy)]
 pub(super) struct InboundMessageRef<'a> {
     pub(super) id: &'a str,
     pub(super) hash: &'a str,
+    /// The instructing agent's id, or an empty string.
+    pub(super) sender: &'a str,
     pub(super) created_ms: i64,
 }
 
@@ -36,15 +42,15 @@ fn transaction_key_prefix(transaction_id: &str) -> Vec<u8> {
 
 /// Returns whether a rejection may be that of a second copy of the payment's message, which says nothing about the
 /// first. Remembers the first such rejection of an outgoing payment.
-fn may_reject_copy(payment: &mut PaymentRecord, source: InboundMessageRef<'_>, status: &iso::Status) -> bool {
+fn may_reject_copy(payment: &mut PaymentRecord, created_ms: i64, status: &iso::TransactionStatus) -> bool {
     let is_duplicate =
         status.reason.as_ref().is_some_and(|reason| reason.code == reason::DUPLICATE_TRANSACTION);
     if !is_duplicate || !payment.kind.is_outgoing() {
         return payment.follow_up.duplicate_message_ids.contains(&status.original.message_id);
     }
-    let rejection = DuplicateRejection { created_ms: source.created_ms, requested_ms: None };
+    let rejection = DuplicateRejection { created_ms, requested_ms: None };
     let first = payment.follow_up.duplicate_rejection.get_or_insert(rejection);
-    !first.is_confirmed_by(source.created_ms)
+    !first.is_confirmed_by(created_ms)
 }
 
 /// Returns a key that sorts the newest first.
@@ -99,8 +105,8 @@ impl PaymentEngine {
             Ok(message) => message,
             Err(error) => return self.reject_unreadable_message(hash, &error).await,
         };
-        let source =
-            InboundMessageRef { id: &message.id, hash, created_ms: message.created_at.as_millisecond() };
+        let (sender, created_ms) = (message.from.id(), message.created_at.as_millisecond());
+        let source = InboundMessageRef { id: &message.id, hash, sender, created_ms };
         let work: Vec<EngineFuture<'_>> = match &message.body {
             IsoMessageBody::Transfers(items) => {
                 items.iter().map(|item| self.handle_incoming_transfer(source, item)).collect()
@@ -127,8 +133,21 @@ impl PaymentEngine {
             IsoMessageBody::Rejection(rejection) => {
                 vec![self.on_message_rejected(source, &rejection.reference, Some(&rejection.reason))]
             }
+            IsoMessageBody::Broadcast(event) => {
+                tracing::info!(event, "the clearing house reports an event");
+                Vec::new()
+            }
+            // A recall is repeated when its response is overdue, whether or not it was acknowledged.
+            IsoMessageBody::Receipt(_) => Vec::new(),
         };
-        run_concurrently(work).await.into_iter().collect()
+        run_concurrently(work).await.into_iter().collect::<Result<(), _>>()?;
+        let (profile, kind) = (&self.rules.scheme_profile, message.body.kind());
+        if !profile.follow_ups.acknowledge_receipt || !ACKNOWLEDGED_KINDS.contains(&kind) {
+            return Ok(());
+        }
+        let (message_name, code) = (Some(profile.message_name(kind).to_owned()), RECEIVED_BY_BANK.to_owned());
+        let receipt = iso::Receipt { message_id: message.id.clone(), message_name, code };
+        self.reply(sender, IsoMessageBody::Receipt(receipt)).await
     }
 
     /// Adds a message to the list of those that were rejected or matched nothing.
@@ -150,12 +169,12 @@ impl PaymentEngine {
         self.record_rejected_message(hash, error.code(), &error.to_string());
         // Do not reject a status or a rejection: two parties that reject each other's rejections would loop forever.
         if matches!(
-            error.message_name.as_deref().and_then(Kind::from_message_name),
-            Some(Kind::Status | Kind::Rejection)
+            error.message_name.as_deref().and_then(IsoMessageKind::from_message_name),
+            Some(IsoMessageKind::Status | IsoMessageKind::Rejection | IsoMessageKind::Receipt)
         ) {
             return Ok(());
         }
-        self.send_standalone_message(self.rules.scheme_profile.build_rejection(error, hash)).await
+        self.reply("", self.rules.scheme_profile.build_rejection(error, hash)).await
     }
 
     pub(super) fn is_keyed_by_message(&self) -> bool {
@@ -165,12 +184,14 @@ impl PaymentEngine {
     /// Returns a payment's keys in [`StoreTable::TransactionIds`].
     pub(super) fn index_keys(&self, payment: &PaymentRecord) -> impl Iterator<Item = Vec<u8>> {
         let references = &payment.references;
-        let message_id = self.is_keyed_by_message().then_some(&references.message_id);
-        let ids = message_id.into_iter().chain([&references.transaction_id]);
+        let has_key = self.is_keyed_by_message() || payment.kind.is_outgoing();
+        let ids = has_key.then_some(&references.message_id).into_iter().chain([&references.transaction_id]);
+        // An outgoing payment is found by its own id without the index.
+        let ids = ids.filter(|id| !payment.kind.is_outgoing() || PaymentId::parse(id) != Some(payment.id));
         ids.map(|id| [&transaction_key_prefix(id)[..], &payment.id.to_bytes()].concat())
     }
 
-    /// Lets later messages find a new incoming payment or return.
+    /// Lets later messages find a payment or return.
     pub(super) fn stage_index_entries(&self, edit: &mut PaymentEdit<'_>) {
         for key in self.index_keys(&edit.payment) {
             edit.staged_changes.writes.push(StoreTable::TransactionIds.build_put(&key, Vec::new()));
@@ -200,16 +221,18 @@ impl PaymentEngine {
         original: &iso::OriginalReference,
         kinds: &[PaymentKind],
     ) -> Result<Option<PaymentRecord>, InterbankError> {
-        let (bank, message) =
-            (normalize_bank_id(original.debtor_agent.id()), Kind::from_message_name(&original.message_name));
+        let (bank, message) = (
+            normalize_bank_id(original.debtor.agent.id()),
+            IsoMessageKind::from_message_name(&original.message_name),
+        );
         let find = |id: &str| {
             let mut found = self.find_payments_by_transaction_id(id)?;
             found.retain(|payment| {
                 let own_message = payment.kind.message_kind();
                 kinds.contains(&payment.kind)
                     && (message == Some(own_message)
-                        || !matches!(message, Some(Kind::Transfer | Kind::Return)))
-                    && (own_message == Kind::Return
+                        || !matches!(message, Some(IsoMessageKind::Transfer | IsoMessageKind::Return)))
+                    && (own_message == IsoMessageKind::Return
                         || bank.is_empty()
                         || bank == normalize_bank_id(&payment.terms.debtor.bank))
             });
@@ -217,7 +240,7 @@ impl PaymentEngine {
         };
         let is_named = |payment: &PaymentRecord| payment.references.message_id == original.message_id;
         // The message id comes first, because the other ids that a return quotes are those of the returned payment.
-        // Each message that this bank sends has one transaction, whose id equals the message id.
+        // Each message that this bank sends has one transaction.
         let mut found = find(&original.message_id)?;
         found.retain(|payment| {
             is_named(payment) && (payment.kind.is_outgoing() || self.is_keyed_by_message())
@@ -226,7 +249,7 @@ impl PaymentEngine {
             found = find(id)?;
             // A reference to an attempt that never arrived must not apply to another attempt.
             let names_attempt =
-                self.is_keyed_by_message() && !matches!(&*original.message_id, "" | "NOTPROVIDED");
+                self.is_keyed_by_message() && !matches!(&*original.message_id, "" | iso::NOT_PROVIDED);
             found.retain(|payment| !names_attempt || payment.kind.is_outgoing() || is_named(payment));
             if found.len() > 1 {
                 found.retain(is_named);
@@ -235,10 +258,24 @@ impl PaymentEngine {
         Ok(found.pop().filter(|_| found.is_empty()))
     }
 
+    /// Like [`Self::find_referenced_payment`], but lists the message as unmatched if there is no such payment.
+    pub(super) fn match_payment(
+        &self,
+        source: InboundMessageRef<'_>,
+        original: &iso::OriginalReference,
+        kinds: &[PaymentKind],
+    ) -> Result<Option<PaymentRecord>, InterbankError> {
+        let payment = self.find_referenced_payment(original, kinds)?;
+        if payment.is_none() {
+            self.record_rejected_message(source.hash, "unknown_payment", "it refers to no known payment");
+        }
+        Ok(payment)
+    }
+
     fn handle_transaction_status<'a>(
         &'a self,
         source: InboundMessageRef<'a>,
-        status: &'a iso::Status,
+        status: &'a iso::TransactionStatus,
     ) -> EngineFuture<'a> {
         use PaymentKind::{Incoming, IncomingReturn, Outgoing, OutgoingReturn};
         let (original, outcome) =
@@ -246,44 +283,34 @@ impl PaymentEngine {
         let ids =
             [&original.transaction_id, &original.uetr, &original.end_to_end_id, &original.instruction_id];
         let is_about_payment = matches!(
-            Kind::from_message_name(&original.message_name),
-            None | Some(Kind::Transfer | Kind::Return)
+            IsoMessageKind::from_message_name(&original.message_name),
+            None | Some(IsoMessageKind::Transfer | IsoMessageKind::Return)
         );
         let may_be_unreadable = self.rules.scheme_profile.rejection_format == RejectionFormat::GroupStatus
             && ids.iter().all(|id| id.is_none());
-        if outcome == Outcome::Rejected && (may_be_unreadable || !is_about_payment) {
+        if outcome == SettlementOutcome::Rejected && (may_be_unreadable || !is_about_payment) {
             return self.on_message_rejected(source, &original.message_id, status.reason.as_ref());
         }
         Box::pin(async move {
-            let Some(payment) = self
-                .find_referenced_payment(original, &[Outgoing, Incoming, OutgoingReturn, IncomingReturn])?
-            else {
-                self.record_rejected_message(
-                    source.hash,
-                    "unknown_payment",
-                    "the status refers to no known payment",
-                );
-                return Ok(());
-            };
+            let kinds = [Outgoing, Incoming, OutgoingReturn, IncomingReturn];
+            let Some(payment) = self.match_payment(source, original, &kinds)? else { return Ok(()) };
             if original.amount.as_ref().is_some_and(|amount| *amount != payment.currency_amount()) {
-                self.record_rejected_message(
-                    source.hash,
-                    "amount_differs",
-                    &format!("payment {} has another amount", payment.id),
-                );
+                let text = format!("payment {} has another amount", payment.id);
+                self.record_rejected_message(source.hash, "amount_differs", &text);
                 return Ok(());
             }
             let mut edit = self.open(payment.id).await?;
             let (payment, reason) = (&mut edit.payment, status.reason.as_ref().map(PaymentReason::from));
-            let is_about_copy = outcome == Outcome::Rejected && may_reject_copy(payment, source, status);
+            let is_about_copy =
+                outcome == SettlementOutcome::Rejected && may_reject_copy(payment, source.created_ms, status);
             let (event, is_known, meaning) = match outcome {
-                Outcome::Settled if is_about_payment => {
+                SettlementOutcome::Settled if is_about_payment => {
                     (Some(PaymentEvent::Settled), payment.state.is_posted_to_settlement(), "settled")
                 }
-                Outcome::Rejected if !is_about_copy => {
+                SettlementOutcome::Rejected if !is_about_copy => {
                     (Some(PaymentEvent::RejectedByClearingHouse), payment.state.is_rejected(), "rejected")
                 }
-                Outcome::Settled | Outcome::Rejected | Outcome::Pending => {
+                SettlementOutcome::Settled | SettlementOutcome::Rejected | SettlementOutcome::Pending => {
                     (None, payment.state.is_final(), "not final")
                 }
             };
@@ -347,25 +374,14 @@ impl PaymentEngine {
         request: &'a iso::StatusRequest,
     ) -> EngineFuture<'a> {
         Box::pin(async move {
-            let original = &request.original;
-            let Some(payment) = self
-                .find_referenced_payment(original, &[PaymentKind::Incoming, PaymentKind::IncomingReturn])?
-            else {
-                self.record_rejected_message(
-                    source.hash,
-                    "unknown_payment",
-                    "the status request refers to no known payment",
-                );
-                let body = compose::build_status_report(
-                    original.clone(),
-                    StatusCode::Rejected,
-                    Some(reason::ORIGINAL_NOT_RECEIVED),
-                );
-                return self.send_standalone_message(body).await;
+            let kinds = [PaymentKind::Incoming, PaymentKind::IncomingReturn];
+            let Some(payment) = self.match_payment(source, &request.original, &kinds)? else {
+                let (original, cause) = (request.original.clone(), Some(reason::PAYMENT_NOT_RECEIVED));
+                let body = compose::build_status_report(original, StatusCode::REJECTED, cause);
+                return self.reply(source.sender, body).await;
             };
             let mut edit = self.open(payment.id).await?;
-            edit.payment
-                .add_message_to_history("The clearing house requests the status (pacs.028)", source.hash);
+            edit.payment.add_message_to_history("The status is requested (pacs.028)", source.hash);
             self.stage_status_response(&mut edit);
             self.commit(&mut edit).await
         })

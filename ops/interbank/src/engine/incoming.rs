@@ -54,7 +54,7 @@ impl PaymentEngine {
     pub(super) fn handle_incoming_transfer<'a>(
         &'a self,
         source: InboundMessageRef<'a>,
-        transfer: &'a iso::Transfer,
+        transfer: &'a iso::CreditTransfer,
     ) -> EngineFuture<'a> {
         Box::pin(async move {
             let original_ms = original_time_ms(source, transfer.accepted_at, transfer.settlement_date);
@@ -75,18 +75,13 @@ impl PaymentEngine {
                     {
                         duplicates.push(source.id.to_owned());
                     }
-                    self.record_rejected_message(
-                        source.hash,
-                        "duplicate",
-                        &format!("it repeats payment {}", payment.id),
-                    );
+                    let text = format!("it repeats payment {}", payment.id);
+                    self.record_rejected_message(source.hash, "duplicate", &text);
                     edit.payment
                         .add_message_to_history("Another message has the same transaction id", source.hash);
-                    let body = compose::build_status_report(
-                        self.original_reference(&payment),
-                        StatusCode::Rejected,
-                        Some(reason::DUPLICATE_TRANSACTION),
-                    );
+                    let (original, cause) =
+                        (self.original_reference(&payment), reason::DUPLICATE_TRANSACTION);
+                    let body = compose::build_status_report(original, StatusCode::REJECTED, Some(cause));
                     self.send(&mut edit, "That message was rejected with AM05", body);
                 }
                 return self.commit(&mut edit).await;
@@ -311,7 +306,7 @@ impl PaymentEngine {
     async fn build_incoming_payment(
         &self,
         source: InboundMessageRef<'_>,
-        transfer: &iso::Transfer,
+        transfer: &iso::CreditTransfer,
         original_ms: i64,
     ) -> Result<PaymentRecord, InterbankError> {
         let (clearing_house, bank) =
@@ -336,13 +331,14 @@ impl PaymentEngine {
             instruction_id: transfer.instruction_id.clone(),
             uetr: transfer.uetr.clone(),
             settlement_date: transfer.settlement_date.map(|date| date.to_string()),
+            original_ms: Some(transfer.accepted_at.map_or(source.created_ms, Timestamp::as_millisecond)),
         };
         payment.add_message_to_history("Received from the clearing house (pacs.008)", source.hash);
         payment.id = self.incoming_payment_id(&payment, id_for(source.id), original_ms).await?;
         Ok(payment)
     }
 
-    fn check_incoming_transfer(&self, transfer: &iso::Transfer) -> Result<(), PaymentReason> {
+    fn check_incoming_transfer(&self, transfer: &iso::CreditTransfer) -> Result<(), PaymentReason> {
         let rules = &self.rules;
         rules.scheme_profile.check_transfer(transfer).map_err(|reason| PaymentReason::from(&reason))?;
         if !rules.is_own_bank(transfer.creditor.agent.id()) || rules.is_own_bank(transfer.debtor.agent.id()) {

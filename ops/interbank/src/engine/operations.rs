@@ -7,6 +7,7 @@ use crate::ids::PaymentId;
 use crate::iso::reason;
 use crate::machine::{CreditTarget, PaymentEvent, PaymentPhase};
 use crate::payment::{PaymentKind, PaymentReason, PaymentRecord, ProposedInDoubtOutcome, RecallStatus};
+use crate::scheme::is_allowed_reason;
 use fen_payments::values;
 use serde::Deserialize;
 
@@ -24,14 +25,18 @@ pub(crate) struct OperationRequest {
 }
 
 impl OperationRequest {
-    fn parse_reason_code<'a>(&'a self, default: Option<&'a str>) -> Result<&'a str, InterbankError> {
-        let is_code = |code: &&str| {
-            code.len() == 4 && code.bytes().all(|c| c.is_ascii_uppercase() || c.is_ascii_digit())
-        };
-        let code = self.reason.as_deref().or(default).filter(is_code);
-        code.ok_or_else(|| {
-            InterbankError::invalid("reason", "expected an ISO 20022 reason code, such as DUPL")
-        })
+    /// Returns the reason, which must be one of `allowed` unless that is empty.
+    fn parse_reason_code<'a>(
+        &'a self,
+        default: &'a str,
+        allowed: &[String],
+    ) -> Result<&'a str, InterbankError> {
+        let code = self.reason.as_deref().unwrap_or(default);
+        if code.len() != 4 || !code.bytes().all(|c| c.is_ascii_uppercase() || c.is_ascii_digit()) {
+            return Err(InterbankError::invalid("reason", "expected an ISO 20022 reason code, such as DUPL"));
+        }
+        let other = || InterbankError::invalid("reason", format!("the scheme allows {}", allowed.join(", ")));
+        is_allowed_reason(allowed, code).then_some(code).ok_or_else(other)
     }
 }
 
@@ -51,14 +56,16 @@ impl PaymentEngine {
         Box::pin(async move {
             let mut edit = self.open(id).await?;
             self.apply_return_outcome(&mut edit)?;
-            let payment = &edit.payment;
+            let (payment, reasons) = (&edit.payment, &self.rules.scheme_profile.reasons);
             let recall = payment.follow_up.recall.as_ref().filter(|_| payment.kind == PaymentKind::Incoming);
             let recall = recall.map(|recall| recall.status);
             match operation {
                 "return" => {
-                    self.start_return(&mut edit, request.parse_reason_code(Some("MS02"))?, user).await?;
+                    self.start_return(&mut edit, request.parse_reason_code("MS02", &[])?, user).await?;
                 }
-                "recall" => self.start_recall(&mut edit, request.parse_reason_code(None)?, user)?,
+                "recall" => {
+                    self.start_recall(&mut edit, request.parse_reason_code("", &reasons.recall)?, user)?
+                }
                 "accept-recall" => {
                     ensure_or_conflict(
                         matches!(recall, Some(RecallStatus::Open | RecallStatus::Accepted)),
@@ -72,10 +79,11 @@ impl PaymentEngine {
                         "there is no open recall",
                     )?;
                     ensure_or_conflict(payment.pending_return().is_none(), "a return is in progress")?;
-                    let code = request.parse_reason_code(Some(reason::CUSTOMER_DECISION))?;
+                    let code =
+                        request.parse_reason_code(reason::CUSTOMER_DECISION, &reasons.recall_rejection)?;
                     if recall == Some(RecallStatus::Open) {
                         edit.payment.add_history_line(format!("{user} rejects the recall"));
-                        self.reject_recall(&mut edit, code);
+                        self.answer_recall(&mut edit, Some(code));
                     }
                 }
                 "assign" => self.assign_from_suspense(&mut edit, request, user).await?,

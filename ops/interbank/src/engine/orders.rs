@@ -5,7 +5,7 @@
 use super::{EngineFuture, PaymentEdit, PaymentEngine};
 use crate::error::InterbankError;
 use crate::ids::{self, PaymentId};
-use crate::iso::reason;
+use crate::iso::{NOT_PROVIDED, reason};
 use crate::machine::{PaymentEvent, PaymentPosting, PaymentState};
 use crate::payment::{PaymentKind, PaymentParty, PaymentReason, PaymentRecord, PaymentTerms};
 use crate::store::StoreTable;
@@ -68,9 +68,14 @@ impl PaymentEngine {
                 return if is_same { Ok(earlier) } else { Err(InterbankError::Conflict(conflict)) };
             }
             payment.terms.debtor.name = self.fetch_payer_name(AccountId::new(payment.account)).await?;
-            let checked = self.rules.scheme_profile.check_transfer(&self.build_credit_transfer(&payment));
+            let (profile, transfer) = (&self.rules.scheme_profile, self.build_credit_transfer(&payment));
+            let checked = profile.check_transfer(&transfer);
             checked
                 .map_err(|reason| InterbankError::invalid(reason.code, reason.text.unwrap_or_default()))?;
+            if !profile.allows_address(&transfer.debtor) || !profile.allows_address(&transfer.creditor) {
+                let cause = "it needs `address_parts.town` and `country`, and can have two lines at most";
+                return Err(InterbankError::invalid("address", cause));
+            }
             let mut edit = lock.into_edit(payment);
             self.admit_within_position_limit(&mut edit).await?;
             self.save(&mut edit).await?;
@@ -183,7 +188,7 @@ impl PaymentEngine {
             currency: order.currency.unwrap_or_else(|| rules.scheme_profile.currency.clone()),
             debtor: order.debtor,
             creditor: order.creditor,
-            end_to_end_id: order.end_to_end_id.unwrap_or_else(|| "NOTPROVIDED".to_owned()),
+            end_to_end_id: order.end_to_end_id.unwrap_or_else(|| NOT_PROVIDED.to_owned()),
             remittance: order.remittance,
             reference: order.reference,
             initiator: order.initiator,

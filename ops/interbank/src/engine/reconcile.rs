@@ -1,7 +1,8 @@
 //! Compares the clearing house's statements with the payments and with the settlement account.
 //!
-//! A booked entry is proof of settlement, so it resolves a payment in doubt. A statement (camt.053) is checked in both
-//! directions: each entry must be a posted payment, and each posted payment must be an entry.
+//! A booked entry is proof of settlement, so it resolves a payment in doubt. A statement (camt.053) or report
+//! (camt.052) is checked in both directions: each entry must be a posted payment, and each posted payment must be
+//! an entry.
 
 use super::inbound::{InboundMessageRef, newest_first_key};
 use super::{EngineFuture, PaymentEngine, run_concurrently};
@@ -34,20 +35,14 @@ impl PaymentEngine {
     pub(super) fn on_debit_credit_notification<'a>(
         &'a self,
         source: InboundMessageRef<'a>,
-        notice: &'a iso::Statement,
+        notice: &'a iso::SettlementStatement,
     ) -> EngineFuture<'a> {
         Box::pin(async move {
-            for result in run_concurrently(
-                notice.entries.iter().map(|entry| self.reconcile_entry(source, entry, None)).collect(),
-            )
-            .await
-            {
+            let work = notice.entries.iter().map(|entry| self.reconcile_entry(source, entry, None));
+            for result in run_concurrently(work.collect()).await {
                 if let StatementEntryMatch::Difference(kind, _) = result? {
-                    self.record_rejected_message(
-                        source.hash,
-                        kind,
-                        "an entry of the notification matches no payment",
-                    );
+                    let text = "an entry of the notification matches no payment";
+                    self.record_rejected_message(source.hash, kind, text);
                 }
             }
             Ok(())
@@ -58,11 +53,16 @@ impl PaymentEngine {
     fn reconcile_entry<'a>(
         &'a self,
         source: InboundMessageRef<'a>,
-        entry: &'a iso::Entry,
+        entry: &'a iso::SettlementEntry,
         statement: Option<&'a str>,
     ) -> EngineFuture<'a, StatementEntryMatch> {
         Box::pin(async move {
-            if !entry.is_booked || (entry.transaction_id.is_none() && entry.message_id.is_none()) {
+            let payments = [iso::IsoMessageKind::Transfer, iso::IsoMessageKind::Return];
+            let is_payment = |name: &String| payments.iter().any(|kind| name.starts_with(kind.name()));
+            if !entry.is_booked
+                || !entry.message_name.as_ref().is_none_or(is_payment)
+                || (entry.transaction_id.is_none() && entry.message_id.is_none())
+            {
                 return Ok(StatementEntryMatch::UnbookedOrNotPayment);
             }
             let original = iso::OriginalReference {
@@ -85,11 +85,7 @@ impl PaymentEngine {
             }
             let mut edit = self.open(payment.id).await?;
             if self.apply_clearing_result(&mut edit, PaymentEvent::Settled) {
-                let name = if statement.is_some() { "camt.053" } else { "camt.054" };
-                edit.payment.add_message_to_history(
-                    format!("The clearing house has booked the payment ({name})"),
-                    source.hash,
-                );
+                edit.payment.add_message_to_history("The clearing house has booked the payment", source.hash);
                 self.commit(&mut edit).await?;
             }
             if !edit.payment.state.is_posted_to_settlement() {
@@ -101,10 +97,8 @@ impl PaymentEngine {
                 }
                 (Some(statement), None) => {
                     edit.payment.settlement_statement_id = Some(statement.to_owned());
-                    edit.payment.add_message_to_history(
-                        format!("Reconciled with statement {statement} (camt.053)"),
-                        source.hash,
-                    );
+                    let text = format!("Reconciled with statement {statement}");
+                    edit.payment.add_message_to_history(text, source.hash);
                     edit.staged_changes
                         .writes
                         .push(StoreTable::UnreconciledPaymentIds.delete(&payment.id.to_bytes()));
@@ -119,7 +113,7 @@ impl PaymentEngine {
     pub(super) fn on_statement<'a>(
         &'a self,
         source: InboundMessageRef<'a>,
-        statement: &'a iso::Statement,
+        statement: &'a iso::SettlementStatement,
     ) -> EngineFuture<'a> {
         Box::pin(async move {
             let (mut matched, mut other, mut differences) = (HashSet::new(), 0_u64, Vec::new());
@@ -142,11 +136,7 @@ impl PaymentEngine {
                     .push(json!({"kind": kind, "payment": payment, "transaction_id": id, "amount": amount}));
             }
             let closing = statement.closing_balance.as_ref().map(|balance| {
-                if balance.is_credit {
-                    saturating_to_i128(balance.amount.minor)
-                } else {
-                    -saturating_to_i128(balance.amount.minor)
-                }
+                saturating_to_i128(balance.amount.minor) * if balance.is_credit { 1 } else { -1 }
             });
             let (mut position, mut missing) = self.settlement_balance_at_statement(source, statement).await?;
             for _ in 1..BALANCE_READ_ATTEMPTS {
@@ -191,7 +181,7 @@ impl PaymentEngine {
     async fn settlement_balance_at_statement(
         &self,
         source: InboundMessageRef<'_>,
-        statement: &iso::Statement,
+        statement: &iso::SettlementStatement,
     ) -> Result<(i128, Vec<Value>), InterbankError> {
         let (mut position, unlisted) = {
             let _no_postings = self.reconciliation_lock.write().await;
@@ -200,8 +190,7 @@ impl PaymentEngine {
                 self.store.all_keys(StoreTable::UnreconciledPaymentIds)?,
             )
         };
-        let (last_day, mut missing) =
-            (statement.closing_balance.as_ref().map(|balance| balance.date), Vec::new());
+        let (last_day, mut missing) = (statement.date, Vec::new());
         for id in unlisted.iter().filter_map(|key| PaymentId::from_store_key(key)) {
             let payment = self.require_payment(id)?;
             let is_later_day = payment.settlement_date().zip(last_day).is_some_and(|(day, last)| day > last);

@@ -12,8 +12,8 @@ use crate::ids::{PaymentId, fresh_message_id};
 use crate::iso::{self, reason};
 use crate::machine::{CreditTarget, PaymentEvent, PaymentPhase, PaymentState, next_state};
 use crate::payment::{
-    MessageReferences, PaymentKind, PaymentReason, PaymentRecall, PaymentRecord, PaymentTerms, RecallStatus,
-    now_ms, timestamp_from_ms,
+    MessageReferences, PaymentKind, PaymentParty, PaymentReason, PaymentRecall, PaymentRecord, PaymentTerms,
+    RecallStatus, now_ms, timestamp_from_ms,
 };
 use crate::scheme::ReturnSettlement;
 use crate::store::lock_ignoring_poison;
@@ -52,11 +52,11 @@ fn explain_unmatched_return(payment: &mut PaymentRecord) {
     payment.add_history_line(format!("Goes to the suspense account: {text}"));
 }
 
-fn close_recall(payment: &mut PaymentRecord, status: RecallStatus, answer: Option<&str>) {
-    if let Some(recall) =
-        payment.follow_up.recall.as_mut().filter(|recall| recall.status == RecallStatus::Open)
-    {
-        (recall.status, recall.rejection_reason_code) = (status, answer.map(str::to_owned));
+/// Ends the open recall, if there is one. With a reason it is rejected.
+fn close_recall(payment: &mut PaymentRecord, reason: Option<&str>) {
+    if let Some(recall) = payment.follow_up.recall.as_mut().filter(|it| it.status == RecallStatus::Open) {
+        recall.status = if reason.is_some() { RecallStatus::Rejected } else { RecallStatus::Accepted };
+        recall.rejection_reason_code = reason.map(str::to_owned);
     }
 }
 
@@ -69,14 +69,7 @@ impl PaymentEngine {
         let response_deadline =
             self.rules.scheme_profile.recall_response_deadline(self.current_scheme_date()).to_string();
         let (reason, status) = (code.to_owned(), RecallStatus::Open);
-        PaymentRecall {
-            id,
-            reason,
-            status,
-            rejection_reason_code: None,
-            response_deadline,
-            requested_ms: now_ms(),
-        }
+        PaymentRecall { id, reason, status, rejection_reason_code: None, response_deadline }
     }
 
     /// Returns the last day for a recall, if it has passed.
@@ -181,7 +174,7 @@ impl PaymentEngine {
         if sent.state.is_posted_to_settlement() {
             payment.follow_up.returned_amount = sent.terms.amount;
             payment.add_history_line(format!("Return {id} has settled"));
-            close_recall(payment, RecallStatus::Accepted, None);
+            self.answer_recall(edit, None);
         } else if sent.state.is_rejected() {
             let code = sent.reason.map(|reason| reason.code).unwrap_or_default();
             payment.follow_up.latest_return_id = None;
@@ -190,7 +183,7 @@ impl PaymentEngine {
             if !sent.state.may_have_been_sent
                 && [reason::INSUFFICIENT_FUNDS, reason::CLOSED_ACCOUNT].contains(&&*code)
             {
-                self.reject_recall(edit, &code);
+                self.answer_recall(edit, Some(&code));
             }
         } else {
             return Ok(false);
@@ -198,12 +191,17 @@ impl PaymentEngine {
         Ok(true)
     }
 
-    /// Rejects the other bank's open recall, if there is one.
-    pub(super) fn reject_recall(&self, edit: &mut PaymentEdit<'_>, code: &str) {
+    /// Answers the other bank's open recall, if there is one. With a reason it is rejected.
+    pub(super) fn answer_recall(&self, edit: &mut PaymentEdit<'_>, reason: Option<&str>) {
         let Some(recall) = edit.payment.unresolved_recall() else { return };
-        let body = compose::build_recall_rejection(&recall.id, self.original_reference(&edit.payment), code);
-        close_recall(&mut edit.payment, RecallStatus::Rejected, Some(code));
-        self.send(edit, &format!("Recall rejected with {code}"), body);
+        let body =
+            compose::build_recall_resolution(&recall.id, self.original_reference(&edit.payment), reason);
+        close_recall(&mut edit.payment, reason);
+        if let Some(code) = reason {
+            self.send(edit, &format!("Recall rejected with {code}"), body);
+        } else if self.rules.scheme_profile.follow_ups.confirm_recall {
+            self.send(edit, "Recall accepted", body);
+        }
     }
 
     /// Asks the other bank to return an outgoing payment.
@@ -276,6 +274,7 @@ impl PaymentEngine {
         let terms = PaymentTerms {
             amount: item.amount.minor,
             currency: item.amount.currency.clone(),
+            debtor: PaymentParty { bank: source.sender.to_owned(), ..PaymentParty::default() },
             end_to_end_id: item.original.end_to_end_id.clone().unwrap_or_default(),
             ..PaymentTerms::default()
         };
@@ -287,8 +286,10 @@ impl PaymentEngine {
             transaction_id: item.id.clone(),
             uetr: item.original.uetr.clone(),
             settlement_date: item.settlement_date.map(|date| date.to_string()),
-            ..MessageReferences::default()
+            instruction_id: None,
+            original_ms: Some(source.created_ms),
         };
+        payment.follow_up.quoted_names.clone_from(&item.party_names);
         payment.follow_up.return_reason = Some(item.reason.code.clone());
         payment.add_message_to_history(
             format!("Received as a return with {} (pacs.004)", item.reason.code),
@@ -299,7 +300,8 @@ impl PaymentEngine {
         Ok(payment)
     }
 
-    /// Directs a new return to the payer, if that much of the payment can still be returned, or else to suspense.
+    /// Directs a new return to the payer, if that much of the payment can still be returned and screening is clear, or else
+    /// to suspense.
     async fn choose_return_target(
         &self,
         source: InboundMessageRef<'_>,
@@ -317,6 +319,12 @@ impl PaymentEngine {
             (new.follow_up.original_payment_id, new.follow_up.is_uncounted) = (Some(original.id), true);
             let original_ms = original_time_ms(source, None, new.settlement_date());
             new.follow_up.may_predate_journal = self.may_predate_journal(new, original_ms, true).await?;
+            // A return may have settled already, so even a match is not rejected, but stays in suspense.
+            if let (_, Some(reason)) = self.screen_parties(new)? {
+                new.add_history_line(format!("Goes to the suspense account: {}", reason.text));
+                (new.state.credit_target, new.reason) = (CreditTarget::Suspense, Some(reason));
+                new.follow_up.awaits_screening = true;
+            }
             self.adopt_earlier_credit(new).await?;
         } else {
             // The journal may have lost the returned payment, and the return with it.
@@ -339,7 +347,7 @@ impl PaymentEngine {
         let (new, amount) = (&edit.payment, edit.payment.terms.amount);
         let Some(mut original) = original.filter(|original| can_be_returned(&original.payment, amount))
         else {
-            edit.payment.follow_up.is_uncounted = false;
+            (edit.payment.follow_up.is_uncounted, edit.payment.follow_up.awaits_screening) = (false, false);
             if edit.payment.state.phase == PaymentPhase::Crediting {
                 explain_unmatched_return(&mut edit.payment);
                 self.apply(edit, PaymentEvent::ActionRejected);
@@ -358,7 +366,7 @@ impl PaymentEngine {
         payment
             .add_history_line(format!("{} returned with {code} (pacs.004)", new.currency_amount()))
             .message_hash = new.history.first().and_then(|line| line.message_hash.clone());
-        close_recall(payment, RecallStatus::Accepted, None);
+        close_recall(payment, None);
         edit.payment.follow_up.is_uncounted = false;
         self.save_payment_and_return(&mut original, edit).await
     }
@@ -396,19 +404,11 @@ impl PaymentEngine {
         recall: &'a iso::RecallRequest,
     ) -> EngineFuture<'a> {
         Box::pin(async move {
-            let Some(payment) = self.find_referenced_payment(&recall.original, &[PaymentKind::Incoming])?
+            let Some(payment) = self.match_payment(source, &recall.original, &[PaymentKind::Incoming])?
             else {
-                self.record_rejected_message(
-                    source.hash,
-                    "unknown_payment",
-                    "the recall refers to no known payment",
-                );
-                let body = compose::build_recall_rejection(
-                    &recall.id,
-                    recall.original.clone(),
-                    reason::ORIGINAL_NOT_RECEIVED,
-                );
-                return self.send_standalone_message(body).await;
+                let (original, cause) = (recall.original.clone(), Some(reason::ORIGINAL_NOT_RECEIVED));
+                let body = compose::build_recall_resolution(&recall.id, original, cause);
+                return self.reply(source.sender, body).await;
             };
             let mut edit = self.open(payment.id).await?;
             self.apply_return_outcome(&mut edit)?;
@@ -429,7 +429,7 @@ impl PaymentEngine {
                 source.hash,
             );
             if let Some(code) = rejection {
-                self.reject_recall(&mut edit, &code);
+                self.answer_recall(&mut edit, Some(&code));
             }
             self.commit(&mut edit).await
         })
@@ -441,13 +441,7 @@ impl PaymentEngine {
         item: &'a iso::RecallResolution,
     ) -> EngineFuture<'a> {
         Box::pin(async move {
-            let Some(payment) = self.find_referenced_payment(&item.original, &[PaymentKind::Outgoing])?
-            else {
-                self.record_rejected_message(
-                    source.hash,
-                    "unknown_payment",
-                    "the response refers to no known payment",
-                );
+            let Some(payment) = self.match_payment(source, &item.original, &[PaymentKind::Outgoing])? else {
                 return Ok(());
             };
             let mut edit = self.open(payment.id).await?;
@@ -463,7 +457,7 @@ impl PaymentEngine {
                 iso::RecallOutcome::Rejected => {
                     let code =
                         item.reason.as_ref().map_or(reason::REASON_NOT_SPECIFIED, |reason| &reason.code);
-                    close_recall(payment, RecallStatus::Rejected, Some(code));
+                    close_recall(payment, Some(code));
                     format!("The recall was rejected with {code}")
                 }
             };

@@ -20,10 +20,8 @@ impl PaymentEngine {
         let mut found = self.find_payments_by_transaction_id(text)?;
         if found.len() > 1 {
             let ids: Vec<_> = found.iter().map(|payment| payment.id.to_string()).collect();
-            return Err(InterbankError::Conflict(format!(
-                "several payments have this id: {}",
-                ids.join(", ")
-            )));
+            let conflict = format!("several payments have this id: {}", ids.join(", "));
+            return Err(InterbankError::Conflict(conflict));
         }
         found.pop().ok_or_else(|| InterbankError::NotFound(format!("there is no payment {text}")))
     }

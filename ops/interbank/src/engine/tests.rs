@@ -3,13 +3,14 @@
 mod attempts;
 mod bank;
 mod customers;
+mod follow_ups;
 mod listener;
 mod parties;
 mod recovery;
 
 use crate::engine::OrderRequest;
 use crate::error::InterbankError;
-use crate::iso::{self, IsoMessageBody, Kind, StatusCode};
+use crate::iso::{self, IsoMessageBody, IsoMessageKind, StatusCode};
 use crate::payment::{PaymentRecord, RecallStatus, now_ms};
 use crate::store::StoreTable;
 use bank::{
@@ -32,7 +33,7 @@ fn last_sent_status(bank: &mut TestSchemeBank) -> (StatusCode, Option<String>) {
 }
 
 /// Returns the number of different messages of a kind that the bank has sent.
-fn count_distinct_sent_messages(bank: &mut TestSchemeBank, kind: Kind) -> usize {
+fn count_distinct_sent_messages(bank: &mut TestSchemeBank, kind: IsoMessageKind) -> usize {
     let messages = bank.sent_messages().iter().filter(|message| message.body.kind() == kind);
     messages.map(|message| format!("{message:?}")).collect::<BTreeSet<_>>().len()
 }
@@ -53,7 +54,10 @@ async fn refunded_payer_owes_the_amount_after_a_late_settlement() {
     bank.submit_sample_order("rent", "800.00").await;
     assert_eq!(bank.expire_deadlines("rent").await.status_name(), "in_doubt");
     assert_eq!(
-        (bank.posted_and_reserved(ANN_ACCOUNT), count_distinct_sent_messages(&mut bank, Kind::StatusRequest)),
+        (
+            bank.posted_and_reserved(ANN_ACCOUNT),
+            count_distinct_sent_messages(&mut bank, IsoMessageKind::StatusRequest)
+        ),
         ((100_000, 80_000), 1)
     );
     bank.expire_deadlines("rent").await;
@@ -102,7 +106,10 @@ async fn retention_deletes_finished_payments_and_keeps_open_ones() {
     assert_eq!(bank.receive_status_report("T1", None).await.status_name(), "credited");
     assert_eq!(bank.submit_sample_order("finished", "100.00").await.status_name(), "settled");
     assert_eq!(
-        (bank.posted_and_reserved(ANN_ACCOUNT), count_distinct_sent_messages(&mut bank, Kind::Transfer)),
+        (
+            bank.posted_and_reserved(ANN_ACCOUNT),
+            count_distinct_sent_messages(&mut bank, IsoMessageKind::Transfer)
+        ),
         ((90_500, 0), 1)
     );
 }
@@ -133,7 +140,7 @@ async fn approval_and_resolution_need_a_second_user() {
         bank.perform_operation("large", "approve", json!({}), "ann").await,
         Err(InterbankError::Forbidden(_))
     ));
-    assert_eq!(count_distinct_sent_messages(&mut bank, Kind::Transfer), 0);
+    assert_eq!(count_distinct_sent_messages(&mut bank, IsoMessageKind::Transfer), 0);
     assert_eq!(
         bank.perform_operation("large", "approve", json!({}), "bob").await.unwrap().status_name(),
         "sent"
@@ -167,18 +174,18 @@ async fn incoming_payment_is_credited_once_and_only_when_confirmed() {
         status_and_reason_code(&bank.receive_incoming_payment("T0", 404, 100, "x").await),
         ("rejected", "AC01")
     );
-    assert_eq!(last_sent_status(&mut bank), (StatusCode::Rejected, Some("AC01".to_owned())));
+    assert_eq!(last_sent_status(&mut bank), (StatusCode::REJECTED, Some("AC01".to_owned())));
     assert_eq!(
         status_and_reason_code(&bank.receive_incoming_payment("T1", SETTLEMENT_ACCOUNT, 100, "x").await),
         ("rejected", "AC01")
     );
     for _copy in 0..2 {
         bank.receive_incoming_payment("T2", ANN_ACCOUNT, 500, "gift").await;
-        assert_eq!(last_sent_status(&mut bank), (StatusCode::Accepted, None));
+        assert_eq!(last_sent_status(&mut bank), (StatusCode::new("ACCP"), None));
     }
     bank.receive("another message", TestSchemeBank::sample_credit_transfer("T2", ANN_ACCOUNT, 500, "gift"))
         .await;
-    assert_eq!(last_sent_status(&mut bank), (StatusCode::Rejected, Some("AM05".to_owned())));
+    assert_eq!(last_sent_status(&mut bank), (StatusCode::REJECTED, Some("AM05".to_owned())));
     assert_eq!(bank.posted_and_reserved(ANN_ACCOUNT), (100_000, 500));
     bank.receive_status_report("T2", None).await;
     bank.receive_status_report("T2", None).await;
@@ -194,7 +201,7 @@ async fn incoming_payment_is_credited_once_and_only_when_confirmed() {
     );
 
     bank.receive_bytes(b"<Document><broken").await;
-    assert_eq!(last_sent_status(&mut bank), (StatusCode::Rejected, Some("FF01".to_owned())));
+    assert_eq!(last_sent_status(&mut bank), (StatusCode::REJECTED, Some("FF01".to_owned())));
     assert_eq!(bank.engine().newest_records(StoreTable::RejectedMessages, 10).unwrap().len(), 2);
 }
 
@@ -203,7 +210,7 @@ async fn acceptance_is_repeated_after_the_clearing_house_has_timed_out() {
     let mut bank = TestSchemeBank::new("", None).await;
     bank.receive_incoming_payment("T1", ANN_ACCOUNT, 500, "gift").await;
     let first = last_sent_status(&mut bank);
-    assert_ne!(first.0, StatusCode::Rejected);
+    assert_ne!(first.0, StatusCode::REJECTED);
     bank.receive_status_report("T1", Some("AB05")).await;
     assert!(bank.receive_incoming_payment("T1", ANN_ACCOUNT, 500, "gift").await.state.is_rejected());
     assert_eq!((last_sent_status(&mut bank), bank.posted_and_reserved(ANN_ACCOUNT)), (first, (100_000, 0)));
@@ -279,14 +286,17 @@ async fn returns_and_recalls_move_money_back_once() {
     let payment = bank.perform_operation("T1", "return", json!({}), "ann").await.unwrap();
     assert_eq!(payment.follow_up.recall.unwrap().status, RecallStatus::Accepted);
     assert_eq!(
-        (bank.posted_and_reserved(ANN_ACCOUNT), count_distinct_sent_messages(&mut bank, Kind::Return)),
+        (
+            bank.posted_and_reserved(ANN_ACCOUNT),
+            count_distinct_sent_messages(&mut bank, IsoMessageKind::Return)
+        ),
         ((105_000, 0), 2)
     );
 
     bank.post_transfer(2, ANN_ACCOUNT, CASH_ACCOUNT, 105_000);
     let payment = bank.perform_operation("T2", "accept-recall", json!({}), "ann").await.unwrap();
     assert_eq!(payment.follow_up.recall.unwrap().rejection_reason_code.as_deref(), Some("AM04"));
-    assert_eq!(count_distinct_sent_messages(&mut bank, Kind::RecallResolution), 1);
+    assert_eq!(count_distinct_sent_messages(&mut bank, IsoMessageKind::RecallResolution), 1);
 }
 
 #[tokio::test]
@@ -300,24 +310,22 @@ async fn statement_resolves_in_doubt_payments_and_reports_differences() {
     bank.expire_deadlines("in doubt").await;
     let date = bank.receive_status_report("unlisted", None).await.settlement_date().unwrap();
     entries.extend([("stranger".to_owned(), 5), entries[0].clone()]);
-    let entry = |(id, minor): (String, u128)| iso::Entry {
-        amount: money_from_euro_cents(minor),
-        is_booked: true,
-        transaction_id: Some(id),
-        ..iso::Entry::default()
+    let entry = |(id, minor): (String, u128)| {
+        format!(
+            "<Ntry><Amt Ccy='EUR'>{}</Amt><CdtDbtInd>DBIT</CdtDbtInd><Sts><Cd>BOOK</Cd></Sts>
+             <NtryDtls><TxDtls><Refs><TxId>{id}</TxId></Refs></TxDtls></NtryDtls></Ntry>",
+            money_from_euro_cents(minor).to_decimal_string()
+        )
     };
-    let statement = iso::Statement {
-        id: "S1".to_owned(),
-        account: "bank".to_owned(),
-        opening_balance: None,
-        closing_balance: Some(iso::StatementBalance {
-            amount: money_from_euro_cents(3_004),
-            is_credit: false,
-            date,
-        }),
-        entries: entries.into_iter().map(entry).collect(),
-    };
-    bank.receive("statement", IsoMessageBody::Statements(vec![statement])).await;
+    let (entries, created) = (entries.into_iter().map(entry).collect::<Vec<_>>().concat(), bank::later());
+    let statement = format!(
+        "<Document xmlns='urn:iso:std:iso:20022:tech:xsd:camt.053.001.08'><BkToCstmrStmt>
+         <GrpHdr><MsgId>statement</MsgId><CreDtTm>{created}</CreDtTm></GrpHdr>
+         <Stmt><Id>S1</Id><Acct><Id><Othr><Id>bank</Id></Othr></Id></Acct>
+         <Bal><Tp><CdOrPrtry><Cd>CLBD</Cd></CdOrPrtry></Tp><Amt Ccy='EUR'>30.04</Amt><CdtDbtInd>DBIT</CdtDbtInd>
+         <Dt><Dt>{date}</Dt></Dt></Bal>{entries}</Stmt></BkToCstmrStmt></Document>"
+    );
+    bank.receive_bytes(statement.as_bytes()).await;
 
     assert_eq!(bank.payment_after_action("in doubt").await.status_name(), "settled");
     let report = bank.engine().newest_records(StoreTable::Reconciliations, 1).unwrap().remove(0);

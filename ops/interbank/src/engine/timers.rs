@@ -82,16 +82,13 @@ impl PaymentEngine {
 
     /// Returns when the status request or the recall is sent again.
     fn resend_deadline_ms(&self, payment: &PaymentRecord) -> Option<i64> {
-        let grown_ms = if payment.state.is_in_doubt() {
-            ((payment.last_inquiry_at_ms - payment.phase_changed_at_ms) / 10).min(HOUR_MS)
-        } else {
-            let recall = payment.unresolved_recall().filter(|_| payment.kind.is_outgoing())?;
-            ((payment.last_inquiry_at_ms - recall.requested_ms) / 2).min(24 * HOUR_MS)
-        };
-        Some(
-            payment.last_inquiry_at_ms
-                + grown_ms.max(duration_to_ms(self.rules.scheme_profile.timeouts.status_request_interval())),
-        )
+        let (profile, asked_ms) = (&self.rules.scheme_profile, payment.last_inquiry_at_ms);
+        if payment.state.is_in_doubt() {
+            let grown_ms = ((asked_ms - payment.phase_changed_at_ms) / 10).min(HOUR_MS);
+            return Some(asked_ms + grown_ms.max(duration_to_ms(profile.timeouts.status_request_interval())));
+        }
+        payment.unresolved_recall().filter(|_| payment.kind.is_outgoing())?;
+        Some(profile.recall_repetition_time(timestamp_from_ms(asked_ms))?.as_millisecond())
     }
 
     fn next_debit_retry_at_ms(payment: &PaymentRecord) -> Option<i64> {
@@ -146,7 +143,7 @@ impl PaymentEngine {
             if edit.payment.state.is_posted_to_settlement() {
                 return self.start_return(&mut edit, reason::FOLLOWING_RECALL, "the system").await;
             }
-            self.reject_recall(&mut edit, reason::ORIGINAL_NOT_RECEIVED);
+            self.answer_recall(&mut edit, Some(reason::ORIGINAL_NOT_RECEIVED));
             return self.commit(&mut edit).await;
         }
         self.update_payment_tracker(&edit.payment);

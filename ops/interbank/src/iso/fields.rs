@@ -13,6 +13,8 @@ pub(super) type ReadResult<T> = Result<T, ReadErrorKind>;
 
 /// The maximum length of an identifier.
 pub(super) const ID_LENGTH_MAX: usize = 35;
+/// The placeholder for a required identifier that is unknown.
+pub(crate) const NOT_PROVIDED: &str = "NOTPROVIDED";
 
 impl<'a> ElementRef<'a> {
     pub(super) fn invalid_element_error(self, path: &str, problem: &'static str) -> ReadErrorKind {
@@ -151,12 +153,15 @@ impl<'a> ElementRef<'a> {
         })
     }
 
+    /// Reads a party. An address is cut to the schema's limits, so that a return can quote it.
     fn read_name_and_address(self) -> ReadResult<Party> {
+        let cut = |text: &str, length_max| text.chars().take(length_max).collect::<String>();
         let address = self.find_by_path("PstlAdr");
         let lines = address.into_iter().flat_map(|address| address.children_named("AdrLine"));
+        let lines = lines.map(|line| cut(line.text_content(), 70));
         let parts = AddressPart::ELEMENTS
             .into_iter()
-            .filter_map(|(part, element, _)| Some((part, address?.join_child_texts(element)?)));
+            .filter_map(|(part, element, max)| Some((part, cut(&address?.join_child_texts(element)?, max))));
         Ok(Party {
             name: self.read_text("Nm", 140)?,
             country: self.read_validated_text(
@@ -164,10 +169,21 @@ impl<'a> ElementRef<'a> {
                 "is not a country code",
                 &values::is_country_code,
             )?,
-            address: lines.map(|line| line.text_content().to_owned()).collect(),
+            address: lines.filter(|line| !line.is_empty()).take(7).collect(),
             address_parts: parts.collect(),
             ..Party::default()
         })
+    }
+
+    /// Returns the names of the parties that a return names. A bank can be such a party.
+    pub(super) fn read_quoted_names(self) -> Vec<String> {
+        let groups = self.children_named("RtrChain").chain(self.children_named("OrgnlTxRef"));
+        let roles = ["UltmtDbtr", "Dbtr", "InitgPty", "Cdtr", "UltmtCdtr"];
+        let parties =
+            groups.flat_map(|group| roles.into_iter().flat_map(move |role| group.children_named(role)));
+        let names =
+            parties.flat_map(|party| ["Pty/Nm", "Agt/FinInstnId/Nm"].map(|path| party.find_by_path(path)));
+        names.flatten().map(|name| name.text_content().chars().take(140).collect()).collect()
     }
 
     /// Joins the text of the children with the given name.
@@ -192,6 +208,7 @@ impl<'a> ElementRef<'a> {
         Ok(OriginalReference {
             message_id: self.id("OrgnlMsgId")?,
             message_name: self.id("OrgnlMsgNmId")?,
+            sent_at: self.read_timestamp("OrgnlCreDtTm").unwrap_or_default(),
             ..OriginalReference::default()
         })
     }
@@ -205,7 +222,8 @@ impl<'a> ElementRef<'a> {
             .optional_element("OrgnlGrpInf")?
             .or(group)
             .map(ElementRef::read_original_message_reference)
-            .transpose()?;
+            .transpose()?
+            .unwrap_or_default();
         let instruction_id = self.read_text("OrgnlInstrId", ID_LENGTH_MAX)?;
         let end_to_end_id = self.read_text("OrgnlEndToEndId", ID_LENGTH_MAX)?;
         let uetr = self.read_uetr("OrgnlUETR")?;
@@ -222,8 +240,9 @@ impl<'a> ElementRef<'a> {
             settlement_date: self
                 .read_date("OrgnlIntrBkSttlmDt")?
                 .or(self.read_date("OrgnlTxRef/IntrBkSttlmDt")?),
-            debtor_agent: self.read_agent("OrgnlTxRef/DbtrAgt")?,
-            ..group.unwrap_or_default()
+            sent_at: group.sent_at.or(self.read_timestamp("AccptncDtTm").unwrap_or_default()),
+            debtor: Party { agent: self.read_agent("OrgnlTxRef/DbtrAgt")?, ..Party::default() },
+            ..group
         })
     }
 }
@@ -235,6 +254,6 @@ pub(super) fn fallback_transaction_id(
     end_to_end: Option<&str>,
 ) -> Option<String> {
     // Unrelated payments share the placeholder, so it would make them look like duplicates.
-    let other = instruction.into_iter().chain(end_to_end).find(|id| *id != "NOTPROVIDED");
+    let other = instruction.into_iter().chain(end_to_end).find(|id| *id != NOT_PROVIDED);
     uetr.map(|uetr| uetr.replace('-', "")).or(other.map(str::to_owned))
 }

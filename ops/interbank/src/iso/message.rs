@@ -4,6 +4,7 @@ use super::reason::Reason;
 use super::values::{Agent, CurrencyAmount, Party};
 use jiff::Timestamp;
 use jiff::civil::Date;
+use std::borrow::Cow;
 
 /// A message of any supported type.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -12,10 +13,12 @@ pub struct IsoMessage {
     pub id: String,
     /// The creation time. It is written in milliseconds.
     pub created_at: Timestamp,
-    /// The sender.
+    /// The instructing agent.
     pub from: Agent,
-    /// The receiver.
+    /// The instructed agent.
     pub to: Agent,
+    /// The receiver in the business application header: the next stop on the way to `to`.
+    pub via: Agent,
     /// The content.
     pub body: IsoMessageBody,
 }
@@ -35,12 +38,16 @@ pub enum IsoMessageBody {
     Recalls(Vec<RecallRequest>),
     /// camt.029.
     RecallResolutions(Vec<RecallResolution>),
-    /// camt.053.
+    /// camt.053, or the reports of a camt.052 that have entries.
     Statements(Vec<SettlementStatement>),
     /// camt.054, which has no balances.
     Notifications(Vec<SettlementStatement>),
     /// admi.002.
     Rejection(MessageRejection),
+    /// admi.004: the code and the parameters of an event.
+    Broadcast(String),
+    /// admi.007.
+    Receipt(Receipt),
 }
 
 impl IsoMessageBody {
@@ -56,6 +63,8 @@ impl IsoMessageBody {
             Self::Statements(_) => IsoMessageKind::Statement,
             Self::Notifications(_) => IsoMessageKind::DebitCreditNotification,
             Self::Rejection(_) => IsoMessageKind::Rejection,
+            Self::Broadcast(_) => IsoMessageKind::Broadcast,
+            Self::Receipt(_) => IsoMessageKind::Receipt,
         }
     }
 }
@@ -81,25 +90,38 @@ pub enum IsoMessageKind {
     DebitCreditNotification,
     /// admi.002.
     Rejection,
+    /// camt.052.
+    Report,
+    /// admi.004.
+    Broadcast,
+    /// admi.007.
+    Receipt,
 }
 
 impl IsoMessageKind {
-    /// All message types.
-    pub const ALL: [Self; 9] = [
-        Self::Transfer,
-        Self::Status,
-        Self::Return,
-        Self::StatusRequest,
-        Self::Recall,
-        Self::RecallResolution,
-        Self::Statement,
-        Self::DebitCreditNotification,
-        Self::Rejection,
+    /// Each type with the element inside `Document` and its supported versions, in the order of the variants.
+    const ALL: [(Self, &'static str, &'static [&'static str]); 12] = [
+        (Self::Transfer, "FIToFICstmrCdtTrf", &["pacs.008.001.08"]),
+        (Self::Status, "FIToFIPmtStsRpt", &["pacs.002.001.10"]),
+        (Self::Return, "PmtRtr", &["pacs.004.001.09", "pacs.004.001.10"]),
+        (Self::StatusRequest, "FIToFIPmtStsReq", &["pacs.028.001.03"]),
+        (Self::Recall, "FIToFIPmtCxlReq", &["camt.056.001.08"]),
+        (Self::RecallResolution, "RsltnOfInvstgtn", &["camt.029.001.09"]),
+        (Self::Statement, "BkToCstmrStmt", &["camt.053.001.08"]),
+        (Self::DebitCreditNotification, "BkToCstmrDbtCdtNtfctn", &["camt.054.001.08"]),
+        (Self::Rejection, "admi.002.001.01", &["admi.002.001.01"]),
+        (Self::Report, "BkToCstmrAcctRpt", &["camt.052.001.08"]),
+        (Self::Broadcast, "SysEvtNtfctn", &["admi.004.001.02"]),
+        (Self::Receipt, "RctAck", &["admi.007.001.01"]),
     ];
 
     /// Returns the type of a message name in any version, such as `pacs.008.001.08` or `pacs.008`.
     pub fn from_message_name(name: &str) -> Option<Self> {
-        Self::ALL.into_iter().find(|kind| name.starts_with(kind.name()))
+        Self::ALL.into_iter().map(|(kind, ..)| kind).find(|kind| name.starts_with(kind.name()))
+    }
+
+    pub(super) fn from_root_element_name(name: &str) -> Option<Self> {
+        Self::ALL.into_iter().find(|(_, root, _)| *root == name).map(|(kind, ..)| kind)
     }
 
     /// Returns the name without a version, such as `pacs.008`.
@@ -109,32 +131,11 @@ impl IsoMessageKind {
 
     /// Returns the full names of the supported versions, oldest first.
     pub fn supported_versions(self) -> &'static [&'static str] {
-        match self {
-            Self::Transfer => &["pacs.008.001.08"],
-            Self::Status => &["pacs.002.001.10"],
-            Self::Return => &["pacs.004.001.09", "pacs.004.001.10"],
-            Self::StatusRequest => &["pacs.028.001.03"],
-            Self::Recall => &["camt.056.001.08"],
-            Self::RecallResolution => &["camt.029.001.09"],
-            Self::Statement => &["camt.053.001.08"],
-            Self::DebitCreditNotification => &["camt.054.001.08"],
-            Self::Rejection => &["admi.002.001.01"],
-        }
+        Self::ALL[self as usize].2
     }
 
-    /// Returns the name of the element inside `Document`.
     pub(super) fn root_element_name(self) -> &'static str {
-        match self {
-            Self::Transfer => "FIToFICstmrCdtTrf",
-            Self::Status => "FIToFIPmtStsRpt",
-            Self::Return => "PmtRtr",
-            Self::StatusRequest => "FIToFIPmtStsReq",
-            Self::Recall => "FIToFIPmtCxlReq",
-            Self::RecallResolution => "RsltnOfInvstgtn",
-            Self::Statement => "BkToCstmrStmt",
-            Self::DebitCreditNotification => "BkToCstmrDbtCdtNtfctn",
-            Self::Rejection => "admi.002.001.01",
-        }
+        Self::ALL[self as usize].1
     }
 }
 
@@ -189,83 +190,38 @@ pub struct OriginalReference {
     pub amount: Option<CurrencyAmount>,
     /// The original settlement date.
     pub settlement_date: Option<Date>,
-    /// The bank that assigned the transaction id.
-    pub debtor_agent: Agent,
+    /// The time at which the original was accepted, or else created.
+    pub sent_at: Option<Timestamp>,
+    /// The payer, whose bank assigned the transaction id. The reader returns only the bank.
+    pub debtor: Party,
+    /// The payee. The reader does not return it.
+    pub creditor: Party,
 }
 
-impl OriginalReference {
-    /// Returns a reference to a transfer in the given message.
-    pub fn from_transfer(message_id: &str, message_name: &str, transfer: &CreditTransfer) -> Self {
-        Self {
-            message_id: message_id.to_owned(),
-            message_name: message_name.to_owned(),
-            instruction_id: transfer.instruction_id.clone(),
-            end_to_end_id: Some(transfer.end_to_end_id.clone()),
-            transaction_id: Some(transfer.transaction_id.clone()),
-            uetr: transfer.uetr.clone(),
-            amount: Some(transfer.amount.clone()),
-            settlement_date: transfer.settlement_date,
-            debtor_agent: transfer.debtor.agent.clone(),
-        }
-    }
-}
-
-/// A transaction or group status. The scheme defines which ones mean that a payment has settled.
+/// A transaction or group status of up to 4 characters. The scheme defines which ones mean that a payment has settled.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum StatusCode {
-    /// `ACCP`.
-    Accepted,
-    /// `ACTC`.
-    TechnicallyAccepted,
-    /// `ACSP`.
-    InSettlement,
-    /// `ACSC`.
-    Settled,
-    /// `ACCC`.
-    Credited,
-    /// `ACWP`: settled, but not yet credited to the creditor.
-    AcceptedWithoutPosting,
-    /// `PDNG`.
-    Pending,
-    /// `RCVD`.
-    Received,
-    /// `RJCT`.
-    Rejected,
-    /// Any other code of up to 4 characters.
-    Other(String),
-}
+pub struct StatusCode(Cow<'static, str>);
 
 impl StatusCode {
+    /// Credited to the creditor.
+    pub const CREDITED: Self = Self(Cow::Borrowed("ACCC"));
+    /// Settled, but not yet credited to the creditor.
+    pub const ACCEPTED_WITHOUT_POSTING: Self = Self(Cow::Borrowed("ACWP"));
+    /// The creditor's bank has blocked the money.
+    pub const BLOCKED: Self = Self(Cow::Borrowed("BLCK"));
+    /// Not decided yet.
+    pub const PENDING: Self = Self(Cow::Borrowed("PDNG"));
+    /// Rejected.
+    pub const REJECTED: Self = Self(Cow::Borrowed("RJCT"));
+
     /// Returns the status with the given code.
-    pub fn parse(code: &str) -> Self {
-        match code {
-            "ACCP" => Self::Accepted,
-            "ACTC" => Self::TechnicallyAccepted,
-            "ACSP" => Self::InSettlement,
-            "ACSC" => Self::Settled,
-            "ACCC" => Self::Credited,
-            "ACWP" => Self::AcceptedWithoutPosting,
-            "PDNG" => Self::Pending,
-            "RCVD" => Self::Received,
-            "RJCT" => Self::Rejected,
-            _ => Self::Other(code.to_owned()),
-        }
+    pub fn new(code: &str) -> Self {
+        Self(code.to_owned().into())
     }
 
     /// Returns the code.
     pub fn as_str(&self) -> &str {
-        match self {
-            Self::Accepted => "ACCP",
-            Self::TechnicallyAccepted => "ACTC",
-            Self::InSettlement => "ACSP",
-            Self::Settled => "ACSC",
-            Self::Credited => "ACCC",
-            Self::AcceptedWithoutPosting => "ACWP",
-            Self::Pending => "PDNG",
-            Self::Received => "RCVD",
-            Self::Rejected => "RJCT",
-            Self::Other(code) => code,
-        }
+        &self.0
     }
 }
 
@@ -295,6 +251,8 @@ pub struct PaymentReturn {
     pub settlement_date: Option<Date>,
     /// The reason.
     pub reason: Reason,
+    /// The names of the parties in a received return's chain and in its copy of the transfer.
+    pub party_names: Vec<String>,
 }
 
 /// A request for the status of a transaction.
@@ -348,10 +306,8 @@ pub enum RecallOutcome {
 pub struct SettlementStatement {
     /// The statement's id.
     pub id: String,
-    /// The account number, up to 34 characters.
-    pub account: String,
-    /// The booked balance before the entries.
-    pub opening_balance: Option<StatementBalance>,
+    /// The day that the entries are for, or that of the closing balance.
+    pub date: Option<Date>,
     /// The booked balance after the entries.
     pub closing_balance: Option<StatementBalance>,
     /// One entry for each transaction.
@@ -365,8 +321,6 @@ pub struct StatementBalance {
     pub amount: CurrencyAmount,
     /// Whether the balance is in the bank's favour.
     pub is_credit: bool,
-    /// The date of the balance.
-    pub date: Date,
 }
 
 /// One transaction in a statement. The reader splits a batch entry if its details add up to its amount.
@@ -378,14 +332,10 @@ pub struct SettlementEntry {
     pub is_credit: bool,
     /// Whether the entry is booked, as opposed to pending or informational.
     pub is_booked: bool,
-    /// The booking date.
-    pub booking_date: Option<Date>,
     /// The id of the message that carried the transaction.
     pub message_id: Option<String>,
     /// The name of that message.
     pub message_name: Option<String>,
-    /// See [`CreditTransfer::end_to_end_id`].
-    pub end_to_end_id: Option<String>,
     /// A [`CreditTransfer::transaction_id`] or [`PaymentReturn::id`].
     pub transaction_id: Option<String>,
 }
@@ -398,4 +348,15 @@ pub struct MessageRejection {
     pub reference: String,
     /// The reason.
     pub reason: Reason,
+}
+
+/// The acknowledgement that a message which moves no money has arrived.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Receipt {
+    /// The id of that message.
+    pub message_id: String,
+    /// Its name.
+    pub message_name: Option<String>,
+    /// `TS01` if the clearing house has it, or `TS02` if the other bank has.
+    pub code: String,
 }

@@ -4,12 +4,13 @@ use super::error::{ReadError, ReadErrorKind};
 use super::fields::{ID_LENGTH_MAX, ReadResult, fallback_transaction_id};
 use super::message::{
     CreditTransfer, IsoMessage, IsoMessageBody, IsoMessageKind, MessageRejection, PaymentReturn,
-    RecallOutcome, RecallRequest, RecallResolution, SettlementEntry, SettlementStatement, StatementBalance,
-    StatusCode, StatusRequest, TransactionStatus,
+    RecallOutcome, RecallRequest, RecallResolution, Receipt, SettlementEntry, SettlementStatement,
+    StatementBalance, StatusCode, StatusRequest, TransactionStatus,
 };
 use super::reason::{self, Reason};
 use super::tree::{ElementRef, XmlTree};
 use super::values::{self, Agent, CurrencyAmount};
+use super::write::WireFormat;
 use jiff::Timestamp;
 use serde::Deserialize;
 
@@ -28,30 +29,15 @@ pub struct IsoLimits {
     pub transactions_max: usize,
 }
 
-impl Default for IsoLimits {
-    fn default() -> Self {
-        Self { message_bytes_max: 32 << 20, transactions_max: 10_000 }
-    }
-}
-
-/// Reads a message in any supported version. It may be a bare `Document`, or be wrapped in any envelope with or
+/// Reads a message in one of the format's versions. It may be a bare `Document`, or be wrapped in any envelope with or
 /// without a business application header.
-pub fn read(bytes: &[u8], limits: &IsoLimits) -> Result<IsoMessage, ReadError> {
-    read_supported_message(bytes, limits, &|kind, name| kind.supported_versions().contains(&name))
-}
-
-/// Reads a message whose type and full name satisfy `is_supported`.
-pub(crate) fn read_supported_message(
-    bytes: &[u8],
-    limits: &IsoLimits,
-    is_supported: &dyn Fn(IsoMessageKind, &str) -> bool,
-) -> Result<IsoMessage, ReadError> {
-    let limit = limits.message_bytes_max.min(i32::MAX as usize);
+pub fn read(bytes: &[u8], format: &WireFormat, limits: &IsoLimits) -> Result<IsoMessage, ReadError> {
+    let limit = limits.message_bytes_max;
     let is_oversized = bytes.len() > limit;
     let bytes = if is_oversized { bytes.get(..MESSAGE_ID_SEARCH_BYTES).unwrap_or(bytes) } else { bytes };
     let (tree, parsed) = XmlTree::parse(bytes);
     let parts = tree.outermost_matching_elements(|name| {
-        name == "AppHdr" || message_kind_for_root_element(name).is_some()
+        name == "AppHdr" || IsoMessageKind::from_root_element_name(name).is_some()
     });
     let (headers, roots): (Vec<ElementRef<'_>>, Vec<ElementRef<'_>>) =
         parts.into_iter().partition(|part| part.name() == "AppHdr");
@@ -71,7 +57,8 @@ pub(crate) fn read_supported_message(
         }
         parsed?;
         let (Some(root), Some(name)) = (root, &name) else { return Err(ReadErrorKind::Unsupported) };
-        let kind = message_kind_for_root_element(root.name()).filter(|kind| is_supported(*kind, name));
+        let kind = IsoMessageKind::from_root_element_name(root.name())
+            .filter(|kind| format.message_name(*kind) == name);
         if roots.len() > 1 || headers.len() > 1 {
             return Err(root.invalid_element_error("..", "contains more than one message"));
         }
@@ -86,73 +73,70 @@ pub(crate) fn read_supported_message(
     })
 }
 
-fn message_kind_for_root_element(name: &str) -> Option<IsoMessageKind> {
-    IsoMessageKind::ALL.into_iter().find(|kind| kind.root_element_name() == name)
-}
-
 fn read_message(
     kind: IsoMessageKind,
     root: ElementRef<'_>,
     header: Option<ElementRef<'_>>,
     limits: &IsoLimits,
 ) -> ReadResult<IsoMessage> {
-    let (id, created, mut from, mut to) = match kind {
-        IsoMessageKind::Rejection => {
-            let id = header.and_then(|header| header.id("BizMsgIdr").ok());
-            let created = root.read_timestamp("Rsn/RjctnDtTm")?.unwrap_or(Timestamp::UNIX_EPOCH);
-            (id.unwrap_or(root.id("RltdRef/Ref")?), created, Agent::Unknown, Agent::Unknown)
-        }
-        IsoMessageKind::Recall | IsoMessageKind::RecallResolution => {
-            let case = root.required_element("Assgnmt")?;
-            case.required_element("Assgnr")?;
-            case.required_element("Assgne")?;
-            let created = case.require_present("CreDtTm", case.read_timestamp("CreDtTm")?)?;
-            (case.id("Id")?, created, case.read_agent("Assgnr/Agt")?, case.read_agent("Assgne/Agt")?)
-        }
-        IsoMessageKind::Transfer
-        | IsoMessageKind::Status
-        | IsoMessageKind::Return
-        | IsoMessageKind::StatusRequest
-        | IsoMessageKind::Statement
-        | IsoMessageKind::DebitCreditNotification => {
-            let group = root.required_element("GrpHdr")?;
-            let first =
-                ["CdtTrfTxInf", "TxInfAndSts", "TxInf"].into_iter().find_map(|name| root.find_by_path(name));
-            let agents = first.filter(|_| {
-                group.find_by_path("InstgAgt").is_none() && group.find_by_path("InstdAgt").is_none()
-            });
-            let agents = agents.unwrap_or(group);
-            let created = group.require_present("CreDtTm", group.read_timestamp("CreDtTm")?)?;
-            (group.id("MsgId")?, created, agents.read_agent("InstgAgt")?, agents.read_agent("InstdAgt")?)
-        }
-    };
-    if let Some(header) = header {
-        for (agent, path) in [(&mut from, "Fr/FIId"), (&mut to, "To/FIId")] {
-            let named = header.read_agent(path)?;
-            if named != Agent::Unknown {
-                *agent = named;
+    use {IsoMessageBody as Body, IsoMessageKind as Kind};
+    // An administrative message may have no id and no time of its own.
+    let (id, created_at) =
+        match ["GrpHdr", "Assgnmt"].into_iter().find(|name| root.find_by_path(name).is_some()) {
+            None if kind.name().starts_with("admi") => {
+                let own = root.read_first_id(&["MsgId/MsgId", "RltdRef/Ref", "EvtInf/EvtCd"])?;
+                let id = header.and_then(|header| header.id("BizMsgIdr").ok()).or(own);
+                let created_at =
+                    root.read_timestamp("Rsn/RjctnDtTm")?.or(root.read_timestamp("MsgId/CreDtTm")?);
+                (id.unwrap_or_default(), created_at.unwrap_or(Timestamp::UNIX_EPOCH))
             }
-        }
+            name => {
+                let group = root.required_element(name.unwrap_or("GrpHdr"))?;
+                let id = group.id(if name == Some("Assgnmt") { "Id" } else { "MsgId" })?;
+                (id, group.require_present("CreDtTm", group.read_timestamp("CreDtTm")?)?)
+            }
+        };
+    let places =
+        ["GrpHdr", "Assgnmt", "CdtTrfTxInf", "TxInfAndSts", "TxInf"].map(|name| root.find_by_path(name));
+    let agent = |paths: [&'static str; 2]| {
+        let mut candidates = places.into_iter().flatten().flat_map(|place| paths.map(|path| (place, path)));
+        let found = candidates.find(|(place, path)| place.find_by_path(path).is_some());
+        found.map_or(Ok(Agent::Unknown), |(place, path)| place.read_agent(path))
+    };
+    if matches!(kind, Kind::Recall | Kind::RecallResolution) {
+        root.required_element("Assgnmt/Assgnr").and(root.required_element("Assgnmt/Assgne"))?;
     }
+    let (from, to) = (agent(["InstgAgt", "Assgnr/Agt"])?, agent(["InstdAgt", "Assgne/Agt"])?);
+    let via = header.map_or(Ok(Agent::Unknown), |header| header.read_agent("To/FIId"))?;
     let body = match kind {
-        IsoMessageKind::Transfer => IsoMessageBody::Transfers(read_transfers(root, limits)?),
-        IsoMessageKind::Status => IsoMessageBody::Statuses(read_statuses(root)?),
-        IsoMessageKind::Return => IsoMessageBody::Returns(read_returns(root, &id, limits)?),
-        IsoMessageKind::StatusRequest => IsoMessageBody::StatusRequests(read_status_requests(root, &id)?),
-        IsoMessageKind::Recall => IsoMessageBody::Recalls(read_recalls(root, &id)?),
-        IsoMessageKind::RecallResolution => {
-            IsoMessageBody::RecallResolutions(read_recall_resolutions(root, &id)?)
-        }
-        IsoMessageKind::Statement => IsoMessageBody::Statements(read_statements(root, "Stmt")?),
-        IsoMessageKind::DebitCreditNotification => {
-            IsoMessageBody::Notifications(read_statements(root, "Ntfctn")?)
-        }
-        IsoMessageKind::Rejection => IsoMessageBody::Rejection(MessageRejection {
+        Kind::Transfer => Body::Transfers(read_transfers(root, limits)?),
+        Kind::Status => Body::Statuses(read_statuses(root)?),
+        Kind::Return => Body::Returns(read_returns(root, &id, limits)?),
+        Kind::StatusRequest => Body::StatusRequests(read_status_requests(root, &id)?),
+        Kind::Recall => Body::Recalls(read_recalls(root, &id)?),
+        Kind::RecallResolution => Body::RecallResolutions(read_recall_resolutions(root, &id)?),
+        Kind::Statement => Body::Statements(read_statements(root, "Stmt")?),
+        Kind::Report => Body::Statements(read_statements(root, "Rpt")?),
+        Kind::DebitCreditNotification => Body::Notifications(read_statements(root, "Ntfctn")?),
+        Kind::Rejection => Body::Rejection(MessageRejection {
             reference: root.id("RltdRef/Ref")?,
             reason: Reason { code: root.id("Rsn/RjctgPtyRsn")?, text: root.read_text("Rsn/RsnDesc", 350)? },
         }),
+        Kind::Broadcast => {
+            let event = root.required_element("EvtInf")?;
+            Body::Broadcast(format!(
+                "{} {}",
+                event.id("EvtCd")?,
+                event.join_child_texts("EvtParam").unwrap_or_default()
+            ))
+        }
+        Kind::Receipt => Body::Receipt(Receipt {
+            message_id: root.id("Rpt/RltdRef/Ref")?,
+            message_name: root.read_text("Rpt/RltdRef/MsgNm", ID_LENGTH_MAX)?,
+            code: root.id("Rpt/ReqHdlg/StsCd")?,
+        }),
     };
-    Ok(IsoMessage { id, created_at: created, from, to, body })
+    Ok(IsoMessage { id, created_at, from, to, via, body })
 }
 
 /// Returns the transactions of a message that moves money, after checking their number.
@@ -243,6 +227,7 @@ fn read_returns(
             amount: node.require_present("RtrdIntrBkSttlmAmt", node.read_amount("RtrdIntrBkSttlmAmt")?)?,
             settlement_date: node.read_date("IntrBkSttlmDt")?.or(date),
             reason: reason.unwrap_or_else(|| Reason::new(reason::REASON_NOT_SPECIFIED)),
+            party_names: node.read_quoted_names(),
         });
     }
     let amounts: Vec<&CurrencyAmount> = returns.iter().map(|item| &item.amount).collect();
@@ -280,7 +265,7 @@ fn read_statuses(root: ElementRef<'_>) -> ReadResult<Vec<TransactionStatus>> {
                 reason = reason.or_else(|| group_reasons[index].clone());
             }
         }
-        let code = StatusCode::parse(&node.require_present("TxSts", code)?);
+        let code = StatusCode::new(&node.require_present("TxSts", code)?);
         statuses.push(TransactionStatus {
             original,
             code,
@@ -292,7 +277,7 @@ fn read_statuses(root: ElementRef<'_>) -> ReadResult<Vec<TransactionStatus>> {
         if let Some((original, code)) = status.filter(|_| !is_listed) {
             statuses.push(TransactionStatus {
                 original,
-                code: StatusCode::parse(&code),
+                code: StatusCode::new(&code),
                 reason,
                 settlement_date: None,
             });
@@ -356,7 +341,7 @@ fn read_recall_resolutions(root: ElementRef<'_>, message_id: &str) -> ReadResult
                 recall_id: node.read_text("RslvdCase/Id", ID_LENGTH_MAX)?.or_else(|| group_case.clone()),
                 original: node.read_original_reference(group)?,
                 outcome: match code.as_deref().or(overall.as_deref()) {
-                    Some("ACCR" | "CNCL" | "IPAY") => RecallOutcome::Accepted,
+                    Some("ACCR" | "CNCL" | "IPAY" | "PECR") => RecallOutcome::Accepted,
                     Some("RJCR") => RecallOutcome::Rejected,
                     _ => RecallOutcome::Pending,
                 },
@@ -368,34 +353,33 @@ fn read_recall_resolutions(root: ElementRef<'_>, message_id: &str) -> ReadResult
 }
 
 fn read_statements<'a>(root: ElementRef<'a>, name: &'a str) -> ReadResult<Vec<SettlementStatement>> {
+    root.require_present(name, root.find_by_path(name))?;
     let mut statements = Vec::new();
     for node in root.children_named(name) {
-        let mut entries = Vec::new();
+        let mut statement = SettlementStatement { id: node.id("Id")?, ..SettlementStatement::default() };
+        node.require_present("Acct", node.read_account("Acct")?)?;
         for entry in node.children_named("Ntry") {
-            entries.append(&mut read_entry_transactions(entry)?);
+            statement.entries.append(&mut read_entry_transactions(entry)?);
         }
-        statements.push(SettlementStatement {
-            id: node.id("Id")?,
-            account: node.require_present("Acct", node.read_account("Acct")?)?.id().to_owned(),
-            opening_balance: read_balance(node, &["OPBD", "PRCD"])?,
-            closing_balance: read_balance(node, &["CLBD"])?,
-            entries,
-        });
+        if name == "Rpt" {
+            // A report of totals or balances lists nothing. The others have the same id on every day.
+            if statement.entries.is_empty() {
+                continue;
+            }
+            statement.date = node.read_date("CreDtTm")?;
+            statement.id.extend(statement.date.map(|date| format!("-{date}")));
+        }
+        let code = |node: &ElementRef<'a>| node.find_by_path("Tp/CdOrPrtry/Cd").map(ElementRef::text_content);
+        if let Some(node) = node.children_named("Bal").find(|node| code(node) == Some("CLBD")) {
+            statement.date = Some(node.require_present("Dt", node.read_date_or_timestamp("Dt")?)?);
+            statement.closing_balance = Some(StatementBalance {
+                amount: node.require_present("Amt", node.read_amount("Amt")?)?,
+                is_credit: node.require_present("CdtDbtInd", node.read_credit_indicator()?)?,
+            });
+        }
+        statements.push(statement);
     }
-    root.require_present(name, statements.first())?;
     Ok(statements)
-}
-
-fn read_balance(statement: ElementRef<'_>, codes: &[&str]) -> ReadResult<Option<StatementBalance>> {
-    let has_code = |node: &ElementRef<'_>| {
-        node.find_by_path("Tp/CdOrPrtry/Cd").is_some_and(|code| codes.contains(&code.text_content()))
-    };
-    let Some(node) = statement.children_named("Bal").find(has_code) else { return Ok(None) };
-    Ok(Some(StatementBalance {
-        amount: node.require_present("Amt", node.read_amount("Amt")?)?,
-        is_credit: node.require_present("CdtDbtInd", node.read_credit_indicator()?)?,
-        date: node.require_present("Dt", node.read_date_or_timestamp("Dt")?)?,
-    }))
 }
 
 /// Returns one entry for each transaction. If the details do not add up to the booked amount, the entry is
@@ -405,7 +389,6 @@ fn read_entry_transactions(node: ElementRef<'_>) -> ReadResult<Vec<SettlementEnt
         amount: node.require_present("Amt", node.read_amount("Amt")?)?,
         is_credit: node.require_present("CdtDbtInd", node.read_credit_indicator()?)?,
         is_booked: node.required_element("Sts")?.read_text("Cd", 4)?.is_some_and(|code| code == "BOOK"),
-        booking_date: node.read_date_or_timestamp("BookgDt")?,
         message_id: node.read_text("AddtlInfInd/MsgId", ID_LENGTH_MAX)?,
         message_name: node.read_text("AddtlInfInd/MsgNmId", ID_LENGTH_MAX)?,
         ..SettlementEntry::default()
@@ -422,7 +405,6 @@ fn read_entry_transactions(node: ElementRef<'_>) -> ReadResult<Vec<SettlementEnt
             transaction_id: detail.read_text("Refs/TxId", ID_LENGTH_MAX)?.or_else(|| {
                 fallback_transaction_id(uetr.as_deref(), instruction.as_deref(), end_to_end_id.as_deref())
             }),
-            end_to_end_id,
             ..whole.clone()
         };
         if details.len() > 1 {

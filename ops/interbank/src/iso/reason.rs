@@ -1,7 +1,5 @@
 //! Reason codes from the ISO 20022 external code sets.
 
-use std::fmt;
-
 /// The creditor's bank did not respond in time.
 pub const CREDITOR_BANK_TIMEOUT: &str = "AB05";
 /// The account number is invalid or unknown.
@@ -12,6 +10,8 @@ pub const CLOSED_ACCOUNT: &str = "AC04";
 pub const BLOCKED_ACCOUNT: &str = "AC06";
 /// The account does not allow this type of transaction.
 pub const TRANSACTION_FORBIDDEN: &str = "AG01";
+/// The payment that a status request asks about was never received.
+pub const PAYMENT_NOT_RECEIVED: &str = "AG09";
 /// The amount is zero.
 pub const ZERO_AMOUNT: &str = "AM01";
 /// The amount exceeds the allowed maximum.
@@ -22,8 +22,6 @@ pub const CURRENCY_NOT_ALLOWED: &str = "AM03";
 pub const INSUFFICIENT_FUNDS: &str = "AM04";
 /// The transaction was already received.
 pub const DUPLICATE_TRANSACTION: &str = "AM05";
-/// The amount is not the expected one.
-pub const WRONG_AMOUNT: &str = "AM09";
 /// The amount exceeds the settlement limit.
 pub const SETTLEMENT_LIMIT_EXCEEDED: &str = "AM23";
 /// The payment was already returned.
@@ -38,8 +36,6 @@ pub const FOLLOWING_RECALL: &str = "FOCR";
 pub const LEGAL_DECISION: &str = "LEGL";
 /// The bank gives no reason.
 pub const REASON_NOT_SPECIFIED: &str = "MS03";
-/// The customer did not respond to the recall.
-pub const NO_CUSTOMER_RESPONSE: &str = "NOAS";
 /// The original transaction was never received.
 pub const ORIGINAL_NOT_RECEIVED: &str = "NOOR";
 /// A bank identifier is invalid.
@@ -71,14 +67,5 @@ impl Reason {
     /// Adds an explanation.
     pub fn with_text(self, text: impl Into<String>) -> Self {
         Self { text: Some(text.into()), ..self }
-    }
-}
-
-impl fmt::Display for Reason {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match &self.text {
-            Some(text) => write!(f, "{}: {text}", self.code),
-            None => f.write_str(&self.code),
-        }
     }
 }

@@ -42,12 +42,7 @@ impl CurrencyAmount {
 
     /// Returns the amount in major units with all the currency's decimals, such as `12.30`.
     pub fn to_decimal_string(&self) -> String {
-        let decimals = currency_decimals(&self.currency);
-        if decimals == 0 {
-            return self.minor.to_string();
-        }
-        let unit = 10_u128.pow(decimals.into());
-        format!("{}.{:02$}", self.minor / unit, self.minor % unit, usize::from(decimals))
+        fen_payments::values::format_decimal(self.minor, currency_decimals(&self.currency))
     }
 }
 
@@ -125,6 +120,12 @@ pub struct Party {
     pub address_parts: BTreeMap<AddressPart, String>,
     /// The party on whose behalf this one pays or is paid. It has only a name and an address.
     pub ultimate: Option<Box<Party>>,
+}
+
+impl Party {
+    pub(crate) fn has_address(&self) -> bool {
+        self.country.is_some() || !self.address.is_empty() || !self.address_parts.is_empty()
+    }
 }
 
 /// A part of a structured address, other than the country.

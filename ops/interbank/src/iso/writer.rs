@@ -1,14 +1,11 @@
 //! Writes elements and checks each value against its schema type.
 
 use super::error::WriteError;
-use super::reason::Reason;
+use super::fields::ID_LENGTH_MAX;
 use super::values::{self, AMOUNT_MINOR_UNITS_MAX, AccountNumber, Agent, CurrencyAmount};
 use fen_payments::iso::writer::XmlWriter;
 use jiff::Timestamp;
 use jiff::civil::Date;
-
-/// The maximum length of an identifier.
-pub(super) const ID_LENGTH_MAX: usize = 35;
 
 /// An XML document under construction. It keeps the first error, so callers check once at the end.
 /// Writing to memory cannot fail.
@@ -67,6 +64,14 @@ impl ElementWriter {
         }
     }
 
+    pub(super) fn write_id(&mut self, path: &'static str, id: &str) {
+        self.write_text(path, id, ID_LENGTH_MAX);
+    }
+
+    pub(super) fn write_optional_id(&mut self, path: &'static str, id: Option<&str>) {
+        self.write_optional_text(path, id, ID_LENGTH_MAX);
+    }
+
     pub(super) fn write_validated_text(
         &mut self,
         path: &'static str,
@@ -87,13 +92,10 @@ impl ElementWriter {
     }
 
     /// Writes an external code if it is short enough to be one, and otherwise a proprietary code.
-    pub(super) fn write_code(&mut self, path: &'static str, code: &str, external_length_max: usize) {
+    pub(super) fn write_code(&mut self, path: &'static str, code: Option<&str>, external_length_max: usize) {
+        let Some(code) = code else { return };
         self.open(path);
-        self.write_text(
-            if code.chars().count() <= external_length_max { "Cd" } else { "Prtry" },
-            code,
-            ID_LENGTH_MAX,
-        );
+        self.write_id(if code.chars().count() <= external_length_max { "Cd" } else { "Prtry" }, code);
         self.close();
     }
 
@@ -132,12 +134,6 @@ impl ElementWriter {
         self.close();
     }
 
-    pub(super) fn write_agent_if_known(&mut self, path: &'static str, agent: &Agent) {
-        if *agent != Agent::Unknown {
-            self.write_agent(path, agent);
-        }
-    }
-
     pub(super) fn write_account(&mut self, path: &'static str, account: Option<&AccountNumber>) {
         let Some(account) = account else { return };
         self.open(path);
@@ -147,14 +143,6 @@ impl ElementWriter {
             }
             AccountNumber::Other(id) => self.write_text("Id/Othr/Id", id, 34),
         }
-        self.close();
-    }
-
-    pub(super) fn write_reason(&mut self, path: &'static str, reason: Option<&Reason>) {
-        let Some(reason) = reason else { return };
-        self.open(path);
-        self.write_code("Rsn", &reason.code, 4);
-        self.write_free_text("AddtlInf", reason.text.as_deref(), 105);
         self.close();
     }
 }

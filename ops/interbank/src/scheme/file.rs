@@ -85,6 +85,7 @@ impl SchemeProfile {
         };
         let is_status = |code: &String| iso::is_valid_xml_text(code, 4) && code != "RJCT";
         let codes = [&wire_format.clearing_system, &wire_format.service_level, &wire_format.local_instrument];
+        let mut codes = codes.into_iter().chain([&wire_format.category_purpose]).flatten();
         let rules = [
             (Currency::from_code(&self.currency).is_some(), "currency", "must be an ISO 4217 code"),
             ((1..=140).contains(&self.name_length_max), "name_length_max", "must be 1 to 140"),
@@ -94,7 +95,7 @@ impl SchemeProfile {
                 "must have one supported version of a type",
             ),
             (
-                codes.into_iter().flatten().all(|code| iso::is_valid_xml_text(code, 35)),
+                codes.all(|code| iso::is_valid_xml_text(code, 35)),
                 "messages",
                 "codes must be 1 to 35 characters",
             ),

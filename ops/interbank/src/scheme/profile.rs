@@ -59,6 +59,39 @@ pub struct SchemeProfile {
     pub settlement_cycles: Option<CycleSchedule>,
     /// Deadlines for recalls.
     pub recall: RecallRules,
+    /// The reason codes that the bank may send.
+    #[serde(default)]
+    pub reasons: SchemeReasons,
+    /// The messages that the bank owes beside its answers.
+    #[serde(default)]
+    pub follow_ups: FollowUps,
+}
+
+/// The reason codes that a scheme allows. An empty list allows any.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+pub struct SchemeReasons {
+    /// For rejecting a payment. Any other reason is sent as MS03.
+    pub rejection: Vec<String>,
+    /// For a recall.
+    pub recall: Vec<String>,
+    /// For rejecting a recall.
+    pub recall_rejection: Vec<String>,
+}
+
+/// Returns whether one of the lists of [`SchemeReasons`] allows a code.
+pub(crate) fn is_allowed_reason(list: &[String], code: &str) -> bool {
+    list.is_empty() || list.iter().any(|allowed| allowed == code)
+}
+
+/// The messages that a scheme expects beside the answer to a payment.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+pub struct FollowUps {
+    /// Whether each recall, response to a recall and status request gets an admi.007.
+    pub acknowledge_receipt: bool,
+    /// Whether an accepted recall gets a camt.029 as well as the return.
+    pub confirm_recall: bool,
 }
 
 /// How a scheme identifies banks.
@@ -146,9 +179,7 @@ pub enum SettlementOutcome {
 impl SchemeProfile {
     /// Reads a message in one of the scheme's versions.
     pub fn read(&self, bytes: &[u8]) -> Result<IsoMessage, ReadError> {
-        iso::read_supported_message(bytes, &self.message_limits, &|kind, name| {
-            self.message_name(kind) == name
-        })
+        iso::read(bytes, &self.wire_format, &self.message_limits)
     }
 
     /// Writes a message in the scheme's format.
@@ -181,68 +212,55 @@ impl SchemeProfile {
 
     /// Checks a transfer against the scheme's rules, and returns the reason for rejecting it.
     pub fn check_transfer(&self, transfer: &CreditTransfer) -> Result<(), Reason> {
+        use reason as R;
         let CreditTransfer { amount, debtor, creditor, .. } = transfer;
-        ensure_or_reject(
-            amount.currency == self.currency,
-            reason::CURRENCY_NOT_ALLOWED,
-            "the scheme has another currency",
-        )?;
-        ensure_or_reject(amount.minor > 0, reason::ZERO_AMOUNT, "the amount is zero")?;
         let is_allowed = self.amount_max.is_none_or(|limit| amount.minor <= limit)
             && iso::CurrencyAmount::parse(&amount.to_decimal_string(), &amount.currency).is_some();
-        ensure_or_reject(is_allowed, reason::AMOUNT_NOT_ALLOWED, "the amount exceeds the scheme's maximum")?;
-        ensure_or_reject(
-            self.has_valid_account(creditor),
-            reason::INCORRECT_ACCOUNT,
-            "the creditor's account number is invalid",
-        )?;
-        ensure_or_reject(
-            self.has_valid_account(debtor),
-            reason::MISSING_DEBTOR_ACCOUNT,
-            "the debtor's account number is invalid",
-        )?;
-        ensure_or_reject(
-            self.is_valid_bank_id(creditor.agent.id()),
-            reason::INCORRECT_BANK,
-            "the creditor's bank is invalid",
-        )?;
-        ensure_or_reject(
-            self.is_valid_bank_id(debtor.agent.id()),
-            reason::INCORRECT_BANK,
-            "the debtor's bank is invalid",
-        )?;
-        ensure_or_reject(
-            self.has_valid_name(debtor),
-            reason::MISSING_DEBTOR_NAME,
-            "the debtor's name is missing or invalid",
-        )?;
-        ensure_or_reject(
-            self.has_valid_name(creditor),
-            reason::MISSING_CREDITOR_NAME,
-            "the creditor's name is missing or invalid",
-        )?;
-        for (text, length_max, problem) in [
+        let has_bank = |party: &Party| self.is_valid_bank_id(party.agent.id());
+        let has_uetr = transfer.uetr.as_deref().is_none_or(iso::is_uetr);
+        let rules = [
+            (amount.currency == self.currency, R::CURRENCY_NOT_ALLOWED, "the scheme has another currency"),
+            (amount.minor > 0, R::ZERO_AMOUNT, "the amount is zero"),
+            (is_allowed, R::AMOUNT_NOT_ALLOWED, "the amount exceeds the scheme's maximum"),
+            (self.has_account(creditor), R::INCORRECT_ACCOUNT, "the creditor's account number is invalid"),
+            (self.has_account(debtor), R::MISSING_DEBTOR_ACCOUNT, "the debtor's account number is invalid"),
+            (has_bank(creditor), R::INCORRECT_BANK, "the creditor's bank is invalid"),
+            (has_bank(debtor), R::INCORRECT_BANK, "the debtor's bank is invalid"),
+            (self.has_name(debtor), R::MISSING_DEBTOR_NAME, "the debtor's name is missing or invalid"),
+            (self.has_name(creditor), R::MISSING_CREDITOR_NAME, "the creditor's name is missing or invalid"),
+            (has_uetr, R::INVALID_FORMAT, "the UETR is invalid"),
+        ];
+        let texts = [
             (Some(&transfer.transaction_id), 35, "the transaction id must be 1 to 35 characters"),
             (Some(&transfer.end_to_end_id), 35, "the end-to-end id must be 1 to 35 characters"),
             (transfer.instruction_id.as_ref(), 35, "the instruction id must be 1 to 35 characters"),
             (transfer.purpose.as_ref(), 35, "the purpose must be 1 to 35 characters"),
             (transfer.creditor_reference.as_ref(), 35, "the reference must be 1 to 35 characters"),
             (transfer.remittance.as_ref(), 140, "the remittance information must be 1 to 140 characters"),
-        ] {
-            ensure_or_reject(
-                text.is_none_or(|text| iso::is_valid_xml_text(text, length_max)),
-                reason::INVALID_FORMAT,
-                problem,
-            )?;
-        }
-        ensure_or_reject(
-            transfer.uetr.as_deref().is_none_or(iso::is_uetr),
-            reason::INVALID_FORMAT,
-            "the UETR is invalid",
-        )
+        ];
+        let texts = texts.map(|(text, length_max, problem)| {
+            (text.is_none_or(|text| iso::is_valid_xml_text(text, length_max)), R::INVALID_FORMAT, problem)
+        });
+        let broken = rules.into_iter().chain(texts).find(|(holds, ..)| !holds);
+        broken.map_or(Ok(()), |(_, code, problem)| Err(Reason::new(code).with_text(problem)))
     }
 
-    fn has_valid_account(&self, party: &Party) -> bool {
+    /// Returns whether the address of a party, if it has one, may be sent.
+    pub fn allows_address(&self, party: &Party) -> bool {
+        let has_place = party.country.is_some() && party.address_parts.contains_key(&iso::AddressPart::Town);
+        self.wire_format.is_fednow() || !party.has_address() || (has_place && party.address.len() <= 2)
+    }
+
+    /// Returns the id of a message that a bank creates at a time. `unique` is 32 hexadecimal digits.
+    pub fn message_id(&self, bank: &str, at: Timestamp, unique: &str) -> String {
+        if !self.wire_format.is_fednow() {
+            return unique.to_owned();
+        }
+        let date = self.calendar.local_date(at).strftime("%Y%m%d");
+        format!("{date}{bank:.9}{}", &unique[unique.len().saturating_sub(18)..])
+    }
+
+    fn has_account(&self, party: &Party) -> bool {
         match &party.account {
             Some(AccountNumber::Iban(iban)) => iso::is_iban(iban),
             Some(AccountNumber::Other(id)) => {
@@ -252,7 +270,7 @@ impl SchemeProfile {
         }
     }
 
-    fn has_valid_name(&self, party: &Party) -> bool {
+    fn has_name(&self, party: &Party) -> bool {
         party
             .name
             .as_ref()
@@ -271,10 +289,10 @@ impl SchemeProfile {
             RejectionFormat::GroupStatus => IsoMessageBody::Statuses(vec![TransactionStatus {
                 original: OriginalReference {
                     message_id: reference,
-                    message_name: error.message_name.clone().unwrap_or_else(|| "NOTPROVIDED".to_owned()),
+                    message_name: error.message_name.clone().unwrap_or_default(),
                     ..OriginalReference::default()
                 },
-                code: StatusCode::Rejected,
+                code: StatusCode::REJECTED,
                 reason: Some(error.rejection_reason()),
                 settlement_date: None,
             }]),
@@ -283,12 +301,12 @@ impl SchemeProfile {
 
     /// Returns the status with which the bank accepts an incoming payment.
     pub fn acceptance_status(&self) -> StatusCode {
-        StatusCode::parse(&self.status_codes.acceptance)
+        StatusCode::new(&self.status_codes.acceptance)
     }
 
     /// Returns the meaning of a transaction status from the clearing house. Unknown codes are not final.
     pub fn settlement_outcome(&self, code: &StatusCode) -> SettlementOutcome {
-        if *code == StatusCode::Rejected {
+        if *code == StatusCode::REJECTED {
             SettlementOutcome::Rejected
         } else if self.status_codes.settled.iter().any(|settled| settled == code.as_str()) {
             SettlementOutcome::Settled
@@ -323,8 +341,13 @@ impl SchemeProfile {
     pub fn recall_response_deadline(&self, received: Date) -> Date {
         self.recall.response_period.last_day(&self.calendar, received)
     }
-}
 
-fn ensure_or_reject(is_valid: bool, code: &str, problem: &str) -> Result<(), Reason> {
-    if is_valid { Ok(()) } else { Err(Reason::new(code).with_text(problem)) }
+    /// Returns the time at which an unanswered recall is sent again: after the last day for a response.
+    pub fn recall_repetition_time(&self, sent: Timestamp) -> Option<Timestamp> {
+        if let Some(interval) = self.timeouts.recall_interval() {
+            return sent.checked_add(interval).ok();
+        }
+        let day = self.recall_response_deadline(self.calendar.local_date(sent)).tomorrow().ok()?;
+        self.calendar.time_zone.to_timestamp(day.into()).ok()
+    }
 }

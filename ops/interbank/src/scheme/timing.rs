@@ -19,6 +19,7 @@ pub struct SchemeTimeouts {
     response_timeout_ms: Option<NonZeroU32>,
     status_request_after_ms: NonZeroU32,
     status_request_every_ms: NonZeroU32,
+    recall_every_ms: Option<NonZeroU32>,
     #[serde(rename = "restore_payer_after_ms")]
     release_funds_after_ms: Option<NonZeroU32>,
 }
@@ -41,6 +42,11 @@ impl SchemeTimeouts {
     /// Returns the interval between status requests for a payment in doubt.
     pub fn status_request_interval(&self) -> Duration {
         duration_from_ms(self.status_request_every_ms)
+    }
+
+    /// Returns the interval at which a trial repeats a recall, in place of the period for a response.
+    pub(super) fn recall_interval(&self) -> Option<Duration> {
+        self.recall_every_ms.map(duration_from_ms)
     }
 
     /// Returns the age at which the payer of a payment in doubt must get the money back.

@@ -5,7 +5,7 @@ use std::path::PathBuf;
 
 /// Manage sanctions lists and screening cases.
 #[derive(Subcommand, Debug)]
-pub enum ScreeningAction {
+pub(crate) enum ScreeningAction {
     /// Register a list, or a new version of it, and rescreen all customers.
     #[command(after_help = "Example:
   fen interbank screening add-list ofac sdn.xml")]

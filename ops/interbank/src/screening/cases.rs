@@ -4,8 +4,9 @@
 //! An event is durable before it takes effect. A crash can leave an incomplete last line, which is dropped. Any other
 //! unreadable line is an error, because it may hold a decision to block.
 
-use super::{ApiError, ScreeningVerdict, now_rfc3339, storage_error};
+use super::{ScreeningVerdict, now_rfc3339, storage_error};
 use crate::cipher::StateCipher;
+use crate::request::ApiError;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use serde::{Deserialize, Serialize};
@@ -119,7 +120,7 @@ impl CaseStore {
             path.parent().map(|directory| File::open(directory)?.sync_all()).transpose()?;
             Ok(file)
         };
-        let file = open().map_err(|error: std::io::Error| storage_error(&path, &error))?;
+        let file = open().map_err(|error: std::io::Error| storage_error(&path, error))?;
         let mut cases = Self {
             path,
             file,
@@ -129,9 +130,8 @@ impl CaseStore {
             case_ids_by_customer: BTreeMap::new(),
         };
         for line in content.split_inclusive(|byte| *byte == b'\n').filter(|line| line.ends_with(b"\n")) {
-            let corrupt = |error| {
-                storage_error(&cases.path, &format!("corrupt at byte {}: {error}", cases.valid_length_bytes))
-            };
+            let offset = cases.valid_length_bytes;
+            let corrupt = |source| ApiError::CorruptCases { path: cases.path.clone(), offset, source };
             let event = cases.decode(line).map_err(corrupt)?;
             cases.apply(event);
             cases.valid_length_bytes += line.len() as u64;
@@ -170,19 +170,19 @@ impl CaseStore {
     fn record_event(&mut self, event: CaseEvent) -> Result<(), ApiError> {
         let record = serde_json::to_vec(&event).map_err(Into::into);
         let record = record.and_then(|json| self.cipher.encrypt(EVENT_ENCRYPTION_LABEL, &json));
-        let line = STANDARD.encode(record.map_err(|error| storage_error(&self.path, &error))?) + "\n";
+        let line = STANDARD.encode(record.map_err(|error| storage_error(&self.path, error))?) + "\n";
         // Truncating first removes what a crash or a failed write left behind.
         (self.file.set_len(self.valid_length_bytes))
             .and_then(|()| self.file.write_all_at(line.as_bytes(), self.valid_length_bytes))
             .and_then(|()| self.file.sync_data())
-            .map_err(|error| storage_error(&self.path, &error))?;
+            .map_err(|error| storage_error(&self.path, error))?;
         self.valid_length_bytes += line.len() as u64;
         self.apply(event);
         Ok(())
     }
 
     pub(super) fn get(&self, id: &str) -> Result<&ScreeningCase, ApiError> {
-        self.cases_by_id.get(id).ok_or_else(|| ApiError::NotFound("there is no such case".to_owned()))
+        self.cases_by_id.get(id).ok_or(ApiError::NotFound("case"))
     }
 
     /// Returns all cases in the order of their ids.
@@ -229,7 +229,7 @@ impl CaseStore {
     ) -> Result<(), ApiError> {
         self.get(id)?;
         if reason.trim().is_empty() || reason.len() > REASON_BYTES_MAX {
-            return Err(ApiError::Invalid(format!("reason must be 1 to {REASON_BYTES_MAX} bytes")));
+            return Err(ApiError::InvalidField { field: "reason", rule: "must be 1 to 2,000 bytes" });
         }
         let proposal = CaseProposal {
             decision,
@@ -253,18 +253,13 @@ impl CaseStore {
         };
         match &case.proposal {
             None if case.decisions.last().is_some_and(is_retry) => Ok(()),
-            None => Err(ApiError::Conflict("the case has no proposal".to_owned())),
-            Some(proposal) if proposal.proposed_by == by => {
-                Err(ApiError::Forbidden("a second person must approve the proposal".to_owned()))
-            }
-            Some(proposal) if proposal.decision != decision => {
-                Err(ApiError::Conflict("the proposed decision is a different one".to_owned()))
-            }
-            Some(_) => self.record_event(CaseEvent::Approved {
+            Some(proposal) if proposal.proposed_by == by => Err(ApiError::OwnProposal),
+            Some(proposal) if proposal.decision == decision => self.record_event(CaseEvent::Approved {
                 case: id.to_owned(),
                 by: by.to_owned(),
                 at: now_rfc3339(),
             }),
+            Some(_) | None => Err(ApiError::NoProposal),
         }
     }
 
@@ -290,21 +285,11 @@ impl CaseStore {
             (decision["approved_by"], decision["approved_at"]) = (json!(by), json!(at));
             decision
         };
-        let Alert {
-            id,
-            name,
-            customer,
-            payment,
-            hits,
-            sanctions_list_hashes,
-            software_version,
-            opened_at,
-            ..
-        } = &case.alert;
+        let alert = &case.alert;
         json!({
-            "id": id, "status": self.case_status(case), "outcome": case.verdict().name(),
-            "name": name, "customer": customer, "payment": payment,
-            "hits": hits, "lists": sanctions_list_hashes, "release": software_version, "opened_at": opened_at,
+            "id": alert.id, "status": self.case_status(case), "outcome": case.verdict().name(),
+            "name": alert.name, "customer": alert.customer, "payment": alert.payment, "hits": alert.hits,
+            "lists": alert.sanctions_list_hashes, "release": alert.software_version, "opened_at": alert.opened_at,
             "proposal": case.proposal,
             "decisions": case.decisions.iter().map(describe_decision).collect::<Value>(),
         })

@@ -5,8 +5,9 @@
 //! lists applied at any time, and a directory that lost or changed a file is detected. Files are written before the
 //! record that refers to them, and are never deleted.
 
-use super::{ApiError, ScreenedBank, now_rfc3339, storage_error};
+use super::{ScreenedBank, now_rfc3339, storage_error};
 use crate::record_log::{AppendOutcome, RecordLog, hash_fields};
+use crate::request::ApiError;
 use fen_book::{Code, Transfer};
 use fen_screening::{SanctionsList, Screener};
 use serde::{Deserialize, Serialize};
@@ -73,17 +74,13 @@ fn sanctions_list_history_log(bank: &ScreenedBank) -> RecordLog {
 
 impl SanctionsListRegistry {
     pub(super) fn open(directory: PathBuf) -> Result<Self, ApiError> {
-        fs::create_dir_all(&directory).map_err(|error| storage_error(&directory, &error))?;
+        fs::create_dir_all(&directory).map_err(|error| storage_error(&directory, error))?;
         Ok(Self { directory })
     }
 
     fn read(&self, name: &str) -> Result<Vec<u8>, ApiError> {
         let path = self.directory.join(name);
-        fs::read(&path).map_err(|error| storage_error(&path, &error))
-    }
-
-    fn hash_mismatch_error(&self, name: &str) -> ApiError {
-        storage_error(&self.directory.join(name), &"the content does not match the hash")
+        fs::read(&path).map_err(|error| storage_error(&path, error))
     }
 
     fn read_manifest(&self, record: &Transfer) -> Result<SanctionsListManifest, ApiError> {
@@ -93,7 +90,7 @@ impl SanctionsListRegistry {
         serde_json::from_slice(&file)
             .ok()
             .filter(|_| is_intact)
-            .ok_or_else(|| self.hash_mismatch_error(&name))
+            .ok_or_else(|| ApiError::HashMismatch(self.directory.join(&name)))
     }
 
     /// Reads and indexes the lists in force.
@@ -103,11 +100,11 @@ impl SanctionsListRegistry {
             records.last().map(|record| self.read_manifest(record)).transpose()?.unwrap_or_default();
         let read = |RegisteredSanctionsList { hash, .. }: &RegisteredSanctionsList| {
             let list = SanctionsList::parse_stored(&self.read(hash)?).ok();
-            list.filter(|list| list.hash == *hash).ok_or_else(|| self.hash_mismatch_error(hash))
+            list.filter(|list| list.hash == *hash)
+                .ok_or_else(|| ApiError::HashMismatch(self.directory.join(hash)))
         };
         let lists = manifest.lists.values().map(read).collect::<Result<_, _>>()?;
-        let screener =
-            Screener::new(lists).map_err(|_| ApiError::Unavailable("no list is registered".to_owned()))?;
+        let screener = Screener::new(lists).map_err(|_| ApiError::NoList)?;
         Ok(LoadedSanctionsLists { manifest, screener })
     }
 
@@ -134,20 +131,18 @@ impl SanctionsListRegistry {
         let mut manifest = match log.read(&*bank.ledger)?.last().map(|record| self.read_manifest(record)) {
             Some(Ok(manifest)) => manifest,
             Some(Err(error)) if !change.may_reset_manifest => {
-                return Err(ApiError::Conflict(format!(
-                    "{error}; restore the directory, or name the lists in `required_lists` and register them again"
-                )));
+                return Err(ApiError::ManifestLost(error.into()));
             }
             Some(Err(_)) | None => SanctionsListManifest::default(),
         };
         let write = |name: &str, content: &[u8]| {
             write_atomically(&self.directory, name, content)
-                .map_err(|error| storage_error(&self.directory, &error))
+                .map_err(|error| storage_error(&self.directory, error))
         };
         change.caller.clone_into(&mut manifest.changed_by);
         manifest.changed_at = now_rfc3339();
         if let Some(file) = change.file_contents {
-            let list = SanctionsList::parse(file).map_err(|error| ApiError::Invalid(error.to_string()))?;
+            let list = SanctionsList::parse(file)?;
             write(&list.hash, file)?;
             let registration = RegisteredSanctionsList {
                 entries: list.entries.len(),
@@ -157,28 +152,25 @@ impl SanctionsListRegistry {
             };
             manifest.lists.insert(change.list_name.to_owned(), registration);
         } else if manifest.lists.remove(change.list_name).is_none() {
-            return Err(ApiError::NotFound(format!("there is no list {}", change.list_name)));
+            return Err(ApiError::NotFound("list"));
         }
         let file = json!(manifest).to_string().into_bytes();
         let hash = hash_fields(&[&file]);
         write(&manifest_file_name(hash), &file)?;
         let [debit_account_id, credit_account_id] = bank.list_registry_accounts;
         let account = bank.ledger.account(debit_account_id)?;
-        let missing = || ApiError::Unavailable(format!("account {debit_account_id} does not exist"));
         let record = Transfer {
             debit_account_id,
             credit_account_id,
             user_data_128: hash,
-            ledger: account.ok_or_else(missing)?.ledger,
+            ledger: account.ok_or(ApiError::MissingAccount(debit_account_id))?.ledger,
             code: Code::new(MANIFEST_RECORD_CODE),
             ..Transfer::default()
         };
         // After a lost response, the client's own retry conflicts with the record that it wrote.
         let is_registered = matches!(log.append(&*bank.ledger, &record, &[])?, AppendOutcome::Appended(_))
             || log.read(&*bank.ledger)?.first().is_some_and(|found| found.user_data_128 == hash);
-        is_registered
-            .then_some(())
-            .ok_or_else(|| ApiError::Unavailable("the lists changed concurrently; retry".to_owned()))
+        is_registered.then_some(()).ok_or(ApiError::Contention)
     }
 }
 

@@ -2,15 +2,16 @@
 
 use super::arguments::ScreeningAction;
 use super::cases::CaseDecision;
-use super::{ApiError, ApiRequest, ScreeningService, lock_ignoring_poison};
+use super::{ScreeningService, storage_error};
 use crate::customer_account::is_customer_account;
 use crate::record_log::account_customer_number;
+use crate::request::{ApiError, ApiRequest, check_identifier};
+use crate::store::lock_ignoring_poison;
 use fen_book::AccountFlags;
 use fen_customers::DetailField;
 use fen_screening::{PayeeMatch, PreparedName, match_score};
 use serde::Deserialize;
 use serde_json::{Value, json};
-use std::path::PathBuf;
 
 const CASES_PER_PAGE: usize = 200;
 
@@ -34,45 +35,17 @@ struct VerifyPayeeRequest {
     name: String,
 }
 
-/// An argument from which no request can be built.
-#[derive(Debug, thiserror::Error)]
-pub enum ScreeningRequestError {
-    /// A value cannot be part of a URL.
-    #[error("{field} must be 1 to 64 ASCII letters, digits, hyphens or underscores")]
-    PathSegment {
-        /// The name of the value.
-        field: &'static str,
-    },
-    /// A list file cannot be read.
-    #[error("{}: {source}", path.display())]
-    ListFile {
-        /// The file.
-        path: PathBuf,
-        /// The cause.
-        source: std::io::Error,
-    },
-}
-
-/// Checks a value that is part of a path.
-fn validate_path_segment<'a>(field: &'static str, text: &'a str) -> Result<&'a str, ScreeningRequestError> {
-    let is_allowed = |byte: u8| byte.is_ascii_alphanumeric() || byte == b'-' || byte == b'_';
-    if (1..=64).contains(&text.len()) && text.bytes().all(is_allowed) {
-        return Ok(text);
-    }
-    Err(ScreeningRequestError::PathSegment { field })
-}
-
 impl ScreeningService {
-    /// Serves a request, and returns the HTTP status and body. Returns `None` if the path is not one of screening.
-    pub fn handle_request(&self, request: &ApiRequest<'_>) -> Option<(u16, Value)> {
+    /// Serves a request, and returns the HTTP status and body.
+    pub(crate) fn handle_request(&self, request: &ApiRequest<'_>) -> (u16, Value) {
         let result = match request.path_segments().as_slice() {
             ["v1", "screening", route @ ..] => self.route_request(request, route),
             ["v1", "payee-verifications"] if request.method == "POST" => {
                 request.parse_json_body().and_then(|body| self.verify_payee(&body))
             }
-            _ => return None,
+            _ => Err(ApiError::NotFound("route")),
         };
-        Some(result.map_or_else(|error| error.to_response(), |body| (200, body)))
+        result.map_or_else(|error| error.to_response(), |body| (200, body))
     }
 
     fn route_request(&self, request: &ApiRequest<'_>, route: &[&str]) -> Result<Value, ApiError> {
@@ -84,18 +57,14 @@ impl ScreeningService {
                 );
             }
             ("POST", ["lists", name]) => {
-                self.update_sanctions_list(
-                    validate_path_segment("the name", name)
-                        .map_err(|error| ApiError::Invalid(error.to_string()))?,
-                    Some(request.body),
-                    request.caller,
-                )?;
+                let name = check_identifier("the name", name)?;
+                self.update_sanctions_list(name, Some(request.body), request.caller)?;
             }
             ("POST", ["lists", name, "remove"]) => self.update_sanctions_list(name, None, request.caller)?,
             ("POST", ["rescreen"]) => lock_ignoring_poison(&self.state).is_rescreening_requested = true,
             ("GET", ["cases"]) => return self.list_cases(request),
             (_, ["cases", id, action @ ..]) => return self.handle_case_request(request, id, action),
-            _ => return Err(ApiError::NotFound("no such route".to_owned())),
+            _ => return Err(ApiError::NotFound("route")),
         }
         Ok(self.status_json())
     }
@@ -104,9 +73,8 @@ impl ScreeningService {
         let wanted = request.query_parameter("status");
         if wanted.is_some_and(|status| !["open", "proposed", "closed", "superseded", "all"].contains(&status))
         {
-            return Err(ApiError::Invalid(
-                "status must be open, proposed, closed, superseded or all".to_owned(),
-            ));
+            let rule = "must be open, proposed, closed, superseded or all";
+            return Err(ApiError::InvalidField { field: "status", rule });
         }
         let is_wanted = |status: &str| {
             wanted.map_or(matches!(status, "open" | "proposed"), |wanted| wanted == "all" || wanted == status)
@@ -135,13 +103,10 @@ impl ScreeningService {
                 cases.propose_decision(id, decision, &reason, request.caller)?;
             }
             ("POST", ["approve"]) => {
-                cases.approve_decision(
-                    id,
-                    request.parse_json_body::<ApproveCaseDecisionRequest>()?.decision,
-                    request.caller,
-                )?;
+                let ApproveCaseDecisionRequest { decision } = request.parse_json_body()?;
+                cases.approve_decision(id, decision, request.caller)?;
             }
-            _ => return Err(ApiError::NotFound("no such route".to_owned())),
+            _ => return Err(ApiError::NotFound("route")),
         }
         Ok(cases.case_json(cases.get(id)?))
     }
@@ -150,7 +115,7 @@ impl ScreeningService {
     fn verify_payee(&self, request: &VerifyPayeeRequest) -> Result<Value, ApiError> {
         let entered = PreparedName::new(&request.name);
         if entered.is_empty() {
-            return Err(ApiError::Invalid("name must contain letters or digits".to_owned()));
+            return Err(ApiError::InvalidField { field: "name", rule: "must contain letters or digits" });
         }
         let account = (self.bank.account_resolver)(&request.account)
             .map(|id| self.bank.ledger.account(id))
@@ -180,20 +145,19 @@ impl ScreeningService {
 }
 
 /// Returns the method, path and body of the request for a command.
-pub fn build_screening_request(
+pub(crate) fn build_screening_request(
     command: &ScreeningAction,
-) -> Result<(&'static str, String, Vec<u8>), ScreeningRequestError> {
+) -> Result<(&'static str, String, Vec<u8>), ApiError> {
     let get = |route: &str| ("GET", format!("/v1/screening/{route}"), Vec::new());
     let post = |route: &str, body: Vec<u8>| ("POST", format!("/v1/screening/{route}"), body);
     let bytes = |body: Value| body.to_string().into_bytes();
     Ok(match command {
         ScreeningAction::AddList { name, file } => {
-            let content = std::fs::read(file)
-                .map_err(|source| ScreeningRequestError::ListFile { path: file.clone(), source })?;
-            post(&format!("lists/{}", validate_path_segment("the name", name)?), content)
+            let content = std::fs::read(file).map_err(|source| storage_error(file, source))?;
+            post(&format!("lists/{}", check_identifier("the name", name)?), content)
         }
         ScreeningAction::RemoveList { name } => {
-            post(&format!("lists/{}/remove", validate_path_segment("the name", name)?), Vec::new())
+            post(&format!("lists/{}/remove", check_identifier("the name", name)?), Vec::new())
         }
         ScreeningAction::Lists { history } => get(if *history { "history" } else { "lists" }),
         ScreeningAction::Rescreen => post("rescreen", Vec::new()),
@@ -201,18 +165,18 @@ pub fn build_screening_request(
             let mut query = Vec::new();
             for (name, value) in [("status", status), ("after", after)] {
                 if let Some(value) = value {
-                    query.push(format!("{name}={}", validate_path_segment(name, value)?));
+                    query.push(format!("{name}={}", check_identifier(name, value)?));
                 }
             }
             get(&format!("cases?{}", query.join("&")))
         }
-        ScreeningAction::Show { case } => get(&format!("cases/{}", validate_path_segment("the case", case)?)),
+        ScreeningAction::Show { case } => get(&format!("cases/{}", check_identifier("the case", case)?)),
         ScreeningAction::Propose { case, decision, reason } => post(
-            &format!("cases/{}/propose", validate_path_segment("the case", case)?),
+            &format!("cases/{}/propose", check_identifier("the case", case)?),
             bytes(json!({"decision": decision, "reason": reason})),
         ),
         ScreeningAction::Approve { case, decision } => post(
-            &format!("cases/{}/approve", validate_path_segment("the case", case)?),
+            &format!("cases/{}/approve", check_identifier("the case", case)?),
             bytes(json!({"decision": decision})),
         ),
         ScreeningAction::VerifyPayee { account, name } => {

@@ -1,7 +1,8 @@
 //! Tests of the screening service on an in-memory ledger. All names are fictitious.
 
-use super::{ApiRequest, DAY_SECONDS, PaymentParties, ScreenedBank, ScreeningService, ScreeningVerdict};
+use super::{DAY_SECONDS, PaymentParties, ScreenedBank, ScreeningService, ScreeningVerdict};
 use crate::cipher::StateCipher;
+use crate::request::{ApiError, ApiRequest};
 use fen_book::{Account, AccountFlags, AccountId, Code, LedgerCode, Timestamp};
 use fen_customers::{CustomerDetails, CustomerFile, CustomerStore, DetailField};
 use fen_ledger::Ledger;
@@ -47,7 +48,7 @@ impl ScreeningFixture {
         self.directory.path().join("screening").join(name)
     }
 
-    fn try_start(&self, config: &str) -> Result<ScreeningService, super::ApiError> {
+    fn try_start(&self, config: &str) -> Result<ScreeningService, ApiError> {
         let bank = ScreenedBank {
             ledger: self.ledger.clone(),
             customers: self.customers.clone(),
@@ -76,7 +77,7 @@ fn send_request(
     path: &str,
     body: &str,
 ) -> (u16, Value) {
-    screening.handle_request(&ApiRequest { method, path, body: body.as_bytes(), caller }).unwrap()
+    screening.handle_request(&ApiRequest { method, path, body: body.as_bytes(), caller })
 }
 
 fn send_post(screening: &ScreeningService, caller: &str, route: &str, body: &str) -> (u16, Value) {

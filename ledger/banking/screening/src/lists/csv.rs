@@ -30,9 +30,9 @@ pub(super) fn parse_ofac(text: &str) -> Result<Vec<ListEntry>, ListError> {
     let config = TableConfig { header: HeaderRow::None, delimiter, ..TableConfig::default() };
     // OFAC ends its files with an MS-DOS end-of-file character, which a spreadsheet keeps as a row.
     let text = text.replace('\x1a', "");
-    let mut table = TableReader::open(text.as_bytes(), &config).map_err(ListError::malformed)?;
+    let mut table = TableReader::open(text.as_bytes(), &config)?;
     let (mut entries, mut first_width) = (Vec::new(), None);
-    while let Some(row) = table.next_row().map_err(ListError::malformed)? {
+    while let Some(row) = table.next_row()? {
         let mut entry = ListEntry { id: row.cell(0).to_owned(), names: Vec::new() };
         let width = row.cells().count();
         let is_comment = *first_width.get_or_insert(width) == 2;
@@ -41,7 +41,7 @@ pub(super) fn parse_ofac(text: &str) -> Result<Vec<ListEntry>, ListError> {
             12 => (row.cell(1), row.cell(11)),
             5 => (row.cell(3), row.cell(4)),
             2 if is_comment => ("", row.cell(1)),
-            _ => return Err(ListError::UnknownFormat(format!("line {} has {width} columns", row.line()))),
+            _ => return Err(ListError::UnknownRow(row.line())),
         };
         entry.add_annotated_name(name.trim_start_matches(OFAC_NULL), false);
         entry.add_aliases_in_remarks(remarks);
@@ -167,15 +167,15 @@ pub(super) fn parse_with_header(
         ..TableConfig::default()
     };
     let text = decode(file, encoding)?;
-    let mut table = TableReader::open(text.as_bytes(), &config).map_err(ListError::malformed)?;
+    let mut table = TableReader::open(text.as_bytes(), &config)?;
     let columns: Vec<Column> = table.header().iter().map(|header| classify(header)).collect();
     if !columns.contains(&Column::Name)
         && columns.iter().filter(|column| **column == Column::NamePart).count() < 2
     {
-        return Err(ListError::UnknownFormat(format!("the columns are {}", table.header().join(", "))));
+        return Err(ListError::NoNameColumn(table.header().to_vec()));
     }
     let mut entries = Vec::new();
-    while let Some(row) = table.next_row().map_err(ListError::malformed)? {
+    while let Some(row) = table.next_row()? {
         entries.push(read_entry(row, &columns));
     }
     Ok(entries)

@@ -68,7 +68,7 @@ fn root_format(element: &str) -> Result<ListFormat, ListError> {
     match element {
         "CONSOLIDATED_LIST" => Ok(ListFormat::UnXml),
         "sdnList" => Ok(ListFormat::OfacXml),
-        _ => Err(ListError::UnknownFormat(format!("the root element is <{element}>"))),
+        _ => Err(ListError::UnknownRoot(element.to_owned())),
     }
 }
 
@@ -78,13 +78,11 @@ pub(super) fn parse(file: &str) -> Result<(ListFormat, Vec<ListEntry>), ListErro
     let (mut open, mut format, mut text) = (Vec::<String>::new(), None, String::new());
     loop {
         let event = xml.read_event();
-        match event
-            .map_err(|error| ListError::Malformed(format!("byte {}: {error}", xml.error_position())))?
-        {
+        match event.map_err(|source| ListError::Xml { offset: xml.error_position(), source })? {
             Event::Start(tag) => {
                 let element = tag.local_name().into_inner().to_owned();
                 if open.is_empty() && format.replace(root_format(&element)?).is_some() {
-                    return Err(ListError::malformed("there is more than one root element"));
+                    return Err(ListError::ContentOutsideRoot);
                 }
                 open.push(element);
                 text.clear();
@@ -98,18 +96,21 @@ pub(super) fn parse(file: &str) -> Result<(ListFormat, Vec<ListEntry>), ListErro
             Event::CData(part) => text += &part.xml10_content(),
             Event::GeneralRef(name) => {
                 let reference = format!("&{};", name.into_inner());
-                text += &quick_xml::escape::unescape(&reference).map_err(ListError::malformed)?;
+                text += &quick_xml::escape::unescape(&reference).map_err(|error| ListError::Xml {
+                    offset: xml.buffer_position(),
+                    source: error.into(),
+                })?;
             }
-            Event::DocType(_) => return Err(ListError::malformed("a DOCTYPE is not allowed")),
+            Event::DocType(_) => return Err(ListError::ContentOutsideRoot),
             Event::Decl(_) | Event::Comment(_) | Event::PI(_) | Event::Empty(_) => {}
             Event::Eof => break,
         }
     }
     if !text.trim().is_empty() && open.is_empty() {
-        return Err(ListError::malformed("there is text after the root element"));
+        return Err(ListError::ContentOutsideRoot);
     }
-    if let Some(element) = open.last() {
-        return Err(ListError::Malformed(format!("the file ends inside <{element}>")));
+    if let Some(element) = open.pop() {
+        return Err(ListError::UnclosedElement(element));
     }
     let found = reader.entries.len();
     if let Some(declared) = reader.declared_count.filter(|declared| declared.parse() != Ok(found)) {

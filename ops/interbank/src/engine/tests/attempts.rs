@@ -29,7 +29,7 @@ async fn report(bank: &mut TestSchemeBank, message_id: &str, name: &str, rejecti
         transaction_id: Some("T1".to_owned()),
         ..iso::OriginalReference::default()
     };
-    let code = if rejection.is_some() { StatusCode::Rejected } else { StatusCode::Accepted };
+    let code = if rejection.is_some() { StatusCode::REJECTED } else { StatusCode::new("ACCP") };
     bank.receive("status", build_status_report(original, code, rejection)).await;
 }
 
@@ -44,9 +44,9 @@ async fn each_attempt_has_its_own_result() {
     report(&mut bank, "M3", "pacs.008", None).await;
     report(&mut bank, "M2", "pacs.008", Some("AB05")).await;
     receive_attempt(&mut bank, "M3").await;
-    assert_eq!(last_sent_status(&mut bank), (StatusCode::Accepted, None));
+    assert_eq!(last_sent_status(&mut bank), (StatusCode::new("ACCP"), None));
     receive_attempt(&mut bank, "M4").await;
-    assert_eq!(last_sent_status(&mut bank), (StatusCode::Rejected, Some("AM05".to_owned())));
+    assert_eq!(last_sent_status(&mut bank), (StatusCode::REJECTED, Some("AM05".to_owned())));
     assert_eq!(bank.posted_and_reserved(ANN_ACCOUNT), (100_500, 0));
 }
 
@@ -134,12 +134,18 @@ async fn rejection_as_a_duplicate_is_final_in_answer_to_a_later_status_request()
     let [first, answer] = [0, 3_600_000].map(|later_ms| {
         let body = build_status_report(
             bank.engine().original_reference(&payment),
-            StatusCode::Rejected,
+            StatusCode::REJECTED,
             Some("AM05"),
         );
         let (created_at, agent) = (timestamp_from_ms(now_ms() + later_ms), profile.agent_from_id("CLRHDEFF"));
-        let message =
-            iso::Message { id: format!("S{later_ms}"), created_at, from: agent.clone(), to: agent, body };
+        let message = iso::IsoMessage {
+            id: format!("S{later_ms}"),
+            created_at,
+            from: agent.clone(),
+            via: agent.clone(),
+            to: agent,
+            body,
+        };
         profile.write(&message).unwrap()
     });
     bank.receive_bytes(&first).await;

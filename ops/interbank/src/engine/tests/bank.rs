@@ -8,6 +8,8 @@ use crate::iso::{self, IsoMessageBody};
 use crate::ledger::SchemeLedger;
 use crate::ledger_client::{LedgerCallFuture, LedgerClient};
 use crate::payment::{PaymentParty, PaymentRecord, now_ms, saturating_to_i128, timestamp_from_ms};
+use crate::request::ApiRequest;
+use crate::screening::{ScreenedBank, ScreeningConfig, ScreeningService};
 use crate::store::PaymentStore;
 use fen_api::ClientError;
 use fen_book::{
@@ -159,7 +161,8 @@ pub(super) struct TestSchemeBank {
     ledger: FailingLedger,
     config: InterbankConfig,
     running_engine: Option<(Arc<PaymentEngine>, UnboundedReceiver<OutboundMessage>)>,
-    sent_messages: Vec<iso::Message>,
+    screening: Option<Arc<ScreeningService>>,
+    sent_messages: Vec<iso::IsoMessage>,
     engine_start_count: u32,
     _directory: TempDir,
 }
@@ -199,6 +202,7 @@ impl TestSchemeBank {
             ledger,
             config,
             running_engine: None,
+            screening: None,
             sent_messages: Vec::new(),
             engine_start_count: 0,
             _directory: directory,
@@ -212,6 +216,34 @@ impl TestSchemeBank {
         bank.post_transfer(1, CASH_ACCOUNT, ANN_ACCOUNT, 100_000);
         bank.restart_engine().await;
         bank
+    }
+
+    /// Restarts the engine with screening against a list of one name.
+    pub(super) async fn screen_against(&mut self, name: &str) {
+        let directory = self.config.state_directory.join("screening");
+        let bank = ScreenedBank {
+            ledger: self.ledger.ledger.clone(),
+            customers: Arc::new(fen_customers::CustomerStore::new(directory.with_file_name("customers"), 0)),
+            list_registry_accounts: [IN_DOUBT_ACCOUNT, SUSPENSE_ACCOUNT].map(AccountId::new),
+            account_resolver: Box::new(|_| None),
+        };
+        let screening = ScreeningService::open(
+            &ScreeningConfig::default(),
+            &directory,
+            self.engine().store.cipher(),
+            bank,
+        );
+        self.screening = Some(Arc::new(screening.unwrap()));
+        self.call_screening("POST", "lists/own", "ann", &format!("id,name\nW-1,{name}\n"));
+        self.restart_engine().await;
+    }
+
+    pub(super) fn call_screening(&self, method: &str, route: &str, caller: &str, body: &str) -> Value {
+        let path = format!("/v1/screening/{route}");
+        let request = ApiRequest { method, path: &path, body: body.as_bytes(), caller };
+        let (status, response) = self.screening.as_ref().unwrap().handle_request(&request);
+        assert_eq!(status, 200, "{route}: {response}");
+        response
     }
 
     pub(super) fn set_customer_name(&self, account: u128, name: &str) {
@@ -290,7 +322,8 @@ impl TestSchemeBank {
         let client = Box::new(self.ledger.clone());
         let ledger = SchemeLedger::new(client, LedgerCode::new(978), rules.accounts);
         ledger.ensure_scheme_accounts().await.unwrap();
-        self.running_engine = Some(PaymentEngine::start(Arc::new(rules), store, ledger, None).await.unwrap());
+        self.running_engine =
+            Some(PaymentEngine::start(Arc::new(rules), store, ledger, self.screening.clone()).await.unwrap());
     }
 
     /// Restarts the engine with other keys of the profile.
@@ -323,7 +356,7 @@ impl TestSchemeBank {
     }
 
     /// Returns all messages that the bank has sent.
-    pub(super) fn sent_messages(&mut self) -> &[iso::Message] {
+    pub(super) fn sent_messages(&mut self) -> &[iso::IsoMessage] {
         let (engine, outbox) = self.running_engine.as_mut().unwrap();
         while let Ok(message) = outbox.try_recv() {
             engine.mark_delivered(&message);
@@ -396,10 +429,17 @@ impl TestSchemeBank {
     pub(super) async fn receive(&mut self, message_id: &str, body: IsoMessageBody) {
         let profile = &self.engine().rules.scheme_profile;
         let (from, to) = (profile.agent_from_id("CLRHDEFF"), profile.agent_from_id("COBADEFFXXX"));
-        // Later than everything that the bank has done so far.
-        let created_at = timestamp_from_ms(now_ms() + 3_600_000);
-        let bytes =
-            profile.write(&iso::Message { id: message_id.to_owned(), created_at, from, to, body }).unwrap();
+        let created_at = later();
+        let bytes = profile
+            .write(&iso::IsoMessage {
+                id: message_id.to_owned(),
+                created_at,
+                from,
+                via: to.clone(),
+                to,
+                body,
+            })
+            .unwrap();
         self.receive_bytes(&bytes).await;
     }
 
@@ -412,7 +452,7 @@ impl TestSchemeBank {
     /// Sends the clearing house's status for a payment: settled, or rejected with a reason.
     pub(super) async fn receive_status_report(&mut self, id: &str, rejection: Option<&str>) -> PaymentRecord {
         let payment = self.payment_after_action(id).await;
-        let code = if rejection.is_some() { iso::StatusCode::Rejected } else { iso::StatusCode::Accepted };
+        let code = if rejection.is_some() { iso::StatusCode::REJECTED } else { iso::StatusCode::new("ACCP") };
         self.receive(
             "status",
             crate::engine::compose::build_status_report(
@@ -440,11 +480,11 @@ impl TestSchemeBank {
     pub(super) fn sample_credit_transfer(id: &str, account: u128, minor: u128, text: &str) -> IsoMessageBody {
         let party = |name: &str, account: &str, bank: &str| iso::Party {
             name: Some(name.to_owned()),
-            account: Some(iso::Account::parse(account)),
+            account: Some(iso::AccountNumber::parse(account)),
             agent: iso::Agent::Bic(bank.to_owned()),
             ..iso::Party::default()
         };
-        IsoMessageBody::Transfers(vec![iso::Transfer {
+        IsoMessageBody::Transfers(vec![iso::CreditTransfer {
             end_to_end_id: id.to_owned(),
             transaction_id: id.to_owned(),
             amount: money_from_euro_cents(minor),
@@ -452,7 +492,7 @@ impl TestSchemeBank {
             debtor: party("Luc Martin", LUC_IBAN, "PSSTFRPP"),
             creditor: party("Ann Weber", &test_bank_iban(account), "COBADEFF"),
             remittance: Some(text.to_owned()),
-            ..iso::Transfer::default()
+            ..iso::CreditTransfer::default()
         }])
     }
 
@@ -467,14 +507,20 @@ impl TestSchemeBank {
             amount: money_from_euro_cents(minor),
             settlement_date,
             reason,
+            party_names: Vec::new(),
         };
         self.receive(return_id, IsoMessageBody::Returns(vec![item])).await;
         self.payment_after_action(return_id).await
     }
 }
 
-pub(super) fn money_from_euro_cents(minor: u128) -> iso::Money {
-    iso::Money { minor, currency: "EUR".to_owned() }
+/// Returns a time after everything that the bank has done so far.
+pub(super) fn later() -> jiff::Timestamp {
+    timestamp_from_ms(now_ms() + 3_600_000)
+}
+
+pub(super) fn money_from_euro_cents(minor: u128) -> iso::CurrencyAmount {
+    iso::CurrencyAmount { minor, currency: "EUR".to_owned() }
 }
 
 fn copy_directory(from: &Path, to: &Path) {

@@ -37,11 +37,21 @@ async fn parties_and_addresses_of_a_file_are_screened_and_sent() {
     );
 
     let IsoMessageBody::Transfers(sent) = &bank.sent_messages()[0].body else { panic!("not a transfer") };
-    let iso::Transfer { debtor, creditor, .. } = &sent[0];
+    let iso::CreditTransfer { debtor, creditor, .. } = &sent[0];
     let towns = [debtor, creditor, creditor.ultimate.as_deref().unwrap()]
         .map(|it| &it.address_parts[&AddressPart::Town]);
     assert_eq!(towns, ["Oberlinde", "Unterbuche", "Erlenau"]);
     assert_eq!(debtor.ultimate.as_ref().unwrap().name.as_deref(), Some("Weber Holding"));
+}
+
+#[tokio::test]
+async fn address_without_a_town_is_rejected_before_anything_is_reserved() {
+    let bank = TestSchemeBank::new("", None).await;
+    let mut order = TestSchemeBank::sample_order_request("rent", "10.00");
+    order.creditor.country = Some("FR".to_owned());
+    let error = bank.engine().submit_order(order, "ann").await.unwrap_err();
+    assert!(error.to_string().contains("town"), "{error}");
+    assert_eq!(bank.ledger_write_count(), 0);
 }
 
 #[tokio::test]

@@ -6,7 +6,7 @@ use super::bank::{
 };
 use super::{count_distinct_sent_messages, disburse_sample_loan, last_sent_status, status_and_reason_code};
 use crate::error::InterbankError;
-use crate::iso::{self, IsoMessageBody, Kind, StatusCode};
+use crate::iso::{self, IsoMessageBody, IsoMessageKind, StatusCode};
 use crate::machine::PaymentEvent;
 use crate::payment::{PaymentRecord, now_ms, timestamp_from_ms};
 use serde_json::json;
@@ -50,7 +50,8 @@ async fn run_all_posting_scenarios(failure: Option<WriteFailure>) -> usize {
     );
     assert_eq!(bank.loan_json(5)["payoff"], "47000", "{failure:?}");
     assert_eq!(
-        [Kind::Transfer, Kind::Return].map(|kind| count_distinct_sent_messages(&mut bank, kind)),
+        [IsoMessageKind::Transfer, IsoMessageKind::Return]
+            .map(|kind| count_distinct_sent_messages(&mut bank, kind)),
         [4, 1],
         "{failure:?}"
     );
@@ -76,7 +77,7 @@ async fn repeated_order_pays_once_even_without_the_state_directory() {
     bank.receive_status_report("rent", None).await;
     bank.receive_incoming_payment("T1", ANN_ACCOUNT, 500, "gift").await;
     bank.receive_status_report("T1", None).await;
-    assert_eq!(count_distinct_sent_messages(&mut bank, Kind::Transfer), 1);
+    assert_eq!(count_distinct_sent_messages(&mut bank, IsoMessageKind::Transfer), 1);
 
     bank.restart_with_empty_state().await;
     assert_eq!(bank.submit_sample_order("rent", "100.00").await.status_name(), "settled");
@@ -84,7 +85,10 @@ async fn repeated_order_pays_once_even_without_the_state_directory() {
     bank.restart_with_empty_state().await;
     assert_eq!(status_and_reason_code(&bank.submit_sample_order("rent", "5.00").await), ("rejected", "AM05"));
     assert_eq!(
-        (bank.posted_and_reserved(ANN_ACCOUNT), count_distinct_sent_messages(&mut bank, Kind::Transfer)),
+        (
+            bank.posted_and_reserved(ANN_ACCOUNT),
+            count_distinct_sent_messages(&mut bank, IsoMessageKind::Transfer)
+        ),
         ((90_500, 0), 1)
     );
 }
@@ -99,8 +103,11 @@ async fn submit_covered_order(bank: &mut TestSchemeBank, id: &str, amount: &str)
 /// Loses the state directory and repeats an order, which must report `status`, post nothing and send no payment.
 async fn assert_status_after_state_loss(bank: &mut TestSchemeBank, id: &str, amount: &str, status: &str) {
     let observe = |bank: &mut TestSchemeBank| {
-        let sent =
-            bank.sent_messages().iter().filter(|message| message.body.kind() == Kind::Transfer).count();
+        let sent = bank
+            .sent_messages()
+            .iter()
+            .filter(|message| message.body.kind() == IsoMessageKind::Transfer)
+            .count();
         (sent, [ANN_ACCOUNT, SETTLEMENT_ACCOUNT, IN_DOUBT_ACCOUNT].map(|id| bank.posted_and_reserved(id)))
     };
     let before = observe(bank);
@@ -273,7 +280,10 @@ async fn recalled_payment_is_returned_once_without_the_state_directory() {
     assert_eq!(recall.rejection_reason_code.as_deref(), Some(iso::reason::ALREADY_RETURNED));
     assert_eq!(order_return(&mut bank, "return").await, id);
     assert_eq!(
-        (bank.posted_and_reserved(ANN_ACCOUNT), count_distinct_sent_messages(&mut bank, Kind::Return)),
+        (
+            bank.posted_and_reserved(ANN_ACCOUNT),
+            count_distinct_sent_messages(&mut bank, IsoMessageKind::Return)
+        ),
         ((100_000, 0), 1)
     );
 }
@@ -299,6 +309,7 @@ async fn repeated_message_keeps_its_first_payee_without_the_state_directory() {
         amount: money_from_euro_cents(4_000),
         settlement_date: rent.settlement_date(),
         reason: iso::Reason::new("AC04"),
+        party_names: Vec::new(),
     };
     bank.receive("R1", IsoMessageBody::Returns(vec![item])).await;
     assert_eq!(status_and_reason_code(&bank.payment_after_action("R1").await), ("credited", ""));
@@ -336,7 +347,7 @@ async fn recent_payment_is_rejected_and_retried_while_an_unrelated_shard_is_down
         // T1 fails a check, and the ledger rejects T2.
         for (id, account, agent) in [("T1", ANN_ACCOUNT, "DEUTDEFF"), ("T2", 404, "COBADEFF")] {
             assert_eq!(receive_recent_payment(&mut bank, id, account, agent).await.status_name(), "rejected");
-            assert_eq!(last_sent_status(&mut bank).0, StatusCode::Rejected);
+            assert_eq!(last_sent_status(&mut bank).0, StatusCode::REJECTED);
             assert!(bank.receive_status_report(id, None).await.is_in_suspense());
         }
         assert_eq!(customer_and_bank_balances(&bank), [(100_000, 0), (-1_400, 0), (1_400, 0)]);
@@ -384,6 +395,7 @@ async fn repeated_return_is_credited_once_on_any_number_of_shards() {
                 amount: money_from_euro_cents(4_000),
                 settlement_date: rent.settlement_date(),
                 reason: iso::Reason::new("AC04"),
+                party_names: Vec::new(),
             }])
         };
         // R1 credited the payer and is repeated without its payment. R2 is new, and goes to suspense.

@@ -1,0 +1,175 @@
+//! What a scheme expects beside the answer to a payment: message ids, reasons, acknowledgements and later statuses.
+
+use super::bank::{ANN_ACCOUNT, SUSPENSE_ACCOUNT, TestSchemeBank, later, money_from_euro_cents};
+use super::{last_sent_status, status_and_reason_code};
+use crate::iso::{self, IsoMessageBody, IsoMessageKind, StatusCode};
+use crate::payment::{PaymentRecord, now_ms};
+use crate::store::StoreTable;
+use serde_json::json;
+
+/// The Federal Reserve's rules, for the test bank's currency and BICs.
+const FEDNOW: &str = "unique_key = 'message'\nreturns = 'like-payments'\nscreening = 'payments'
+    messages.guideline = 'fednow'\nstatuses.settled = ['ACCP', 'ACWP']
+    follow_ups = { acknowledge_receipt = true, confirm_recall = true }";
+
+/// Decides the only open screening case, and lets the payment's timer fire.
+async fn decide(bank: &mut TestSchemeBank, id: &str, decision: &str) -> PaymentRecord {
+    let cases = bank.call_screening("GET", "cases", "ann", "");
+    let route = format!("cases/{}", cases["cases"][0]["id"].as_str().unwrap());
+    let proposal = json!({"decision": decision, "reason": "checked"}).to_string();
+    bank.call_screening("POST", &format!("{route}/propose"), "ann", &proposal);
+    bank.call_screening(
+        "POST",
+        &format!("{route}/approve"),
+        "ben",
+        &json!({"decision": decision}).to_string(),
+    );
+    let payment = bank.payment_after_action(id).await;
+    bank.engine().on_timer(payment.id).await.unwrap();
+    bank.payment_after_action(id).await
+}
+
+fn sent_status_codes(bank: &mut TestSchemeBank) -> Vec<String> {
+    let code = |message: &iso::IsoMessage| {
+        let IsoMessageBody::Statuses(items) = &message.body else { return None };
+        Some(items[0].code.as_str().to_owned())
+    };
+    bank.sent_messages().iter().filter_map(code).collect()
+}
+
+#[tokio::test]
+async fn message_id_has_the_date_of_the_reservation_even_after_the_journal_is_lost() {
+    let mut bank = TestSchemeBank::with_profile(FEDNOW, "", None).await;
+    let first = bank.submit_sample_order("rent", "100.00").await;
+    let id = bank.sent_messages()[0].id.clone();
+    // The ledger's clock is at 23:13 on 14 November 2023 in Brussels.
+    assert_eq!(id, format!("20231114COBADEFFX{}", &first.id.to_string()[14..]));
+    bank.restart_with_empty_state().await;
+    bank.submit_sample_order("rent", "100.00").await;
+    assert_eq!(bank.sent_messages()[1].id, id);
+    assert_eq!(bank.receive_status_report(&id, None).await.status_name(), "settled");
+}
+
+#[tokio::test]
+async fn acceptance_without_posting_is_followed_by_each_later_status() {
+    for (decision, last) in [("clear", "ACCC"), ("block", "BLCK")] {
+        let mut bank = TestSchemeBank::with_profile(FEDNOW, "", None).await;
+        bank.screen_against("Boris Vetrov").await;
+        let mut body = TestSchemeBank::sample_credit_transfer("T1", ANN_ACCOUNT, 500, "gift");
+        let IsoMessageBody::Transfers(items) = &mut body else { panic!("not a transfer") };
+        items[0].debtor.name = Some("Boris Wetrow".to_owned());
+        bank.receive("M1", body).await;
+        assert_eq!(bank.receive_status_report("T1", None).await.status_name(), "suspense");
+        assert_eq!(decide(&mut bank, "T1", decision).await.is_in_suspense(), decision == "block");
+        assert_eq!(sent_status_codes(&mut bank), ["ACWP", "PDNG", last]);
+    }
+}
+
+#[tokio::test]
+async fn return_that_names_a_listed_party_waits_in_suspense() {
+    for (keys, role) in [(FEDNOW, "UltmtDbtr"), (FEDNOW, "Dbtr"), ("", "InitgPty")] {
+        let mut bank = TestSchemeBank::with_profile(keys, "", None).await;
+        bank.screen_against("Boris Vetrov").await;
+        bank.submit_sample_order("rent", "400.00").await;
+        let rent = bank.receive_status_report("rent", None).await.references;
+        let (created, id) = (later(), rent.message_id);
+        let message = format!(
+            "<Document xmlns='urn:iso:std:iso:20022:tech:xsd:pacs.004.001.09'><PmtRtr>
+             <GrpHdr><MsgId>R1</MsgId><CreDtTm>{created}</CreDtTm><NbOfTxs>1</NbOfTxs></GrpHdr><TxInf>
+             <OrgnlGrpInf><OrgnlMsgId>{id}</OrgnlMsgId><OrgnlMsgNmId>pacs.008</OrgnlMsgNmId></OrgnlGrpInf>
+             <RtrdIntrBkSttlmAmt Ccy='EUR'>400</RtrdIntrBkSttlmAmt>
+             <RtrChain><{role}><Pty><Nm>Boris Vetrov</Nm></Pty></{role}></RtrChain></TxInf></PmtRtr></Document>"
+        );
+        bank.receive_bytes(message.as_bytes()).await;
+        assert_eq!(
+            status_and_reason_code(&bank.receive_status_report("R1", None).await),
+            ("suspense", "RR04")
+        );
+        let balances =
+            |bank: &TestSchemeBank| [ANN_ACCOUNT, SUSPENSE_ACCOUNT].map(|id| bank.posted_and_reserved(id).0);
+        assert_eq!(balances(&bank), [60_000, 40_000], "{role}");
+        assert_eq!(decide(&mut bank, "R1", "clear").await.status_name(), "credited");
+        assert_eq!(balances(&bank), [100_000, 0], "{role}");
+    }
+}
+
+#[tokio::test]
+async fn recall_is_acknowledged_and_its_acceptance_confirmed() {
+    use IsoMessageKind as K;
+    let mut bank = TestSchemeBank::with_profile(FEDNOW, "", None).await;
+    bank.receive_incoming_payment("T1", ANN_ACCOUNT, 500, "gift").await;
+    let payment = bank.receive_status_report("T1", None).await;
+    let (original, reason) = (bank.engine().original_reference(&payment), iso::Reason::new("DUPL"));
+    bank.receive(
+        "M2",
+        IsoMessageBody::Recalls(vec![iso::RecallRequest { id: "C1".to_owned(), original, reason }]),
+    )
+    .await;
+    let accepted = bank.perform_operation("T1", "accept-recall", json!({}), "ann").await.unwrap();
+    bank.receive_status_report(&accepted.follow_up.latest_return_id.unwrap().to_string(), None).await;
+    bank.engine().on_timer(payment.id).await.unwrap();
+    let sent = bank.sent_messages();
+    let kinds: Vec<K> = sent.iter().map(|message| message.body.kind()).collect();
+    assert_eq!(kinds, [K::Status, K::Receipt, K::Return, K::RecallResolution]);
+    assert!(matches!(&sent[1].body, IsoMessageBody::Receipt(receipt) if receipt.message_id == "M2"));
+    assert!(matches!(&sent[3].body, IsoMessageBody::RecallResolutions(items)
+        if items[0].outcome == iso::RecallOutcome::Accepted && items[0].recall_id.as_deref() == Some("C1")));
+}
+
+#[tokio::test]
+async fn only_the_schemes_reasons_are_sent_and_a_recall_waits_for_its_response() {
+    let mut bank = TestSchemeBank::new("", None).await;
+    let mut body = TestSchemeBank::sample_credit_transfer("T1", ANN_ACCOUNT, 500, "gift");
+    let IsoMessageBody::Transfers(items) = &mut body else { panic!("not a transfer") };
+    items[0].amount = iso::CurrencyAmount { currency: "USD".to_owned(), ..money_from_euro_cents(500) };
+    bank.receive("M1", body).await;
+    assert_eq!(last_sent_status(&mut bank), (StatusCode::REJECTED, Some("MS03".to_owned())));
+    let original =
+        iso::OriginalReference { transaction_id: Some("T9".to_owned()), ..iso::OriginalReference::default() };
+    bank.receive(
+        "M2",
+        IsoMessageBody::StatusRequests(vec![iso::StatusRequest { id: "Q".to_owned(), original }]),
+    )
+    .await;
+    assert_eq!(last_sent_status(&mut bank), (StatusCode::REJECTED, Some("AG09".to_owned())));
+
+    bank.submit_sample_order("rent", "100.00").await;
+    bank.receive_status_report("rent", None).await;
+    assert!(bank.perform_operation("rent", "recall", json!({"reason": "NARR"}), "ann").await.is_err());
+    let payment = bank.perform_operation("rent", "recall", json!({"reason": "DUPL"}), "ann").await.unwrap();
+    let days = (bank.engine().next_deadline_ms(&payment).unwrap() - now_ms()) / (24 * 3_600_000);
+    assert!((18..=29).contains(&days), "15 banking days are not {days} days");
+}
+
+#[tokio::test]
+async fn activity_report_is_reconciled_and_a_report_of_totals_is_not() {
+    let mut bank = TestSchemeBank::with_profile(FEDNOW, "", None).await;
+    let payment = bank.submit_sample_order("rent", "100.00").await;
+    let entry = |status: &str, name: &str, id: &str| {
+        format!(
+            "<Ntry><Amt Ccy='EUR'>100</Amt><CdtDbtInd>DBIT</CdtDbtInd><Sts><Cd>{status}</Cd></Sts>
+             <AddtlInfInd><MsgNmId>{name}</MsgNmId></AddtlInfInd>
+             <NtryDtls><TxDtls><Refs><MsgId>{id}</MsgId></Refs></TxDtls></NtryDtls></Ntry>"
+        )
+    };
+    let details = [
+        entry("BOOK", "pacs.008.001.08", &payment.references.message_id),
+        entry("RJCT", "pacs.008.001.08", "rejected"),
+        entry("BOOK", "pacs.009.001.08", "liquidity"),
+    ];
+    for entries in [details.concat(), String::new()] {
+        let report = format!(
+            "<Document xmlns='urn:iso:std:iso:20022:tech:xsd:camt.052.001.08'><BkToCstmrAcctRpt>
+             <GrpHdr><MsgId>AADR</MsgId><CreDtTm>{}</CreDtTm></GrpHdr>
+             <Rpt><Id>EDAY</Id><CreDtTm>2099-03-02T00:00:00-05:00</CreDtTm><Acct><Id><Othr><Id>1</Id></Othr></Id></Acct>
+             {entries}</Rpt></BkToCstmrAcctRpt></Document>",
+            later()
+        );
+        bank.receive_bytes(report.as_bytes()).await;
+    }
+    assert_eq!(bank.payment_after_action("rent").await.status_name(), "settled");
+    let reports = bank.engine().newest_records(StoreTable::Reconciliations, 9).unwrap();
+    let summary =
+        |it: &serde_json::Value| json!([it["statement"], it["balanced"], it["matched"], it["other_entries"]]);
+    assert_eq!(reports.iter().map(summary).collect::<Vec<_>>(), [json!(["EDAY-2099-03-02", true, 1, 2])]);
+}
