@@ -275,6 +275,10 @@ impl Connection for ClusterConnection {
         })
     }
 
+    fn accounts_per_shard(&self, ids: &[AccountId]) -> Result<Vec<Option<Account>>, ConnectionError> {
+        self.query_in_chunks(ids, EVENTS_MAX, Client::lookup_accounts_per_shard)
+    }
+
     fn available_accounts(&self, ids: &[AccountId]) -> Result<Vec<Option<Account>>, ConnectionError> {
         self.query_in_chunks(ids, EVENTS_MAX, Client::lookup_available_accounts)
     }

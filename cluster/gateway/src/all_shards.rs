@@ -20,6 +20,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Display;
 
 impl Gateway {
+    /// Reads accounts from each shard separately. Clients get [`Self::lookup_accounts_at_cut`].
     pub(super) async fn lookup_accounts(
         &self,
         ids: &wire::Ids,
@@ -27,16 +28,7 @@ impl Gateway {
     ) -> Result<wire::Accounts, ServeError> {
         Self::set_audit_subject(|| describe_accounts(ids));
         let mut found = vec![wire::FoundAccount { account: None }; ids.ids.len()];
-        let parts = if let Some(parts) = self.accounts_at_consistent_cut(ids, call).await? {
-            parts
-        } else {
-            let parts = self.query_home_shards::<wire::Accounts>(ids, ShardQuery::Accounts, call).await?;
-            // A split has spread the accounts over several shards, so the retry needs a cut.
-            if call.lookup_option == Some(LookupOption::Snapshot) && parts.len() > 1 {
-                return Err(ServeError::Busy);
-            }
-            parts
-        };
+        let parts = self.query_home_shards::<wire::Accounts>(ids, ShardQuery::Accounts, call).await?;
         let requires_every_part = call.lookup_option == Some(LookupOption::CompleteAccounts);
         let mut incomplete = Vec::new();
         for (indexes, part) in parts {
@@ -305,6 +297,7 @@ impl Gateway {
         }
         merged.sort_by_key(|account| account.timestamp);
         order_and_limit(&mut merged, filter.reversed, filter.limit);
+        self.update_balances_to_cut(merged.iter_mut().collect(), call).await?;
         let found = merged.into_iter().map(|account| wire::FoundAccount { account: Some(account) }).collect();
         Ok(wire::Accounts { found })
     }

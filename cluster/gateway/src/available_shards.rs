@@ -40,7 +40,7 @@ impl Gateway {
         call: &CallContext,
     ) -> Result<wire::Accounts, ServeError> {
         if self.supported_partial_lookup(call).is_none() {
-            return self.lookup_accounts(ids, call).await;
+            return self.lookup_accounts_at_cut(ids, call).await;
         }
         Self::set_audit_subject(|| describe_accounts(ids));
         let mut lookups = Vec::new();

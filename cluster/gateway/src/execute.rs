@@ -230,15 +230,16 @@ impl Gateway {
         match command {
             ExecCommand::LookupAccounts(ids) => {
                 let ids = wire::Ids::new(ids.iter().map(|id| id.get()));
-                format_accounts(op, &self.lookup_accounts(&ids, call).await?)
+                format_accounts(op, &self.lookup_accounts_at_cut(&ids, call).await?)
             }
             ExecCommand::LookupTransfers(ids) => {
                 let ids = wire::Ids::new(ids.iter().map(|id| id.get()));
                 format_transfers(op, &self.lookup_transfers(ids, call).await?)
             }
             ExecCommand::LookupPositions(ids) => {
-                let reply =
-                    self.lookup_positions(&wire::Ids::new(ids.iter().map(|id| id.get())), call).await?;
+                let reply = self
+                    .lookup_positions_at_cut(&wire::Ids::new(ids.iter().map(|id| id.get())), call)
+                    .await?;
                 format_decoded(op, &reply.found, |found| records::decode_account_position(found).ok())
             }
             ExecCommand::AccountTransfers(filter) => format_transfers(

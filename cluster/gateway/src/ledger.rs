@@ -156,7 +156,7 @@ impl Ledger for Gateway {
         request: Request<wire::Ids>,
     ) -> RpcReply<wire::AccountsWithPendingTransfers> {
         let (ids, call) = accept(request);
-        call.respond(self.lookup_positions(&ids, &call).await)
+        call.respond(self.lookup_positions_at_cut(&ids, &call).await)
     }
 
     async fn get_position(
@@ -165,7 +165,7 @@ impl Ledger for Gateway {
     ) -> RpcReply<wire::AccountWithPendingTransfers> {
         let (message, call) = accept(request);
         let ids = wire::Ids { ids: vec![message.account_id.unwrap_or_default()] };
-        let positions = self.lookup_positions(&ids, &call).await;
+        let positions = self.lookup_positions_at_cut(&ids, &call).await;
         call.respond(positions.map(|mut positions| positions.found.pop().unwrap_or_default()))
     }
 

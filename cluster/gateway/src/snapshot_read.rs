@@ -19,14 +19,19 @@
 //! accounts are not needed to balance the result. A client's transfer is acknowledged only when both sides
 //! agree, so no acknowledged transfer is hidden.
 //!
-//! **Limits.** A cut needs shards that accept writes. Tested in `tests/cross_shard.rs`.
+//! **Who pays.** A client's read gets a cut unless it opts out. The gateway's own lookups read each shard separately.
+//!
+//! **Limits.** A cut of several shards needs them to accept writes. Otherwise each is read separately, unless the client
+//! requires a cut. Tested in `tests/cross_shard.rs`, and in the simulation by `clients/auditor.rs`.
 
+use super::all_shards::sum_bank_account_parts;
 use super::legacy_clearing::{ClearingAccounts, take_clearing_accounts};
 use super::new_shards::gather;
 use super::placement::{indexes_by_shard, shard_of_customer, shards_of_home};
 use super::scatter::decode_by_shard;
 use super::{CallContext, Gateway, LookupOption, malformed_response};
 use bytes::Bytes;
+use fen_access::Operation;
 use fen_api::records::{self, u128_from_wire, u128_to_wire};
 use fen_api::{ErrorCause, reports, wire};
 use fen_base::clock::ProposalClock as _;
@@ -61,9 +66,6 @@ const CUT_LEAD_TIME_MAX: Duration = Duration::from_secs(2);
 /// The part of each shard in a cut.
 type ShardStatesAtCut = BTreeMap<GroupId, ShardStateAtCut>;
 
-/// The accounts that each shard returned, with their indexes in the request.
-type AccountsPerShard = Vec<(Vec<usize>, wire::Accounts)>;
-
 /// A read from a cut.
 #[derive(Clone, Copy)]
 struct ConsistentCutRead<'a> {
@@ -73,39 +75,74 @@ struct ConsistentCutRead<'a> {
 }
 
 impl Gateway {
-    /// Reads accounts at one point in time if the caller requested that. Returns `None` if an ordinary read
-    /// is sufficient.
-    pub(super) async fn accounts_at_consistent_cut(
+    /// Serves a client's lookup of accounts.
+    pub(super) async fn lookup_accounts_at_cut(
         &self,
         ids: &wire::Ids,
         call: &CallContext,
-    ) -> Result<Option<AccountsPerShard>, ServeError> {
-        if call.lookup_option != Some(LookupOption::Snapshot)
-            || indexes_by_shard(&self.directory(), ids)?.len() < 2
-        {
+    ) -> Result<wire::Accounts, ServeError> {
+        // This is the result unless a cut is needed and possible. It also names every shard that is down.
+        let mut accounts = self.lookup_accounts(ids, call).await?;
+        if let Some(mut cut) = self.accounts_at_cut(ids, call).await? {
+            if let Some(scope) = self.caller_reading_scope(Operation::ReadAccounts) {
+                cut.retain(|_, account| scope.allows_ledger(account.ledger));
+            }
+            for (id, found) in ids.ids.iter().zip(&mut accounts.found) {
+                found.account = cut.get(&u128::from(*id)).copied();
+            }
+        }
+        Ok(accounts)
+    }
+
+    /// Serves a client's lookup of accounts with their reservations.
+    pub(super) async fn lookup_positions_at_cut(
+        &self,
+        ids: &wire::Ids,
+        call: &CallContext,
+    ) -> Result<wire::AccountsWithPendingTransfers, ServeError> {
+        let mut positions = self.lookup_positions(ids, call).await?;
+        let accounts = positions.found.iter_mut().filter_map(|found| found.account.as_mut()).collect();
+        self.update_balances_to_cut(accounts, call).await?;
+        Ok(positions)
+    }
+
+    /// Gives accounts that were read from each shard separately their balances at one point in time.
+    pub(super) async fn update_balances_to_cut(
+        &self,
+        accounts: Vec<&mut wire::Account>,
+        call: &CallContext,
+    ) -> Result<(), ServeError> {
+        let ids = wire::Ids { ids: accounts.iter().filter_map(|account| account.id).collect() };
+        let Some(cut) = self.accounts_at_cut(&ids, call).await? else { return Ok(()) };
+        for account in accounts {
+            let at_cut = cut.get(&u128_from_wire(account.id)).ok_or_else(malformed_response)?;
+            *account = wire::Account { timestamp: account.timestamp, ..*at_cut };
+        }
+        Ok(())
+    }
+
+    /// Returns accounts at one point in time, by id. Returns `None` if they are on one shard, or if each shard is to be
+    /// read separately.
+    async fn accounts_at_cut(
+        &self,
+        ids: &wire::Ids,
+        call: &CallContext,
+    ) -> Result<Option<BTreeMap<u128, wire::Account>>, ServeError> {
+        if indexes_by_shard(&self.directory(), ids)?.len() < 2 {
             return Ok(None);
         }
-        if ids.ids.len() > EVENTS_MAX {
-            return Err(ServeError::limit_exceeded(
-                EVENTS_MAX,
-                format!("a snapshot read takes at most {EVENTS_MAX} accounts"),
-            ));
-        }
-        if let Some(reason) = self.router().read_only_reason() {
-            let message = format!("a snapshot read is not available: {reason}");
-            return Err(ServeError::invalid(ErrorCause::ReadOnlySite, message));
-        }
         let read = ConsistentCutRead { build_shard_query: ShardQuery::AccountsAtCut, accounts: Some(ids) };
-        let part = |part: ShardStateAtCut| {
-            let accounts: BTreeMap<u128, wire::Account> =
-                part.accounts.into_iter().map(|account| (u128_from_wire(account.id), account)).collect();
-            let found = ids.ids.iter().enumerate().filter_map(|(index, id)| {
-                Some((index, wire::FoundAccount { account: Some(*accounts.get(&u128::from(*id))?) }))
-            });
-            let (indexes, found): (Vec<usize>, Vec<wire::FoundAccount>) = found.unzip();
-            (indexes, wire::Accounts { found })
-        };
-        Ok(Some(self.read_consistent_cut(read, call).await?.into_values().map(part).collect()))
+        let cut = self.repeat_if_shard_added(call, move |directory| async move {
+            self.read_cut_if_wanted(read, &directory, call).await
+        });
+        let Some(cut) = cut.await? else { return Ok(None) };
+        let mut accounts: BTreeMap<u128, wire::Account> = BTreeMap::new();
+        for part in cut.into_values().flat_map(|part| part.accounts) {
+            let id = u128_from_wire(part.id);
+            let sum = accounts.get(&id).map_or(Ok(part), |other| sum_bank_account_parts(other, &part))?;
+            accounts.insert(id, sum);
+        }
+        Ok(Some(accounts))
     }
 
     /// Returns each shard's part of the trial balance by ledger and code.
@@ -128,7 +165,7 @@ impl Gateway {
     ) -> Result<Vec<(GroupId, wire::ShardGeneralLedger)>, ServeError> {
         let query = ShardQuery::GeneralLedger(request);
         let cut = match request.as_of {
-            None => self.totals_at_consistent_cut(ShardQuery::GeneralLedgerAtCut, call).await?,
+            None => self.totals_at_consistent_cut(ShardQuery::GeneralLedgerAtCut, directory, call).await?,
             Some(_past_day) => None,
         };
         let Some(cut) = cut else {
@@ -188,8 +225,7 @@ impl Gateway {
         directory: &Directory,
         call: &CallContext,
     ) -> Result<Vec<(GroupId, wire::TrialBalance)>, ServeError> {
-        let Some(cut) = self.totals_at_consistent_cut(ShardQuery::TotalsAtCut, call).await? else {
-            // After a split, this returns `Busy`, because the next attempt may need a cut.
+        let Some(cut) = self.totals_at_consistent_cut(ShardQuery::TotalsAtCut, directory, call).await? else {
             return decode_by_shard(
                 self.read_parts(directory, Home::Everywhere, &|_| ShardQuery::Totals, call).await?,
             );
@@ -207,60 +243,74 @@ impl Gateway {
     async fn totals_at_consistent_cut(
         &self,
         build_shard_query: fn(CutRequest) -> ShardQuery,
+        directory: &Directory,
         call: &CallContext,
     ) -> Result<Option<ShardStatesAtCut>, ServeError> {
-        // This node's copy of the directory suffices, so that the report does not need the directory's leader.
-        let directory = self.directory();
+        let read = ConsistentCutRead { build_shard_query, accounts: None };
+        let Some(mut cut) = self.read_cut_if_wanted(read, directory, call).await? else { return Ok(None) };
+        let legacy = self.legacy_clearing_accounts(directory, call).await?;
+        if let Some(first) = cut.values_mut().next() {
+            first.accounts.extend(legacy.into_values());
+        }
+        Ok(Some(cut))
+    }
+
+    /// Reads a cut. Returns `None` if the caller has opted out, or if the shards cannot append the entries that complete
+    /// one, because the ledger must stay readable.
+    async fn read_cut_if_wanted(
+        &self,
+        read: ConsistentCutRead<'_>,
+        directory: &Directory,
+        call: &CallContext,
+    ) -> Result<Option<ShardStatesAtCut>, ServeError> {
         if call.allows_replica_reads
-            || directory.shards.len() < 2
-            || self.router().read_only_reason().is_some()
+            || call.partial_lookup.is_some()
+            || matches!(call.lookup_option, Some(LookupOption::PerShard | LookupOption::CompleteAccounts))
         {
             return Ok(None);
         }
-        match self.read_consistent_cut(ConsistentCutRead { build_shard_query, accounts: None }, call).await {
-            // A shard with a full disk cannot append the entry that completes the cut, but the ledger must stay
-            // readable.
-            Err(ServeError::DiskFull(_)) => Ok(None),
-            Err(error) => Err(error),
-            Ok(mut cut) => {
-                let legacy = self.legacy_clearing_accounts(&directory, call).await?;
-                if let Some(first) = cut.values_mut().next() {
-                    first.accounts.extend(legacy.into_values());
-                }
-                Ok(Some(cut))
-            }
+        let is_required = call.lookup_option == Some(LookupOption::Snapshot);
+        if let Some(reason) = self.router().read_only_reason().filter(|_| directory.shards.len() > 1) {
+            let message = format!("a snapshot read is not available: {reason}");
+            return if is_required {
+                Err(ServeError::invalid(ErrorCause::ReadOnlySite, message))
+            } else {
+                Ok(None)
+            };
+        }
+        match self.read_consistent_cut(read, directory, call).await {
+            Err(ServeError::DiskFull(_)) if !is_required => Ok(None),
+            result => result.map(Some),
         }
     }
 
-    /// Reads a cut, with the payers of transfers in flight adjusted to the payees' side.
+    /// Reads a cut, with the payers of transfers in flight adjusted to the payees' side. Returns `Busy` if a shard's slots
+    /// are not those in `directory`.
     fn read_consistent_cut<'a>(
         &'a self,
         read: ConsistentCutRead<'a>,
+        directory: &'a Directory,
         call: &'a CallContext,
     ) -> BoxFuture<'a, Result<ShardStatesAtCut, ServeError>> {
         Box::pin(async move {
             let mut lead =
                 if read.accounts.is_some() { ACCOUNT_CUT_LEAD_TIME } else { TRIAL_BALANCE_CUT_LEAD_TIME };
             loop {
-                let (directory, started) = (self.directory(), Instant::now());
-                match self.try_read_consistent_cut(read, &directory, lead, call).await {
-                    Ok(mut cut) => {
-                        self.align_in_flight_transfer_sides(&mut cut, &directory, call).await?;
-                        return Ok(cut);
-                    }
-                    Err(ServeError::Busy)
-                        if Instant::now() + lead * CUT_LEAD_GROWTH_FACTOR < call.deadline =>
-                    {
-                        tokio::time::sleep_until(started + ACCOUNT_CUT_LEAD_TIME).await;
-                        lead = (lead * CUT_LEAD_GROWTH_FACTOR).min(CUT_LEAD_TIME_MAX);
-                    }
-                    Err(error) => return Err(error),
+                let mut cut = self.try_read_consistent_cut(read, directory, lead, call).await?;
+                if cut.values().all(|part| !part.is_missed) {
+                    self.align_in_flight_transfer_sides(&mut cut, directory, call).await?;
+                    return Ok(cut);
+                }
+                tokio::time::sleep(ACCOUNT_CUT_LEAD_TIME).await;
+                lead = (lead * CUT_LEAD_GROWTH_FACTOR).min(CUT_LEAD_TIME_MAX);
+                if Instant::now() + lead >= call.deadline {
+                    return Err(ServeError::Busy);
                 }
             }
         })
     }
 
-    /// Reads the cut that is `lead` in the future. Returns `Busy` if a shard had already passed it.
+    /// Reads the cut that is `lead` in the future, which some shards may have passed already.
     async fn try_read_consistent_cut(
         &self,
         read: ConsistentCutRead<'_>,
@@ -268,15 +318,22 @@ impl Gateway {
         lead: Duration,
         call: &CallContext,
     ) -> Result<ShardStatesAtCut, ServeError> {
-        let lead_ns = u64::try_from(lead.as_nanos()).unwrap_or(u64::MAX);
-        let log_time = self.router().clocks().next_log_time().saturating_add(lead_ns);
-        let due = Instant::now() + lead;
         let shards: BTreeMap<GroupId, Vec<wire::Uint128>> = match read.accounts {
             Some(ids) => {
                 let indexes = indexes_by_shard(directory, ids)?.into_iter();
                 indexes.map(|(group, indexes)| (group, ids.select(&indexes).ids)).collect()
             }
-            None => directory.shards.iter().map(|shard| (GroupId(shard.group), Vec::new())).collect(),
+            None => shards_of_home(directory, Home::Everywhere)?
+                .into_iter()
+                .map(|group| (group, Vec::new()))
+                .collect(),
+        };
+        let (has_several, due) = (shards.len() > 1, Instant::now() + lead);
+        let log_time = if has_several {
+            let lead_ns = u64::try_from(lead.as_nanos()).unwrap_or(u64::MAX);
+            self.router().clocks().next_log_time().saturating_add(lead_ns)
+        } else {
+            CutRequest::CURRENT_STATE
         };
         let reads = shards.into_iter().map(|(group, accounts)| async move {
             let query = (read.build_shard_query)(CutRequest {
@@ -287,10 +344,11 @@ impl Gateway {
             let response = tokio::select! {
                 biased;
                 response = self.read_shard(group, &query, call) => response?,
-                Err(error) = self.advance_log_time_past_cut(group, log_time, due, call) => return Err(error),
+                Err(error) = self.advance_log_time_past_cut(group, log_time, due, call), if has_several => {
+                    return Err(error);
+                }
             };
-            let part: ShardStateAtCut = peer_request::decode_message(response)?;
-            if part.is_missed { Err(ServeError::Busy) } else { Ok((group, part)) }
+            Ok((group, peer_request::decode_message::<ShardStateAtCut>(response)?))
         });
         Ok(try_join_all(reads).await?.into_iter().collect())
     }

@@ -44,7 +44,7 @@ pub(crate) fn connect_with_timeout(
     connect_with_options(reach, &reach.options_with_timeout(timeout)?, identity)
 }
 
-/// Like [`connect_with_timeout`], but account lookups show one point in time across shards.
+/// Like [`connect_with_timeout`], but reads fail if they cannot show one point in time across shards.
 pub(crate) fn connect_with_snapshot_reads(
     reach: &ClusterArgs,
     timeout: Duration,

@@ -46,7 +46,7 @@ pub(crate) struct Arguments {
     /// Print whole numbers that can pass 2^53 as strings, for JavaScript and other languages whose numbers are doubles
     #[arg(long, value_name = "FORM")]
     numbers: Option<LargeIntegerFormat>,
-    /// Make each account lookup show all its accounts at one point in time, across shards
+    /// Fail a read that cannot show one point in time across shards, as on a standby site
     #[arg(long)]
     snapshot: bool,
     /// Run one write operation instead, with its fields as options. `fen exec OPERATION --help` lists them

@@ -7,7 +7,7 @@ use prost::Message;
 /// Requests a shard's state after the last log entry of a cut.
 #[derive(Clone, PartialEq, Message)]
 pub struct CutRequest {
-    /// The log time of the cut.
+    /// The log time of the cut, or [`Self::CURRENT_STATE`].
     #[prost(uint64, tag = "1")]
     pub log_time: u64,
     /// The number of slots that the cluster directory assigns to the shard. It differs from the number that the
@@ -17,6 +17,11 @@ pub struct CutRequest {
     /// The accounts to read. Empty for a trial balance.
     #[prost(message, repeated, tag = "3")]
     pub accounts: Vec<wire::Uint128>,
+}
+
+impl CutRequest {
+    /// The log time of a cut that has only one shard, for which the current state will do.
+    pub const CURRENT_STATE: u64 = 0;
 }
 
 /// Requests a shard's part of the trial balance at the end of a business date.
@@ -33,7 +38,7 @@ pub struct PastDayRequest {
 /// A shard's state at a cut.
 #[derive(Clone, PartialEq, Message)]
 pub struct ShardStateAtCut {
-    /// Whether the shard cannot provide this cut, because it has already passed it or serves other slots.
+    /// Whether the shard cannot provide this cut, because it has already passed it.
     #[prost(bool, tag = "1")]
     pub is_missed: bool,
     /// The ledger's clock. Records with later timestamps are not in the cut.

@@ -223,7 +223,7 @@ queries! {
     /// The same for a past day, with the customers of the given slots.
     BlocksStateMachine PastGeneralLedger(request: PastDayRequest);
     /// Accounts at a consistent cut. Returns a [`ShardStateAtCut`](super::cut::ShardStateAtCut).
-    Slow AccountsAtCut(request: CutRequest);
+    Quick AccountsAtCut(request: CutRequest);
     /// The same for the sums by ledger and code.
     BlocksStateMachine GeneralLedgerAtCut(request: CutRequest);
     /// The same for the sums by ledger.

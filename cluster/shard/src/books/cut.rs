@@ -80,6 +80,17 @@ impl ShardLedger {
         Some(part)
     }
 
+    /// Returns whether the two sides of a transfer between these accounts may disagree. On one shard, that happens only to a
+    /// reservation that a split has divided.
+    pub(crate) fn has_transfer_in_flight_between(&self, accounts: &[AccountId]) -> bool {
+        if self.slot_ownership.is_none() || accounts.len() < 2 {
+            return false;
+        }
+        let accounts: BTreeSet<AccountId> = accounts.iter().copied().collect();
+        let mut in_flight = self.cross_shard_transfers().due_from_payers(&accounts);
+        in_flight.any(|open| accounts.contains(&open.transfer.credit_account_id))
+    }
+
     /// Returns a transfer with the amounts that it currently adds to the payer's debits.
     fn with_payer_amounts(&self, open: &CrossShardTransfer) -> InFlightTransfer {
         let transfer = &open.transfer;

@@ -14,12 +14,18 @@ use tokio::sync::oneshot;
 const CUT_LOG_ENTRY_TIMEOUT: Duration = Duration::from_mins(1);
 
 impl ShardReader<'_> {
-    /// Waits until the replica has applied exactly the entries of a cut, and reads its state then.
+    /// Waits until the replica has applied exactly the entries of a cut, and reads its state then. Returns `Busy` if it
+    /// then serves other slots than the gateway expects.
     pub(super) async fn read_at_consistent_cut(
         &self,
         request: CutRequest,
         content: ConsistentReadContent,
     ) -> Result<Bytes, ServeError> {
+        if request.log_time == CutRequest::CURRENT_STATE {
+            let part =
+                self.read_state(move |machine| machine.books().state_at_cut(&request, content)).await?;
+            return part.as_ref().map(encode_protobuf).ok_or(ServeError::Busy);
+        }
         // The cut must include every write that was acknowledged before the request.
         self.read_state(|_machine| ()).await?;
         let (log_time, (sender, receiver)) = (request.log_time, oneshot::channel());
@@ -30,11 +36,10 @@ impl ShardReader<'_> {
             }
         });
         self.proposer.group().read_local(move |machine| machine.read_at_log_time(log_time, read)).await?;
-        let part =
-            tokio::time::timeout(CUT_LOG_ENTRY_TIMEOUT, receiver).await.ok().and_then(Result::ok).flatten();
-        Ok(encode_protobuf(
-            &part.unwrap_or_else(|| ShardStateAtCut { is_missed: true, ..ShardStateAtCut::default() }),
-        ))
+        let Ok(Ok(part)) = tokio::time::timeout(CUT_LOG_ENTRY_TIMEOUT, receiver).await else {
+            return Ok(encode_protobuf(&ShardStateAtCut { is_missed: true, ..ShardStateAtCut::default() }));
+        };
+        part.as_ref().map(encode_protobuf).ok_or(ServeError::Busy)
     }
 
     /// Returns the payees' side of other shards' transfers as of a cut.

@@ -99,6 +99,15 @@ pub trait Connection: Send + Sync {
     /// # Errors
     /// See [`Connection::read`].
     fn available_accounts(&self, ids: &[AccountId]) -> Result<Vec<Option<Account>>, ConnectionError> {
+        self.accounts_per_shard(ids)
+    }
+
+    /// Looks up accounts like [`Query::Accounts`], but reads each shard at a different instant. That is faster, and
+    /// sufficient unless the balances are added up or compared.
+    ///
+    /// # Errors
+    /// See [`Connection::read`].
+    fn accounts_per_shard(&self, ids: &[AccountId]) -> Result<Vec<Option<Account>>, ConnectionError> {
         let QueryResponse::Accounts(found) = self.read(Query::Accounts { ids: ids.to_vec() })? else {
             return Err(response_mismatch());
         };

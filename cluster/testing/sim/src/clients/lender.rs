@@ -104,7 +104,7 @@ impl Lender {
         let account = |number| Account {
             id: self.borrower(number),
             ledger: CNY_LEDGER,
-            code: Code::new(1),
+            code: Code::new(2),
             flags: if number % 2 == 0 {
                 AccountFlags::NONE
             } else {
