@@ -16,7 +16,7 @@ use crate::error::{LedgerResult, dedup_messages, error_message};
 use crate::lookup::{accounts_of, customer_of, sealed_transfers};
 use crate::past::HistorySource;
 use crate::statement::{LINES_MAX, Period, StatementQuery, period_timestamp_range, statement};
-use fen_book::clearing::to_submitted_transfer;
+use fen_book::clearing::{is_clearing, to_submitted_transfer};
 use fen_book::home::home;
 use fen_book::{
     Account, AccountFlags, AccountId, AccountSlot, Amount, Book, Code, LedgerCode, QueryFilter,
@@ -129,18 +129,20 @@ pub struct TransferSearch {
 
 impl TransferSearch {
     /// Returns whether a transfer matches. A cross-shard transfer is returned by the payer's shard, and by
-    /// the payee's shard if the search names the payee's account.
+    /// the payee's shard if the search names the payee's account. The payer's record of a cross-shard reservation
+    /// lacks the payee, so it matches any payee of the named payer, and the caller must check that.
     pub fn matches(&self, transfer: &Transfer) -> bool {
         let names_account = self.named_accounts().next().is_some();
-        if transfer.flags.contains(TransferFlags::FROM_OTHER_SHARD) && !names_account {
+        if is_clearing(transfer.debit_account_id) && !names_account {
             return false;
         }
         let transfer = &to_submitted_transfer(transfer);
         let sides = [transfer.debit_account_id, transfer.credit_account_id];
+        let has_unknown_payee = self.debit_account_id.is_some() && is_clearing(sides[1]);
         transfer.is_money_transfer()
             && self.id.contains(&transfer.id)
             && self.debit_account_id.is_none_or(|id| id == sides[0])
-            && self.credit_account_id.is_none_or(|id| id == sides[1])
+            && self.credit_account_id.is_none_or(|id| id == sides[1] || has_unknown_payee)
             && self.account_id.is_none_or(|id| sides.contains(&id))
             && self.amount.contains(&transfer.amount)
             && self.pending_id.contains(&transfer.pending_id)

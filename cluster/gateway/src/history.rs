@@ -210,7 +210,8 @@ impl Gateway {
             if let Some(scope) = &scope {
                 found.retain(|(_, transfer)| scope.allows_transfer(transfer));
             }
-            let (transfers, next) = paginate_results(found, request.newest_first, request.limit);
+            let (mut transfers, next) = paginate_results(found, request.newest_first, request.limit);
+            self.name_remote_payees(&mut transfers, None, call).await?;
             return Ok(wire::FoundTransfers { transfers, next, faults: errors });
         }
         if let Some(scope) = &scope {
@@ -244,6 +245,8 @@ impl Gateway {
             found.extend(part.transfers.into_iter().map(with_position));
         }
         let (mut transfers, next) = paginate_results(found, request.newest_first, request.limit);
+        let payee = search.debit_account_id.and(search.credit_account_id);
+        self.name_remote_payees(&mut transfers, payee, call).await?;
         if let Some(scope) = &scope {
             transfers.retain(|transfer| scope.allows_transfer(transfer));
         }
@@ -307,6 +310,10 @@ impl Gateway {
         if let Some(scope) = &scope {
             accounts.retain(|account| scope.allows_ledger(account.ledger));
         }
+        self.update_balances_to_cut(accounts.iter_mut().collect(), call).await?;
+        accounts.retain(|account| {
+            records::decode_account(account).is_ok_and(|account| search.matches_balances(&account))
+        });
         Ok(wire::FoundAccounts { accounts, next })
     }
 

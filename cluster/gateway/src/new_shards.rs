@@ -23,11 +23,14 @@
 //! again in log order (`shard/slot_check.rs`). That detects a split between the read and a command.
 
 use super::placement::shards_of_home;
-use super::{CallContext, Gateway};
+use super::{CallContext, Gateway, as_cluster};
 use bytes::Bytes;
+use fen_api::{ErrorCause, records, search, wire};
 use fen_base::error::ServeError;
-use fen_base::peer_request::{ShardQuery, SlotCheckedQuery};
+use fen_base::peer_request::{ShardQuery, SlotCheckedQuery, decode_message};
+use fen_book::AccountFlags;
 use fen_book::home::Home;
+use fen_ledger::{AccountSearch, Period};
 use fen_node::directory::{Directory, ShardSplit};
 use fen_node::router::gather::{ShardResponses, require_all_shard_results};
 use fen_raft::GroupId;
@@ -185,6 +188,45 @@ impl Gateway {
                 split.parent_shard, split.new_shard.group
             ))
         }))
+    }
+
+    /// Rejects the split of a shard, or of any for zero, if it would stop payments from one of the bank's own accounts.
+    /// Each shard enforces such an account's balance limit on its own part, and the new shard's part starts empty.
+    pub(super) async fn check_split_strands_no_funds(
+        &self,
+        parent: u32,
+        call: &CallContext,
+    ) -> Result<(), ServeError> {
+        for flags in
+            [AccountFlags::DEBITS_MUST_NOT_EXCEED_CREDITS, AccountFlags::CREDITS_MUST_NOT_EXCEED_DEBITS]
+        {
+            let limited = AccountSearch {
+                flags,
+                flags_without: AccountFlags::CLOSED,
+                limit: 1,
+                ..AccountSearch::default()
+            };
+            let query = ShardQuery::SearchAccounts(search::encode_account_search(&limited, &Period::All, ""));
+            for (group, response) in as_cluster(self.query_reachable_shards(&query, call)).await? {
+                let parts = decode_message::<wire::ShardAccountSearchResult>(response)?.own;
+                let funded = parts
+                    .iter()
+                    .filter_map(|part| part.account)
+                    .find(|part| part.debits_posted != part.credits_posted);
+                if let Some(account) = funded.filter(|_| parent == 0 || parent == group.0) {
+                    let id = records::u128_from_wire(account.id);
+                    return Err(ServeError::invalid(
+                        ErrorCause::SpansShards,
+                        format!(
+                            "the bank's account {id} has a balance limit, and its funds would stay on shard {}: \
+                             move them to an account with an ordinary id before the split",
+                            group.0
+                        ),
+                    ));
+                }
+            }
+        }
+        Ok(())
     }
 
     /// Updates this node's copy of the directory, unless the directory has no quorum.

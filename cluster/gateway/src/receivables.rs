@@ -17,7 +17,7 @@ mod resumption;
 use super::placement::shard_of_customer;
 use super::{CallContext, Gateway, as_cluster, cross_shard_transfers, malformed_response};
 use bytes::Bytes;
-use fen_api::{records, wire};
+use fen_api::{ErrorCause, records, wire};
 use fen_base::error::ServeError;
 use fen_base::peer_request::{self, ShardQuery};
 use fen_book::agreement::command::{AgreementAction, AgreementCommand, AgreementOperation};
@@ -27,8 +27,10 @@ use fen_book::loan::bank_days::explicit_value_date;
 use fen_book::receivables::order::{ReceivableAction, ReceivableOperation};
 use fen_book::receivables::status::ReceivableStatus;
 use fen_book::receivables::{CLAIM_DUE_PAYMENT_CODE, RECOURSE_CODE, SALE_CODE};
-use fen_book::reversal::reversed_payment_id;
-use fen_book::{AccountId, BusinessDate, CreateTransferStatus, Transfer, TransferFlags, TransferId};
+use fen_book::reversal::{rejected_attempts_before, reversed_payment_id};
+use fen_book::{
+    AccountFlags, AccountId, BusinessDate, CreateTransferStatus, Transfer, TransferFlags, TransferId,
+};
 use fen_json::receivables::{AssignmentResponse, ReceivableResponse};
 use fen_json::report::report_query;
 use fen_node::directory::{Directory, batch_split};
@@ -162,15 +164,57 @@ impl Gateway {
             .filter_map(|order| Some((order.account_id, order.act.receivable()?.act.new_holder()?)));
         let accounts: BTreeSet<u128> =
             receivables.flat_map(|(debtor, holder)| [debtor.get(), holder.get()]).collect();
-        let ledgers = self.fetch_account_currencies(accounts, call).await?;
+        let accounts = self.fetch_accounts(accounts, call).await?;
+        let ledger_of = |id: AccountId| accounts.get(&id.get()).map(|account| account.ledger);
+        for order in &orders {
+            self.check_discount_can_be_earned(directory, order, &accounts, call).await?;
+        }
         for order in &mut orders {
             let debtor = order.account_id;
             let AgreementAction::Receivable(order) = &mut order.act else { continue };
             let Some(holder) = order.act.new_holder() else { continue };
-            let ledger = ledgers.get(&holder.get());
-            order.act.mark_remote_holder(ledger.is_some() && ledger == ledgers.get(&debtor.get()));
+            let ledger = ledger_of(holder);
+            order.act.mark_remote_holder(ledger.is_some() && ledger == ledger_of(debtor));
         }
         Ok(orders)
+    }
+
+    /// Rejects a new sale at a discount to an account of the bank on another shard than the debtor's. Only the debtor's
+    /// shard accrues the discount, and it cannot post to that account.
+    async fn check_discount_can_be_earned(
+        &self,
+        directory: &Directory,
+        order: &AgreementOperation,
+        accounts: &BTreeMap<u128, wire::Account>,
+        call: &CallContext,
+    ) -> Result<(), ServeError> {
+        let Some(command) = order.act.receivable() else { return Ok(()) };
+        let ReceivableAction::Sell { passing: sale, price } = &command.act else { return Ok(()) };
+        let buyer = accounts.get(&sale.to.get()).and_then(|buyer| records::decode_account(buyer).ok());
+        let is_bank =
+            buyer.is_some_and(|buyer| !buyer.flags.contains(AccountFlags::DEBITS_MUST_NOT_EXCEED_CREDITS));
+        let shards =
+            shard_of_customer(directory, sale.to).zip(shard_of_customer(directory, order.account_id));
+        if !is_bank || *price >= sale.amount || shards.is_none_or(|(buyer, debtor)| buyer == debtor) {
+            return Ok(());
+        }
+        let is_retry_or_reversal = |earlier: &AssignmentResponse| {
+            let is_reversed =
+                |id| rejected_attempts_before(TransferId::new(sale.id), TransferId::new(id)).is_some();
+            earlier.id.parse().is_ok_and(|id: u128| sale.id == id || is_reversed(id))
+        };
+        let claim = self.fetch_receivable(command.receivable_id, call).await?;
+        if claim.is_some_and(|claim| claim.handovers.iter().any(is_retry_or_reversal)) {
+            return Ok(());
+        }
+        Err(ServeError::invalid(
+            ErrorCause::SpansShards,
+            format!(
+                "account {} is on another shard than the debtor, so it cannot earn the discount: buy through one of \
+                 the bank's own accounts, whose ids start with ffffffff-ffff-ffff",
+                sale.to
+            ),
+        ))
     }
 
     /// Returns the debtors of existing receivables whose ids these commands would confirm. An id is unique

@@ -10,6 +10,7 @@ use fen_book::{
     Transfer, TransferFlags, TransferId,
 };
 use fen_cluster::clock::ProposalClock;
+use fen_cluster::directory::DirectoryChange;
 use fen_cluster::{Config, Node, NodeEnvironment};
 use fen_raft::GroupId;
 use fen_store::disk::MemoryDisk;
@@ -308,10 +309,13 @@ impl SingleAndShardedClusters {
         }
     }
 
-    /// Adds a shard to the sharded cluster by splitting one, and waits until the split is complete.
+    /// Adds a shard to the sharded cluster by splitting one, and waits until the split is complete. It bypasses the
+    /// gateway's check of the bank's accounts, which can also be funded after that check.
     pub(super) async fn add_shard(&self, number: u32) {
         let client = &self.sharded_cluster.client;
-        client.add_shard(number, vec![1], 0).await.unwrap();
+        let change = DirectoryChange::AddShard { group: number, nodes: vec![1], from: 0 };
+        let deadline = Instant::now() + Duration::from_mins(1);
+        self.sharded_cluster.node.context().commit_directory_change(&change, deadline).await.unwrap();
         let split = async {
             while !client.pending_cluster_changes().await.is_ok_and(|steps| steps.is_empty()) {
                 tokio::time::sleep(Duration::from_millis(50)).await;

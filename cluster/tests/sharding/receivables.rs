@@ -446,3 +446,41 @@ async fn receivable_held_by_a_second_account_prevents_closure() {
     clusters.expect(Request::Json(close), &["customer_has_a_receivable"]).await;
     clusters.finish().await;
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn bank_cannot_buy_at_a_discount_through_an_account_on_another_shard() {
+    let [debtor, near, supplier, far] =
+        [(1, 0), (1, 1), (2, 0), (2, 1)].map(|(shard, index)| customer_on_shard(shard, 2, index));
+    let mut clusters = SingleAndShardedClusters::with_customers(2, &[debtor, supplier], 2_000).await;
+    let desks = [near, far].map(|id| Account { id, ledger: CNY, code: Code::new(4), ..Account::default() });
+    clusters.expect(Request::Accounts(desks.to_vec()), &["created"; 2]).await;
+    run(&mut clusters, day_end("2026-04-30")).await;
+    run(&mut clusters, confirm_receivable_request(1, debtor, supplier, 1_500, "2026-05-03")).await;
+    let sale = |id: u32, buyer: AccountId, price: u32| {
+        format!(
+            r#"{{"op":"sell_receivable","id":{id},"receivable_id":1,"from_account_id":"{supplier}","to_account_id":"{buyer}","amount":500,"price":{price}}}"#
+        )
+    };
+    let rejection = clusters.sharded_cluster.send(&Request::Json(sale(10, far, 490))).await.unwrap_err();
+    assert!(rejection.contains("cannot earn the discount"), "{rejection}");
+    for request in [sale(10, far, 500), sale(11, near, 490), sale(12, BANK, 490), day_end("2026-05-04")] {
+        run(&mut clusters, request).await;
+    }
+    clusters.compare_balances(Duration::from_secs(30)).await.unwrap();
+    clusters.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn split_is_rejected_while_a_limited_account_of_the_bank_has_funds() {
+    let mut clusters = SingleAndShardedClusters::with_customers(1, &[customer_on_shard(2, 2, 0)], 1).await;
+    let (id, flags) = (AccountId::new(BANK.get() + 1), AccountFlags::DEBITS_MUST_NOT_EXCEED_CREDITS);
+    let payouts = Account { id, ledger: CNY, code: Code::new(4), flags, ..Account::default() };
+    clusters.expect(Request::Accounts(vec![payouts]), &["created"]).await;
+    clusters.expect(Request::Transfers(vec![pay(1, BANK, id, 100)]), &["created"]).await;
+    let rejection = clusters.sharded_cluster.client.add_shard(2, vec![1], 0).await.unwrap_err().to_string();
+    assert!(rejection.contains(&format!("account {id} has a balance limit")), "{rejection}");
+    clusters.expect(Request::Transfers(vec![pay(2, id, BANK, 100)]), &["created"]).await;
+    clusters.sharded_cluster.client.add_shard(2, vec![1], 0).await.unwrap();
+    clusters.add_shard(2).await;
+    clusters.finish().await;
+}

@@ -5,7 +5,7 @@ use super::cluster_pair::{
 };
 use crate::test_cluster::{BANK, pay, post};
 use fen_book::{AccountId, ChainEnd, CreateTransferStatus as Status, Transfer, TransferFlags, TransferId};
-use fen_ledger::TurnoverQuery;
+use fen_ledger::{Period, TransferSearch, TurnoverQuery};
 use fen_raft::GroupId;
 
 /// Returns two customers of each of two shards.
@@ -198,4 +198,44 @@ async fn reservation_is_posted_while_another_shard_is_down() {
     assert_eq!(post(client, post_of_reservation(12, 10)).await, Status::Created);
     context.shard_router.start_serving_shard(GroupId(1), removed);
     clusters.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn chain_cannot_post_a_cross_shard_reservation_of_its_own_batch() {
+    let [anna, _, carl, _] = customers();
+    let clusters = SingleAndShardedClusters::with_customers(2, &customers(), 1_000).await;
+    let sharded = &clusters.sharded_cluster;
+    for (id, payer) in [(10, AccountId::ZERO), (20, anna)] {
+        let post = Transfer { debit_account_id: payer, ..post_of_reservation(id + 1, id) };
+        let batch = [reserve(id, anna, carl, 40), linked(post), pay(id + 2, anna, BANK, 5)];
+        let statuses = sharded.send(&Request::Transfers(batch.to_vec())).await.unwrap();
+        assert_eq!(statuses, ["created", "linked_events_cross_shards", "linked_events_cross_shards"]);
+        assert_eq!(sharded.send(&Request::Transfers(batch[1..].to_vec())).await.unwrap(), ["created"; 2]);
+    }
+    clusters.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn search_finds_a_posted_reservation_once_from_payer_to_payee() {
+    let [anna, bea, carl, dora] = customers();
+    let mut clusters = SingleAndShardedClusters::with_customers(2, &customers(), 1_000).await;
+    for (id, payee) in [(10, carl), (20, dora), (30, bea)] {
+        let reservation = Transfer { user_data_128: id, ..reserve(id, anna, payee, 120) };
+        for event in [reservation, post_of_reservation(id + 1, id)] {
+            clusters.expect(Request::Transfers(vec![event]), &["created"]).await;
+        }
+    }
+    let any = TransferSearch { limit: 100, ..TransferSearch::default() };
+    for search in [
+        TransferSearch { user_data_128: (10..=10).into(), ..any.clone() },
+        TransferSearch { debit_account_id: Some(anna), credit_account_id: Some(carl), ..any },
+    ] {
+        for cluster in [&clusters.single_shard_cluster, &clusters.sharded_cluster] {
+            let (page, _) = cluster.client.search_transfers(&search, &Period::All, "").await.unwrap();
+            let parties = |one: &Transfer| (one.id.get(), one.debit_account_id, one.credit_account_id);
+            let found: Vec<_> = page.transfers.iter().map(parties).collect();
+            assert_eq!(found, [(10, anna, carl), (11, anna, carl)], "{search:?}");
+        }
+    }
+    clusters.finish().await;
 }

@@ -225,7 +225,7 @@ pub fn split_transfers_by_shard(
     let first_transfer =
         directory.shards.first().map(|shard| GroupId(shard.group)).ok_or(BatchError::NotInitialised)?;
     let mut events = Vec::with_capacity(records.len() / RECORD_BYTES);
-    let mut opened = BTreeMap::new();
+    let mut opened: BTreeMap<TransferId, TransferRoute> = BTreeMap::new();
     for record in records.chunks_exact(RECORD_BYTES) {
         let transfer =
             Transfer::read_from_bytes(record).map_err(|_| BatchError::InvalidTransferRecordSize)?;
@@ -244,14 +244,20 @@ pub fn split_transfers_by_shard(
                 }
             }
             SlotRoute::WithPending => {
-                let pending_shard =
-                    opened.get(&transfer.pending_id).or_else(|| found.get(&transfer.pending_id));
-                TransferRoute::Local(pending_shard.copied().unwrap_or(first_transfer))
+                let in_batch = opened.get(&transfer.pending_id).map(|route| route.source_shard());
+                let pending_shard = in_batch.or_else(|| found.get(&transfer.pending_id).copied());
+                TransferRoute::Local(pending_shard.unwrap_or(first_transfer))
             }
         };
         if transfer.flags.contains(TransferFlags::PENDING) {
-            opened.insert(transfer.id, route.source_shard());
+            opened.insert(transfer.id, route);
         }
+        let route = match (route, opened.get(&transfer.pending_id)) {
+            (TransferRoute::Local(shard), Some(TransferRoute::CrossShard(..))) => {
+                TransferRoute::AfterDecision(shard)
+            }
+            (route, _) => route,
+        };
         events.push((transfer, route));
     }
     let mut split = SplitTransferBatch::default();
@@ -323,12 +329,14 @@ enum TransferRoute {
     Local(GroupId),
     /// From one shard to another.
     CrossShard(GroupId, GroupId),
+    /// A post or void on this shard that waits for another shard's decision on a reservation of the same batch.
+    AfterDecision(GroupId),
 }
 
 impl TransferRoute {
     fn source_shard(self) -> GroupId {
         match self {
-            Self::Local(shard) | Self::CrossShard(shard, _) => shard,
+            Self::Local(shard) | Self::CrossShard(shard, _) | Self::AfterDecision(shard) => shard,
         }
     }
 }
@@ -354,7 +362,7 @@ impl SplitTransferBatch {
         let (first_transfer, first_route) = event_indexes[chain.start];
         let mut routes = event_indexes[chain.clone()].iter().map(|(_, route)| *route);
         if chain.len() > 1
-            && routes.any(|route| route != first_route || matches!(route, TransferRoute::CrossShard(..)))
+            && routes.any(|route| route != first_route || !matches!(route, TransferRoute::Local(_)))
         {
             let rejection_status = CreateTransferStatus::LinkedEventsCrossShards;
             self.unrouted_transfers.push(UnroutedTransfers {
@@ -394,7 +402,9 @@ impl SplitTransferBatch {
                 {
                     mark_cross_shard(transfer, target.0)
                 }
-                TransferRoute::CrossShard(..) | TransferRoute::Local(_) => sanitised,
+                TransferRoute::CrossShard(..) | TransferRoute::Local(_) | TransferRoute::AfterDecision(_) => {
+                    sanitised
+                }
             };
             let ends = TransferFlags::POST_PENDING_TRANSFER.with(TransferFlags::VOID_PENDING_TRANSFER);
             let part = self.sub_batches_by_shard.entry(route.source_shard()).or_default();

@@ -10,6 +10,7 @@ use crate::sim_cluster::first_day;
 use fen_api::{records, replies, wire};
 use fen_book::agreement::command::{AgreementAction, AgreementCommand, AgreementOperation};
 use fen_book::agreement::status::AgreementStatus;
+use fen_book::home::home;
 use fen_book::receivables::order::{
     LatePaymentTerms, ReceivableAction, ReceivableAssignment, ReceivableOperation,
 };
@@ -112,9 +113,17 @@ impl TradeFinanceClient {
         lender.close_days(lender.business_date.get()).await;
     }
 
-    /// Returns a firm's account. Number 0 is the factoring desk.
+    /// Returns a firm's account. Number 0 is the factoring desk, which is always on the shard of firm 1.
     fn account(&self, number: u64) -> AccountId {
-        AccountId::new(u128::from(1_000 * self.lending_client.client.client_number + number) << 64 | 0b1011)
+        let of_customer = |customer: u64| AccountId::new(u128::from(customer) << 64 | 0b1011);
+        let first = 1_000 * self.lending_client.client.client_number;
+        if number > 0 {
+            return of_customer(first + number);
+        }
+        let mut candidates = (first << 32..u64::MAX).map(of_customer);
+        candidates
+            .find(|id| home(*id) == home(of_customer(first + 1)))
+            .expect("every slot has many customers")
     }
 
     fn random_firm(&mut self) -> AccountId {
@@ -313,7 +322,11 @@ impl TradeFinanceClient {
                 is_elsewhere: client.rng.chance(500_000),
             };
             let operation = if client.rng.chance(600_000) {
-                let price = Amount::new(u128::from(client.rng.between(amount.div_ceil(2), amount)));
+                // The desk can buy at a discount only on the debtor's shard.
+                let is_near =
+                    self.debtor_by_receivable.get(&claim).is_some_and(|debtor| home(*debtor) == home(factor));
+                let price_min = if assignment.to == factor && !is_near { amount } else { amount.div_ceil(2) };
+                let price = Amount::new(u128::from(client.rng.between(price_min, amount)));
                 ReceivableAction::Sell { passing: assignment, price }
             } else {
                 ReceivableAction::Pass(assignment)
