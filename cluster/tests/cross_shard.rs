@@ -181,22 +181,21 @@ async fn reserve_and_post_until_stopped(client: Client, stop: tokio::sync::watch
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn bulk_and_normal_transfers_post_once_through_every_node() {
+async fn concurrent_transfers_post_once_through_every_node() {
     let test_cluster = funded_cluster().await;
     let mut sent = Vec::new();
     for (config, node) in test_cluster.configs.iter().zip(1_u128..) {
-        let bulk =
-            Client::new(&[config.client_address.to_string()], CLIENT_OPTIONS).unwrap().with_bulk_priority();
-        let [slow, fast] = [0, 100].map(|offset| -> Vec<Transfer> {
+        let local = Client::new(&[config.client_address.to_string()], CLIENT_OPTIONS).unwrap();
+        let [first, second] = [0, 100].map(|offset| -> Vec<Transfer> {
             let id = |payee: u64| node * 1_000 + offset + u128::from(payee);
             (2..=CUSTOMERS).map(|payee| pay(id(payee), customer(1), customer(payee), 1)).collect()
         });
-        let outcomes = tokio::join!(post_all(&bulk, &slow), post_all(&test_cluster.client, &fast));
+        let outcomes = tokio::join!(post_all(&local, &first), post_all(&test_cluster.client, &second));
         let mut outcomes = outcomes.0.iter().chain(&outcomes.1);
         assert!(outcomes.all(|outcome| matches!(outcome.status, Status::Created | Status::Exists)));
-        let retried = bulk.create_transfers(&fast).await.unwrap();
+        let retried = local.create_transfers(&second).await.unwrap();
         assert!(retried.iter().all(|outcome| outcome.status == Status::Exists));
-        sent.extend(slow.into_iter().chain(fast));
+        sent.extend(first.into_iter().chain(second));
     }
     let accounts = test_cluster.client.lookup_accounts(&[customer(1), customer(CUSTOMERS)]).await.unwrap();
     assert_eq!(accounts[0].unwrap().debits_posted.get(), sent.len() as u128);
@@ -205,7 +204,7 @@ async fn bulk_and_normal_transfers_post_once_through_every_node() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn snapshot_reads_and_trial_balances_show_one_point_in_time() {
+async fn reads_of_accounts_and_trial_balances_show_one_point_in_time() {
     let test_cluster = funded_cluster().await;
     let client = &test_cluster.client;
     let (stop, stopped) = tokio::sync::watch::channel(false);
@@ -213,12 +212,17 @@ async fn snapshot_reads_and_trial_balances_show_one_point_in_time() {
         .map(|number| tokio::spawn(pay_until_stopped(client.clone(), (number, CUSTOMERS), stopped.clone())));
     let reserver = tokio::spawn(reserve_and_post_until_stopped(client.clone(), stopped));
     let addresses = [test_cluster.configs[1].client_address.to_string()];
-    let reader = Client::new(&addresses, CLIENT_OPTIONS).unwrap().with_snapshot_reads();
+    let reader = Client::new(&addresses, CLIENT_OPTIONS).unwrap();
     let ids: Vec<AccountId> = (1..=CUSTOMERS).map(customer).collect();
     let funds = 1_000 * u128::from(CUSTOMERS);
     let mut states = BTreeSet::new();
     while states.len() < 24 {
-        let accounts = reader.lookup_accounts(&ids).await.unwrap();
+        let accounts = if states.len().is_multiple_of(2) {
+            reader.lookup_accounts(&ids).await.unwrap()
+        } else {
+            let positions = reader.lookup_positions(&ids).await.unwrap();
+            positions.into_iter().map(|position| Some(position?.account)).collect()
+        };
         let sum = |field: fn(&Account) -> Amount| -> u128 {
             accounts.iter().map(|account| field(&account.unwrap()).get()).sum()
         };

@@ -130,14 +130,7 @@ async fn exhaust_waiting_limit(
     address: SocketAddr,
     command: impl Fn(u32) -> Value,
 ) -> JoinSet<Result<Value, u32>> {
-    exhaust_waiting_limit_with_headers(address, "fen-fail-fast: true", command).await
-}
-
-async fn exhaust_waiting_limit_with_headers(
-    address: SocketAddr,
-    headers: &'static str,
-    command: impl Fn(u32) -> Value,
-) -> JoinSet<Result<Value, u32>> {
+    let headers = "fen-fail-fast: true";
     let send =
         |command: Value| async move { send_with_headers(address, &command, WAITING_TIMEOUT, headers).await };
     let mut waiting: JoinSet<_> = (0..=WAITING_REQUESTS_MAX).map(command).map(send).collect();
@@ -583,14 +576,10 @@ async fn payment_that_fails_fast_on_its_payees_shard_reserves_nothing() {
     let account = send(&cluster, 2, &lookup, EXPECTED_SUCCESS_TIMEOUT).await.unwrap();
     assert_eq!(account["debits_posted"], batches.len().to_string());
 
-    // So do large batches and those with bulk priority, after their other payments have taken effect.
-    for (numbers, headers) in
-        [(100..229, "fen-fail-fast: true"), (300..301, "fen-fail-fast: true\r\nfen-priority: bulk")]
-    {
-        let events = numbers.flat_map(|number| mixed_batch(number)["events"].as_array().unwrap().clone());
-        let batch = json!({"op": "create_transfers", "events": events.collect::<Vec<_>>()});
-        exhaust_waiting_limit_with_headers(address, headers, |_| batch.clone()).await;
-    }
+    // So do large batches, after their other payments have taken effect.
+    let events = (100..230).flat_map(|number| mixed_batch(number)["events"].as_array().unwrap().clone());
+    let batch = json!({"op": "create_transfers", "events": events.collect::<Vec<_>>()});
+    exhaust_waiting_limit(address, |_| batch.clone()).await;
     let account = send(&cluster, 2, &lookup, EXPECTED_SUCCESS_TIMEOUT).await.unwrap();
     assert_eq!(account["debits_posted"], (batches.len() + 130).to_string());
 

@@ -17,7 +17,7 @@ use fen_book::{
 };
 use fen_cluster::ServeError;
 use fen_cluster::entry_batch::PackedCommand;
-use fen_cluster::peer_request::{CrossShardBatch, PeerRequest, Priority};
+use fen_cluster::peer_request::{CrossShardBatch, PeerRequest};
 use fen_cluster::shard::books::split_command::SplitCommand;
 use fen_cluster::shard::kind;
 use fen_cluster::shard::slot_check::wrap_batch;
@@ -128,7 +128,7 @@ async fn cross_shard_batch_needs_the_current_slot_count(cluster: &TestCluster, p
     for (slot_count, expected, balance) in [(SLOTS, Err(ServeError::Busy), 0), (SLOTS / 2, Ok(()), 10)] {
         let events = wrap_batch(records.clone(), Some(u32::from(slot_count)));
         let batch = CrossShardBatch { events, fails_fast: false };
-        let request = PeerRequest::SubmitCrossShardBatch(batch, Priority::Normal);
+        let request = PeerRequest::SubmitCrossShardBatch(batch);
         let principal: fen_access::Principal = "service/operator".parse().unwrap();
         let gateway = cluster.nodes[0].as_ref().unwrap().gateway();
         let sent = gateway.run_as_principal(&principal, Box::pin(request_from_parent(cluster, request)));

@@ -116,15 +116,10 @@ fn measure_cluster_size(
         loans::prepare_loan_workload(&mut load)?;
     }
     let send = |load: &mut ClusterLoadGenerator<'_>, workload, schedule: pace::SendSchedule| match workload {
-        ScaleWorkload::CrossShard => {
-            load.send_transfers(workload, schedule.allowing_queue_wait(plan.round_wait_max(cluster.size())))
-        }
-        ScaleWorkload::Transfers if plan.workload == ScaleWorkload::CrossShard => {
-            let round = plan.round_wait_max(cluster.size());
-            load.send_transfers(workload, schedule.collected_into_rounds(round, plan.batch_size))
-        }
         ScaleWorkload::Loans => loans::run_loan_workload_window(load, schedule),
-        ScaleWorkload::Transfers | ScaleWorkload::HotMerchant => load.send_transfers(workload, schedule),
+        ScaleWorkload::Transfers | ScaleWorkload::CrossShard | ScaleWorkload::HotMerchant => {
+            load.send_transfers(workload, schedule)
+        }
     };
     progress.step("warm-up", 1);
     send(

@@ -2,8 +2,7 @@
 //! that arrive on its connections.
 //!
 //! A request costs tens of microseconds on each side, whatever its size. A call that finds no request in
-//! flight is sent at once. Otherwise it is queued, and the next request takes the whole queue, after a short
-//! [delay](BatchingDelay).
+//! flight is sent at once. Otherwise it is queued, and the next request takes the whole queue.
 //!
 //! **Invariants.** Merging does not change the result of a call:
 //! - A call whose result depends on adjacent calls (an unterminated linked chain, imported events) is never merged.
@@ -14,13 +13,12 @@
 //!
 //! `cluster/clients/conformance` tests these invariants against a cluster.
 
-use crate::batching_delay::{BATCHING_DELAY_TIMEOUT, BatchingDelay};
 use crate::records::PackedResult;
 use fen_book::{EVENTS_MAX, Transfer, TransferFlags};
 use std::collections::VecDeque;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
-use tokio::sync::{Notify, oneshot};
+use tokio::sync::oneshot;
 use tokio::time::Instant;
 
 /// Maximum number of transfers that a call may have and still be merged with other calls.
@@ -64,16 +62,12 @@ pub enum MergedBatchSendOutcome {
 #[derive(Default)]
 pub struct Batcher {
     unsent_calls: Mutex<CallQueue>,
-    /// Notified when the queue holds the number of calls predicted for the next request.
-    batch_ready: Notify,
 }
 
 #[derive(Default)]
 struct CallQueue {
     calls: VecDeque<QueuedCall>,
     has_dispatcher: bool,
-    predicted_call_count: usize,
-    batching_delay: BatchingDelay,
     merging_paused_until: Option<Instant>,
 }
 
@@ -86,8 +80,7 @@ struct QueuedCall {
 pub enum CallMergeOutcome {
     /// The call was part of a merged request.
     Merged(SubmissionResults),
-    /// No other call was queued. The caller sends the call itself and, on success, passes the guard to
-    /// [`Batcher::record_response`].
+    /// No other call was queued. The caller sends the call itself, and then drops the guard.
     SoleCall(InFlightGuard),
     /// The call could not be merged, or its merged request failed. The caller sends the call separately.
     Unmerged {
@@ -132,26 +125,11 @@ impl CallQueue {
         let count = self.calls.iter().take_while(fits).count();
         self.calls.drain(..count).collect()
     }
-
-    /// Predicts the number of calls in the next request. Must run before the previous request's calls return.
-    fn predict_next_call_count(&mut self) {
-        self.predicted_call_count = self.batching_delay.predict_next_batch_size(self.calls.len());
-    }
-
-    fn has_predicted_call_count(&self) -> bool {
-        self.calls.len() >= self.predicted_call_count
-    }
 }
 
 impl Batcher {
     fn lock_queue(&self) -> MutexGuard<'_, CallQueue> {
         self.unsent_calls.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
-    /// Records that a call sent alone has received its response, and lets the next request start.
-    pub fn record_response(&self, in_flight: InFlightGuard) {
-        self.lock_queue().predict_next_call_count();
-        drop(in_flight);
     }
 
     /// Makes calls be sent separately for at least this long.
@@ -190,9 +168,6 @@ fn enqueue_call(client: &impl BatchSender, transfers: &[Transfer]) -> oneshot::R
     let needs_dispatcher = {
         let mut queue = client.batcher().lock_queue();
         queue.calls.push_back(QueuedCall { transfers: transfers.to_vec(), outcome_sender });
-        if queue.has_predicted_call_count() {
-            client.batcher().batch_ready.notify_one();
-        }
         !std::mem::replace(&mut queue.has_dispatcher, true)
     };
     if needs_dispatcher {
@@ -206,16 +181,9 @@ fn enqueue_call(client: &impl BatchSender, transfers: &[Transfer]) -> oneshot::R
 async fn send_queued_calls(client: impl BatchSender) {
     let batcher = client.batcher();
     loop {
-        let deadline = Instant::now() + BATCHING_DELAY_TIMEOUT;
-        while !batcher.lock_queue().has_predicted_call_count() {
-            if tokio::time::timeout_at(deadline, batcher.batch_ready.notified()).await.is_err() {
-                break;
-            }
-        }
         let mut calls = {
             let mut queue = batcher.lock_queue();
-            let (calls, expected) = (queue.take_batch(), std::mem::take(&mut queue.predicted_call_count));
-            queue.batching_delay.record_sent(calls.len(), expected);
+            let calls = queue.take_batch();
             if calls.is_empty() {
                 queue.has_dispatcher = false;
                 return;
@@ -240,7 +208,6 @@ async fn send_calls_as_one_request(client: &impl BatchSender, calls: Vec<QueuedC
     let events: Vec<Transfer> = calls.iter().flat_map(|call| &call.transfers).copied().collect();
     let was_sent = match client.send_merged(&events).await {
         MergedBatchSendOutcome::Succeeded(submitted) if submitted.results.len() == events.len() => {
-            client.batcher().lock_queue().predict_next_call_count();
             return distribute_results_to_calls(calls, &submitted);
         }
         MergedBatchSendOutcome::Succeeded(_) | MergedBatchSendOutcome::MaybeApplied => {

@@ -91,7 +91,6 @@ struct SharedClientState {
     token: Option<Token>,
     approval_reason: Option<HeaderValue>,
     uses_snapshot_reads: bool,
-    has_bulk_priority: bool,
     /// Whether the client switches to the leader that a node's response names. If not, the client stays on the single
     /// connection that it was given.
     follows_leader_hints: bool,
@@ -139,7 +138,6 @@ impl Client {
             token,
             approval_reason: None,
             uses_snapshot_reads: false,
-            has_bulk_priority: false,
             follows_leader_hints,
             nodes: Mutex::new(nodes),
             batcher: Batcher::default(),
@@ -164,22 +162,12 @@ impl Client {
         Ok(self)
     }
 
-    /// Makes each [`Client::lookup_accounts`] show its accounts at one point in time, even if they are on
-    /// several shards. Must be called before the client is cloned.
+    /// Makes reads of accounts and totals fail where they cannot show one point in time across shards: on a standby site,
+    /// on a fenced site and with full disks. Must be called before the client is cloned.
     #[must_use]
     pub fn with_snapshot_reads(mut self) -> Self {
         if let Some(shared) = Arc::get_mut(&mut self.shared) {
             shared.uses_snapshot_reads = true;
-        }
-        self
-    }
-
-    /// Sends all transfers with [bulk priority](crate::PRIORITY_METADATA_KEY). Keep several batches in flight, because each
-    /// can take a second. Must be called before the client is cloned.
-    #[must_use]
-    pub fn with_bulk_priority(mut self) -> Self {
-        if let Some(shared) = Arc::get_mut(&mut self.shared) {
-            shared.has_bulk_priority = true;
         }
         self
     }

@@ -6,7 +6,6 @@
 
 mod access;
 pub mod batching;
-mod batching_delay;
 mod calls;
 mod client;
 pub mod cluster_status;
@@ -78,7 +77,6 @@ const _: () = assert!(
 /// The protocol as an encoded `FileDescriptorSet`, for gRPC reflection.
 pub const FILE_DESCRIPTOR_SET: &[u8] = include_bytes!("descriptors.bin");
 
-pub use batching_delay::{BATCHING_DELAY_TIMEOUT, BatchingDelay};
 pub use client::{Client, ClientFuture, ClientOptions};
 pub use cluster_status::ClusterStatus;
 pub use connection::ClusterConnection;
@@ -148,7 +146,8 @@ pub const OUTCOME_UNKNOWN_METADATA_KEY: &str = "fen-outcome-unknown";
 /// The metadata key with which a caller selects read consistency. By default, the leader responds after a quorum has
 /// confirmed its leadership. The values are:
 /// - `member`: any replica of the shard responds from its local state.
-/// - `snapshot`: an account lookup shows one point in time across shards.
+/// - `per-shard`: accounts and totals may show each shard at a different instant, instead of one point in time.
+/// - `snapshot`: accounts and totals show one point in time, or the read fails, as it does on a standby site.
 /// - `internal`: a transfer lookup assumes that the ids belong to transfers between two of the bank's control
 ///   accounts, and needs only the shards that store those.
 /// - `complete`: an account lookup finds one of the bank's own accounts only if every shard has its part.
@@ -158,10 +157,6 @@ pub const OUTCOME_UNKNOWN_METADATA_KEY: &str = "fen-outcome-unknown";
 /// - `available`: a lookup of transfers or of customers' accounts omits the shards that are down.
 /// - `available=ACCOUNT`: a transfer lookup does the same, but always needs the shard of this account.
 pub const READ_CONSISTENCY_METADATA_KEY: &str = "fen-read";
-
-/// The metadata key with which a caller selects a priority. With `bulk`, cross-shard transfers may wait about a second
-/// for more transfers, so that they share requests and log entries. Other requests do not wait for bulk transfers.
-pub const PRIORITY_METADATA_KEY: &str = "fen-priority";
 
 /// The metadata key under which a replica returns how stale its response may be, in milliseconds.
 pub const RESPONSE_AGE_METADATA_KEY: &str = "fen-age-ms";

@@ -161,10 +161,8 @@ pub(crate) struct AuthChannel {
     pub(crate) token: Option<Token>,
     /// The reason shown to the approver of a call. See [`APPROVAL_REASON_METADATA_KEY`].
     pub(crate) approval_reason: Option<HeaderValue>,
-    /// Whether account lookups show one point in time across shards. See [`crate::READ_CONSISTENCY_METADATA_KEY`].
+    /// Whether reads must show one point in time across shards. See [`crate::READ_CONSISTENCY_METADATA_KEY`].
     pub(crate) uses_snapshot_reads: bool,
-    /// Whether transfers are sent with bulk priority. See [`crate::PRIORITY_METADATA_KEY`].
-    pub(crate) has_bulk_priority: bool,
     /// The timeout that the node should apply to the call. See [`crate::TIMEOUT_METADATA_KEY`].
     pub(crate) server_side_timeout: Option<std::time::Duration>,
 }
@@ -189,9 +187,6 @@ impl Service<Request<Body>> for AuthChannel {
             request
                 .headers_mut()
                 .insert(crate::READ_CONSISTENCY_METADATA_KEY, HeaderValue::from_static("snapshot"));
-        }
-        if self.has_bulk_priority {
-            request.headers_mut().insert(crate::PRIORITY_METADATA_KEY, HeaderValue::from_static("bulk"));
         }
         if fen_ledger::future_days::are_future_days_allowed() {
             request.headers_mut().insert(crate::ALLOW_FUTURE_METADATA_KEY, HeaderValue::from_static("true"));

@@ -229,13 +229,6 @@ pub struct StoredCommand {
     uncompressed_size_bytes: usize,
 }
 
-impl StoredCommand {
-    /// Returns the size of the body without compression.
-    pub fn original_bytes(&self) -> usize {
-        self.uncompressed_size_bytes.max(self.body.len())
-    }
-}
-
 /// Like [`unpack_entry_batch`], without decompressing anything.
 pub fn parse_stored_commands(mut entry_batch: Bytes) -> Result<Vec<StoredCommand>, EntryBatchError> {
     if entry_batch.len() < HEADER_BYTES {

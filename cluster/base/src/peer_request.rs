@@ -74,7 +74,7 @@ tagged_enum! {
         Membership(request: MembershipRequest) = 17,
         /// Submits a batch that contains cross-shard transfers; see `fen_shard::cross_shard_transfer::steps`. The
         /// response is sent once all of them are decided.
-        SubmitCrossShardBatch(batch: CrossShardBatch, priority: Priority) = 18,
+        SubmitCrossShardBatch(batch: CrossShardBatch) = 18,
         /// One step of a snapshot of all shards; see `shard/snapshot.rs`. The response is empty, except that the
         /// directory group returns a [`wire::BackupChunk`].
         BackupSnapshotStep(step: wire::BackupSnapshotRequest) = 19,
@@ -90,18 +90,6 @@ tagged_enum! {
         /// A read served by this replica once it has caught up with the leader's state at request time. The
         /// response is the same as for [`PeerRequest::Read`].
         FollowerRead(query: ShardQuery) = 23,
-    }
-}
-
-tagged_enum! {
-    /// How long the cross-shard transfers of a request may wait for others; see [`fen_api::PRIORITY_METADATA_KEY`].
-    #[derive(Clone, Copy, Default, PartialEq, Eq, Debug)]
-    pub enum Priority {
-        /// Latency matters most.
-        #[default]
-        Normal = 1,
-        /// CPU time matters most.
-        Bulk = 2,
     }
 }
 
@@ -246,9 +234,9 @@ pub fn decode_message<M: Message + Default>(bytes: Bytes) -> Result<M, ServeErro
 mod tests {
     use super::*;
 
-    fn cross_shard_request(priority: Priority, fails_fast: bool) -> PeerRequest {
+    fn cross_shard_request(fails_fast: bool) -> PeerRequest {
         let batch = CrossShardBatch { events: Bytes::from_static(b"abc"), fails_fast };
-        PeerRequest::SubmitCrossShardBatch(batch, priority)
+        PeerRequest::SubmitCrossShardBatch(batch)
     }
 
     #[test]
@@ -258,7 +246,7 @@ mod tests {
             PeerRequest::SubmitCommand(PackedCommand { kind: 7, body: Bytes::from_static(b"abc") }),
             PeerRequest::OnBehalfOf(
                 CallerContext { caller: "person/li".into(), grants_version: 7 },
-                Box::new(cross_shard_request(Priority::Bulk, false)),
+                Box::new(cross_shard_request(true)),
             ),
             PeerRequest::ChangeClusterDirectory(Bytes::from_static(b"{}")),
             PeerRequest::PaymentFileCommand(Bytes::from_static(b"abc")),
@@ -352,16 +340,6 @@ mod tests {
         ];
         for request in all {
             assert_eq!(PeerRequest::decode(request.encode()).unwrap(), request);
-        }
-    }
-
-    #[test]
-    fn cross_shard_flags_are_independent() {
-        for priority in [Priority::Normal, Priority::Bulk] {
-            for fails_fast in [false, true] {
-                let request = cross_shard_request(priority, fails_fast);
-                assert_eq!(PeerRequest::decode(request.encode()).unwrap(), request);
-            }
         }
     }
 

@@ -5,14 +5,16 @@ mod outage;
 mod payee_codes;
 
 use super::placement::shard_of_customer;
-use super::transfer_search::{TransferMatchesByShard, is_payer_record, search_transfers};
+use super::transfer_search::{TransferMatchesByShard, decode_records, is_payer_record, search_transfers};
+use super::{CallContext, Gateway, as_cluster};
 use bytes::{Bytes, BytesMut};
 use fen_api::records::{self, PackedResult};
 use fen_api::wire;
 use fen_base::error::{ServeError, malformed_response};
-use fen_base::peer_request::{PeerRequest, Priority, ShardQuery};
+use fen_base::peer_request::{PeerRequest, ShardQuery};
 use fen_book::clearing::{Step, is_clearing, step_id, to_submitted_transfer};
-use fen_book::{CreateTransferStatus as Status, Transfer, TransferFlags, TransferId};
+use fen_book::home::home;
+use fen_book::{AccountId, CreateTransferStatus as Status, Transfer, TransferFlags, TransferId};
 use fen_node::router::ShardRouter;
 use fen_raft::GroupId;
 use fen_shard::caller::Caller;
@@ -62,16 +64,60 @@ pub(super) async fn lookup_requested_transfers(
     to_client_views(router, found, deadline).await
 }
 
+/// Returns the id of the leg of a cross-shard reservation, given the reservation or its post or void.
+fn leg_of(record: &Transfer) -> TransferId {
+    let is_post_or_void = record.flags.intersects(POST_OR_VOID);
+    step_id(if is_post_or_void { record.pending_id } else { record.id }, Step::Leg)
+}
+
+impl Gateway {
+    /// Replaces the clearing account in the records of cross-shard reservations with the payee, whom only the leg names.
+    /// With `payee`, it keeps only the transfers to that account. Without, it omits the shards that are down.
+    pub(super) async fn name_remote_payees(
+        &self,
+        found: &mut Vec<wire::Transfer>,
+        payee: Option<AccountId>,
+        call: &CallContext,
+    ) -> Result<(), ServeError> {
+        let mut unnamed: Vec<(&mut wire::Transfer, Transfer)> = Vec::new();
+        for message in found.iter_mut() {
+            let record = records::decode_transfer(message).ok();
+            if let Some(record) = record.filter(|record| is_clearing(record.credit_account_id)) {
+                unnamed.push((message, record));
+            }
+        }
+        if unnamed.is_empty() {
+            return Ok(());
+        }
+        let query =
+            ShardQuery::Transfers(wire::Ids::new(unnamed.iter().map(|(_, record)| leg_of(record).get())));
+        let responses = match payee {
+            Some(payee) => {
+                as_cluster(self.query_shards_of_home(home(payee), &|_| query.clone(), call)).await?
+            }
+            None => as_cluster(self.query_reachable_shards(&query, call)).await?,
+        };
+        for (_group, response) in responses {
+            let legs = decode_records(response, unnamed.len())?;
+            for ((message, record), leg) in unnamed.iter_mut().zip(legs) {
+                if let Some(leg) = leg.filter(|leg| leg.debit_account_id == record.credit_account_id) {
+                    message.credit_account_id = records::u128_to_wire(leg.credit_account_id.get());
+                }
+            }
+        }
+        if let Some(payee) = payee {
+            found.retain(|transfer| records::u128_from_wire(transfer.credit_account_id) == payee.get());
+        }
+        Ok(())
+    }
+}
+
 /// Converts stored records to the client's view. A reserved cross-shard transfer needs its leg for that.
 pub(super) async fn to_client_views(
     router: &ShardRouter,
     found: Vec<Option<Transfer>>,
     deadline: Instant,
 ) -> Result<Vec<Option<Transfer>>, ServeError> {
-    let leg_of = |record: &Transfer| {
-        let is_post_or_void = record.flags.intersects(POST_OR_VOID);
-        step_id(if is_post_or_void { record.pending_id } else { record.id }, Step::Leg)
-    };
     let has_leg = |record: &Transfer| {
         is_clearing(record.credit_account_id) && !record.flags.contains(TransferFlags::TO_OTHER_SHARD)
     };
@@ -114,10 +160,9 @@ pub(super) async fn submit_cross_shard(
     router: &ShardRouter,
     source: GroupId,
     batch: Bytes,
-    priority: Priority,
     deadline: Instant,
 ) -> Result<Bytes, ServeError> {
-    let response_bytes = submit_to_source(router, source, batch.clone(), priority, deadline).await?;
+    let response_bytes = submit_to_source(router, source, batch.clone(), deadline).await?;
     // A later step may still be rejected.
     Caller::record_current_execution();
     let mut results = steps::decode_step_results(&response_bytes).ok_or_else(malformed_response)?;
@@ -129,7 +174,7 @@ pub(super) async fn submit_cross_shard(
     if results.iter().any(|(_, finality)| *finality == EventDisposition::NeedsPayeeAccountCode) {
         let batch = (&mut events[..], &mut results[..]);
         // Boxed so that the future of an ordinary batch stays small.
-        Box::pin(payee_codes::submit_deferred_events(router, source, batch, priority, deadline)).await?;
+        Box::pin(payee_codes::submit_deferred_events(router, source, batch, deadline)).await?;
     }
     let duplicates = results
         .iter()

@@ -76,10 +76,9 @@ pub(crate) use execute::ExecuteError;
 
 use axum::http::{HeaderMap, header};
 use fen_access::Principal;
-use fen_api::{ErrorCause, PRIORITY_METADATA_KEY, READ_CONSISTENCY_METADATA_KEY, RETRY_DELAY_METADATA_KEY};
+use fen_api::{ErrorCause, READ_CONSISTENCY_METADATA_KEY, RETRY_DELAY_METADATA_KEY};
 use fen_base::error::{ServeError, client_message, error_code_headers, malformed_response};
 use fen_base::pause_detector::PauseDetector;
-use fen_base::peer_request::Priority;
 use fen_book::home::{Slot, home};
 use fen_book::{AccountId, BusinessDate};
 use fen_ledger::future_days;
@@ -111,7 +110,6 @@ pub struct Gateway {
     day_end_status_cache: day_end_status::DayEndStatusCache,
     legacy_clearing_cache: Arc<OnceLock<legacy_clearing::ClearingAccounts>>,
     transfer_merger: submit::TransferMerger,
-    batching_rounds: submit::BatchRounds,
     pause_detector: PauseDetector,
 }
 
@@ -125,7 +123,6 @@ pub struct CallContext {
     /// Set if a client's lookup may omit the shards that are down.
     partial_lookup: Option<PartialLookup>,
     lookup_option: Option<LookupOption>,
-    priority: Priority,
     /// The staleness of the oldest data that a replica returned for this call.
     replica_staleness_ms: AtomicU64,
     /// The leader of the shard that most recently received a write, or 0 if there was none.
@@ -135,8 +132,10 @@ pub struct CallContext {
 /// What a client asks of a lookup, beyond the records.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 enum LookupOption {
-    /// An account lookup must show one point in time across shards.
+    /// A read of accounts or totals fails if it cannot show one point in time across shards.
     Snapshot,
+    /// A read of accounts or totals may show each shard at a different instant.
+    PerShard,
     /// A transfer lookup is to report the ids that rejections have consumed.
     IdStates,
     /// A transfer lookup is only for transfers between two control accounts.
@@ -179,33 +178,29 @@ impl CallContext {
             allows_future_days: false,
             partial_lookup: None,
             lookup_option: None,
-            priority: Priority::Normal,
             replica_staleness_ms: AtomicU64::new(0),
             last_write_leader_id: AtomicU64::new(0),
         }
     }
 
-    /// Creates a call with this timeout and the [`READ_CONSISTENCY_METADATA_KEY`] and [`PRIORITY_METADATA_KEY`] that
-    /// `header` returns.
+    /// Creates a call with this timeout and the [`READ_CONSISTENCY_METADATA_KEY`] that `header` returns.
     fn with_headers<'a>(
         requested_timeout: Option<Duration>,
         header: impl Fn(&str) -> Option<&'a str>,
     ) -> Self {
         let read = header(READ_CONSISTENCY_METADATA_KEY);
-        let priority =
-            if header(PRIORITY_METADATA_KEY) == Some("bulk") { Priority::Bulk } else { Priority::Normal };
         let call = Self::with_timeout(requested_timeout, read == Some("member"));
         Self {
             allows_future_days: header(fen_api::ALLOW_FUTURE_METADATA_KEY) == Some("true"),
             partial_lookup: read.and_then(PartialLookup::from_header),
             lookup_option: match read {
                 Some("snapshot") => Some(LookupOption::Snapshot),
+                Some("per-shard") => Some(LookupOption::PerShard),
                 Some("id-states") => Some(LookupOption::IdStates),
                 Some("internal") => Some(LookupOption::InternalTransfers),
                 Some("complete") => Some(LookupOption::CompleteAccounts),
                 _ => None,
             },
-            priority,
             ..call
         }
     }
@@ -221,7 +216,7 @@ impl CallContext {
 
     /// Returns a call with the same deadline that only leaders serve.
     fn with_leader_only_reads(&self) -> Self {
-        Self { priority: self.priority, ..Self::until(self.deadline) }
+        Self::until(self.deadline)
     }
 
     /// Rejects a day-end for a day after this node's today, unless the caller or the node's process allows it.
@@ -260,7 +255,6 @@ impl Gateway {
             day_end_status_cache: day_end_status::DayEndStatusCache::default(),
             legacy_clearing_cache: Arc::default(),
             transfer_merger: submit::TransferMerger::default(),
-            batching_rounds: submit::BatchRounds::default(),
             pause_detector: PauseDetector::default(),
         }
     }

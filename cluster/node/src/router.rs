@@ -3,7 +3,6 @@
 
 pub mod backoff;
 mod closed_payees;
-pub mod credit_aggregation;
 mod directory;
 mod directory_leader;
 mod directory_requests;
@@ -33,7 +32,7 @@ use fen_api::ErrorCause;
 use fen_base::clock::ProposalClock;
 use fen_base::entry_batch::PackedCommand;
 use fen_base::error::ServeError;
-use fen_base::peer_request::{self, PeerRequest, Priority};
+use fen_base::peer_request::{self, PeerRequest};
 use fen_base::traces;
 use fen_net::{Link, LinkPool, NetError, NodeId, StreamKind};
 use fen_raft::{GroupId, Replica, ReplicationGroup};
@@ -56,8 +55,6 @@ use tracing::Instrument as _;
 const DISK_FULL_FAILOVER_TIMEOUT: Duration = Duration::from_secs(6);
 /// Timeout for a request to a peer, after which another one is tried. For commands, see `leader_wait.rs`.
 pub(super) const PEER_TIMEOUT: Duration = Duration::from_secs(1);
-/// The same for a batch with bulk priority, which may wait for two paced rounds.
-const BULK_PEER_TIMEOUT: Duration = Duration::from_secs(4);
 /// The delay before a command is sent again after its leader found another shard unavailable. Each attempt may be logged.
 const OTHER_SHARD_RETRY_DELAY: Duration = Duration::from_millis(500);
 /// The interval at which a call waiting for a leader checks for a leadership change.
@@ -102,7 +99,6 @@ pub struct RouterState {
     recent_shard_outages: gather::RecentShardOutages,
     fail_fast_limiter: fail_fast::FailFastLimiter,
     relays: relay::RelayTable,
-    open_credit_rounds: credit_aggregation::OpenRounds,
     /// Orders the changes of the cluster directory while this node is its leader.
     directory_setting_order: Arc<SettingOrder>,
     /// Held while this node divides the limits of a loan product, so that its own shards do not compete.
@@ -154,7 +150,6 @@ impl ShardRouter {
             recent_shard_outages: gather::RecentShardOutages::default(),
             fail_fast_limiter: fail_fast::FailFastLimiter::new(timing),
             relays: relay::RelayTable::default(),
-            open_credit_rounds: credit_aggregation::OpenRounds::default(),
             directory_setting_order: Arc::default(),
             lending_quota_lock: Arc::default(),
             quota_correction_deadlines: Mutex::default(),
@@ -450,8 +445,8 @@ impl ShardRouter {
         }
         self.check_writable(&request).inspect_err(|error| self.fence_proposer_if_fenced(&proposer, error))?;
         // Boxed so that the future of a plain command stays small, and separately so that the future of a read does too.
-        if let PeerRequest::SubmitCrossShardBatch(batch, priority) = request {
-            return Box::pin(self.serve_cross_shard_batch(&proposer, batch, priority)).await;
+        if let PeerRequest::SubmitCrossShardBatch(batch) = request {
+            return Box::pin(self.serve_cross_shard_batch(&proposer, batch)).await;
         }
         Box::pin(self.serve_other_request(proposer, request)).await
     }
@@ -610,8 +605,6 @@ fn is_final_storage_failure(request: &PeerRequest, error: &ServeError) -> bool {
 fn peer_timeout(request: &PeerRequest) -> Duration {
     if matches!(request, PeerRequest::Read(read) | PeerRequest::StaleRead(read) if read.is_slow_query()) {
         SLOW_QUERY_TIMEOUT
-    } else if matches!(request, PeerRequest::SubmitCrossShardBatch(_, Priority::Bulk)) {
-        BULK_PEER_TIMEOUT
     } else {
         PEER_TIMEOUT
     }

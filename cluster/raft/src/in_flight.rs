@@ -33,7 +33,7 @@ struct SentRequest {
 struct StreamState {
     /// Oldest first, which is the order of the responses.
     unanswered: VecDeque<SentRequest>,
-    /// The end of the last request that was taken. It may have been held, delayed or omitted since.
+    /// The end of the last request that was taken. It may have been delayed or omitted since.
     taken_end: u64,
 }
 
@@ -154,16 +154,5 @@ mod tests {
             [6, 7, 8].map(|index| stream.record_acknowledged(Some(log_id(index)))),
             [true, false, true]
         );
-    }
-
-    #[test]
-    fn notice_can_join_held_entries() {
-        let stream = InFlightAppends::default();
-        take_and_send(&stream, 5, 6);
-        stream.record_taken(&request(6, 7));
-        assert!(is_ready(&stream, 7));
-        stream.record_taken(&request(7, 7));
-        stream.record_sent(&request(6, 7));
-        assert_eq!([6, 7].map(|index| stream.record_acknowledged(Some(log_id(index)))), [true, true]);
     }
 }

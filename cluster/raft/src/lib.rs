@@ -56,7 +56,6 @@ mod receive;
 mod replay;
 #[cfg(not(test))]
 mod replica;
-mod spare_follower;
 mod state_machine;
 mod status;
 mod tail;
@@ -83,7 +82,6 @@ pub use log_writer::LogWriter;
 pub use receive::{ForwardHandler, ForwardHandlerError, GroupRegistry, forward_to_leader};
 #[cfg(not(test))]
 pub use replica::Replica;
-pub use spare_follower::{BurstRole, BurstRoleFn};
 pub use state_machine::{
     CheckpointProgress, ResponseRecipient, SnapshotMetadata, StateMachine, StateSnapshot,
     StateSnapshotContent,

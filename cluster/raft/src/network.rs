@@ -10,7 +10,6 @@ use crate::executor::Executor;
 use crate::idle::HeartbeatActivity;
 use crate::inbox;
 use crate::learner_pacing::{LastHeartbeat, LearnerPacing};
-use crate::spare_follower::SpareFollower;
 use crate::state_machine::StateSnapshotContent;
 use crate::tail::SharedLogTail;
 use crate::types::{GroupId, LogPosition, Peer, RaftTypes, Vote};
@@ -77,7 +76,6 @@ pub(crate) struct PeerClientFactory {
     pub(crate) heartbeat_activity: HeartbeatActivity,
     pub(crate) can_defer_commit_notice: DeferCommitNotificationFn,
     pub(crate) metrics: MetricsSlot,
-    pub(crate) spare_follower: SpareFollower,
     pub(crate) learner_pacing: Option<LearnerPacing>,
 }
 
@@ -121,7 +119,6 @@ impl PeerClientFactory {
                 leader_term: self.log_tail.lock_state().vote_term(),
                 log_tail: self.log_tail.clone(),
                 metrics: self.metrics.clone(),
-                spare_follower: self.spare_follower.clone(),
                 learner_pacing: self.learner_pacing.clone(),
             },
         }
@@ -134,7 +131,6 @@ struct FollowerContext {
     leader_term: u64,
     log_tail: Arc<SharedLogTail>,
     metrics: MetricsSlot,
-    spare_follower: SpareFollower,
     learner_pacing: Option<LearnerPacing>,
 }
 
@@ -157,18 +153,6 @@ impl FollowerContext {
     fn pacing_if_learner(&self) -> Option<&LearnerPacing> {
         let pacing = self.learner_pacing.as_ref()?;
         self.voters().is_some_and(|voters| !voters.contains(&self.node)).then_some(pacing)
-    }
-
-    /// Returns whether the remote node is a voter, and a quorum without it has acknowledged the request's previous log entry.
-    fn is_spare_voter(&self, request: &AppendEntriesRequest<RaftTypes>) -> bool {
-        let (Some(voters), Some(previous)) = (self.voters(), request.prev_log_id) else { return false };
-        let state = self.log_tail.lock_state();
-        let is_other_current_follower = |voter: &&u64| {
-            **voter != self.node
-                && state.peer_log_progress.has_acknowledged(**voter, self.leader_term, previous.index)
-        };
-        voters.contains(&self.node)
-            && 1 + voters.iter().filter(is_other_current_follower).count() > voters.len() / 2
     }
 }
 

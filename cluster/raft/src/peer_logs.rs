@@ -45,12 +45,6 @@ impl PeerLogProgressMap {
         self.last_acked_by_follower.insert(peer, (term, position));
     }
 
-    /// Returns whether a follower has persisted the entry at this index while this node was leader in `term`.
-    pub(crate) fn has_acknowledged(&self, peer: u64, term: u64, index: u64) -> bool {
-        let last_acked = self.last_acked_by_follower.get(&peer);
-        last_acked.is_some_and(|(leader_term, position)| *leader_term == term && position.index >= index)
-    }
-
     /// Records that a leader has this committed entry on its own disk.
     pub(crate) fn record_leader_commit(&mut self, peer: u64, position: LogPosition) {
         let known = self.progress_by_peer.entry(peer).or_default();

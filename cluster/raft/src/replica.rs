@@ -21,7 +21,6 @@ use crate::log_compaction::purge_pinning_entries;
 use crate::mutations::{self, InjectableBug};
 use crate::network::{MetricsSlot, PeerClientFactory};
 use crate::replay::ReplayBacklog;
-use crate::spare_follower::SpareFollower;
 use crate::state_machine::{StateMachine, StateMachineHandle};
 use crate::status::{GroupError, GroupStatus, no_quorum_error};
 use crate::types::{
@@ -90,7 +89,6 @@ impl Replica {
             let replay = Arc::new(ReplayBacklog::with_limit(context.replay_bytes_max));
             let (executor, name) = (context.log_writer.executor(), format!("fen-machine-{}", group_id.0));
             let can_defer_commit_notice = machine.commit_deferral_predicate();
-            let spare_follower = SpareFollower::new(machine.burst_classifier());
             let (adapter, state_machine_handle) =
                 StateMachineAdapter::start(executor, &name, machine, replay.clone())
                     .map_err(group_stopped_error)?;
@@ -108,7 +106,6 @@ impl Replica {
                 heartbeat_activity: heartbeat_activity.clone(),
                 can_defer_commit_notice,
                 metrics: metrics.clone(),
-                spare_follower,
                 learner_pacing: log.learner_pacing.clone(),
             };
             let config = Arc::new(build_raft_config(context)?);

@@ -7,7 +7,6 @@ use crate::codec::BytesWriter;
 use crate::commit_notices::DeferCommitNotificationFn;
 use crate::executor::Executor;
 use crate::replay::ReplayBacklog;
-use crate::spare_follower::{BurstRole, BurstRoleFn};
 use crate::types::{
     EntryBatch, LogPosition, MachineResponse, Members, Membership, Peer, RaftTypes, SnapshotPart,
     StoredMembership,
@@ -128,11 +127,6 @@ pub trait StateMachine: Any + Send {
     /// a round trip to each of them. In the cluster directory, such entries must not change state that other replicas read.
     fn commit_deferral_predicate(&self) -> DeferCommitNotificationFn {
         |_| false
-    }
-    /// Returns the test for entries that one follower may receive together with the next ones, which saves it a log flush
-    /// for each. A burst opens only with an entry whose [commit notice is deferred](Self::commit_deferral_predicate).
-    fn burst_classifier(&self) -> BurstRoleFn {
-        |_| BurstRole::Ends
     }
     /// Returns whether the state is safe to read. It is after a disk error, but not after an apply was
     /// interrupted halfway.

@@ -9,8 +9,8 @@ use bytes::Bytes;
 use delaying::{DelayingTransport, Flow};
 use fen_net::{ClusterId, LinkPool, ListenerHandle, NodeId, PeerListener, SecurityMode};
 use fen_raft::{
-    BurstRole, CheckpointProgress, EntryBatch, Executor, ForwardHandler, ForwardHandlerError, GroupContext,
-    GroupError, GroupId, GroupRegistry, LogPosition, LogWriter, MachineResponse, Members, Peer, RaftTiming,
+    CheckpointProgress, EntryBatch, Executor, ForwardHandler, ForwardHandlerError, GroupContext, GroupError,
+    GroupId, GroupRegistry, LogPosition, LogWriter, MachineResponse, Members, Peer, RaftTiming,
     ReplicationGroup, ResponseRecipient, SnapshotInbox, SnapshotMetadata, StateMachine, StateSnapshot,
 };
 use fen_store::disk::MemoryDisk;
@@ -36,7 +36,6 @@ const TIMING: RaftTiming =
 const DEFERRABLE_BODY: &[u8] = b"deferrable";
 
 /// The body of deferrable entries that one follower may receive together with the next ones.
-const BURST_BODY: &[u8] = b"burst";
 
 /// Waits before a condition is checked again, without taking the CPU from the nodes.
 async fn sleep_before_next_poll() {
@@ -89,10 +88,7 @@ impl StateMachine for HashingStateMachine {
         Ok(MachineResponse(Bytes::copy_from_slice(&self.applied_batch_count.to_le_bytes())))
     }
     fn commit_deferral_predicate(&self) -> fen_raft::DeferCommitNotificationFn {
-        |entry_batch| entry_batch.body == DEFERRABLE_BODY || entry_batch.body == BURST_BODY
-    }
-    fn burst_classifier(&self) -> fen_raft::BurstRoleFn {
-        |entry_batch| if entry_batch.body == BURST_BODY { BurstRole::Opens } else { BurstRole::Ends }
+        |entry_batch| entry_batch.body == DEFERRABLE_BODY
     }
     fn checkpoint(&mut self, snapshot_meta: SnapshotMetadata) -> io::Result<CheckpointProgress> {
         let bytes: Vec<u8> = [self.applied_batch_count.to_le_bytes(), self.hash.to_le_bytes()].concat();
@@ -387,27 +383,6 @@ async fn followers_apply_deferrable_entries_under_continuous_load() {
         }
     }
     assert_converged(&nodes, count).await;
-}
-
-/// Each node is stopped in turn, just after a burst has opened, when one follower usually lacks its entry.
-#[tokio::test(flavor = "multi_thread")]
-async fn bursts_reach_all_replicas_and_survive_the_loss_of_any() {
-    let mut nodes = bootstrap(3).await;
-    let mut count = propose(&nodes, b"first").await;
-    for offset in 0..3 {
-        for body in [BURST_BODY, BURST_BODY, DEFERRABLE_BODY, BURST_BODY] {
-            count += 1;
-            assert_eq!(propose(&nodes, body).await, count);
-        }
-        let victim = (leader(&nodes).await + offset) % 3;
-        nodes[victim].stop().await;
-        for _entry_batch in 0..3 {
-            count += 1;
-            assert_eq!(propose(&nodes, BURST_BODY).await, count);
-        }
-        nodes[victim].start().await;
-        assert_converged(&nodes, count).await;
-    }
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -437,7 +437,7 @@ impl ShardLedger {
                     proposed_time_ns,
                     pair,
                     legs,
-                    steps::RoundHint::is_present(body),
+                    steps::allows_short_response(body),
                 )
             }
             CrossShardStep::AbandonLeg => {

@@ -52,8 +52,6 @@
 
 pub mod decisions;
 mod milestone;
-pub mod pacing;
-mod periodic;
 pub mod ranges;
 pub mod requesters;
 mod sorted_waits;

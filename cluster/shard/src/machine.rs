@@ -41,8 +41,8 @@ use fen_base::log_time::LogTime;
 use fen_base::peer_request::{CommandOutcome, append_outcome};
 use fen_ledger::shard::{CheckpointHeader, Repairer, Shard};
 use fen_raft::{
-    BurstRoleFn, CheckpointProgress, DeferCommitNotificationFn, EntryBatch, Executor, LogPosition,
-    MachineResponse, ResponseRecipient, SnapshotMetadata, StateMachine, StateSnapshot,
+    CheckpointProgress, DeferCommitNotificationFn, EntryBatch, Executor, LogPosition, MachineResponse,
+    ResponseRecipient, SnapshotMetadata, StateMachine, StateSnapshot,
 };
 use fen_store::checkpoint::Generation;
 use fen_store::disk_space::DiskSpace;
@@ -546,13 +546,6 @@ impl StateMachine for ShardMachine {
         |entry| {
             let commands = entry_batch::parse_stored_commands(entry.body.clone()).unwrap_or_default();
             steps::can_defer_commit_notice(commands.iter().map(|command| (command.kind, &command.body[..])))
-        }
-    }
-
-    fn burst_classifier(&self) -> BurstRoleFn {
-        |entry| {
-            let commands = entry_batch::parse_stored_commands(entry.body.clone()).unwrap_or_default();
-            steps::burst_role(commands.iter().map(|command| (command.kind, command.original_bytes())))
         }
     }
 

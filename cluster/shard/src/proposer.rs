@@ -9,16 +9,13 @@ mod backlog;
 mod batcher;
 mod check;
 pub mod cross_shard;
-mod expected_commands;
 pub mod followed;
 mod queue;
 mod snapshots;
-mod waiting_credits;
 
 use crate::audit_cache::AuditCache;
 use crate::caller::{CALLER_BYTES_MAX, Caller, LoggedIdentity};
 use crate::carried_reservation_cache::CarriedReservationCache;
-use crate::cross_shard_transfer::steps;
 use crate::cross_shard_transfer::tracker::CrossShardTracker;
 use crate::kind;
 use crate::machine::MachineHandles;
@@ -344,10 +341,6 @@ impl Proposer {
         } else {
             None
         };
-        if command.kind == kind::APPLY_LEG_ON_TARGET {
-            let (source, _) = steps::decode_source_and_target(&command.body);
-            self.cross_shard_tracker.pacing_selector().record_credits(source, Instant::now());
-        }
         let (response, receiver) = oneshot::channel();
         let waiter = ResponseWaiter {
             reply: response,

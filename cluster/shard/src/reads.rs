@@ -90,9 +90,7 @@ impl Proposer {
     async fn handle_request(&self, request: PeerRequest) -> Result<Bytes, ServeError> {
         match request {
             PeerRequest::SubmitCommand(command) => self.submit(command).await,
-            PeerRequest::SubmitCrossShardBatch(batch, priority) => {
-                submit_cross_shard(self, batch.events, priority, None).await
-            }
+            PeerRequest::SubmitCrossShardBatch(batch) => submit_cross_shard(self, batch.events, None).await,
             PeerRequest::ApplyPrimarySiteEntries(entries) => self.propose_primary_site_entries(entries).await,
             PeerRequest::ReadIndex => {
                 let index = self.group().read_index().await?;
@@ -379,7 +377,7 @@ impl ShardReader<'_> {
         })
     }
 
-    /// Like [`ShardReader::read_state`], but only if this shard serves the given accounts.
+    /// Like [`ShardReader::read_state`], but only if this shard serves the given accounts, and they agree with each other.
     async fn read_if_serving_accounts<T: Send + 'static>(
         &self,
         accounts: Vec<AccountId>,
@@ -387,7 +385,9 @@ impl ShardReader<'_> {
     ) -> Result<T, ServeError> {
         let result = self.read_state(move |machine| {
             let books = machine.books();
-            books.serves_queries(&accounts).then(|| read(books, &accounts))
+            let is_readable =
+                books.serves_queries(&accounts) && !books.has_transfer_in_flight_between(&accounts);
+            is_readable.then(|| read(books, &accounts))
         });
         result.await?.ok_or(ServeError::Busy)
     }

@@ -138,13 +138,13 @@ fn op_name(packed: &PackedCommand) -> &'static str {
     }
 }
 
-/// Returns the SHA-256 of a command's kind and bytes, without the slot check and the round hint, which differ between
+/// Returns the SHA-256 of a command's kind and bytes, without the slot check and the choice of response, which differ between
 /// attempts.
 pub fn packed_command_digest(packed: &PackedCommand) -> String {
     let (number, body) = unwrap_command(packed);
     let mut digest = Sha256::new().chain_update(number.to_le_bytes());
-    if number == kind::APPLY_LEG_ON_TARGET && steps::RoundHint::is_present(body) {
-        digest.update(steps::RoundHint::NONE.attach(Bytes::copy_from_slice(body)));
+    if number == kind::APPLY_LEG_ON_TARGET && steps::allows_short_response(body) {
+        digest.update(steps::with_short_response(Bytes::copy_from_slice(body), false));
     } else {
         digest.update(body);
     }
@@ -335,18 +335,17 @@ mod tests {
     use fen_book::{Transfer, TransferId};
 
     #[test]
-    fn failing_credit_is_recognised_with_any_round_hint() {
-        let digest = |id, hint: Option<(u16, u16)>| {
+    fn failing_credit_is_recognised_whatever_response_it_allows() {
+        let digest = |id, response_field: [u8; 4]| {
             let payment = Transfer { id: TransferId::new(id), ..Transfer::default() };
-            let mut body = steps::encode_step((1, 2), &[payment]);
-            if let Some((delay_ms_max, request_count)) = hint {
-                body = steps::RoundHint { delay_ms_max, request_count }.attach(body);
-            }
-            packed_command_digest(&PackedCommand { kind: kind::APPLY_LEG_ON_TARGET, body })
+            let mut body = steps::encode_step((1, 2), &[payment]).to_vec();
+            body[8..12].copy_from_slice(&response_field);
+            packed_command_digest(&PackedCommand { kind: kind::APPLY_LEG_ON_TARGET, body: body.into() })
         };
-        assert_eq!(digest(7, Some((4, 5))), digest(7, None));
-        assert_eq!(digest(7, Some((128, 23))), digest(7, None));
-        assert_eq!(digest(7, Some((0, 1))), digest(7, None));
-        assert_ne!(digest(7, Some((4, 5))), digest(8, Some((4, 5))));
+        // Release 0.4.0 logged other values in this field.
+        for field in [[0, 0, 1, 0], [4, 0, 5, 0], [128, 0, 23, 0]] {
+            assert_eq!(digest(7, field), digest(7, [0; 4]));
+            assert_ne!(digest(7, field), digest(8, field));
+        }
     }
 }

@@ -382,7 +382,7 @@ impl ShardStarter {
         }
         tokio::spawn(repair::run_shard_scrubber(self.router.clone(), proposer.clone(), self.started_at));
         tokio::spawn(run_page_scrubber(self.router.clone(), proposer.clone()));
-        CrossShardDriver::start(self.router.clone(), proposer, tracker, self.config.cross_shard);
+        CrossShardDriver::start(self.router.clone(), proposer, tracker);
         Ok(ShardStartOutcome::Started)
     }
 }

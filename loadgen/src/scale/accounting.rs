@@ -58,7 +58,7 @@ struct UsageTotalsAtRate {
 
 /// Returns the busiest node's cost for the plan's workload and, if that is cross-shard, for local transfers.
 ///
-/// A shard sends a round of cross-shard requests every second, however few transfers there are. The difference between
+/// Cross-shard requests grow with the load, so much of their cost does not depend on the rate. The difference between
 /// two rates would hide that cost, so both kinds of transfer are then compared with the idle cluster.
 pub(super) fn measure_node_costs(
     plan: &ScalePlan,

@@ -198,7 +198,7 @@ impl<'a> ClusterLoadGenerator<'a> {
         workload: ScaleWorkload,
         schedule: SendSchedule,
     ) -> LoadResult<ScheduledSendResult> {
-        let batch_size = schedule.transfers_per_round.unwrap_or(self.batch_size);
+        let batch_size = self.batch_size;
         self.send_scheduled_commands(schedule, &mut |load, shard, _| {
             ShardCommand::CreateTransfers(
                 (0..batch_size).map(|_| load.random_transfer(workload, shard)).collect(),

@@ -33,7 +33,6 @@ pub(super) struct ScaleCluster {
     pub(super) leader_clients: Vec<Client>,
     pub(super) processes: LocalCluster,
     node_count: u16,
-    uses_bulk_priority: bool,
     data_dir: RunDir,
 }
 
@@ -44,7 +43,6 @@ impl ScaleCluster {
         let shards = u32::from(node_count);
         let mut cluster =
             Self::start_nodes(program, node_count, shards, Some(&SHARED_CPU_TIMING), data_dir.as_deref())?;
-        cluster.uses_bulk_priority = plan.uses_bulk_priority;
         let groups = cluster.admin_client.block_on(cluster.processes.group_statuses_from_leaders())?;
         let leads_own_shard =
             |shard| groups.get(&shard).is_some_and(|group| group.leader == u64::from(shard));
@@ -74,14 +72,7 @@ impl ScaleCluster {
         let admin_client =
             ClusterTarget::connect(&|| Ok(Client::new(&processes.endpoints(), CLIENT_TIMEOUTS)?))?;
         teardown::lock_teardown_registry().processes.extend(processes.process_ids());
-        let cluster = Self {
-            admin_client,
-            leader_clients: Vec::new(),
-            processes,
-            node_count,
-            uses_bulk_priority: false,
-            data_dir,
-        };
+        let cluster = Self { admin_client, leader_clients: Vec::new(), processes, node_count, data_dir };
         cluster.admin_client.block_on(cluster.processes.bootstrap(shards))?;
         cluster.spread_leaders(shards)?;
         Ok(cluster)
@@ -101,8 +92,7 @@ impl ScaleCluster {
 
     /// Returns a new client, which tries the addresses in order.
     pub(super) fn connect(&self, addresses: &[String]) -> LoadResult<Client> {
-        let client = self.admin_client.block_on(async { Client::new(addresses, CLIENT_TIMEOUTS) })?;
-        Ok(if self.uses_bulk_priority { client.with_bulk_priority() } else { client })
+        Ok(self.admin_client.block_on(async { Client::new(addresses, CLIENT_TIMEOUTS) })?)
     }
 
     /// Returns the number of nodes. In the scale-out benchmark, it is also the number of shards.

@@ -1,7 +1,7 @@
 //! Sends commands to all shard leaders on a fixed schedule.
 //!
-//! Each shard receives one command per interval. The shards are staggered within it, unless the commands are
-//! [collected into rounds](SendSchedule::collected_into_rounds). Latency is measured from a command's scheduled time, which avoids coordinated omission.
+//! Each shard receives one command per interval. The shards are staggered within it. Latency
+//! is measured from a command's scheduled time, which avoids coordinated omission.
 
 use super::nodes::ScaleCluster;
 use crate::error::{LoadError, LoadResult};
@@ -9,8 +9,7 @@ use crate::timing::ResponseTimings;
 use fen_api::{Client, wire};
 use fen_book::loan::status::LoanStatus;
 use fen_ledger::{
-    Account, AccountId, CreateAccountStatus, CreateTransferStatus, EVENTS_MAX, LoanCommand, LoanNumber,
-    Transfer,
+    Account, AccountId, CreateAccountStatus, CreateTransferStatus, LoanCommand, LoanNumber, Transfer,
 };
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
@@ -34,10 +33,6 @@ pub(super) struct SendSchedule {
     pub(super) commands_per_shard: u32,
     /// The number of commands in flight per shard at which sending is abandoned.
     pub(super) backlog_max: u32,
-    /// The queueing time that does not count as falling behind, because commands wait by design to be batched.
-    queue_wait_max: Duration,
-    /// The number of transfers in each command, if the commands of all shards are sent together in rounds.
-    pub(super) transfers_per_round: Option<u32>,
 }
 
 impl SendSchedule {
@@ -53,20 +48,12 @@ impl SendSchedule {
             interval,
             commands_per_shard: intervals(duration),
             backlog_max: intervals(2 * latency_max).saturating_add(2),
-            queue_wait_max: Duration::ZERO,
-            transfers_per_round: None,
         }
     }
 
     /// Schedules one command per shard, all at once.
     pub(super) const fn one_command_per_shard() -> Self {
-        Self {
-            interval: Duration::ZERO,
-            commands_per_shard: 1,
-            backlog_max: u32::MAX,
-            queue_wait_max: Duration::ZERO,
-            transfers_per_round: None,
-        }
+        Self { interval: Duration::ZERO, commands_per_shard: 1, backlog_max: u32::MAX }
     }
 
     /// Returns the same schedule with another number of commands.
@@ -74,33 +61,9 @@ impl SendSchedule {
         Self { commands_per_shard, ..self }
     }
 
-    /// Returns the same schedule, but this much queueing time does not count as falling behind.
-    pub(super) const fn allowing_queue_wait(self, queue_wait_max: Duration) -> Self {
-        Self { queue_wait_max, ..self }
-    }
-
-    /// Returns a schedule with the same load, in which all shards receive their transfers at the same instants, as one command for
-    /// each `round`. This gives local transfers the batching that the nodes give to cross-shard ones. A zero `round` changes nothing.
-    pub(super) fn collected_into_rounds(self, round: Duration, batch_size: u32) -> Self {
-        let length = self.interval * self.commands_per_shard;
-        if round.is_zero() || length.is_zero() {
-            return self;
-        }
-        let transfers = u128::from(self.commands_per_shard) * u128::from(batch_size);
-        let rounds = length.as_nanos().div_ceil(round.as_nanos()).max(transfers.div_ceil(EVENTS_MAX as u128));
-        let commands_per_shard = u32::try_from(rounds).unwrap_or(u32::MAX).min(self.commands_per_shard);
-        Self {
-            interval: length / commands_per_shard,
-            commands_per_shard,
-            transfers_per_round: u32::try_from(transfers / u128::from(commands_per_shard)).ok(),
-            ..self
-        }
-    }
-
     /// Returns the time from the start of the schedule until a shard's command is sent.
     fn offset(self, number: u32, shard: u32, shard_count: u32) -> Duration {
-        let position = if self.transfers_per_round.is_some() { 0 } else { shard };
-        self.interval * number + self.interval * position / shard_count
+        self.interval * number + self.interval * shard / shard_count
     }
 }
 
@@ -111,8 +74,7 @@ pub(super) struct ScheduledSendResult {
     pub(super) commands_per_shard: u32,
     /// Whether sending stopped early because of the backlog.
     pub(super) was_abandoned: bool,
-    /// Whether the last response came more than a tenth of the schedule's length after its end, not counting
-    /// the time for which cross-shard transfers may wait for their round.
+    /// Whether the last response came more than a tenth of the schedule's length after its end.
     pub(super) fell_behind: bool,
     /// The number of operations on all shards.
     pub(super) operations: u64,
@@ -212,7 +174,7 @@ pub(super) fn send_commands_on_schedule(
         result.record_completion(response, latency);
     }
     let length = schedule.interval * result.commands_per_shard;
-    result.fell_behind = sender.start.elapsed() > length + length / 10 + schedule.queue_wait_max;
+    result.fell_behind = sender.start.elapsed() > length + length / 10;
     sender.sleep_until(length);
     Ok(result)
 }
@@ -256,23 +218,4 @@ pub(super) async fn execute_shard_command(
             count_and_missing(&client.lookup_loans(ids).await?, "loan_not_found")
         }
     })
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn rounds_keep_the_load_and_reach_all_shards_at_once() {
-        let collected = |rate, batch_size, round_ms| {
-            let schedule = SendSchedule::at_rate(rate, Duration::from_secs(6), Duration::from_secs(5))
-                .collected_into_rounds(Duration::from_millis(round_ms), batch_size);
-            let is_staggered = schedule.offset(1, 0, 3) != schedule.offset(1, 2, 3);
-            (schedule.commands_per_shard, schedule.transfers_per_round, is_staggered)
-        };
-        assert_eq!(collected(3.0, 1_000, 512), (12, Some(1_500), false));
-        assert_eq!(collected(1.0, 1_000, 512), (6, Some(1_000), false), "a command is never divided");
-        assert_eq!(collected(30.0, 1_000, 512), (22, Some(8_181), false), "a command has a maximum size");
-        assert_eq!(collected(3.0, 100, 0), (18, None, true));
-    }
 }

@@ -3,9 +3,6 @@
 use crate::error::{LoadError, LoadResult};
 use clap::ValueEnum;
 use fen_book::loan::command::LOAN_OPERATIONS_MAX;
-use fen_cluster::config::CrossShardConfig;
-use fen_cluster::peer_request::Priority;
-use fen_cluster::shard::cross_shard_transfer::pacing::long_round_interval;
 use fen_ledger::EVENTS_MAX;
 use std::path::PathBuf;
 use std::time::Duration;
@@ -88,8 +85,6 @@ pub struct ScalePlan {
     pub cpu_cap_mechanism: CpuQuotaMechanism,
     /// The highest p99 latency at which a trial under a CPU quota passes.
     pub p99_max: Duration,
-    /// Whether transfers are sent with bulk priority.
-    pub uses_bulk_priority: bool,
     /// The workload seed.
     pub seed: u64,
     /// A directory in which each cluster's data is retained. `None` uses temporary directories.
@@ -118,7 +113,6 @@ impl ScalePlan {
                 .clamp(1, DEFAULT_QUOTA_PERCENT_MAX),
             cpu_cap_mechanism: CpuQuotaMechanism::Auto,
             p99_max: Duration::from_secs(2),
-            uses_bulk_priority: false,
             seed: 42,
             data_dir: None,
         }
@@ -136,13 +130,6 @@ impl ScalePlan {
         } else {
             self.shard_commands_per_second
         }
-    }
-
-    /// Returns the longest time for which a cross-shard transfer waits for its round by design, with the nodes' default settings.
-    pub(super) fn round_wait_max(&self, shards: u16) -> Duration {
-        let priority = if self.uses_bulk_priority { Priority::Bulk } else { Priority::Normal };
-        let transfer_count = usize::try_from(self.batch_size).unwrap_or(usize::MAX);
-        long_round_interval(CrossShardConfig::default(), priority, transfer_count, shards.into())
     }
 
     /// Validates that every parameter is in range.

@@ -1,6 +1,6 @@
 //! The results of the scale-out benchmark, as they appear in its JSON.
 
-use super::plan::{ScaleMeasurementMethod, ScalePlan, ScaleWorkload};
+use super::plan::{ScaleMeasurementMethod, ScalePlan};
 use crate::machine::Machine;
 use fen_cluster::local::SHARED_CPU_TIMING;
 use serde::{Deserialize, Serialize};
@@ -37,9 +37,6 @@ pub struct ScaleReport {
     pub cpu_quota_percent: Option<u32>,
     /// The highest p99 latency at which a trial under a CPU quota passes. `None` if no quota was applied.
     pub p99_ms_max: Option<f64>,
-    /// The priority of the transfers: `bulk` or `normal`.
-    #[serde(default)]
-    pub priority: String,
     /// The workload's seed.
     pub seed: u64,
     /// The commit that the program was built from.
@@ -167,7 +164,7 @@ impl ScaleReport {
     pub(super) fn from_plan(plan: &ScalePlan) -> Self {
         let is_capped = plan.method != ScaleMeasurementMethod::UsagePerOperation;
         let timing = SHARED_CPU_TIMING;
-        let mut single_machine_caveats = vec![
+        let single_machine_caveats = vec![
             "All nodes and the load generator share the CPUs, their caches and the memory bus.".to_owned(),
             "All logs are on one disk, so the flushes of different nodes queue behind each other.".to_owned(),
             "Messages use the loopback interface: no network latency, no bandwidth limit and no TLS."
@@ -178,15 +175,6 @@ impl ScaleReport {
                 timing.heartbeat_ms, timing.election_ms_min, timing.election_ms_max
             ),
         ];
-        if plan.workload == ScaleWorkload::CrossShard {
-            let caveat = if plan.uses_bulk_priority {
-                "Transfers have bulk priority, so in a large cluster they wait up to a second for others."
-            } else {
-                "With four or more shards, batches of 256 or more transfers wait up to 0.7 s for others. \
-                 Smaller ones do not, and their CPU time grows with the number of shards."
-            };
-            single_machine_caveats.push(caveat.to_owned());
-        }
         Self {
             workload: plan.workload.name().to_owned(),
             single_machine_caveats,
@@ -195,7 +183,6 @@ impl ScaleReport {
             window_seconds: plan.duration.as_secs(),
             cpu_quota_percent: is_capped.then_some(plan.cpu_quota_percent),
             p99_ms_max: is_capped.then_some(plan.p99_max.as_secs_f64() * 1e3),
-            priority: if plan.uses_bulk_priority { "bulk" } else { "normal" }.to_owned(),
             seed: plan.seed,
             commit: crate::commit().to_owned(),
             build_profile: crate::build_profile().to_owned(),

@@ -49,7 +49,7 @@ impl Client {
         if submitted.was_retried {
             let look_up = |events: Vec<Account>| async move {
                 let ids: Vec<AccountId> = events.into_iter().map(|event| event.id).collect();
-                self.lookup_accounts(&ids).await
+                self.lookup_accounts_per_shard(&ids).await
             };
             Box::pin(retried_chains::correct_retried_chain_outcomes(accounts, &mut outcomes, look_up)).await;
         }
@@ -93,9 +93,7 @@ impl Client {
             packed,
         ))
         .await?;
-        if let Some(in_flight) = in_flight {
-            self.batcher().record_response(in_flight);
-        }
+        drop(in_flight);
         Ok(SubmissionResults { was_retried: submitted.was_retried || was_sent, ..submitted })
     }
 
@@ -135,13 +133,22 @@ impl Client {
         Ok(SubmissionResults { results, was_retried })
     }
 
-    /// Returns the current state of the accounts.
+    /// Returns the state of the accounts at one point in time.
     pub async fn lookup_accounts(&self, ids: &[AccountId]) -> Result<Vec<Option<Account>>, ClientError> {
         let message = wire::Ids::new(ids.iter().map(|id| id.get()));
         decode_found_accounts(&call!(self.call_with_retry, new_ledger_client.lookup_accounts(message)).await?)
     }
 
-    /// Like [`Self::lookup_accounts`], but finds one of the bank's own accounts only if every shard has its part. A
+    /// Like [`Self::lookup_accounts`], but reads each shard at a different instant. That is faster, but money in flight can
+    /// appear twice or not at all.
+    pub async fn lookup_accounts_per_shard(
+        &self,
+        ids: &[AccountId],
+    ) -> Result<Vec<Option<Account>>, ClientError> {
+        self.lookup_accounts_in_mode(ids, "per-shard").await
+    }
+
+    /// Like [`Self::lookup_accounts_per_shard`], but finds one of the bank's own accounts only if every shard has its part. A
     /// client that uses snapshot reads finds it if any shard does.
     pub async fn lookup_complete_accounts(
         &self,

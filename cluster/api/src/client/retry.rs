@@ -381,7 +381,6 @@ impl Client {
                 token: self.shared.token.clone(),
                 approval_reason: self.shared.approval_reason.clone(),
                 uses_snapshot_reads: self.shared.uses_snapshot_reads,
-                has_bulk_priority: self.shared.has_bulk_priority,
                 server_side_timeout: None,
             },
         )

@@ -5,10 +5,8 @@
 //! returned, and the payer receives a status saying that the id is used up. A payment that has been credited
 //! but cannot be recorded on the payer's shard stays open, without blocking other payments.
 
-use super::aggregation::{AggregatedRequests, AggregatorChoice};
-use super::leaders::KnownLeaders;
 use super::responses::TargetShardResponses;
-use super::streams::{CrossShardStreamKey, StepRequest};
+use super::streams::CrossShardStreamKey;
 use bytes::{Bytes, BytesMut};
 use fen_api::records;
 use fen_base::entry_batch::PackedCommand;
@@ -19,16 +17,17 @@ use fen_net::NodeId;
 use fen_node::directory::Directory;
 use fen_node::router::ShardRouter;
 use fen_node::router::backoff::RetryBackoff;
-use fen_node::router::credit_aggregation::{AddressedCredits, AggregationRequest};
 use fen_raft::GroupId;
 use fen_shard::cross_shard_transfer::decisions::decode_decisions;
 use fen_shard::cross_shard_transfer::ranges::{self, RANGES_ACCEPTED_RESPONSE};
-use fen_shard::cross_shard_transfer::steps::{self, LegDecision, LegEnd, RoundHint, TRANSFERS_PER_STEP_MAX};
+use fen_shard::cross_shard_transfer::steps::{self, LegDecision, LegEnd, TRANSFERS_PER_STEP_MAX};
 use fen_shard::cross_shard_transfer::table::{CrossShardStage, CrossShardTransfer};
 use fen_shard::kind;
 use fen_shard::proposer::Proposer;
 use futures_util::future::{join_all, join3};
+use std::collections::BTreeMap;
 use std::pin::pin;
+use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 use tokio::time::Instant;
 use zerocopy::{Immutable, IntoBytes};
@@ -43,16 +42,12 @@ const RANGES_TIMEOUT: Duration = Duration::from_secs(5);
 /// The shortest delay between attempts.
 const STEP_RETRY_DELAY_MIN: Duration = Duration::from_millis(10);
 
-/// The responses of a stream whose request went through an aggregator, or its transfers if they must be sent directly.
-pub(super) type AggregatedOutcome =
-    (CrossShardStreamKey, Result<TargetShardResponses, Vec<CrossShardTransfer>>);
-
 /// The shard that a command is for.
 #[derive(Clone, Copy)]
 enum StepDestination<'a> {
     SourceShard,
-    /// The shard of these transfers' payees, and the hint for a batch of their credits.
-    TargetShard(CrossShardStreamKey, &'a [CrossShardTransfer], Option<RoundHint>),
+    /// The shard of these transfers' payees.
+    TargetShard(CrossShardStreamKey, &'a [CrossShardTransfer]),
 }
 
 /// Submits the steps of one source shard.
@@ -60,13 +55,14 @@ pub(super) struct CrossShardStepSender {
     router: ShardRouter,
     proposer: Proposer,
     source_shard: u32,
-    known_leaders: KnownLeaders,
+    /// The leader that responded to each shard's last request, so that the next needs no redirect by a follower.
+    known_leaders: Mutex<BTreeMap<GroupId, NodeId>>,
 }
 
 impl CrossShardStepSender {
     pub(super) fn new(router: ShardRouter, proposer: Proposer) -> Self {
         let source_shard = proposer.group().id().0;
-        Self { router, proposer, source_shard, known_leaders: KnownLeaders::default() }
+        Self { router, proposer, source_shard, known_leaders: Mutex::default() }
     }
 
     /// Runs the next step of these transfers on their target shard. Returns `Busy` if a payee has moved.
@@ -74,10 +70,9 @@ impl CrossShardStepSender {
         &self,
         key: CrossShardStreamKey,
         transfers: Vec<CrossShardTransfer>,
-        hint: Option<RoundHint>,
     ) -> Result<TargetShardResponses, ServeError> {
         // Pinned here, so that the step's large future is not moved into each enclosing one.
-        let step = pin!(self.run_target_step(key, transfers, hint));
+        let step = pin!(self.run_target_step(key, transfers));
         self.router.run_step_with_probes(key.payee_shard, step).await
     }
 
@@ -85,10 +80,8 @@ impl CrossShardStepSender {
         &self,
         key: CrossShardStreamKey,
         transfers: Vec<CrossShardTransfer>,
-        hint: Option<RoundHint>,
     ) -> Result<TargetShardResponses, ServeError> {
-        let target =
-            StepDestination::TargetShard(key, &transfers, hint.filter(|_| key.awaits_target_decision));
+        let target = StepDestination::TargetShard(key, &transfers);
         if !key.awaits_target_decision {
             let ids = Box::pin(self.resolve_legs(target, &transfers)).await?;
             return Ok(TargetShardResponses::from_ended_legs(ids));
@@ -102,59 +95,6 @@ impl CrossShardStepSender {
         let decisions =
             Box::pin(self.abort_failing_payments(target, &transfers, (response, failing))).await?;
         Ok(TargetShardResponses::from_decisions(&transfers, decisions))
-    }
-
-    /// Divides requests with credits into those for each aggregator and those that are sent directly.
-    pub(super) fn assign_aggregators(
-        &self,
-        requests: Vec<StepRequest>,
-        set_shards_max: usize,
-    ) -> (Vec<AggregatedRequests>, Vec<StepRequest>) {
-        let (directory, now) = (self.router.directory(), Instant::now());
-        let responsive_leader = |shard: GroupId| {
-            if shard.0 == self.source_shard {
-                return Some(self.router.node());
-            }
-            let has_missed_probe = |leader: &NodeId| self.router.clocks().has_missed_probe(leader.0);
-            // Only a direct request isolates a payment that fails an assertion.
-            self.known_leaders
-                .responsive_leader(shard, now)
-                .filter(|leader| !has_missed_probe(leader) && !directory.has_skipped_commands(shard))
-        };
-        let wall_clock_ns = self.proposer.now();
-        AggregatorChoice {
-            directory: &directory,
-            set_shards_max,
-            wall_clock_ns,
-            responsive_leader: &responsive_leader,
-        }
-        .assign(requests)
-    }
-
-    /// Makes one attempt to send credits through an aggregator. Returns the responses of each stream, or its transfers if none arrived.
-    pub(super) async fn send_aggregated(
-        &self,
-        AggregatedRequests { aggregator, requests }: AggregatedRequests,
-        hint: RoundHint,
-    ) -> Vec<AggregatedOutcome> {
-        let mut credits = Vec::with_capacity(requests.len());
-        for (destination, (key, transfers)) in &requests {
-            let requested = transfers.iter().map(requested_transfer);
-            let step = steps::encode_step_from_iter(key.source_and_target_shards, requested);
-            // The credits wait on the aggregator instead of the target.
-            credits.push(AddressedCredits::new(*destination, RoundHint::NO_WAIT.attach(step)));
-        }
-        let result = self.router.send_credits_through(aggregator, AggregationRequest { hint, credits }).await;
-        let decisions = result.unwrap_or_else(|error| {
-            tracing::debug!(node = aggregator.0.0, %error, "aggregator failed; sending its credits directly");
-            self.known_leaders.remove_node(aggregator.0);
-            vec![None; requests.len()]
-        });
-        let mut outcomes = Vec::with_capacity(requests.len());
-        for ((_, (key, transfers)), response) in requests.into_iter().zip(decisions) {
-            outcomes.push((key, TargetShardResponses::decode(transfers, &response.unwrap_or_default())));
-        }
-        outcomes
     }
 
     /// Records responses in the source shard's log. The commands are submitted together, so that they share a
@@ -225,7 +165,7 @@ impl CrossShardStepSender {
 
     /// Returns whether a transfer now belongs to another stream.
     fn has_any_transfer_changed_stream(&self, destination: StepDestination<'_>) -> bool {
-        let StepDestination::TargetShard(key, transfers, _) = destination else { return false };
+        let StepDestination::TargetShard(key, transfers) = destination else { return false };
         let directory = self.router.directory();
         transfers
             .iter()
@@ -234,14 +174,17 @@ impl CrossShardStepSender {
 
     /// Sends a request to a shard's leader, directly if it is known.
     async fn try_send_to_leader(&self, group: GroupId, request: &PeerRequest) -> Result<Bytes, ServeError> {
-        let now = Instant::now();
-        // A local replica has more recent knowledge, which the router uses.
+        // A leader that fails to respond is forgotten. A local replica has more recent knowledge, which the router uses.
         let leader =
-            self.known_leaders.start_request(group, now).filter(|_| self.router.proposer(group).is_none());
-        let deadline = now + STEP_ATTEMPT_TIMEOUT;
+            self.lock_known_leaders().remove(&group).filter(|_| self.router.proposer(group).is_none());
+        let deadline = Instant::now() + STEP_ATTEMPT_TIMEOUT;
         let response = self.router.request_with_leader_hint(leader, group, request, deadline).await?;
-        self.known_leaders.record_leader(group, response.leader);
+        self.lock_known_leaders().insert(group, response.leader);
         Ok(response.bytes)
+    }
+
+    fn lock_known_leaders(&self) -> MutexGuard<'_, BTreeMap<GroupId, NodeId>> {
+        self.known_leaders.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Waits until a command is known to fail, its payees have moved, or this node is no longer the leader.
@@ -397,8 +340,8 @@ async fn submit_isolating_failures<
         && steps.clone().any(|step| directory.is_known_to_fail(group, &single(step)));
     if !is_known_to_fail {
         let mut batch = encode_step_command(destination, command_kind, steps.clone());
-        if let StepDestination::TargetShard(.., Some(hint)) = destination {
-            batch.body = hint.attach(batch.body);
+        if command_kind == kind::APPLY_LEG_ON_TARGET {
+            batch.body = steps::with_short_response(batch.body, true);
         }
         if let Some(response) = submit(batch).await? {
             return Ok((response, Vec::new()));
@@ -441,19 +384,17 @@ mod tests {
     use super::*;
     use std::cell::RefCell;
 
-    const HINT: RoundHint = RoundHint { delay_ms_max: 4, request_count: 5 };
-
-    /// Sends payments with [`HINT`] to a shard that fails on every command. Returns the hint of each command that was sent,
-    /// and the indexes of the failing payments.
-    async fn send_failing_payments(payments: &[Transfer]) -> (Vec<Option<RoundHint>>, Vec<usize>) {
+    /// Sends payments to a shard that fails on every command. Returns whether each command that was sent allows a
+    /// short response, and the indexes of the failing payments.
+    async fn send_failing_payments(payments: &[Transfer]) -> (Vec<bool>, Vec<usize>) {
         let directory = Directory::default();
         let open: Vec<_> =
             payments.iter().map(|payment| CrossShardTransfer::new_reserved(*payment, 2)).collect();
         let key = CrossShardStreamKey::for_transfer(&open[0], 1, &directory);
-        let target = (key.payee_shard, StepDestination::TargetShard(key, &open, Some(HINT)));
-        let sent_hints = RefCell::new(Vec::new());
+        let target = (key.payee_shard, StepDestination::TargetShard(key, &open));
+        let sent = RefCell::new(Vec::new());
         let submit = |command: PackedCommand| {
-            sent_hints.borrow_mut().push(RoundHint::read(&command.body));
+            sent.borrow_mut().push(steps::allows_short_response(&command.body));
             std::future::ready(Ok(None))
         };
         let (responses, failing) =
@@ -461,20 +402,20 @@ mod tests {
                 .await
                 .unwrap();
         assert!(responses.is_empty());
-        (sent_hints.into_inner(), failing)
+        (sent.into_inner(), failing)
     }
 
     #[tokio::test]
     async fn lone_failing_payment_is_sent_once() {
-        let (sent_hints, failing) = send_failing_payments(&[Transfer::default()]).await;
-        assert_eq!(sent_hints, [Some(HINT)]);
+        let (sent, failing) = send_failing_payments(&[Transfer::default()]).await;
+        assert_eq!(sent, [true]);
         assert_eq!(failing, [0]);
     }
 
     #[tokio::test]
-    async fn payments_of_a_failing_batch_are_sent_individually_without_a_hint() {
-        let (sent_hints, failing) = send_failing_payments(&[Transfer::default(); 2]).await;
-        assert_eq!(sent_hints, [Some(HINT), None, None]);
+    async fn payments_of_a_failing_batch_are_sent_individually_for_their_own_decisions() {
+        let (sent, failing) = send_failing_payments(&[Transfer::default(); 2]).await;
+        assert_eq!(sent, [true, false, false]);
         assert_eq!(failing, [0, 1]);
     }
 }

@@ -19,7 +19,7 @@ use crate::transfer_search::read_records;
 use bytes::Bytes;
 use fen_api::{records, wire};
 use fen_base::error::ServeError;
-use fen_base::peer_request::{CrossShardBatch, PeerRequest, Priority};
+use fen_base::peer_request::{CrossShardBatch, PeerRequest};
 use fen_book::clearing::{Step, step_id, target_of_clearing_account};
 use fen_book::{EVENTS_MAX, Transfer, TransferFlags};
 use fen_node::router::ShardRouter;
@@ -35,7 +35,7 @@ use tokio::time::Instant;
 
 /// The longest time before the deadline at which the shards are probed.
 const PROBE_LEAD_TIME_MAX: Duration = Duration::from_secs(1);
-/// How long a batch waits before it looks for an outage of its payees' shard. Bulk transfers normally take less.
+/// How long a batch waits before it looks for an outage of its payees' shard.
 const OUTAGE_SEARCH_DELAY: Duration = Duration::from_secs(2);
 
 /// Submits a batch to its payers' shard, and waits until all its transfers are decided. A batch that fails fast during a
@@ -44,13 +44,12 @@ pub(super) async fn submit_to_source(
     router: &ShardRouter,
     source: GroupId,
     batch: Bytes,
-    priority: Priority,
     deadline: Instant,
 ) -> Result<Bytes, ServeError> {
     let result = tokio::select! {
         biased;
         rejection = wait_for_rejection(router, &batch), if Caller::current_fails_fast() => Err(rejection),
-        result = submit_and_name_unavailable_shard(router, source, batch.clone(), priority, deadline) => result,
+        result = submit_and_name_unavailable_shard(router, source, batch.clone(), deadline) => result,
     };
     if matches!(result, Err(ServeError::Busy)) {
         // Boxed so that the future of an ordinary batch stays small.
@@ -93,12 +92,11 @@ async fn submit_and_name_unavailable_shard(
     router: &ShardRouter,
     source: GroupId,
     batch: Bytes,
-    priority: Priority,
     deadline: Instant,
 ) -> Result<Bytes, ServeError> {
     let events = wrap_batch(batch.clone(), Caller::current_assumed_slot_count(source));
     let fails_fast = Caller::current_fails_fast() && can_fail_fast_on_leader(&batch);
-    let request = PeerRequest::SubmitCrossShardBatch(CrossShardBatch { events, fails_fast }, priority);
+    let request = PeerRequest::SubmitCrossShardBatch(CrossShardBatch { events, fails_fast });
     let mut response = router.request_from_leader(source, &request, deadline);
     let lead_time = (deadline.saturating_duration_since(Instant::now()) / 2).min(PROBE_LEAD_TIME_MAX);
     let probes = async {

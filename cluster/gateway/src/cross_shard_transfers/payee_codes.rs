@@ -14,7 +14,7 @@ use bytes::Bytes;
 use fen_api::records::{self, PackedResult};
 use fen_api::wire;
 use fen_base::error::{ServeError, malformed_response};
-use fen_base::peer_request::{self, PeerRequest, Priority, ShardQuery};
+use fen_base::peer_request::{self, PeerRequest, ShardQuery};
 use fen_book::home::{Home, home};
 use fen_book::{AccountId, Code, CreateTransferStatus as Status, Transfer, TransferFlags, TransferId};
 use fen_node::router::ShardRouter;
@@ -34,7 +34,6 @@ pub(super) async fn submit_deferred_events(
     router: &ShardRouter,
     source: GroupId,
     (events, results): (&mut [Transfer], &mut [(PackedResult, EventDisposition)]),
-    priority: Priority,
     deadline: Instant,
 ) -> Result<(), ServeError> {
     // A further round is needed only if a rule changes in between.
@@ -60,7 +59,7 @@ pub(super) async fn submit_deferred_events(
             let reservations = fetch_reservations(router, source, events, deadline).await?;
             let independent = independent_events(events, &deferred, &needing_code, &reservations);
             let selected = (&*events, &mut *results, &independent[..]);
-            submit_selected(router, source, selected, priority, deadline).await?;
+            submit_selected(router, source, selected, deadline).await?;
             deferred.retain(|index| independent.binary_search(index).is_err());
             fetch_account_codes(router, &payees, deadline).await?
         };
@@ -68,7 +67,7 @@ pub(super) async fn submit_deferred_events(
             events[index] = steps::with_payee_code(&events[index], code);
         }
         let selected = (&*events, &mut *results, &deferred[..]);
-        submit_selected(router, source, selected, priority, deadline).await?;
+        submit_selected(router, source, selected, deadline).await?;
     }
 }
 
@@ -77,7 +76,6 @@ async fn submit_selected(
     router: &ShardRouter,
     source: GroupId,
     (events, results, indexes): (&[Transfer], &mut [(PackedResult, EventDisposition)], &[usize]),
-    priority: Priority,
     deadline: Instant,
 ) -> Result<(), ServeError> {
     if indexes.is_empty() {
@@ -85,7 +83,7 @@ async fn submit_selected(
     }
     let selected: Vec<Transfer> = indexes.iter().map(|index| events[*index]).collect();
     let batch = Bytes::copy_from_slice(selected.as_bytes());
-    let response = submit_to_source(router, source, batch, priority, deadline).await?;
+    let response = submit_to_source(router, source, batch, deadline).await?;
     let received = steps::decode_step_results(&response).filter(|received| received.len() == indexes.len());
     for (index, result) in indexes.iter().zip(received.ok_or_else(malformed_response)?) {
         results[*index] = result;

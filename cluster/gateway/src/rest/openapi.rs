@@ -163,14 +163,12 @@ fn header_parameters() -> Value {
         "FailFast": {"name": "Fen-Fail-Fast", "in": "header", "schema": {"type": "string", "enum": ["true"]},
             "description": "`true`: fail at once with `shard_unavailable` if the request's shard is down and many \
                 requests already wait for it. Wait at least 250 ms before a retry"},
-        "Read": {"name": "Fen-Read", "in": "header", "schema": {"type": "string", "enum": ["member", "snapshot"]},
+        "Read": {"name": "Fen-Read", "in": "header", "schema": {"type": "string", "enum": ["member", "per-shard", "snapshot"]},
             "description": "`member`: any replica of the shard may serve the read from its own, possibly \
                  stale, state; the response carries Fen-Age-Ms. By default the leader serves the \
-                 read, which reflects every earlier acknowledged write. `snapshot`: `lookup_accounts` \
-                 shows all accounts at one point in time, across shards"},
-        "Priority": {"name": "Fen-Priority", "in": "header", "schema": {"type": "string", "enum": ["bulk"]},
-            "description": "`bulk`: cross-shard transfers may wait about a second for others, which saves CPU \
-                time in a cluster with many shards"},
+                 read, which reflects every earlier acknowledged write. Accounts and totals show one point in \
+                 time across shards. `per-shard`: each shard may show a different instant, which is faster. \
+                 `snapshot`: fail where no such point can be read, as on a standby site"},
         "RequestId": {"name": "Fen-Request-Id", "in": "header", "schema": {"type": "string"},
             "description": "`new`: the request is not executed, and the response is 428 with an id in this header. \
                 Every attempt with that id, for one hour, applies the change at most once"},
@@ -227,7 +225,6 @@ fn describe_base_operation(method: &str, path: &str, usage: GeneratedClientUsage
         ("Reason", is_write),
         ("RequestId", is_write && uses_request_id(path, usage)),
         ("FeedErrors", path == "/v1/feed"),
-        ("Priority", is_post && ["/v1/transfers", "/v1/commands"].contains(&path)),
     ]
     .into_iter();
     let headers = headers.filter(|(_, applies)| *applies);

@@ -89,11 +89,9 @@ impl TransferMerger {
             }
         }
         let response =
-            router.request_from_leader(group, &PeerRequest::SubmitCommand(command), deadline).await?;
-        if let Some((guard, queue)) = in_flight {
-            queue.batcher().record_response(guard);
-        }
-        Ok(response)
+            router.request_from_leader(group, &PeerRequest::SubmitCommand(command), deadline).await;
+        drop(in_flight);
+        response
     }
 
     /// Returns the number of requests for a shard that are queued or in a merged command.

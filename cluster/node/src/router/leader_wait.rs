@@ -8,10 +8,9 @@
 use super::{LEADER_POLL_INTERVAL, PEER_TIMEOUT, SLOW_QUERY_TIMEOUT, ShardRouter, peer_timeout};
 use bytes::Bytes;
 use fen_base::error::ServeError;
-use fen_base::peer_request::{PeerRequest, Priority};
+use fen_base::peer_request::PeerRequest;
 use fen_net::NodeId;
 use fen_raft::GroupId;
-use fen_shard::cross_shard_transfer::pacing::Pacing;
 use fen_shard::proposer::Proposer;
 use futures_util::StreamExt as _;
 use futures_util::stream::FuturesUnordered;
@@ -43,9 +42,6 @@ impl ShardRouter {
                 sleep(self.timing().leader_check_delay(peer_timeout(request))).await;
                 return Box::pin(self.wait_until_replicas_lose_leader(target, group)).await;
             };
-            if matches!(request, PeerRequest::SubmitCrossShardBatch(_, Priority::Bulk)) {
-                sleep(Pacing::Bulk.expected_latency()).await;
-            }
             self.wait_until_local_replica_loses_leader(target, &proposer, term, is_command).await
         };
         tokio::select! {

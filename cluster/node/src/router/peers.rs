@@ -4,7 +4,6 @@
 pub(super) mod late_commands;
 
 use super::ShardRouter;
-use super::credit_aggregation::CreditMessage;
 use super::read_authorisation::{AuthorisedRead, can_return_customer_data};
 use super::relay::RelayedRequest;
 use bytes::Bytes;
@@ -217,13 +216,6 @@ impl ForwardHandler for ShardRouter {
             }
             let (log_time, request) = peer_request::split_log_time(request);
             router.peer_clock_monitor.log_time().observe(log_time.unwrap_or_default());
-            if CreditMessage::has_tag(&request) {
-                let response = Box::pin(router.serve_credit_message(group, request, log_time)).await;
-                return Ok(peer_request::encode_response(
-                    Some(router.peer_clock_monitor.log_time().latest()),
-                    &response,
-                ));
-            }
             let response = match PeerRequest::decode(request) {
                 Err(error) => Err(ServeError::invalid_input(error)),
                 Ok(PeerRequest::RemittanceTexts(peer_request)) => {

@@ -7,7 +7,7 @@ use bytes::Bytes;
 use fen_api::ErrorCause;
 use fen_base::entry_batch::PackedCommand;
 use fen_base::error::ServeError;
-use fen_base::peer_request::{CrossShardBatch, PeerRequest, Priority};
+use fen_base::peer_request::{CrossShardBatch, PeerRequest};
 use fen_net::NodeId;
 use fen_raft::GroupId;
 use fen_shard::kind::PULSE;
@@ -50,7 +50,7 @@ impl ShardRouter {
 
     /// Returns whether a shard's leader and every other reachable replica reject an empty write.
     async fn all_replicas_reject_writes(&self, group: GroupId, holders: &[u64], deadline: Instant) -> bool {
-        let probe = PeerRequest::SubmitCrossShardBatch(CrossShardBatch::default(), Priority::Normal);
+        let probe = PeerRequest::SubmitCrossShardBatch(CrossShardBatch::default());
         let probes = holders.iter().map(|node| self.send_to_node(NodeId(*node), group, &probe));
         let Ok(responses) = tokio::time::timeout_at(deadline, join_all(probes)).await else { return false };
         let mut fenced = Vec::new();

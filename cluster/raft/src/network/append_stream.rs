@@ -1,5 +1,5 @@
-//! One follower's append stream. It omits or delays commit notices ([`crate::commit_notices`]), combines the entries of a burst
-//! ([`crate::spare_follower`]) and pauses for the cluster directory's learners ([`crate::learner_pacing`]).
+//! One follower's append stream. It omits or delays commit notices ([`crate::commit_notices`]) and pauses
+//! for the cluster directory's learners ([`crate::learner_pacing`]).
 //!
 //! **Invariants.** Requests are taken and sent only while the Raft library polls for a response, never by another task. No request can
 //! therefore be taken between the check of a response ([`crate::in_flight`]) and the library's use of it.
@@ -11,7 +11,6 @@ use super::{
 use crate::codec;
 use crate::commit_notices::{CommitNotificationState, commit_notification_delay};
 use crate::in_flight::InFlightAppends;
-use crate::spare_follower::HeldEntries;
 use crate::types::{LogPosition, RaftEntry, RaftTypes};
 use fen_net::{CallSender, LinkCall, NetError};
 use futures_util::{FutureExt, Stream, StreamExt, stream};
@@ -69,15 +68,13 @@ impl RequestSender<'_> {
         let mut last_entry_bytes = 0;
         // A notice that waits for an entry to carry its commit index, and its deadline.
         let mut delayed: Option<(AppendRequest, Instant)> = None;
-        // While entries are held, no notice is delayed.
-        let mut held = HeldEntries::new(follower.spare_follower.clone());
         loop {
-            let next = match delayed.as_ref().map(|(_, deadline)| *deadline).or(held.deadline()) {
+            let next = match delayed.as_ref().map(|(_, deadline)| *deadline) {
                 Some(deadline) => timeout_at(deadline, self.take(&mut input)).await.ok().flatten(),
                 None => self.take(&mut input).await,
             };
             let Some(mut request) = next else {
-                let Some(due) = held.expire().or_else(|| Some(delayed.take()?.0)) else { return };
+                let Some((due, _)) = delayed.take() else { return };
                 if self.send(due).await {
                     continue;
                 }
@@ -105,18 +102,13 @@ impl RequestSender<'_> {
                 continue;
             }
             let deadline = delayed.take().map(|(_, deadline)| deadline);
-            if !has_entries && notices.has_sent_entries() && held.deadline().is_none() {
+            if !has_entries && notices.has_sent_entries() {
                 let delay = commit_notification_delay(*group, last_entry_bytes);
                 delayed = Some((request, deadline.unwrap_or_else(|| Instant::now() + delay)));
                 continue;
             }
-            let is_urgent = announces_commit || deadline.is_some();
-            for due in held.push(request, is_urgent, |request| follower.is_spare_voter(request)) {
-                if let Some(due) = due
-                    && !self.send(due).await
-                {
-                    return;
-                }
+            if !self.send(request).await {
+                return;
             }
             if notices.allows_pause(committed)
                 && let Some(pacing) = follower.pacing_if_learner()

@@ -1,6 +1,6 @@
 //! The target's response to an `in` step.
 //!
-//! It has a [`LegDecision`] for each transfer. If the step has a [round hint](super::steps::RoundHint) and all its payments were
+//! It has a [`LegDecision`] for each transfer. If the step [allows it](steps::allows_short_response) and all its payments were
 //! credited in full, the response is an `AllAccepted` instead, which stands for the same decisions.
 
 use super::steps::{self, LegDecision};

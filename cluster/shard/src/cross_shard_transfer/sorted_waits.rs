@@ -5,7 +5,6 @@
 //! **Invariant.** The id ranges of the batches do not overlap, so an id belongs to at most one. The tracker's hash table has all other listeners.
 
 use super::milestone::TransferMilestone;
-use super::pacing::Pacing;
 use fen_book::TransferId;
 
 /// A smaller batch gains too little.
@@ -18,12 +17,10 @@ const BATCHES_MAX: usize = 256;
 pub(super) struct SortedWait {
     pub(super) listener_id: u64,
     pub(super) index_in_listener: usize,
-    pub(super) pacing: Pacing,
 }
 
 struct SortedBatch {
     listener_id: u64,
-    pacing: Pacing,
     /// In ascending order, and never empty.
     ids: Vec<TransferId>,
 }
@@ -42,7 +39,6 @@ impl SortedWaits {
     pub(super) fn try_insert(
         &mut self,
         listener_id: u64,
-        pacing: Pacing,
         milestones: &[(TransferId, TransferMilestone)],
     ) -> bool {
         let [(first, _), .., (last, _)] = milestones else { return false };
@@ -54,7 +50,7 @@ impl SortedWaits {
             && milestones.iter().all(|(_, milestone)| *milestone == TransferMilestone::TargetShardDecided);
         if qualifies {
             let ids = milestones.iter().map(|(id, _)| *id).collect();
-            self.batches.insert(position, SortedBatch { listener_id, pacing, ids });
+            self.batches.insert(position, SortedBatch { listener_id, ids });
         }
         qualifies
     }
@@ -76,8 +72,7 @@ impl SortedWaits {
                 self.batches.get(position).filter(|batch| batch.ids[0] <= id)?.ids.binary_search(&id).ok()?;
         }
         self.cursor = (position, index + 1);
-        let SortedBatch { listener_id, pacing, .. } = self.batches[position];
-        Some(SortedWait { listener_id, index_in_listener: index, pacing })
+        Some(SortedWait { listener_id: self.batches[position].listener_id, index_in_listener: index })
     }
 
     /// Returns the position of the first batch whose last id is at least `id`.

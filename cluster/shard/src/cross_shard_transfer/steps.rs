@@ -6,7 +6,7 @@
 //!          the payee's account. One that the ledger initiated has [`LEDGER_INITIATED_FLAG`] in every step.
 //!          The reversal of a posted reservation identifies that reservation: see [`with_reversed_reservation`]
 //!          response: a 16-byte result for each, with a [`EventDisposition`] in byte 10
-//! in       16 bytes: source and target shard u32, a [`RoundHint`] or zeros; then the transfers as the source reserved them,
+//! in       16 bytes: source and target shard u32, 8 bytes for [`with_short_response`]; then the transfers as the source reserved them,
 //!          marked [`TransferFlags::TO_OTHER_SHARD`] if they have one record on each side. The pair identifies
 //!          the clearing account and may differ from the sender and receiver: see `books/split_command.rs`
 //!          response: a [`LegDecision`] for each, or the short form in `decisions.rs`
@@ -14,19 +14,18 @@
 //! accept   the `decide` step for [ranges](super::ranges) of payments that were accepted in full; response: one zero
 //! end      16 bytes as for `in`; then a [`LegEnd`] for each; response: a result for each
 //! ended    16-byte ids; no response
-//! abandon  as `in`, without a hint; a transfer that has not arrived yet never will. Response: a [`LegDecision`] for each
+//! abandon  as `in`, without the short response; a transfer that has not arrived yet never will. Response: a [`LegDecision`] for each
 //! ```
 
 use crate::error::CommandRecordsError;
 use crate::kind;
 use bytes::{BufMut, Bytes, BytesMut};
 use fen_api::records::{self, PackedResult, RESULT_BYTES};
-use fen_base::peer_request::BATCH_JOB_OPERATIONS_MIN;
 use fen_book::clearing::{SHARD_NUMBER_MAX, is_clearing, source_of_clearing_account};
 use fen_book::receivables::SALE_CODE;
 use fen_book::reversal::reversed_payment_id;
 use fen_book::{Amount, Code, CreateTransferStatus, Timestamp, Transfer, TransferFlags, TransferId};
-use fen_raft::BurstRole;
+use std::ops::Range;
 use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout};
 
 /// Marks a cross-shard transfer on its way to the source's log. Clients may not set this flag, and no book
@@ -166,27 +165,6 @@ pub(crate) fn can_defer_commit_notice<'a>(commands: impl Iterator<Item = (u16, &
         })
 }
 
-/// Returns an entry's role in the round of a batch job, given the kinds and sizes of its commands. In such a round a shard logs
-/// `out`, `in` and `accept` in quick succession. The `out` and `in` steps of small requests end a burst, so that the faster follower commits them.
-pub(crate) fn burst_role(commands: impl Iterator<Item = (u16, usize)>) -> BurstRole {
-    let (mut has_batch, mut has_decisions, mut credit_count) = (false, false, 0);
-    for (number, body_bytes) in commands {
-        let record_count = body_bytes / size_of::<Transfer>();
-        match number {
-            kind::RESERVE_ON_SOURCE if record_count >= BATCH_JOB_OPERATIONS_MIN => has_batch = true,
-            kind::APPLY_LEG_ON_TARGET => credit_count += record_count,
-            kind::ACCEPT_RANGES_ON_SOURCE => has_decisions = true,
-            kind::SET_CALLER => {}
-            _other => return BurstRole::Ends,
-        }
-    }
-    match (has_batch, has_decisions || credit_count >= BATCH_JOB_OPERATIONS_MIN) {
-        (true, _) => BurstRole::Opens,
-        (false, true) => BurstRole::Continues,
-        (false, false) => BurstRole::Ends,
-    }
-}
-
 /// The disposition that accompanies the status of each event in the response to an `out` command.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 #[repr(u8)]
@@ -310,47 +288,19 @@ pub fn encode_step_from_iter<'a, T: IntoBytes + Immutable + 'a>(
     bytes.freeze()
 }
 
-/// Describes the round of an `in` step, so that the target's leader can log the credits of many sources in one entry. It is
-/// stored as two `u16` after the shards in the step's header. A step with a hint may get a short response (`decisions.rs`). No replicated
-/// state depends on it.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub struct RoundHint {
-    /// How long the step may wait for others.
-    pub delay_ms_max: u16,
-    /// The number of requests in the source's round. If all shards have similar traffic, the target receives as many.
-    pub request_count: u16,
+/// The part of an `in` step's header that allows the short response, unless it is zero. No replicated state depends on it.
+const SHORT_RESPONSE_FIELD: Range<usize> = 8..STEP_HEADER_BYTES;
+
+/// Returns whether an `in` step may get the short response (`decisions.rs`).
+pub fn allows_short_response(body: &[u8]) -> bool {
+    body.get(SHORT_RESPONSE_FIELD).is_some_and(|field| field.iter().any(|byte| *byte != 0))
 }
 
-impl RoundHint {
-    const HEADER_OFFSET: usize = 8;
-    /// The value in a step that has no hint.
-    pub(crate) const NONE: Self = Self { delay_ms_max: 0, request_count: 0 };
-    /// The hint of a step that must not wait for others.
-    pub const NO_WAIT: Self = Self { delay_ms_max: 0, request_count: 1 };
-
-    /// Returns whether a step's header has a hint.
-    pub(crate) fn is_present(body: &[u8]) -> bool {
-        body.get(Self::HEADER_OFFSET..STEP_HEADER_BYTES)
-            .is_some_and(|hint| hint.iter().any(|byte| *byte != 0))
-    }
-
-    /// Returns the hint in a step's header, if it lets the step wait.
-    pub fn read(body: &[u8]) -> Option<Self> {
-        let [delay_low, delay_high, count_low, count_high] =
-            *body.get(Self::HEADER_OFFSET..)?.first_chunk()?;
-        let delay_ms_max = u16::from_le_bytes([delay_low, delay_high]);
-        (delay_ms_max > 0)
-            .then(|| Self { delay_ms_max, request_count: u16::from_le_bytes([count_low, count_high]) })
-    }
-
-    /// Adds the hint to the output of [`encode_step`].
-    pub fn attach(self, body: Bytes) -> Bytes {
-        let mut body = BytesMut::from(body);
-        let mut field = &mut body[Self::HEADER_OFFSET..STEP_HEADER_BYTES];
-        field.put_u16_le(self.delay_ms_max);
-        field.put_u16_le(self.request_count);
-        body.freeze()
-    }
+/// Sets whether the output of [`encode_step`] may get the short response.
+pub fn with_short_response(body: Bytes, is_allowed: bool) -> Bytes {
+    let mut body = BytesMut::from(body);
+    body[SHORT_RESPONSE_FIELD].copy_from_slice(&[0, 0, u8::from(is_allowed), 0, 0, 0, 0, 0]);
+    body.freeze()
 }
 
 /// Returns the source and target shards of a step.
@@ -391,25 +341,6 @@ pub fn iter_unaligned_records<T: FromBytes>(body: &[u8]) -> Option<impl ExactSiz
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn only_the_steps_of_batches_belong_to_a_burst() {
-        let role = |commands: &[(u16, usize)]| {
-            burst_role(commands.iter().map(|(number, count)| (*number, count * 128)))
-        };
-        let (out, incoming) = (kind::RESERVE_ON_SOURCE, kind::APPLY_LEG_ON_TARGET);
-        assert_eq!(role(&[(kind::SET_CALLER, 0), (out, 256), (incoming, 1)]), BurstRole::Opens);
-        assert_eq!(role(&[(incoming, 200), (incoming, 56)]), BurstRole::Continues);
-        assert_eq!(role(&[(kind::ACCEPT_RANGES_ON_SOURCE, 0)]), BurstRole::Continues);
-        for commands in [
-            &[][..],
-            &[(incoming, 255)],
-            &[(out, 256), (out, 255)],
-            &[(out, 256), (kind::DECIDE_ON_SOURCE, 0)],
-        ] {
-            assert_eq!(role(commands), BurstRole::Ends, "{commands:?}");
-        }
-    }
 
     #[test]
     fn only_undecided_steps_defer_their_commit_notice() {

@@ -1,16 +1,15 @@
 //! Shared state between a shard's state machine and its node's tasks: the number of transfers in flight, a
 //! work notification, and the listeners that wait for transfer outcomes.
 
-use crate::cross_shard_transfer::pacing::{Pacing, PacingSelector};
 use crate::cross_shard_transfer::sorted_waits::SortedWaits;
 use crate::cross_shard_transfer::steps;
-use crate::cross_shard_transfer::table::{CrossShardStage, CrossShardTable, CrossShardTransfer};
+use crate::cross_shard_transfer::table::CrossShardTable;
 use fen_api::records::PackedResult;
 use fen_book::slots::{SlotIndex, hash_of};
 use fen_book::{Transfer, TransferId};
 use std::collections::HashMap;
 use std::num::NonZeroU32;
-use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use tokio::sync::Notify;
 
@@ -23,7 +22,6 @@ type DeliveredResults = Vec<(usize, PackedResult)>;
 pub struct TransferOutcomeWaiter {
     all_waiting_listeners: Arc<Mutex<WaitingListeners>>,
     listener_id: u64,
-    pacing: Pacing,
     /// This listener's rows in the shared table.
     wait_table_rows: Vec<RowNumber>,
     inbox: Arc<OutcomeInbox>,
@@ -40,7 +38,6 @@ struct OutcomeInbox {
 struct AwaitedMilestone {
     transfer_id: TransferId,
     milestone: TransferMilestone,
-    pacing: Pacing,
     /// The listener's unique number, or zero if the row is free.
     listener_id: u64,
     index_in_listener: usize,
@@ -59,8 +56,6 @@ type RowNumber = NonZeroU32;
 struct WaitingListeners {
     inboxes: HashMap<u64, Arc<OutcomeInbox>>,
     last_listener_id: u64,
-    /// The number of listeners whose pacing is not [`Pacing::Online`].
-    delayed_listener_count: usize,
     row_index_by_transfer_id: SlotIndex,
     awaited_milestones: Vec<AwaitedMilestone>,
     free_rows: Vec<RowNumber>,
@@ -127,17 +122,6 @@ impl WaitingListeners {
         }
     }
 
-    /// Returns the pacing of the oldest listener among the first row and the sorted batch that wait for this event.
-    #[inline]
-    fn pacing_of(&mut self, id: TransferId, milestone: TransferMilestone) -> Option<Pacing> {
-        let row = self
-            .first_waiting_row(id, milestone)
-            .map(|row| &self.awaited_milestones[row_number_to_index(row)]);
-        let row = row.map(|row| (row.listener_id, row.pacing));
-        let sorted = self.sorted_waits.find(id, milestone).map(|wait| (wait.listener_id, wait.pacing));
-        row.into_iter().chain(sorted).min_by_key(|(listener_id, _)| *listener_id).map(|(_, pacing)| pacing)
-    }
-
     /// Returns the first row that waits for this event.
     #[inline]
     fn first_waiting_row(&self, id: TransferId, milestone: TransferMilestone) -> Option<RowNumber> {
@@ -180,23 +164,7 @@ pub struct CrossShardTracker {
     /// The target shards to which no new transfer is admitted.
     congested_target_shards: Mutex<Vec<u32>>,
     work_available: Notify,
-    pacing_selector: Mutex<PacingSelector>,
-    /// The number of [`PeriodicReservation`] guards.
-    periodic_reservation_count: AtomicUsize,
-    is_periodic_round_requested: AtomicBool,
     waiting_listeners: Arc<Mutex<WaitingListeners>>,
-}
-
-/// Held while a periodic batch is being reserved. Dropping the last one starts their round.
-pub(crate) struct PeriodicReservation<'a>(&'a CrossShardTracker);
-
-impl Drop for PeriodicReservation<'_> {
-    fn drop(&mut self) {
-        if self.0.periodic_reservation_count.fetch_sub(1, Ordering::AcqRel) == 1 {
-            self.0.is_periodic_round_requested.store(true, Ordering::Release);
-            self.0.work_available.notify_one();
-        }
-    }
 }
 
 fn lock_ignoring_poison<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
@@ -236,22 +204,6 @@ impl CrossShardTracker {
         congested.is_empty() || !targets.any(|target| congested.contains(&target))
     }
 
-    /// Returns the recent traffic by which the pacing of a request is chosen.
-    pub fn pacing_selector(&self) -> MutexGuard<'_, PacingSelector> {
-        lock_ignoring_poison(&self.pacing_selector)
-    }
-
-    /// Makes the round of periodic batches wait for one more reservation.
-    pub(crate) fn start_periodic_reservation(&self) -> PeriodicReservation<'_> {
-        self.periodic_reservation_count.fetch_add(1, Ordering::AcqRel);
-        PeriodicReservation(self)
-    }
-
-    /// Returns whether the reservations of a periodic round have ended since the last call.
-    pub fn take_periodic_round_request(&self) -> bool {
-        self.is_periodic_round_requested.swap(false, Ordering::AcqRel)
-    }
-
     /// Returns the number of open cross-shard transfers.
     pub fn open_transfer_count(&self) -> usize {
         self.open_transfer_count.load(Ordering::Relaxed)
@@ -263,18 +215,13 @@ impl CrossShardTracker {
     }
 
     /// Registers a listener that is notified when this node settles any of these events.
-    pub fn register_listener(
-        &self,
-        milestones: &[(TransferId, TransferMilestone)],
-        pacing: Pacing,
-    ) -> TransferOutcomeWaiter {
+    pub fn register_listener(&self, milestones: &[(TransferId, TransferMilestone)]) -> TransferOutcomeWaiter {
         let inbox = Arc::new(OutcomeInbox::default());
         let mut waiting = lock_ignoring_poison(&self.waiting_listeners);
         waiting.last_listener_id += 1;
-        waiting.delayed_listener_count += usize::from(pacing != Pacing::Online);
         let listener_id = waiting.last_listener_id;
         waiting.inboxes.insert(listener_id, inbox.clone());
-        let is_sorted = waiting.sorted_waits.try_insert(listener_id, pacing, milestones);
+        let is_sorted = waiting.sorted_waits.try_insert(listener_id, milestones);
         let milestones = if is_sorted { &[] } else { milestones };
         waiting.preload_index(milestones.iter().map(|(id, _)| *id));
         let register = |(index_in_listener, (id, milestone)): (usize, &(TransferId, TransferMilestone))| {
@@ -282,7 +229,6 @@ impl CrossShardTracker {
             waiting.insert(AwaitedMilestone {
                 transfer_id: *id,
                 milestone: *milestone,
-                pacing,
                 listener_id,
                 index_in_listener,
                 previous_row,
@@ -293,33 +239,8 @@ impl CrossShardTracker {
         TransferOutcomeWaiter {
             all_waiting_listeners: self.waiting_listeners.clone(),
             listener_id,
-            pacing,
             wait_table_rows,
             inbox,
-        }
-    }
-
-    /// Visits each transfer with the pacing of the first request that waits for its next step. If none waits, as
-    /// after a leader change, the pacing is [`Pacing::Online`].
-    pub fn visit_with_pacing<'a>(
-        &self,
-        transfers: impl Iterator<Item = &'a CrossShardTransfer> + Clone,
-        mut visit: impl FnMut(&CrossShardTransfer, Pacing),
-    ) {
-        let mut waiting = lock_ignoring_poison(&self.waiting_listeners);
-        if waiting.delayed_listener_count == 0 {
-            drop(waiting);
-            return transfers.for_each(|open| visit(open, Pacing::Online));
-        }
-        waiting.preload_for_lookups(transfers.clone().map(|open| open.transfer.id));
-        for open in transfers {
-            let is_undecided = open.stage() == CrossShardStage::AwaitingTargetDecision;
-            let milestone = if is_undecided {
-                TransferMilestone::TargetShardDecided
-            } else {
-                TransferMilestone::PostedOrVoided
-            };
-            visit(open, waiting.pacing_of(open.transfer.id, milestone).unwrap_or(Pacing::Online));
         }
     }
 
@@ -386,7 +307,6 @@ impl Drop for TransferOutcomeWaiter {
         if self.wait_table_rows.is_empty() {
             waiting.sorted_waits.remove(self.listener_id);
         }
-        waiting.delayed_listener_count -= usize::from(self.pacing != Pacing::Online);
         for row in &self.wait_table_rows {
             // Most results have been delivered, and their rows may now belong to another listener.
             if waiting.awaited_milestones[row_number_to_index(*row)].listener_id == self.listener_id {
@@ -413,18 +333,20 @@ mod tests {
     fn results_reach_exactly_their_listeners() {
         let (tracker, id) = (CrossShardTracker::default(), TransferId::new);
         let decision = |number| (id(number), TransferMilestone::TargetShardDecided);
-        let first = tracker.register_listener(
-            &[decision(1), decision(2), (id(2), TransferMilestone::PostedOrVoided), decision(1)],
-            Pacing::Online,
-        );
-        let second = tracker.register_listener(&[decision(2), decision(3)], Pacing::Online);
+        let first = tracker.register_listener(&[
+            decision(1),
+            decision(2),
+            (id(2), TransferMilestone::PostedOrVoided),
+            decision(1),
+        ]);
+        let second = tracker.register_listener(&[decision(2), decision(3)]);
         tracker.deliver_results(vec![
             (TransferMilestone::TargetShardDecided, id(2), sample_result(7)),
             (TransferMilestone::TargetShardDecided, id(9), sample_result(8)),
         ]);
         assert_eq!((received_outcomes(&first), received_outcomes(&second)), (vec![(1, 7)], vec![(0, 7)]));
         // The delivered rows now belong to another listener, which keeps them when the first one is dropped.
-        let third = tracker.register_listener(&[decision(2), decision(1)], Pacing::Online);
+        let third = tracker.register_listener(&[decision(2), decision(1)]);
         drop(first);
         let deliver_one = |milestone, number, status| {
             tracker.deliver_results(vec![(milestone, id(number), sample_result(status))]);
@@ -456,13 +378,8 @@ mod tests {
                     ids.reverse();
                 }
                 let milestones: Vec<_> = ids.iter().map(|id| (TransferId::new(*id), decision)).collect();
-                let listener = tracker.register_listener(&milestones, Pacing::Batch);
+                let listener = tracker.register_listener(&milestones);
                 listeners.extend((kind != 1).then_some((listener, ids)));
-            }
-            for id in &decided {
-                let open = CrossShardTransfer::new_reserved(Transfer { id: TransferId::new(*id), ..Transfer::default() }, 2);
-                let is_awaited = listeners.iter().any(|(_, ids)| ids.contains(id));
-                tracker.visit_with_pacing([open].iter(), |_, pacing| assert_eq!(pacing == Pacing::Batch, is_awaited));
             }
             let results = |milestone| {
                 decided.iter().map(move |id| (milestone, TransferId::new(*id), sample_result(u16::try_from(*id).unwrap())))
@@ -478,42 +395,13 @@ mod tests {
     }
 
     #[test]
-    fn transfer_has_the_pacing_of_its_waiting_request() {
-        let (tracker, id) = (CrossShardTracker::default(), TransferId::new);
-        let open = [1, 2, 3].map(|number| {
-            CrossShardTransfer::new_reserved(Transfer { id: id(number), ..Transfer::default() }, 2)
-        });
-        let pacings = || {
-            let mut pacings = Vec::new();
-            tracker.visit_with_pacing(open.iter(), |_, pacing| pacings.push(pacing));
-            pacings
-        };
-        let bulk = tracker.register_listener(&[(id(1), TransferMilestone::TargetShardDecided)], Pacing::Bulk);
-        let _normal =
-            tracker.register_listener(&[(id(2), TransferMilestone::TargetShardDecided)], Pacing::Online);
-        assert_eq!(pacings(), [Pacing::Bulk, Pacing::Online, Pacing::Online]);
-        drop(bulk);
-        assert_eq!(pacings(), [Pacing::Online; 3]);
-    }
-
-    #[test]
-    fn a_periodic_round_is_requested_once_after_its_last_reservation() {
-        let tracker = CrossShardTracker::default();
-        let [first, second] = [(); 2].map(|()| tracker.start_periodic_reservation());
-        drop(first);
-        assert!(!tracker.take_periodic_round_request());
-        drop(second);
-        assert_eq!([(); 2].map(|()| tracker.take_periodic_round_request()), [true, false]);
-    }
-
-    #[test]
     fn listeners_for_one_event_share_an_index_slot() {
         let (tracker, hold) = (CrossShardTracker::default(), TransferId::new(5));
         let milestones = vec![(hold, TransferMilestone::TargetShardDecided); 8_189];
         let listeners = [
-            tracker.register_listener(&milestones, Pacing::Online),
-            tracker.register_listener(&milestones[..3], Pacing::Online),
-            tracker.register_listener(&milestones, Pacing::Online),
+            tracker.register_listener(&milestones),
+            tracker.register_listener(&milestones[..3]),
+            tracker.register_listener(&milestones),
         ];
         assert_eq!(lock_ignoring_poison(&tracker.waiting_listeners).row_index_by_transfer_id.len(), 1);
         // Drop the first listener; the middle and last ones still receive the result.

@@ -18,10 +18,9 @@ fn waiter_is_notified_whichever_node_settles_the_payment() {
         debit_account_id: customer_account_id(5),
         ..sample_bank_payment(3, customer_account_id(9), TransferFlags::NONE)
     };
-    let listener = machine.shared_cross_shard_outcomes().register_listener(
-        &[(payment.id, TransferMilestone::TargetShardDecided)],
-        crate::cross_shard_transfer::pacing::Pacing::Online,
-    );
+    let listener = machine
+        .shared_cross_shard_outcomes()
+        .register_listener(&[(payment.id, TransferMilestone::TargetShardDecided)]);
     apply(&mut machine, 2, kind::RESERVE_ON_SOURCE, steps::mark_cross_shard(&payment, 2).as_bytes());
     assert_eq!(listener.try_recv(), [], "the payment is still in flight");
     let decision = LegDecision::new(payment.id, CreateTransferStatus::Created, payment.amount);

@@ -1,7 +1,6 @@
 //! Submits batches with cross-shard transfers: appends them to the source's log and waits until they are
 //! decided. Runs on the source's leader; the caller retries if it is interrupted.
 
-use crate::cross_shard_transfer::pacing::{BatchShape, Pacing};
 use crate::cross_shard_transfer::steps::{self, EventDisposition};
 use crate::cross_shard_transfer::tracker::{CrossShardTracker, TransferMilestone, TransferOutcomeWaiter};
 use crate::kind;
@@ -11,7 +10,6 @@ use bytes::{Bytes, BytesMut};
 use fen_api::records::{PackedResult, RESULT_BYTES};
 use fen_base::entry_batch::PackedCommand;
 use fen_base::error::ServeError;
-use fen_base::peer_request::{BATCH_JOB_OPERATIONS_MIN, Priority};
 use fen_book::clearing::{Step, step_id};
 use fen_book::{CreateTransferStatus as Status, Transfer, TransferFlags, TransferId};
 use futures_util::future::BoxFuture;
@@ -64,7 +62,7 @@ struct AwaitedOutcomes {
 }
 
 impl AwaitedOutcomes {
-    fn listen(tracker: &CrossShardTracker, events: &[Transfer], submitted: &[usize], pacing: Pacing) -> Self {
+    fn listen(tracker: &CrossShardTracker, events: &[Transfer], submitted: &[usize]) -> Self {
         let (mut event_milestones, mut all) =
             (Vec::with_capacity(submitted.len()), Vec::with_capacity(submitted.len()));
         for index in submitted {
@@ -74,7 +72,7 @@ impl AwaitedOutcomes {
             });
         }
         Self {
-            listener: tracker.register_listener(&all, pacing),
+            listener: tracker.register_listener(&all),
             event_milestones,
             results_by_event: vec![[None; 2]; events.len()],
         }
@@ -100,7 +98,6 @@ impl AwaitedOutcomes {
 pub async fn submit_cross_shard(
     proposer: &Proposer,
     batch: Bytes,
-    priority: Priority,
     outages: Option<&dyn OutageMonitor>,
 ) -> Result<Bytes, ServeError> {
     let (body, slot_count) = unwrap_batch(&batch);
@@ -109,66 +106,15 @@ pub async fn submit_cross_shard(
         borrowed.or_else(|| steps::copy_unaligned_records(&body).map(Cow::Owned)).ok_or_else(|| {
             ServeError::invalid_input(format!("{} bytes are not a whole number of records", body.len()))
         })?;
-    let tracker = proposer.outcomes();
-    if !tracker.can_admit_batch(&events) {
+    if !proposer.outcomes().can_admit_batch(&events) {
         return Err(ServeError::Busy);
     }
-    let shape = shape_of(&events);
-    let timing = choose_timing(proposer, shape, priority);
-    let results =
-        submit_and_await_final_results(proposer, &body, &events, slot_count, timing, outages).await?;
-    tracker.pacing_selector().record_response(priority, shape.transfer_count, Instant::now());
+    let results = submit_and_await_final_results(proposer, &body, &events, slot_count, outages).await?;
     let mut packed = BytesMut::with_capacity(results.len() * RESULT_BYTES);
     for (result, disposition) in results {
         steps::put_result(&mut packed, result, disposition);
     }
     Ok(packed.freeze())
-}
-
-/// The waits of a batch.
-#[derive(Clone, Copy)]
-struct BatchTiming {
-    pacing: Pacing,
-    /// The start of a periodic batch's round.
-    reserve_at: Option<Instant>,
-}
-
-fn choose_timing(proposer: &Proposer, shape: BatchShape, priority: Priority) -> BatchTiming {
-    let (mut selector, now) = (proposer.outcomes().pacing_selector(), Instant::now());
-    let pacing = selector.select(priority, shape.transfer_count, now);
-    let reserve_at = selector.join_periodic_round(priority, shape, now, proposer.now());
-    drop(selector);
-    if pacing == Pacing::Batch || reserve_at.is_some() {
-        metrics::counter!("fen_cross_shard_delayed_batches_total").increment(1);
-    }
-    BatchTiming { pacing: if reserve_at.is_some() { Pacing::Periodic } else { pacing }, reserve_at }
-}
-
-/// Counts the cross-shard transfers and their target shards. Shards whose numbers differ by a multiple of 128 count as one, which
-/// affects only timing.
-fn shape_of(events: &[Transfer]) -> BatchShape {
-    let (mut transfer_count, mut seen_targets) = (0, 0_u128);
-    for (_, target) in events.iter().filter_map(steps::unmark_cross_shard) {
-        transfer_count += 1;
-        seen_targets |= 1 << (target % u128::BITS);
-    }
-    BatchShape { transfer_count, target_count: seen_targets.count_ones() as usize }
-}
-
-/// Submits an `out` command with this many events. If they are periodic, their round starts after the response.
-async fn reserve(
-    proposer: &Proposer,
-    command: PackedCommand,
-    event_count: usize,
-    pacing: Pacing,
-) -> Result<Bytes, ServeError> {
-    let (tracker, started_at) = (proposer.outcomes(), Instant::now());
-    let _round_guard = (pacing == Pacing::Periodic).then(|| tracker.start_periodic_reservation());
-    let response = proposer.submit(command).await;
-    if event_count >= BATCH_JOB_OPERATIONS_MIN {
-        tracker.pacing_selector().record_reservation(started_at, Instant::now());
-    }
-    response
 }
 
 fn in_flight_timeout_error() -> ServeError {
@@ -178,14 +124,12 @@ fn in_flight_timeout_error() -> ServeError {
 /// Completes when the wait for a round's results must end. `deadline` is set by the first round that waits.
 async fn wait_until_aborted(
     proposer: &Proposer,
-    pacing: Pacing,
     deadline: &mut Option<Instant>,
     outages: Option<&dyn OutageMonitor>,
     round: AppliedRound<'_>,
 ) -> ServeError {
     let deadline = *deadline.get_or_insert_with(|| Instant::now() + CROSS_SHARD_SUBMIT_TIMEOUT);
-    let first_poll_at = Instant::now() + pacing.expected_latency() + LEADERSHIP_POLL_INTERVAL;
-    let interruption = wait_for_interruption(proposer, round.split_count, first_poll_at, deadline);
+    let interruption = wait_for_interruption(proposer, round.split_count, deadline);
     let Some(outages) = outages else { return interruption.await };
     let rejection = async {
         outages.wait_for_any_outage().await;
@@ -201,15 +145,10 @@ async fn wait_until_aborted(
 /// Completes when this node may deliver no more results, because it has lost leadership or a split has moved payers away, or
 /// when the timeout expires.
 ///
-/// It never completes before `poll_at`, because the router takes an immediate `NotLeader` to mean that nothing was applied.
-async fn wait_for_interruption(
-    proposer: &Proposer,
-    split_count: usize,
-    mut poll_at: Instant,
-    deadline: Instant,
-) -> ServeError {
+/// It never completes at once, because the router takes an immediate `NotLeader` to mean that nothing was applied.
+async fn wait_for_interruption(proposer: &Proposer, split_count: usize, deadline: Instant) -> ServeError {
     loop {
-        tokio::time::sleep_until(poll_at).await;
+        tokio::time::sleep(LEADERSHIP_POLL_INTERVAL).await;
         let status = proposer.group().status();
         if !status.is_leader {
             return ServeError::NotLeader(status.leader);
@@ -220,7 +159,6 @@ async fn wait_for_interruption(
         if Instant::now() >= deadline {
             return in_flight_timeout_error();
         }
-        poll_at = Instant::now() + LEADERSHIP_POLL_INTERVAL;
     }
 }
 
@@ -267,7 +205,6 @@ async fn submit_and_await_final_results(
     batch: &Bytes,
     events: &[Transfer],
     slot_count: Option<u32>,
-    BatchTiming { pacing, mut reserve_at }: BatchTiming,
     outages: Option<&dyn OutageMonitor>,
 ) -> Result<Vec<(PackedResult, EventDisposition)>, ServeError> {
     let mut deadline = None;
@@ -277,20 +214,15 @@ async fn submit_and_await_final_results(
     let mut is_first_round = true;
     while !remaining.is_empty() {
         // Listen before submitting, so that no result is missed.
-        let mut outcomes = AwaitedOutcomes::listen(proposer.outcomes(), events, &remaining, pacing);
+        let mut outcomes = AwaitedOutcomes::listen(proposer.outcomes(), events, &remaining);
         let body = if remaining.len() == events.len() {
             batch.clone()
         } else {
             encode_selected_events(events, &remaining)
         };
         let command = wrap_command(PackedCommand { kind: kind::RESERVE_ON_SOURCE, body }, slot_count);
-        // Only now, so that the batches of a round are queued together and share an entry.
-        if let Some(round_start) = reserve_at.take() {
-            tracing::debug!("batch waits for a periodic round");
-            tokio::time::sleep_until(round_start).await;
-        }
         let split_count = proposer.outcomes().split_count();
-        let response = match reserve(proposer, command, remaining.len(), pacing).await {
+        let response = match proposer.submit(command).await {
             // An earlier round may have posted transfers. The router repeats the batch and records that it did.
             Err(error) if !is_first_round && error != ServeError::Busy && !error.is_outcome_unknown() => {
                 return Err(error.to_unavailable("cannot complete the batch"));
@@ -304,7 +236,7 @@ async fn submit_and_await_final_results(
         }
         let indexes = std::mem::take(&mut remaining);
         let round = AppliedRound { events, indexes: &indexes, results: &results, split_count };
-        let aborted = wait_until_aborted(proposer, pacing, &mut deadline, outages, round);
+        let aborted = wait_until_aborted(proposer, &mut deadline, outages, round);
         tokio::pin!(aborted);
         for (&index, &(result, disposition)) in indexes.iter().zip(&results) {
             let is_end = steps::unmark_cross_shard(&events[index]).is_none();

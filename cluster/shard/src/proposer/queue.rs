@@ -39,11 +39,6 @@ impl<T> CommandQueues<T> {
         }
     }
 
-    /// Returns the number of commands in both queues.
-    pub(super) fn len(&self) -> usize {
-        self.client_commands.len() + self.cross_shard_steps.len()
-    }
-
     /// Returns the number of clients' commands.
     pub(super) fn client_command_count(&self) -> usize {
         self.client_commands.len()

@@ -1,6 +1,7 @@
 //! Simulated clients. Each performs one operation at a time, retries with the same ids until it gets a
 //! response, and records the request time, the response time and the result.
 
+mod auditor;
 mod batch_job;
 pub mod lender;
 pub mod officers;
@@ -101,6 +102,13 @@ const BROADCAST_READ_TIMEOUT: Duration = Duration::from_millis(400);
 
 fn ids_message(ids: &[AccountId]) -> wire::Ids {
     wire::Ids { ids: ids.iter().map(|id| records::u128_to_wire(id.get()).unwrap_or_default()).collect() }
+}
+
+fn request_in_read_mode<T>(message: T, mode: &'static str) -> Request<T> {
+    let mut request = Request::new(message);
+    let mode = tonic::metadata::MetadataValue::from_static(mode);
+    request.metadata_mut().insert(fen_api::READ_CONSISTENCY_METADATA_KEY, mode);
+    request
 }
 
 impl ClientContext {
@@ -556,18 +564,11 @@ trait GatewayCalls {
 
 impl GatewayCalls for fen_cluster::gateway::Gateway {
     async fn submit_packed(&self, message: wire::PackedBatch) -> Result<wire::PackedResults, Status> {
-        // A quarter of the batches have bulk priority, depending on the lowest byte of their first id.
-        let is_bulk = message.records.first().is_some_and(|byte| byte.is_multiple_of(4));
-        let mut request = Request::new(message);
-        if is_bulk {
-            request
-                .metadata_mut()
-                .insert(fen_api::PRIORITY_METADATA_KEY, tonic::metadata::MetadataValue::from_static("bulk"));
-        }
-        Ok(Ledger::submit(self, request).await?.into_inner())
+        Ok(Ledger::submit(self, Request::new(message)).await?.into_inner())
     }
     async fn look_up(&self, message: wire::Ids) -> Result<wire::Accounts, Status> {
-        Ok(Ledger::lookup_accounts(self, Request::new(message)).await?.into_inner())
+        // The oracle compares each account with its own shard. `auditor.rs` checks cuts.
+        Ok(Ledger::lookup_accounts(self, request_in_read_mode(message, "per-shard")).await?.into_inner())
     }
     async fn submit_loans(&self, message: wire::PackedLoanCommand) -> Result<wire::LoanCommandReply, Status> {
         Ok(Ledger::loans(self, Request::new(message)).await?.into_inner())

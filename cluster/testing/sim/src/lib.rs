@@ -11,7 +11,6 @@
 //! sockets.
 
 pub mod batch;
-pub mod batch_rounds;
 pub mod clients;
 pub mod disk;
 pub mod entropy;

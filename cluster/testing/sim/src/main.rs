@@ -13,7 +13,6 @@
 //! fen-sim --stall              a leader or all disks stall; fails if a command is sent twice or an election follows
 //! fen-sim --outage             a shard has no quorum; fails if retries flood it or healthy shards are delayed
 //! fen-sim --partition          one link is cut; fails if payments stop or a working replica is replaced
-//! fen-sim --batch-rounds       large batches; fails if aggregators save few messages or lost ones keep delaying them
 //! fen-sim --upgrade compat/0.3.0/cross-shard.tar.xz    upgrades released data, with crashes after each log entry
 //! fen-sim --upgrade compat/0.3.0/cross-shard.tar.xz --split    the same with a shard split in progress
 //! fen-sim --nodes 100 --shards 256    messages and bytes per transfer in a cluster of this size
@@ -22,8 +21,7 @@
 use clap::Parser;
 use fen_sim::batch::{SeedBudget, SeedFilter};
 use fen_sim::{
-    batch, batch_rounds, entropy, failures, growth, marks, outage, partition, run, scale, scripts, sites,
-    stall, upgrade,
+    batch, entropy, failures, growth, marks, outage, partition, run, scale, scripts, sites, stall, upgrade,
 };
 use std::path::PathBuf;
 use std::process::ExitCode;
@@ -75,9 +73,6 @@ struct SimOptions {
     /// One link is cut; fails if payments stop or a working replica is replaced.
     #[arg(long, group = "scenario", conflicts_with_all = ["seeds", "minutes"])]
     partition: bool,
-    /// All shards send large batches; fails if aggregators save few messages or lost nodes keep delaying healthy shards.
-    #[arg(long, group = "scenario", conflicts_with_all = ["seeds", "minutes"])]
-    batch_rounds: bool,
     /// Upgrades the released cluster, backup or standby in this archive, with crashes after each log entry; fails if the books differ.
     #[arg(long, value_name = "ARCHIVE", group = "scenario", conflicts_with_all = ["seeds", "minutes"])]
     upgrade: Option<PathBuf>,
@@ -122,7 +117,6 @@ fn main() -> ExitCode {
         || options.stall
         || options.outage
         || options.partition
-        || options.batch_rounds
         || options.upgrade.is_some()
         || size.is_some()
     {
@@ -133,7 +127,6 @@ fn main() -> ExitCode {
             None if options.stall => stall::run(seed),
             None if options.outage => outage::run(seed),
             None if options.partition => partition::run(seed),
-            None if options.batch_rounds => batch_rounds::run(seed),
             None if options.failures => failures::run(seed),
             None => released_cluster
                 .map_or_else(|| scripts::run(seed), |archive| upgrade::run(seed, &archive, options.split)),

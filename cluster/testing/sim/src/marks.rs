@@ -29,21 +29,14 @@ const COVERAGE_POINTS_BY_LOG_MESSAGE: &[(&str, &str)] = &[
     ("purging log entries", "log entries purged"),
     ("the write-ahead log is waiting for disk space", "log blocked on a full disk"),
     ("idle group became active", "idle group became active"),
-    ("batch waits for a periodic round", "periodic batch"),
-    ("delivering aggregated credits", "credits aggregated"),
-    ("cannot deliver aggregated credits; their sources will retry", "aggregator could not reach a target"),
-    ("aggregator failed; sending its credits directly", "aggregator failed"),
     ("shard ledger repaired", "corrupt ledger repaired from a replica"),
     ("a segment is repaired", "corrupt segment repaired from a replica"),
 ];
 
 /// The coverage marks that a large number of seeds should reach.
 pub const EXPECTED_COVERAGE_POINTS: &[&str] = &[
-    "aggregator could not reach a target",
-    "aggregator failed",
-    "credits aggregated",
-    "periodic batch",
     "backup restored",
+    "cut checked",
     "bit flipped in the ledger's files",
     "bit flipped in the log",
     "receivable confirmed",

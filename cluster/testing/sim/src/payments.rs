@@ -9,7 +9,7 @@ use fen_api::wire::ledger_server::Ledger;
 use fen_api::{records, wire};
 use fen_book::{Account, AccountId, Amount, Code, CreateTransferStatus, LedgerCode, Transfer, TransferId};
 use fen_cluster::NodeResourceLimits;
-use fen_cluster::config::{BalancerConfig, CrossShardConfig};
+use fen_cluster::config::BalancerConfig;
 use fen_cluster::gateway::Gateway;
 use fen_raft::GroupId;
 use std::process::ExitCode;
@@ -30,15 +30,10 @@ pub(crate) struct PaymentCluster {
 }
 
 impl PaymentCluster {
-    pub(crate) async fn start(seed: u64, size: (u64, u32), balancer: BalancerConfig) -> Result<Self, String> {
-        Self::start_with_config(seed, size, balancer, CrossShardConfig::default()).await
-    }
-
-    pub(crate) async fn start_with_config(
+    pub(crate) async fn start(
         seed: u64,
         (nodes, shards): (u64, u32),
         balancer: BalancerConfig,
-        cross_shard_config: CrossShardConfig,
     ) -> Result<Self, String> {
         let limits = NodeResourceLimits {
             log_cache_mb: 1,
@@ -48,7 +43,6 @@ impl PaymentCluster {
         };
         let mut sim_cluster = SimCluster::build(seed, nodes, shards, limits, RunTrace::start(false));
         sim_cluster.balancer_config = balancer;
-        sim_cluster.cross_shard_config = cross_shard_config;
         sim_cluster.bootstrap().await;
         let (node, _) = sim_cluster.hosts[0].running_node.as_ref().ok_or("the first node is not running")?;
         let directory = node.context().shard_router.directory();

@@ -12,7 +12,7 @@ use crate::disk::SilentWriteFault;
 use crate::rng::Rng;
 use crate::sim_cluster::DISABLED_BALANCER_CONFIG;
 use crate::wire::NetworkConditions;
-use fen_cluster::config::{BalancerConfig, CrossShardConfig};
+use fen_cluster::config::BalancerConfig;
 use fen_net::ReleaseVersions;
 
 /// One fault to inject.
@@ -121,8 +121,6 @@ pub struct RunPlan {
     pub corrupting_node: Option<u64>,
     /// The balancer's grace periods.
     pub balancer_config: BalancerConfig,
-    /// The pacing of cross-shard transfers.
-    pub cross_shard_config: CrossShardConfig,
     /// The faults and their injection times, in order.
     pub fault_schedule: Vec<(u64, PlannedFault)>,
 }
@@ -189,7 +187,6 @@ impl RunPlan {
             retained_log_entries: [1, 10, 1_000][rng.random_index(3)],
             corrupting_node: has_corruption.then_some(corrupting_node as u64 + 1),
             balancer_config: random_balancer_config(seed),
-            cross_shard_config: random_cross_shard_config(seed),
             fault_schedule: faults,
         }
     }
@@ -272,19 +269,7 @@ fn random_balancer_config(seed: u64) -> BalancerConfig {
     }
 }
 
-/// In a quarter of the runs, rounds of cross-shard transfers are up to the maximum apart.
-fn random_cross_shard_config(seed: u64) -> CrossShardConfig {
-    let mut rng = Rng::new(seed, "pacing");
-    if rng.chance(750_000) {
-        return CrossShardConfig::default();
-    }
-    CrossShardConfig {
-        pacing_ms: rng.between(1, CrossShardConfig::PACING_MS_MAX),
-        ..CrossShardConfig::default()
-    }
-}
-
-/// In most runs with enough shards for common rounds, sends large batches. Returns their number for each shard.
+/// In most runs with four or more shards, sends large batches. Returns their number for each shard.
 fn large_batch_count(seed: u64, shards: u32) -> u64 {
     let mut rng = Rng::new(seed, "batch jobs");
     if shards >= 4 && rng.chance(800_000) { rng.between(4, 12) } else { 0 }

@@ -169,7 +169,6 @@ impl SimRun {
             SimCluster::build(seed, plan.node_count, plan.shard_count, limits, trace.clone());
         sim_cluster.replicas_per_shard = plan.replicas_per_shard;
         sim_cluster.balancer_config = plan.balancer_config.clone();
-        sim_cluster.cross_shard_config = plan.cross_shard_config;
         sim_cluster.bootstrap().await;
         let accounts_by_shard = accounts_by_shard(&sim_cluster);
         let accounts =
@@ -207,8 +206,9 @@ impl SimRun {
             .filter(|_| batch_count > 0)
             .map(|shard| tokio::spawn(client(600 + shard as u64).run_batch_job(shard, batch_count)));
         let officers = officers.into_iter().map(tokio::spawn);
-        let client_tasks =
-            payers.chain(lenders).chain(payrolls).chain(traders).chain(batch_jobs).chain(officers).collect();
+        let auditor = tokio::spawn(client(700).run_audits(plan.operations_per_client));
+        let clients = payers.chain(lenders).chain(payrolls).chain(traders).chain(batch_jobs).chain(officers);
+        let client_tasks = clients.chain([auditor]).collect();
         Self {
             seed,
             trace,

@@ -48,11 +48,6 @@ fn payments_complete_while_one_link_is_cut() {
     simulate(&["--partition"]);
 }
 
-#[test]
-fn aggregators_save_messages_and_lost_ones_are_avoided() {
-    simulate(&["--batch-rounds"]);
-}
-
 /// A failover after a split, and a restore after two, yield a prefix of the real history.
 #[test]
 fn failover_and_restore_work_after_shard_splits() {

@@ -1,6 +1,6 @@
 //! The options of `fen bench scale`. The benchmark is implemented in `fen_loadgen::scale`.
 
-use clap::{Args, ValueEnum};
+use clap::Args;
 use fen_loadgen::scale::{CpuQuotaMechanism, ScaleMeasurementMethod, ScalePlan, ScaleWorkload};
 use std::path::PathBuf;
 use std::time::Duration;
@@ -25,9 +25,6 @@ pub(super) struct ScaleArguments {
     /// The p99 latency limit of a capped run [default: 2000].
     #[arg(long, value_name = "MS")]
     p99_ms: Option<u64>,
-    /// The priority of cross-shard transfers, which trades latency for CPU time [default: normal].
-    #[arg(long, value_enum)]
-    priority: Option<PriorityName>,
     /// Accounts per shard.
     #[arg(long)]
     accounts: Option<u64>,
@@ -51,14 +48,6 @@ pub(super) struct ScaleArguments {
     pub(super) report: Option<PathBuf>,
 }
 
-#[derive(Clone, Copy, PartialEq, Eq, Debug, ValueEnum)]
-enum PriorityName {
-    /// Transfers wait up to a second for others.
-    Bulk,
-    /// The default of all clients. Large batches may wait about half a second for others.
-    Normal,
-}
-
 impl ScaleArguments {
     pub(super) fn plan(&self) -> ScalePlan {
         let defaults = ScalePlan::for_workload(self.workload, self.nodes.clone());
@@ -71,9 +60,6 @@ impl ScaleArguments {
             duration: self.duration.map_or(defaults.duration, Duration::from_secs),
             cpu_quota_percent: self.quota.unwrap_or(defaults.cpu_quota_percent),
             p99_max: self.p99_ms.map_or(defaults.p99_max, Duration::from_millis),
-            uses_bulk_priority: self
-                .priority
-                .map_or(defaults.uses_bulk_priority, |priority| priority == PriorityName::Bulk),
             seed: self.seed,
             data_dir: self.data.clone(),
             ..defaults

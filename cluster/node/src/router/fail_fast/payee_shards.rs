@@ -10,7 +10,7 @@ use crate::router::ShardRouter;
 use crate::router::closed_payees::find_reservation;
 use bytes::Bytes;
 use fen_base::error::ServeError;
-use fen_base::peer_request::{CrossShardBatch, Priority};
+use fen_base::peer_request::CrossShardBatch;
 use fen_book::home::home;
 use fen_book::{AccountId, Transfer};
 use fen_raft::GroupId;
@@ -23,7 +23,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 use tokio::time::sleep;
 
-/// The time by which a cross-shard step may take longer than other requests, because a congested target gathers credits.
+/// The time by which a cross-shard step may take longer than other requests, because it is large and needs a commit.
 const STEP_EXTRA_LATENCY: Duration = Duration::from_millis(250);
 
 impl FailFastLimiter {
@@ -81,11 +81,10 @@ impl ShardRouter {
         &self,
         proposer: &Proposer,
         batch: CrossShardBatch,
-        priority: Priority,
     ) -> Result<Bytes, ServeError> {
         let events = self.mark_closed_payees(proposer, batch.events).await?;
         let outages = batch.fails_fast.then_some::<&dyn OutageMonitor>(self);
-        submit_cross_shard(proposer, events, priority, outages).await
+        submit_cross_shard(proposer, events, outages).await
     }
 
     /// Returns the shards that currently own these accounts.

@@ -2,7 +2,6 @@
 
 use super::*;
 use crate::cross_shard_transfer::decisions::decode_decisions;
-use crate::cross_shard_transfer::steps::RoundHint;
 
 /// Reserves payments from shard 1 to customers of shard 2, and returns them as they are sent.
 fn reserve(fixture: &mut CrossShardFixture, payments: &[(u32, u128, TransferFlags)]) -> Vec<Transfer> {
@@ -15,8 +14,12 @@ fn reserve(fixture: &mut CrossShardFixture, payments: &[(u32, u128, TransferFlag
     due.into_iter().map(|(_, open)| open.transfer).collect()
 }
 
-fn deliver(fixture: &mut CrossShardFixture, payments: &[Transfer], hint: RoundHint) -> Bytes {
-    fixture.apply(2, kind::APPLY_LEG_ON_TARGET, &hint.attach(steps::encode_step((1, 2), payments)))
+fn deliver(fixture: &mut CrossShardFixture, payments: &[Transfer], is_short: bool) -> Bytes {
+    fixture.apply(
+        2,
+        kind::APPLY_LEG_ON_TARGET,
+        &steps::with_short_response(steps::encode_step((1, 2), payments), is_short),
+    )
 }
 
 fn any_payment() -> impl Strategy<Value = (u32, u128, TransferFlags)> {
@@ -33,26 +36,26 @@ proptest! {
     #![proptest_config(ProptestConfig::with_cases(64))]
 
     #[test]
-    fn a_round_hint_changes_no_decision(payments in prop::collection::vec(any_payment(), 1..5)) {
-        let [with_hint, without] = [RoundHint::NO_WAIT, RoundHint::NONE].map(|hint| {
+    fn the_short_response_changes_no_decision(payments in prop::collection::vec(any_payment(), 1..5)) {
+        let [short, long] = [true, false].map(|is_short| {
             let mut fixture = CrossShardFixture::with_newest_behaviour();
             let requested = reserve(&mut fixture, &payments);
             let attempts = [(); 2].map(|()| {
-                decode_decisions(&deliver(&mut fixture, &requested, hint), requested.iter()).unwrap()
+                decode_decisions(&deliver(&mut fixture, &requested, is_short), requested.iter()).unwrap()
             });
             (attempts, fixture.shard_books(2).state_digest())
         });
-        prop_assert_eq!(with_hint, without);
+        prop_assert_eq!(short, long);
     }
 }
 
 #[test]
-fn the_short_response_needs_a_hint_and_fits_only_its_own_step() {
+fn the_short_response_must_be_allowed_and_fits_only_its_own_step() {
     let mut fixture = CrossShardFixture::with_newest_behaviour();
     let requested = reserve(&mut fixture, &[(0, 5, TransferFlags::NONE); 6]);
     let (first, second) = requested.split_at(3);
-    assert_eq!(deliver(&mut fixture, first, RoundHint::NONE).len(), 3 * size_of::<LegDecision>());
-    let response = deliver(&mut fixture, second, RoundHint::NO_WAIT);
+    assert_eq!(deliver(&mut fixture, first, false).len(), 3 * size_of::<LegDecision>());
+    let response = deliver(&mut fixture, second, true);
     assert_eq!(response.len(), 32);
     assert!(decode_decisions(&response, second.iter()).is_some());
     assert_eq!(decode_decisions(&response, first.iter()), None);

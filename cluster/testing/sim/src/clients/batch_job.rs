@@ -1,5 +1,4 @@
-//! A client that sends large batches from one shard to all others. If every shard has one, their batches wait for common rounds
-//! and their credits are sent through aggregators.
+//! A client that sends large batches from one shard to all others.
 
 use super::{BANK_ACCOUNT, CNY_LEDGER, SimClient};
 use fen_book::{AccountId, Amount, Code, Transfer};
@@ -11,7 +10,6 @@ impl SimClient {
     /// Sends this many batches, one at a time, whose payers are on the shard with this index.
     pub async fn run_batch_job(mut self, shard: usize, batch_count: u64) {
         for _batch in 0..batch_count {
-            // With a shorter pause, the shard would see that this client waits for its responses.
             tokio::time::sleep(self.rng.random_duration(150, 1_500)).await;
             let payers = self.context.accounts_by_shard[shard].clone();
             let mut batch: Vec<Transfer> =
