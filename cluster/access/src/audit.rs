@@ -143,9 +143,10 @@ fn is_false(flag: &bool) -> bool {
 }
 
 impl AuditEntry {
-    /// Returns whether the operation was an attempted or completed change.
+    /// Returns whether the operation was an attempted or completed change. A preview that was answered is a read.
     pub fn is_change(&self) -> bool {
-        Operation::from_name(&self.operation).is_none_or(Operation::is_change)
+        let is_preview = self.subject.starts_with("preview only") && self.rejection_reason.is_empty();
+        !is_preview && Operation::from_name(&self.operation).is_none_or(Operation::is_change)
     }
 
     /// Returns whether the entry is about the given subject.

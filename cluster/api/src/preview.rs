@@ -11,7 +11,7 @@
 use crate::client::Client;
 use crate::error::ClientError;
 use crate::{records, replies, wire};
-use data_encoding::BASE64;
+use data_encoding::{BASE64, HEXLOWER};
 use fen_book::command::kind;
 use fen_book::loan::command::LoanCommand;
 use fen_book::{CreateAccountStatus, CreateTransferStatus, Reply};
@@ -41,8 +41,21 @@ pub fn encode_request(command: &Body) -> String {
 /// Decodes the result of [`encode_request`]. Returns `None` for any other text, and for a command that is internal.
 pub fn decode_request(text: &str) -> Option<Body> {
     let request: Value = serde_json::from_str(text.strip_prefix(REQUEST_PREFIX)?.strip_suffix('}')?).ok()?;
-    let body = decode_bytes(&request["body"])?;
-    Some(match u16::try_from(request["kind"].as_u64()?).ok()? {
+    decode_command(request["kind"].as_u64()?, decode_bytes(&request["body"])?)
+}
+
+/// Decodes the content of a proposal. Returns `None` unless it is a command to the ledger.
+pub fn decode_proposed_command(content: &str) -> Option<Body> {
+    let content: Value = serde_json::from_str(content).ok()?;
+    let from_hex = |digits: &Value| HEXLOWER.decode(digits.as_str()?.as_bytes()).ok();
+    let records = &content["records"];
+    (from_hex(&content["loans"]).map(Body::Loans))
+        .or_else(|| from_hex(&content["agreements"]).map(Body::Agreements))
+        .or_else(|| decode_command(records["kind"].as_u64()?, from_hex(&records["records"])?))
+}
+
+fn decode_command(kind_number: u64, body: Vec<u8>) -> Option<Body> {
+    Some(match u16::try_from(kind_number).ok()? {
         kind::CREATE_ACCOUNTS => Body::Accounts(decode_records(&body)?),
         kind::CREATE_TRANSFERS => Body::Transfers(decode_records(&body)?),
         kind::CREATE_TRANSFERS_WITH_BALANCES => Body::TransfersWithBalances(decode_records(&body)?),

@@ -37,7 +37,7 @@ OVERDUE_LOAN = 7_000_087
 # A vendor of the sample bank, and their secured loan that is repaid from takings.
 VENDOR, TAKINGS_LOAN = 1311, 7_000_311
 # The maximum number of clicks from the demo's link to the new loan in the portfolio.
-CLICKS_MAX = 6
+CLICKS_MAX = 7
 # The maximum number of Tab presses to reach an element.
 TABS_MAX = 120
 # The timeout of every step. It is generous, because the machine may be busy.
@@ -152,6 +152,9 @@ class Session:
         Image.open(path).convert("RGB").save(path, optimize=True)
         self.page.set_viewport_size({"width": WIDTHS["desk"], "height": 900})
 
+    def confirm_review(self) -> None:
+        self.click(self.page.get_by_role("button", name="Yes, continue"))
+
     def expect_confirmation(self) -> None:
         """Waits for the page's confirmation message."""
         expect(self.page.get_by_role("status").first).to_be_visible(timeout=TIMEOUT_MS)
@@ -182,6 +185,7 @@ def disburse(session: Session, amount: str) -> None:
         product.fill("1")
     form.locator("[name=amount]").fill(amount)
     session.click(form.get_by_role("button"))
+    session.confirm_review()
     session.expect_confirmation()
 
 
@@ -224,7 +228,8 @@ def check_hold_and_payment(session: Session) -> None:
     pay.locator("[name=amount]").fill("1.25")
     session.check_page("account")
     pay.get_by_role("button").click()
-    # The first payment to a payee needs a confirmation.
+    page.wait_for_url("**/pay")
+    session.check_page("review")
     page.get_by_role("button", name="Yes, continue").dblclick(no_wait_after=True)
     page.wait_for_url("**/console/transfers/*")
     session.expect_confirmation()
@@ -297,6 +302,7 @@ def check_without_javascript(session: Session) -> None:
     form = page.locator("form[action$='/repay']")
     form.locator("[name=amount]").fill("5.00")
     form.get_by_role("button", name="Repay", exact=True).click()
+    page.get_by_role("button", name="Yes, continue").click()
     expect(page.get_by_role("status")).to_contain_text("Repaid 5.00", timeout=TIMEOUT_MS)
     context.close()
 
@@ -322,6 +328,21 @@ def check_every_page(session: Session) -> None:
         session.open(str(address))
         expect(session.page.locator("[data-live=soon]")).to_have_count(0, timeout=TIMEOUT_MS)
         session.check_page(re.sub(r"\W+", "-", name.lower()))
+
+
+def check_stale_page(session: Session) -> None:
+    """Cuts the browser off from the node. The overview must stop saying that all is well, until it is reachable again."""
+    page = session.page
+    session.open("/console/cluster")
+    healthy = page.get_by_text("payments are being processed")
+    expect(healthy).to_be_visible(timeout=TIMEOUT_MS)
+    page.context.set_offline(True)
+    expect(page.locator("#stale")).to_be_visible(timeout=TIMEOUT_MS)
+    expect(healthy).to_be_hidden()
+    if session.arguments.pictures:
+        page.screenshot(path=SCREENSHOTS / "stale.png")
+    page.context.set_offline(False)
+    expect(page.locator("#stale")).to_be_hidden(timeout=TIMEOUT_MS)
 
 
 def leader_to_kill(session: Session) -> str:
@@ -378,6 +399,8 @@ def run_steps(session: Session, nodes: Nodes) -> None:
     if not session.arguments.short:
         with step("check every page"):
             check_every_page(session)
+    with step("see that a page is stale"):
+        check_stale_page(session)
     with step("kill a leader, see it reported, and disburse a loan"):
         check_leader_failure(session, nodes)
 

@@ -11,7 +11,7 @@ from playwright.sync_api import Browser, Locator, expect
 LOCALES = Path(__file__).parents[3] / "ledger/api/messages/locales"
 EXAMPLES = Path(__file__).parents[3] / "ops/examples"
 SCREENSHOTS = Path("target/screenshots")
-CLICKS_MAX = 4
+CLICKS_MAX = 5
 TIMEOUT_MS = 60_000
 # The language that a browser requests, and its directory in the message catalogue.
 LANGUAGES = {"en-US": "en", "zh-CN": "zh-Hans"}
@@ -83,6 +83,11 @@ class Clerk:
 
     def press(self, name: str) -> None:
         self.click(self.page.get_by_role("button", name=self.message(name), exact=True))
+
+    def submit(self, name: str) -> None:
+        """Presses a form's button and confirms its review."""
+        self.press(name)
+        self.press("people.confirm_yes")
 
     def expect_confirmation(self, name: str) -> None:
         """Waits for the confirmation message with this name."""

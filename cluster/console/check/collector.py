@@ -113,7 +113,7 @@ def collectors_day(clerk: Clerk) -> None:
         promise(clerk, "2026-03-31", "560.00")
     with clerk.task("collect the arrears"):
         clerk.choose("collections.open_loan")
-        clerk.press("staff.repay_due")
+        clerk.submit("staff.repay_due")
         expect(page.get_by_role("status")).to_contain_text("560.00")
     with clerk.task("see what falls due"):
         clerk.choose("collections.title")
@@ -131,12 +131,12 @@ def month_end(clerk: Clerk) -> None:
             suggestion = page.locator(f"datalist option[value*='{account}']").get_attribute("value")
             page.get_by_label(f"{clerk.message('staff.account')} {line}").fill(str(suggestion))
             page.get_by_label(f"{clerk.message(side)} {line}").fill("300.00")
-        clerk.press("reports.post_voucher")
+        clerk.submit("reports.post_voucher")
         expect(row(clerk, "Rent for March")).to_contain_text("Other operating expenses")
     with clerk.task("close the last days"):
         clerk.choose("staff.day_end")
         clerk.fill("staff.close_through", "2026-03-31")
-        clerk.press("staff.close_day")
+        clerk.submit("staff.close_day")
         expect(figure(clerk, "staff.business_date")).to_have_text("2026-04-01")
     with clerk.task("see the broken promise"):
         clerk.choose("collections.title")
@@ -171,5 +171,5 @@ def month_end(clerk: Clerk) -> None:
     with clerk.task("close March"):
         clerk.choose("frame.home")
         clerk.choose("people.job_accounts")
-        clerk.press("people.close_month")
+        clerk.submit("people.close_month")
         expect(page.get_by_role("status").first).to_contain_text("2026-03-31")

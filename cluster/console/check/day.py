@@ -4,7 +4,7 @@
     cargo xtask browser
 
 The script acts as a user without a manual or URLs: it finds every element by its visible text, which it reads from the
-message catalogue. No task may take more than four clicks from its starting page, and no id is typed. --pictures saves a
+message catalogue. No task may take more than five clicks from its starting page, and no id is typed. --pictures saves a
 screenshot after each task, also at phone width and in dark mode.
 """
 
@@ -48,7 +48,7 @@ def morning(clerk: Clerk, names: dict[str, str]) -> None:
         clerk.open_account()
         clerk.choose("people.cash_in")
         clerk.fill("staff.amount", "5,000.00")
-        clerk.press("people.cash_in")
+        clerk.submit("people.cash_in")
         clerk.expect_confirmation("staff.paid")
     with clerk.task("pay by name with a remittance text"):
         clerk.find(wang)
@@ -58,7 +58,7 @@ def morning(clerk: Clerk, names: dict[str, str]) -> None:
         clerk.fill("staff.amount", "1,200.00")
         clerk.fill("people.purpose", "Rent 三月")
         clerk.press("staff.pay")
-        # The first payment to a payee needs a confirmation.
+        # The first payment to a payee has a warning.
         expect(clerk.page.get_by_role("alert")).to_contain_text(li)
         clerk.press("people.confirm_yes")
         clerk.expect_confirmation("staff.paid")
@@ -93,7 +93,7 @@ def morning(clerk: Clerk, names: dict[str, str]) -> None:
         clerk.open_account()
         clerk.choose("staff.change_limit")
         clerk.fill("staff.limit", "300.00")
-        clerk.press("staff.change_limit")
+        clerk.submit("staff.change_limit")
         clerk.expect_confirmation("staff.agreement_done")
     with clerk.task("create a monthly standing order"):
         clerk.find(wang)
@@ -102,7 +102,7 @@ def morning(clerk: Clerk, names: dict[str, str]) -> None:
         clerk.fill("people.payee", li)
         clerk.fill("staff.amount", "1,200.00")
         clerk.fill("staff.your_name", "anna")
-        clerk.press("people.standing_create")
+        clerk.submit("people.standing_create")
         clerk.expect_confirmation("people.standing_created")
     with clerk.task("reverse a payment"):
         clerk.find(wang)
@@ -110,8 +110,7 @@ def morning(clerk: Clerk, names: dict[str, str]) -> None:
         clerk.click(
             clerk.page.get_by_role("row").filter(has_text="1,200.00").get_by_role("link", name=clerk.message("staff.payment"))
         )
-        clerk.choose("staff.reverse")
-        clerk.press("staff.reverse_confirm")
+        clerk.submit("staff.reverse")
         clerk.expect_confirmation("staff.payment_reversed")
 
 
@@ -128,12 +127,12 @@ def afternoon(clerk: Clerk, names: dict[str, str]) -> None:
         clerk.fill("staff.amount", "12,000.00")
         clerk.fill("staff.rate_percent", "12")
         clerk.fill("staff.periods", "12")
-        clerk.press("staff.disburse")
+        clerk.submit("staff.disburse")
         clerk.expect_confirmation("staff.disbursed")
     loan = clerk.page.url
     with clerk.task("take a repayment"):
         clerk.fill("staff.amount", "500.00")
-        clerk.press("staff.repay")
+        clerk.submit("staff.repay")
         clerk.expect_confirmation("staff.repaid")
     with clerk.task("see the overpayment warning"):
         clerk.fill("staff.amount", "15,000.00")
@@ -146,30 +145,48 @@ def afternoon(clerk: Clerk, names: dict[str, str]) -> None:
     with clerk.task("charge a fee"):
         clerk.choose("staff.charge")
         clerk.fill("staff.amount", "20.00")
-        clerk.press("staff.charge")
+        clerk.submit("staff.charge")
         clerk.expect_confirmation("staff.loan_operation_done")
     with clerk.task("forgive it"):
         clerk.choose("staff.waive")
         clerk.field("staff.kind").select_option("fee")
         clerk.fill("staff.amount", "20.00")
-        clerk.press("staff.waive")
+        clerk.submit("staff.waive")
         clerk.expect_confirmation("staff.loan_operation_done")
     with clerk.task("extend the term of a loan"):
         clerk.choose("staff.reschedule")
         clerk.fill("staff.new_periods", "18")
-        clerk.press("servicing.preview")
-        expect(clerk.page.get_by_role("row", name=clerk.message("servicing.open_instalments"))).to_contain_text("18")
         clerk.press("staff.reschedule")
+        expect(clerk.page.get_by_role("row", name=clerk.message("servicing.open_instalments"))).to_contain_text("18")
+        clerk.press("people.confirm_yes")
         clerk.expect_confirmation("staff.loan_operation_done")
     with clerk.task("close the month"):
         clerk.choose("frame.home")
         clerk.choose("people.job_accounts")
-        clerk.press("people.close_month")
+        clerk.submit("people.close_month")
         clerk.expect_confirmation("people.month_closed")
     with clerk.task("close the day"):
         clerk.choose("people.close_the_day")
-        clerk.press("staff.close_day")
+        clerk.submit("staff.close_day")
         clerk.expect_confirmation("staff.day_end_started")
+
+
+def first_customer(clerk: Clerk, name: str) -> None:
+    """Starts from an empty ledger."""
+    with clerk.task("set up the bank"):
+        clerk.submit("people.set_up")
+        clerk.expect_confirmation("people.set_up_done")
+    with clerk.task("serve the first customer"):
+        clerk.fill("people.name", name)
+        clerk.press("staff.open_account")
+        clerk.choose("people.cash_in")
+        clerk.fill("staff.amount", "100.00")
+        clerk.submit("people.cash_in")
+        clerk.expect_confirmation("staff.paid")
+
+
+def empty_ledger(fen: str, folder: Path) -> None:
+    subprocess.run([fen, "exec", "--data", folder], check=True, stdin=subprocess.DEVNULL)
 
 
 def bank(fen: str, folder: Path) -> None:
@@ -213,6 +230,8 @@ def logged_in(
 def work(browser: Browser, arguments: argparse.Namespace, language: str) -> None:
     """Runs all tasks in one language."""
     names = {"en-US": {"wang": "Wang Wei", "li": "Anna Müller"}, "zh-CN": {"wang": "王伟", "li": "李娜"}}[language]
+    with logged_in(browser, arguments, language, empty_ledger) as clerk:
+        first_customer(clerk, names["wang"])
     with logged_in(browser, arguments, language, bank) as clerk:
         morning(clerk, names)
         afternoon(clerk, names)

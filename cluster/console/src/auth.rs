@@ -8,8 +8,8 @@
 //! rejected, and a form is accepted only with a token derived from a cookie's secret and the logged-in user.
 
 use crate::cookies::{
-    FLASH_COOKIE, append_cookie_name_suffix, cookie_port_suffix, decode_hex_text, encode_hex,
-    read_request_cookie, set_cookie,
+    FLASH_COOKIE, append_cookie_name_suffix, cookie_port_suffix, decode_hex, encode_hex, read_request_cookie,
+    set_cookie,
 };
 use crate::error::Error;
 use crate::host::{AuthenticationError, Credential, User};
@@ -19,6 +19,7 @@ use crate::logins::{Login, LoginHolder, LoginState, LoginStore};
 use crate::names;
 use crate::posted::PostedForm;
 use crate::session::{ConsoleState, Session};
+use crate::spreadsheet;
 use crate::staff::proposal_reason_form;
 use axum::Router;
 use axum::extract::{DefaultBodyLimit, Path, Request, State};
@@ -144,7 +145,8 @@ async fn authenticate_and_run(
             Some(seed) => (Arc::from(seed), false),
             None => (Arc::from(Uuid::new_v4().simple().to_string()), true),
         };
-    let flash = read_request_cookie(request.headers(), FLASH_COOKIE).and_then(decode_hex_text);
+    let flash = read_request_cookie(request.headers(), FLASH_COOKIE)
+        .and_then(|digits| String::from_utf8(decode_hex(digits)?).ok());
     let request_path = request.uri().path().to_owned();
     let is_login = request_path.starts_with("/console/login");
     site.fetch_login_from_peers(request.headers()).await;
@@ -162,33 +164,26 @@ async fn authenticate_and_run(
             next.run(request).await
         }
         Ok(User { principal: who, permissions: may, ledger_connection, customer_file, cluster_client }) => {
-            let (backend_host, seen) = (site.backend_host.clone(), site.recent_customers.clone());
-            let (aggregate_cache, history_lookup_cache, processed_forms) = (
-                site.aggregate_cache.clone(),
-                site.history_lookup_cache.clone(),
-                site.processed_forms.clone(),
-            );
             let session = Session {
                 principal: who,
                 ledger_connection,
                 customer_file,
                 cluster_client,
-                backend_host,
-                aggregate_cache,
-                history_lookup_cache,
-                recent_customers: seen,
-                processed_forms,
+                backend_host: site.backend_host.clone(),
+                aggregate_cache: site.aggregate_cache.clone(),
+                history_lookup_cache: site.history_lookup_cache.clone(),
+                recent_customers: site.recent_customers.clone(),
+                processed_forms: site.processed_forms.clone(),
                 permissions: may,
                 csrf_secret: seed.clone(),
                 flash_message: flash.clone(),
                 request_path,
+                is_form_response: *request.method() == Method::POST,
                 message_catalog: MessageCatalog::current(),
             };
             request.extensions_mut().insert(FormTokenSeed(seed.clone()));
             request.extensions_mut().insert(session.clone());
-            let settings = site.bank_settings_cache.get_or_load(site.backend_host.files_directory()).await;
-            let response = settings.run_as_current(next.run(request)).await;
-            names::insert_customer_names(&session, wrap_error_page(&session, response)).await
+            run_page(&site, &session, request, next).await
         }
     };
     if is_new {
@@ -204,6 +199,15 @@ async fn authenticate_and_run(
     append_cookie_name_suffix(&mut response, &cookie_suffix);
     set_security_headers(response.headers_mut());
     response
+}
+
+/// Runs a page's handler, and completes its response with an error's page, customer names and downloads.
+async fn run_page(site: &ConsoleState, session: &Session, request: Request, next: Next) -> Response {
+    let query = request.uri().query().unwrap_or_default().to_owned();
+    let settings = site.bank_settings_cache.get_or_load(site.backend_host.files_directory()).await;
+    let response = wrap_error_page(session, settings.run_as_current(next.run(request)).await);
+    let response = names::insert_customer_names(session, response).await;
+    if session.is_form_response { response } else { spreadsheet::offer_tables(&query, response).await }
 }
 
 /// A browser's secret for form tokens. Logging in or out does not change it.

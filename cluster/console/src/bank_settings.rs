@@ -76,6 +76,11 @@ impl BankSettings {
         CURRENT.scope(self, work).await
     }
 
+    /// Like [`Self::run_as_current`], for a closure on a blocking thread.
+    pub(crate) fn run_as_current_sync<T>(self: Arc<Self>, work: impl FnOnce() -> T) -> T {
+        CURRENT.sync_scope(self, work)
+    }
+
     pub(crate) fn loan_product_name(&self, id: &str) -> Option<&str> {
         self.console_toml.loan_product_names.get(id)?.localized_text()
     }

@@ -29,10 +29,10 @@ impl StatusColour {
     /// Returns the tone of a loan's state, a risk class or another status, by its name in the API.
     pub(crate) fn from_status_name(name: &str) -> Self {
         match name {
-            "normal" | "kept" => Self::Good,
+            "normal" | "kept" | "paid" | "paid_early" => Self::Good,
             "special_mention" => Self::Warning,
             "substandard" => Self::Severe,
-            "doubtful" | "loss" | "written_off" | "charged_off" | "broken" => Self::Bad,
+            "doubtful" | "loss" | "written_off" | "charged_off" | "broken" | "past_due" => Self::Bad,
             _ => Self::Neutral,
         }
     }

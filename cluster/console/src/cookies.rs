@@ -15,11 +15,11 @@ pub(crate) fn encode_hex(bytes: &[u8]) -> String {
     })
 }
 
-/// Decodes the output of [`encode_hex`]. Returns `None` unless the result is valid text.
-pub(crate) fn decode_hex_text(digits: &str) -> Option<String> {
-    let bytes =
-        (0..digits.len() / 2).map(|index| u8::from_str_radix(digits.get(index * 2..index * 2 + 2)?, 16).ok());
-    String::from_utf8(bytes.collect::<Option<_>>()?).ok()
+/// Decodes the output of [`encode_hex`].
+pub(crate) fn decode_hex(digits: &str) -> Option<Vec<u8>> {
+    (0..digits.len() / 2)
+        .map(|index| u8::from_str_radix(digits.get(index * 2..index * 2 + 2)?, 16).ok())
+        .collect()
 }
 
 /// Returns the suffix for cookie names, which is the requested port. Browsers send a host's cookies to all

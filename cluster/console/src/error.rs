@@ -10,6 +10,7 @@ use fen_api::ClientError;
 use fen_connection::{ConnectionError, ErrorCode, RejectedRequest};
 use fen_json::abbreviate;
 use fen_ledger::LedgerError;
+use maud::Markup;
 
 /// An error message with a suggested remedy.
 #[derive(Clone, Debug)]
@@ -21,6 +22,8 @@ pub(crate) struct Error {
     remedy_hint: RemedyHint,
     /// The proposal that the request was stored as, if it awaits maker-checker approval.
     pending_proposal_id: Option<u64>,
+    /// The complete page, if the request is only interrupted.
+    page: Option<Markup>,
 }
 
 /// The remedy, as a key into the translation table.
@@ -32,6 +35,8 @@ enum RemedyHint {
     Retry,
     /// Check whether the operation took effect before entering it again.
     CheckOutcome,
+    /// Submit the same form again, and no new one.
+    SaveTextsAgain,
     /// Go to another page.
     GoToOtherPage,
     /// Reload the page.
@@ -48,7 +53,18 @@ impl Error {
             detail: String::new(),
             remedy_hint,
             pending_proposal_id: None,
+            page: None,
         }
+    }
+
+    /// Interrupts a request with a page that asks the user to confirm it.
+    pub(crate) fn interruption(page: Markup) -> Self {
+        Self { page: Some(page), ..Self::new(StatusCode::OK, "", RemedyHint::Reload) }
+    }
+
+    /// Marks the failure to save the texts of an account or a payment that the ledger has accepted.
+    pub(crate) fn after_write(self) -> Self {
+        Self { remedy_hint: RemedyHint::SaveTextsAgain, ..self }
     }
 
     /// Creates an error for invalid input.
@@ -156,6 +172,7 @@ impl RemedyHint {
             Self::CorrectInput => text.hint_correct,
             Self::Retry => text.hint_retry,
             Self::CheckOutcome => text.hint_check_outcome,
+            Self::SaveTextsAgain => text.hint_save_texts_again,
             Self::GoToOtherPage => text.hint_check_address,
             Self::Reload => text.hint_reload,
             Self::ObtainRequiredRole => text.hint_grants,
@@ -165,6 +182,9 @@ impl RemedyHint {
 
 impl IntoResponse for Error {
     fn into_response(self) -> Response {
+        if let Some(page) = self.page {
+            return page.into_response();
+        }
         let mut response = self.http_status.into_response();
         response.extensions_mut().insert(self);
         response

@@ -30,7 +30,7 @@ pub(crate) fn render_html_head(title: &str) -> Markup {
 
 /// Renders a complete page. The menu is a sidebar; on narrow screens, a link opens it.
 pub(crate) fn render_page(session: &Session, title: &str, body: &Markup) -> Markup {
-    let messages = session.messages();
+    let (messages, is_live) = (session.messages(), body.0.contains("data-live"));
     html! {
         (DOCTYPE)
         html lang=(messages.language.tag()) {
@@ -57,13 +57,14 @@ pub(crate) fn render_page(session: &Session, title: &str, body: &Markup) -> Mark
                 main #main tabindex="-1" {
                     h1 { (title) }
                     @if let Some(flash) = &session.flash_message { p.message.good role="status" { (flash) } }
+                    // `live.js` makes this message and the button below visible.
+                    @if is_live { p.message.bad #stale role="alert" hidden { (messages.page_layout.stale) " " b {} " " span {} } }
                     (body)
                     footer {
-                        // `live.js` makes this button visible.
-                        @if body.0.contains("data-live") {
+                        @if is_live {
                             button.plain #pause type="button" hidden data-other=(messages.page_layout.resume) { (messages.page_layout.pause) }
                         }
-                        (render_language_links(messages))
+                        @if !session.is_form_response { (render_language_links(messages)) }
                     }
                 }
             }
@@ -157,11 +158,6 @@ impl Cell {
         Self { css_class: Some("figure"), ..Self::text(column, content) }
     }
 
-    /// Creates a cell with a number that is hidden on narrow screens.
-    pub(crate) fn wide_number(column: &str, content: impl Render) -> Self {
-        Self { css_class: Some("figure more"), ..Self::text(column, content) }
-    }
-
     /// Makes the column optional: it is omitted unless the cell of some row is significant.
     pub(crate) fn optional(self, is_significant: bool) -> Self {
         Self { needs_column: is_significant, ..self }
@@ -220,11 +216,6 @@ fn contains_long_number(value: &Markup) -> bool {
 /// Renders the available actions. Each action's name expands to its form.
 pub(crate) fn render_action_row(content: &Markup) -> Markup {
     html! { div.acts { (content) } }
-}
-
-/// Renders an irreversible action behind a confirmation: its name expands to the button that performs it.
-pub(crate) fn render_confirmable_action(name: &str, form: &Markup) -> Markup {
-    html! { details.sure { summary { (name) } (form) } }
 }
 
 /// The severity of a message.

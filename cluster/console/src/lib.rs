@@ -12,7 +12,7 @@
 //! | `layout`, `components`, `menu`, `charts` | page layout, tables, forms and metrics; badges and tabs; SVG charts |
 //! | `bank_settings` | product names and the chart of accounts |
 //! | `i18n` | the language of a request, and its messages |
-//! | `names` | inserts customer names into every page |
+//! | `names`, `spreadsheet` | insert customer names into every page; offer its tables for download |
 //! | `jobs`, `recent_customers` | the user's job and recently viewed customers, for the start page |
 //! | `query`, `sum_cache` | ledger queries; cached totals over all accounts |
 //! | `error` | renders an error as a page with a remedy |
@@ -21,7 +21,7 @@
 //!
 //! **Invariants.** Templates escape all untrusted text. Nothing is loaded from other origins, and no page
 //! runs any script except `live.js`; everything works without it. A form is accepted only with its token, and
-//! its id makes resubmission a no-op.
+//! its id makes resubmission a no-op. One that moves money or cannot be undone is reviewed first.
 
 mod auth;
 mod bank_settings;
@@ -42,6 +42,7 @@ mod posted;
 mod query;
 mod recent_customers;
 mod session;
+mod spreadsheet;
 mod staff;
 mod submitted_forms;
 mod sum_cache;

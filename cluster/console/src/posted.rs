@@ -1,6 +1,6 @@
 //! Forms submitted from console pages, and the flash message shown on the next page.
 
-use crate::cookies::{FLASH_COOKIE, encode_hex, set_cookie};
+use crate::cookies::{FLASH_COOKIE, decode_hex, encode_hex, set_cookie};
 use crate::error::Error;
 use crate::i18n::MessageCatalog;
 use crate::session::Session;
@@ -9,7 +9,14 @@ use axum::body::Bytes;
 use axum::extract::{Form, FromRequest, Multipart, Request};
 use axum::http::header;
 use axum::response::{IntoResponse, Redirect, Response};
+use maud::{Markup, html};
 use uuid::Uuid;
+
+/// The field in which a form confirms a review.
+pub(crate) const REVIEWED_FIELD: &str = "reviewed";
+
+/// The start of the name of a hidden field that carries an uploaded file through a review.
+const UPLOAD_FIELD_PREFIX: &str = "upload:";
 
 /// The maximum length of a flash message. Browsers limit a cookie to 4 KiB.
 const FLASH_BYTES_MAX: usize = 1_500;
@@ -40,8 +47,20 @@ impl PostedForm {
     }
 
     /// Returns all fields as submitted.
-    pub(crate) fn raw_fields(&self) -> impl Iterator<Item = (&str, &str)> {
+    fn raw_fields(&self) -> impl Iterator<Item = (&str, &str)> {
         self.fields.iter().map(|(name, value)| (name.as_str(), value.as_str()))
+    }
+
+    /// Renders hidden fields that submit the same input again, without a confirmation.
+    pub(crate) fn render_hidden_copy(&self) -> Markup {
+        html! {
+            @for (name, value) in self.raw_fields().filter(|(name, _)| *name != REVIEWED_FIELD) {
+                input type="hidden" name=(name) value=(value);
+            }
+            @for file in &self.files {
+                input type="hidden" name={ (UPLOAD_FIELD_PREFIX) (file.form_field_name) } value={ (encode_hex(&file.bytes)) " " (file.name) };
+            }
+        }
     }
 
     /// Returns the id that the page assigned to this form. It is an idempotency key: a write with this id is
@@ -93,7 +112,7 @@ impl PostedForm {
 
     /// Returns the fields without the CSRF token and the confirmation, which can differ between copies of one submission.
     fn input(&self) -> Vec<(&str, &str)> {
-        self.raw_fields().filter(|(name, _)| !matches!(*name, "form" | "sure")).collect()
+        self.raw_fields().filter(|(name, _)| !matches!(*name, "form" | REVIEWED_FIELD)).collect()
     }
 
     /// Parses a field as a number.
@@ -137,7 +156,7 @@ impl PostedForm {
             if content_type.is_some_and(|content_type| content_type.starts_with("multipart/form-data")) {
                 read_multipart(request).await?
             } else {
-                (Self::parse_unverified_fields(request).await?, Vec::new())
+                split_off_uploads(Self::parse_unverified_fields(request).await?)
             };
         let posted = Self { session, fields, files };
         if posted.field_text("form") != posted.session.csrf_token() {
@@ -145,6 +164,18 @@ impl PostedForm {
         }
         Ok(posted)
     }
+}
+
+/// Separates the files of [`PostedForm::render_hidden_copy`] from the other fields.
+fn split_off_uploads(fields: Vec<(String, String)>) -> (Vec<(String, String)>, Vec<UploadedFile>) {
+    let (uploads, fields): (Vec<_>, Vec<_>) =
+        fields.into_iter().partition(|(name, _)| name.starts_with(UPLOAD_FIELD_PREFIX));
+    let files = uploads.iter().filter_map(|(field, value)| {
+        let ((digits, name), form_field_name) =
+            (value.split_once(' ')?, field.strip_prefix(UPLOAD_FIELD_PREFIX)?.to_owned());
+        Some(UploadedFile { form_field_name, name: name.to_owned(), bytes: decode_hex(digits)?.into() })
+    });
+    (fields, files.collect())
 }
 
 async fn read_multipart(request: Request) -> Result<(Vec<(String, String)>, Vec<UploadedFile>), Error> {

@@ -75,6 +75,8 @@ pub(crate) struct Session {
     pub(crate) flash_message: Option<String>,
     /// The path of this page.
     pub(crate) request_path: String,
+    /// Whether this page answers a form, and therefore has no address to return to.
+    pub(crate) is_form_response: bool,
     /// See [`Session::messages`].
     pub(crate) message_catalog: &'static MessageCatalog,
 }

@@ -8,6 +8,7 @@ mod account;
 mod accounting;
 mod agreements;
 mod background_jobs;
+mod calculator;
 mod cash;
 mod collections;
 mod customer;
@@ -28,16 +29,18 @@ mod loan_quotes;
 mod loan_view;
 mod microfinance;
 mod opening_form;
-mod payee;
 mod payment_forms;
 mod period;
+mod picker;
 mod portfolio;
 mod products;
 mod proposals;
 mod reports;
 mod repricing;
+mod review;
 mod search;
 pub mod services;
+mod setup;
 mod show;
 mod standing;
 mod transfer;
@@ -71,6 +74,7 @@ pub(crate) fn routes() -> Router<ConsoleState> {
     Router::new()
         .route("/console", get(home::home_page))
         .route("/console/", get(home::home_page))
+        .route("/console/setup", post(setup::submit))
         .route("/console/periods", post(period::close_accounting_period))
         .route("/console/search", get(search::search_page))
         .route("/console/customers", get(customer::customers_start_page))
@@ -114,7 +118,7 @@ pub(crate) fn routes() -> Router<ConsoleState> {
         .route("/console/products", get(products::products_page))
         .route("/console/products/{product}", get(product_page))
         .route("/console/products/{product}/reprice", post(repricing::submit))
-        .route("/console/schedule", get(products::calculator_page))
+        .route("/console/schedule", get(calculator::calculator_page))
         .route("/console/trial-balance", get(trial_balance::trial_balance_page))
         .route("/console/trial-balance/{ledger}/{code}", get(trial_balance::trial_balance_accounts_page))
         .route("/console/proposals", get(access::proposals_page))

@@ -23,8 +23,6 @@ const TTL_TO_CALCULATION_TIME_RATIO: u32 = 30;
 const STALE_VALUE_AGE_MAX: Duration = Duration::from_mins(10);
 /// The maximum number of cached aggregates. There is one per user and query.
 const ENTRIES_MAX: usize = 256;
-/// How long after a failed calculation its error is returned to the caller.
-const ERROR_TTL: Duration = Duration::from_secs(5);
 
 /// The user and the name of the query.
 type AggregateCacheKey = (String, String);
@@ -65,7 +63,7 @@ struct AggregateCacheEntry {
     cached_value: Option<CalculatedAggregate>,
     /// Closes when the running calculation finishes.
     running_calculation: Option<watch::Receiver<()>>,
-    /// The error of the last calculation, if it failed.
+    /// When and why the last calculation failed. Until one succeeds, pages show this instead of an older value.
     last_error: Option<(Instant, Error)>,
 }
 
@@ -100,6 +98,11 @@ impl AggregateCache {
         *self.lock().change_count_by_user.entry(user.to_owned()).or_default() += 1;
     }
 
+    /// Discards all aggregates, including those that are otherwise kept for a fixed time.
+    pub(crate) fn clear(&self) {
+        self.lock().entries.clear();
+    }
+
     fn lock(&self) -> MutexGuard<'_, AggregateCacheState> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
@@ -128,9 +131,9 @@ impl AggregateCache {
         }
         let entry = cache.entries.entry(key.clone()).or_default();
         if let Some((_, error)) =
-            entry.last_error.take().filter(|(failed_at, _)| failed_at.elapsed() < ERROR_TTL)
+            entry.last_error.as_ref().filter(|(failed_at, _)| *failed_at >= requested_at)
         {
-            return Err(error);
+            return Err(error.clone());
         }
         if let Some(calculated) = &entry.cached_value {
             let age = calculated.started_at.elapsed();
@@ -154,19 +157,25 @@ impl AggregateCache {
         Ok(AggregateCacheLookup::Miss(done))
     }
 
-    /// Returns the previous value, even if it is stale.
-    fn stale_value(&self, key: &AggregateCacheKey) -> Option<(TypeErasedAggregate, Duration)> {
+    /// Returns the previous value, even if it is stale, or the previous error.
+    fn stale_value(&self, key: &AggregateCacheKey) -> Result<Option<(TypeErasedAggregate, Duration)>, Error> {
         let cache = self.lock();
-        let calculated = cache.entries.get(key)?.cached_value.as_ref()?;
-        Some((calculated.value.clone(), calculated.started_at.elapsed()))
-            .filter(|(_, age)| *age <= STALE_VALUE_AGE_MAX)
+        let Some(entry) = cache.entries.get(key) else { return Ok(None) };
+        if let Some((_, error)) = &entry.last_error {
+            return Err(error.clone());
+        }
+        let found = entry
+            .cached_value
+            .as_ref()
+            .map(|calculated| (calculated.value.clone(), calculated.started_at.elapsed()));
+        Ok(found.filter(|(_, age)| *age <= STALE_VALUE_AGE_MAX))
     }
 
     fn store(&self, key: &AggregateCacheKey, calculated: Result<CalculatedAggregate, Error>) {
         let mut cache = self.lock();
         let entry = cache.entries.entry(key.clone()).or_default();
         match calculated {
-            Ok(calculated) => entry.cached_value = Some(calculated),
+            Ok(calculated) => (entry.cached_value, entry.last_error) = (Some(calculated), None),
             Err(error) => entry.last_error = Some((Instant::now(), error)),
         }
         entry.running_calculation = None;
@@ -219,7 +228,7 @@ impl AggregateCache {
                 }
             };
             if tokio::time::timeout_at(deadline, in_flight.changed()).await.is_err() {
-                return Ok(CachedAggregate { value_with_age: self.stale_value(&key), is_refreshing: true });
+                return Ok(CachedAggregate { value_with_age: self.stale_value(&key)?, is_refreshing: true });
             }
         }
     }

@@ -8,6 +8,7 @@
 mod bank;
 mod browser;
 mod lending;
+mod review;
 mod security;
 mod slow;
 mod staff;

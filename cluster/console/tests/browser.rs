@@ -122,11 +122,22 @@ impl Browser {
             "--X\r\nContent-Disposition: form-data; name=\"{file_field}\"; filename=\"{name}\"\r\n\r\n{content}\r\n--X--\r\n"
         );
         let request = Request::post(action).header(header::CONTENT_TYPE, "multipart/form-data; boundary=X");
-        self.send(request, body).await
+        let response = self.send(request, body).await;
+        self.confirm_review(response, action).await
+    }
+
+    /// Like [`Self::send_form`], and confirms the review if there is one.
+    pub async fn submit(&mut self, page: &Page, action: &str, fields: &[(&str, &str)]) -> Page {
+        let response = self.send_form(page, action, fields).await;
+        self.confirm_review(response, action).await
+    }
+
+    async fn confirm_review(&mut self, page: Page, action: &str) -> Page {
+        if page.is_review() { self.send_form(&page, action, &[]).await } else { page }
     }
 
     /// Submits the page's form for this action, with its hidden fields unchanged and these fields added.
-    pub async fn submit(&mut self, page: &Page, action: &str, fields: &[(&str, &str)]) -> Page {
+    pub async fn send_form(&mut self, page: &Page, action: &str, fields: &[(&str, &str)]) -> Page {
         let hidden = page.hidden(action);
         let hidden = hidden.iter().map(|(name, value)| (name.as_str(), value.as_str()));
         let all: Vec<(&str, &str)> = hidden.chain(fields.iter().copied()).collect();
@@ -135,6 +146,10 @@ impl Browser {
 }
 
 impl Page {
+    pub fn is_review(&self) -> bool {
+        self.text.contains("name=\"reviewed\"")
+    }
+
     pub fn header(&self, name: &str) -> &str {
         self.headers.get(name).unwrap().to_str().unwrap()
     }

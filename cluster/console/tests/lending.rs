@@ -15,7 +15,7 @@ use std::sync::Arc;
 
 /// Creates a ledger in which loan 5, of 12,000.00 at 12 %, has missed its instalment of 1,066.19 on 2 April.
 /// Ten days of penalty interest on its principal, 946.19 at 18 %, bring the arrears to 1,070.92.
-fn bank_with_arrears() -> Arc<Ledger> {
+pub fn bank_with_arrears() -> Arc<Ledger> {
     let ledger = bank();
     let connection: &dyn Connection = &*ledger;
     let reply = connection.execute_line(
@@ -28,7 +28,7 @@ fn bank_with_arrears() -> Arc<Ledger> {
     ledger
 }
 
-fn browser_with_files(ledger: Arc<Ledger>, directory: &Path) -> Browser {
+pub fn browser_with_files(ledger: Arc<Ledger>, directory: &Path) -> Browser {
     let customers = Arc::new(CustomerStore::new(directory.join("customers"), 0));
     let host =
         EmbeddedHost::without_login(ledger).with_files_directory(directory).with_customer_file(customers);
@@ -43,9 +43,9 @@ async fn preview_changes_nothing_until_it_is_confirmed() {
     let (mut officer, before) = (Browser::for_ledger(ledger.clone()), schedule());
     let (loan, action) = (officer.open("/console/loans/5").await, "/console/loans/5/reschedule");
     assert!(loan.text.contains("badge careful") && loan.text.contains("type=\"date\""), "{}", loan.text);
-    let invalid = officer.submit(&loan, action, &[("periods", "many"), ("preview", "yes")]).await;
+    let invalid = officer.submit(&loan, action, &[("periods", "many")]).await;
     assert_eq!(invalid.status, 422);
-    let preview = officer.submit(&loan, action, &[("periods", "24"), ("preview", "yes")]).await;
+    let preview = officer.send_form(&loan, action, &[("periods", "24")]).await;
     assert_eq!(schedule(), before);
     submit_and_follow(&mut officer, &preview, action, &[]).await;
     let last = schedule().pop().unwrap();
@@ -157,7 +157,7 @@ async fn takings_loan_is_repaid_from_a_sale_and_collateral_can_be_pledged() {
     assert_shows(&invalid, &["Share of each sale (%): must be above 0 and at most 100"]);
     let address = officer.submit(&invalid, action, &terms("13")).await.redirect_location.unwrap();
     let payer = officer.open("/console/accounts/1001").await;
-    let sale = [("to", "1002"), ("amount", "100.00"), ("sure", "yes")];
+    let sale = [("to", "1002"), ("amount", "100.00")];
     submit_and_follow(&mut officer, &payer, "/console/accounts/1001/pay", &sale).await;
     assert_shows(&officer.open(&address).await, &["Still owed 11,387.00", "Paid to date 13.00"]);
 
@@ -185,7 +185,7 @@ async fn guarantor_pays_the_arrears_when_called() {
     let ledger = bank_with_arrears();
     let mut officer = Browser::for_ledger(ledger.clone());
     let payer = officer.open("/console/accounts/1001").await;
-    let savings = [("to", "1002"), ("amount", "5,000.00"), ("sure", "yes")];
+    let savings = [("to", "1002"), ("amount", "5,000.00")];
     submit_and_follow(&mut officer, &payer, "/console/accounts/1001/pay", &savings).await;
     let (security, add) =
         (officer.open("/console/loans/5/security").await, "/console/microfinance/add_guarantee");

@@ -67,7 +67,7 @@ async fn payment_is_idempotent_and_reversible() {
     let account = teller.open("/console/accounts/1001").await;
     assert_shows(&account, &["Balance 1,000.00 CNY", "Available 1,000.00"]);
 
-    let fields = [("to", "1002"), ("amount", "250.00"), ("sure", "yes")];
+    let fields = [("to", "1002"), ("amount", "250.00")];
     let response = teller.submit(&account, "/console/accounts/1001/pay", &fields).await;
     let payment = teller.open(&response.redirect_location.unwrap()).await;
     assert_shows(&payment, &["Paid 250.00 CNY from 1001 to 1002.", "Amount 250.00 CNY"]);
@@ -102,7 +102,7 @@ async fn rejected_form_marks_the_field_and_preserves_input() {
         ("1001", "5.00", "Enter a different account."),
         ("1002", "1,000.01", "The paying account has insufficient funds."),
     ] {
-        let fields = [("to", to), ("amount", amount), ("sure", "yes")];
+        let fields = [("to", to), ("amount", amount)];
         let rejected = teller.submit(&account, "/console/accounts/1001/pay", &fields).await;
         assert_eq!(rejected.status, 422, "{to} {amount}");
         assert_shows(&rejected, &["Failed:", reason, "1001 : Balance 1,000.00 CNY"]);
@@ -260,7 +260,11 @@ async fn trial_balance_amounts_link_to_their_entries() {
     let schedule = manager.open("/console/schedule?product=102&calculate=1&principal=12000&currency=CNY&rate=12&rate_per=year&periods=12&unit=month&every=1&amortisation=equal_instalment&interest=declining&interest_accrual=per_period&day_count=30/360&disbursed_on=2026-03-02").await;
     assert_shows(&schedule, &["1,066.19", "Annualised cost 12.6"]);
     let invalid = manager.open("/console/schedule?calculate=1&principal=12000&currency=CNY&rate=12&periods=0&unit=month&interest=declining&amortisation=equal_instalment&interest_accrual=daily&day_count=act/365&disbursed_on=2026-03-02").await;
-    assert_shows(&invalid, &["periods"]);
+    assert!(
+        invalid.text.contains("<p role=\"alert\">") && !invalid.text.contains("<table"),
+        "{}",
+        invalid.visible_text()
+    );
     assert_shows(
         &manager.open("/console/products/102").await,
         &["up to 50,000.00", "up to 24 % a year", "amount max 50,000.00"],
@@ -354,7 +358,7 @@ async fn account_holds_rules_and_limits_are_enforced() {
     let account = teller.open("/console/accounts/1001").await;
     let held = submit_and_follow(&mut teller, &account, &action_url("hold"), &[("amount", "600.00")]).await;
     assert_shows(&held, &["Holds", "Available 400.00"]);
-    let payment = [("to", "1002"), ("amount", "500.00"), ("sure", "yes")];
+    let payment = [("to", "1002"), ("amount", "500.00")];
     let rejected = teller.submit(&held, &action_url("pay"), &payment).await;
     assert_shows(&rejected, &["Funds in the account are on hold"]);
     let unrestricted = submit_and_follow(&mut teller, &held, &action_url("release"), &[]).await;
@@ -388,7 +392,7 @@ async fn term_deposit_of_the_full_balance_requires_confirmation() {
     let account = teller.open("/console/accounts/1001").await;
     assert_shows(&account, &["206: CNY, 2.75 %, for 36 months"]);
     let (action_url, product) = ("/console/accounts/1001/open_deposit", [("product_id", "206")]);
-    let confirmation = teller.submit(&account, action_url, &product).await;
+    let confirmation = teller.send_form(&account, action_url, &product).await;
     assert_eq!(confirmation.status, 200);
     assert_shows(
         &confirmation,
@@ -468,7 +472,7 @@ async fn customer_names_are_displayed_until_erased() {
 
     let account = teller.open("/console/accounts/1001").await;
     assert_shows(&account, &["Customer 1001 王伟"]);
-    let fields = [("to", "1002"), ("amount", "250.00"), ("sure", "yes")];
+    let fields = [("to", "1002"), ("amount", "250.00")];
     submit_and_follow(&mut teller, &account, "/console/accounts/1001/pay", &fields).await;
     assert_shows(&teller.open("/console/accounts/1002").await, &["1001 王伟 250.00 250.00"]);
     for text in ["WEI", "%E7%8E%8B", "13800138000"] {
@@ -600,7 +604,7 @@ async fn duplicate_identity_number_needs_confirmation() {
     let page = teller.open("/console/customers").await;
     submit_and_follow(&mut teller, &page, "/console/accounts", &fields).await;
     let page = teller.open("/console/customers").await;
-    let again = teller.submit(&page, "/console/accounts", &fields).await;
+    let again = teller.send_form(&page, "/console/accounts", &fields).await;
     assert_shows(&again, &["This identity number already belongs to a customer", "Wang Wei"]);
 }
 

@@ -4,10 +4,8 @@ mod chain_ends;
 mod merging;
 mod retries;
 mod reversals;
-mod rounds;
 
 pub(super) use merging::TransferMerger;
-pub(super) use rounds::BatchRounds;
 
 use super::new_shards::check_daily_limit_covers_shards;
 use super::shard_parts::{RoutedOperation, ShardPart, encode_by_shard};
@@ -19,7 +17,7 @@ use fen_api::request_id::RequestId;
 use fen_api::wire;
 use fen_base::entry_batch::PackedCommand;
 use fen_base::error::ServeError;
-use fen_base::peer_request::{self, BATCH_JOB_OPERATIONS_MIN};
+use fen_base::peer_request;
 use fen_book::clearing::is_clearing;
 use fen_book::home::{Home, SlotRoute, home, slot_route};
 use fen_book::reversal::reversed_payment_id;
@@ -65,11 +63,30 @@ impl Gateway {
             }
             batch_split::reject_clearing_accounts(kind_number, &records)?;
             let content = CommandContent::PackedRecords(kind_number, &records);
-            self.authorize_and_run(content, call, || {
-                self.submit_authorized_records(kind_number, records.clone(), call)
-            })
-            .await
+            let submit = || self.submit_authorized_records(kind_number, records.clone(), call);
+            let reply = self.authorize_and_run(content, call, submit).await?;
+            if kind_number == kind::CREATE_TRANSFERS {
+                self.audit_rejected_transfer(&reply);
+            }
+            Ok(reply)
         })
+    }
+
+    /// Adds the status of the first rejected transfer to the audit line of a call, if the call has one.
+    fn audit_rejected_transfer(&self, reply: &[u8]) {
+        use CreateTransferStatus::{Created, Exists, LinkedEventFailed};
+        let is_enforced = || self.directory().access_control.are_grants_enforced();
+        let Some(caller) = Caller::current().filter(|caller| caller.has_subject() && is_enforced()) else {
+            return;
+        };
+        let results = records::unpack_results(reply).unwrap_or_default();
+        let outcomes =
+            records::decode_outcomes(&results, CreateTransferStatus::from_number).unwrap_or_default();
+        if let Some(rejected) =
+            outcomes.iter().find(|one| !matches!(one.status, Created | Exists | LinkedEventFailed))
+        {
+            caller.record_rejection(rejected.status.name().to_owned());
+        }
     }
 
     /// Like [`Self::submit_records`] for accounts, with decoded results.
@@ -189,17 +206,10 @@ impl Gateway {
                 PackedCommand { kind: kind_number, body: part.records.freeze() },
                 request_id,
             );
-            let priority = call.priority;
             let work = async move {
                 if part.is_cross_shard && kind_number == kind::CREATE_TRANSFERS {
-                    return cross_shard_transfers::submit_cross_shard(
-                        &router,
-                        group,
-                        command.body,
-                        priority,
-                        deadline,
-                    )
-                    .await;
+                    return cross_shard_transfers::submit_cross_shard(&router, group, command.body, deadline)
+                        .await;
                 }
                 let slot_count = Caller::current_assumed_slot_count(group);
                 let command = wrap_command(command, slot_count);
@@ -375,12 +385,6 @@ impl Gateway {
         let (count, parts) = (operations.len(), encode_by_shard(operations));
         let previews = parts.iter().map(|part| (part.group, &part.body[..])).collect();
         self.authorise_sub_batches(T::KIND, previews, call).await?;
-        let _round = if parts.len() > 1 && count >= BATCH_JOB_OPERATIONS_MIN {
-            let bytes: usize = parts.iter().map(|part| part.body.len()).sum();
-            Some(self.batching_rounds.join(bytes / parts.len()).await)
-        } else {
-            None
-        };
         let tasks = parts.into_iter().map(|ShardPart { group, positions, body }| async move {
             let command = attach_request_id(PackedCommand { kind: T::KIND, body: body.into() }, request_id);
             Ok((positions, self.submit_to_shard(group, command.kind, command.body, call).await?))

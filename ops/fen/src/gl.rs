@@ -72,7 +72,9 @@ struct ChartArguments {
 
 impl ChartArguments {
     fn read(&self) -> Result<Chart, Failure> {
-        read_chart(&self.chart, self.encoding)
+        // `fen init` puts the chart where the console reads it.
+        let shared = self.books.data_directory().unwrap_or(Path::new("")).join("batches").join(&self.chart);
+        read_chart(if !self.chart.exists() && shared.exists() { &shared } else { &self.chart }, self.encoding)
     }
 
     fn read_rates(&self, chart: &Chart, path: &Path) -> Result<ExchangeRates, Failure> {

@@ -50,7 +50,7 @@ pub(crate) fn run(arguments: &Arguments) -> Result<Exit, Failure> {
             .with_help(text!("cli-schedule-fen-schedule-help-shows-example-terms"))
     })?;
     let (terms, currency) = parse_loan_terms(&json).map_err(|invalid| invalid_terms(&invalid))?;
-    let LoanEstimate { schedule, annual_cost: cost } = estimate_loan(&terms, None).map_err(|status| {
+    let LoanEstimate { schedule, annual_cost: cost } = estimate_loan(&terms).map_err(|status| {
         Failure::rejected(format!("{}: {status}", status.field()))
             .with_status(status.name())
             .with_help(i18n::remedy_for_invalid_terms("loan", status.name(), status.help()))

@@ -221,8 +221,11 @@ async fn approved_console_payment_keeps_its_purpose() {
     let mut bank = bank().await;
     bank.log_in("anna").await;
     let token = &bank.users["anna"].form_token;
-    let form =
-        format!("form={token}&id={:032x}&to=1002&amount=60.00&ledger={CNY}&purpose=Tuition&sure=yes", 78);
+    let form = format!("form={token}&id={:032x}&to=1002&amount=60.00&ledger={CNY}&purpose=Tuition", 78);
+    // With a digest in the form, the test's browser does not confirm.
+    let (_, _, review) =
+        bank.browse("anna", "POST", "/console/accounts/1001/pay", &format!("{form}&reviewed="));
+    assert!(review.contains("Another user must approve this") && review.contains("60.00 CNY"), "{review}");
     let (_, _, page) = bank.browse("anna", "POST", "/console/accounts/1001/pay", &form);
     assert!(page.contains("/console/proposals#1"), "{page}");
     assert!(bank.fen("bo", &["approve", "1"]).contains("created"));
@@ -231,6 +234,37 @@ async fn approved_console_payment_keeps_its_purpose() {
         let page = bank.page("bo", &format!("/console/accounts/{account}"));
         assert!(page.contains("Tuition"), "{page}");
     }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn customer_keeps_their_name_while_the_overdraft_awaits_approval() {
+    let mut bank = bank().await;
+    bank.log_in("li").await;
+    let form = format!(
+        "form={}&id={:032x}&name=Zhao+Lin&currency=CNY&limit=7.00",
+        bank.users["li"].form_token,
+        9_u128 << 100
+    );
+    let (status, _, page) = bank.browse("li", "POST", "/console/accounts", &form);
+    assert_eq!(status, 303, "{page}");
+    let page = bank.page("li", "/console/proposals");
+    assert!(page.contains("Zhao Lin") && page.contains("Overdraft limit</span> 7.00 CNY"), "{page}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn audit_trail_tells_changes_from_reads_and_rejections() {
+    let mut bank = bank().await;
+    bank.fen("bo", &["account", "open", "5001", "--currency", "CNY"]);
+    bank.fen("anna", &["pay", "5001", "1002", "12.34"]);
+    for user in ["op", "auditor"] {
+        bank.log_in(user).await;
+    }
+    let page = bank.page("auditor", "/console/audit?who=Anna");
+    assert!(page.contains("badge bad") && page.contains("insufficient funds"), "{page}");
+    let changes = || bank.page("auditor", "/console/audit?who=op").matches("badge").count();
+    let before = changes();
+    bank.page("op", "/console/day-end");
+    assert_eq!(changes(), before, "looking at the day-end page changes nothing");
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -274,6 +308,11 @@ async fn console_settlements_and_vouchers_need_a_role_and_an_approval() {
     let (_, head, page) = post("li", settle, 73, agreed);
     assert!(head.contains("/console/proposals#1"), "{head}{page}");
     assert!(bank.page("li", "/console/loans/17").contains(settle), "the loan stays open until the approval");
+    let proposals = bank.page("li", "/console/proposals");
+    assert!(
+        proposals.contains("Amount</span> 900.00 CNY") && proposals.contains("/console/products/102"),
+        "{proposals}"
+    );
     assert!(bank.fen("he", &["approve", "1"]).contains("created"));
     assert!(!bank.page("li", "/console/loans/17").contains(settle));
 

@@ -268,6 +268,7 @@ impl Bank {
             .clone_into(&mut self.users.get_mut(name).unwrap().form_token);
     }
 
+    /// Requests a console page or submits a form, and confirms the form's review if it has one.
     pub(crate) fn browse(&self, name: &str, method: &str, path: &str, body: &str) -> (u16, String, String) {
         let user = &self.users[name];
         let headers = format!(
@@ -275,7 +276,15 @@ impl Bank {
             self.console_address, user.cookies
         );
         let stream = TcpStream::connect(&self.console_address).unwrap();
-        exchange(stream, &self.console_address, (method, path), &headers, body)
+        let response = exchange(stream, &self.console_address, (method, path), &headers, body);
+        let digest =
+            response.2.split("name=\"reviewed\" value=\"").nth(1).and_then(|rest| rest.split('"').next());
+        match digest {
+            Some(digest) if !body.contains("reviewed=") => {
+                self.browse(name, method, path, &format!("{body}&reviewed={digest}"))
+            }
+            Some(_) | None => response,
+        }
     }
 
     /// Makes a REST request with a user's certificate.

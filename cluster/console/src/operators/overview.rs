@@ -135,7 +135,6 @@ fn current_metrics<'a>(messages: &'a Operators, cluster_report: &ClusterReport) 
         cluster_report.reports.iter().any(|(_, report)| DiskGrowth::from_report(report).is_some());
     let certificate = healths.iter().filter_map(|health| health.certificate_days).min();
     let clock_skew_ms = cluster_status.clock_spread_ms();
-    let backup = healths.iter().filter_map(|health| Some((health.backup_at_ms?, health.backup_is_checked)));
     let spare = cluster_status.tolerated_node_failures();
     vec![
         (messages.can_commit, html! { (committing) " / " (shards.count()) }),
@@ -158,11 +157,8 @@ fn current_metrics<'a>(messages: &'a Operators, cluster_report: &ClusterReport) 
         (messages.clocks, html! { (clock_skew_ms) " ms" }),
         (
             messages.backup,
-            html! { @match backup.max() {
-                Some((at, is_checked)) => {
-                    (format_timestamp(at).get(..16).unwrap_or_default().replace('T', " ")) " "
-                    small { @if is_checked { (messages.backup_verified) } @else { (messages.backup_unverified) } }
-                }
+            html! { @match cluster_status.restorable_until_ms() {
+                Some(at) => { (format_timestamp(at).get(..16).unwrap_or_default().replace('T', " ")) " " small { "UTC" } },
                 None => span.bad-word { (messages.backup_none) },
             } },
         ),

@@ -1,21 +1,24 @@
 //! Pages for maker-checker approvals and the audit trail.
 
 use super::forms::PageResult;
-use super::proposals::{now_ms, send_access_request};
+use super::loan_filter::url_with_query_changes;
+use super::proposals::{describe_proposals, now_ms, send_access_request};
 use super::show::{self, PageQuery, query_param};
+use crate::components::{StatusColour, render_badge, render_tabs};
 use crate::error::Error;
-use crate::i18n::{Staff, fill};
+use crate::i18n::{MessageCatalog, Staff, fill, rejection_field_and_message};
 use crate::layout::{self, Cell, MessageSeverity, render_responsive_table};
 use crate::posted::{PostedForm, redirect_with_flash};
 use crate::session::Session;
 use axum::extract::Path;
 use axum::response::IntoResponse;
-use fen_access::Operation;
 use fen_access::audit::{AuditEntry, AuditQuery, format_timestamp};
 use fen_access::proposal::ProposalState;
 use fen_access::request::{AccessControlRequest, AccessReply, ProposalEffect, ProposalView};
+use fen_access::{Operation, Principal};
 use fen_api::Client;
 use maud::{Markup, html};
+use std::cmp::Reverse;
 
 /// The number of audit trail lines per page.
 const AUDIT_LINES_PER_PAGE: usize = 200;
@@ -44,21 +47,22 @@ pub(super) async fn proposals_page(session: Session) -> PageResult {
     else {
         return Err(unexpected_reply_error(messages));
     };
-    all.reverse();
     let now = now_ms();
-    let (open, closed): (Vec<&ProposalView>, Vec<&ProposalView>) =
-        all.iter().partition(|view| view.proposal.is_open_at(now));
+    all.sort_by_key(|view| Reverse((view.proposal.is_open_at(now), view.proposal.id)));
+    let descriptions = describe_proposals(&session, &all).await?;
+    let (open, closed): (Vec<_>, Vec<_>) =
+        all.iter().zip(&descriptions).partition(|(view, _)| view.proposal.is_open_at(now));
     let body = html! {
         p.quiet { (messages.proposals_help) }
         @if open.is_empty() { p { (messages.nothing_pending) } }
-        @for view in open { (render_open_proposal(&session, view)) }
+        @for (view, description) in open { (render_open_proposal(&session, view, description)) }
         @if !closed.is_empty() { h2 { (messages.decided) } (render_closed_proposals(messages, &closed, now)) }
     };
     Ok(layout::render_page(&session, messages.proposals, &body).into_response())
 }
 
 /// Renders a proposal that awaits approval, or whose execution is unfinished.
-fn render_open_proposal(session: &Session, view: &ProposalView) -> Markup {
+fn render_open_proposal(session: &Session, view: &ProposalView, description: &Markup) -> Markup {
     let (messages, proposal) = (&session.messages().staff_pages, &view.proposal);
     let principal = proposal.requester.to_string();
     let is_unfinished = matches!(proposal.state, ProposalState::Approved { .. });
@@ -70,7 +74,8 @@ fn render_open_proposal(session: &Session, view: &ProposalView) -> Markup {
     };
     html! {
         section id=(proposal.id) {
-            h2 { (proposal.id) ": " (show::message_with_customer_names(&proposal.description)) }
+            h2 { (messages.proposal) " " (proposal.id) }
+            div.request { (description) }
             p { (fill!(messages.requested_at, principal, made_at = truncate_to_minute(&format_timestamp(proposal.created_at_ms)), expires_at = truncate_to_minute(&format_timestamp(proposal.expires_at_ms)))) }
             @if !proposal.justification.is_empty() { p { (messages.reason) ": " (proposal.justification) } }
             @if !view.effects.is_empty() { (render_proposal_effects(messages, &view.effects)) }
@@ -102,7 +107,7 @@ pub(crate) fn proposal_reason_form(session: &Session, proposal: u64) -> Markup {
 fn render_proposal_effects(messages: &Staff, effects: &[ProposalEffect]) -> Markup {
     let row = |effect: &ProposalEffect| {
         [
-            Cell::text(messages.what, &effect.subject),
+            Cell::text(messages.what, show::message_with_customer_names(&effect.subject)),
             Cell::number(messages.before, &effect.value_before),
             Cell::number(messages.after, &effect.value_after),
         ]
@@ -115,13 +120,13 @@ fn truncate_to_minute(timestamp: &str) -> String {
     timestamp.get(..16).unwrap_or(timestamp).replace('T', " ")
 }
 
-fn render_closed_proposals(messages: &Staff, proposals: &[&ProposalView], now: u64) -> Markup {
-    let row = |view: &&ProposalView| {
+fn render_closed_proposals(messages: &Staff, proposals: &[(&ProposalView, &Markup)], now: u64) -> Markup {
+    let row = |&(view, description): &(&ProposalView, &Markup)| {
         let proposal = &view.proposal;
         let reason = proposal.rejection_reason().filter(|reason| !reason.is_empty());
         [
-            Cell::number(messages.number, html! { span id=(proposal.id) { (proposal.id) } }),
-            Cell::text(messages.what, &proposal.description),
+            Cell::number(messages.proposal, html! { span id=(proposal.id) { (proposal.id) } }),
+            Cell::text(messages.what, description),
             Cell::text(messages.requested_by, proposal.requester.to_string()),
             Cell::text(
                 messages.decided_by,
@@ -129,7 +134,7 @@ fn render_closed_proposals(messages: &Staff, proposals: &[&ProposalView], now: u
             ),
             Cell::text(
                 messages.state,
-                html! { (proposal.status_at(now)) @if let Some(reason) = reason { ": " (crate::i18n::rejection_field_and_message(reason).1) } },
+                html! { (show::localized_ledger_term(proposal.status_at(now))) @if let Some(reason) = reason { ": " (rejection_field_and_message(reason).1) } },
             ),
         ]
     };
@@ -139,18 +144,38 @@ fn render_closed_proposals(messages: &Staff, proposals: &[&ProposalView], now: u
 pub(super) async fn decide_proposal(Path((id, verb)): Path<(u64, String)>, form: PostedForm) -> PageResult {
     let (session, messages) = (&form.session, &form.session.messages().staff_pages);
     let client = cluster_client(session).ok_or_else(Error::page_not_found)?;
-    let request = match verb.as_str() {
-        "release" => AccessControlRequest::ApproveProposal { id, hash: form.field_text("hash").to_owned() },
-        "withdraw" => AccessControlRequest::WithdrawProposal { id },
-        "reason" => {
-            AccessControlRequest::SetProposalReason { id, reason: form.field_text("reason").to_owned() }
+    let text = |field: &str| form.field_text(field).to_owned();
+    let (request, done) = match verb.as_str() {
+        "release" => {
+            (AccessControlRequest::ApproveProposal { id, hash: text("hash") }, messages.proposal_approved)
         }
+        "withdraw" => (AccessControlRequest::WithdrawProposal { id }, messages.proposal_withdrawn),
+        "reason" => (
+            AccessControlRequest::SetProposalReason { id, reason: text("reason") },
+            messages.proposal_reason_saved,
+        ),
         _ => return Err(Error::page_not_found()),
     };
-    let AccessReply::Done { text } = send_access_request(client, &request).await? else {
+    let AccessReply::Done { .. } = send_access_request(client, &request).await? else {
         return Err(unexpected_reply_error(messages));
     };
-    Ok(redirect_with_flash(session, &format!("/console/proposals#{id}"), &text))
+    Ok(redirect_with_flash(session, &format!("/console/proposals#{id}"), &fill!(done, id)))
+}
+
+fn parse_audit_query(params: &PageQuery) -> AuditQuery {
+    let text = |name: &str| query_param(params, name).to_owned();
+    AuditQuery {
+        principal: text("who")
+            .parse::<Principal>()
+            .map_or_else(|_| text("who"), |principal| principal.to_string()),
+        operation: text("op"),
+        earliest_time: text("from"),
+        latest_time: text(if text("next").is_empty() { "to" } else { "next" }),
+        subject: show::read(&text("about")).map_or_else(|| text("about"), |number| number.to_string()),
+        // The extra line is the first of the next page.
+        limit: AUDIT_LINES_PER_PAGE + 1,
+        excludes_reads: text("reads").is_empty(),
+    }
 }
 
 pub(super) async fn audit_page(session: Session, params: PageQuery) -> PageResult {
@@ -159,38 +184,19 @@ pub(super) async fn audit_page(session: Session, params: PageQuery) -> PageResul
         return Ok(layout::render_page(&session, messages.audit, &html! { p { (messages.no_audit) } })
             .into_response());
     };
-    let text = |name: &str| query_param(&params, name).to_owned();
-    let principal = match text("who") {
-        principal if principal.is_empty() || principal.contains('/') => principal,
-        principal => format!("person/{principal}"),
-    };
-    let subject = match show::read(&text("about")) {
-        Some(number) => number.to_string(),
-        None => text("about"),
-    };
-    // One extra line reveals whether there are more.
-    let limit = AUDIT_LINES_PER_PAGE + 1;
-    let (op, earliest_time, latest_time) = (text("op"), text("from"), text("to"));
-    let query = AuditQuery {
-        principal,
-        operation: op,
-        earliest_time,
-        latest_time,
-        subject,
-        limit,
-        ..AuditQuery::default()
-    };
-    let request = AccessControlRequest::QueryAllAuditLogs(query);
+    let request = AccessControlRequest::QueryAllAuditLogs(parse_audit_query(&params));
     let AccessReply::ClusterAuditEntries { mut lines, unresponsive_nodes: unresponsive } =
         send_access_request(client, &request).await?
     else {
         return Err(unexpected_reply_error(messages));
     };
     lines.reverse();
-    let has_more = lines.len() > AUDIT_LINES_PER_PAGE;
+    let url = |changes: &[(&str, &str)]| url_with_query_changes("/console/audit", &params, changes);
+    let next = lines.get(AUDIT_LINES_PER_PAGE).map(|first| url(&[("next", first.timestamp.as_str())]));
     lines.truncate(AUDIT_LINES_PER_PAGE);
-    let (changes, reads): (Vec<AuditEntry>, Vec<AuditEntry>) =
-        lines.into_iter().partition(AuditEntry::is_change);
+    let reads = query_param(&params, "reads");
+    let tabs = [("", messages.audit_changes), ("yes", messages.audit_all)];
+    let tabs = tabs.map(|(value, label)| (url(&[("reads", value), ("next", "")]), label, value == reads));
     let mut operations: Vec<(String, String)> = vec![(String::new(), messages.every_operation.to_owned())];
     operations.extend(
         Operation::ALL
@@ -198,7 +204,9 @@ pub(super) async fn audit_page(session: Session, params: PageQuery) -> PageResul
             .map(|operation| (operation.name().to_owned(), show::localized_ledger_term(operation.name()))),
     );
     let body = html! {
+        (render_tabs(messages.audit, &tabs))
         form method="get" action="/console/audit" {
+            input type="hidden" name="reads" value=(reads);
             (layout::render_optional_field(messages.user, "who", "text", query_param(&params, "who")))
             (layout::render_optional_field(messages.audit_subject, "about", "text", query_param(&params, "about")))
             (layout::render_select(messages.operation, "op", &operations, query_param(&params, "op")))
@@ -213,13 +221,8 @@ pub(super) async fn audit_page(session: Session, params: PageQuery) -> PageResul
                 ul { @for (node, reason) in &unresponsive { li { (session.messages().operator_pages.node) " " (node) ": " (reason) } } }
             }))
         }
-        @if has_more { (layout::render_message(MessageSeverity::Warning, &html! { p { (fill!(messages.audit_more, lines_max = AUDIT_LINES_PER_PAGE)) } })) }
-        h2 { (messages.audit_changes) }
-        (audit_table(messages, &changes))
-        details open[changes.is_empty()] {
-            summary { (fill!(messages.audit_reads, reads = reads.len())) }
-            (audit_table(messages, &reads))
-        }
+        (audit_table(messages, &lines))
+        @if let Some(next) = next { p { (show::render_link(&next, session.messages().page_layout.next)) } }
     };
     Ok(layout::render_page(&session, messages.audit, &body).into_response())
 }
@@ -227,13 +230,24 @@ pub(super) async fn audit_page(session: Session, params: PageQuery) -> PageResul
 fn audit_table(messages: &Staff, lines: &[AuditEntry]) -> Markup {
     let row = |entry: &AuditEntry| {
         let at = entry.timestamp.get(..19).unwrap_or(&entry.timestamp).replace('T', " ");
+        // The ledger's rejection of a command that was authorised is an answer with a reason.
+        let is_answered = entry.outcome == "answered";
+        let outcome = match (is_answered && entry.rejection_reason.is_empty(), entry.is_change()) {
+            (true, true) => render_badge(StatusColour::Good, messages.audit_change),
+            (true, false) => render_badge(StatusColour::Neutral, messages.audit_read),
+            (false, _) if is_answered || entry.outcome == "refused" => {
+                render_badge(StatusColour::Bad, messages.rejected)
+            }
+            (false, _) => render_badge(StatusColour::Warning, messages.audit_unknown),
+        };
+        let reason = MessageCatalog::current().language.message_for_code("status", &entry.rejection_reason);
         [
             Cell::text(messages.when, at),
             Cell::text(messages.user, &entry.principal),
             Cell::text(messages.operation, show::localized_ledger_term(&entry.operation)),
             Cell::text(messages.about, show::message_with_customer_names(&entry.subject)),
-            Cell::text(messages.outcome, show::localized_ledger_term(&entry.outcome)),
-            Cell::text(messages.audit_reason, &entry.rejection_reason),
+            Cell::text(messages.outcome, outcome),
+            Cell::text(messages.audit_reason, reason.unwrap_or(&entry.rejection_reason)),
             Cell::text(messages.node, entry.node),
         ]
     };

@@ -18,7 +18,7 @@ use axum::extract::Path;
 use axum::response::IntoResponse;
 use fen_access::role::Permission;
 use fen_book::{
-    AccountFlags, AccountId, AccountWithReservations, Balances, Transfer, TransferFlags, TransferId,
+    Account, AccountFlags, AccountId, AccountWithReservations, Balances, Transfer, TransferFlags, TransferId,
 };
 use fen_connection::{Connection, ConnectionError};
 use fen_ledger::{BusinessDate, Direction, Period, Statement, StatementLine, StatementQuery};
@@ -170,7 +170,7 @@ pub(super) async fn account_page(
         lines.first(),
         lines.len()
     );
-    let (cash, lookup) = tokio::join!(
+    let ((cash, is_cash_missing), lookup) = tokio::join!(
         cash::internal_account_choices(&session, view.account_position.account.ledger.get()),
         session.cached_history_lookup(name, started, move |connection| look_up_opener_and_requesters(
             connection, account, &lines
@@ -208,10 +208,10 @@ pub(super) async fn account_page(
         @if session.cluster_client.is_some() && session.has_permission(Permission::ReadGrantsAndAuditLog) {
             p { (show::render_link(&format!("/console/audit?about={}", format_id(account.get())), strings.audit_history)) }
         }
-        (layout::render_action_row(&html! {
+        div #actions data-live=[is_cash_missing.then_some("soon")] { (layout::render_action_row(&html! {
             @if session.has_permission(Permission::Pay) { (render_payment_forms(&session, &view.account_position, &cash)) }
             (agreements::render_agreement_forms(&session, &context))
-        }))
+        })) }
         (balance_chart(strings, &view))
         (render_reservations(&session, &view))
         (standing::instructions_table(&session, &instructions))
@@ -247,7 +247,7 @@ fn render_account_summary(
     }
     html! {
         p {
-            @if customer == u64::MAX { (strings.internal_account) }
+            @if customer == u64::MAX { (strings.internal_account) ": " (show::account_title(account)) }
             @else {
                 (strings.customer) " " (show::customer_link(customer))
             }
@@ -309,11 +309,7 @@ fn daily_closing_balances(
     (labels, values)
 }
 
-fn render_payment_forms(
-    session: &Session,
-    position: &AccountWithReservations,
-    cash: &[(String, String)],
-) -> Markup {
+fn render_payment_forms(session: &Session, position: &AccountWithReservations, cash: &[Account]) -> Markup {
     let strings = &session.messages().staff_pages;
     let (account, ledger) = (format_id(position.account.id.get()), position.account.ledger.get());
     let is_internal = !position.account.flags.contains(AccountFlags::DEBITS_MUST_NOT_EXCEED_CREDITS);
@@ -411,7 +407,7 @@ fn render_next_page_link(session: &Session, account: &str, query: &PageQuery, ne
 async fn render_statement(
     session: &Session,
     statement: &Statement,
-    cash: &[(String, String)],
+    cash: &[Account],
     callers: Option<&OpenerAndRequesters>,
 ) -> Result<Markup, Error> {
     let strings = &session.messages().staff_pages;
@@ -438,11 +434,11 @@ Cell::text(strings.booked, html! {
             }),
 Cell::text(strings.what, html! { (show::describe_transfer(transfer)) @if let Some(reason) = reason { br; span.quiet { (reason) } } }),
 Cell::text(strings.payment, show::transfer_link(transfer)),
-Cell::text(strings.counterparty, cash::render_counterparty(session, counterparty, cash)),
+Cell::text(strings.counterparty, cash::render_counterparty(counterparty, cash)),
 Cell::number(strings.debit, debit),
 Cell::number(strings.credit, credit),
 Cell::number(strings.balance, money(ledger, signed_balance(is_asset, &line.balances))),
-Cell::wide_number(strings.requested_by, requesters(index).map_or("…", |name| show::requester_name(name.as_deref()))),
+Cell::number(strings.requested_by, requesters(index).map_or("…", |name| show::requester_name(name.as_deref()))),
 ]
     });
     let opening = statement.opening.map(|balances| money(ledger, signed_balance(is_asset, &balances)));

@@ -3,7 +3,7 @@
 use super::deposit_products;
 use super::fields;
 use super::forms::{
-    self, ActionError, Done, FormError, FormFieldKind, FormInput, PageResult, rejected_page, require_account,
+    ActionError, Done, FormError, FormFieldKind, FormInput, PageResult, rejected_page, require_account,
     run_setting_form,
 };
 use super::show::{self, parse_path_id};
@@ -16,12 +16,12 @@ use axum::extract::Path;
 use fen_access::role::Permission;
 use fen_book::agreement::command::AgreementAction;
 use fen_book::restriction::rule::SpendingRule;
-use fen_book::{Account, AccountId, Amount, Code};
+use fen_book::{AccountId, Amount, Code};
 use fen_connection::{Connection, ConnectionError};
 use fen_json::agreement_reply::DepositProductResponse;
-use fen_terms::shown::{currency, money, unsigned_money};
+use fen_terms::shown::{money, unsigned_money};
 use fen_workflows::agreement::{self, DepositResponse, HoldResponse, RuleResponse, SpendingRestrictions};
-use fen_workflows::formatting::{format_amount_for_input, format_balance, format_id, parse_id};
+use fen_workflows::formatting::{format_amount_for_input, format_id, parse_id};
 use fen_workflows::order::{self, CommandOutcome, short_number_from_id};
 use maud::{Markup, html};
 
@@ -357,21 +357,6 @@ fn submit(
     Ok(order::change_agreement(books, account, on()?, action)?)
 }
 
-/// Returns a warning if the chosen term product would lock up the account's entire balance.
-async fn full_balance_lockup_warnings(posted: &PostedForm, number: u128) -> Result<Vec<Markup>, Error> {
-    let session = &posted.session;
-    let products = deposit_products::cached_deposit_products(session).await;
-    let chosen = products.iter().find(|product| product.product_id == posted.field_text("product_id"));
-    let Some(term) = chosen.and_then(deposit_products::format_fixed_term) else { return Ok(Vec::new()) };
-    let account = session.query_ledger(move |connection| connection.account(AccountId::new(number))).await?;
-    let has_money = |account: &Account| account.credits_posted > account.debits_posted;
-    let warning = |account: Account| {
-        let sum = format!("{} {}", format_balance(&account), currency(account.ledger.get()));
-        html! { (fill!(session.messages().customer_pages.locked, sum, term)) }
-    };
-    Ok(account.filter(has_money).map(warning).into_iter().collect())
-}
-
 /// Handles a form that creates or ends an agreement.
 pub(super) async fn handle_agreement_form(
     Path((account, form_name)): Path<(String, String)>,
@@ -384,20 +369,6 @@ pub(super) async fn handle_agreement_form(
         .ok_or_else(Error::page_not_found)?;
     let number = parse_path_id(&account)?;
     let back = format!("/console/accounts/{}", format_id(number));
-    if let Some(page) = posted.response_if_already_processed(&back)? {
-        return Ok(page);
-    }
-    if chosen == AgreementForm::OpenDeposit && !forms::is_confirmed(&posted) {
-        let warnings = full_balance_lockup_warnings(&posted, number).await?;
-        let summary = if warnings.is_empty() {
-            html! {}
-        } else {
-            show::render_holder_and_balance(session, number).await
-        };
-        if let Some(page) = forms::confirmation_page_if_needed(&posted, &back, &summary, &warnings) {
-            return Ok(page);
-        }
-    }
     let (page, title) = (back.clone(), chosen.title(strings));
     let result = run_setting_form(&posted, &back, move |books, form| {
         let message = fill!(strings.agreement_done, chosen = title, account = show::name(number));

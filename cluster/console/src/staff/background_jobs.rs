@@ -105,15 +105,17 @@ impl BackgroundJobs {
     /// Executes the due items of a file, unless a job for it is already running.
     pub(super) fn start_file_job(&self, session: &Session, directory: PathBuf, entry: BatchEntry) {
         let (connection, jobs, key) = (sequential_connection(session), self.clone(), entry.file.key);
-        let (sums, user) = (session.aggregate_cache.clone(), session.principal.clone());
+        let (sums, user, customers) =
+            (session.aggregate_cache.clone(), session.principal.clone(), session.customer_file.clone());
         if lock_ignoring_poison(&self.0.payment_file_jobs).insert(key, JobState::Running)
             == Some(JobState::Running)
         {
             return;
         }
         tokio::task::spawn_blocking(move || {
-            let result =
-                run_at_low_priority(|| PaymentFiles::new(&*connection, directory).execute_due_items(&entry));
+            let result = run_at_low_priority(|| {
+                PaymentFiles::new(&*connection, directory).with_customers(customers).execute_due_items(&entry)
+            });
             sums.invalidate_for_user(&user);
             let mut files = lock_ignoring_poison(&jobs.0.payment_file_jobs);
             match result {
@@ -132,7 +134,8 @@ impl BackgroundJobs {
         last_date_to_close: BusinessDate,
     ) -> bool {
         let (connection, jobs) = (sequential_connection(session), self.clone());
-        let (sums, user) = (session.aggregate_cache.clone(), session.principal.clone());
+        let (sums, user, customers) =
+            (session.aggregate_cache.clone(), session.principal.clone(), session.customer_file.clone());
         let job = DayEndJob {
             last_date_to_close,
             progress: DayEndProgress::default(),
@@ -152,7 +155,7 @@ impl BackgroundJobs {
             };
             // Day-end includes the payment files that are due on these days.
             let closed = run_at_low_priority(|| {
-                let bank = PaymentFiles::new(&*connection, directory);
+                let bank = PaymentFiles::new(&*connection, directory).with_customers(customers);
                 day_end::close_days_through(
                     &*connection,
                     &bank,

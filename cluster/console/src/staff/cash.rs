@@ -2,6 +2,7 @@
 //! selected by its type.
 
 use super::forms::{FormFieldKind, FormInput};
+use super::picker::unambiguous_text;
 use super::show;
 use crate::layout;
 use crate::session::Session;
@@ -22,7 +23,7 @@ const CACHE_TTL: Duration = Duration::from_mins(5);
 
 /// Returns the accounts that have no limit and belong to no product: cash and the bank's other internal
 /// accounts.
-fn internal_accounts(connection: &dyn Connection) -> Result<Vec<Account>, ConnectionError> {
+pub(super) fn internal_accounts(connection: &dyn Connection) -> Result<Vec<Account>, ConnectionError> {
     let search = AccountSearch {
         flags_without: AccountFlags::DEBITS_MUST_NOT_EXCEED_CREDITS,
         limit: INTERNAL_ACCOUNT_CHOICES_MAX,
@@ -41,37 +42,30 @@ fn accepts_manual_payments(account: &Account) -> bool {
         && !account.flags.contains(AccountFlags::CLOSED)
 }
 
-/// Returns the bank's own accounts in a currency as (id, label) pairs. Empty while the lookup is still
-/// running.
-pub(super) async fn internal_account_choices(session: &Session, ledger: u32) -> Vec<(String, String)> {
-    let found = session
-        .cached_aggregate(
-            "the bank's own accounts",
-            FreshnessPolicy::FixedDuration(CACHE_TTL),
-            internal_accounts,
-        )
-        .await;
-    let Some((found, _)) = found.ok().and_then(|found| found.value_with_age) else { return Vec::new() };
-    let code = session.messages().staff_pages.account_code;
-    let in_currency = found.iter().filter(|account| account.ledger.get() == ledger);
-    let choice = |account: &Account| {
-        let label = format!("{}, {code} {}", show::name(account.id.get()), account.code);
-        (format_id(account.id.get()), label)
-    };
-    in_currency.map(choice).collect()
+/// Returns the bank's own accounts, and whether they are still being looked up.
+pub(super) async fn cached_internal_accounts(
+    session: &Session,
+    freshness: FreshnessPolicy,
+) -> (Vec<Account>, bool) {
+    let found = session.cached_aggregate("the bank's own accounts", freshness, internal_accounts).await;
+    let Ok(found) = found else { return (Vec::new(), false) };
+    (found.value_with_age.map(|(accounts, _)| accounts.to_vec()).unwrap_or_default(), found.is_refreshing)
 }
 
-/// Renders a payment's counterparty. The bank's own accounts have no named holder.
-pub(super) fn render_counterparty(
-    session: &Session,
-    party: AccountId,
-    choices: &[(String, String)],
-) -> Markup {
-    let is_internal = choices.iter().any(|(number, _)| *number == format_id(party.get()));
-    html! {
-        (show::render_counterparty(party))
-        @if is_internal { " " span.person { (session.messages().customer_pages.the_bank) } }
-    }
+/// Returns the bank's own accounts in a currency, and whether the first lookup is still running.
+pub(super) async fn internal_account_choices(session: &Session, ledger: u32) -> (Vec<Account>, bool) {
+    let (mut accounts, is_loading) =
+        cached_internal_accounts(session, FreshnessPolicy::FixedDuration(CACHE_TTL)).await;
+    let is_missing = is_loading && accounts.is_empty();
+    accounts.retain(|account| account.ledger.get() == ledger);
+    (accounts, is_missing)
+}
+
+/// Renders a payment's counterparty, with its title if it is one of the bank's `own` accounts.
+pub(super) fn render_counterparty(party: AccountId, own: &[Account]) -> Markup {
+    own.iter()
+        .find(|account| account.id == party)
+        .map_or_else(|| show::render_counterparty(party), show::account_with_title)
 }
 
 /// Renders the form for a cash deposit or withdrawal. `direction` is `in` or `out`.
@@ -80,15 +74,17 @@ pub(super) fn render_cash_form(
     account: &str,
     ledger: u32,
     direction: &str,
-    choices: &[(String, String)],
+    own: &[Account],
     input: FormInput<'_>,
 ) -> Markup {
     let (strings, staff) = (&session.messages().customer_pages, &session.messages().staff_pages);
+    let label = |account: &Account| unambiguous_text(&show::account_title(account), account.id);
+    let choices: Vec<_> = own.iter().map(|account| (format_id(account.id.get()), label(account))).collect();
     let fields = html! {
         input type="hidden" name="ledger" value=(ledger);
         input type="hidden" name="way" value=(direction);
         (input.render_required_field(staff.amount, "amount", FormFieldKind::Amount(ledger), ""))
-        (input.render_select(strings.cash_account, "cash", choices, choices.first().map_or("", |(id, _)| id)))
+        (input.render_select(strings.cash_account, "cash", &choices, choices.first().map_or("", |(id, _)| id)))
         button { (cash_form_title(session, direction)) }
     };
     layout::render_post_form(session, &format!("/console/accounts/{account}/cash"), &fields)

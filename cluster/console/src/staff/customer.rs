@@ -1,7 +1,7 @@
 //! The customer page: accounts, loans, and forms to open an account and disburse a loan.
 
 use super::forms::{
-    self, ActionError, FormError, FormInput, PageResult, check_outcome, confirmation_message, rejected_page,
+    ActionError, FormError, FormInput, PageResult, check_outcome, confirmation_message, rejected_page,
     run_action,
 };
 use super::opening_form::render_account_opening_form;
@@ -17,13 +17,12 @@ use axum::response::IntoResponse;
 use fen_access::role::Permission;
 use fen_book::{Account, Amount, LoanNumber};
 use fen_connection::Connection;
-use fen_customers::{CustomerDetails, CustomerRequest, DetailField};
+use fen_customers::{CustomerRequest, DetailField};
 use fen_json::agreement_reply::DepositProductResponse;
-use fen_terms::Currency;
 use fen_terms::shown::{currency, money, unsigned_money};
 use fen_workflows::formatting::{format_balance, format_id};
 use fen_workflows::loan::{LoanResponse, next_due_date_and_amount};
-use fen_workflows::order::{CommandOutcome, short_number_from_id};
+use fen_workflows::order::{CommandOutcome, set_overdraft_limit, short_number_from_id};
 use fen_workflows::{agreement, customer};
 use maud::{Markup, html};
 
@@ -114,55 +113,45 @@ fn loan_table(strings: &crate::i18n::Staff, loans: &[(u32, LoanResponse)]) -> Ma
     render_responsive_table(loans.iter().map(row))
 }
 
-/// Opens the account that the form describes, with a deposit if a product is selected.
+/// An account that a form has opened.
+struct OpenedAccount {
+    number: u128,
+    outcome: CommandOutcome,
+    /// Why the account does not have its overdraft limit, which may be awaiting approval.
+    limit_error: Option<ActionError>,
+}
+
+/// Opens the account that the form describes, with a deposit if a product is selected. The overdraft limit is a separate
+/// command, so that the customer and the account do not wait for its approval.
 fn open_account(
     books: &dyn Connection,
     form: &PostedForm,
     product: Option<&DepositProductResponse>,
-) -> Result<(u128, CommandOutcome), ActionError> {
-    let messages = MessageCatalog::current();
-    let chosen = Currency::from_code(&form.field_text("currency").to_uppercase())
-        .filter(|currency| currency.replaced_by().is_none());
-    let ledger = chosen
-        .ok_or_else(|| FormError::for_field("currency", messages.staff_pages.invalid_currency))?
-        .number();
+) -> Result<OpenedAccount, ActionError> {
+    let (messages, ledger) = (MessageCatalog::current(), form.currency("currency")?.number());
     if let Some(product) = product.filter(|product| product.ledger != ledger) {
         let message =
             fill!(messages.customer_pages.product_currency_differs, currency = currency(product.ledger));
         return Err(FormError::for_field("product_id", message).into());
     }
-    let limit = form.optional_amount("limit", ledger)?.map(Amount::get);
+    let limit = form.optional_amount("limit", ledger)?;
     let opened = customer::open_next_account(
         books,
         form.id()?,
         form.field_text("customer").parse().ok(),
         ledger,
-        limit,
+        None,
     )?;
     let (number, outcome) = opened.ok_or_else(|| FormError::for_field("", messages.errors.edited_form))?;
     let outcome = check_outcome(outcome)?;
+    // A resubmitted form must not undo a later change of the limit.
+    let limit = limit.filter(|_| !outcome.is_duplicate());
+    let set_limit = |limit: Amount| Ok(check_outcome(set_overdraft_limit(books, number, limit.get())?)?);
+    let limit_error = limit.map(set_limit).and_then(Result::err);
     if product.is_some() {
         check_outcome(agreement::open_deposit(books, number, form.object_id("product_id")?, false, None)?)?;
     }
-    Ok((number, outcome))
-}
-
-/// Returns a warning for each customer who has the same identity number. `own_number` is the customer that this
-/// form opens, who exists already if the form is submitted twice.
-async fn duplicate_identity_warnings(
-    session: &Session,
-    details: &CustomerDetails,
-    own_number: u64,
-) -> Vec<Markup> {
-    let identity = details.get(DetailField::IdentityNumber).to_owned();
-    let found = session.query_customer_file(move |file| customer::find_by_identity(file, &identity)).await;
-    let duplicates = found.ok().flatten().into_iter().flatten().filter(|found| found.customer != own_number);
-    let warnings = duplicates.map(|found| {
-        let label = format!("{} · {}", found.details.get(DetailField::Name), found.customer);
-        let link = show::render_link(&format!("/console/customers/{}", found.customer), &label);
-        html! { (session.messages().customer_pages.identity_exists) " " (link) }
-    });
-    warnings.collect()
+    Ok(OpenedAccount { number, outcome, limit_error })
 }
 
 pub(super) async fn open(posted: PostedForm) -> PageResult {
@@ -176,14 +165,7 @@ pub(super) async fn open(posted: PostedForm) -> PageResult {
     let customer_details = if needs_details { details::parse_details(&posted).map(Some) } else { Ok(None) };
     if let Ok(Some(details)) = &customer_details {
         let own_number = customer::customer_number(short_number_from_id(form_id));
-        let warnings = duplicate_identity_warnings(session, details, own_number).await;
-        let summary =
-            html! { p { (details.get(DetailField::Name)) ", " (details.get(DetailField::IdentityNumber)) } };
-        if let Some(confirmation) =
-            forms::confirmation_page_if_needed(&posted, "/console/customers", &summary, &warnings)
-        {
-            return Ok(confirmation);
-        }
+        details::confirm_duplicate_identity(&posted, "/console/customers", details, own_number).await?;
     }
     let (customer_details, opened) = match customer_details {
         Ok(customer_details) => (
@@ -193,7 +175,7 @@ pub(super) async fn open(posted: PostedForm) -> PageResult {
         Err(error) => (None, Err(error)),
     };
     match opened {
-        Ok((number, outcome)) => {
+        Ok(OpenedAccount { number, outcome, limit_error }) => {
             let mut flash =
                 confirmation_message(&outcome, &fill!(strings.opened, account = show::name(number)));
             if let Some(details) = customer_details {
@@ -206,6 +188,13 @@ pub(super) async fn open(posted: PostedForm) -> PageResult {
                 {
                     flash = format!("{flash} {}", strings.details_not_saved);
                 }
+            }
+            if let Some(error) = limit_error {
+                let is_proposed = matches!(&error, ActionError::Page(error) if error.proposal().is_some());
+                flash = format!(
+                    "{flash} {}",
+                    if is_proposed { strings.limit_awaits_approval } else { strings.limit_not_set }
+                );
             }
             Ok(redirect_with_flash(session, &format!("/console/accounts/{}", format_id(number)), &flash))
         }

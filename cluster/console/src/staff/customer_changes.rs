@@ -115,7 +115,8 @@ pub(super) async fn submit_after_command(
     }
     let submission = Submission { id, is_expired: has_expired(posted, id), is_duplicate };
     let change = move |file: &dyn CustomerFile| store_unless_erased(file, submission, customer, request);
-    let is_stored = posted.session.query_customer_file(change).await?.unwrap_or(true);
+    let is_stored =
+        posted.session.query_customer_file(change).await.map_err(Error::after_write)?.unwrap_or(true);
     if is_embedded {
         posted.mark_processed();
     }

@@ -1,9 +1,8 @@
 //! The day-end page: a preview, the progress and the result of closing a business day.
 
 use super::background_jobs::{BackgroundJobs, DayEndJob, JobState};
-use super::files;
-use super::forms::{FormError, PageResult, rejected_page};
-use super::show;
+use super::forms::{FormError, FormInput, PageResult, rejected_page};
+use super::{files, period, review, show};
 use crate::error::Error;
 use crate::i18n::{Staff, fill};
 use crate::layout::{self, Cell, MessageSeverity, render_key_metrics, render_scrolling_table};
@@ -55,6 +54,7 @@ pub(super) async fn day_end_page(session: Session, Extension(jobs): Extension<Ba
         @if !is_running {
             (render_day_end_preview(&session, today, &files))
             @if session.has_permission(Permission::OperateCluster) { (render_day_end_form(&session, today, "")) }
+            (period::render_close_month_form(&session, today, FormInput::default()))
         }
     };
     Ok(layout::render_page(&session, strings.day_end, &body).into_response())
@@ -93,10 +93,7 @@ fn render_day_end_form(session: &Session, today: Option<BusinessDate>, entered: 
         (layout::render_required_field(strings.close_through, "through", "date", initial))
         button { (strings.close_day) }
     };
-    html! {
-        p { (strings.cannot_reopen) }
-        (layout::render_post_form(session, "/console/day-end", &fields))
-    }
+    layout::render_post_form(session, "/console/day-end", &fields)
 }
 
 /// Renders what has been done so far and what was skipped.
@@ -158,6 +155,11 @@ pub(super) async fn start_day_end(
     if let Err(InvalidRequest::FutureDay { through, today }) = check_day_to_close(through) {
         return reject(&FormError::for_field("through", fill!(strings.day_after_today, through, today)));
     }
+    let first = today.unwrap_or(through);
+    let (days, [first, last]) =
+        (through.get() - first.get() + 1, [first, through].map(show::format_business_date));
+    let facts = html! { p.request { (fill!(strings.closes_days, days, first, last)) } };
+    review::confirm(&posted, "/console/day-end", &facts, || review::render_warning(strings.cannot_reopen))?;
     let directory = files::files_directory(session)?;
     let rules = files::load_payment_file_rules(&directory, "");
     let rules = rules.map_err(|error| Error::bad_request(error.message))?;

@@ -12,7 +12,7 @@ use serde_json::Value;
 /// The maximum number of products in a selection list. With more, the user enters the id.
 const PRODUCT_CHOICES_MAX: usize = 50;
 
-fn load_deposit_products(
+pub(super) fn load_deposit_products(
     connection: &dyn Connection,
 ) -> Result<Vec<DepositProductResponse>, ConnectionError> {
     Ok(connection.run_report(report_query::DepositProducts(()))?.into_iter().flatten().collect())

@@ -2,7 +2,8 @@
 
 use super::customer_changes::{self, render_request_id_field};
 use super::forms::{FormError, FormFieldKind, FormInput, PageResult, rejected_page};
-use super::show::parse_path_id;
+use super::review;
+use super::show::{self, parse_path_id};
 use crate::error::Error;
 use crate::i18n::{MessageCatalog, People, fill};
 use crate::layout;
@@ -16,6 +17,7 @@ use fen_customers::{
 };
 use fen_paper::SentStatementDirectory;
 use fen_workflows::customer::{self, UnsettledObligation};
+use fen_workflows::files::PaymentFiles;
 use maud::{Markup, html};
 
 /// The hidden field with the digest of the details that prefilled the form.
@@ -52,10 +54,40 @@ pub(super) fn render_detail_fields(
     }
 }
 
+/// Rejects a field whose text is too long for the customer file.
+pub(super) fn check_text_length(posted: &PostedForm, field: &str) -> Result<(), FormError> {
+    let error =
+        CustomerDetails::default().with(DetailField::Notes, posted.field_text(field)).validation_error();
+    error.map_or(Ok(()), |_| {
+        Err(FormError::for_field(field, MessageCatalog::current().customer_pages.text_too_long))
+    })
+}
+
+/// Asks for a confirmation if a customer other than `own_number` has the same identity number.
+pub(super) async fn confirm_duplicate_identity(
+    posted: &PostedForm,
+    back: &str,
+    details: &CustomerDetails,
+    own_number: u64,
+) -> Result<(), Error> {
+    let (session, identity) = (&posted.session, details.get(DetailField::IdentityNumber).to_owned());
+    let found = session.query_customer_file(move |file| customer::find_by_identity(file, &identity)).await;
+    let others: Vec<_> =
+        found.ok().flatten().into_iter().flatten().filter(|found| found.customer != own_number).collect();
+    let facts = html! {
+        p.request { (details.get(DetailField::Name)) ", " (details.get(DetailField::IdentityNumber)) }
+        @for other in &others {
+            (review::render_warning(html! { (session.messages().customer_pages.identity_exists) " " (show::customer_link(other.customer)) }))
+        }
+    };
+    if others.is_empty() { Ok(()) } else { review::confirm(posted, back, &facts, Markup::default) }
+}
+
 /// Parses the input of [`render_detail_fields`]. An empty field clears its value.
 pub(super) fn parse_details(posted: &PostedForm) -> Result<CustomerDetails, FormError> {
     let mut details = CustomerDetails::default();
     for field in DetailField::ALL {
+        check_text_length(posted, field.name())?;
         details = details.with(field, posted.field_text(field.name()));
     }
     let missing = || {
@@ -127,8 +159,7 @@ fn render_erase_customer_form(session: &Session, customer: u64) -> Markup {
     let strings = &session.messages().customer_pages;
     let body = html! {
         (render_request_id_field(session))
-        p { (strings.erase_help) }
-        button.grave { (strings.erase_confirm) }
+        button.grave { (strings.erase) }
     };
     layout::render_post_form(session, &format!("/console/customers/{customer}/erase"), &body)
 }
@@ -145,6 +176,7 @@ pub(super) async fn update_customer_details(
     }
     match parse_details(&posted) {
         Ok(details) => {
+            confirm_duplicate_identity(&posted, &back, &details, customer).await?;
             let warning = save_customer_details(&posted, customer, details).await?;
             posted.mark_processed();
             Ok(redirect_with_flash(
@@ -181,6 +213,15 @@ pub(super) async fn erase_customer(Path(customer_param): Path<String>, posted: P
     let obstacle = session.query_customer_file(move |file| customer::erasure_obstacle(&*books, file, number));
     let reason = match obstacle.await?.ok_or_else(Error::page_not_found)? {
         None => {
+            let facts = html! { p.request { b { (strings.erase) } " · " (show::customer_link(number)) } };
+            review::confirm(&posted, &back, &facts, || review::render_warning(strings.erase_help))?;
+            let (books, files) = (session.ledger_connection.clone(), directory.clone().unwrap_or_default());
+            session
+                .query_customer_file(move |file| {
+                    let erased = PaymentFiles::new(&*books, files).erase_customer(file, number);
+                    erased.map_err(|error| ConnectionError::Unreachable(error.to_string()))
+                })
+                .await?;
             customer_changes::submit(&posted, CustomerRequest::Erase(number)).await?;
             session
                 .query_customer_file(move |file| truncate_erased_documents(directory.as_deref(), file))
@@ -189,7 +230,7 @@ pub(super) async fn erase_customer(Path(customer_param): Path<String>, posted: P
             return Ok(redirect_with_flash(session, &back, &fill!(strings.erased, customer = number)));
         }
         Some(UnsettledObligation::Account(account)) => {
-            fill!(strings.account_unsettled, account = super::show::name(account.get()))
+            fill!(strings.account_unsettled, account = show::name(account.get()))
         }
         Some(UnsettledObligation::Loan(loan)) => fill!(strings.loan_unsettled, loan),
     };

@@ -5,8 +5,8 @@ use super::show;
 use crate::i18n::{MessageCatalog, fill};
 use crate::posted::PostedForm;
 use fen_book::Amount;
-use fen_terms::Day;
 use fen_terms::shown::currency;
+use fen_terms::{Currency, Day};
 use fen_workflows::formatting::{example_amount, parse_grouped_amount};
 use std::str::FromStr;
 
@@ -29,6 +29,15 @@ impl PostedForm {
     pub(super) fn date(&self, field: &str) -> Result<Day, FormError> {
         Day::parse(self.field_text(field))
             .ok_or_else(|| FormError::for_field(field, MessageCatalog::current().staff_pages.invalid_date))
+    }
+
+    /// Reads the code of a currency that is in use.
+    pub(super) fn currency(&self, field: &str) -> Result<Currency, FormError> {
+        let found = Currency::from_code(&self.field_text(field).to_uppercase())
+            .filter(|found| found.replaced_by().is_none());
+        found.ok_or_else(|| {
+            FormError::for_field(field, MessageCatalog::current().staff_pages.invalid_currency)
+        })
     }
 
     /// Reads a whole number.

@@ -520,8 +520,7 @@ fn render_decision_forms(
             (layout::render_post_form(session, &action("go-on"), &html! { button.plain { (strings.resume) } }))
         }
         @if is_open && session.has_permission(Permission::SubmitPaymentFiles) {
-            (layout::render_confirmable_action(strings.cancel_rest, &layout::render_post_form(session, &action("cancel"),
-                &html! { (render_name_field_if_anonymous(session)) button.grave { (strings.cancel_rest) } })))
+            (layout::render_post_form(session, &action("cancel"), &html! { (render_name_field_if_anonymous(session)) button.grave { (strings.cancel_rest) } }))
         }
     }
 }
@@ -540,6 +539,11 @@ pub(super) async fn handle_file_decision(
         "go-on" => (None, strings.file_resumed),
         _ => return Err(Error::page_not_found()),
     };
+    if operation == "cancel" {
+        let name = find_file_entry(session, &file_param).await?.file.message_id;
+        let facts = html! { p.request { b { (strings.cancel_rest) } " · " (name) } };
+        super::review::confirm(&posted, &format!("/console/files/{file_param}"), &facts, Markup::default)?;
+    }
     let decided = with_payment_files(session, directory.clone(), move |payment_files| {
         let entry = match &order {
             Some(order) => payment_files.send_command(order)?,

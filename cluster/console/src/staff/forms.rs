@@ -1,8 +1,8 @@
-//! Form handling. A handler passes its action to [`run_form`], which runs it and redirects to the next page. A rejected form
-//! keeps its input, and the invalid field shows the reason.
+//! Form handling. A handler passes its action to [`run_form`], which has it reviewed, runs it and redirects to the next
+//! page. A rejected form keeps its input, and the invalid field shows the reason.
 
 use super::proposals::attach_reason_to_proposal;
-use super::show;
+use super::{review, show};
 use crate::error::Error;
 use crate::i18n::{MessageCatalog, fill, rejection_field_and_message};
 use crate::layout::{self, MessageSeverity};
@@ -28,11 +28,13 @@ pub(super) struct FormError {
     /// The field name. Empty if the error concerns the entire form.
     pub(super) field: String,
     pub(super) message: String,
+    /// The (value, label) pairs that the field offers instead of its ambiguous input.
+    pub(super) choices: Vec<(String, String)>,
 }
 
 impl FormError {
     pub(super) fn for_field(field: &str, message: impl Into<String>) -> Self {
-        Self { field: field.to_owned(), message: message.into() }
+        Self { field: field.to_owned(), message: message.into(), choices: Vec::new() }
     }
 }
 
@@ -82,9 +84,7 @@ impl From<AccountingError> for ActionError {
 impl From<CommandError> for ActionError {
     fn from(error: CommandError) -> Self {
         match error {
-            CommandError::InvalidField { field, reason } => {
-                Self::FormError(FormError { field, message: reason })
-            }
+            CommandError::InvalidField { field, reason } => FormError::for_field(&field, reason).into(),
             CommandError::Ledger(error) => error.into(),
             CommandError::InvalidResponse(message) => ConnectionError::Unreachable(message).into(),
         }
@@ -102,6 +102,19 @@ pub(super) async fn run_action<T: Send + 'static>(
         Err(ActionError::FormError(error)) => Ok(Err(error)),
         Err(ActionError::Page(error)) => Err(error),
     }
+}
+
+/// Like [`run_action`], for an action that the user reviews first. `back` is where they go instead of confirming.
+pub(super) async fn run_reviewed_action<T: Send + 'static>(
+    posted: &PostedForm,
+    back: &str,
+    action: impl FnOnce(&dyn Connection, &PostedForm) -> Result<T, ActionError> + Send + 'static,
+) -> Result<Result<T, FormError>, Error> {
+    let back = back.to_owned();
+    run_action(posted, move |books, form| {
+        review::run_reviewed(books, form, &back, |books| action(books, form))?
+    })
+    .await
 }
 
 /// The result of a successful form.
@@ -123,14 +136,15 @@ impl Done {
     }
 }
 
-/// Runs a form's action. Returns a redirect to the next page, or to the proposal if the action awaits approval and the form
+/// Runs a form's reviewed action. Returns a redirect to the next page, or to the proposal if the action awaits approval and the form
 /// has a reason for it.
 pub(super) async fn run_form(
     posted: &PostedForm,
+    back: &str,
     action: impl FnOnce(&dyn Connection, &PostedForm) -> Result<Done, ActionError> + Send + 'static,
 ) -> Result<Result<Response, FormError>, Error> {
     let session = &posted.session;
-    match run_action(posted, action).await {
+    match run_reviewed_action(posted, back, action).await {
         Ok(result) => Ok(result.map(|done| redirect_with_flash(session, &done.page, &done.message))),
         Err(error) => {
             // A voucher's narrative is also its reason.
@@ -150,7 +164,7 @@ pub(super) async fn run_setting_form(
     if let Some(page) = posted.response_if_already_processed(back)? {
         return Ok(Ok(page));
     }
-    run_form(posted, |books, form| action(books, form).inspect(|_| form.mark_processed())).await
+    run_form(posted, back, |books, form| action(books, form).inspect(|_| form.mark_processed())).await
 }
 
 /// Looks up an account that a form names in `field`.
@@ -171,7 +185,7 @@ pub(super) fn check_outcome(outcome: CommandOutcome) -> Result<CommandOutcome, F
         return Ok(outcome);
     }
     let (field, message) = rejection_field_and_message(&outcome.status);
-    Err(FormError { field: field.to_owned(), message })
+    Err(FormError::for_field(field, message))
 }
 
 /// Builds the confirmation message. For a resubmitted form, it adds that nothing was executed again.
@@ -221,6 +235,16 @@ impl<'a> FormInput<'a> {
         self.rejected_submission
             .filter(|(_, error)| error.field == name)
             .map(|(_, error)| error.message.as_str())
+    }
+
+    /// Renders the matches of an ambiguous field, if it has any. None is preselected.
+    pub(super) fn render_choices(&self, name: &str, label: &str) -> Option<Markup> {
+        let (_, error) =
+            self.rejected_submission.filter(|(_, error)| error.field == name && !error.choices.is_empty())?;
+        Some(html! { select name=(name) aria-label=(label) required aria-invalid="true" {
+            option value="" { (MessageCatalog::current().staff_pages.choose) }
+            @for (value, text) in &error.choices { option value=(value) { (text) } }
+        } })
     }
 
     /// Renders a required field.
@@ -275,8 +299,10 @@ impl<'a> FormInput<'a> {
         let error = self.error_for(name);
         html! {
             label { span { (label) }
-                input type=(if is_picker { "date" } else { "text" }) name=(name) value=(value) inputmode=[mode] autocomplete="off"
-                    required[is_required] aria-invalid=[error.map(|_| "true")];
+                @if let Some(choices) = self.render_choices(name, &label) { (choices) } @else {
+                    input type=(if is_picker { "date" } else { "text" }) name=(name) value=(value) inputmode=[mode] autocomplete="off"
+                        required[is_required] aria-invalid=[error.map(|_| "true")];
+                }
                 @if let Some(error) = error { small.bad-word { (error) } }
             }
         }
@@ -296,36 +322,6 @@ impl<'a> FormInput<'a> {
             @if let Some(error) = self.error_for(name) { small.bad-word { (error) } }
         }
     }
-}
-
-/// Renders a confirmation page before an unusual action. Confirming resubmits all input. Returns `None` if
-/// there are no warnings or the user has already confirmed. `summary` describes the action.
-pub(super) fn confirmation_page_if_needed(
-    posted: &PostedForm,
-    back: &str,
-    summary: &Markup,
-    warnings: &[Markup],
-) -> Option<Response> {
-    if warnings.is_empty() || is_confirmed(posted) {
-        return None;
-    }
-    let strings = &posted.session.messages().customer_pages;
-    let body = html! {
-        (summary)
-        (layout::render_message(MessageSeverity::Warning, &html! { div role="alert" { @for warning in warnings { p { (warning) } } } }))
-        form method="post" action=(posted.session.request_path) {
-            @for (name, value) in posted.raw_fields() { input type="hidden" name=(name) value=(value); }
-            input type="hidden" name="sure" value="yes";
-            button { (strings.confirm_yes) }
-        }
-        p { (show::render_link(back, strings.confirm_no)) }
-    };
-    Some(layout::render_page(&posted.session, strings.confirm_title, &body).into_response())
-}
-
-/// Returns whether the user has confirmed the warnings.
-pub(super) fn is_confirmed(posted: &PostedForm) -> bool {
-    posted.field_text("sure") == "yes"
 }
 
 /// Renders the page for a rejected form: the reason, and the form again with its input.

@@ -1,9 +1,9 @@
 //! The home page of each job: pending work and the most common first actions.
 
 use super::forms::{FormFieldKind, FormInput, PageResult};
-use super::proposals::{now_ms, send_access_request};
+use super::proposals::{describe_proposals, now_ms, send_access_request};
 use super::show::{self, PageQuery, query_param};
-use super::{files, period, portfolio};
+use super::{files, period, portfolio, setup};
 use crate::components::render_toolbar;
 use crate::error::Error;
 use crate::i18n::fill;
@@ -53,7 +53,8 @@ pub(super) async fn home_page(session: Session, query: PageQuery) -> PageResult 
         StaffJobFunction::Accountant => render_accounting_home(&session).await?,
         StaffJobFunction::PaymentFileClerk => render_payment_files(&session).await?,
     };
-    let body = html! { (StaffJobFunction::render_job_function_switcher(&session, job)) (body) };
+    let offer = setup::render_offer(&session).await;
+    let body = html! { (offer) (StaffJobFunction::render_job_function_switcher(&session, job)) (body) };
     Ok(layout::render_page(&session, labels.page_layout.home, &body).into_response())
 }
 
@@ -75,18 +76,24 @@ async fn approvable_proposals(session: &Session) -> Result<Vec<ProposalView>, Er
     Ok(all)
 }
 
-fn render_pending_approvals(session: &Session, proposals: &[ProposalView], files: usize) -> Markup {
-    let labels = &session.messages().customer_pages;
-    html! {
+/// Renders the proposals and the payment files that the user can approve.
+async fn render_pending_approvals(session: &Session) -> Result<Markup, Error> {
+    let (labels, proposals) = (&session.messages().customer_pages, approvable_proposals(session).await?);
+    let descriptions = describe_proposals(session, &proposals).await?;
+    let may_approve_files = session.has_permission(Permission::ApprovePaymentFiles);
+    let files =
+        if may_approve_files { session.query_ledger(|books| books.batches(None)).await? } else { Vec::new() };
+    let files = files.iter().filter(|entry| awaits_approval(entry)).count();
+    Ok(html! {
         h2 { (labels.awaiting_your_approval) }
         @if proposals.is_empty() && files == 0 { p.quiet { (labels.nothing_pending) } }
-        ul {
-            @for view in proposals {
-                li { a href=(format!("/console/proposals#{}", view.proposal.id)) { (show::message_with_customer_names(&view.proposal.description)) } }
+        ul.people {
+            @for (view, description) in proposals.iter().zip(descriptions) {
+                li { a href=(format!("/console/proposals#{}", view.proposal.id)) { (session.messages().staff_pages.proposal) " " (view.proposal.id) } (description) }
             }
             @if files > 0 { li { a href="/console/files" { (fill!(labels.files_pending, files)) } } }
         }
-    }
+    })
 }
 
 fn awaits_approval(entry: &BatchEntry) -> bool {
@@ -95,14 +102,7 @@ fn awaits_approval(entry: &BatchEntry) -> bool {
 
 async fn render_teller_home(session: &Session) -> Result<Markup, Error> {
     let labels = &session.messages().customer_pages;
-    let pending = approvable_proposals(session).await?;
-    let may_approve = session.has_permission(Permission::ApprovePaymentFiles);
-    let files = if may_approve {
-        session.query_ledger(|connection| connection.batches(None)).await?
-    } else {
-        Vec::new()
-    };
-    let files = files.iter().filter(|entry| awaits_approval(entry)).count();
+    let pending = render_pending_approvals(session).await?;
     let recent_customers = session.recent_customers.for_user(&session.principal);
     let open_account_form =
         super::opening_form::render_account_opening_form(session, None, FormInput::default()).await;
@@ -111,7 +111,7 @@ async fn render_teller_home(session: &Session) -> Result<Markup, Error> {
             (FormInput::default().render_required_field(labels.find_customer, "q", FormFieldKind::Text, ""))
             button.plain { (session.messages().page_layout.search) }
         }
-        (render_pending_approvals(session, &pending, files))
+        (pending)
         h2 { (labels.recently_viewed) }
         @if recent_customers.is_empty() { p.quiet { (labels.none_viewed) } }
         ul.people { @for customer in recent_customers { li { (show::customer_link(customer)) } } }
@@ -121,12 +121,12 @@ async fn render_teller_home(session: &Session) -> Result<Markup, Error> {
 
 async fn render_credit_officer_home(session: &Session) -> Result<Markup, Error> {
     let labels = &session.messages().customer_pages;
-    let pending = approvable_proposals(session).await?;
+    let pending = render_pending_approvals(session).await?;
     let (overdue, applications) =
         (portfolio::render_overdue_counts(session).await?, referred_applications(session).await);
     let watch_list_section = watch_list_section(session).await?;
     Ok(html! {
-        (render_pending_approvals(session, &pending, 0))
+        (pending)
         @if !applications.is_empty() { h2 { (labels.applications) } (applications_table(session, &applications)) }
         h2 { (labels.overdue_loans) }
         (overdue)
@@ -170,7 +170,7 @@ fn fetch_watch_list_loans(connection: &dyn Connection) -> Result<Vec<(u32, LoanS
     loans.sort_by_key(|loan| Reverse(loan.days_past_due));
     loans.truncate(LISTED_LOANS_MAX);
     let account = |loan: &LoanSummary| AccountId::new(parse_id(&loan.account_id).unwrap_or_default());
-    let accounts = connection.accounts(loans.iter().map(account).collect())?;
+    let accounts = connection.accounts_per_shard(&loans.iter().map(account).collect::<Vec<_>>())?;
     let ledgers = accounts.iter().map(|account| account.as_ref().map_or(0, |account| account.ledger.get()));
     Ok(ledgers.zip(loans).collect())
 }
@@ -213,8 +213,10 @@ async fn render_accounting_home(session: &Session) -> Result<Markup, Error> {
             connection.trial_balance(None)
         })
         .await?;
+    let pending = render_pending_approvals(session).await?;
     Ok(html! {
         (render_key_metrics(&dates))
+        (pending)
         (show::render_cached_aggregate("sums", &sum, |lines| {
             let is_balanced = totals_by_ledger(lines).iter().all(|(_, debits, credits)| debits == credits);
             let (tone, summary) = if is_balanced { (MessageSeverity::Success, staff.balanced) } else { (MessageSeverity::Error, staff.not_balanced) };

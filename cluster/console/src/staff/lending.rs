@@ -119,13 +119,13 @@ fn disburse(books: &dyn Connection, form: &PostedForm) -> Result<Done, ActionErr
 pub(super) async fn disburse_loan(Path(customer_param): Path<String>, posted: PostedForm) -> PageResult {
     let (session, strings) = (&posted.session, &posted.session.messages().staff_pages);
     let customer = customer::customer_number(parse_path_id(&customer_param)?);
-    let error = match run_form(&posted, disburse).await? {
+    let back = format!("/console/customers/{customer}");
+    let error = match run_form(&posted, &back, disburse).await? {
         Ok(page) => return Ok(page),
         Err(error) => error,
     };
     let accounts = session.query_ledger(move |books| customer::customer_accounts(books, customer)).await?;
     let (accounts, products) = (account_choices(&accounts), products::cached_product_choices(session).await);
-    let back = format!("/console/customers/{customer}");
     Ok(rejected_page(&posted, strings.disburse_loan, &back, &error, |input| {
         render_disbursement_form(session, &format!("{back}/loans"), &accounts, &products, input)
     }))

@@ -23,6 +23,7 @@ use fen_terms::shown::{currency, money};
 use fen_workflows::formatting::{format_id, parse_id};
 use fen_workflows::loan::{InstalmentView, MinorUnits, next_due_date_and_amount};
 use fen_workflows::loan_history::{PostedLoanEvent, daily_outstanding_principal, group_postings_into_events};
+use fen_workflows::state::{amount_owed, instalment_state};
 use maud::{Markup, html};
 use std::time::Instant;
 
@@ -100,8 +101,10 @@ fn render_loan_summary(strings: &Staff, view: &LoanWithCurrency) -> Markup {
     let amount = |sum: MinorUnits| html! { (money(*ledger, sum.0)) };
     let owed = loan.owed_today.as_ref().unwrap_or(&loan.balances);
     let overdue = loan.overdue.total();
+    let servicing = &MessageCatalog::current().loan_servicing;
+    let owed_label = if loan.given_up.is_some() { servicing.still_owed } else { strings.settles_today };
     let mut metrics = vec![
-        (strings.settles_today, html! { (amount(loan.payoff)) " " small { (currency(*ledger)) } }),
+        (owed_label, html! { (money(*ledger, amount_owed(loan))) " " small { (currency(*ledger)) } }),
         (strings.past_due, html! { span.bad-word[overdue.0 > 0] { (amount(overdue)) } }),
         (strings.principal_owed, amount(owed.principal)),
     ];
@@ -112,7 +115,6 @@ fn render_loan_summary(strings: &Staff, view: &LoanWithCurrency) -> Markup {
     let unless_zero = |sum: MinorUnits| html! { @if sum.0 != 0 { (amount(sum)) } };
     let written_off = loan.given_up.as_ref().map(fen_workflows::loan::ComponentAmounts::total);
     let percent = |rate: Option<&str>| html! { @if let Some(rate) = rate { (rate) " %" } };
-    let servicing = &MessageCatalog::current().loan_servicing;
     let terms = [
         (
             strings.account,
@@ -128,6 +130,7 @@ fn render_loan_summary(strings: &Staff, view: &LoanWithCurrency) -> Markup {
         (strings.line, unless_zero(loan.line.unwrap_or_default())),
         (strings.overpaid, unless_zero(loan.overpaid)),
         (strings.written_off_total, unless_zero(written_off.unwrap_or_default())),
+        (strings.recovered, loan.recovered.map(amount).unwrap_or_default()),
         (servicing.reference_rate, percent(loan.reference_rate.as_deref())),
         (servicing.margin, percent(loan.margin.as_deref())),
         (servicing.unearned_fee, unless_zero(loan.unearned_fee.unwrap_or_default())),
@@ -182,30 +185,23 @@ fn resample_at_equal_intervals(changes: &[(String, i128)]) -> Vec<(String, i128)
     (0..=days.div_ceil(step)).filter_map(sample).collect()
 }
 
-fn render_instalments(strings: &Staff, view: &LoanWithCurrency) -> Markup {
+pub(super) fn render_instalments(strings: &Staff, view: &LoanWithCurrency) -> Markup {
     let LoanWithCurrency { loan, ledger } = view;
     let sum = |minor: MinorUnits| money(*ledger, minor.0);
     let row = |row: &InstalmentView| {
-        let status = if row.outstanding.total().0 == 0 {
-            let tone = if row.paid_late.total().0 > 0 { StatusColour::Neutral } else { StatusColour::Good };
-            render_badge(tone, payment_timeliness_label(strings, row))
-        } else if row.due_on < loan.as_of {
-            render_badge(StatusColour::Bad, strings.past_due)
-        } else {
-            html! {}
-        };
+        let state = instalment_state(loan, row);
         let due = html! {
-            (show::render_date_cell(&row.due_on)) " " (status)
+            (show::render_date_cell(&row.due_on)) @if state != "open" { " " (show::status_badge(state)) }
             @if row.kind != "instalment" { " " (show::localized_ledger_term(&row.kind)) }
         };
         // The total due minus the columns after it equals the outstanding amount. Less common amounts get a
         // column only if some row is non-zero.
-        let rare = |name, minor: MinorUnits| Cell::wide_number(name, sum(minor)).optional(minor.0 != 0);
+        let rare = |name, minor: MinorUnits| Cell::number(name, sum(minor)).optional(minor.0 != 0);
         [
-            Cell::wide_number(strings.number, row.n),
+            Cell::number(strings.number, row.n),
             Cell::text(strings.due_on, due),
-            Cell::wide_number(strings.principal, sum(row.due.principal)),
-            Cell::wide_number(strings.interest, sum(row.due.interest)),
+            Cell::number(strings.principal, sum(row.due.principal)),
+            Cell::number(strings.interest, sum(row.due.interest)),
             rare(strings.fees, MinorUnits(row.due.fees.0 + row.due.penalties.0)),
             Cell::number(strings.total, sum(row.due.total())),
             rare(strings.subsidised, row.subsidised),
@@ -218,17 +214,6 @@ fn render_instalments(strings: &Staff, view: &LoanWithCurrency) -> Markup {
         ]
     };
     render_scrolling_table(loan.instalments.iter().map(row))
-}
-
-/// Returns the label for a settled instalment: paid on time, early or late.
-fn payment_timeliness_label(strings: &Staff, row: &InstalmentView) -> &'static str {
-    if row.paid_late.total().0 > 0 {
-        strings.settled_late
-    } else if row.paid_early.total().0 > 0 {
-        strings.settled_early
-    } else {
-        strings.settled
-    }
 }
 
 fn render_event_timeline(

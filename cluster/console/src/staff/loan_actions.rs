@@ -1,8 +1,8 @@
 //! The actions that a loan officer or teller can perform on a loan. Each form maps to a `fen exec` command.
 
 use super::forms::{
-    self, ActionError, Done, FormError, FormFieldKind, FormInput, PageResult, check_outcome, rejected_page,
-    run_action, run_form,
+    ActionError, Done, FormError, FormFieldKind, FormInput, PageResult, check_outcome, rejected_page,
+    run_form,
 };
 use super::loan_quotes;
 use super::loan_view::{LoanWithCurrency, load_loan};
@@ -26,6 +26,7 @@ use fen_workflows::loan::{LoanResponse, repayment_allocation};
 use fen_workflows::order::{CommandOutcome, execute_loan_command, submit_loan_event};
 use fen_workflows::payment::build_loan_event_reversal;
 use fen_workflows::repayment::{Repayment, RepaymentAmount};
+use fen_workflows::state::amount_owed;
 use maud::{Markup, html};
 
 /// The available actions.
@@ -223,11 +224,7 @@ fn render_loan_form(
     let body = html! {
         (fields)
         (input.render_optional_field(strings.value_date, "on", FormFieldKind::Date, ""))
-        @if kind == LoanForm::Reschedule {
-            button name="preview" value="yes" { (servicing.preview) }
-        } @else {
-            button class=[is_destructive.then_some("grave")] { (kind.title(strings)) }
-        }
+        button class=[is_destructive.then_some("grave")] { (kind.title(strings)) }
     };
     layout::render_post_form(session, &form_action_url(loan, kind), &body)
 }
@@ -259,12 +256,9 @@ pub(super) fn render_event_reversal_form(session: &Session, loan: &LoanResponse,
     let strings = &session.messages().staff_pages;
     let fields = html! {
         input type="hidden" name="event" value=(format_id(event));
-        button.grave { (strings.reverse_confirm) }
+        button.plain { (strings.reverse) }
     };
-    layout::render_confirmable_action(
-        strings.reverse,
-        &layout::render_post_form(session, &form_action_url(loan, LoanForm::Reverse), &fields),
-    )
+    layout::render_post_form(session, &form_action_url(loan, LoanForm::Reverse), &fields)
 }
 
 fn parse_reschedule(form: &PostedForm) -> Result<Reschedule, ActionError> {
@@ -285,6 +279,13 @@ fn parse_reschedule(form: &PostedForm) -> Result<Reschedule, ActionError> {
 
 fn parse_repayment(form: &PostedForm, loan: LoanNumber, ledger: u32) -> Result<Repayment, ActionError> {
     let amount = match form.field_text("how") {
+        "due" | "all" if !form.field_text("amount").is_empty() => {
+            return Err(FormError::for_field(
+                "amount",
+                MessageCatalog::current().staff_pages.amount_not_used,
+            )
+            .into());
+        }
         "due" => RepaymentAmount::Due,
         "all" => RepaymentAmount::FullBalance,
         _ => RepaymentAmount::Fixed(form.amount("amount", ledger)?.get()),
@@ -353,7 +354,7 @@ fn send(books: &dyn Connection, form: &PostedForm, kind: LoanForm, id: u128) -> 
     }
     let outcome = check_outcome(outcome)?;
     let (after, ledger) = (books.loan(LoanNumber(id))?.ok_or_else(missing)?, before.ledger);
-    let payoff = money(ledger, after.payoff.0);
+    let payoff = money(ledger, amount_owed(&after));
     let message = if kind == LoanForm::Repay {
         let parts = repayment_allocation(&before.loan, &after);
         let descriptions: Vec<String> = parts
@@ -370,19 +371,6 @@ fn send(books: &dyn Connection, form: &PostedForm, kind: LoanForm, id: u128) -> 
     Done::of(outcome, format!("/console/loans/{loan}"), &message)
 }
 
-/// Returns a warning if a repayment exceeds the amount owed.
-async fn overpayment_warnings(posted: &PostedForm, loan: LoanNumber) -> Result<Vec<Markup>, Error> {
-    let session = &posted.session;
-    let Some(view) = session.query_ledger(move |connection| load_loan(connection, loan.get())).await? else {
-        return Ok(Vec::new());
-    };
-    let owed = view.loan.payoff.0.unsigned_abs();
-    let is_overpayment =
-        posted.amount("amount", view.ledger).is_ok_and(|amount| amount.get() > owed && owed > 0);
-    let message = || html! { (fill!(session.messages().customer_pages.more_than_owed, owed = show::money(view.ledger, owed))) };
-    Ok(if is_overpayment { vec![message()] } else { Vec::new() })
-}
-
 pub(super) async fn handle_loan_action(
     Path((loan_param, name)): Path<(String, String)>,
     posted: PostedForm,
@@ -392,25 +380,7 @@ pub(super) async fn handle_loan_action(
         LoanForm::ALL.into_iter().find(|kind| kind.name() == name).ok_or_else(Error::page_not_found)?;
     let loan = parse_path_id(&loan_param)?;
     let back = format!("/console/loans/{}", format_id(loan));
-    if kind == LoanForm::Repay && posted.field_text("how") == "amount" && !forms::is_confirmed(&posted) {
-        let warnings = overpayment_warnings(&posted, LoanNumber(loan)).await?;
-        if let Some(page) = forms::confirmation_page_if_needed(&posted, &back, &html! {}, &warnings) {
-            return Ok(page);
-        }
-    }
-    posted.id()?;
-    let result = if kind == LoanForm::Reschedule && !posted.field_text("preview").is_empty() {
-        let preview = run_action(&posted, move |books, form| {
-            let on = form.optional("on", PostedForm::date)?;
-            loan_quotes::preview_reschedule(books, LoanNumber(loan), on, parse_reschedule(form)?)
-        });
-        preview
-            .await?
-            .map(|(before, after)| loan_quotes::reschedule_preview_page(&posted, &back, &before, &after))
-    } else {
-        run_form(&posted, move |books, form| send(books, form, kind, loan)).await?
-    };
-    let error = match result {
+    let error = match run_form(&posted, &back, move |books, form| send(books, form, kind, loan)).await? {
         Ok(page) => return Ok(page),
         Err(error) => error,
     };

@@ -1,25 +1,20 @@
-//! What-if pages for a loan: the payoff on a future date, and the schedule after a rescheduling. Neither changes
-//! the loan.
+//! The payoff quote: the amount that settles a loan on a future date.
 
-use super::forms::{ActionError, FormError, FormFieldKind, FormInput, PageResult};
-use super::loan_view::{LoanWithCurrency, load_loan};
+use super::forms::{FormFieldKind, FormInput, PageResult};
+use super::loan_view::load_loan;
 use super::show::{self, PageQuery, parse_path_id};
 use crate::components::render_labelled_values;
 use crate::error::Error;
 use crate::i18n::{MessageCatalog, fill, rejection_field_and_message};
-use crate::layout::{self, Cell, MessageSeverity, render_key_metrics, render_scrolling_table};
-use crate::posted::PostedForm;
+use crate::layout::{self, MessageSeverity, render_key_metrics};
 use crate::session::Session;
 use axum::extract::Path;
-use axum::response::{IntoResponse, Response};
-use fen_book::loan::order::Reschedule;
-use fen_connection::{Connection, report_query};
-use fen_json::loan_queries::{LoanQuoteResponse, PayoffQuoteRequest, ReschedulePreviewRequest};
+use axum::response::IntoResponse;
+use fen_connection::report_query;
+use fen_json::loan_queries::{LoanQuoteResponse, PayoffQuoteRequest};
 use fen_ledger::LoanNumber;
-use fen_terms::Day;
 use fen_terms::shown::{currency, money};
 use fen_workflows::formatting::format_id;
-use fen_workflows::loan::{InstalmentView, LoanResponse, next_due_date_and_amount};
 use maud::{Markup, html};
 
 /// Renders the form that requests a payoff quote.
@@ -84,92 +79,4 @@ fn render_payoff_amounts(ledger: u32, quote: &LoanQuoteResponse) -> Markup {
         (render_labelled_values(&parts))
         p.quiet { (strings.quote_help) }
     }
-}
-
-/// Returns the loan as it is, and as it would be after a rescheduling.
-pub(super) fn preview_reschedule(
-    books: &dyn Connection,
-    loan_id: LoanNumber,
-    effective_on: Option<Day>,
-    change: Reschedule,
-) -> Result<(LoanWithCurrency, LoanResponse), ActionError> {
-    let missing = || {
-        FormError::for_field(
-            "",
-            fill!(MessageCatalog::current().staff_pages.no_loan, loan = format_id(loan_id.get())),
-        )
-    };
-    let before = load_loan(books, loan_id.get())?.ok_or_else(missing)?;
-    let found = books.run_report(report_query::LoanPreview(ReschedulePreviewRequest {
-        loan_id,
-        effective_on,
-        change,
-    }))?;
-    let found = found.into_iter().flatten().next().ok_or_else(missing)?;
-    let (field, message) = rejection_field_and_message(&found.status);
-    let after = found.loan.ok_or_else(|| FormError::for_field(field, message))?;
-    Ok((before, after))
-}
-
-fn outstanding_instalments(loan: &LoanResponse) -> Vec<&InstalmentView> {
-    loan.instalments.iter().filter(|row| row.outstanding.total().0 > 0).collect()
-}
-
-/// Renders the new schedule next to the current one. Confirming resubmits the form without `preview`.
-pub(super) fn reschedule_preview_page(
-    posted: &PostedForm,
-    back: &str,
-    before: &LoanWithCurrency,
-    after: &LoanResponse,
-) -> Response {
-    let messages = posted.session.messages();
-    let (staff, strings, ledger) = (&messages.staff_pages, &messages.loan_servicing, before.ledger);
-    let summary = |loan: &LoanResponse| {
-        let open = outstanding_instalments(loan);
-        let sum = |of: fn(&InstalmentView) -> i128| money(ledger, open.iter().map(|row| of(row)).sum());
-        let next = next_due_date_and_amount(loan)
-            .map(|(due_on, amount)| format!("{} {}", money(ledger, amount), fill!(staff.on_day, due_on)));
-        [
-            show::format_loan_price(loan),
-            open.len().to_string(),
-            next.unwrap_or_default(),
-            open.last().map(|row| row.due_on.clone()).unwrap_or_default(),
-            sum(|row| row.outstanding.interest.0),
-            sum(|row| row.outstanding.total().0),
-        ]
-    };
-    let names = [
-        staff.rate,
-        strings.open_instalments,
-        staff.next_due,
-        strings.last_due_on,
-        strings.interest_to_pay,
-        strings.total_to_pay,
-    ];
-    let changes = names.into_iter().zip(summary(&before.loan)).zip(summary(after));
-    let changes = changes.map(|((name, old), new)| {
-        [Cell::text(staff.term, name), Cell::text(staff.before, old), Cell::text(staff.after, new)]
-    });
-    let rows = outstanding_instalments(after).into_iter().map(|row| {
-        [
-            Cell::text(staff.due_on, show::render_date_cell(&row.due_on)),
-            Cell::number(staff.principal, money(ledger, row.outstanding.principal.0)),
-            Cell::number(staff.interest, money(ledger, row.outstanding.interest.0)),
-            Cell::number(staff.total, money(ledger, row.outstanding.total().0)),
-        ]
-    });
-    let body = html! {
-        (layout::render_message(MessageSeverity::Warning, &html! { p { (strings.preview_help) } }))
-        (render_scrolling_table(changes))
-        form method="post" action=(format!("{back}/reschedule")) {
-            @for (name, value) in posted.raw_fields().filter(|(name, _)| *name != "preview") {
-                input type="hidden" name=(name) value=(value);
-            }
-            button { (staff.reschedule) }
-            a.button.plain href=(back) { (messages.customer_pages.cancel) }
-        }
-        h2 { (strings.new_schedule) }
-        (render_scrolling_table(rows))
-    };
-    layout::render_page(&posted.session, strings.preview_title, &body).into_response()
 }

@@ -3,6 +3,7 @@
 use super::customer_changes::render_request_id_field;
 use super::forms::{FormFieldKind, FormInput};
 use super::{deposit_products, details};
+use crate::bank_settings::BankSettings;
 use crate::layout;
 use crate::session::Session;
 use fen_access::role::Permission;
@@ -22,13 +23,17 @@ pub(super) async fn render_account_opening_form(
     let products = deposit_products::cached_deposit_products(session).await;
     let products = deposit_products::deposit_product_choices(&products, None, people.no_interest);
     let customer = customer.map(|customer| customer.to_string());
+    let currency = BankSettings::current()
+        .chart_of_accounts
+        .as_ref()
+        .map_or("CNY".to_owned(), |chart| chart.currency.to_string());
     let fields = html! {
         @if customer.is_none() && session.customer_file.is_some() {
             (render_request_id_field(session))
             (details::render_detail_fields(people, &CustomerDetails::default(), input))
         }
         input type="hidden" name="customer" value=(input.submitted_or_initial_value("customer", customer.as_deref().unwrap_or_default()));
-        (input.render_required_field(strings.currency, "currency", FormFieldKind::Text, "CNY"))
+        (input.render_required_field(strings.currency, "currency", FormFieldKind::Text, &currency))
         @if !products.is_empty() { (input.render_select(people.deposit_product, "product_id", &products, "")) }
         // Only users who may set limits can grant an overdraft.
         @if session.has_permission(Permission::Lend) { (input.render_optional_field(strings.overdraft, "limit", FormFieldKind::AmountInSelectedCurrency, "")) }

@@ -1,12 +1,13 @@
 //! Closes a month or a quarter. Afterwards no entry can have a value date in that period.
 
 use super::forms::{
-    ActionError, Done, FormError, FormFieldKind, FormInput, PageResult, rejected_page, run_form,
+    ActionError, Done, FormError, FormFieldKind, FormInput, PageResult, rejected_page, run_action,
 };
+use super::review;
 use crate::bank_settings::BankSettings;
 use crate::i18n::{MessageCatalog, fill};
 use crate::layout;
-use crate::posted::PostedForm;
+use crate::posted::{PostedForm, redirect_with_flash};
 use crate::session::Session;
 use fen_access::role::Permission;
 use fen_accounting::Chart;
@@ -60,6 +61,11 @@ fn close_period(
 ) -> Result<Done, ActionError> {
     let strings = &MessageCatalog::current().customer_pages;
     let (last_day, rates) = (form.date("through")?, parse_rates(form, chart)?);
+    let facts = html! {
+        p.request { b { (strings.close_month) } " · " (strings.close_month_through) " " (last_day) }
+        @if let Some(file) = form.uploaded_file("rates") { p { (fill!(strings.will_revalue, file = file.name)) } }
+    };
+    review::confirm(form, "/console/", &facts, || review::render_warning(strings.close_month_help))?;
     let end = PeriodEnd { last_day, chart, rates: rates.as_ref() };
     let closed = end.close(books).map_err(|error| match error {
         CloseError::MissingRates => {
@@ -77,10 +83,10 @@ fn close_period(
 pub(super) async fn close_accounting_period(posted: PostedForm) -> PageResult {
     let strings = &posted.session.messages().customer_pages;
     let chart = BankSettings::current().chart_of_accounts.clone();
-    let result = run_form(&posted, move |books, form| close_period(books, form, chart.as_deref()));
-    Ok(result.await?.unwrap_or_else(|error| {
-        rejected_page(&posted, strings.close_month, "/console/", &error, |input| {
+    Ok(match run_action(&posted, move |books, form| close_period(books, form, chart.as_deref())).await? {
+        Ok(done) => redirect_with_flash(&posted.session, &done.page, &done.message),
+        Err(error) => rejected_page(&posted, strings.close_month, "/console/", &error, |input| {
             render_close_month_form(&posted.session, None, input)
-        })
-    }))
+        }),
+    })
 }

@@ -176,8 +176,8 @@ fn render_portfolio_breakdown(
 Cell::text(head, render_badge(*tone, &show::localized_ledger_term(name))),
 Cell::number(strings.loans, count(slice.loans)),
 Cell::number(strings.principal, money(ledger, slice.principal.get())),
-Cell::wide_number(strings.share, html! { (format_percentage(slice.principal.get(), total)) (render_share_bar(*tone, slice.principal.get(), total)) }),
-Cell::wide_number(strings.provisions, money(ledger, slice.provision.get())),
+Cell::number(strings.share, html! { (format_percentage(slice.principal.get(), total)) (render_share_bar(*tone, slice.principal.get(), total)) }),
+Cell::number(strings.provisions, money(ledger, slice.provision.get())),
 ]
     });
     html! { div { h3 { (title) } (render_scrolling_table(rows)) } }
@@ -209,12 +209,12 @@ fn render_vintages(strings: &Staff, totals: &LoanTotalsInCurrency) -> Markup {
     let rows = labels.iter().zip(&latest).rev().map(|(month, (_, vintage))| {
         [
             Cell::text(strings.month, show::render_date_cell(month)),
-            Cell::wide_number(strings.loans, count(vintage.loans)),
+            Cell::number(strings.loans, count(vintage.loans)),
             Cell::number(strings.drawn, money(vintage.drawn)),
-            Cell::wide_number(strings.outstanding, money(vintage.principal)),
+            Cell::number(strings.outstanding, money(vintage.principal)),
             Cell::number(strings.late_30, money(vintage.principal_past_due_30)),
-            Cell::wide_number(strings.late_90, money(vintage.principal_past_due_90)),
-            Cell::wide_number(strings.written_off, money(vintage.written_off)),
+            Cell::number(strings.late_90, money(vintage.principal_past_due_90)),
+            Cell::number(strings.written_off, money(vintage.written_off)),
         ]
     });
     html! {
@@ -232,13 +232,13 @@ fn render_products_table(strings: &Staff, products: &[ProductPortfolio]) -> Mark
                 strings.product,
                 html! { (show::render_link(&format!("/console/portfolio?product={id}"), &show::product_name(&id))) " " small.quiet { (currency(ledger)) } },
             ),
-            Cell::wide_number(strings.open_loans, count(open.loans)),
+            Cell::number(strings.open_loans, count(open.loans)),
             Cell::number(strings.principal_outstanding, money(ledger, open.principal.get())),
             Cell::number(
                 strings.non_performing,
                 format_percentage(product.non_performing().get(), open.principal.get()),
             ),
-            Cell::wide_number(strings.provisions, money(ledger, open.provision.get())),
+            Cell::number(strings.provisions, money(ledger, open.provision.get())),
         ]
     };
     render_scrolling_table(products.iter().map(row))

@@ -1,25 +1,20 @@
-//! Loan product pages and the schedule calculator.
+//! Loan product pages.
 
 use super::forms::PageResult;
-use super::show::{self, PageQuery, parse_path_id, query_param};
+use super::show::{self, parse_path_id};
 use crate::bank_settings::BankSettings;
-use crate::charts::{self, Chart, Series};
 use crate::components::{StatusColour, render_badge, render_toolbar};
 use crate::error::Error;
 use crate::i18n::{MessageCatalog, Staff, fill};
-use crate::layout::{self, Cell, MessageSeverity, render_key_metrics, render_scrolling_table};
+use crate::layout::{self, Cell, render_scrolling_table};
 use crate::session::Session;
 use crate::sum_cache::{CachedAggregate, FreshnessPolicy};
 use fen_ledger::ProductNumber;
 
 use axum::response::IntoResponse;
 use fen_connection::{Connection, ConnectionError, StoredProduct};
-use fen_json::{FieldError, Json};
-use fen_terms::shown::{currency, decimal, money, unsigned_money};
-use fen_terms::{Accrual, Amortisation, Currency, DayCount, InterestMethod, Money, Terms};
-use fen_workflows::calendar;
-use fen_workflows::formatting::{format_amount_for_input, format_id};
-use fen_workflows::loan::{LoanEstimate, estimate_loan};
+use fen_terms::shown::{currency, unsigned_money};
+use fen_workflows::formatting::format_id;
 use maud::{Markup, html};
 use serde_json::{Value, json};
 use std::time::Duration;
@@ -165,7 +160,7 @@ pub(super) async fn products_page(session: Session) -> PageResult {
     Ok(layout::render_page(&session, strings.products, &body).into_response())
 }
 
-async fn load_product(session: &Session, product_param: &str) -> Result<StoredProduct, Error> {
+pub(super) async fn load_product(session: &Session, product_param: &str) -> Result<StoredProduct, Error> {
     let number = parse_path_id(product_param)?;
     let found = session
         .query_ledger(move |connection| connection.products(vec![ProductNumber(number)]))
@@ -262,204 +257,5 @@ fn format_product_term_value(ledger: u32, name: &str, value: &Value) -> String {
             fields.collect::<Vec<_>>().join(", ")
         }
         Value::Null | Value::Number(_) => value.to_string(),
-    }
-}
-
-/// The calculator's default values. A product overrides them with its own terms.
-const CALCULATOR_DEFAULTS: [(&str, &str); 13] = [
-    ("principal", "10000.00"),
-    ("currency", "CNY"),
-    ("rate", "7.2"),
-    ("rate_per", "year"),
-    ("periods", "12"),
-    ("unit", "month"),
-    ("every", "1"),
-    ("amortisation", "equal_instalment"),
-    ("interest", "declining"),
-    ("interest_accrual", "daily"),
-    ("day_count", "act/365"),
-    ("disbursed_on", ""),
-    ("first_due_on", ""),
-];
-
-/// Returns the calculator's field values: the user's input, else the product's terms, else the defaults.
-fn calculator_field_values(
-    query: &PageQuery,
-    product: Option<&Value>,
-    today: &str,
-) -> Vec<(&'static str, String)> {
-    let specified = |name: &str| -> Option<String> {
-        let product = product?;
-        let value = match name {
-            "currency" => Value::from(currency(product_ledger_code(product))),
-            "unit" | "every" => product["period"][name].clone(),
-            "rate" => [&product["annual_rate"], &product["daily_rate"], &product["rate_min"]]
-                .into_iter()
-                .find(|rate| !rate.is_null())?
-                .clone(),
-            "rate_per" if !product["daily_rate"].is_null() => Value::from("day"),
-            "periods" if product["periods"].is_null() => product["periods_max"].clone(),
-            "principal" => {
-                let minor = product["amount_max"].as_str()?.parse().ok()?;
-                Value::from(format_amount_for_input(product_ledger_code(product), minor))
-            }
-            _ => product[name].clone(),
-        };
-        match value {
-            Value::Null => None,
-            Value::String(text) => Some(text),
-            other @ (Value::Bool(_) | Value::Number(_) | Value::Array(_) | Value::Object(_)) => {
-                Some(other.to_string())
-            }
-        }
-    };
-    let value_of = |(name, default): (&'static str, &str)| {
-        let default = if name == "disbursed_on" { today } else { default };
-        let text = match query_param(query, name) {
-            "" if query_param(query, "calculate").is_empty() => {
-                specified(name).unwrap_or_else(|| default.to_owned())
-            }
-            text => text.to_owned(),
-        };
-        (name, text)
-    };
-    CALCULATOR_DEFAULTS.into_iter().map(value_of).collect()
-}
-
-/// Builds the terms in the format that `fen schedule` accepts.
-fn build_schedule_terms(fields: &[(&'static str, String)]) -> Result<(Terms, Currency), FieldError> {
-    let text = |name: &str| {
-        fields.iter().find(|(field_name, _)| *field_name == name).map_or("", |(_, text)| text.as_str())
-    };
-    let specified = |name: &str| Some(text(name)).filter(|text| !text.is_empty());
-    let rate = if text("rate_per") == "day" { "daily_rate" } else { "annual_rate" };
-    let unit = Currency::from_code(&text("currency").to_uppercase()).map_or(2, Currency::decimals);
-    let terms = json!({
-        "principal": text("principal").replace(',', ""), "currency": text("currency").to_uppercase(), rate: text("rate"),
-        "periods": specified("periods"), "period": {"unit": text("unit"), "every": specified("every")},
-        "amortisation": text("amortisation"), "interest": text("interest"),
-        "interest_accrual": text("interest_accrual"), "day_count": text("day_count"),
-        "disbursed_on": text("disbursed_on"), "first_due_on": specified("first_due_on"),
-        "rounding": {"mode": "half_even", "to": Money::new(1).display(unit).to_string()},
-    });
-    fen_json::terms::parse_loan_terms(&to_json_with_string_numbers(&terms))
-}
-
-/// Converts a value for the field readers of `fen-json`, which accept every number as a string.
-fn to_json_with_string_numbers(value: &Value) -> Json<'_> {
-    match value {
-        Value::Null => Json::Null,
-        Value::Bool(flag) => Json::Boolean(*flag),
-        Value::Number(number) => Json::Text(number.to_string().into()),
-        Value::String(text) => Json::Text(text.as_str().into()),
-        Value::Array(values) => Json::List(values.iter().map(to_json_with_string_numbers).collect()),
-        Value::Object(fields) => Json::Object(
-            fields
-                .iter()
-                .map(|(name, value)| (name.as_str().into(), to_json_with_string_numbers(value)))
-                .collect(),
-        ),
-    }
-}
-
-pub(super) async fn calculator_page(session: Session, query: PageQuery) -> PageResult {
-    let strings = &session.messages().staff_pages;
-    let product = match query_param(&query, "product") {
-        "" => None,
-        product_param => Some(load_product(&session, product_param).await?),
-    };
-    let today = show::format_business_date(session.query_ledger(calendar::business_date_or_today).await?);
-    let fields = calculator_field_values(
-        &query,
-        product.as_ref().map(|stored| &stored.version_and_terms_json),
-        &today,
-    );
-    let calculated = build_schedule_terms(&fields).map_err(|error| (error.field, error.reason)).and_then(
-        |(terms, currency)| {
-            let product = product.as_ref().and_then(|stored| stored.product.as_ref());
-            // A product's fees and rounding unit are in its own currency.
-            let estimate =
-                estimate_loan(&terms, product.filter(|product| product.ledger.get() == currency.number()))
-                    .map_err(|status| (status.field().to_owned(), format!("{status}: {}", status.help())))?;
-            Ok((currency, estimate))
-        },
-    );
-    let body = html! {
-        (calculator_form(strings, &fields, query_param(&query, "product")))
-        @match &calculated {
-            Ok((currency, estimate)) => (render_calculated_schedule(strings, *currency, estimate)),
-            Err((field, reason)) => (layout::render_message(MessageSeverity::Error, &html! { p role="alert" { b { (show::localized_ledger_term(field)) } ": " (reason) } })),
-        }
-    };
-    Ok(layout::render_page(&session, strings.calculator, &body).into_response())
-}
-
-fn calculator_form(strings: &Staff, fields: &[(&'static str, String)], product: &str) -> Markup {
-    let text = |name: &str| {
-        fields.iter().find(|(field_name, _)| *field_name == name).map_or("", |(_, text)| text.as_str())
-    };
-    let options = |names: Vec<&str>| -> Vec<(String, String)> {
-        names.into_iter().map(|name| (name.to_owned(), show::localized_ledger_term(name))).collect()
-    };
-    let choice = |label: &str, name: &str, names: Vec<&str>| {
-        layout::render_select(label, name, &options(names), text(name))
-    };
-    html! {
-        form method="get" action="/console/schedule" {
-            input type="hidden" name="calculate" value="1";
-            @if !product.is_empty() { input type="hidden" name="product" value=(product); }
-            (layout::render_required_field(strings.amount, "principal", "text", text("principal")))
-            (layout::render_required_field(strings.currency, "currency", "text", text("currency")))
-            (layout::render_required_field(strings.rate_percent, "rate", "text", text("rate")))
-            (choice(strings.rate_per, "rate_per", vec!["year", "day"]))
-            (layout::render_required_field(strings.periods, "periods", "text", text("periods")))
-            (layout::render_required_field(strings.every, "every", "text", text("every")))
-            (choice(strings.period, "unit", vec!["day", "week", "month"]))
-            (choice(strings.amortisation, "amortisation", Amortisation::ALL.iter().map(|each| each.name()).collect()))
-            (choice(strings.interest, "interest", InterestMethod::ALL.iter().map(|each| each.name()).collect()))
-            (choice(strings.accrual, "interest_accrual", Accrual::ALL.iter().map(|each| each.name()).collect()))
-            (choice(strings.day_count, "day_count", DayCount::ALL.iter().map(|each| each.name()).collect()))
-            (layout::render_required_field(strings.disbursed_on, "disbursed_on", "date", text("disbursed_on")))
-            (layout::render_optional_field(strings.first_due_on, "first_due_on", "date", text("first_due_on")))
-            button { (strings.calculate) }
-        }
-    }
-}
-
-fn render_calculated_schedule(strings: &Staff, of: Currency, estimate: &LoanEstimate) -> Markup {
-    let (ledger, found) = (of.number(), &estimate.schedule);
-    let sum = |money: Money| unsigned_money(ledger, money.get());
-    let cost = estimate
-        .annual_cost
-        .as_ref()
-        .map_or_else(|| "-".to_owned(), |cost| format!("{} %", decimal(&cost.to_string())));
-    let metrics = [
-        (strings.total, html! { (sum(found.total)) " " small { (of) } }),
-        (strings.interest, html! { (sum(found.total_interest)) }),
-        (strings.annual_cost, html! { (cost) }),
-    ];
-    let value = |money: Money| i128::try_from(money.get()).unwrap_or(i128::MAX);
-    let labels: Vec<String> = found.instalments.iter().map(|row| row.due.to_string()).collect();
-    let part = |name: &str, of: fn(&fen_terms::Instalment) -> Money| Series {
-        name: name.to_owned(),
-        values: found.instalments.iter().map(|row| value(of(row))).collect(),
-    };
-    let series = [part(strings.principal, |row| row.principal), part(strings.interest, |row| row.interest)];
-    let rows = found.instalments.iter().map(|row| {
-        [
-            Cell::wide_number(strings.number, row.n),
-            Cell::text(strings.due_on, show::render_date_cell(row.due)),
-            Cell::number(strings.principal, sum(row.principal)),
-            Cell::number(strings.interest, sum(row.interest)),
-            Cell::wide_number(strings.fees, sum(row.fees)),
-            Cell::number(strings.total, sum(row.total)),
-            Cell::wide_number(strings.outstanding, sum(row.outstanding)),
-        ]
-    });
-    html! {
-        (render_key_metrics(&metrics))
-        (charts::render_stacked_chart(&Chart { title: strings.each_instalment, x_axis_labels: &labels, series: &series,
-            format_value: &|value| money(ledger, value), page_shows_values: true }))
-        (render_scrolling_table(rows))
     }
 }

@@ -1,12 +1,39 @@
 //! Requests to the cluster's access control, such as those about proposals.
 
+use super::{review, show};
 use crate::error::Error;
 use crate::posted::redirect_with_flash;
 use crate::session::Session;
 use axum::response::Response;
-use fen_access::request::{AccessControlRequest, AccessReply};
+use fen_access::request::{AccessControlRequest, AccessReply, ProposalView};
 use fen_api::Client;
+use fen_api::preview::decode_proposed_command;
+use maud::{Markup, html};
 use std::time::{SystemTime, UNIX_EPOCH};
+
+/// The number of proposals on a page whose commands are described in full, which takes lookups.
+const DESCRIBED_PROPOSALS_MAX: usize = 50;
+
+/// Describes each proposal as its requester's review did. The others keep the cluster's summary.
+pub(super) async fn describe_proposals(
+    session: &Session,
+    views: &[ProposalView],
+) -> Result<Vec<Markup>, Error> {
+    let proposals: Vec<_> = views.iter().map(|view| view.proposal.clone()).collect();
+    let described = session.query_ledger(move |books| {
+        let described = proposals.iter().enumerate().map(|(index, proposal)| {
+            let command = decode_proposed_command(&proposal.encoded_request)
+                .filter(|_| index < DESCRIBED_PROPOSALS_MAX);
+            let lines = command
+                .map(|command| review::render_command(books, &command))
+                .filter(|lines| !lines.0.is_empty());
+            lines
+                .unwrap_or_else(|| html! { p { (show::message_with_customer_names(&proposal.description)) } })
+        });
+        Ok(described.collect())
+    });
+    described.await
+}
 
 pub(super) async fn send_access_request(
     client: &Client,

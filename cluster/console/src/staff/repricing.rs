@@ -44,7 +44,7 @@ fn render_repricing_form(session: &Session, product: &str, basis: &str, input: F
         @if basis == REFERENCE_RATE_BASIS {
             p.quiet { (strings.reprice_floating_help) }
             input type="hidden" name="basis" value=(REFERENCE_RATE_BASIS);
-            (input.render_required_field(strings.new_reference_rate, "rate", FormFieldKind::Decimal, ""))
+            (input.render_required_field(strings.new_reference_rate, "rate", FormFieldKind::Text, ""))
         } @else {
             p.quiet { (strings.reprice_fixed_help) }
             (input.render_required_field(staff.rate_percent, "rate", FormFieldKind::Decimal, ""))
@@ -60,12 +60,13 @@ fn render_repricing_form(session: &Session, product: &str, basis: &str, input: F
 /// Registers the product's next version, from the form's rate, basis and date.
 fn reprice_product(books: &dyn Connection, form: &PostedForm, id: u128) -> Result<Done, ActionError> {
     let messages = MessageCatalog::current();
-    let (percent, day) = (input::parse_percent_field("rate", form.field_text("rate"))?, form.date("from")?);
+    let (percent, day) =
+        (|| input::parse_percent_field("rate", form.field_text("rate"))?, form.date("from")?);
     let kind_changed = || FormError::for_field("", messages.loan_servicing.rate_kind_changed);
     let rate = match form.field_text("basis") {
-        REFERENCE_RATE_BASIS => NewRate::Reference(percent),
-        "year" => NewRate::Fixed(Rate::annual(percent)),
-        "day" => NewRate::Fixed(Rate::daily(percent)),
+        REFERENCE_RATE_BASIS => NewRate::parse_reference("rate", form.field_text("rate"))?,
+        "year" => NewRate::Fixed(Rate::annual(percent()?)),
+        "day" => NewRate::Fixed(Rate::daily(percent()?)),
         _ => return Err(kind_changed().into()),
     };
     let outcome =

@@ -202,6 +202,9 @@ pub(super) async fn search_page(session: Session, query: PageQuery) -> PageResul
         @if is_empty { p { (strings.no_results) } }
         @if !customers.is_empty() { h2 { (session.messages().customer_pages.found) } (customers_table(&session, &customers)) }
         (render_search_results(&session, &found))
+        @if customers.len() >= CUSTOMER_RESULTS_MAX || found.transfers_by_reference.len() >= REFERENCE_RESULTS_MAX as usize {
+            p.message.careful { (strings.results_cut) }
+        }
         @if !text_matches.payments.is_empty() { h2 { (strings.remittance) } (render_text_matches(&session, &text_matches.payments)) }
         @if let Some(SearchCursor { file_key, offset: at }) = text_matches.next_page_cursor {
             form method="get" action="/console/search" {

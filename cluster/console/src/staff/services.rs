@@ -170,7 +170,10 @@ impl UserWorkflows {
                 "customer {number} cannot be erased: {obstacle}"
             )));
         }
-        let lagging_nodes = file.erase(number)?;
+        let directory = self.payment_files_directory.clone().unwrap_or_default();
+        let files = PaymentFiles::new(&*self.user.ledger_connection, directory);
+        let mut lagging_nodes = files.erase_customer(file, number)?.unerased_nodes;
+        lagging_nodes.extend(file.erase(number)?);
         truncate_erased_documents(self.payment_files_directory.as_deref(), file)?;
         Ok(lagging_nodes)
     }
@@ -289,7 +292,32 @@ impl UserWorkflows {
 
     /// Executes the due items of a file and returns its new state.
     fn execute(&self, entry: &BatchEntry) -> Result<BatchEntry, ServiceError> {
-        let directory = self.directory()?;
+        self.run_files(|_, files| {
+            files.execute_due_items(&files.reload_entry(entry)?)?;
+            files.reload_entry(entry)
+        })
+    }
+
+    /// Closes the days before `day`, and executes the standing instructions and files that are due up to that day.
+    pub fn open_day(&self, day: fen_book::BusinessDate) -> Result<(), ServiceError> {
+        let rules = load_payment_file_rules(self.directory()?, "")
+            .map_err(|error| ServiceError::invalid_request(error.message))?;
+        let through = fen_book::BusinessDate::new(day.get() - 1);
+        self.run_files(|connection, files| {
+            fen_workflows::day_end::close_days_through(connection, files, &rules, through, &mut |_| {})
+                .map(drop)
+        })
+    }
+
+    /// Runs work that executes files, on a connection that keeps their order.
+    fn run_files<T>(
+        &self,
+        work: impl FnOnce(&dyn Connection, &PaymentFiles<'_>) -> Result<T, PaymentFilesError> + Send,
+    ) -> Result<T, ServiceError>
+    where
+        T: Send,
+    {
+        let (directory, customers) = (self.directory()?, self.user.customer_file.clone());
         let connection: Arc<dyn Connection> = match &self.user.cluster_client {
             Some(client) => Arc::new(
                 ClusterConnection::from_client(Handle::current(), client.clone()).with_sequential_commands(),
@@ -298,9 +326,7 @@ impl UserWorkflows {
         };
         let executed = run_at_low_priority(|| {
             let _execution = FILE_EXECUTION_LOCK.lock().unwrap_or_else(PoisonError::into_inner);
-            let files = PaymentFiles::new(&*connection, directory);
-            files.execute_due_items(&files.reload_entry(entry)?)?;
-            files.reload_entry(entry)
+            work(&*connection, &PaymentFiles::new(&*connection, directory).with_customers(customers))
         });
         Ok(executed?)
     }

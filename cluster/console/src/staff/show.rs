@@ -9,7 +9,8 @@ use crate::names::customer_name_placeholder;
 use crate::session::Session;
 use crate::sum_cache::CachedAggregate;
 use axum::extract::Query;
-use fen_book::{AccountId, BusinessDate, LoanNumber, Transfer, TransferFlags};
+use fen_accounting::ChartMappingKey;
+use fen_book::{Account, AccountFlags, AccountId, BusinessDate, LoanNumber, Transfer, TransferFlags};
 use fen_terms::Day;
 use fen_terms::shown::currency;
 use fen_workflows::customer;
@@ -103,6 +104,21 @@ pub(super) fn account_with_holder(account: AccountId) -> Markup {
     }
 }
 
+/// Returns the line of the chart that one of the bank's own accounts belongs to, or else its code.
+pub(super) fn account_title(account: &Account) -> String {
+    let chart = BankSettings::current().chart_of_accounts.clone();
+    let line = chart.and_then(|chart| {
+        Some(chart.accounts[chart.index_of(ChartMappingKey::AccountCode(account.code.get()))?].title())
+    });
+    line.unwrap_or_else(|| format!("{} {}", MessageCatalog::current().staff_pages.account_code, account.code))
+}
+
+/// Renders an account with its holder's name, or with its title if it is one of the bank's own.
+pub(super) fn account_with_title(account: &Account) -> Markup {
+    let is_own = !account.flags.contains(AccountFlags::DEBITS_MUST_NOT_EXCEED_CREDITS);
+    html! { (account_with_holder(account.id)) @if is_own { " " span.person { (account_title(account)) } } }
+}
+
 /// Renders an account's holder and balance, for rejection and confirmation pages. Empty if the account cannot
 /// be read.
 pub(super) async fn render_holder_and_balance(session: &Session, number: u128) -> Markup {
@@ -117,22 +133,17 @@ pub(super) async fn render_holder_and_balance(session: &Session, number: u128) -
 }
 
 /// Renders a message from the cluster, such as `payment of 5.00 CNY from account 1001 to account 1002`,
-/// adding the names of the customers that it mentions.
+/// with the short names of the accounts that it mentions, and their holders.
 pub(super) fn message_with_customer_names(message: &str) -> Markup {
     let tokens: Vec<&str> = message.split(' ').collect();
-    let customer_at = |index: usize| {
-        let before = index.checked_sub(1).map(|before| tokens[before]);
-        let number =
-            read(tokens[index].trim_end_matches([',', ';', ':', '.'])).map(customer::customer_number);
-        number.filter(|number| matches!(before, Some("account" | "customer")) && *number != u64::MAX)
-    };
-    html! {
-        @for (index, token) in tokens.iter().enumerate() {
-            @if index > 0 { " " }
-            (token)
-            @if let Some(customer) = customer_at(index) { (customer_name_placeholder(customer)) }
-        }
-    }
+    html! { @for (index, token) in tokens.iter().enumerate() {
+        @let (before, digits) = (index.checked_sub(1).map(|before| tokens[before]), token.trim_end_matches([',', ';', ':', '.']));
+        @if index > 0 { " " }
+        @if let Some(number) = read(digits).filter(|_| matches!(before, Some("account" | "customer"))) {
+            @let holder = customer::customer_number(number);
+            (name(number)) @if holder != u64::MAX { (customer_name_placeholder(holder)) } (token[digits.len()..])
+        } @else { (token) }
+    } }
 }
 
 /// Renders an account without its holder's name, for contexts in which the holder is obvious.

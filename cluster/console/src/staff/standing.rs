@@ -1,8 +1,9 @@
 //! Standing instructions of an account: recurring payments that run until they are cancelled.
 
 use super::files::{self, acting_user, render_name_field_if_anonymous, with_payment_files};
-use super::forms::{FormError, FormFieldKind, FormInput, PageResult, rejected_page};
-use super::payee;
+use super::forms::{FormError, FormFieldKind, FormInput, PageResult, rejected_page, run_action};
+use super::picker::pick_account;
+use super::review;
 use super::show::{self, parse_path_id};
 use crate::error::Error;
 use crate::i18n::{People, fill};
@@ -145,9 +146,24 @@ pub(super) async fn create_standing_order(Path(account): Path<String>, posted: P
     let (session, labels) = (&posted.session, &posted.session.messages().customer_pages);
     let (from, name) = (parse_path_id(&account)?, posted.id()?);
     let back_url = format!("/console/accounts/{}", format_id(from));
-    let parsed = payee::resolve_payee_account(&posted)
-        .await?
-        .and_then(|to| Ok((to, build_standing_order_item(&posted, from, to)?)));
+    let back = back_url.clone();
+    let parsed = run_action(&posted, move |books, form| {
+        let to = pick_account(books, form, "to", Some(form.ledger()), &[])?.id;
+        let (text, recurring) = build_standing_order_item(form, from, to.get())?;
+        let (staff, amount) = (&form.session.messages().staff_pages, form.amount("amount", form.ledger())?);
+        let facts = html! {
+            p.request {
+                b { (labels.standing_new) } " · " (show::money(form.ledger(), amount.get())) " " (frequency_label(labels, form.field_text("every")))
+                " · " (staff.from) " " (show::account_with_holder(AccountId::new(from))) " · " (staff.to) " " (show::account_with_holder(to))
+            }
+            @for (label, day) in [(staff.first_day, recurring.start_date), (staff.last_day, recurring.end_date)] {
+                @if let Some(day) = day { p { (label) " " (day) } }
+            }
+        };
+        review::confirm(form, &back, &facts, Markup::default)?;
+        Ok((to.get(), (text, recurring)))
+    })
+    .await?;
     let reject = async |invalid: &FormError| {
         let payer = show::render_holder_and_balance(session, from).await;
         Ok(rejected_page(&posted, labels.standing_new, &back_url, invalid, |input| {

@@ -1,16 +1,15 @@
 //! Payments between accounts, and reservations: create, post, release and reverse.
 
-use super::cash;
-use super::documents;
 use super::forms::{
-    self, ActionError, Done, FormError, FormInput, PageResult, check_outcome, confirmation_message,
-    rejected_page, require_account, run_action, run_form,
+    ActionError, Done, FormError, FormInput, PageResult, check_outcome, confirmation_message, rejected_page,
+    require_account, run_form, run_reviewed_action,
 };
-use super::payee;
 use super::payment_forms::render_post_and_void_forms;
 use super::payment_forms::{render_payment_form, render_reserve_funds_form};
+use super::picker::pick_account;
 use super::show::format_timestamp;
 use super::show::{self, parse_path_id};
+use super::{cash, customer_changes, details, documents};
 use crate::error::Error;
 use crate::i18n::{MessageCatalog, MessageTemplate, fill};
 use crate::layout::{self, render_key_metrics};
@@ -19,44 +18,69 @@ use crate::session::Session;
 use axum::extract::Path;
 use axum::response::IntoResponse;
 use fen_access::role::Permission;
-use fen_book::{AccountId, Transfer, TransferFlags, TransferId};
+use fen_book::{Account, Transfer, TransferFlags, TransferId};
 use fen_connection::Connection;
-use fen_customers::payment_purpose_key;
+use fen_customers::{CustomerRequest, payment_purpose_key};
+use fen_workflows::customer::customer_number;
 use fen_workflows::formatting::format_id;
 use fen_workflows::order::{self, CommandOutcome};
 use fen_workflows::payment::{self, PaymentOrder};
 use fen_workflows::reversal::{find_reversal, find_transfer_to_reverse};
+use fen_workflows::state::reservation_state;
 use maud::{Markup, html};
 use std::time::Instant;
 
-/// Submits the payment that a form describes. With `timeout_secs` it is a reservation, and 0 means until it is posted or released.
+/// Returns the payer and the payee of a form on the page of an account.
+type Parties = fn(&dyn Connection, &PostedForm, Account) -> Result<(Account, Account), ActionError>;
+
+fn pick_payee(
+    books: &dyn Connection,
+    form: &PostedForm,
+    payer: Account,
+) -> Result<(Account, Account), ActionError> {
+    Ok((payer, pick_account(books, form, "to", Some(payer.ledger.get()), &[])?))
+}
+
+fn cash_parties(
+    books: &dyn Connection,
+    form: &PostedForm,
+    account: Account,
+) -> Result<(Account, Account), ActionError> {
+    let cash = require_account(books, form.object_id("cash")?, "cash")?;
+    Ok(if form.field_text("way") == "in" { (cash, account) } else { (account, cash) })
+}
+
+/// Submits the payment that a form describes, or a reservation of it.
 async fn send(
     posted: &PostedForm,
-    parties: Result<(u128, u128), FormError>,
-    timeout_secs: Option<u64>,
+    account: &str,
+    parties: Parties,
+    is_reservation: bool,
 ) -> Result<Result<(PaymentOrder, CommandOutcome), FormError>, Error> {
-    let id = posted.id()?;
-    run_action(posted, move |books, form| {
-        let (payer, payee) = parties?;
-        let reference = form.optional("reference", PostedForm::object_id)?.unwrap_or(0);
-        let ledger = require_account(books, payer, "from")?.ledger.get();
-        if require_account(books, payee, "to")?.ledger.get() != ledger {
+    let (id, number) = (posted.id()?, parse_path_id(account)?);
+    run_reviewed_action(posted, &format!("/console/accounts/{account}"), move |books, form| {
+        let (debited, credited) = parties(books, form, require_account(books, number, "from")?)?;
+        if debited.ledger != credited.ledger {
             return Err(
                 FormError::for_field("to", MessageCatalog::current().staff_pages.other_currency).into()
             );
         }
+        // The purpose is saved after the payment, when it would be too late to reject it.
+        details::check_text_length(form, "purpose")?;
         let payment = PaymentOrder {
             id,
-            debit_account_id: payer,
-            credit_account_id: payee,
-            amount: form.amount("amount", ledger)?.get(),
-            ledger,
+            debit_account_id: debited.id.get(),
+            credit_account_id: credited.id.get(),
+            amount: form.amount("amount", debited.ledger.get())?.get(),
+            ledger: debited.ledger.get(),
             code: payment::DEFAULT_PAYMENT_CODE,
-            reference,
+            reference: form.optional("reference", PostedForm::object_id)?.unwrap_or(0),
         };
-        let transfer = match timeout_secs {
-            None => payment.to_transfer(),
-            Some(seconds) => payment.to_pending_transfer(seconds)?,
+        let transfer = if is_reservation {
+            let hours = form.optional("hours", PostedForm::count::<u32>)?.unwrap_or(0);
+            payment.to_pending_transfer(u64::from(hours) * 3_600)?
+        } else {
+            payment.to_transfer()
         };
         Ok((payment, check_outcome(order::post_transfers(books, &[transfer])?)?))
     })
@@ -65,35 +89,21 @@ async fn send(
 
 pub(super) async fn handle_payment_form(Path(from): Path<String>, posted: PostedForm) -> PageResult {
     let (session, labels) = (&posted.session, &posted.session.messages().staff_pages);
-    let payer = parse_path_id(&from)?;
-    let payee_id = payee::resolve_payee_account(&posted).await?;
-    let amount = posted.amount("amount", posted.ledger());
-    let needs_confirmation = session.has_permission(Permission::Pay) && !forms::is_confirmed(&posted);
-    if let (Ok(to), Ok(amount), true) = (&payee_id, amount, needs_confirmation) {
-        let warnings = payee::new_payee_warnings(session, payer, *to).await?;
-        let (back, formatted_amount) =
-            (format!("/console/accounts/{from}"), show::money(posted.ledger(), amount.get()));
-        let summary = render_key_metrics(&[
-            (labels.amount, html! { (formatted_amount) }),
-            (labels.from, show::account_with_holder(AccountId::new(payer))),
-            (labels.to, show::account_with_holder(AccountId::new(*to))),
-        ]);
-        if let Some(confirmation) = forms::confirmation_page_if_needed(&posted, &back, &summary, &warnings) {
-            return Ok(confirmation);
-        }
-    }
-    let result = send(&posted, payee_id.map(|payee| (payer, payee)), None).await;
+    let result = send(&posted, &from, pick_payee, false).await;
     // A payment that awaits approval is later posted under the same id.
     let is_accepted = result.as_ref().map_or_else(|error| error.proposal().is_some(), Result::is_ok);
-    let mut template = labels.paid;
-    if is_accepted {
+    let (mut template, text) = (labels.paid, posted.field_text("purpose").to_owned());
+    if is_accepted && !text.is_empty() {
         let is_duplicate = matches!(&result, Ok(Ok((_, outcome))) if outcome.is_duplicate());
-        if !payee::save_payment_purpose(&posted, payer, posted.id()?, is_duplicate).await? && !is_duplicate {
+        let (payment, payer) = (payment_purpose_key(posted.id()?), customer_number(parse_path_id(&from)?));
+        let request = CustomerRequest::SetPaymentPurpose { payment, payer, text };
+        if !customer_changes::submit_after_command(&posted, payer, request, is_duplicate).await?
+            && !is_duplicate
+        {
             template = labels.paid_without_purpose;
         }
     }
-    let result = result?;
-    respond_to_payment_form(&posted, &from, result, template, |input, ledger| {
+    respond_to_payment_form(&posted, &from, result?, template, |input, ledger| {
         (labels.pay, render_payment_form(session, &from, ledger, input))
     })
     .await
@@ -102,12 +112,8 @@ pub(super) async fn handle_payment_form(Path(from): Path<String>, posted: Posted
 /// Handles a cash deposit or withdrawal.
 pub(super) async fn handle_cash_form(Path(account): Path<String>, posted: PostedForm) -> PageResult {
     let (session, labels) = (&posted.session, &posted.session.messages().staff_pages);
-    let (account_id, direction) = (parse_path_id(&account)?, posted.field_text("way"));
-    let parties = posted
-        .object_id("cash")
-        .map(|bank| if direction == "in" { (bank, account_id) } else { (account_id, bank) });
-    let result = send(&posted, parties, None).await?;
-    let choices = cash::internal_account_choices(session, posted.ledger()).await;
+    let (result, direction) = (send(&posted, &account, cash_parties, false).await?, posted.field_text("way"));
+    let (choices, _) = cash::internal_account_choices(session, posted.ledger()).await;
     respond_to_payment_form(&posted, &account, result, labels.paid, |input, ledger| {
         (
             cash::cash_form_title(session, direction),
@@ -119,14 +125,7 @@ pub(super) async fn handle_cash_form(Path(account): Path<String>, posted: Posted
 
 pub(super) async fn handle_reservation_form(Path(from): Path<String>, posted: PostedForm) -> PageResult {
     let (session, labels) = (&posted.session, &posted.session.messages().staff_pages);
-    let (payer, payee) = (parse_path_id(&from)?, payee::resolve_payee_account(&posted).await?);
-    let result = match posted.optional("hours", PostedForm::count::<u32>) {
-        Ok(hours) => {
-            let timeout_secs = u64::from(hours.unwrap_or(0)) * 3_600;
-            send(&posted, payee.map(|payee| (payer, payee)), Some(timeout_secs)).await?
-        }
-        Err(invalid) => Err(invalid),
-    };
+    let result = send(&posted, &from, pick_payee, true).await?;
     respond_to_payment_form(&posted, &from, result, labels.reserved_for, |input, ledger| {
         (labels.reserve, render_reserve_funds_form(session, &from, ledger, input))
     })
@@ -167,16 +166,12 @@ pub(super) async fn transfer_page(session: Session, Path(raw_id): Path<String>) 
     let number = parse_path_id(&raw_id)?;
     let found = session.query_ledger(move |connection| {
         let Some(transfer) = connection.transfer(TransferId::new(number))? else { return Ok(None) };
-        // Check whether the transfer was reversed, or whether a reservation is still open.
         let reversal = find_reversal(connection, &transfer)?;
         let is_reservation = transfer.flags.contains(TransferFlags::PENDING);
-        let position =
-            if is_reservation { connection.account_position(transfer.debit_account_id)? } else { None };
-        let is_open = position
-            .is_some_and(|position| position.pendings.iter().any(|pending| pending.id.get() == number));
-        Ok(Some((transfer, reversal, is_open)))
+        let state = is_reservation.then(|| reservation_state(connection, &transfer)).transpose()?;
+        Ok(Some((transfer, reversal, state)))
     });
-    let Some((transfer, reversal, is_open)) = found.await? else {
+    let Some((transfer, reversal, state)) = found.await? else {
         return Err(Error::not_found(fill!(labels.no_payment, payment = raw_id)));
     };
     let purpose = session
@@ -186,7 +181,7 @@ pub(super) async fn transfer_page(session: Session, Path(raw_id): Path<String>) 
         .flatten();
     let purpose = purpose.unwrap_or_default().pop().flatten();
     let (details, requester) = tokio::join!(
-        render_transfer_details(&session, &transfer),
+        render_transfer_details(&session, &transfer, state),
         render_requester(&session, number, started_at)
     );
     let body = html! {
@@ -197,7 +192,7 @@ pub(super) async fn transfer_page(session: Session, Path(raw_id): Path<String>) 
         @if !transfer.flags.contains(TransferFlags::PENDING) {
             (documents::render_document_links(&[(format!("/console/transfers/{raw_id}/receipt.pdf"), session.messages().customer_pages.receipt_pdf)]))
         }
-        @if is_open { (render_post_and_void_forms(&session, &raw_id)) }
+        @if state == Some("reserved") { (render_post_and_void_forms(&session, &raw_id)) }
         @if reversal.is_none() { (render_payment_reversal_form(&session, &transfer)) }
     };
     let title =
@@ -221,14 +216,18 @@ async fn render_requester(session: &Session, number: u128, started_at: Instant) 
     }
 }
 
-async fn render_transfer_details(session: &Session, transfer: &Transfer) -> Markup {
+/// Renders the parties and the amount, and the `state` of a reservation.
+async fn render_transfer_details(session: &Session, transfer: &Transfer, state: Option<&str>) -> Markup {
     let labels = &session.messages().staff_pages;
-    let cash = cash::internal_account_choices(session, transfer.ledger.get()).await;
+    let (cash, _) = cash::internal_account_choices(session, transfer.ledger.get()).await;
     let rows = [
         (labels.amount, html! { (show::money(transfer.ledger.get(), transfer.amount.get())) }),
-        (labels.from, cash::render_counterparty(session, transfer.debit_account_id, &cash)),
-        (labels.to, cash::render_counterparty(session, transfer.credit_account_id, &cash)),
-        (labels.what, show::describe_transfer(transfer)),
+        (labels.from, cash::render_counterparty(transfer.debit_account_id, &cash)),
+        (labels.to, cash::render_counterparty(transfer.credit_account_id, &cash)),
+        state.map_or_else(
+            || (labels.what, show::describe_transfer(transfer)),
+            |state| (labels.state, show::status_badge(state)),
+        ),
     ];
     let reference = transfer.user_data_128;
     html! {
@@ -253,9 +252,7 @@ fn render_payment_reversal_form(session: &Session, transfer: &Transfer) -> Marku
         return html! {};
     }
     let action = format!("/console/transfers/{}/reverse", format_id(transfer.id.get()));
-    let form =
-        layout::render_post_form(session, &action, &html! { button.grave { (labels.reverse_confirm) } });
-    layout::render_confirmable_action(labels.reverse, &form)
+    layout::render_post_form(session, &action, &html! { button.plain { (labels.reverse) } })
 }
 
 fn find_reservation(connection: &dyn Connection, number: u128) -> Result<Transfer, ActionError> {
@@ -308,6 +305,9 @@ pub(super) async fn reverse_transfer(Path(raw_id): Path<String>, posted: PostedF
         let formatted_amount = show::money(paid.ledger.get(), paid.amount.get());
         let (from, to) = (show::name(paid.credit_account_id.get()), show::name(paid.debit_account_id.get()));
         let mut message = fill!(labels.payment_reversed, formatted_amount, from, to);
+        if fen_book::voucher::is_voucher(&paid) {
+            MessageCatalog::current().reports.voucher_reversed.clone_into(&mut message);
+        }
         if !warnings.is_empty() {
             message = message + " " + &fill!(labels.payment_search_incomplete, warning = warnings.join("; "));
         }
@@ -327,7 +327,7 @@ async fn run_transfer_form(
     action: impl FnOnce(&dyn Connection, &PostedForm, u128) -> Result<Done, ActionError> + Send + 'static,
 ) -> PageResult {
     let (number, title) = (parse_path_id(raw_id)?, posted.session.messages().staff_pages.not_done);
-    let result = run_form(posted, move |books, form| action(books, form, number)).await?;
     let back = format!("/console/transfers/{raw_id}");
+    let result = run_form(posted, &back, move |books, form| action(books, form, number)).await?;
     Ok(result.unwrap_or_else(|error| rejected_page(posted, title, &back, &error, |_| html! {})))
 }

@@ -98,9 +98,9 @@ fn render_trial_balance(labels: &Staff, lines: &[TrialBalanceLine], as_of: &str)
         |name: Markup, count: String, [debits, credits, debit_balances, credit_balances]: [Markup; 4]| {
             [
                 Cell::text(labels.accounts, name),
-                Cell::wide_number(labels.count, count),
-                Cell::wide_number(labels.debits, debits),
-                Cell::wide_number(labels.credits, credits),
+                Cell::number(labels.count, count),
+                Cell::number(labels.debits, debits),
+                Cell::number(labels.credits, credits),
                 Cell::number(labels.debit_balances, debit_balances),
                 Cell::number(labels.credit_balances, credit_balances),
             ]
@@ -217,8 +217,8 @@ pub(super) async fn trial_balance_accounts_page(
         let [debits, credits, balance] = sums.unwrap_or_else(|| ["-"; 3].map(str::to_owned));
         [
             Cell::text(labels.account, link),
-            Cell::wide_number(labels.debits, debits),
-            Cell::wide_number(labels.credits, credits),
+            Cell::number(labels.debits, debits),
+            Cell::number(labels.credits, credits),
             Cell::number(labels.balance, balance),
         ]
     };

@@ -16,6 +16,8 @@
 //! | [`repricing`] | a new rate for all open loans of a product |
 //! | [`loan`] | a loan's components, next instalment and annual cost |
 //! | [`loan_history`] | a loan's events and principal over time, from its postings |
+//! | [`state`] | the state of an instalment, a loan or a reservation |
+//! | [`starter`] | setting up a starter bank |
 //! | [`portfolio`] | the loan portfolio by currency |
 //! | [`receivable`] | the price of a discounted receivable |
 //! | [`takings`] | looking up loans that are repaid from takings |
@@ -56,5 +58,7 @@ pub mod receivable;
 pub mod repayment;
 pub mod repricing;
 pub mod reversal;
+pub mod starter;
+pub mod state;
 pub mod takings;
 pub mod voucher;

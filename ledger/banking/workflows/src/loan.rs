@@ -3,10 +3,14 @@
 pub use fen_json::loan_reply::{ComponentAmounts, InstalmentView, LoanResponse};
 pub use fen_json::responses::MinorUnits;
 
-use fen_book::AccountId;
-use fen_book::loan::money::Money as SignedMoney;
-use fen_book::loan::product::Product;
-use fen_terms::{AnnualCost, Draw, Fee, Money, RowKind, Schedule, Terms, TermsStatus, schedule};
+use fen_book::loan::command::{LoanCommand, LoanReply};
+use fen_book::loan::order::{LoanAction, LoanOperation, Opening};
+use fen_book::loan::product::{LendingLimits, Product, SpecifiedTerms};
+use fen_book::{
+    Account, AccountId, Amount, Behaviour, Book, Code, Command, LoanNumber, Prefetch, Reply, Timestamp,
+};
+use fen_json::loans::business_date;
+use fen_terms::{AnnualCost, Day, Draw, Money, Schedule, Terms, TermsStatus, schedule};
 
 /// The schedule and the cost of a loan that is not disbursed.
 #[derive(Clone, Debug)]
@@ -18,34 +22,60 @@ pub struct LoanEstimate {
     pub annual_cost: Option<AnnualCost>,
 }
 
-/// Calculates a loan on these terms. A product adds its rounding, grace periods, down payment and fees.
+/// Calculates a loan on these terms, without a product.
 ///
 /// # Errors
 /// Returns the reason why the terms have no schedule.
-pub fn estimate_loan(terms: &Terms, product: Option<&Product>) -> Result<LoanEstimate, TermsStatus> {
-    let mut terms = terms.clone();
-    let signed = |money: Money| SignedMoney::new(i128::try_from(money.get()).unwrap_or(i128::MAX));
-    if let Some(product) = product {
-        terms.rounding = product.terms.rounding.unwrap_or(terms.rounding);
-        terms.grace = product.terms.grace.unwrap_or(terms.grace);
-        terms.down_payment = product.terms.down_payment.or(terms.down_payment);
-        terms.flat_base = product.terms.flat_base.unwrap_or(terms.flat_base);
-        if let Some(rule) = product.fees.instalment {
-            for row in schedule(&terms)?.instalments.iter().filter(|row| row.kind == RowKind::Instalment) {
-                let fee = rule.of(signed(row.principal) + signed(row.interest), &terms.rounding);
-                terms.fees.push(Fee { on: row.due, amount: Money::new(fee.get().unsigned_abs()) });
-            }
-        }
-    }
-    let schedule = schedule(&terms)?;
-    let lent = terms.draws().into_iter().map(|Draw { on, amount }| {
-        let withheld =
-            product.map(|product| product.fees.fee_withheld_from_draw(signed(amount), &terms.rounding));
-        (on, (withheld.unwrap_or_default() - signed(amount)).get())
-    });
-    let paid = schedule.instalments.iter().map(|row| (row.due, signed(row.total).get()));
+pub fn estimate_loan(terms: &Terms) -> Result<LoanEstimate, TermsStatus> {
+    let signed = |money: Money| i128::try_from(money.get()).unwrap_or(i128::MAX);
+    let schedule = schedule(terms)?;
+    let lent = terms.draws().into_iter().map(|Draw { on, amount }| (on, -signed(amount)));
+    let paid = schedule.instalments.iter().map(|row| (row.due, signed(row.total)));
     let annual_cost = AnnualCost::of(&lent.chain(paid).collect::<Vec<_>>());
     Ok(LoanEstimate { schedule, annual_cost })
+}
+
+/// Returns the loan that a new borrower would get under a product, by disbursing it in an empty book.
+///
+/// # Errors
+/// Returns the name of the status with which the product or the disbursement is rejected.
+pub fn simulate_loan(
+    product: Product,
+    terms: SpecifiedTerms,
+    amount: u128,
+    on: Day,
+) -> Result<LoanResponse, &'static str> {
+    let borrower =
+        Account { id: AccountId::new(1), ledger: product.ledger, code: Code::new(1), ..Account::default() };
+    let opening = Opening {
+        product_id: product.id,
+        account_id: borrower.id,
+        amount: Amount::new(amount),
+        terms,
+        ..Opening::default()
+    };
+    let (loan_id, act) = (LoanNumber(1), LoanAction::Disburse(Box::new(opening)));
+    // These restrictions depend on the borrower and on the bank's other loans.
+    let product = Product { limits: LendingLimits::default(), is_stopped: false, ..product };
+    let put_product = LoanCommand::PutProduct(Box::new(product));
+    put_product.unencodable_product_status().map_or(Ok(()), |status| Err(status.name()))?;
+    let disburse =
+        LoanCommand::Orders(vec![LoanOperation { id: 1, loan_id, effective_on: business_date(on), act }]);
+    let (accounts, put_product, disburse) = ([borrower], put_product.encode(), disburse.encode());
+    let mut book = Book::new();
+    book.set_behaviour_version(Behaviour::NEWEST);
+    let mut status = "created";
+    let commands =
+        [Command::CreateAccounts(&accounts), Command::Loans(&put_product), Command::Loans(&disburse)];
+    for (command, step) in commands.iter().zip(1_u64..) {
+        let reply = book.apply(command, Timestamp::new(step << 32), &Prefetch::empty());
+        if let Reply::Loans(LoanReply::Product(outcome)) = &reply {
+            status = outcome.status.name();
+        } else if let (Reply::Loans(LoanReply::Orders(outcomes)), "created") = (&reply, status) {
+            status = outcomes[0].status.name();
+        }
+    }
+    LoanResponse::from_book(&book, loan_id).ok_or(status)
 }
 
 /// A part of what is paid on a loan.

@@ -3,11 +3,12 @@
 //! **Invariant.** A retry with the same id is idempotent, even if the first attempt settled the loan and
 //! nothing is owed any more.
 
-use crate::input::payer_account_id;
+use crate::input::{field_error, payer_account_id};
 use crate::order::{CommandError, CommandOutcome, submit_loan_event};
 use fen_book::Amount;
-use fen_book::loan::order::{ALL_AMOUNTS_DUE, LoanAction};
-use fen_connection::{Connection, ConnectionError};
+use fen_book::loan::order::{ALL_AMOUNTS_DUE, LoanAction, LoanOperation};
+use fen_connection::{Connection, ConnectionError, ErrorCause, ErrorCode};
+use fen_json::loans::business_date;
 use fen_ledger::statement::LINES_MAX;
 use fen_ledger::{Direction, LoanNumber};
 use fen_terms::Day;
@@ -51,7 +52,10 @@ impl Repayment {
         let repay = |amount| LoanAction::Repay { account_id, amount, in_advance: None };
         let (settles, minor) = match self.amount {
             RepaymentAmount::Due => return send(repay(ALL_AMOUNTS_DUE)),
-            RepaymentAmount::FullBalance => (true, self.amount_if_already_executed(books)?.unwrap_or(payoff)),
+            RepaymentAmount::FullBalance => match self.amount_if_already_executed(books)? {
+                Some(minor) => (true, minor),
+                None => (true, self.payoff_on_value_date(books, payoff)?),
+            },
             RepaymentAmount::Fixed(minor) => (payoff > 0 && minor >= payoff, minor),
         };
         let amount = Amount::new(minor);
@@ -64,6 +68,35 @@ impl Repayment {
             return send(other);
         }
         Ok(outcome)
+    }
+
+    /// Returns the settlement amount on the value date. For a past date, that is today's less what it would overpay.
+    fn payoff_on_value_date(&self, books: &dyn Connection, payoff: u128) -> Result<u128, CommandError> {
+        let Some(effective_on) = self.value_date.map(business_date) else { return Ok(payoff) };
+        if books.day_end_status()?.business_date.is_none_or(|today| effective_on >= today) {
+            return Ok(payoff);
+        }
+        let act = LoanAction::Prepay {
+            account_id: payer_account_id(self.debit_account_id),
+            amount: Amount::new(payoff),
+        };
+        match books.preview(LoanOperation { id: self.id, loan_id: self.loan, effective_on, act }.into()) {
+            Ok(preview) => {
+                Ok(payoff
+                    .saturating_sub(preview.loans.first().map_or(0, |loan| loan.overpaid.0.unsigned_abs())))
+            }
+            Err(error)
+                if error.code() == ErrorCode::ApprovalRequired
+                    || error.cause() == Some(&ErrorCause::SpansShards) =>
+            {
+                Err(field_error(
+                    "amount",
+                    "cannot be determined for a past date without a preview: specify it",
+                )
+                .into())
+            }
+            Err(error) => Err(error.into()),
+        }
     }
 
     /// Returns the amount of this repayment if it has already been executed.

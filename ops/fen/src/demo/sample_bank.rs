@@ -9,7 +9,7 @@ use super::bank_day::{sample_account, sample_transfer};
 use super::cluster::{expect_created_or_duplicate, start_nodes};
 use crate::connect::create_runtime;
 use crate::exit::Failure;
-use borrowers::{PRODUCTS, SampleCustomer};
+use borrowers::SampleCustomer;
 use fen_accounting::PostingSide;
 use fen_accounting::voucher::{Voucher, VoucherLine};
 use fen_api::ClusterConnection;
@@ -17,42 +17,27 @@ use fen_book::agreement::command::{AgreementAction, AgreementCommand, AgreementO
 use fen_book::collections::{CollectionAction, CollectionCaseOperation};
 use fen_book::loan::order::{LoanAction, LoanOperation};
 use fen_book::microfinance::{CollateralKind, MicrofinanceAction, ProvisionCoverPolicy, TakingsTerms};
-use fen_book::{
-    Account, AccountFlags, AccountId, Amount, BusinessDate, Code, LoanNumber, ProductNumber, Transfer,
-};
+use fen_book::{Account, AccountFlags, AccountId, Amount, BusinessDate, Code, LoanNumber, Transfer};
 use fen_cluster::local::LocalCluster;
 use fen_connection::Connection;
 use fen_customers::{ContactNote, CustomerDetails, CustomerFile, DetailField};
 use fen_json::collections::WorkListQuery;
 use fen_json::loans::business_date;
-use fen_json::product_values::{read_deposit_product, read_product};
 use fen_payments::rules::PaymentFileRules;
-use fen_terms::{Day, Percent};
+use fen_terms::{Currency, Day, Percent};
 use fen_workflows::order::{CommandError, CommandOutcome, submit_loan_event};
+use fen_workflows::starter::{
+    CAPITAL_ACCOUNT, CASH_ACCOUNT, PREMISES_ACCOUNT, SALARIES_ACCOUNT, SAVINGS_PRODUCT, TAKINGS_PRODUCT,
+    set_up_bank,
+};
 use fen_workflows::{collections, customer, files, input, voucher};
-use serde_json::{Value, json};
 use std::ops::Range;
-use std::path::Path;
-
-/// The settings files of each node's console.
-const CONSOLE_SETTINGS_FILES: [(&str, &str); 2] = [
-    ("console.toml", include_str!("sample_bank/console.toml")),
-    ("chart.toml", include_str!("../../../examples/gl/small-bank.toml")),
-];
+use std::path::{Path, PathBuf};
 
 const CNY_LEDGER: u32 = 156;
 
-/// The bank's own accounts, each with its code in the chart of accounts.
-const CASH_ACCOUNT: (AccountId, u16) = (bank_account(1), 1001);
-const CAPITAL_ACCOUNT: (AccountId, u16) = (bank_account(2), 3001);
-const SALARIES_ACCOUNT: (AccountId, u16) = (bank_account(3), 5201);
-const PREMISES_ACCOUNT: (AccountId, u16) = (bank_account(4), 5301);
-
 /// The code of savings accounts in the chart of accounts.
 const SAVINGS_ACCOUNT_CODE: u16 = 2011;
-
-/// The deposit product of those accounts.
-const SAVINGS_PRODUCT: u128 = 201;
 
 /// The indexes of the customers who only save.
 const SAVER_INDEXES: Range<u32> = 280..310;
@@ -60,9 +45,6 @@ const SAVER_INDEXES: Range<u32> = 280..310;
 /// The indexes of the vendors whose loans are repaid from takings, and the week in which they borrow.
 const VENDOR_INDEXES: Range<u32> = 310..318;
 const VENDOR_LOAN_START_WEEK: u32 = 30;
-
-/// The product of those loans.
-const TAKINGS_PRODUCT: u128 = 4;
 
 /// The account of the card processor that pays the vendors.
 const CARD_PROCESSOR_ACCOUNT: AccountId = AccountId::new(900 << 64 | 1);
@@ -76,27 +58,19 @@ const CONTACT_NOTES: [&str; 3] = [
     "No answer. Left a message with a relative.",
 ];
 
-const fn bank_account(number: u128) -> AccountId {
-    AccountId::new(u128::MAX << 64 | number)
-}
-
 /// Starts a cluster in a directory and fills it. The nodes run until the cluster is dropped.
 pub(super) fn start(directory: &Path) -> Result<LocalCluster, Failure> {
     let failure = |error: &dyn std::fmt::Display| Failure::unreachable(format!("sample bank: {error}"));
     let cluster = start_nodes(directory, true)?;
-    for node in 0..cluster.node_count() {
-        let files = cluster.data_directory(node).join("batches");
-        std::fs::create_dir_all(&files).map_err(|error| failure(&error))?;
-        for (name, text) in CONSOLE_SETTINGS_FILES {
-            std::fs::write(files.join(name), text).map_err(|error| failure(&error))?;
-        }
-    }
+    let settings: Vec<PathBuf> =
+        (0..cluster.node_count()).map(|node| cluster.data_directory(node).join("batches")).collect();
     create_runtime()?.block_on(async {
         cluster.bootstrap(1).await.map_err(|error| failure(&error))?;
         let client = cluster.client().map_err(|error| failure(&error))?;
         let network = ClusterConnection::from_client(tokio::runtime::Handle::current(), client);
         let today = files::current_local_day_and_minute(&PaymentFileRules::default()).0;
-        let filling = tokio::task::spawn_blocking(move || simulate_year(&network, &network, today));
+        let filling =
+            tokio::task::spawn_blocking(move || simulate_year(&network, &network, today, &settings));
         filling.await.map_err(|error| failure(&error))?
     })?;
     Ok(cluster)
@@ -114,7 +88,12 @@ struct BankSimulation<'a> {
     last_id: u128,
 }
 
-fn simulate_year(ledger: &dyn Connection, customers: &dyn CustomerFile, today: Day) -> Result<(), Failure> {
+fn simulate_year(
+    ledger: &dyn Connection,
+    customers: &dyn CustomerFile,
+    today: Day,
+    settings: &[PathBuf],
+) -> Result<(), Failure> {
     let (year, month, _) = today.ymd();
     let first = Day::from_ymd(year - 1, month, 1).unwrap_or(today);
     let mut bank = BankSimulation {
@@ -125,7 +104,8 @@ fn simulate_year(ledger: &dyn Connection, customers: &dyn CustomerFile, today: D
         borrowers: Vec::new(),
         last_id: 1 << 100,
     };
-    bank.advance_business_date(first)?;
+    let yuan = Currency::from_number(CNY_LEDGER).expect("the ledger is a currency");
+    set_up_bank(ledger, yuan, business_date(first), settings)?;
     bank.open()?;
     while bank.business_date < today {
         bank.disburse_weekly_loans()?;
@@ -146,11 +126,6 @@ fn simulate_year(ledger: &dyn Connection, customers: &dyn CustomerFile, today: D
         bank.week += 1;
     }
     bank.contact_overdue_borrowers(1)
-}
-
-/// Returns the provision rates of all products.
-fn provision_rates() -> Value {
-    json!({"normal": "1", "special_mention": "5", "substandard": "30", "doubtful": "60", "loss": "100"})
 }
 
 fn whole_percent(whole: u64) -> Percent {
@@ -243,34 +218,17 @@ impl BankSimulation<'_> {
         expect_outcome(voucher::post_voucher(self.ledger, Some(self.customers), &entry))
     }
 
-    /// Creates the products, the bank's own accounts and its capital, and takes the first deposits.
+    /// Pays in the capital, and takes the first deposits.
     fn open(&mut self) -> Result<(), Failure> {
-        for product in &PRODUCTS {
-            let terms = json!({
-                "id": product.id.to_string(), "ledger": CNY_LEDGER, "annual_rate": product.annual_percent.to_string(),
-                "periods": product.term_months, "period": {"unit": "month", "every": 1},
-                "amortisation": "equal_instalment", "auto_debit": true,
-                "provisioning": provision_rates(),
-            });
-            expect_created_or_duplicate([self.ledger.put_product(read_product(&terms)?)?.status.name()])?;
-        }
-        let own = |(id, code)| Account { code: Code::new(code), ..sample_account(id, AccountFlags::NONE) };
-        self.open_accounts(&[CASH_ACCOUNT, CAPITAL_ACCOUNT, SALARIES_ACCOUNT, PREMISES_ACCOUNT].map(own))?;
-        self.post_voucher("Share capital paid in", &[(CASH_ACCOUNT.0, 4_500_000)], CAPITAL_ACCOUNT.0)?;
+        self.post_voucher("Share capital paid in", &[(CASH_ACCOUNT, 4_500_000)], CAPITAL_ACCOUNT)?;
         let savers: Vec<SampleCustomer> = SAVER_INDEXES.map(SampleCustomer).collect();
         self.onboard_customers(&savers, SAVINGS_ACCOUNT_CODE)?;
-        let savings = json!({"id": SAVINGS_PRODUCT.to_string(), "ledger": CNY_LEDGER, "annual_rate": "1.8"});
-        expect_created_or_duplicate([self
-            .ledger
-            .put_deposit_product(read_deposit_product(&savings)?)?
-            .status
-            .name()])?;
         let deposit = AgreementAction::OpenDeposit { product_id: SAVINGS_PRODUCT, renews: false };
         self.execute(savers.iter().map(|saver| (saver.account_id(), deposit.clone())))?;
         let pay_in = |saver: &SampleCustomer| {
             sample_transfer(
                 self.new_id(),
-                CASH_ACCOUNT.0,
+                CASH_ACCOUNT,
                 saver.account_id(),
                 u128::from(10 + saver.pseudorandom_below(8, 140)) * 100_000,
             )
@@ -292,8 +250,13 @@ impl BankSimulation<'_> {
         let (mut disbursements, mut withdrawals, mut assignments) = (Vec::new(), Vec::new(), Vec::new());
         for customer in new {
             let (account, principal) = (customer.account_id(), customer.principal_minor_units());
-            let act =
-                input::disbursement_action(customer.loan_product().id, account.get(), principal, None, None);
+            let act = input::disbursement_action(
+                customer.loan_product().id.get(),
+                account.get(),
+                principal,
+                None,
+                None,
+            );
             let effective_on = business_date(self.business_date);
             disbursements.push(LoanOperation {
                 id: self.new_id(),
@@ -301,7 +264,7 @@ impl BankSimulation<'_> {
                 effective_on,
                 act,
             });
-            withdrawals.push(sample_transfer(self.new_id(), account, CASH_ACCOUNT.0, principal));
+            withdrawals.push(sample_transfer(self.new_id(), account, CASH_ACCOUNT, principal));
             assignments.push(officer_assignment_action(customer));
             self.borrowers.push((customer, self.week));
         }
@@ -323,7 +286,7 @@ impl BankSimulation<'_> {
             let weeks = 1 + if week == bad.end { bad.end - bad.start } else { 0 };
             payments.push(sample_transfer(
                 self.new_id(),
-                CASH_ACCOUNT.0,
+                CASH_ACCOUNT,
                 customer.account_id(),
                 customer.weekly_income() * u128::from(weeks),
             ));
@@ -333,8 +296,6 @@ impl BankSimulation<'_> {
 
     /// Lends to the vendors. A saver guarantees each loan, and each vendor pledges equipment.
     fn disburse_takings_loans(&mut self) -> Result<(), Failure> {
-        let product = json!({"id": TAKINGS_PRODUCT.to_string(), "ledger": CNY_LEDGER, "provisioning": provision_rates()});
-        expect_created_or_duplicate([self.ledger.put_product(read_product(&product)?)?.status.name()])?;
         let vendors: Vec<SampleCustomer> = VENDOR_INDEXES.map(SampleCustomer).collect();
         self.onboard_customers(&vendors, 1)?;
         self.open_accounts(&[sample_account(
@@ -365,7 +326,7 @@ impl BankSimulation<'_> {
         };
         send(&|vendor| MicrofinanceAction::Disburse {
             loan_id: LoanNumber(vendor.loan_id()),
-            product_id: ProductNumber(TAKINGS_PRODUCT),
+            product_id: TAKINGS_PRODUCT,
             terms,
         })?;
         self.execute(vendors.iter().copied().map(officer_assignment_action))?;
@@ -390,12 +351,11 @@ impl BankSimulation<'_> {
             collateral: whole_percent(50),
             group: Percent::ZERO,
         };
-        let set_policy =
-            MicrofinanceAction::SetCoverPolicy { product_id: ProductNumber(TAKINGS_PRODUCT), policy };
+        let set_policy = MicrofinanceAction::SetCoverPolicy { product_id: TAKINGS_PRODUCT, policy };
         self.execute([(AccountId::ZERO, AgreementAction::Microfinance(set_policy))])?;
         let withdrawals: Vec<Transfer> = vendors
             .iter()
-            .map(|vendor| sample_transfer(self.new_id(), vendor.account_id(), CASH_ACCOUNT.0, 3_000_000))
+            .map(|vendor| sample_transfer(self.new_id(), vendor.account_id(), CASH_ACCOUNT, 3_000_000))
             .collect();
         self.post_transfers(&withdrawals)
     }
@@ -405,12 +365,12 @@ impl BankSimulation<'_> {
         let mut payments = Vec::new();
         for vendor in VENDOR_INDEXES.map(SampleCustomer) {
             let sales = u128::from(200_000 + vendor.pseudorandom_below(100 + self.week, 700_000));
-            payments.push(sample_transfer(self.new_id(), CASH_ACCOUNT.0, CARD_PROCESSOR_ACCOUNT, sales));
+            payments.push(sample_transfer(self.new_id(), CASH_ACCOUNT, CARD_PROCESSOR_ACCOUNT, sales));
             payments.push(sample_transfer(self.new_id(), CARD_PROCESSOR_ACCOUNT, vendor.account_id(), sales));
             payments.push(sample_transfer(
                 self.new_id(),
                 vendor.account_id(),
-                CASH_ACCOUNT.0,
+                CASH_ACCOUNT,
                 sales / 125 * 100,
             ));
         }
@@ -420,8 +380,8 @@ impl BankSimulation<'_> {
     /// Pays the month's running costs and writes off hopeless loans.
     fn end_month(&mut self) -> Result<(), Failure> {
         let (year, month, _) = self.business_date.ymd();
-        let costs = [(SALARIES_ACCOUNT.0, 9_000 + 150 * u128::from(self.week)), (PREMISES_ACCOUNT.0, 3_200)];
-        self.post_voucher(&format!("Salaries and rent for {year}-{month:02}"), &costs, CASH_ACCOUNT.0)?;
+        let costs = [(SALARIES_ACCOUNT, 9_000 + 150 * u128::from(self.week)), (PREMISES_ACCOUNT, 3_200)];
+        self.post_voucher(&format!("Salaries and rent for {year}-{month:02}"), &costs, CASH_ACCOUNT)?;
         let query = WorkListQuery { days_past_due_min: WRITE_OFF_DAYS_PAST_DUE, ..WorkListQuery::default() };
         for case in collections::overdue_loans(self.ledger, query)?.loans {
             expect_outcome(submit_loan_event(

@@ -182,9 +182,9 @@ fn render_journal(chart: &Chart, journal: &DayJournal) -> Markup {
                 staff.account,
                 html! { span.quiet { (line.account_number) } " " (line.account_name) @if !line.branch.is_empty() { " (" (line.branch) ")" } },
             ),
-            Cell::wide_number(staff.value, show::render_date_cell(line.effective_date)),
-            Cell::wide_number(strings.posting_count, count(line.transfer_count)),
-            Cell::wide_number(staff.currency, currency(line.ledger)),
+            Cell::number(staff.value, show::render_date_cell(line.effective_date)),
+            Cell::number(strings.posting_count, count(line.transfer_count)),
+            Cell::number(staff.currency, currency(line.ledger)),
             Cell::number(staff.debit, side(line.debit)),
             Cell::number(staff.credit, side(line.credit)),
         ]

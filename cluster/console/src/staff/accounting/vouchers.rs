@@ -1,25 +1,26 @@
 //! Manual journal vouchers: the form for a new one, and the posted ones of a period.
 
-use crate::bank_settings::BankSettings;
 use crate::components::{StatusColour, render_badge};
 use crate::error::Error;
 use crate::i18n::{MessageCatalog, fill};
 use crate::layout::{self, Cell};
-use crate::posted::PostedForm;
+use crate::posted::{PostedForm, REVIEWED_FIELD};
 use crate::session::Session;
+use crate::staff::cash;
 use crate::staff::forms::{
     ActionError, Done, FormError, FormFieldKind, FormInput, PageResult, rejected_page, run_form,
 };
+use crate::staff::picker::{pick_account, unambiguous_text};
 use crate::staff::show::{self, PageQuery, parse_path_id};
 use crate::sum_cache::FreshnessPolicy;
 use axum::extract::Path;
 use axum::response::IntoResponse;
 use fen_access::role::Permission;
+use fen_accounting::PostingSide;
 use fen_accounting::voucher::{Voucher, VoucherLine, side_total};
-use fen_accounting::{AccountKind, Chart, PostingSide, balances};
-use fen_book::loan::codes::CONTROL_CODE;
-use fen_book::{AccountFlags, AccountId};
+use fen_book::Account;
 use fen_connection::{Connection, ConnectionError};
+use fen_customers::{CustomerFile, CustomerReply, CustomerRequest};
 use fen_terms::shown::unsigned_money;
 use fen_workflows::formatting::format_id;
 use fen_workflows::voucher::{self, PostedVoucher};
@@ -30,48 +31,13 @@ const VOUCHERS_URL_PATH: &str = "/console/vouchers";
 /// The number of lines in the form.
 const FORM_LINE_COUNT: usize = 6;
 
-/// A code with more accounts than this holds customers' accounts, which are not suggested.
-const ACCOUNTS_PER_CODE_MAX: u64 = 20;
+/// A customer file that stores nothing, so that a review leaves no narrative behind.
+struct DiscardedTexts;
 
-/// The bank's own accounts, each with its name in the chart.
-type NamedInternalAccounts = Vec<(AccountId, String)>;
-
-fn fetch_named_accounts(
-    books: &dyn Connection,
-    chart: &Chart,
-) -> Result<NamedInternalAccounts, ConnectionError> {
-    let mut named = Vec::new();
-    for line in books.trial_balance(None)? {
-        let index = chart.index_of(fen_accounting::ChartMappingKey::AccountCode(line.code));
-        let Some(index) =
-            index.filter(|_| line.code < CONTROL_CODE && line.accounts <= ACCOUNTS_PER_CODE_MAX)
-        else {
-            continue;
-        };
-        let entry = &chart.accounts[index];
-        let accounts =
-            super::propagate_connection_error(balances::accounts_with_code(books, line.ledger, line.code))?
-                .unwrap_or_default();
-        let own = accounts.iter().filter(|account| {
-            entry.kind != AccountKind::Liability
-                || !account.flags.contains(AccountFlags::DEBITS_MUST_NOT_EXCEED_CREDITS)
-        });
-        named.extend(own.map(|account| (account.id, entry.title())));
+impl CustomerFile for DiscardedTexts {
+    fn execute(&self, _request: CustomerRequest) -> Result<CustomerReply, ConnectionError> {
+        Ok(CustomerReply::Done { missing: Vec::new() })
     }
-    named.sort_by(|(_, one), (_, other)| one.cmp(other));
-    Ok(named)
-}
-
-/// Returns the named accounts, and whether they are still being looked up.
-async fn cached_named_accounts(session: &Session) -> (NamedInternalAccounts, bool) {
-    let Some(chart) = BankSettings::current().chart_of_accounts.clone() else { return (Vec::new(), false) };
-    let found = session
-        .cached_aggregate("named accounts", FreshnessPolicy::UntilChanged, move |books| {
-            fetch_named_accounts(books, &chart)
-        })
-        .await;
-    let Ok(found) = found else { return (Vec::new(), false) };
-    (found.value_with_age.map(|(accounts, _)| accounts.to_vec()).unwrap_or_default(), found.is_refreshing)
 }
 
 pub(super) async fn vouchers_page(session: Session, query: PageQuery) -> PageResult {
@@ -90,7 +56,8 @@ pub(super) async fn vouchers_page(session: Session, query: PageQuery) -> PageRes
         ActionError::FormError(error) => Error::bad_request(error.message),
         ActionError::Page(error) => error,
     })?;
-    let (accounts, is_loading) = cached_named_accounts(&session).await;
+    let (accounts, is_loading) =
+        cash::cached_internal_accounts(&session, FreshnessPolicy::UntilChanged).await;
     let (refresh, input) = (is_loading.then_some("soon"), FormInput::default());
     let body = html! {
         @if session.has_permission(Permission::PostToGeneralLedger) {
@@ -110,21 +77,9 @@ pub(super) async fn vouchers_page(session: Session, query: PageQuery) -> PageRes
     Ok(layout::render_page(&session, strings.vouchers, &body).into_response())
 }
 
-/// Returns the text that selects an account: its name, and its number in brackets.
-fn account_label(account: AccountId, name: &str) -> String {
-    format!("{name} [{}]", show::name(account.get()))
-}
-
-/// Parses an account's number, alone or in the brackets of [`account_label`].
-fn parse_account(text: &str) -> Option<AccountId> {
-    let number =
-        text.strip_suffix(']').and_then(|text| text.rsplit_once('[')).map_or(text, |(_, number)| number);
-    show::read(number).map(AccountId::new)
-}
-
 fn render_voucher_form(
     session: &Session,
-    accounts: &NamedInternalAccounts,
+    accounts: &[Account],
     refresh: Option<&str>,
     input: FormInput<'_>,
 ) -> Markup {
@@ -132,10 +87,11 @@ fn render_voucher_form(
     let row = |line: usize| {
         let cell = |(field, label): (&str, &str)| {
             let (name, is_account) = (format!("{field}{line}"), field == "account");
+            let choices = input.render_choices(&name, &format!("{label} {line}"));
             let input = html! { input name=(name) value=(input.submitted_or_initial_value(&name, "")) aria-label=(format!("{label} {line}")) autocomplete="off"
             list=[is_account.then_some("accounts")] inputmode=[(!is_account).then_some("decimal")]
             aria-invalid=[input.error_for(&name).map(|_| "true")]; };
-            Cell::text(label, input)
+            Cell::text(label, choices.unwrap_or(input))
         };
         [("account", staff.account), ("debit", staff.debit), ("credit", staff.credit)].map(cell)
     };
@@ -143,40 +99,26 @@ fn render_voucher_form(
         p.quiet { (strings.voucher_help) }
         div.full { (input.render_required_field(strings.narrative, "narrative", FormFieldKind::Text, "")) }
         div.full.entries { (layout::render_scrolling_table((1..=FORM_LINE_COUNT).map(row))) }
-        datalist #accounts data-live=[refresh] { @for (account, name) in accounts { option value=(account_label(*account, name)) {} } }
+        datalist #accounts data-live=[refresh] { @for account in accounts { option value=(unambiguous_text(&show::account_title(account), account.id)) {} } }
         button { (strings.post_voucher) }
     };
     layout::render_post_form(session, VOUCHERS_URL_PATH, &fields)
 }
 
-fn render_posted_vouchers(
-    session: &Session,
-    vouchers: &[PostedVoucher],
-    accounts: &NamedInternalAccounts,
-) -> Markup {
+fn render_posted_vouchers(session: &Session, vouchers: &[PostedVoucher], accounts: &[Account]) -> Markup {
     let (staff, strings) = (&session.messages().staff_pages, &session.messages().reports);
     let row = |posted: &PostedVoucher| {
         let voucher = &posted.voucher;
         let lines = html! { @for line in &voucher.lines { div {
             (if line.side == PostingSide::Debit { staff.debit_short } else { staff.credit_short }) " "
-            @match accounts.iter().find(|(account, _)| *account == line.account) {
-                Some((_, name)) => (show::render_link(&format!("/console/accounts/{}", format_id(line.account.get())), name)),
-                None => (show::account_with_holder(line.account)),
-            }
+            (cash::render_counterparty(line.account, accounts))
             " " (show::money(voucher.ledger, line.amount))
         } } };
         let action = if posted.is_reversed {
             render_badge(StatusColour::Neutral, staff.reversed)
         } else if session.has_permission(Permission::PostToGeneralLedger) {
-            let button = html! { button.grave { (staff.reverse_confirm) } };
-            layout::render_confirmable_action(
-                staff.reverse,
-                &layout::render_post_form(
-                    session,
-                    &format!("{VOUCHERS_URL_PATH}/{}/reverse", format_id(voucher.id)),
-                    &button,
-                ),
-            )
+            let action = format!("{VOUCHERS_URL_PATH}/{}/reverse", format_id(voucher.id));
+            layout::render_post_form(session, &action, &html! { button.plain { (staff.reverse) } })
         } else {
             html! {}
         };
@@ -196,7 +138,7 @@ fn parse_voucher_form_lines(
     form: &PostedForm,
 ) -> Result<(u32, Vec<VoucherLine>), ActionError> {
     let (staff, strings) = (&MessageCatalog::current().staff_pages, &MessageCatalog::current().reports);
-    let (mut currency, mut lines) = (None, Vec::new());
+    let (mut currency, mut lines, own) = (None, Vec::new(), cash::internal_accounts(books)?);
     for line in 1..=FORM_LINE_COUNT {
         let field = |name: &str| format!("{name}{line}");
         let [account, debit, credit] =
@@ -204,9 +146,7 @@ fn parse_voucher_form_lines(
         if account.is_empty() && debit.is_empty() && credit.is_empty() {
             continue;
         }
-        let found = parse_account(account).map(|account| books.account(account)).transpose()?.flatten();
-        let found =
-            found.ok_or_else(|| FormError::for_field(&field("account"), fill!(staff.no_account, account)))?;
+        let found = pick_account(books, form, &field("account"), currency, &own)?;
         let ledger = *currency.get_or_insert(found.ledger.get());
         if ledger != found.ledger.get() {
             return Err(FormError::for_field(&field("account"), staff.other_currency).into());
@@ -231,17 +171,20 @@ fn parse_voucher_form_lines(
 
 pub(super) async fn post_voucher(posted: PostedForm) -> PageResult {
     let (id, session, strings) = (posted.id()?, &posted.session, &posted.session.messages().reports);
-    let result = run_form(&posted, move |books, form| {
+    let result = run_form(&posted, VOUCHERS_URL_PATH, move |books, form| {
         let (ledger, lines) = parse_voucher_form_lines(books, form)?;
         let entry = Voucher { id, ledger, lines, narrative: form.field_text("narrative").to_owned() };
-        let outcome = voucher::post_voucher(books, form.session.customer_file.as_deref(), &entry)?;
+        let is_review = form.field_text(REVIEWED_FIELD).is_empty();
+        let file =
+            form.session.customer_file.as_deref().map(|file| if is_review { &DiscardedTexts } else { file });
+        let outcome = voucher::post_voucher(books, file, &entry)?;
         Done::of(outcome, VOUCHERS_URL_PATH, strings.voucher_posted)
     });
     let error = match result.await? {
         Ok(page) => return Ok(page),
         Err(error) => error,
     };
-    let (accounts, _) = cached_named_accounts(session).await;
+    let (accounts, _) = cash::cached_internal_accounts(session, FreshnessPolicy::UntilChanged).await;
     Ok(rejected_page(&posted, strings.new_voucher, VOUCHERS_URL_PATH, &error, |input| {
         render_voucher_form(session, &accounts, None, input)
     }))
@@ -249,7 +192,7 @@ pub(super) async fn post_voucher(posted: PostedForm) -> PageResult {
 
 pub(super) async fn reverse_voucher(Path(voucher_param): Path<String>, posted: PostedForm) -> PageResult {
     let (messages, number) = (posted.session.messages(), parse_path_id(&voucher_param)?);
-    let result = run_form(&posted, move |books, _form| {
+    let result = run_form(&posted, VOUCHERS_URL_PATH, move |books, _form| {
         let (_, outcome) = voucher::reverse_voucher(books, number)?;
         Done::of(outcome, VOUCHERS_URL_PATH, messages.reports.voucher_reversed)
     });

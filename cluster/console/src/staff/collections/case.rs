@@ -82,6 +82,8 @@ pub(super) async fn case_page(session: Session, Path(loan_param): Path<String>) 
     let found = session.query_customer_file(move |file| file.lookup_details(customer)).await;
     let missing = found.as_ref().err().map(show::unavailable_section);
     let details = found.ok().flatten().flatten().unwrap_or_default();
+    let number = LoanNumber(parse_path_id(&loan_param)?);
+    let found_loan = session.query_ledger(move |books| books.loan(number)).await?;
     let mut metrics = vec![
         (
             staff.past_due,
@@ -108,7 +110,7 @@ pub(super) async fn case_page(session: Session, Path(loan_param): Path<String>) 
     }
     let offered = CollectionCaseForm::ALL.into_iter().filter(|kind| kind.is_offered(&session));
     let body = html! {
-        p.badges { (show::arrears_badge(case.days_past_due)) }
+        p.badges { (found_loan.as_ref().map_or_else(|| show::arrears_badge(case.days_past_due), show::loan_status_badge)) }
         @if let Some(missing) = missing { (missing) }
         (render_key_metrics(&metrics))
         (render_labelled_values(&contact))
@@ -201,7 +203,7 @@ pub(super) async fn submit(
             .await?
             .map(|()| redirect_with_flash(session, &back, strings.note_added)),
         CollectionCaseForm::RecordPromiseToPay => {
-            run_form(&posted, move |books, form| {
+            run_form(&posted, &back, move |books, form| {
                 let (id, minor, day) =
                     (form.id()?, form.amount("amount", subject.ledger)?.get(), form.date("due_on")?);
                 let outcome = collections::record_payment_promise(books, &subject, id, minor, day)?;

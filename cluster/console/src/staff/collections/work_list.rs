@@ -28,8 +28,13 @@ const WORK_LIST_URL_PATH: &str = "/console/collections";
 const LOANS_PER_PAGE: u32 = 25;
 
 /// The selectable ranges of days past due, with their first and last day.
-const DAYS_PAST_DUE_RANGES: [(&str, u32, Option<u32>); 4] =
-    [("1-30", 1, Some(30)), ("31-60", 31, Some(60)), ("61-90", 61, Some(90)), ("91+", 91, None)];
+const DAYS_PAST_DUE_RANGES: [(&str, u32, Option<u32>); 5] = [
+    ("1-30", 1, Some(30)),
+    ("31-60", 31, Some(60)),
+    ("61-90", 61, Some(90)),
+    ("31+", 31, None),
+    ("91+", 91, None),
+];
 
 /// The selectable numbers of days to look ahead. The first is the default.
 const DAYS_AHEAD_CHOICES: [u32; 4] = [7, 1, 14, 30];
@@ -62,6 +67,7 @@ async fn load(session: &Session, query: &PageQuery) -> Result<WorkList, Error> {
         days_past_due_min,
         days_past_due_max,
         principal_min: 0,
+        is_written_off: false,
         sort,
         limit: LOANS_PER_PAGE,
         after_cursor: after,
@@ -172,7 +178,7 @@ fn render_work_list(
                 if is_dues { staff.next_due } else { staff.past_due },
                 html! { (money(case.ledger, amount.0)) " " small.quiet { (currency(case.ledger)) } },
             ),
-            Cell::wide_number(staff.principal_owed, money(case.ledger, case.principal.0)),
+            Cell::number(staff.principal_owed, money(case.ledger, case.principal.0)),
             Cell::text(
                 strings.officer,
                 html! { (case.officer) @if !case.branch.is_empty() { br; small.quiet { (case.branch) } } },

@@ -172,14 +172,18 @@ pub(super) fn render_permitted_forms(
     } }
 }
 
-/// Renders a form without fields behind a confirmation, for a row of a table.
+/// Renders a form without fields, for a row of a table.
 pub(super) fn render_row_action(
     session: &Session,
     command: MicrofinanceForm,
     subject: PresetFields<'_>,
 ) -> Markup {
     html! { @if session.has_permission(command.operation().permission()) {
-        (layout::render_confirmable_action(title_and_explanation(command).0, &render_command_form(session, command, subject, &[], FormInput::default())))
+        (layout::render_post_form(session, &format!("/console/microfinance/{}", command.operation().name()), &html! {
+            @for (name, value) in subject { input type="hidden" name=(name) value=(value); }
+            @let (title, help) = title_and_explanation(command);
+            button.plain title=(help) { (title) }
+        }))
     } }
 }
 

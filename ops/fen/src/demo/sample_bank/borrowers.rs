@@ -4,6 +4,7 @@
 
 use fen_book::AccountId;
 use fen_customers::{CustomerDetails, DetailField};
+use fen_workflows::starter::{LOAN_PRODUCTS, StarterProduct};
 use std::ops::Range;
 
 /// The number of the first customer.
@@ -65,20 +66,8 @@ const OFFICERS_AND_BRANCHES: [(&str, &str); 5] = [
     ("Emil", "North Market"),
 ];
 
-/// A loan product with monthly instalments.
-pub(super) struct SampleProduct {
-    pub(super) id: u128,
-    pub(super) annual_percent: u128,
-    pub(super) term_months: u128,
-    /// The smallest loan in yuan. The largest is four times as much.
-    loan_amount_yuan_min: u128,
-}
-
-pub(super) static PRODUCTS: [SampleProduct; 3] = [
-    SampleProduct { id: 1, annual_percent: 18, term_months: 12, loan_amount_yuan_min: 10_000 },
-    SampleProduct { id: 2, annual_percent: 14, term_months: 24, loan_amount_yuan_min: 30_000 },
-    SampleProduct { id: 3, annual_percent: 21, term_months: 6, loan_amount_yuan_min: 8_000 },
-];
+/// The smallest loan in yuan under each of the products. The largest is four times as much.
+const LOAN_AMOUNTS_YUAN_MIN: [u128; 3] = [10_000, 30_000, 8_000];
 
 /// A customer, by zero-based index.
 #[derive(Clone, Copy)]
@@ -121,8 +110,12 @@ impl SampleCustomer {
         FIRST_LOAN + u128::from(self.0)
     }
 
-    pub(super) fn loan_product(self) -> &'static SampleProduct {
-        &PRODUCTS[[0, 0, 1, 0, 2][self.0 as usize % 5]]
+    pub(super) fn loan_product(self) -> StarterProduct {
+        LOAN_PRODUCTS[self.product_index()]
+    }
+
+    fn product_index(self) -> usize {
+        [0, 0, 1, 0, 2][self.0 as usize % 5]
     }
 
     /// Returns the loan officer and the branch.
@@ -132,12 +125,12 @@ impl SampleCustomer {
 
     /// Returns the amount borrowed, in fen.
     pub(super) fn principal_minor_units(self) -> u128 {
-        self.loan_product().loan_amount_yuan_min * u128::from(10 + self.pseudorandom_below(4, 31)) * 10
+        LOAN_AMOUNTS_YUAN_MIN[self.product_index()] * u128::from(10 + self.pseudorandom_below(4, 31)) * 10
     }
 
     /// Returns what the borrower sets aside each week, in fen: slightly more than the instalments need.
     pub(super) fn weekly_income(self) -> u128 {
-        let SampleProduct { annual_percent, term_months, .. } = self.loan_product();
+        let StarterProduct { annual_percent, term_months, .. } = self.loan_product();
         let instalment = self.principal_minor_units() / term_months
             + self.principal_minor_units() * annual_percent / 2_100;
         instalment / 400 * 100

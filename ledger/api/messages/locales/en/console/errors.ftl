@@ -6,6 +6,7 @@ console-errors-no-page = There is no such page.
 console-errors-hint-correct = Nothing was changed. Go back, correct the input and submit it again.
 console-errors-hint-retry = Reload the page in a moment. A form takes effect only once, however often it is submitted.
 console-errors-hint-check-outcome = The operation may have taken effect in whole or in part. Check this before you enter it again.
+console-errors-hint-save-texts-again = The account or the payment was accepted, but its texts were not saved. Do not enter it again: reload this page to save them.
 console-errors-hint-check-address = Check the address or the number.
 console-errors-hint-reload = Go back, reload the page and submit the form again.
 console-errors-hint-grants = This requires a role that you do not have. A security officer can grant it with fen access grant.

@@ -11,9 +11,6 @@ console-servicing-quote-help = The quote assumes that nothing is paid before tha
 
 console-servicing-move-due-date = Move a due date
 console-servicing-change-terms = Change the rate or the term
-console-servicing-preview = Preview the new schedule
-console-servicing-preview-title = Review the new schedule
-console-servicing-preview-help = This is a preview. The loan changes only when you confirm.
 console-servicing-new-schedule = New schedule
 console-servicing-open-instalments = Instalments left
 console-servicing-last-due-on = Last instalment due on
@@ -37,7 +34,7 @@ console-servicing-unearned-fee = Unearned fees
 
 console-servicing-reprice = Reprice open loans
 console-servicing-reprice-fixed-help = Every open loan of this product gets the new rate from that date, within the product's minimum and maximum. The rate for new loans does not change.
-console-servicing-reprice-floating-help = Every open loan of this product gets the new reference rate from that date, and keeps its margin. New loans use it at once.
+console-servicing-reprice-floating-help = Every open loan of this product gets the new reference rate from that date, and keeps its margin.
 console-servicing-new-reference-rate = Reference rate (% a year)
 console-servicing-repriced = The open loans get the new rate from { $day }. The day-end of that date applies it, or the next one if the date is past.
 console-servicing-rate-kind-changed = The product has changed between a fixed and a floating rate. Open its page again.

@@ -6,6 +6,7 @@ console-errors-no-page = 没有这个页面。
 console-errors-hint-correct = 请返回，更正后重新提交：什么都没有执行。
 console-errors-hint-retry = 请稍后重新加载页面。同一次提交无论发送几次，只执行一次。
 console-errors-hint-check-outcome = 此操作可能已经全部或部分生效。请先核实，再重新录入。
+console-errors-hint-save-texts-again = 账户或付款已受理，但其文字信息未保存。请勿重新录入；刷新本页即可保存。
 console-errors-hint-check-address = 请检查地址或号码是否正确。
 console-errors-hint-reload = 请返回，重新加载页面，再从那里提交。
 console-errors-hint-grants = 需要具有相应角色的人来操作；安全员可以授予您：fen access grant。

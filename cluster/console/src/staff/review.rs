@@ -1,0 +1,200 @@
+//! Review, then confirm: the step between a form and a write that moves money or cannot be undone.
+//!
+//! A form's action runs twice, against a connection that intercepts its first command and has the ledger preview it.
+//! The first run ends there, with a page that shows the command and its effects. That page submits the form again,
+//! with a digest of what it showed, and the second run executes the command only if its review has the same digest.
+//!
+//! **Invariants.** No form has review code of its own, so a review cannot differ from the write. A review stores
+//! nothing, so any node can accept its confirmation.
+//!
+//! **Limit.** The digest guards against mistakes, not against the user: the ledger authorises the write.
+
+mod command;
+mod effects;
+
+pub(super) use command::render_command;
+
+use super::show;
+use crate::cookies::encode_hex;
+use crate::error::Error;
+use crate::layout::{self, MessageSeverity};
+use crate::posted::{PostedForm, REVIEWED_FIELD};
+use fen_book::agreement::command::{AgreementAction, AgreementCommand};
+use fen_book::loan::command::LoanReply;
+use fen_book::{Account, AccountId, Reply, TimestampedStatus, Transfer, TransferId};
+use fen_connection::{
+    Connection, ConnectionError, ErrorCause, ErrorCode, PendingReply, Preview, Query, QueryResponse,
+    TransferIdState,
+};
+use fen_ledger::Body;
+use maud::{Markup, html};
+use sha2::{Digest as _, Sha256};
+use std::sync::OnceLock;
+
+fn digest(bytes: &[u8]) -> String {
+    encode_hex(&Sha256::digest(bytes)[..16])
+}
+
+/// Returns the review page, unless the form confirms exactly these `facts`. The page also shows `context`, which may
+/// change without a new review. `back` is where the user goes instead of confirming.
+pub(super) fn confirm(
+    posted: &PostedForm,
+    back: &str,
+    facts: &Markup,
+    context: impl FnOnce() -> Markup,
+) -> Result<(), Error> {
+    let (reviewed, current) = (posted.field_text(REVIEWED_FIELD), digest(facts.0.as_bytes()));
+    if reviewed == current {
+        return Ok(());
+    }
+    let strings = &posted.session.messages().customer_pages;
+    let body = html! {
+        @if reviewed.is_empty() { p.quiet { (strings.confirm_help) } } @else { (render_warning(strings.facts_changed)) }
+        (facts)
+        (context())
+        form method="post" action=(posted.session.request_path) {
+            (posted.render_hidden_copy())
+            input type="hidden" name=(REVIEWED_FIELD) value=(current);
+            button { (strings.confirm_yes) }
+        }
+        p { (show::render_link(back, strings.confirm_no)) }
+    };
+    Err(Error::interruption(layout::render_page(&posted.session, strings.confirm_title, &body)))
+}
+
+/// Renders something that the user should notice before confirming.
+pub(super) fn render_warning(text: impl maud::Render) -> Markup {
+    layout::render_message(MessageSeverity::Warning, &html! { p role="alert" { (text) } })
+}
+
+/// Runs a form's action. Returns the review page instead of its result, unless the form confirms the review.
+pub(super) fn run_reviewed<T>(
+    books: &dyn Connection,
+    posted: &PostedForm,
+    back: &str,
+    action: impl FnOnce(&dyn Connection) -> T,
+) -> Result<T, Error> {
+    let reviewer = Reviewer { books, posted, back, verdict: OnceLock::new() };
+    let result = action(&reviewer);
+    reviewer.verdict.into_inner().unwrap_or(Ok(())).map(|()| result)
+}
+
+/// What the ledger can say about a command in advance.
+enum Forecast {
+    Preview(Box<Preview>),
+    NeedsApproval,
+    SpansShards,
+}
+
+/// A connection that executes commands only once the first has been confirmed.
+struct Reviewer<'a> {
+    books: &'a dyn Connection,
+    posted: &'a PostedForm,
+    back: &'a str,
+    /// Whether the first command was confirmed, or else its review page.
+    verdict: OnceLock<Result<(), Error>>,
+}
+
+impl Reviewer<'_> {
+    fn ask(&self, command: &Body, forecast: &Forecast) -> Result<(), Error> {
+        let facts = html! {
+            div.request data-command=(digest(command.command().encode().1)) { (render_command(self.books, command)) }
+            @for text in ["purpose", "narrative", "reason"].map(|field| self.posted.field_text(field)) {
+                @if !text.is_empty() { p { q { (text) } } }
+            }
+            (effects::render_effects(self.books, command, forecast))
+        };
+        confirm(self.posted, self.back, &facts, || effects::render_context(self.books, command, forecast))
+    }
+}
+
+/// Returns whether a command only changes a setting that the same form can change back.
+fn is_harmless(command: &Body) -> bool {
+    use AgreementAction::{Collections, EndRule, Hold, SetRule};
+    let Body::Agreements(body) = command else { return false };
+    let Ok(AgreementCommand::Orders(orders)) = AgreementCommand::decode(body) else { return false };
+    orders.iter().all(|order| matches!(order.act, Collections(_) | SetRule(_) | EndRule | Hold { .. }))
+}
+
+/// Returns the names of a reply's statuses, or `None` for a reply to a command that no form previews.
+fn status_names(reply: &Reply) -> Option<Vec<String>> {
+    fn names<S: ToString>(outcomes: &[TimestampedStatus<S>]) -> Vec<String> {
+        outcomes.iter().map(|outcome| outcome.status.to_string()).collect()
+    }
+    match reply {
+        Reply::Transfers(outcomes) => Some(names(outcomes)),
+        Reply::Limits(outcomes) => Some(names(outcomes)),
+        Reply::Agreements(outcomes) => Some(names(outcomes)),
+        Reply::Loans(LoanReply::Orders(outcomes)) => Some(names(outcomes)),
+        Reply::Loans(LoanReply::Product(outcome)) => Some(vec![outcome.status.name().to_owned()]),
+        Reply::Loans(LoanReply::DayEnd(_))
+        | Reply::Accounts(_)
+        | Reply::Receipts(_)
+        | Reply::Openings(_)
+        | Reply::ChainEnds(_)
+        | Reply::Batch(_)
+        | Reply::Done => None,
+    }
+}
+
+impl Connection for Reviewer<'_> {
+    fn execute(&self, command: Body) -> Result<Reply, ConnectionError> {
+        if self.verdict.get().is_none() && !is_harmless(&command) {
+            let forecast = match self.books.preview(command.clone()) {
+                Ok(preview) => {
+                    let statuses = status_names(&preview.reply);
+                    let has = |name: &str| statuses.iter().flatten().any(|status| status == name);
+                    if statuses.is_some() && !has("created") && !has("set") {
+                        // A repetition needs no review. A rejection is not sent, so that it uses up no id.
+                        return if has("exists") { self.books.execute(command) } else { Ok(preview.reply) };
+                    }
+                    Forecast::Preview(Box::new(preview))
+                }
+                Err(error) if error.code() == ErrorCode::ApprovalRequired => Forecast::NeedsApproval,
+                Err(error) if error.cause() == Some(&ErrorCause::SpansShards) => Forecast::SpansShards,
+                Err(error) => return Err(error),
+            };
+            self.verdict.get_or_init(|| self.ask(&command, &forecast));
+        }
+        if let Some(Err(_review_page)) = self.verdict.get() {
+            return Err(ConnectionError::invalid_request("the command awaits its review"));
+        }
+        self.books.execute(command)
+    }
+
+    fn submit(&self, _command: Body) -> Result<PendingReply, ConnectionError> {
+        Err(ConnectionError::invalid_request("a command that is not awaited cannot be reviewed"))
+    }
+
+    fn execute_line(&self, _line: &str) -> Result<String, ConnectionError> {
+        Err(ConnectionError::invalid_request("a line of `fen exec` cannot be reviewed"))
+    }
+
+    fn read(&self, query: Query) -> Result<QueryResponse, ConnectionError> {
+        self.books.read(query)
+    }
+
+    fn transfer_id_states(&self, ids: &[TransferId]) -> Result<Vec<TransferIdState>, ConnectionError> {
+        self.books.transfer_id_states(ids)
+    }
+
+    fn available_transfers(
+        &self,
+        ids: &[TransferId],
+        required: Option<AccountId>,
+    ) -> Result<Vec<Option<Transfer>>, ConnectionError> {
+        self.books.available_transfers(ids, required)
+    }
+
+    fn available_accounts(&self, ids: &[AccountId]) -> Result<Vec<Option<Account>>, ConnectionError> {
+        self.books.available_accounts(ids)
+    }
+
+    fn shard_count(&self) -> Option<usize> {
+        self.books.shard_count()
+    }
+
+    fn may_have_several_shards(&self) -> bool {
+        self.books.may_have_several_shards()
+    }
+}

@@ -1,0 +1,212 @@
+//! Describes a command for the person who confirms or approves it, with names, amounts and terms.
+//!
+//! The lookups only add detail. If one fails, the description omits that detail.
+
+use crate::i18n::MessageCatalog;
+use crate::staff::show;
+use fen_book::agreement::command::{AgreementAction, AgreementCommand, AgreementOperation};
+use fen_book::loan::command::LoanCommand;
+use fen_book::loan::order::{ALL_AMOUNTS_DUE, LoanAction, LoanOperation};
+use fen_book::microfinance::MicrofinanceAction;
+use fen_book::{AccountId, Amount, BusinessDate, LoanNumber, Transfer, TransferFlags, reversal};
+use fen_connection::Connection;
+use fen_ledger::Body;
+use fen_terms::{Rate, RateBasis};
+use fen_workflows::formatting::parse_id;
+use fen_workflows::loan::LoanResponse;
+use maud::{Markup, html};
+
+/// One event of a command.
+pub(super) struct Event {
+    name: String,
+    /// The accounts that it names.
+    pub(super) accounts: Vec<AccountId>,
+    details: Vec<(&'static str, Markup)>,
+}
+
+impl Event {
+    fn new(name: &str) -> Self {
+        Self { name: name.to_owned(), accounts: Vec::new(), details: Vec::new() }
+    }
+
+    fn add(&mut self, label: &'static str, value: Option<impl maud::Render>) {
+        self.details.extend(value.map(|value| (label, value.render())));
+    }
+
+    fn add_account(&mut self, label: &'static str, account: AccountId) {
+        if !account.is_zero() && !self.accounts.contains(&account) {
+            self.accounts.push(account);
+            self.details.push((label, show::account_with_holder(account)));
+        }
+    }
+
+    /// Adds an amount in the currency of the event's first account.
+    fn add_amount(&mut self, books: &dyn Connection, label: &'static str, amount: Option<Amount>) {
+        let ledger = || self.accounts.first().map_or(0, |account| ledger_of(books, *account));
+        self.add(label, amount.map(|amount| show::money(ledger(), amount.get())));
+    }
+}
+
+/// Returns the currency of an account, or 0 if it cannot be read.
+pub(super) fn ledger_of(books: &dyn Connection, account: AccountId) -> u32 {
+    let found = books.available_accounts(&[account]).ok().and_then(|mut found| found.pop().flatten());
+    found.map_or(0, |account| account.ledger.get())
+}
+
+pub(super) fn find_loan(books: &dyn Connection, loan: LoanNumber) -> Option<LoanResponse> {
+    books.loan(loan).ok().flatten()
+}
+
+pub(super) fn borrower_account(loan: &LoanResponse) -> AccountId {
+    AccountId::new(parse_id(&loan.account_id).unwrap_or_default())
+}
+
+/// Returns the loan events of a command.
+pub(super) fn loan_events(command: &Body) -> Vec<LoanOperation> {
+    let Body::Loans(body) = command else { return Vec::new() };
+    if let Ok(LoanCommand::Orders(events)) = LoanCommand::decode(body) { events } else { Vec::new() }
+}
+
+/// Returns the agreement operations of a command.
+pub(super) fn agreement_operations(command: &Body) -> Vec<AgreementOperation> {
+    let Body::Agreements(body) = command else { return Vec::new() };
+    if let Ok(AgreementCommand::Orders(orders)) = AgreementCommand::decode(body) {
+        orders
+    } else {
+        Vec::new()
+    }
+}
+
+/// Renders a line for each event of a command. It is empty for a kind of command that no form sends.
+pub(in crate::staff) fn render_command(books: &dyn Connection, command: &Body) -> Markup {
+    html! { @for event in describe_events(books, command) {
+        p { b { (event.name) } @for (label, value) in &event.details { " · " span.quiet { (label) } " " (value) } }
+    } }
+}
+
+pub(super) fn describe_events(books: &dyn Connection, command: &Body) -> Vec<Event> {
+    let staff = &MessageCatalog::current().staff_pages;
+    let mut events: Vec<Event> =
+        loan_events(command).iter().map(|event| describe_loan(books, event)).collect();
+    events.extend(agreement_operations(command).iter().map(|order| describe_agreement(books, order)));
+    if let Body::Transfers(transfers) = command {
+        events.extend(transfers.iter().map(|transfer| describe_transfer(books, transfer)));
+    } else if let Body::Limits(changes) = command {
+        for change in changes {
+            let mut event = Event::new(staff.change_limit);
+            event.add_account(staff.account, change.account_id);
+            event.add_amount(books, staff.limit, Some(change.limit));
+            events.push(event);
+        }
+    } else if let Body::Loans(body) = command
+        && let Ok(LoanCommand::PutProduct(product)) = LoanCommand::decode(body)
+    {
+        let mut event = Event::new(&show::localized_ledger_term("put_product"));
+        event.add(staff.product, Some(show::product_link(&product.id.to_string())));
+        let (floating, repricing) = (product.pricing.floating_rate, product.pricing.repricing);
+        let reference = floating.map(|floating| format!("{} %", floating.reference));
+        event.add(MessageCatalog::current().loan_servicing.reference_rate, reference);
+        event.add(staff.new_rate, repricing.map(|repricing| format_rate(repricing.rate)));
+        let from = floating.map(|floating| floating.from).or(repricing.map(|repricing| repricing.from));
+        event.add(staff.from_day, from.map(|day| day.to_string()));
+        events.push(event);
+    }
+    events
+}
+
+fn format_rate(rate: Rate) -> String {
+    let staff = &MessageCatalog::current().staff_pages;
+    format!("{} % {}", rate.percent, if rate.basis == RateBasis::Daily { staff.a_day } else { staff.a_year })
+}
+
+fn format_date(date: BusinessDate) -> Option<String> {
+    (!date.is_zero()).then(|| show::format_business_date(date))
+}
+
+fn describe_transfer(books: &dyn Connection, transfer: &Transfer) -> Event {
+    let staff = &MessageCatalog::current().staff_pages;
+    let is_release = transfer.flags.contains(TransferFlags::VOID_PENDING_TRANSFER);
+    let mut event = Event::new(if is_release {
+        staff.release
+    } else if transfer.flags.contains(TransferFlags::PENDING) {
+        staff.reservation
+    } else if reversal::reversed_payment_id(transfer).is_some() {
+        staff.reverse
+    } else {
+        staff.payment
+    });
+    // A post or a release names only its reservation.
+    let reservation = Some(transfer.pending_id).filter(|id| !id.is_zero());
+    let parties = reservation.and_then(|id| books.transfer(id).ok().flatten()).unwrap_or(*transfer);
+    let amount = if is_release { parties.amount } else { transfer.amount.min(parties.amount) };
+    event.add(staff.amount, Some(show::money(parties.ledger.get(), amount.get())));
+    event.add_account(staff.from, parties.debit_account_id);
+    event.add_account(staff.to, parties.credit_account_id);
+    event
+}
+
+fn describe_loan(books: &dyn Connection, operation: &LoanOperation) -> Event {
+    let (messages, act) = (MessageCatalog::current(), &operation.act);
+    let staff = &messages.staff_pages;
+    let mut event = Event::new(&show::localized_ledger_term(act.operation().name()));
+    if let LoanAction::Disburse(opening) | LoanAction::OpenLine(opening) = act {
+        let stored =
+            books.products(vec![opening.product_id]).ok().and_then(|mut found| found.pop()??.product);
+        let fixed = stored.map(|product| product.terms).unwrap_or_default();
+        event.add_account(messages.debt_collection.borrower, opening.account_id);
+        event.add(staff.product, Some(show::product_link(&opening.product_id.to_string())));
+        event.add(staff.rate, opening.terms.rate.or(fixed.rate).map(format_rate));
+        event.add(staff.periods, opening.terms.periods.or(fixed.periods));
+    } else {
+        event.add(staff.loan, Some(show::loan_link(operation.loan_id)));
+        if let Some(loan) = find_loan(books, operation.loan_id) {
+            event.add_account(messages.debt_collection.borrower, borrower_account(&loan));
+            event.add(staff.product, Some(show::product_link(&loan.product_id)));
+        }
+        event.add_account(staff.account, act.account().unwrap_or_default());
+    }
+    if let LoanAction::Reschedule(change) = act {
+        event.add(staff.new_rate, change.rate.map(|rate| rate.to_string()));
+        event.add(staff.new_periods, change.periods);
+        event.add(staff.first_due_on, change.first_due_on.and_then(format_date));
+        event.add(staff.instalment_of, change.shift.and_then(|(from, _)| format_date(from)));
+        event.add(staff.moves_to, change.shift.and_then(|(_, to)| format_date(to)));
+    } else if let LoanAction::Sell { owner } | LoanAction::SellAt { owner, .. } = act {
+        event.add(messages.customer_pages.buyer, Some(owner.to_string()));
+    }
+    event.add_amount(books, staff.amount, act.amount().filter(|amount| *amount != ALL_AMOUNTS_DUE));
+    event.add(staff.value, format_date(operation.effective_on));
+    event
+}
+
+fn describe_agreement(books: &dyn Connection, order: &AgreementOperation) -> Event {
+    use MicrofinanceAction::{AddGuarantee, CallGroup, CallGuarantee, ReleaseGuarantee};
+    let (messages, act) = (MessageCatalog::current(), &order.act);
+    let staff = &messages.staff_pages;
+    let mut event = Event::new(&show::localized_ledger_term(act.operation().name()));
+    event.add_account(staff.account, order.account_id);
+    let mut amount = Some(Amount::new(act.amount_towards_limits()));
+    if let AgreementAction::ClosePeriod { through } = act {
+        event.add(messages.customer_pages.close_month_through, Some(through.to_string()));
+    } else if let AgreementAction::Release { reference, .. } = act {
+        event.add(staff.reference, Some(reference.to_string()));
+    } else if let Some(action) = act.as_microfinance() {
+        event.add(staff.loan, action.loan_id().map(show::loan_link));
+        event.add(staff.product, action.product_id().map(|id| show::product_link(&id.to_string())));
+        if let AddGuarantee { guarantor, .. }
+        | CallGuarantee { guarantor, .. }
+        | ReleaseGuarantee { guarantor, .. } = action
+        {
+            event.add_account(messages.loan_servicing.guarantor_account, *guarantor);
+        }
+        if let AddGuarantee { amount: guaranteed, .. } = action {
+            amount = Some(*guaranteed);
+        } else if let CallGuarantee { loan_id, .. } | CallGroup { loan_id, .. } = action {
+            let overdue = find_loan(books, *loan_id).map(|loan| loan.overdue.total().0.unsigned_abs());
+            event.add_amount(books, staff.past_due, overdue.map(Amount::new));
+        }
+    }
+    event.add_amount(books, staff.amount, amount.filter(|amount| !amount.is_zero() && !amount.is_max()));
+    event.add(staff.value, format_date(order.effective_on));
+    event
+}
