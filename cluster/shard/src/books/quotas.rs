@@ -109,7 +109,8 @@ impl ShardLedger {
         }
         let draw = |order: &LoanOperation| {
             let LoanAction::Disburse(opening) = &order.act else { return None };
-            (!book.loans().contains_event(order.id)).then_some((opening.product_id, opening.amount))
+            let product = book.loans().product_of_draw(order.loan_id, opening);
+            (!book.loans().contains_event(order.id)).then_some((product, opening.amount))
         };
         decode_loan_events(number, body).iter().filter_map(draw).collect()
     }

@@ -248,7 +248,7 @@ impl JournalTotals {
         if unseen.is_empty() {
             return Ok(());
         }
-        for (id, account) in unseen.iter().zip(books.accounts(unseen.clone())?) {
+        for (id, account) in unseen.iter().zip(books.accounts_per_shard(&unseen)?) {
             let account = account.ok_or_else(|| {
                 AccountingError::Corrupt(format!("account {} has entries but cannot be found", id.get()))
             })?;

@@ -76,7 +76,8 @@ fn chart_totals_with_balances(
         totals.entry((sources.ledger, index)).or_default().add_totals(&sources.turnover);
     }
     let late = late::backdated_entry_totals(books, as_of)?;
-    for (account, sum) in books.accounts(late.keys().copied().collect())?.into_iter().zip(late.values()) {
+    let ids: Vec<AccountId> = late.keys().copied().collect();
+    for (account, sum) in books.accounts_per_shard(&ids)?.into_iter().zip(late.values()) {
         if let Some(account) = account {
             let index = chart_index(chart, ChartMappingKey::from_account(&account))?;
             totals.entry((account.ledger.get(), index)).or_default().add_totals(sum);
@@ -228,7 +229,7 @@ pub fn closing_transfer_totals(
             break;
         }
     }
-    let accounts = books.accounts(sums.keys().copied().collect())?;
+    let accounts = books.accounts_per_shard(&sums.keys().copied().collect::<Vec<_>>())?;
     Ok(accounts
         .into_iter()
         .zip(sums.into_values())

@@ -1,9 +1,12 @@
 //! Sales in every form, their reversal, and the rejection of invalid loans.
 
-use super::bank::{Bank, CASH, LEDGER, PRODUCT, TILL, day, product, reversal, square_loans_example_terms};
+use super::bank::{
+    Bank, CASH, LEDGER, PRODUCT, TILL, day, percent, product, reversal, square_loans_example_terms,
+};
 use fen_book::clearing::{
     build_reservation_resolution, clearing_account, incoming_leg, outgoing_reservation,
 };
+use fen_book::loan::command::LoanCommand;
 use fen_book::loan::control::Role;
 use fen_book::loan::money::Money;
 use fen_book::microfinance::{MicrofinanceAction as Action, TakingsTerms};
@@ -71,6 +74,19 @@ fn cash_deposit_is_a_sale_only_with_the_sale_code_or_before_the_upgrade() {
     let mut bank = bank_with_loan(TakingsTerms { sale_transfer_code: 1, ..square_loans_example_terms() });
     bank.pay(TILL, VENDOR, 10_000);
     assert_eq!(repaid_and_balance(&bank), (1_300, 8_700));
+}
+
+#[test]
+fn new_provision_rates_apply_at_the_next_day_end() {
+    let (mut bank, mut raised) = (bank_with_loan(square_loans_example_terms()), product());
+    raised.classes.provision[0] = percent("2.5");
+    bank.apply(&Command::Loans(&LoanCommand::PutProduct(Box::new(raised)).encode()));
+    bank.restart();
+    for provision in [10_000, 25_000] {
+        bank.check();
+        assert_eq!(bank.control_account_balance(Role::Provision), -provision);
+        bank.close_days(1);
+    }
 }
 
 #[test]

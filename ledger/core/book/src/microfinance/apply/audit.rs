@@ -4,7 +4,7 @@
 use crate::loan::portfolio::{AGEING_BUCKETS, LoanGroupTotals, Portfolio, ProductPortfolio};
 use crate::microfinance::view::TakingsLoanSummary;
 use crate::{Book, ProductNumber};
-use fen_loans::classes::Class;
+use fen_loans::classes::{Class, Classes};
 use fen_loans::control::{Position, Role};
 use fen_loans::money::Money;
 use std::collections::BTreeMap;
@@ -110,16 +110,20 @@ impl Book {
         let mut sums: BTreeMap<ProductNumber, Position> = BTreeMap::new();
         for loan in self.microfinance.takings_accounts.values().flat_map(|account| &account.loans) {
             sums.entry(loan.product_id).or_default().add(&loan.ledger_position());
-            let mut expected = loan.clone();
-            expected.update_fee_and_provision(
-                loan.as_of,
-                &self.loans.product_at_version(loan.product_id, loan.product_version).classes,
-            );
+            // A loan has the provision rates of the version that was current at its last change or day-end.
+            let own = self.loans.product_at_version(loan.product_id, loan.product_version).classes;
+            let mut versions =
+                self.loans.products.get(&loan.product_id).into_iter().flat_map(|one| &one.versions);
+            let is_as_posted = versions.any(|version| {
+                let mut expected = loan.clone();
+                expected.update_fee_and_provision(
+                    loan.as_of,
+                    &Classes { provision: version.classes.provision, ..own },
+                );
+                expected.ledger_position() == loan.ledger_position()
+            });
             let paid: Money = loan.repayments_by_period.iter().map(|paid| paid.amount).sum();
-            if paid != loan.repaid
-                || loan.amount_owed() < Money::ZERO
-                || expected.ledger_position() != loan.ledger_position()
-            {
+            if paid != loan.repaid || loan.amount_owed() < Money::ZERO || !is_as_posted {
                 errors
                     .push(format!("takings loan {}: posted position does not match its repayments", loan.id));
             }

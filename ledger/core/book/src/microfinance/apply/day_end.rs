@@ -7,7 +7,7 @@ use crate::microfinance::register::TakingsLoanKey;
 use crate::microfinance::security::pro_rata;
 use crate::microfinance::{PROVISION_CODE, TAKINGS_REPAYMENT_CODE};
 use crate::quantity::{AccountSlot, Timestamp};
-use crate::{Book, LoanNumber};
+use crate::{Book, LoanNumber, ProductNumber};
 use fen_loans::control::{Position, Role};
 use fen_loans::money::Money;
 use fen_terms::Day;
@@ -44,6 +44,23 @@ impl Book {
             }
         }
         budget
+    }
+
+    /// Enters a product's open takings loans in the next day-end, which applies its current provision rates.
+    pub(crate) fn schedule_takings_provisions(&mut self, product_id: ProductNumber) {
+        if !self.behaviour().dates_product_rates() {
+            return;
+        }
+        let (day, state) = (self.next_business_date(), &mut self.microfinance);
+        let scheduled = state
+            .day_end_schedule
+            .iter()
+            .filter(|(on, key)| *on > day && state.loan(*key).product_id == product_id);
+        for key in scheduled.map(|(_, key)| *key).collect::<Vec<_>>() {
+            state.unschedule_day_end(key);
+            state.account_mut(key.0).loans[key.1].next_processing_day = Some(day);
+            state.day_end_schedule.insert((day, key));
+        }
     }
 
     fn run_day_end_for_takings_loan(

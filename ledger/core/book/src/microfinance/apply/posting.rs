@@ -9,6 +9,7 @@ use crate::quantity::{AccountSlot, Code, Timestamp};
 use crate::restriction::register::AccountRestrictions;
 use crate::transfer::{Transfer, TransferFlags};
 use crate::{Book, LoanNumber, ProductNumber};
+use fen_loans::classes::Classes;
 use fen_loans::control::{Position, Role, write_legs_for_change};
 use fen_loans::money::Money;
 use fen_terms::Day;
@@ -156,10 +157,11 @@ impl Book {
         let loan = &mut account.loans[key.1];
         let (woke_on, provision_before) = (loan.next_processing_day, loan.provision);
         change(loan);
-        loan.update_fee_and_provision(
-            details.evaluation_date,
-            &self.loans.product_at_version(loan.product_id, loan.product_version).classes,
-        );
+        let own = self.loans.product_at_version(loan.product_id, loan.product_version);
+        let current =
+            self.loans.product(loan.product_id).filter(|_| self.loans.behaviour.dates_product_rates());
+        let provision = current.unwrap_or(own).classes.provision;
+        loan.update_fee_and_provision(details.evaluation_date, &Classes { provision, ..own.classes });
         let (ids, next_processing_day) = ((loan.product_id, loan.id), loan.next_processing_day);
         let mut difference = loan.ledger_position().since(before);
         let repaid =
