@@ -37,6 +37,7 @@ pub mod fees;
 pub mod holidays;
 pub mod legacy;
 pub mod lifecycle;
+pub mod migration;
 pub mod money;
 pub mod performance;
 pub mod position;

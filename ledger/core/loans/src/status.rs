@@ -83,6 +83,8 @@ named! {
         AccountHasDifferentLedger = 160, "account_has_different_ledger";
         /// A product's control accounts are posted to only by its loans and cannot be payer or payee.
         AccountIsAControlAccount = 165, "account_is_a_control_account";
+        /// The migration account is a customer's account instead of one of the bank's own.
+        MigrationAccountMustBeInternal = 167, "migration_account_must_be_internal";
         /// The account is closed and accepts no transfers.
         AccountAlreadyClosed = 170, "account_already_closed";
         /// The event is dated before the first draw.
@@ -129,6 +131,8 @@ named! {
         OnlyFullSettlement = 330, "only_full_settlement";
         /// No instalment is due on the date to be moved, it was due and paid, or it is an earlier draw's bullet.
         NoInstalmentDueThatDay = 340, "no_instalment_due_that_day";
+        /// A migrated loan's balances contradict each other, the amount disbursed or the contract's due dates.
+        BalancesDoNotFitSchedule = 345, "balances_do_not_fit_schedule";
         /// Due dates must be in ascending order.
         DueDatesMustRise = 350, "due_dates_must_rise";
         /// A due date cannot be moved into the past.

@@ -84,7 +84,10 @@ impl Loans {
             for role in Role::ALL {
                 let control_balance = control_account_balance(accounts, *id, *role);
                 if sum[*role] != shelf.posted_position[*role]
-                    || control_balance != Some(sum[*role] + shelf.third_party_settlements[*role])
+                    || control_balance
+                        != Some(
+                            sum[*role] + shelf.third_party_settlements[*role] + shelf.migration_offset[*role],
+                        )
                 {
                     let name = role.name();
                     errors.push(format!(

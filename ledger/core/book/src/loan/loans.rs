@@ -40,6 +40,8 @@ pub(crate) struct ProductVersions {
     pub(crate) posted_position: Position,
     /// The amounts that external parties have paid or been paid to settle their shares of the loans.
     pub(crate) third_party_settlements: Position,
+    /// The control accounts' difference from the positions of migrated loans, whose past is in another system's books.
+    pub(crate) migration_offset: Position,
     /// The principal outstanding.
     pub(crate) exposure: Money,
     /// The number of borrowers with an outstanding balance.
@@ -363,6 +365,7 @@ impl Loans {
             control_account_slots,
             posted_position: Position::default(),
             third_party_settlements: Position::default(),
+            migration_offset: Position::default(),
             exposure: Money::ZERO,
             borrower_count: 0,
             subsidy_used_by_borrower: CowMap::default(),
@@ -643,10 +646,7 @@ impl Loans {
 }
 
 fn loan_opening_of(operation: &LoanOperation) -> &Opening {
-    let (LoanAction::OpenLine(opening) | LoanAction::Disburse(opening)) = &operation.act else {
-        panic!("only a line opening or a disbursement creates a loan")
-    };
-    opening
+    operation.act.opening().expect("only an operation with terms creates a loan")
 }
 
 /// The result of evaluating a loan as of a date.

@@ -29,7 +29,7 @@ pub(crate) mod timestamps;
 pub mod view;
 
 pub use fen_loans::{
-    allocation, classes, codes, contract, control, event, fees, holidays, lifecycle, money, position,
-    pricing, product, product_status, row, sale, share, status, subsidy,
+    allocation, classes, codes, contract, control, event, fees, holidays, lifecycle, migration, money,
+    position, pricing, product, product_status, row, sale, share, status, subsidy,
 };
 pub(crate) use register::{LoanTableRecordCounts, LoanTables};

@@ -9,6 +9,7 @@ use crate::quantity::{AccountId, Amount, BusinessDate};
 use crate::{LoanNumber, ProductNumber};
 use fen_loans::allocation::InAdvance;
 use fen_loans::event::{ChargeKind, EventId, EventKind, WaivedDebtKind};
+use fen_loans::migration::OpeningBalances;
 use fen_loans::money::Money;
 use fen_loans::product::SpecifiedTerms;
 use fen_loans::status::LoanStatus;
@@ -37,6 +38,17 @@ pub struct Opening {
     pub facts: OriginationData,
 }
 
+/// A loan that began in another system.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct Migration {
+    /// The loan's contract, with the amount that was originally disbursed.
+    pub opening: Opening,
+    /// The bank's own account that takes the other side of the opening balances.
+    pub migration_account_id: AccountId,
+    /// The loan's state at the start of the operation's date.
+    pub balances: OpeningBalances,
+}
+
 /// A loan operation.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct LoanOperation {
@@ -57,6 +69,8 @@ pub enum LoanAction {
     OpenLine(Box<Opening>),
     /// Disburses the loan or a draw.
     Disburse(Box<Opening>),
+    /// Takes over a loan from another system, or corrects the balances of one that has had no other event.
+    Migrate(Box<Migration>),
     /// Collects a repayment from an account.
     Repay {
         /// The account to debit.
@@ -277,6 +291,17 @@ macro_rules! with_loan_rows {
         posting_name: "settled by agreement",
         rejects_closed_customers: true,
     }
+    /// Takes over a loan from another system, with its balances.
+    MigrateLoan "migrate_loan" Lend AboveAmount {
+        action: LoanAction::Migrate(migration) => migration.balances.stated_total().max(migration.opening.amount.get()),
+        area: Loans, routing: Account,
+        example: concat!(
+            r#""id":130,"loan_id":100,"product_id":1,"account_id":1,"amount":"50000","disbursed_on":"2026-01-15","#,
+            r#""paid":"4500","migration_account_id":3"#,
+        ),
+        posting_name: "migrated",
+        rejects_closed_customers: true,
+    }
 
     } $($agreement_rows)* } };
 }
@@ -362,6 +387,10 @@ impl LoanAction {
             Self::OpenLine(ref opening) => {
                 Facts { amount: Some(opening.amount), account: Some(opening.account_id), ..Facts::NONE }
             }
+            Self::Migrate(ref migration) => Facts {
+                account: Some(migration.opening.account_id),
+                ..Facts::debt(Raised, Some(migration.opening.amount))
+            },
             Self::Disburse(ref opening) => Facts::payment(PaidOut, opening.account_id, opening.amount),
             Self::Repay { account_id, amount, .. }
             | Self::Prepay { account_id, amount }
@@ -412,6 +441,9 @@ impl LoanAction {
 
     /// Returns the terms of a new loan, draw or credit line.
     pub const fn opening(&self) -> Option<&Opening> {
+        if let Self::Migrate(migration) = self {
+            return Some(&migration.opening);
+        }
         if let Self::OpenLine(opening) | Self::Disburse(opening) = self { Some(opening) } else { None }
     }
 
@@ -480,6 +512,9 @@ pub(crate) fn event_kind(action: &LoanAction, amount: Money) -> Option<EventKind
     let day = |date: BusinessDate| Day::from_number(date.get());
     Some(match action {
         LoanAction::Disburse(_) => EventKind::Disburse { amount },
+        LoanAction::Migrate(migration) => {
+            EventKind::Migrate { amount, balances: Box::new(migration.balances.clone()) }
+        }
         LoanAction::Repay { in_advance, .. } => EventKind::Repay { amount, in_advance: *in_advance },
         LoanAction::Prepay { .. } => EventKind::Prepay { amount },
         LoanAction::Charge { kind, due_on, .. } => {
@@ -520,9 +555,10 @@ fn reschedule_event(change: &Reschedule) -> Option<EventKind> {
 
 layout!(LoanOperation { id, loan_id, effective_on, act });
 layout!(Opening { product_id, account_id, amount, terms, facts });
+layout!(Migration { opening, migration_account_id, balances });
 layout!(Reschedule { shift, rate, periods, first_due_on, period, is_reamortisation });
 
-// An action is tagged with its number, except a sale for a price.
+// An action is tagged with its number, except a sale for a price and a migration.
 layout!(enum LoanAction: u16 {
     TAG_OPEN_CREDIT_LINE => OpenLine(opening),
     TAG_DISBURSE => Disburse(opening),
@@ -541,6 +577,7 @@ layout!(enum LoanAction: u16 {
     0x800e => SellAt { owner, price },
     15 => WaiveDebt { kind, amount },
     16 => Settle { account_id, amount },
+    0x8002 => Migrate(migration),
 });
 
 /// Reads an operation, and returns only its id and the id of the event that it reverses, if any.

@@ -2,6 +2,7 @@
 
 use super::{LoanEventEffect, LoanLifecycle};
 use crate::allocation::InAdvance;
+use crate::migration::OpeningBalances;
 use crate::money::{Component, Money};
 use crate::status::LoanStatus;
 use fen_terms::{Day, Percent, Period};
@@ -80,6 +81,13 @@ pub enum EventKind {
     Disburse {
         /// The amount disbursed.
         amount: Money,
+    },
+    /// The loan was taken over from another system.
+    Migrate {
+        /// The amount that the other system disbursed.
+        amount: Money,
+        /// The loan's state at the start of the event's date.
+        balances: Box<OpeningBalances>,
     },
     /// A repayment by the borrower.
     Repay {
@@ -209,6 +217,7 @@ impl LoanLifecycle<'_> {
         let on = effect.on;
         match event.kind {
             EventKind::Disburse { amount } => effect.parts = self.disburse(amount, on)?,
+            EventKind::Migrate { amount, ref balances } => self.migrate(amount, balances, effect)?,
             EventKind::Repay { amount, in_advance } => {
                 let rest = self.repay(amount, on, in_advance.unwrap_or(self.contract.in_advance), effect);
                 self.add_overpayment(rest, on);
@@ -268,6 +277,7 @@ pub(crate) fn changes_contractual_cash_flows(event: &Event, events: &[Event]) ->
     };
     match event.kind {
         EventKind::Disburse { .. }
+        | EventKind::Migrate { .. }
         | EventKind::ShiftDueDate { .. }
         | EventKind::ChangeRate { .. }
         | EventKind::ChangePeriods { .. }

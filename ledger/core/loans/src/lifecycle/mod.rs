@@ -31,6 +31,7 @@ pub mod event;
 mod grace;
 mod levels;
 mod losses;
+mod migration;
 mod overpayment;
 mod owed;
 mod pay;
@@ -347,7 +348,9 @@ impl<'a> LoanLifecycle<'a> {
         behaviours: &EventBehaviourVersions,
     ) -> Result<(), LoanStatus> {
         let on = event.takes_effect_on();
-        if self.draws.is_empty() && !matches!(event.kind, EventKind::Disburse { .. }) {
+        if self.draws.is_empty()
+            && !matches!(event.kind, EventKind::Disburse { .. } | EventKind::Migrate { .. })
+        {
             return Err(LoanStatus::EventMustNotPrecedeDisbursement);
         }
         if self.forgiven_debt.is_negotiated_settlement {

@@ -87,6 +87,7 @@ impl Book {
         let registered = self.loans.register_product(product, &self.accounts);
         registered.expect("an activated product has its control accounts");
         self.loans.schedule_repricing(product, &self.accounts);
+        self.schedule_takings_provisions(product.id);
         self.record_loan_product(product, last);
         ProductStatus::Created
     }
@@ -144,7 +145,7 @@ impl Book {
         precalculated_repayment: Option<(LoanSlot, &PrecalculatedRepayment)>,
     ) -> TimestampedStatus<LoanStatus> {
         if self.microfinance.takings_loans_by_id.contains_key(&operation.loan_id) {
-            let opens = matches!(operation.act, LoanAction::OpenLine(_) | LoanAction::Disburse(_));
+            let opens = operation.act.opening().is_some();
             let status = if opens { LoanStatus::LoanExists } else { LoanStatus::LoanNotFound };
             return TimestampedStatus { timestamp, status };
         }
@@ -373,6 +374,12 @@ impl Book {
                 );
             }
             LoanRegisterUpdate::Expanded { loan, evaluation: projection, reverses } => {
+                loans.record_migration(
+                    operation,
+                    (&loan, &projection),
+                    &plan.control_account_change,
+                    accounts,
+                );
                 let existing = loans.register.slot_of(loan.id);
                 let slot = existing.unwrap_or_else(|| loans.open(operation, accounts));
                 if let Some(event) = reverses.and_then(|event| loans.register.events.find_slot(event)) {

@@ -251,7 +251,12 @@ pub(super) fn net_disbursement(loan: &Loan, drawn: Money) -> Money {
 
 /// Returns the amounts of a loan's draws, in order of arrival.
 fn past_disbursement_amounts(loan: &Loan) -> Vec<Money> {
-    let amount =
-        |event: &Event| if let EventKind::Disburse { amount } = event.kind { Some(amount) } else { None };
+    let amount = |event: &Event| {
+        if let EventKind::Disburse { amount } | EventKind::Migrate { amount, .. } = event.kind {
+            Some(amount)
+        } else {
+            None
+        }
+    };
     loan.events.iter().filter_map(amount).collect()
 }

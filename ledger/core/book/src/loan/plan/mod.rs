@@ -3,6 +3,7 @@
 
 mod lending;
 mod limits;
+mod migration;
 mod replay;
 mod state;
 
@@ -186,7 +187,7 @@ impl LoanPlanner<'_> {
                 None => Err((Status::Exists, Some(timestamp))),
                 Some(difference) => Err((difference, None)),
             },
-            None => Ok(()),
+            None => self.check_not_yet_migrated(operation),
         }
     }
 
@@ -220,6 +221,8 @@ impl LoanPlanner<'_> {
             self.plan_credit_line(operation, opening, amount, today)
         } else if let LoanAction::Disburse(opening) = &operation.act {
             self.plan_draw(operation, opening, amount, on, today)
+        } else if let LoanAction::Migrate(migration) = &operation.act {
+            self.plan_migration(operation, migration, amount, today)
         } else if let LoanAction::Reverse { event_id } = &operation.act {
             self.plan_reversal(operation, *event_id, today)
         } else {
@@ -324,6 +327,9 @@ impl LoanPlanner<'_> {
         let account = clearing.or_else(|| self.accounts.slot_of(account)).ok_or(Status::AccountNotFound)?;
         let mut loan = loan.into_owned();
         loan.events.retain(|event| event.id != event_id);
+        if let LoanAction::Migrate(migration) = &reversed.act {
+            return self.plan_opening_entry(loan, migration, Some(event_id), today);
+        }
         if matches!(reversed.act, LoanAction::OpenLine(_)) {
             (loan.line, loan.is_cancelled) = (None, true);
         }

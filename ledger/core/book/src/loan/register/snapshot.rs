@@ -28,6 +28,9 @@ use fen_terms::Day;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+/// Set in a stored role number if the amount is a migration offset instead of a party's settlement.
+const MIGRATION_OFFSET_FLAG: u8 = 0x80;
+
 /// The number of records in each of the register's tables.
 #[derive(Clone, Copy, Default, PartialEq, Eq, Debug)]
 pub(crate) struct LoanTableRecordCounts {
@@ -308,6 +311,10 @@ impl Loans {
                 writer.u8(role.number());
                 writer.put(&product_entry.third_party_settlements[*role]);
             }
+            for role in Role::ALL.iter().filter(|role| !product_entry.migration_offset[**role].is_zero()) {
+                writer.put(&(u128::MAX, *id));
+                writer.put(&(role.number() | MIGRATION_OFFSET_FLAG, product_entry.migration_offset[*role]));
+            }
             if product_entry.dated_version_count > 0 {
                 // No product has this id either.
                 writer.u128(0);
@@ -350,8 +357,13 @@ impl Loans {
             let id = reader.u128()?;
             if id == u128::MAX {
                 let product_entry = loans.products.get_mut(&reader.get()?)?;
-                let role = *Role::ALL.get(usize::from(reader.u8()?))?;
-                product_entry.third_party_settlements[role] = reader.get()?;
+                let number = reader.u8()?;
+                let role = *Role::ALL.get(usize::from(number & !MIGRATION_OFFSET_FLAG))?;
+                if number & MIGRATION_OFFSET_FLAG == 0 {
+                    product_entry.third_party_settlements[role] = reader.get()?;
+                } else {
+                    product_entry.migration_offset[role] = reader.get()?;
+                }
             } else if id == 0 {
                 let product_entry = loans.products.get_mut(&ProductNumber(reader.u128()?))?;
                 product_entry.dated_version_count = reader.get()?;
