@@ -10,7 +10,7 @@ use fen_book::agreement::command::{AgreementAction, AgreementCommand, AgreementO
 use fen_book::agreement::lending::DecidedLoan;
 use fen_book::home::{Home, Slot, home};
 use fen_book::loan::command::LoanCommand;
-use fen_book::loan::order::{LoanAction, LoanOperation};
+use fen_book::loan::order::LoanOperation;
 use fen_book::microfinance::MicrofinanceAction;
 use fen_book::receivables::order::ReceivableAction;
 use fen_book::{AccountId, Book, BusinessDate, EVENTS_MAX, LoanNumber};
@@ -105,7 +105,7 @@ impl IdKind {
 
 /// Returns the id of the loan that a command creates if it does not exist yet.
 pub fn opened_loan_id(order: &LoanOperation) -> Option<u128> {
-    matches!(order.act, LoanAction::OpenLine(_) | LoanAction::Disburse(_)).then_some(order.loan_id.get())
+    order.act.opening().is_some().then_some(order.loan_id.get())
 }
 
 /// Returns the id of the receivable that a command confirms.

@@ -90,7 +90,7 @@ impl SeenLoans {
     fn add_loans_from_record(&mut self, record: &NonMoneyRecord) {
         let Ok(NonMoneyCommand::Loans(LoanCommand::Orders(events))) = record.decode_command() else { return };
         for event in events {
-            let is_opening = matches!(event.act, LoanAction::OpenLine(_) | LoanAction::Disburse(_));
+            let is_opening = event.act.opening().is_some();
             if is_opening && self.ids.insert(event.loan_id) {
                 self.ids_in_opening_order.push(event.loan_id);
             }

@@ -173,11 +173,12 @@ impl From<ConnectionError> for Failure {
 
 impl From<ImportError> for Failure {
     fn from(error: ImportError) -> Self {
-        let failure = match error.cause {
-            ImportErrorCause::InvalidInput(message) => Self::rejected(message),
-            ImportErrorCause::Usage(message) => Self::usage(message),
-            ImportErrorCause::Unreachable(message) => Self::unreachable(message),
-            ImportErrorCause::Connection(error) => (*error).into(),
+        let message = error.message();
+        let failure = match *error.cause {
+            ImportErrorCause::InvalidInput(_) => Self::rejected(message),
+            ImportErrorCause::Usage(_) => Self::usage(message),
+            ImportErrorCause::Unreachable(_) => Self::unreachable(message),
+            ImportErrorCause::Connection(error) => error.into(),
         };
         error.help.into_iter().fold(failure, Self::with_help)
     }

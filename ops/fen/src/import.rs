@@ -16,11 +16,12 @@ use clap::Args;
 use fen_book::EVENTS_MAX;
 use fen_export::LedgerAddress;
 use fen_import::{
-    CheckedImport, ImportTarget, LoanImport, PostingOptions, detect_export_kind, is_loan_mapping,
-    read_mapping, replay_into_cluster, replay_into_directory,
+    CheckedImport, ImportTarget, LoanImport, LoanImportMode, PostingOptions, detect_export_kind,
+    is_loan_mapping, read_mapping, replay_into_cluster, replay_into_directory,
 };
 use fen_ledger::{Clock as _, Ledger, SystemClock};
 use fen_tabular::TextEncoding;
+use fen_terms::Day;
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -38,6 +39,8 @@ const ROWS_IN_MEMORY_MAX: u64 = 250_000;
   fen import --guess account.csv
   fen import trans.csv --map bank.toml --endpoint 127.0.0.1:7001 --certificates fen-dev
   fen import account-1.csv account-2.csv --map bank.toml --data ./books
+  fen import loans.csv --map loans.toml --data ./books --preview
+  fen import later.csv --map loans.toml --data ./books --compare 2026-04-30
   fen import accounts.csv all.csv loans.ndjson --data ./new-books     # what `fen export` wrote
 
 Interrupted, the same command resumes. Without --data or --endpoint the file is only checked. A mapping can read transfers, accounts or loans
@@ -60,7 +63,13 @@ pub(crate) struct Arguments {
     encoding: Option<TextEncoding>,
     #[command(flatten)]
     books: LedgerAddress,
-    /// List rows whose balance in the file differs from the ledger's in this file [default: in DIR/imports].
+    /// For loans: report the differences from the old system's figures, and change nothing.
+    #[arg(long, requires = "map")]
+    preview: bool,
+    /// For loans: compare the ledger with a file that shows them at the end of this day, the last closed one.
+    #[arg(long, value_name = "DATE", value_parser = crate::ids::parse_day, requires = "map", conflicts_with = "preview")]
+    compare: Option<Day>,
+    /// List all differences between the file and the ledger in this file [default for transfers: in DIR/imports].
     #[arg(long, value_name = "FILE")]
     report: Option<PathBuf>,
     /// Rows per batch. Each batch is durable before the next; smaller batches are slower.
@@ -171,8 +180,14 @@ fn import_files(arguments: &Arguments, original_name: Option<&Path>, json: bool)
     let Some(map) = &arguments.map else { return run_without_column_mapping(arguments, original_name, json) };
     let text = read_mapping(map)?;
     if is_loan_mapping(&text) {
-        let loans = LoanImport::read(&arguments.files, map, &text)?;
-        return print_loan_import_summary(&loans.post(&arguments.open_import_target()?)?, json);
+        let mode = if arguments.preview { LoanImportMode::DryRun } else { LoanImportMode::Migrate };
+        let mode = arguments.compare.map_or(mode, LoanImportMode::SideBySide);
+        let loans = LoanImport::check(&arguments.files, (map, &text), mode, arguments.report.as_deref())?;
+        return print_loan_import_summary(&loans.run(&arguments.open_import_target()?)?, mode, json);
+    }
+    if arguments.preview || arguments.compare.is_some() {
+        return Err(Failure::usage("--preview and --compare need a loan mapping")
+            .with_help("for a dry run of other files, omit --data and --endpoint"));
     }
     // Sort the rows in the ledger's directory only if it already exists, so that a rejected file does not
     // create one.

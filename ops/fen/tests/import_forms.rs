@@ -299,6 +299,24 @@ fn loan_import_is_idempotent() {
     import();
     assert_eq!(fixture.exec(&lookup), loans, "nothing must be paid twice");
     assert_eq!(fixture.amounts(71).iter().sum::<i64>(), 0, "the loan was disbursed before the import");
+    let borrower = fixture.exec(&json!({"op": "lookup_accounts", "ids": ["71"]}));
+    assert_eq!(borrower["results"][0]["flags"], json!(["debits_must_not_exceed_credits"]));
+    let verified = run(&["verify", "--data", text(&data)], b"");
+    assert_eq!(code(&verified), 0, "{}", stdout_text(&verified));
+}
+
+#[test]
+fn row_is_posted_once_whichever_digits_come_first() {
+    let [wide, ascii] =
+        ["７００１", "7001"].map(|key| format!("date,account,text,amount\n03.03.2025,7,order {key},50.00\n"));
+    for files in [[wide.as_bytes(), ascii.as_bytes()], [ascii.as_bytes(), wide.as_bytes()]] {
+        let (in_turn, together) = (ImportFixture::new(), ImportFixture::new());
+        for file in files {
+            assert_eq!(in_turn.import(SIGNED_AMOUNT_MAPPING, &[file]).exit_code, 0);
+        }
+        assert_eq!(together.import(SIGNED_AMOUNT_MAPPING, &files).exit_code, 0);
+        assert_eq!([in_turn.amounts(7), together.amounts(7)], [[5_000], [5_000]]);
+    }
 }
 
 #[test]

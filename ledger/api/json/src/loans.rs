@@ -55,6 +55,10 @@ mod tests {
                 "charge" => r#","kind":"penalty","due_on":"2026-04-01","amount":"5""#,
                 "reschedule" => r#","from":"2026-04-01","to":"2026-04-15""#,
                 "waive_debt" => r#","kind":"interest","amount":"5""#,
+                "migrate_loan" => concat!(
+                    r#","product_id":1,"account_id":1,"amount":"5","disbursed_on":"2026-01-02","#,
+                    r#""migration_account_id":2,"paid":"0""#
+                ),
                 "settle" => r#","amount":"0""#,
                 "open_line" | "repay" | "prepay" | "chargeback" | "refund" | "recover" => r#","amount":"5""#,
                 "disburse" => {

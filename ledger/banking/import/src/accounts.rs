@@ -183,7 +183,8 @@ impl ImportedAccounts {
 fn existing_accounts(books: &ImportTarget, ids: &[u128]) -> Result<HashMap<u128, u32>, ImportError> {
     let mut existing_accounts = HashMap::new();
     for ids in ids.chunks(EVENTS_MAX) {
-        let found = books.accounts(ids.iter().copied().map(AccountId::new).collect())?.into_iter().flatten();
+        let ids: Vec<AccountId> = ids.iter().copied().map(AccountId::new).collect();
+        let found = books.accounts_per_shard(&ids)?.into_iter().flatten();
         existing_accounts.extend(found.map(|account| (account.id.get(), account.ledger.get())));
     }
     Ok(existing_accounts)

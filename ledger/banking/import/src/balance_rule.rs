@@ -3,7 +3,7 @@
 use crate::balance_check::BalanceChecker;
 use crate::check::FirstPassResult;
 use crate::days::RowsByDay;
-use crate::error::ImportError;
+use crate::error::{ImportError, UsageError};
 use crate::mapping::{Mapping, OpeningRule};
 use crate::misread::MappingMismatchDetector;
 use fen_tabular::AmountFormat;
@@ -30,7 +30,8 @@ impl BalanceRule {
         let rounding_tolerance =
             rule.rounding.as_ref().map_or(Ok(0), |text| plain_amount_format(mapping).read(text));
         let rounding_tolerance = rounding_tolerance.map_err(|error| {
-            ImportError::usage(format!("balance.rounding: {error}")).with_help(error.help())
+            let help = error.help();
+            ImportError::new(UsageError::Amount("balance.rounding", error)).with_help(help)
         })?;
         Ok(Self { rounding_tolerance, opening_balance_rule: rule.opening })
     }
@@ -59,11 +60,6 @@ impl BalanceRule {
                 .for_each(|checked_row| evidence.observe_checked_row(checked_row, self.rounding_tolerance));
         }
         let inconsistency = evidence.first_inconsistency().filter(|_| !checked.is_balance_unchecked);
-        match evidence.rejection_reason().or(inconsistency) {
-            None => Ok(()),
-            Some((message, help)) => {
-                Err(ImportError::rejected(format!("{message}; nothing was imported")).with_help(help))
-            }
-        }
+        evidence.rejection_reason().or(inconsistency).map_or(Ok(()), Err)
     }
 }

@@ -2,7 +2,7 @@
 //! self-consistent. Nothing is posted before this pass succeeds.
 
 use crate::accounts::ImportedAccounts;
-use crate::error::ImportError;
+use crate::error::{ImportError, InputError};
 use crate::mapping::Mapping;
 use crate::progress::{ImportProgress, ProgressEvent};
 use crate::report::SkippedLine;
@@ -14,7 +14,6 @@ use crate::spool::RowSpool;
 use crate::summary_rows::SummaryRowDetector;
 use data_encoding::HEXLOWER;
 use fen_tabular::{SeparatorDetector, Separators};
-use fen_terms::shown::{count, plural};
 use sha2::{Digest as _, Sha256};
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -83,10 +82,8 @@ fn detect_separators(files: &[PathBuf], mapping: &Mapping) -> Result<Option<Sepa
         SourceFile::open(path, mapping, None, 0, &mut |_| {})?.scan_separators(&mut seen);
     }
     seen.separators().map_err(|[point, comma]| {
-        ImportError::rejected(format!(
-            "some amounts have a decimal point ('{point}') and others a decimal comma ('{comma}')"
-        ))
-        .with_help("set amount.decimal in the mapping, or correct the file")
+        ImportError::new(InputError::MixedSeparators(point.to_owned(), comma.to_owned()))
+            .with_help("set amount.decimal in the mapping, or correct the file")
     })
 }
 
@@ -100,7 +97,7 @@ struct FirstPass {
     row_count: u64,
     section_count: u32,
     skipped_row_count: u64,
-    bad_row_messages: Vec<String>,
+    listed_bad_rows: Vec<BadRow>,
     bad_row_count: u64,
     ignored_lines: Vec<SkippedLine>,
     is_balance_unchecked: bool,
@@ -118,7 +115,7 @@ impl FirstPass {
             row_count: 0,
             section_count: 0,
             skipped_row_count: 0,
-            bad_row_messages: Vec::new(),
+            listed_bad_rows: Vec::new(),
             bad_row_count: 0,
             ignored_lines: Vec::new(),
             is_balance_unchecked: false,
@@ -181,9 +178,8 @@ impl FirstPass {
         self.is_balance_unchecked = source.is_balance_unchecked();
         let bad_count = self.bad_row_count - bad_before;
         if bad_count > 0 {
-            let message = plural(bad_count, "row is invalid", "rows are invalid");
-            let message = format!("{}: {} {message}, nothing was imported", path.display(), count(bad_count));
-            return Err(ImportError::rejected(format!("{message}\n{}", self.bad_row_messages.join("\n")))
+            let listed = std::mem::take(&mut self.listed_bad_rows);
+            return Err(ImportError::in_file(path, InputError::Rows(bad_count, listed))
                 .with_help("correct the file, or the mapping's rules for these columns"));
         }
         Ok(())
@@ -212,15 +208,15 @@ impl FirstPass {
 
     fn record_bad_row(&mut self, row: &BadRow) {
         self.bad_row_count += 1;
-        if self.bad_row_messages.len() < BAD_ROWS_LISTED_MAX {
-            self.bad_row_messages.push(format!("  line {}: {}", row.line, row.error));
+        if self.listed_bad_rows.len() < BAD_ROWS_LISTED_MAX {
+            self.listed_bad_rows.push(row.clone());
         }
     }
 
     fn finish(mut self, mapping: &Mapping, fingerprint: String) -> Result<FirstPassResult, ImportError> {
-        let minus = |directions: &MinusSignInference, prefix: &str| {
+        let minus = |directions: &MinusSignInference, prefix: &'static str| {
             directions.minus_meaning().map_err(|ambiguity| {
-                ImportError::rejected(format!("{prefix}{ambiguity}; nothing was imported")).with_help(
+                ImportError::new(InputError::AmbiguousMinus(prefix, ambiguity)).with_help(
                     "set amount.minus = \"repeats the direction\" or \"reverses the row\" in the mapping",
                 )
             })

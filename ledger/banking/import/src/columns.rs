@@ -1,29 +1,10 @@
 //! Resolves a mapping's columns against a file's header, and evaluates the rules that depend on their values.
 
+use crate::error::{ColumnError, UsageError};
 use crate::mapping::{ColumnRef, Mapping, RowCondition};
-use fen_tabular::{AmbiguousColumnError, TableReader, TableRow, canonical_name};
+use fen_tabular::{TableReader, TableRow, canonical_name};
 use std::borrow::Cow;
 use std::io::Read;
-
-/// A mapping key whose column cannot be found in the file.
-#[derive(Debug, thiserror::Error)]
-#[error("{mapping_key}: {error}")]
-pub(super) struct UnresolvedColumnError {
-    mapping_key: &'static str,
-    error: ColumnError,
-}
-
-#[derive(Debug, thiserror::Error)]
-enum ColumnError {
-    #[error("column numbers start at 1")]
-    ZeroNumber,
-    #[error("there is no column {0}")]
-    NotFound(ColumnRef),
-    #[error("{0} is a name, but the file has no header")]
-    NoHeader(ColumnRef),
-    #[error(transparent)]
-    Ambiguous(AmbiguousColumnError),
-}
 
 /// The resolved column indexes and rules.
 pub(super) struct ColumnIndexes {
@@ -140,9 +121,9 @@ impl ColumnIndexes {
     pub(super) fn resolve_columns<R: Read>(
         mapping: &Mapping,
         table: &TableReader<R>,
-    ) -> Result<Self, UnresolvedColumnError> {
+    ) -> Result<Self, UsageError> {
         let resolve = |key: &'static str, column: &ColumnRef| {
-            column_index(table, column).map_err(|error| UnresolvedColumnError { mapping_key: key, error })
+            column_index(table, column).map_err(|error| UsageError::Column(key, error))
         };
         let resolve_optional = |key: &'static str, column: &Option<ColumnRef>| {
             column.as_ref().map(|column| resolve(key, column)).transpose()
@@ -150,20 +131,19 @@ impl ColumnIndexes {
         let resolve_all = |key: &'static str, columns: &[ColumnRef]| {
             columns.iter().map(|column| resolve(key, column)).collect::<Result<Vec<_>, _>>()
         };
-        let rules = |key: &'static str,
-                     rule_conditions: Vec<&RowCondition>|
-         -> Result<RuleMatcher, UnresolvedColumnError> {
-            let mut found = Vec::new();
-            for when in rule_conditions {
-                let columns = when.iter().map(|(name, values)| {
-                    let column =
-                        name.parse().map_or_else(|_| ColumnRef::Name(name.clone()), ColumnRef::Number);
-                    resolve(key, &column).map(|index| (index, AcceptedValues::new(values)))
-                });
-                found.push(columns.collect::<Result<Vec<_>, _>>()?);
-            }
-            Ok(RuleMatcher::new(found))
-        };
+        let rules =
+            |key: &'static str, rule_conditions: Vec<&RowCondition>| -> Result<RuleMatcher, UsageError> {
+                let mut found = Vec::new();
+                for when in rule_conditions {
+                    let columns = when.iter().map(|(name, values)| {
+                        let column =
+                            name.parse().map_or_else(|_| ColumnRef::Name(name.clone()), ColumnRef::Number);
+                        resolve(key, &column).map(|index| (index, AcceptedValues::new(values)))
+                    });
+                    found.push(columns.collect::<Result<Vec<_>, _>>()?);
+                }
+                Ok(RuleMatcher::new(found))
+            };
         let amount = match &mapping.amount {
             None => None,
             Some(amount) => Some(match (&amount.column, &amount.sign) {
@@ -210,11 +190,11 @@ fn column_index<R: Read>(table: &TableReader<R>, column: &ColumnRef) -> Result<u
     match column {
         ColumnRef::Number(0) => Err(ColumnError::ZeroNumber),
         ColumnRef::Number(number) if width == 0 || *number <= width => Ok(number - 1),
-        ColumnRef::Number(_) => Err(ColumnError::NotFound(column.clone())),
-        ColumnRef::Name(_) if width == 0 => Err(ColumnError::NoHeader(column.clone())),
+        ColumnRef::Number(_) => Err(ColumnError::NotFound(column.to_string())),
+        ColumnRef::Name(_) if width == 0 => Err(ColumnError::NoHeader(column.to_string())),
         ColumnRef::Name(name) => match table.find_column(name) {
             Ok(Some(index)) => Ok(index),
-            Ok(None) => Err(ColumnError::NotFound(column.clone())),
+            Ok(None) => Err(ColumnError::NotFound(column.to_string())),
             Err(error) => Err(ColumnError::Ambiguous(error)),
         },
     }

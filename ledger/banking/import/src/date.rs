@@ -6,7 +6,7 @@ use jiff::civil::Date;
 
 /// The reason why a text is not a usable date.
 #[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
-pub(crate) enum DateError {
+pub enum DateError {
     #[error("invalid date '{text}': the mapping's date.format is {format}")]
     Malformed { text: String, format: String },
     #[error(
@@ -38,6 +38,12 @@ pub(super) fn read_date(text: &str, format: &str) -> Result<u32, DateError> {
     let days = date.duration_since(Date::constant(1970, 1, 1)).as_hours() / 24;
     let day = u32::try_from(days).ok().filter(|days| *days > 0);
     day.ok_or(DateError::TooEarly(date))
+}
+
+/// Like [`read_date`], for a date of a loan.
+pub(super) fn read_day(text: &str, format: &str) -> Result<Day, DateError> {
+    let day = i32::try_from(read_date(text, format)?).ok().and_then(Day::from_number);
+    day.ok_or_else(|| DateError::OutOfRange(text.to_owned()))
 }
 
 /// Returns the date in the format's canonical spelling, or `None` if it includes a time of day, which may

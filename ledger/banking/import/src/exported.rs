@@ -17,7 +17,7 @@ mod limits;
 mod replay;
 mod rows;
 
-use crate::error::ImportError;
+use crate::error::{AccessError, ImportError, InputError, UsageError};
 use crate::target::ImportTarget;
 use commands::is_loans_export;
 use fen_book::home::{SlotRoute, slot_route};
@@ -107,18 +107,18 @@ pub fn replay_into_directory(
     files: &[(ExportKind, PathBuf)],
     data: Option<&Path>,
 ) -> Result<ImportSummary, ImportError> {
-    let scratch = tempfile::tempdir().map_err(|error| {
-        ImportError::unreachable(format!("cannot create a temporary directory for the dry run: {error}"))
-    })?;
+    let scratch = tempfile::tempdir()
+        .map_err(|error| ImportError::in_file(&std::env::temp_dir(), AccessError::CreateDirectory(error)))?;
     let directory = data.unwrap_or(scratch.path());
-    let open_failure = |error: &dyn std::fmt::Display| {
-        ImportError::unreachable(format!("{}: {error}", directory.display()))
+    let open_failure = |error: Box<dyn std::error::Error + Send + Sync>| {
+        ImportError::in_file(directory, AccessError::OpenLedger(error))
             .with_help("check the directory, and whether another process uses it")
     };
-    let disk: Arc<dyn Disk> = Arc::new(RealDisk::open(directory).map_err(|error| open_failure(&error))?);
+    let disk: Arc<dyn Disk> =
+        Arc::new(RealDisk::open(directory).map_err(|error| open_failure(error.into()))?);
     let clock = Arc::new(ReplayClock::default());
     let ledger = Ledger::open_on(&disk, Arc::<ReplayClock>::clone(&clock), &Options::default());
-    let ledger = ledger.map_err(|error| open_failure(&error))?;
+    let ledger = ledger.map_err(|error| open_failure(error.into()))?;
     let has_loans = files.iter().any(|(kind, _)| *kind == ExportKind::Loans);
     let limit_changes = if has_loans { count_limit_changes(&ledger)? } else { LimitChangeCounts::new() };
     let books = ImportTarget(Arc::new(ledger));
@@ -131,7 +131,7 @@ pub fn replay_into_cluster(
     books: &ImportTarget,
 ) -> Result<ImportSummary, ImportError> {
     if files.iter().any(|(kind, _)| *kind == ExportKind::Loans) {
-        return Err(ImportError::usage("loans can only be imported into a directory").with_help(
+        return Err(ImportError::new(UsageError::LoanExportIntoCluster).with_help(
             "import into --data DIR and then move the ledger into the cluster, or omit the loans file",
         ));
     }
@@ -163,11 +163,9 @@ fn reject_new_transfers_between_customers(path: &Path, books: &ImportTarget) -> 
         }
         let found = books.transfers(ids)?;
         if let Some((line, _)) = lines.iter().zip(&found).find(|(_, transfer)| transfer.is_none()) {
-            return Err(ImportError::rejected(format!(
-                "{}: line {line}: a transfer between two customers cannot be imported into a cluster with several shards",
-                path.display()
-            ))
-            .with_help("nothing was imported; import into a cluster with one shard, and add shards afterwards"));
+            return Err(ImportError::at_line(path, *line, InputError::TransferBetweenCustomers).with_help(
+                "nothing was imported; import into a cluster with one shard, and add shards afterwards",
+            ));
         }
     }
 }

@@ -25,6 +25,9 @@ use std::borrow::Cow;
 /// The separator between the keys in [`RowKey::alternatives`]. No bank uses this character.
 const TEXT_SEPARATOR: char = '\u{1e}';
 
+/// Bounds the combinations of full-width cells in a key. All are tried for keys with up to five numeric cells.
+const FULL_WIDTH_VARIANTS_PER_CELL_MAX: usize = 16;
+
 /// The key that identifies a row.
 #[derive(Clone, PartialEq, Eq, Debug, bincode::Encode, bincode::Decode)]
 pub(crate) struct RowKey {
@@ -69,6 +72,28 @@ impl RowKey {
         variants
     }
 
+    /// Returns the keys that the row has if any of its cells were typed with full-width digits. A key keeps its digits
+    /// as written, so that the ids of posted rows stay the same.
+    pub(crate) fn full_width_variants(&self) -> Vec<String> {
+        let widen = |character: char| {
+            character
+                .to_digit(10)
+                .and_then(|digit| char::from_u32(u32::from('０') + digit))
+                .unwrap_or(character)
+        };
+        let ascii = with_ascii_digits(&self.text);
+        let mut variants: Vec<Vec<String>> = vec![Vec::new()];
+        for cell in ascii.as_deref().unwrap_or(&self.text).split(KEY_SEPARATOR) {
+            let wide: String = cell.chars().map(widen).collect();
+            let mut widened = if wide == cell { Vec::new() } else { variants.clone() };
+            widened.truncate(FULL_WIDTH_VARIANTS_PER_CELL_MAX);
+            variants.iter_mut().for_each(|cells| cells.push(cell.to_owned()));
+            widened.iter_mut().for_each(|cells| cells.push(wide.clone()));
+            variants.extend(widened);
+        }
+        variants.iter().skip(1).map(|cells| cells.join(&KEY_SEPARATOR.to_string())).collect()
+    }
+
     /// Returns the key and its alternatives, each also without leading zeros.
     fn variants(&self) -> Vec<String> {
         let alternatives = self.alternatives.split(TEXT_SEPARATOR).filter(|text| !text.is_empty());
@@ -101,7 +126,8 @@ impl RowKey {
 
     /// Returns the key as a spreadsheet would save it, with or without seconds.
     pub(crate) fn as_saved_by_spreadsheet(&self, with_seconds: bool) -> Box<str> {
-        let text = without_leading_zeros(&self.text).unwrap_or_else(|| self.text.to_string());
+        let text = with_ascii_digits(&self.text).unwrap_or_else(|| self.text.clone());
+        let text = without_leading_zeros(&text).unwrap_or_else(|| text.into());
         let cells = text.split(KEY_SEPARATOR).map(|cell| {
             toggle_trailing_zeros(cell)
                 .filter(|other| other.len() < cell.len())
@@ -324,7 +350,7 @@ impl KeyFormat {
 }
 
 /// Replaces the full-width digits that a Chinese or Japanese keyboard types. Returns `None` if there are none.
-fn with_ascii_digits(text: &str) -> Option<Box<str>> {
+pub(crate) fn with_ascii_digits(text: &str) -> Option<Box<str>> {
     let ascii_digit =
         |character: char| char::from_digit(u32::from(character).checked_sub(u32::from('０'))?, 10);
     text.chars().find_map(ascii_digit)?;
@@ -418,10 +444,12 @@ mod tests {
     }
 
     #[test]
-    fn row_with_full_width_digits_is_looked_up_with_ascii_ones() {
+    fn row_is_looked_up_with_full_width_and_ascii_digits() {
         let keys =
             parse_row_keys("Datum;Text;Betrag;Nr\n01.03.2025;a;-1,50;7001\n01.03.2025;a;-1,50;７００１\n");
         assert!(keys[1].spreadsheet_key_variants().contains(&keys[0].text.to_string()));
+        assert!(keys[0].full_width_variants().contains(&keys[1].text.to_string()));
+        assert_eq!(keys[0].as_saved_by_spreadsheet(true), keys[1].as_saved_by_spreadsheet(true));
     }
 
     #[test]

@@ -49,12 +49,14 @@ mod progress;
 mod run;
 
 pub use balance_check::BalanceCheckCounts;
-pub use error::{ImportError, ImportErrorCause};
+pub use error::{AccessError, ImportError, ImportErrorCause, InputError, UsageError};
 pub use exported::{
     ExportKind, ImportSummary, detect_export_kind, replay_into_cluster, replay_into_directory,
 };
 pub use guess::{MappingDraft, MappingPreview, preview_mapping};
-pub use loans::{LoanImport, LoanImportSummary, RejectedLoan, is_loan_mapping};
+pub use loans::{
+    FigureTotal, LoanDifference, LoanImport, LoanImportMode, LoanImportSummary, RejectedLoan, is_loan_mapping,
+};
 pub use mapping::{ImportedKind, read_mapping};
 pub use posting::{PostingCounts, UnpostedRow};
 pub use progress::{ImportProgress, ProgressEvent};

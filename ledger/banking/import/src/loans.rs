@@ -1,469 +1,351 @@
-//! Migrates loans from another system into the ledger, with their schedules and arrears.
+//! Migrates loans from another system by their balances, and compares the two systems.
 //!
-//! Each loan is disbursed again on its original date. The amount already paid is then applied to its due
-//! dates, oldest first, until it is used up; any unpaid instalment is past due from its due date. The
-//! customer's account balance does not change: one of the bank's own accounts absorbs the principal and funds
-//! the repayments.
+//! The files are read twice, a batch at a time. The first pass checks the rows and the control totals. In the second,
+//! a batch that has figures to compare is first migrated into a temporary ledger, and only the loans that agree with
+//! the old system go on to the real one. A dry run stops before that step; a side-by-side run compares with the real
+//! ledger instead.
 //!
-//! **Invariants.** Event ids are derived from the loan's key, so an import is idempotent. No repayment is
-//! posted for a loan that was rejected.
+//! **Invariants.** A loan is migrated by one operation, which the ledger applies once, so an import can be
+//! interrupted and repeated. A changed row corrects its loan or is rejected.
 //!
-//! **Limits.** The product must already exist in the ledger, and supplies the terms that no column provides.
-//! Only loans with a single draw are supported.
+//! **Limits.** The product must be in the ledger, and supplies the terms that no column provides. The first pass
+//! holds the id of every loan in memory.
 
+mod comparison;
 mod mapping;
+mod sheet;
+mod source;
+#[cfg(test)]
+mod tests;
 
-use crate::date::{DateError, read_date};
-use crate::error::ImportError;
-use crate::row_error::table_error_message;
+use crate::error::{ImportError, InputError, UsageError};
+use crate::report::SkippedLine;
 use crate::target::ImportTarget;
-use fen_book::loan::order::{LoanAction, LoanOperation, Opening};
-use fen_book::loan::product::SpecifiedTerms;
-use fen_book::{
-    Account, AccountId, Amount, Code, LedgerCode, LoanNumber, ProductNumber, TimestampedStatus, Transfer,
-    TransferId,
-};
+use comparison::{Comparison, mismatches};
+pub use comparison::{FigureTotal, LoanDifference};
+use fen_book::agreement::command::{AGREEMENT_OPERATIONS_MAX, AgreementCommand, AgreementOperation};
+use fen_book::loan::order::{LoanAction, LoanOperation};
+use fen_book::loan::product::Product;
+use fen_book::loan::status::LoanStatus;
+use fen_book::{Account, AccountFlags, Code, LedgerCode, ProductNumber, TransferId};
 use fen_connection::report_query;
-use fen_json::loan_reply::{ComponentAmounts, InstalmentView};
+use fen_json::loan_reply::LoanResponse;
 use fen_json::loans::business_date;
-use fen_tabular::{
-    AmountError, AmountFormat, IntegerFormat, TableConfig, TableError, TableReader, TableRow,
-    parse_formatted_integer,
-};
-use fen_terms::{Currency, Day, Percent, Rate};
+use fen_ledger::{Clock as _, Ledger, SystemClock};
+use fen_terms::Day;
 pub use mapping::is_loan_mapping;
-use mapping::{ColumnIndexes, LoanMapping};
-use std::borrow::Cow;
-use std::fmt::Display;
-use std::fs::File;
+use mapping::{Column, LoanMapping};
+use sheet::WrongTotal;
+use source::{SourceLoan, read_batches};
 use std::path::{Path, PathBuf};
-use uuid::Uuid;
+use std::sync::Arc;
 
-/// Maximum number of loans per command.
-const LOANS_PER_COMMAND_MAX: usize = 500;
-
-/// Maximum number of rejected loans listed individually. The rest are only counted.
+/// Maximum number of rejections listed individually. The rest are only counted.
 const LISTED_REJECTIONS_MAX: usize = 20;
 
-/// A loan as read from its row.
-#[derive(Clone, PartialEq, Eq, Debug)]
-struct ImportedLoan {
-    line: u64,
-    key: String,
-    id: u128,
-    account: u128,
-    disbursed_on: Day,
-    principal: i128,
-    total_repaid: i128,
-    terms: SpecifiedTerms,
-}
-
-/// The reason why a row is not a valid loan.
-#[derive(Debug, thiserror::Error)]
-enum LoanRowError {
-    #[error(transparent)]
-    Date(#[from] DateError),
-    #[error("{0}; {help}", help = .0.help())]
-    Amount(AmountError),
-    #[error("'{0}' is negative")]
-    NegativeAmount(String),
-    #[error("'{0}' is not a valid integer, or is too large: use digits only")]
-    InvalidInteger(String),
-    #[error("'{0}' is not a percentage rate such as 7.2: check that the row is complete")]
-    InvalidRate(String),
+/// What is done with a file of loans.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum LoanImportMode {
+    /// Migrates the loans that agree with the old system's figures.
+    Migrate,
+    /// Reports the differences that a migration would find, and changes nothing.
+    DryRun,
+    /// Compares the ledger's loans with a file that shows them at the end of this day, the last closed one.
+    SideBySide(Day),
 }
 
 /// The outcome of a loan import.
 #[derive(Default)]
 pub struct LoanImportSummary {
-    /// Loans created.
+    /// Loans created, or that would be in a dry run.
     pub created_count: u64,
-    /// Loans that the ledger already had.
+    /// Loans whose opening balances or terms were corrected.
+    pub corrected_count: u64,
+    /// Loans that the ledger already had, as in the file.
     pub existing_count: u64,
-    /// The first rejected loans.
-    pub rejected: Vec<RejectedLoan>,
-    /// The number of all rejected loans.
+    /// Loans that differ from the old system's figures. They are not migrated.
+    pub differing_count: u64,
+    /// The number of rejected loans, guarantees and pledges.
     pub rejected_count: u64,
+    /// The first rejections.
+    pub rejected: Vec<RejectedLoan>,
+    /// The number of figures that differ, including control totals.
+    pub difference_count: u64,
+    /// The first differences.
+    pub differences: Vec<LoanDifference>,
+    /// The totals of the loans that were compared.
+    pub totals: Vec<FigureTotal>,
+    /// The titles, notes and totals in the files.
+    pub skipped_lines: Vec<SkippedLine>,
 }
 
-/// A rejected loan and the reason.
+/// A rejected operation on a loan.
 pub struct RejectedLoan {
-    /// The loan's line, its number, and the step that failed.
-    loan: String,
-    status: String,
+    /// The loan's line, its number, and the operation unless it is the migration.
+    pub subject: String,
+    /// The name of the ledger's status.
+    pub status: &'static str,
 }
 
-impl RejectedLoan {
-    /// Formats the rejection for machine-readable output.
-    pub fn to_machine_readable(&self) -> String {
-        format!("{}{}", self.loan, self.status)
-    }
-
-    /// Explains the rejection to the user.
-    pub fn describe(&self) -> String {
-        let reason = match &self.status[..] {
-            "rate_outside_product" => {
-                "the product does not allow its rate; `fen product show` lists the allowed rates".to_owned()
-            }
-            "periods_outside_product" => {
-                "the product does not allow this number of instalments; `fen product show` lists the \
-                 allowed range"
-                    .to_owned()
-            }
-            "effective_on_must_not_follow_business_date" => {
-                "it was disbursed after the file's as-of date, or after the ledger's business date".to_owned()
-            }
-            "amount_below_product_minimum" => "the amount is below the product's minimum".to_owned(),
-            "amount_above_product_maximum" => "the amount is above the product's maximum".to_owned(),
-            "product_not_found" => {
-                "its product does not exist in the ledger: add it with `fen product`".to_owned()
-            }
-            other => other.replace('_', " "),
-        };
-        format!("{}{reason}", self.loan)
-    }
-}
-
-impl LoanImportSummary {
-    fn record_rejection(&mut self, loan: &ImportedLoan, step: &str, status: String) {
-        self.rejected_count += 1;
-        if self.rejected.len() < LISTED_REJECTIONS_MAX {
-            let loan = format!("line {}: loan {}: {step}", loan.line, loan.key);
-            self.rejected.push(RejectedLoan { loan, status });
-        }
-    }
-}
-
-/// Loans that have been read and are ready to be imported.
-pub struct LoanImport {
+/// Files of loans with their mapping.
+pub struct LoanImport<'a> {
+    files: &'a [PathBuf],
     mapping: LoanMapping,
-    loans: Vec<ImportedLoan>,
-}
-
-impl LoanImport {
-    /// Reads all loans in the files with the mapping `text`, which was read from `map`.
-    pub fn read(files: &[PathBuf], map: &Path, text: &str) -> Result<Self, ImportError> {
-        let mapping = LoanMapping::read(map, text)?;
-        let mut loans = Vec::new();
-        for path in files {
-            loans.extend(read(path, &mapping)?);
-        }
-        Ok(Self { mapping, loans })
-    }
-
-    /// Imports the loans into the ledger.
-    pub fn post(&self, target: &ImportTarget) -> Result<LoanImportSummary, ImportError> {
-        let as_of = parse_day(&self.mapping.as_of, "%Y-%m-%d")
-            .map_err(|error| ImportError::rejected(error.to_string()))?;
-        let mut migration =
-            LoanMigration { target, mapping: &self.mapping, as_of, summary: LoanImportSummary::default() };
-        migration.ensure_business_date()?;
-        for loans in self.loans.chunks(LOANS_PER_COMMAND_MAX) {
-            migration.import_batch(loans)?;
-        }
-        Ok(migration.summary)
-    }
-}
-
-/// Reads all loans in a file. One invalid row rejects the entire file.
-fn read(path: &Path, mapping: &LoanMapping) -> Result<Vec<ImportedLoan>, ImportError> {
-    let rejected_file = |message: String| ImportError::rejected(format!("{}: {message}", path.display()));
-    let file = File::open(path).map_err(|error| {
-        ImportError::unreachable(format!("{}: cannot be opened: {error}", path.display()))
-    })?;
-    let form = TableConfig {
-        encoding: mapping.file.encoding(),
-        delimiter: mapping.file.delimiter.and_then(|delimiter| u8::try_from(delimiter).ok()),
-        expected_column_names: mapping.column_names(),
-        allow_short_rows: true,
-        ..TableConfig::default()
-    };
-    let table_error =
-        |error: TableError| rejected_file(format!("line {}: {}", error.line(), table_error_message(&error)));
-    let mut table = TableReader::open(file, &form).map_err(table_error)?;
-    let columns = ColumnIndexes::resolve_columns(mapping, &table).map_err(|error| {
-        ImportError::usage(format!("{}: {error}", path.display()))
-            .with_help(format!("the file's columns are {}", table.header().join(", ")))
-    })?;
-    let mut loans = Vec::new();
-    while let Some(row) = table.next_row().map_err(table_error)? {
-        let loan = parse_loan_row(row, mapping, &columns);
-        loans.push(
-            loan.map_err(|error| {
-                rejected_file(format!("line {}: {error}; nothing was imported", row.line()))
-            })?,
-        );
-    }
-    Ok(loans)
-}
-
-fn parse_loan_row(
-    row: TableRow<'_>,
-    mapping: &LoanMapping,
-    columns: &ColumnIndexes,
-) -> Result<ImportedLoan, LoanRowError> {
-    let currency = Currency::from_number(mapping.ledger);
-    let form = AmountFormat {
-        decimal_separator: mapping.decimal,
-        thousands_separator: mapping.thousands,
-        currency: currency.map(Currency::code),
-        ..AmountFormat::with_decimals(currency.map_or(0, Currency::decimals))
-    };
-    let amount = |column: usize| {
-        let parsed = form.read(row.cell(column)).map_err(LoanRowError::Amount)?;
-        if parsed < 0 { Err(LoanRowError::NegativeAmount(row.cell(column).to_owned())) } else { Ok(parsed) }
-    };
-    let day = |column: usize| parse_day(row.cell(column), &mapping.date_format);
-    let number = |column: usize| {
-        let cell = row.cell(column);
-        let digits = match parse_formatted_integer(cell) {
-            Some((digits, IntegerFormat::WithDecimals)) => digits,
-            Some((_, IntegerFormat::WithThousandsSeparator(_))) | None => Cow::Borrowed(cell),
-        };
-        let invalid = |_| LoanRowError::InvalidInteger(cell.to_owned());
-        digits.parse::<u64>().map(u128::from).map_err(invalid)
-    };
-    let mut terms = SpecifiedTerms::default();
-    if let Some(column) = columns.annual_rate {
-        let cell = row.cell(column);
-        let rate = cell.trim_end_matches('%').trim().replace(',', ".");
-        let percent = Percent::parse(&rate).ok_or_else(|| LoanRowError::InvalidRate(cell.to_owned()))?;
-        terms.rate = Some(Rate::annual(percent));
-    }
-    if let Some(column) = columns.periods {
-        let too_many = |_| LoanRowError::InvalidInteger(row.cell(column).to_owned());
-        terms.periods = Some(u16::try_from(number(column)?).map_err(too_many)?);
-    }
-    terms.first_due_on = columns.first_due_on.map(day).transpose()?;
-    Ok(ImportedLoan {
-        line: row.line(),
-        key: row.cell(columns.id).to_owned(),
-        id: number(columns.id)?,
-        account: number(columns.account)?,
-        disbursed_on: day(columns.date)?,
-        principal: amount(columns.amount)?,
-        total_repaid: columns.total_repaid.map_or(Ok(0), amount)?,
-        terms,
-    })
-}
-
-fn parse_day(text: &str, format: &str) -> Result<Day, DateError> {
-    let day = i32::try_from(read_date(text, format)?).ok().and_then(Day::from_number);
-    day.ok_or_else(|| DateError::OutOfRange(text.to_owned()))
-}
-
-/// A loan import in progress.
-struct LoanMigration<'a> {
-    target: &'a ImportTarget,
-    mapping: &'a LoanMapping,
-    /// The date on which the file's amounts were current.
-    as_of: Day,
+    mode: LoanImportMode,
+    comparison: Comparison,
     summary: LoanImportSummary,
 }
 
-impl LoanMigration<'_> {
-    /// Derives the id of one of a loan's events.
-    fn event_id(&self, loan: &ImportedLoan, event_name: &str) -> u128 {
-        let name = format!("{event_name}\u{1f}{}", loan.id);
-        Uuid::new_v5(&self.mapping.id_namespace(), name.as_bytes()).as_u128()
-    }
-
-    fn contra_account_id(&self) -> AccountId {
-        AccountId::new(super::posting::derive_contra_account_id(
-            self.mapping.ledger,
-            self.mapping.contra.number,
-        ))
-    }
-
-    /// Checks the business date. A ledger that has none starts on the day after the file's as-of date.
-    fn ensure_business_date(&self) -> Result<(), ImportError> {
-        let as_of = self.as_of;
-        match self.target.business_date()? {
-            Some(today) if today <= as_of.to_string() => Err(ImportError::rejected(format!(
-                "the ledger's business date is {today}, but the loans are as of {as_of}"
-            ))
-            .with_help(format!("close the days up to {as_of} first: fen day-end run --through {as_of}"))),
-            Some(_) => Ok(()),
-            None => Ok(self.target.run_day_end(business_date(as_of)).map(drop)?),
+impl<'a> LoanImport<'a> {
+    /// Checks the files against the mapping `text`, which was read from `map`. All differences will be written to
+    /// `report`. One invalid row rejects all files.
+    pub fn check(
+        files: &'a [PathBuf],
+        (map, text): (&Path, &str),
+        mode: LoanImportMode,
+        report: Option<&Path>,
+    ) -> Result<Self, ImportError> {
+        let is_migration = !matches!(mode, LoanImportMode::SideBySide(_));
+        let mapping = LoanMapping::read(map, text, is_migration)?;
+        let mut totals = Vec::new();
+        for (&column, text) in mapping.totals.iter().filter(|_| is_migration) {
+            let stated = mapping.amount_format().read(text);
+            let stated =
+                stated.map_err(|error| ImportError::in_file(map, UsageError::Amount("totals", error)))?;
+            totals.push(WrongTotal { line: None, column, stated, sum: 0 });
         }
+        let mut ids: Vec<u64> = Vec::new();
+        let remarks = read_batches(files, &mapping, |loans| {
+            ids.extend(loans.iter().filter_map(|loan| u64::try_from(loan.row.id()).ok()));
+            for total in &mut totals {
+                total.sum += loans.iter().filter_map(|loan| loan.row.get(total.column)).sum::<i128>();
+            }
+            Ok(())
+        })?;
+        ids.sort_unstable();
+        if let Some(pair) = ids.windows(2).find(|pair| pair[0] == pair[1]) {
+            return Err(ImportError::new(InputError::DuplicateLoan(pair[0].into())));
+        }
+        if let Some(stated) = mapping.loan_count.filter(|_| is_migration) {
+            totals.push(WrongTotal {
+                line: None,
+                column: Column::Id,
+                stated: stated.into(),
+                sum: ids.len() as i128,
+            });
+        }
+        let mut comparison = Comparison::new(mapping.amount_format(), report)?;
+        for total in remarks.wrong_totals.iter().chain(&totals).filter(|total| total.stated != total.sum) {
+            comparison.add_wrong_total(total)?;
+        }
+        let summary =
+            LoanImportSummary { skipped_lines: remarks.skipped_lines, ..LoanImportSummary::default() };
+        Ok(Self { files, mapping, mode, comparison, summary })
     }
 
-    fn import_batch(&mut self, loans: &[ImportedLoan]) -> Result<(), ImportError> {
-        let (mapping, contra) = (self.mapping, self.contra_account_id());
-        let ledger = LedgerCode::new(mapping.ledger);
-        let account = |id, code| Account { id, ledger, code: Code::new(code), ..Account::default() };
-        let mut accounts: Vec<Account> =
-            loans.iter().map(|loan| account(AccountId::new(loan.account), mapping.account_code)).collect();
-        accounts.push(account(contra, mapping.contra.code));
-        self.target.create_accounts(&accounts)?;
+    /// Migrates or compares the loans. Nothing is migrated if a control total is wrong.
+    pub fn run(self, target: &ImportTarget) -> Result<LoanImportSummary, ImportError> {
+        let Self { files, mapping, mode, mut comparison, mut summary } = self;
+        if mode != LoanImportMode::Migrate || comparison.difference_count == 0 {
+            let mut run =
+                Run { target, mapping: &mapping, comparison: &mut comparison, summary: &mut summary };
+            if let LoanImportMode::SideBySide(day) = mode {
+                run.compare_with_ledger(files, day)?;
+            } else {
+                run.migrate(files, mode == LoanImportMode::DryRun)?;
+            }
+        }
+        summary.difference_count = comparison.difference_count;
+        (summary.differences, summary.totals) = comparison.finish()?;
+        Ok(summary)
+    }
+}
 
-        let disbursements = loans.iter().map(|loan| LoanOperation {
-            id: self.event_id(loan, "paid out"),
-            loan_id: LoanNumber(loan.id),
-            effective_on: business_date(loan.disbursed_on),
-            act: LoanAction::Disburse(Box::new(Opening {
-                product_id: ProductNumber(mapping.product.into()),
-                account_id: AccountId::new(loan.account),
-                amount: Amount::new(loan.principal.unsigned_abs()),
-                terms: loan.terms.clone(),
-                ..Opening::default()
-            })),
+/// The second pass.
+struct Run<'a> {
+    target: &'a ImportTarget,
+    mapping: &'a LoanMapping,
+    comparison: &'a mut Comparison,
+    summary: &'a mut LoanImportSummary,
+}
+
+impl Run<'_> {
+    fn compare_with_ledger(&mut self, files: &[PathBuf], day: Day) -> Result<(), ImportError> {
+        let today = self.target.business_date()?;
+        if today != day.plus_days(1) {
+            return Err(ImportError::new(InputError::BusinessDate(today, day))
+                .with_help("compare the balances at the end of the last day that the ledger has closed"));
+        }
+        let batches = read_batches(files, self.mapping, |loans| {
+            for (loan, found) in loans.iter().zip(look_up(self.target, &loans)?) {
+                let agrees = self.comparison.add_loan(&loan.row, found.as_ref(), &[])?;
+                self.summary.existing_count += u64::from(agrees);
+                self.summary.differing_count += u64::from(!agrees);
+            }
+            Ok(())
         });
-        let statuses = status_names(&self.target.apply_loan_events(&disbursements.collect::<Vec<_>>())?);
-        let mut accepted = Vec::with_capacity(loans.len());
-        for (loan, status) in loans.iter().zip(statuses) {
-            match status.as_str() {
-                "created" => self.summary.created_count += 1,
-                "exists" => self.summary.existing_count += 1,
+        batches.map(drop)
+    }
+
+    fn migrate(&mut self, files: &[PathBuf], is_dry_run: bool) -> Result<(), ImportError> {
+        let (as_of, id) = (self.mapping.as_of, ProductNumber(self.mapping.product.into()));
+        let product = self.target.products(vec![id])?.into_iter().flatten().find_map(|stored| stored.product);
+        let product = product.ok_or_else(|| {
+            ImportError::new(InputError::ProductNotFound(id)).with_help(
+                "name the ledger with --data or --endpoint, and register the product with `fen product`",
+            )
+        })?;
+        let today = self.target.business_date()?;
+        if !is_dry_run && today.is_none() {
+            self.target.run_day_end(business_date(as_of))?;
+        } else if !is_dry_run && today <= Some(as_of) {
+            return Err(ImportError::new(InputError::BusinessDate(today, as_of)).with_help(format!(
+                "close the days up to {as_of} first: fen day-end run --through {as_of}"
+            )));
+        }
+        let has_figures =
+            self.mapping.columns.keys().any(|key| *key > Column::Paid || *key == Column::OverdueSince);
+        let batches = read_batches(files, self.mapping, |mut loans| {
+            if is_dry_run || has_figures {
+                loans = self.try_out(loans, &product)?;
+            }
+            if is_dry_run {
+                self.summary.created_count += loans.len() as u64;
+                return Ok(());
+            }
+            self.post(&loans, today > as_of.plus_days(1))
+        });
+        batches.map(drop)
+    }
+
+    /// Migrates loans into a temporary ledger at the cut-over, and returns those that agree with the old system.
+    fn try_out(&mut self, loans: Vec<SourceLoan>, product: &Product) -> Result<Vec<SourceLoan>, ImportError> {
+        let trial = ImportTarget(Arc::new(Ledger::in_memory(SystemClock.now())));
+        trial.run_day_end(business_date(self.mapping.as_of))?;
+        trial.put_product(product.clone())?;
+        let statuses = self.send(&trial, &loans, |_| "migrated".to_owned())?;
+        let found = look_up(&trial, &loans)?;
+        let mut agreeing = Vec::with_capacity(loans.len());
+        for ((loan, status), found) in loans.into_iter().zip(statuses).zip(found) {
+            // The accrued interest is taken over as it is, and balances say nothing about how much was paid.
+            let ignored = [Column::Paid, Column::AccruedInterest];
+            if status != LoanStatus::Created {
+                self.reject(&loan, "", status.name());
+            } else if self.comparison.add_loan(&loan.row, found.as_ref(), &ignored)? {
+                agreeing.push(loan);
+            } else {
+                self.summary.differing_count += 1;
+            }
+        }
+        Ok(agreeing)
+    }
+
+    /// Opens the missing accounts and migrates the loans. `event_name` names the event of the loan at an index.
+    fn send(
+        &self,
+        ledger: &ImportTarget,
+        loans: &[SourceLoan],
+        event_name: impl Fn(usize) -> String,
+    ) -> Result<Vec<LoanStatus>, ImportError> {
+        let mapping = self.mapping;
+        let account = |id, code, flags| Account {
+            id,
+            ledger: LedgerCode::new(mapping.ledger),
+            code: Code::new(code),
+            flags,
+            ..Account::default()
+        };
+        let (mut accounts, mut events) = (Vec::new(), Vec::new());
+        for (index, loan) in loans.iter().enumerate() {
+            let migration = loan.migration(mapping);
+            if index == 0 {
+                accounts.push(account(
+                    migration.migration_account_id,
+                    mapping.contra.code,
+                    AccountFlags::NONE,
+                ));
+            }
+            let no_overdraft = AccountFlags::DEBITS_MUST_NOT_EXCEED_CREDITS;
+            accounts.push(account(migration.opening.account_id, mapping.account_code, no_overdraft));
+            events.push(LoanOperation {
+                id: mapping.event_id(loan.row.id(), &event_name(index)),
+                loan_id: loan.row.loan(),
+                effective_on: business_date(mapping.as_of.plus_days(1).unwrap_or(mapping.as_of)),
+                act: LoanAction::Migrate(Box::new(migration)),
+            });
+        }
+        // An account that exists stays as it is. One that cannot be opened makes the ledger reject its loan.
+        ledger.create_accounts(&accounts)?;
+        Ok(ledger.apply_loan_events(&events)?.iter().map(|outcome| outcome.status).collect())
+    }
+
+    /// Migrates loans into the real ledger, with their security. `is_late` says that days have passed since the cut-over.
+    fn post(&mut self, loans: &[SourceLoan], is_late: bool) -> Result<(), ImportError> {
+        if loans.is_empty() {
+            return Ok(());
+        }
+        let existing = look_up(self.target, loans)?;
+        // A correction needs an unused id. The ledger recognises an unchanged loan under any id.
+        let now = SystemClock.now();
+        let name = |index: usize| {
+            if existing[index].is_some() { format!("corrected {now}") } else { "migrated".to_owned() }
+        };
+        let statuses = self.send(self.target, loans, name)?;
+        let (mut items, mut links) = (Vec::new(), Vec::new());
+        for ((loan, status), existing) in loans.iter().zip(statuses).zip(&existing) {
+            match (status, existing) {
+                (LoanStatus::Created, None) => self.summary.created_count += 1,
+                (LoanStatus::Created, Some(_)) => self.summary.corrected_count += 1,
+                (LoanStatus::Exists, _) => self.summary.existing_count += 1,
+                (_, Some(found)) if self.was_imported_by_replay(loan, found)? => {
+                    self.summary.existing_count += 1
+                }
                 _ => {
-                    self.summary.record_rejection(loan, "", status);
+                    self.reject(loan, "", status.name());
                     continue;
                 }
             }
-            accepted.push(loan);
+            let [own_items, own_links] = loan.security();
+            // A later repetition must not replace a newer valuation.
+            let registers = status == LoanStatus::Created || !is_late;
+            items.extend(own_items.into_iter().filter(|_| registers).map(|item| (loan, item)));
+            links.extend(own_links.into_iter().map(|link| (loan, link)));
         }
-        if accepted.is_empty() {
-            return Ok(());
-        }
-        self.move_principal_to_contra(&accepted, contra)?;
-        self.post_past_repayments(&accepted, contra)
+        self.secure(&items)?;
+        self.secure(&links)
     }
 
-    /// Moves the disbursed principal to the contra account, since the customer received it long ago.
-    fn move_principal_to_contra(
-        &mut self,
-        loans: &[&ImportedLoan],
-        contra: AccountId,
-    ) -> Result<(), ImportError> {
-        let events = loans.iter().map(|loan| Transfer {
-            id: TransferId::new(self.event_id(loan, "principal")),
-            debit_account_id: AccountId::new(loan.account),
-            credit_account_id: contra,
-            amount: Amount::new(loan.principal.unsigned_abs()),
-            ledger: LedgerCode::new(self.mapping.ledger),
-            code: Code::new(self.mapping.contra.code),
-            user_data_128: loan.id,
-            ..Transfer::default()
-        });
-        let statuses = status_names(&self.target.create_transfers(&events.collect::<Vec<_>>())?);
-        self.record_failures(loans.iter().copied().zip(statuses), "its principal could not be migrated");
-        Ok(())
+    /// Returns whether an earlier release imported this very row, as a disbursement and its repayments.
+    fn was_imported_by_replay(&self, loan: &SourceLoan, found: &LoanResponse) -> Result<bool, ImportError> {
+        let disbursement = TransferId::new(self.mapping.event_id(loan.row.id(), "paid out"));
+        Ok(mismatches(&loan.row, found).is_empty()
+            && self.target.transfers(vec![disbursement])?.iter().any(Option::is_some))
     }
 
-    /// Posts the amounts already paid on their due dates, oldest first.
-    fn post_past_repayments(
-        &mut self,
-        loans: &[&ImportedLoan],
-        contra: AccountId,
-    ) -> Result<(), ImportError> {
-        let found = self
-            .target
-            .run_report(report_query::Loans(loans.iter().map(|loan| LoanNumber(loan.id)).collect()))?;
-        let mut events = Vec::new();
-        let mut payers = Vec::new();
-        for (loan, found) in loans.iter().zip(&found) {
-            let already_paid = found.as_ref().map_or(0, |found| found.paid.total().0 + found.overpaid.0);
-            let instalments = found.as_ref().map_or(&[][..], |found| &found.instalments);
-            let payments = repayments_to_post(instalments, loan.total_repaid, already_paid, self.as_of);
-            for (number, (on, minor)) in payments.into_iter().enumerate() {
-                let amount = Amount::new(minor.unsigned_abs());
-                events.push(LoanOperation {
-                    id: self.event_id(loan, &format!("paid {already_paid} {number}")),
-                    loan_id: LoanNumber(loan.id),
-                    effective_on: business_date(on),
-                    act: LoanAction::Repay { account_id: contra, amount, in_advance: None },
-                });
-                payers.push(*loan);
+    fn secure(&mut self, operations: &[(&SourceLoan, AgreementOperation)]) -> Result<(), ImportError> {
+        for chunk in operations.chunks(AGREEMENT_OPERATIONS_MAX) {
+            let command =
+                AgreementCommand::Orders(chunk.iter().map(|(_, operation)| operation.clone()).collect());
+            for ((loan, operation), status) in
+                chunk.iter().zip(self.target.submit_agreement_command(&command)?)
+            {
+                if !matches!(status, "created" | "exists") {
+                    self.reject(loan, &format!(": {}", operation.act.operation().name()), status);
+                }
             }
         }
-        for (events, payers) in events.chunks(LOANS_PER_COMMAND_MAX).zip(payers.chunks(LOANS_PER_COMMAND_MAX))
-        {
-            let statuses = status_names(&self.target.apply_loan_events(events)?);
-            self.record_failures(payers.iter().copied().zip(statuses), "a repayment could not be migrated");
-        }
         Ok(())
     }
 
-    fn record_failures<'l>(
-        &mut self,
-        statuses: impl Iterator<Item = (&'l ImportedLoan, String)>,
-        step: &str,
-    ) {
-        for (loan, status) in statuses.filter(|(_, status)| !matches!(status.as_str(), "created" | "exists"))
-        {
-            self.summary.record_rejection(loan, &format!("{step}: "), status);
+    fn reject(&mut self, loan: &SourceLoan, step: &str, status: &'static str) {
+        self.summary.rejected_count += 1;
+        if self.summary.rejected.len() < LISTED_REJECTIONS_MAX {
+            let subject = format!("line {}: loan {}{step}", loan.row.line, loan.row.id());
+            self.summary.rejected.push(RejectedLoan { subject, status });
         }
     }
 }
 
-/// Returns the repayments still to be posted, each on the due date that it covers. Any excess over what was
-/// due is dated on the file's as-of date. Penalties are excluded, because these payments were made on time.
-fn repayments_to_post(
-    instalments: &[InstalmentView],
-    paid: i128,
-    already_paid: i128,
-    as_of: Day,
-) -> Vec<(Day, i128)> {
-    let without_penalties = |parts: &ComponentAmounts| parts.total().0 - parts.penalties.0;
-    let mut remaining = paid - already_paid;
-    let mut payments = Vec::new();
-    for row in instalments {
-        let due_on = Day::parse(&row.due_on).filter(|due_on| remaining > 0 && *due_on <= as_of);
-        let Some(due_on) = due_on else { break };
-        let part = (without_penalties(&row.due) - without_penalties(&row.paid)).min(remaining);
-        if part > 0 {
-            payments.push((due_on, part));
-            remaining -= part;
-        }
-    }
-    if remaining > 0 {
-        payments.push((as_of, remaining));
-    }
-    payments
-}
-
-fn status_names<S: Display>(outcomes: &[TimestampedStatus<S>]) -> Vec<String> {
-    outcomes.iter().map(|outcome| outcome.status.to_string()).collect()
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use fen_json::responses::MinorUnits;
-
-    fn sample_instalment(due_on: &str) -> InstalmentView {
-        let none = ComponentAmounts::default();
-        let due = ComponentAmounts { principal: MinorUnits(100), interest: MinorUnits(5), ..none };
-        InstalmentView {
-            n: 0,
-            kind: String::new(),
-            due_on: due_on.to_owned(),
-            due,
-            paid: none,
-            paid_early: none,
-            paid_late: none,
-            waived: none,
-            written_off: none,
-            subsidised: MinorUnits(0),
-            outstanding: due,
-        }
-    }
-
-    #[test]
-    fn payments_cover_the_oldest_instalments_first() {
-        let mut rows = ["2026-01-01", "2026-02-01", "2026-03-01"].map(sample_instalment);
-        let as_of = Day::parse("2026-02-10").unwrap();
-        let paid = |amount| repayments_to_post(&rows, amount, 0, as_of);
-        let on = |day: &str, amount| (Day::parse(day).unwrap(), amount);
-        assert_eq!(paid(0), []);
-        assert_eq!(paid(150), [on("2026-01-01", 105), on("2026-02-01", 45)]);
-        assert_eq!(paid(215), [on("2026-01-01", 105), on("2026-02-01", 105), on("2026-02-10", 5)]);
-        rows[0].paid = rows[0].due;
-        assert_eq!(
-            repayments_to_post(&rows, 150, 105, as_of),
-            [on("2026-02-01", 45)],
-            "an interrupted import resumes with the remainder"
-        );
-        assert_eq!(repayments_to_post(&rows, 105, 105, as_of), [], "nothing is paid twice");
-    }
+fn look_up(ledger: &ImportTarget, loans: &[SourceLoan]) -> Result<Vec<Option<LoanResponse>>, ImportError> {
+    Ok(ledger.run_report(report_query::Loans(loans.iter().map(|loan| loan.row.loan()).collect()))?)
 }

@@ -3,10 +3,7 @@
 //! Unknown keys are rejected, so a misspelt rule is never silently ignored. A mapping contains no code: rules
 //! are lists of column values, and the first match applies.
 
-mod error;
-
-use crate::error::ImportError;
-use error::MappingError;
+use crate::error::{ImportError, MappingError, UsageError};
 use fen_tabular::{TextEncoding, from_toml, read_document_file};
 use serde::Deserialize;
 use std::collections::BTreeMap;
@@ -362,10 +359,10 @@ impl Mapping {
     /// Parses a mapping file. The caller passes `text` because it also needs it for the import's fingerprint.
     pub(crate) fn read(path: &Path, text: &str) -> Result<Self, ImportError> {
         let mapping: Self = from_toml(text).map_err(|error| {
-            ImportError::usage(format!("{}: {error}", path.display()))
+            ImportError::in_file(path, UsageError::Toml(error))
                 .with_help("ops/examples/berka.toml explains every key of a mapping")
         })?;
-        mapping.check().map_err(|error| ImportError::usage(format!("{}: {error}", path.display())))?;
+        mapping.check().map_err(|error| ImportError::in_file(path, UsageError::Mapping(error)))?;
         Ok(mapping)
     }
 
@@ -507,10 +504,7 @@ impl Mapping {
 
 /// Reads a mapping file.
 pub fn read_mapping(map: &Path) -> Result<String, ImportError> {
-    read_document_file(map).map_err(|error| {
-        let failure = ImportError::unreachable(format!("{}: cannot be read: {error}", map.display()));
-        if map.is_file() { failure } else { failure.with_help("check the path of the mapping") }
-    })
+    read_document_file(map).map_err(|error| ImportError::unreadable(map, error))
 }
 
 #[cfg(test)]

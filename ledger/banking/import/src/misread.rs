@@ -5,6 +5,7 @@
 //! can accept with `unchecked`.
 
 use crate::balance_check::BalanceCheckedRow;
+use crate::error::{ImportError, InputError};
 use crate::running_balance::RunningBalanceMatch;
 
 /// Up to one row in this many may have an inverted sign and only be reported, as a bank error in a long file.
@@ -60,10 +61,9 @@ impl MappingMismatchDetector {
     }
 
     /// Returns the first inconsistent balance as a reason why nothing may be posted, and a hint.
-    pub(crate) fn first_inconsistency(&self) -> Option<(String, &'static str)> {
+    pub(crate) fn first_inconsistency(&self) -> Option<ImportError> {
         let (line, count) = (self.first_inconsistent_line?, self.inconsistent_row_count);
-        Some((
-            format!("the printed balance on line {line} does not follow from the rows ({count} in all)"),
+        Some(ImportError::new(InputError::BalanceBreak(line, count)).with_help(
             "look for a missing or changed row; if only the order within a day is lost, set order = \"by running \
              balance\"; to post the rows and report the differences, list the balance column under `unchecked`",
         ))
@@ -71,7 +71,7 @@ impl MappingMismatchDetector {
 
     /// Returns the reason why nothing may be posted and a hint, or `None` if at most isolated balances are
     /// inconsistent.
-    pub(crate) fn rejection_reason(&self) -> Option<(String, &'static str)> {
+    pub(crate) fn rejection_reason(&self) -> Option<ImportError> {
         for (direction, parsed_as, actual) in [
             (self.credit_sign_counts, "deposits", "withdrawals"),
             (self.debit_sign_counts, "withdrawals", "deposits"),
@@ -79,22 +79,19 @@ impl MappingMismatchDetector {
             if direction.inverted * ROWS_PER_TOLERATED_SIGN_ERROR > direction.inverted + direction.consistent
             {
                 let SignCheckCounts { inverted, first_inverted_line, .. } = direction;
-                return Some((
-                    format!(
-                        "by the printed balances, {inverted} {parsed_as} are {actual} (the first on \
-                         line {first_inverted_line}): the mapping inverts their sign"
-                    ),
+                let cause = InputError::SignInverted(inverted, parsed_as, actual, first_inverted_line);
+                return Some(ImportError::new(cause).with_help(
                     "correct amount.sign, amount.credit_column and amount.debit_column, or amount.minus in the mapping",
                 ));
             }
         }
         let Self { checked_row_count, inconsistent_row_count, .. } = self;
         (*inconsistent_row_count > 1 && inconsistent_row_count * 2 > *checked_row_count).then(|| {
-            (
-                format!("{inconsistent_row_count} of {checked_row_count} printed balances do not follow from the rows"),
-                "check the mapping's [amount] and [balance]; if only the order within a day is lost, \
+            ImportError::new(InputError::BalancesMisread(*inconsistent_row_count, *checked_row_count))
+                .with_help(
+                    "check the mapping's [amount] and [balance]; if only the order within a day is lost, \
                  set order = \"by running balance\"",
-            )
+                )
         })
     }
 }
@@ -126,7 +123,7 @@ mod tests {
             .check_day_balances(rows.collect())
             .iter()
             .for_each(|checked_row| evidence.observe_checked_row(checked_row, 0));
-        evidence.rejection_reason().map(|(message, _)| message)
+        evidence.rejection_reason().map(|error| error.message())
     }
 
     #[test]

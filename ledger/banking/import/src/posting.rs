@@ -14,7 +14,7 @@ mod existing;
 mod leading_zeros;
 
 use crate::accounts::ImportedAccounts;
-use crate::error::ImportError;
+use crate::error::{ImportError, InputError, UsageError};
 use crate::key::ZeroPadding;
 use crate::mapping::{ImportedKind, Mapping};
 use crate::row::ResolvedRow;
@@ -340,7 +340,8 @@ impl<'a> BatchPoster<'a> {
         let mut last = self.timestamps.latest_in_ledger.accounts;
         let overtaken = accounts.iter().filter(|account| account.timestamp <= last);
         let ids: Vec<AccountId> = overtaken.map(|account| account.id).collect();
-        let lookup_transfers = if ids.is_empty() { Vec::new() } else { self.ledger.accounts(ids.clone())? };
+        let lookup_transfers =
+            if ids.is_empty() { Vec::new() } else { self.ledger.accounts_per_shard(&ids)? };
         let lookup_transfers: HashSet<AccountId> =
             lookup_transfers.into_iter().flatten().map(|account| account.id).collect();
         let timestamp = |account: &mut Account| {
@@ -450,8 +451,7 @@ impl<'a> BatchPoster<'a> {
 
     fn account_rejected(&self, account: &Account, status: CreateAccountStatus) -> ImportError {
         let name = self.account_names.get(&account.id.get()).map_or("", String::as_str);
-        let failure =
-            ImportError::rejected(format!("account '{name}' (id {}) was rejected: {status}", account.id));
+        let failure = ImportError::new(InputError::AccountRejected(name.to_owned(), account.id, status));
         failure.with_help(
             "the account already exists with different fields; change the mapping's account rule to \
                  match it",
@@ -558,7 +558,7 @@ fn account_flags(names: &[String]) -> Result<AccountFlags, ImportError> {
         let allowed = AccountFlags::NAMES.iter().filter(|(_, flag)| !is_flag_reserved_for_import(*flag));
         let Some((_, flag)) = allowed.clone().find(|(flag_name, _)| flag_name == name) else {
             let flag_name: Vec<&str> = allowed.map(|(flag_name, _)| *flag_name).collect();
-            return Err(ImportError::usage(format!("account.flags: '{name}' is not an allowed flag"))
+            return Err(ImportError::new(UsageError::AccountFlag(name.clone()))
                 .with_help(format!("allowed flags are {}", flag_name.join(", "))));
         };
         flags = flags.with(*flag);

@@ -4,15 +4,14 @@
 use crate::accounts::ImportedAccounts;
 use crate::balance_check::{BalanceCheckCounts, BalanceCheckedRow};
 use crate::date::format_day_number;
-use crate::error::ImportError;
+use crate::error::{AccessError, ImportError};
 use crate::mapping::ImportedKind;
 use crate::posting::PostingCounts;
 use crate::running_balance::RunningBalanceMatch;
 use fen_tabular::{AmountFormat, escape_formula_cell};
 use serde::Serialize;
 use std::fs::File;
-use std::io::BufWriter;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 
 /// Maximum number of breaks listed in the output and the JSON. The report file has all of them.
 const LISTED_BALANCE_MISMATCHES_MAX: usize = 1_000;
@@ -49,24 +48,14 @@ pub struct Difference {
 /// Writes differences as they are found.
 pub(crate) struct BalanceMismatchReport {
     amount_format: AmountFormat,
-    file: Option<(PathBuf, csv::Writer<BufWriter<File>>)>,
+    file: ReportFile,
     mismatches: Vec<Difference>,
 }
 
 impl BalanceMismatchReport {
     /// Starts a report. Without a path no file is written, but breaks are still collected.
     pub(crate) fn new(path: Option<PathBuf>, amount_format: AmountFormat) -> Result<Self, ImportError> {
-        let file = match path {
-            None => None,
-            Some(path) => {
-                let file = File::create(&path).map_err(|error| {
-                    ImportError::unreachable(format!("{}: cannot write the report: {error}", path.display()))
-                        .with_help("specify another file with --report")
-                })?;
-                Some((path, csv::Writer::from_writer(BufWriter::new(file))))
-            }
-        };
-        Ok(Self { amount_format, file, mismatches: Vec::new() })
+        Ok(Self { amount_format, file: ReportFile::create(path)?, mismatches: Vec::new() })
     }
 
     /// Records a row if its balance differs.
@@ -95,15 +84,12 @@ impl BalanceMismatchReport {
             kind,
             ledger_balance: self.amount_format.write(checked.running_sum),
         };
-        if let Some((path, writer)) = &mut self.file {
-            let text = |text: &str| escape_formula_cell(text).into();
-            let cells = Difference {
-                key: text(&difference.key),
-                account: text(&difference.account),
-                ..difference.clone()
-            };
-            writer.serialize(&cells).map_err(|error| write_error(path, &error))?;
-        }
+        let text = |text: &str| escape_formula_cell(text).into();
+        self.file.write(&Difference {
+            key: text(&difference.key),
+            account: text(&difference.account),
+            ..difference.clone()
+        })?;
         if kind == "break" && self.mismatches.len() < LISTED_BALANCE_MISMATCHES_MAX {
             self.mismatches.push(difference);
         }
@@ -112,14 +98,36 @@ impl BalanceMismatchReport {
 
     /// Closes the file. Returns the collected breaks and the path of the full report.
     pub(crate) fn close(self) -> Result<(Vec<Difference>, Option<PathBuf>), ImportError> {
-        let Some((path, mut writer)) = self.file else { return Ok((self.mismatches, None)) };
-        writer.flush().map_err(|error| write_error(&path, &error.into()))?;
-        Ok((self.mismatches, Some(path)))
+        Ok((self.mismatches, self.file.finish()?))
     }
 }
 
-fn write_error(path: &Path, error: &csv::Error) -> ImportError {
-    ImportError::unreachable(format!("{}: cannot write the report: {error}", path.display()))
+/// A CSV file of differences, if one was asked for.
+pub(crate) struct ReportFile(Option<(PathBuf, csv::Writer<File>)>);
+
+impl ReportFile {
+    pub(crate) fn create(path: Option<PathBuf>) -> Result<Self, ImportError> {
+        let Some(path) = path else { return Ok(Self(None)) };
+        let writer = csv::Writer::from_path(&path).map_err(|error| {
+            ImportError::in_file(&path, AccessError::WriteReport(error))
+                .with_help("specify another file with --report")
+        })?;
+        Ok(Self(Some((path, writer))))
+    }
+
+    pub(crate) fn write(&mut self, row: &impl Serialize) -> Result<(), ImportError> {
+        let Some((path, writer)) = &mut self.0 else { return Ok(()) };
+        writer.serialize(row).map_err(|error| ImportError::in_file(path, AccessError::WriteReport(error)))
+    }
+
+    /// Completes the file and returns its path.
+    pub(crate) fn finish(self) -> Result<Option<PathBuf>, ImportError> {
+        let Some((path, mut writer)) = self.0 else { return Ok(None) };
+        writer
+            .flush()
+            .map_err(|error| ImportError::in_file(&path, AccessError::WriteReport(error.into())))?;
+        Ok(Some(path))
+    }
 }
 
 /// Debits and credits of one ledger, over the accounts of the import.

@@ -3,6 +3,7 @@
 use crate::key::KEY_SEPARATOR;
 use crate::key::RowKey;
 use crate::mapping::MinusMeaning;
+use crate::row_error::AmbiguousMinusError;
 use bincode::{Decode, Encode};
 
 /// An indication of an amount's direction other than its own sign.
@@ -92,17 +93,6 @@ pub(crate) struct MinusSignInference {
     /// The lines of the first debit with a minus and the first without.
     first_minus_line: Option<u64>,
     first_unsigned_line: Option<u64>,
-}
-
-/// The error for a file that has debits both with and without a minus.
-#[derive(Clone, Copy, PartialEq, Eq, Debug, thiserror::Error)]
-#[error(
-    "the debit on line {minus_line} has a minus and the one on line {unsigned_line} has none: the mapping \
-     does not specify whether a minus reverses a debit"
-)]
-pub(crate) struct AmbiguousMinusError {
-    minus_line: u64,
-    unsigned_line: u64,
 }
 
 impl MinusSignInference {

@@ -10,7 +10,7 @@ const CURRENCY_HELP: &str = "set ledger.column and .values, exclude such rows wi
 
 /// A row that cannot be parsed with the mapping.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub(crate) struct BadRow {
+pub struct BadRow {
     /// The one-based line on which the row starts in the file.
     pub(crate) line: u64,
     /// The cause, with its column if it concerns one cell.
@@ -22,7 +22,7 @@ pub(crate) struct BadRow {
 
 /// The reason why a row cannot be parsed with the mapping.
 #[derive(Clone, PartialEq, Eq, Debug, Error)]
-pub(crate) enum RowError {
+pub enum RowError {
     #[error("{}", table_error_message(.0))]
     Csv(TableError),
     #[error("{location}: {error}")]
@@ -44,9 +44,20 @@ pub(crate) enum RowError {
     TooManyAccounts,
 }
 
+/// The error for a file that has debits both with and without a minus.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, thiserror::Error)]
+#[error(
+    "the debit on line {minus_line} has a minus and the one on line {unsigned_line} has none: the mapping \
+     does not specify whether a minus reverses a debit"
+)]
+pub struct AmbiguousMinusError {
+    pub(crate) minus_line: u64,
+    pub(crate) unsigned_line: u64,
+}
+
 /// The origin of an invalid value.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub(crate) enum CellLocation {
+pub enum CellLocation {
     /// The column with this header name.
     Named(String),
     /// The column with this 1-based number.
@@ -67,7 +78,7 @@ impl fmt::Display for CellLocation {
 
 /// The reason why a value is invalid.
 #[derive(Clone, PartialEq, Eq, Debug, Error)]
-pub(crate) enum CellError {
+pub enum CellError {
     #[error(transparent)]
     Date(DateError),
     #[error("{} is in the future: check the year", format_day_number(*.0))]
@@ -118,6 +129,16 @@ pub(crate) enum CellError {
     MixedCurrencies { found: String, first: String },
     #[error("'{0}' is not an integer within the field's range")]
     InvalidUserData(String),
+    #[error("'{0}' is negative or too large")]
+    AmountOutOfRange(String),
+    #[error("'{0}' is not a valid integer, or is too large: use digits only")]
+    InvalidInteger(String),
+    #[error("'{0}' is not a percentage rate such as 7.2")]
+    InvalidRate(String),
+    #[error("'{0}' is not property, vehicle, equipment, inventory or other")]
+    UnknownCollateralKind(String),
+    #[error("the row ends before this column: check that it is complete")]
+    Missing,
 }
 
 /// Describes an error without its line, and suggests the mapping key that corrects a wrong encoding.

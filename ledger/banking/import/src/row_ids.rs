@@ -60,6 +60,7 @@ impl AlternativeIds {
         };
         let limit = if self.keeps_identical_rows { IDENTICAL_ROWS_MAX } else { 1 };
         ids.extend(self.key.spreadsheet_key_variants().iter().flat_map(|key| ids_for(key, limit)));
+        ids.extend(self.key.full_width_variants().iter().map(|key| self.id(key, self.occurrence)));
         let limit = if self.key.has_seconds() { limit } else { self.occurrence.min(limit) };
         ids.extend(self.key.variants_with_seconds_toggled().iter().flat_map(|key| ids_for(key, limit)));
         ids

@@ -5,7 +5,7 @@ use crate::balance_rule::{BalanceRule, plain_amount_format};
 use crate::check::{FirstPassResult, check_files};
 use crate::checkpoint::CheckpointFile;
 use crate::days::RowsByDay;
-use crate::error::ImportError;
+use crate::error::{AccessError, ImportError};
 use crate::mapping::{AccountNaming, ImportedKind, Mapping};
 use crate::posting::{BatchPoster, derive_contra_account_id};
 use crate::progress::{ImportProgress, ProgressEvent};
@@ -114,9 +114,8 @@ impl CheckedImport {
 fn imports_directory(data: Option<&Path>) -> Result<Option<PathBuf>, ImportError> {
     let Some(data) = data else { return Ok(None) };
     let imports = data.join("imports");
-    fs::create_dir_all(&imports).map_err(|error| {
-        ImportError::unreachable(format!("{}: cannot be created: {error}", imports.display()))
-    })?;
+    fs::create_dir_all(&imports)
+        .map_err(|error| ImportError::in_file(&imports, AccessError::CreateDirectory(error)))?;
     Ok(Some(imports))
 }
 

@@ -6,13 +6,13 @@
 use crate::accounts::ImportedAccounts;
 use crate::columns::{AcceptedValues, AmountColumns, CellValue, ColumnIndexes};
 use crate::date::read_date;
-use crate::error::ImportError;
+use crate::error::{ImportError, InputError};
 use crate::key::KEY_SEPARATOR;
 use crate::key::{KeyFormat, derive_legacy_keys};
 use crate::mapping::{AccountNaming, ImportedKind, Mapping};
 use crate::row::{DirectionIndicator, ImportRow};
 use crate::row_checks::RowChecks;
-use crate::row_error::{BadRow, CellError, CellLocation, RowError, table_error_message};
+use crate::row_error::{BadRow, CellError, CellLocation, RowError};
 use crate::summary_rows::{SummaryLabel, summary_kind};
 use fen_payments::values::lenient_iban_account_id;
 use fen_tabular::{
@@ -86,20 +86,15 @@ impl<'m> SourceFile<'m> {
         row_count: u64,
         on_read: &'m mut dyn FnMut(&[u8]),
     ) -> Result<Self, ImportError> {
-        let file = File::open(path).map_err(|error| {
-            ImportError::unreachable(format!("{}: cannot be opened: {error}", path.display()))
-                .with_help("check the path and the file's permissions")
-        })?;
-        let table =
-            TableReader::open(ObservedFile { file, on_read }, &table_config(mapping)).map_err(|error| {
-                ImportError::rejected(format!("{}: {}", path.display(), table_error_message(&error)))
-            })?;
+        let file = File::open(path).map_err(|error| ImportError::unreadable(path, error))?;
+        let table = TableReader::open(ObservedFile { file, on_read }, &table_config(mapping))
+            .map_err(|error| ImportError::in_file(path, InputError::MappedTable(error)))?;
         if mapping.file.header && table.header().is_empty() {
-            return Err(ImportError::rejected(format!("{}: the file is empty", path.display()))
+            return Err(ImportError::in_file(path, InputError::Empty)
                 .with_help("save the file again, or download it from the bank again"));
         }
         let column_indices = ColumnIndexes::resolve_columns(mapping, &table).map_err(|error| {
-            ImportError::usage(format!("{}: {error}", path.display()))
+            ImportError::in_file(path, error)
                 .with_help(format!("the file's columns are {}", table.header().join(", ")))
         })?;
         let none = Vec::new();

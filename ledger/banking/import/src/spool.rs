@@ -6,7 +6,7 @@
 //! **Limits.** Memory holds [`ROWS_PER_SORTED_RUN`] rows plus the rows of one day. A run file takes less than 150
 //! bytes per row.
 
-use crate::error::ImportError;
+use crate::error::{AccessError, ImportError};
 use crate::row::ImportRow;
 use std::cmp::Reverse;
 use std::collections::BinaryHeap;
@@ -46,7 +46,7 @@ impl RowSpool {
         if self.buffered_rows.len() < self.rows_per_run {
             return Ok(());
         }
-        self.write_sorted_run().map_err(|error| self.temporary_file_error(&error))
+        self.write_sorted_run().map_err(|error| self.temporary_file_error(error))
     }
 
     /// Finishes the input and sorts the last run.
@@ -55,15 +55,12 @@ impl RowSpool {
         if self.run_files.is_empty() {
             return Ok(());
         }
-        self.write_sorted_run().map_err(|error| self.temporary_file_error(&error))
+        self.write_sorted_run().map_err(|error| self.temporary_file_error(error))
     }
 
-    fn temporary_file_error(&self, error: &io::Error) -> ImportError {
-        ImportError::unreachable(format!(
-            "{}: cannot write temporary files to sort the rows: {error}",
-            self.parent_dir.display()
-        ))
-        .with_help("free disk space there; nothing was posted")
+    fn temporary_file_error(&self, error: io::Error) -> ImportError {
+        ImportError::in_file(&self.parent_dir, AccessError::Sort(error))
+            .with_help("free disk space there; nothing was posted")
     }
 
     fn write_sorted_run(&mut self) -> io::Result<()> {
@@ -92,7 +89,7 @@ impl RowSpool {
             spool: self,
         };
         for path in &self.run_files {
-            let file = File::open(path).map_err(|error| self.temporary_file_error(&error))?;
+            let file = File::open(path).map_err(|error| self.temporary_file_error(error))?;
             rows.runs.push(SortedRun { reader: BufReader::with_capacity(1 << 16, file), next_row: None });
             rows.advance_run(rows.runs.len() - 1)?;
         }
@@ -142,7 +139,7 @@ impl SpooledRows<'_> {
     /// Returns the next row of a run, and reads the one after it.
     fn advance_run(&mut self, index: usize) -> Result<Option<ImportRow>, ImportError> {
         let run = &mut self.runs[index];
-        let row = run.read_row().map_err(|error| self.spool.temporary_file_error(&error))?;
+        let row = run.read_row().map_err(|error| self.spool.temporary_file_error(error))?;
         self.merge_heap.extend(row.as_ref().map(|row| Reverse((sort_key(row), index))));
         Ok(std::mem::replace(&mut run.next_row, row))
     }

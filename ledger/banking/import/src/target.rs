@@ -3,7 +3,6 @@
 //! A local ledger and a cluster behave identically: an existing row returns `exists` with its stored
 //! timestamp.
 
-use crate::date::format_day_number;
 use crate::error::ImportError;
 use crate::timestamps::LatestTimestamps;
 use data_encoding::HEXLOWER;
@@ -11,6 +10,7 @@ use fen_book::agreement::command::AgreementCommand;
 use fen_book::{LimitChange, Timestamp, Transfer};
 use fen_ledger::search::Bounds;
 use fen_ledger::{AccountSearch, Direction, Period, TransferSearch};
+use fen_terms::Day;
 use std::ops::Deref;
 use std::sync::Arc;
 
@@ -63,10 +63,9 @@ impl ImportTarget {
         Ok(found.transfers.first().copied())
     }
 
-    /// Returns the business date, such as `2026-03-02`, or `None` before the first loan event or day-end.
-    pub(crate) fn business_date(&self) -> Result<Option<String>, ImportError> {
-        let date = self.day_end_status()?.business_date;
-        Ok(date.and_then(|date| u32::try_from(date.get()).ok()).map(format_day_number))
+    /// Returns the business date, or `None` before the first loan event or day-end.
+    pub(crate) fn business_date(&self) -> Result<Option<Day>, ImportError> {
+        Ok(self.day_end_status()?.business_date.and_then(|date| Day::from_number(date.get())))
     }
 
     /// Changes account limits and returns the statuses.

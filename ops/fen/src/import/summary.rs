@@ -4,8 +4,8 @@ use crate::exit::{Exit, Failure};
 use crate::print::{self, Table, count, plural};
 use fen_book::CreateTransferStatus;
 use fen_import::{
-    Difference, ImportOutcome, ImportSummary, ImportedKind, LedgerTotals, LoanImportSummary, RejectedLoan,
-    SkippedLine, UnpostedRow,
+    Difference, ImportOutcome, ImportSummary, ImportedKind, LedgerTotals, LoanImportMode, LoanImportSummary,
+    RejectedLoan, SkippedLine, UnpostedRow,
 };
 use serde::Serialize;
 use serde_json::json;
@@ -304,24 +304,86 @@ fn format_export_replay_summary(summary: &ImportSummary) -> String {
 }
 
 /// Prints the outcome of a loan import.
-pub(super) fn print_loan_import_summary(summary: &LoanImportSummary, json: bool) -> Result<Exit, Failure> {
-    let LoanImportSummary { created_count, existing_count, rejected, rejected_count } = summary;
+pub(super) fn print_loan_import_summary(
+    summary: &LoanImportSummary,
+    mode: LoanImportMode,
+    json: bool,
+) -> Result<Exit, Failure> {
     let output = if json {
-        let rejected: Vec<String> = rejected.iter().map(RejectedLoan::to_machine_readable).collect();
-        let object = json!({ "loans": created_count, "present": existing_count, "refused": rejected_count, "not_posted": rejected });
-        format!("{object}\n")
+        let rejected = summary.rejected.iter().map(|loan| format!("{}: {}", loan.subject, loan.status));
+        let object = json!({ "loans": summary.created_count, "corrected": summary.corrected_count,
+            "present": summary.existing_count, "differing": summary.differing_count,
+            "refused": summary.rejected_count, "not_posted": rejected.collect::<Vec<_>>(),
+            "difference_count": summary.difference_count, "differences": summary.differences,
+            "totals": summary.totals, "passed_over": summary.skipped_lines });
+        object.to_string()
     } else {
-        let headline = format!(
-            "{} {} imported, {} already present, {} rejected",
-            count(*created_count),
-            plural(*created_count, "loan", "loans"),
-            count(*existing_count),
-            count(*rejected_count)
-        );
-        let lines: Vec<String> =
-            std::iter::once(headline).chain(rejected.iter().map(RejectedLoan::describe)).collect();
-        lines.join("\n") + "\n"
+        format_loan_import_summary(summary, mode)
     };
-    crate::exit::print_stdout(&output)?;
-    Ok(if *rejected_count == 0 { Exit::Success } else { Exit::Rejected })
+    crate::exit::print_stdout(&format!("{}\n", output.trim_end()))?;
+    Ok(if summary.rejected_count + summary.difference_count == 0 { Exit::Success } else { Exit::Rejected })
+}
+
+fn format_loan_import_summary(summary: &LoanImportSummary, mode: LoanImportMode) -> String {
+    let loans = |number| format!("{} {}", count(number), plural(number, "loan", "loans"));
+    let [corrected, present, differing, rejected] =
+        [summary.corrected_count, summary.existing_count, summary.differing_count, summary.rejected_count]
+            .map(count);
+    let created = loans(summary.created_count);
+    let mut lines = vec![match mode {
+        LoanImportMode::Migrate => format!(
+            "{created} imported, {present} already present, {rejected} rejected, {corrected} corrected, {differing} with differences"
+        ),
+        LoanImportMode::DryRun => {
+            format!("dry run: {created} ready, {rejected} rejected, {differing} with differences")
+        }
+        LoanImportMode::SideBySide(day) => {
+            format!(
+                "at the end of {day}: {} equal, {differing} with differences",
+                loans(summary.existing_count)
+            )
+        }
+    }];
+    let skipped = |SkippedLine { line, text }: &SkippedLine| {
+        format!("line {line} is not a data row and was skipped: {text}")
+    };
+    lines.extend(summary.skipped_lines.iter().map(skipped));
+    lines.extend(summary.rejected.iter().map(|RejectedLoan { subject, status }| {
+        let remedy = match *status {
+            "loan_exists" => Some(
+                "the ledger has this loan with other figures, and it can no longer be corrected by an import",
+            ),
+            "period_is_closed" => Some("take the balances at the end of the last closed month, or later"),
+            other => crate::i18n::remedy_for_status(other),
+        };
+        format!(
+            "{subject}: {}{}",
+            status.replace('_', " "),
+            remedy.map(|remedy| format!("; {remedy}")).unwrap_or_default()
+        )
+    }));
+    if !summary.differences.is_empty() {
+        let table = Table::of(&summary.differences)
+            .number("line", |row| row.line.map(|line| line.to_string()).unwrap_or_default())
+            .text("loan", |row| row.loan.as_deref().unwrap_or("all"))
+            .text("figure", |row| &row.figure)
+            .number("old system", |row| &row.stated)
+            .number("Fen", |row| &row.calculated)
+            .text("likely cause", |row| row.cause);
+        lines.push(format!("\n{}", table.render().trim_end()));
+    }
+    if summary.difference_count > summary.differences.len() as u64 {
+        lines.push(format!(
+            "{} differences in all; --report FILE lists them",
+            count(summary.difference_count)
+        ));
+    }
+    if !summary.totals.is_empty() {
+        let table = Table::of(&summary.totals)
+            .text("total", |row| &row.figure)
+            .number("old system", |row| row.stated.as_deref().unwrap_or_default())
+            .number("Fen", |row| &row.calculated);
+        lines.push(format!("\n{}", table.render()));
+    }
+    lines.join("\n")
 }

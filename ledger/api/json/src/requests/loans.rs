@@ -1,5 +1,9 @@
 //! The requests of loan events, and their fields in the change feed.
 
+mod migration;
+
+pub(super) use migration::MigrateLoan;
+
 use super::{Operation, Request};
 use crate::FieldError;
 use crate::command_fields::CommandFields;
@@ -387,6 +391,10 @@ pub(crate) fn write_loan_command(out: &mut CommandFields, event: &LoanOperation)
         }
         LoanAction::Waive { forgive: Some((kind, _)), .. } => _ = out.text("kind", kind.name()),
         LoanAction::Reschedule(change) => write_reschedule(out, change),
+        LoanAction::Migrate(migration) => {
+            out.text("migration_account_id", migration.migration_account_id);
+            out.text("disbursed_on", migration.balances.disbursed_on);
+        }
         LoanAction::Sell { owner } => _ = out.text("owner", owner),
         LoanAction::SellAt { owner, price } => _ = out.text("owner", owner).text("price", price),
         LoanAction::WaiveDebt { kind, .. } => _ = out.text("kind", kind.name()),

@@ -1,7 +1,7 @@
 //! Reads the loans file that `fen export` writes: the commands that shaped the loans, in order, and the final
 //! state of each loan.
 
-use crate::error::ImportError;
+use crate::error::{ImportError, InputError};
 use data_encoding::HEXLOWER_PERMISSIVE;
 use fen_book::agreement::command::AgreementCommand;
 use fen_book::loan::command::LoanCommand;
@@ -55,8 +55,7 @@ pub(super) fn is_loans_export(path: &Path) -> Result<bool, ImportError> {
 }
 
 fn open(path: &Path) -> Result<File, ImportError> {
-    File::open(path)
-        .map_err(|error| ImportError::unreachable(format!("{}: cannot open: {error}", path.display())))
+    File::open(path).map_err(|error| ImportError::unreadable(path, error))
 }
 
 impl LoanExportReader {
@@ -68,15 +67,15 @@ impl LoanExportReader {
         };
         let header = lines.next_value()?.unwrap_or_default();
         if header["version"] != 1 {
-            return Err(lines
-                .error_at_line("the file is from a newer release")
+            return Err(ImportError::at_line(path, lines.line, InputError::NewerExport)
                 .with_help("import it with that release"));
         }
         Ok(lines)
     }
 
-    fn error_at_line(&self, reason: &str) -> ImportError {
-        ImportError::rejected(format!("{}: line {}: {reason}", self.path.display(), self.line))
+    fn invalid_line(&self, reason: Option<Box<dyn std::error::Error + Send + Sync>>) -> ImportError {
+        ImportError::at_line(&self.path, self.line, InputError::ExportRecord(reason))
+            .with_help("import the file unmodified")
     }
 
     fn next_value(&mut self) -> Result<Option<Value>, ImportError> {
@@ -85,7 +84,7 @@ impl LoanExportReader {
             text.clear();
             self.line += 1;
             let size = self.reader.read_line(&mut text);
-            if size.map_err(|error| self.error_at_line(&error.to_string()))? == 0 {
+            if size.map_err(|error| self.invalid_line(Some(error.into())))? == 0 {
                 return Ok(None);
             }
             if !text.trim().is_empty() {
@@ -93,9 +92,7 @@ impl LoanExportReader {
             }
         }
         let value = serde_json::from_str(&text);
-        value
-            .map(Some)
-            .map_err(|error| self.error_at_line(&format!("{error}")).with_help("import the file unmodified"))
+        value.map(Some).map_err(|error| self.invalid_line(Some(error.into())))
     }
 
     pub(super) fn next(&mut self) -> Result<Option<LoanExportLine>, ImportError> {
@@ -103,9 +100,8 @@ impl LoanExportReader {
         if let Some(loan) = value.get_mut("loan") {
             return Ok(Some(LoanExportLine::Loan(self.line, loan.take())));
         }
-        let record =
-            parse_record(&value).ok_or_else(|| self.error_at_line("not a valid `fen export` record"))?;
-        let command = record.decode_command().map_err(|reason| self.error_at_line(&reason.to_string()))?;
+        let record = parse_record(&value).ok_or_else(|| self.invalid_line(None))?;
+        let command = record.decode_command().map_err(|reason| self.invalid_line(Some(reason.into())))?;
         let timestamp = record.stamp.get();
         let chunk = u64::try_from(TIMESTAMPS_PER_CHUNK).unwrap_or_default();
         let (replay_after_timestamp, clock_timestamp) = match &command {

@@ -5,7 +5,7 @@
 
 use super::LISTED_REJECTIONS_MAX;
 use super::rows::ExportedRows;
-use crate::error::ImportError;
+use crate::error::{ImportError, InputError};
 use fen_book::home::{Home, home};
 use fen_book::non_money::LIMIT_CODE;
 use fen_book::{AccountFlags, AccountId, Transfer, TransferFlags, TransferId};
@@ -67,16 +67,9 @@ pub(super) fn check_final_limits_suffice(accounts: &Path, transfers: &Path) -> R
     if uses.is_empty() {
         return Ok(());
     }
-    let lines = uses.iter().take(LISTED_REJECTIONS_MAX).map(|(id, used)| {
-        let LimitUse { line, exported_limit, needed_limit, .. } = used;
-        format!("  line {line}: account {id} needs a limit of {needed_limit}, but has {exported_limit}")
-    });
-    Err(ImportError::rejected(format!(
-        "{}: the transfers exceed the final limit of {} of the accounts, nothing was imported\n{}",
-        accounts.display(),
-        uses.len(),
-        lines.collect::<Vec<_>>().join("\n")
-    ))
+    let listed = uses.iter().take(LISTED_REJECTIONS_MAX);
+    let listed = listed.map(|(id, used)| (*id, used.line, used.needed_limit, used.exported_limit)).collect();
+    Err(ImportError::in_file(accounts, InputError::FinalLimitsExceeded(uses.len(), listed))
     .with_help(
         "import into a directory, together with the file from `fen export --what loans`, which has the earlier \
          limits; or raise these limits in the accounts file, and lower them again after the import",

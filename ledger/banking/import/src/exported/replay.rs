@@ -13,7 +13,7 @@ use super::commands::{
 use super::limits::{LimitChangeCounts, check_final_limits_suffice, is_on_every_shard};
 use super::rows::{ExportedAccount, ExportedRows, ExportedTransfer, reservation_with_timeout};
 use super::{ExportKind, ImportSummary, ReplayClock};
-use crate::error::ImportError;
+use crate::error::{ImportError, UsageError};
 use crate::posting::exists_in_same_ledger;
 use crate::target::ImportTarget;
 use fen_book::agreement::command::AgreementCommand;
@@ -103,11 +103,7 @@ impl<'a> Replay<'a> {
                 files.iter().filter(|(kind, _)| *kind == expected).map(|(_, path)| path.as_path());
             match (paths.next(), paths.next()) {
                 (path, None) => Ok(path),
-                (_, Some(second)) => Err(ImportError::usage(format!(
-                    "{}: only one file of each kind can be imported at a time",
-                    second.display()
-                ))
-                .with_help(
+                (_, Some(second)) => Err(ImportError::in_file(second, UsageError::SecondExport).with_help(
                     "export the entire ledger as one accounts file, one transfers file and one loans file",
                 )),
             }
@@ -116,10 +112,7 @@ impl<'a> Replay<'a> {
             (file_of(ExportKind::Accounts)?, file_of(ExportKind::Transfers)?, file_of(ExportKind::Loans)?);
         if let Some(loans) = loans {
             if accounts.is_none() || transfers.is_none() {
-                return Err(ImportError::usage(
-                    "loans must be imported together with their accounts and transfers",
-                )
-                .with_help(
+                return Err(ImportError::new(UsageError::LoanExportAlone).with_help(
                     "fen export --what accounts; fen export; fen import accounts.csv all.csv loans.ndjson",
                 ));
             }

@@ -1,6 +1,6 @@
 //! Converts the rows of an export to the accounts and transfers that recreate them.
 
-use crate::error::ImportError;
+use crate::error::{ImportError, InputError};
 use fen_book::{
     Account, AccountFlags, AccountId, Amount, Code, LedgerCode, TimeoutSeconds, Timestamp, Transfer,
     TransferFlags, TransferId,
@@ -52,11 +52,9 @@ pub(super) struct ExportedTransfer {
 
 impl ExportedRows {
     pub(super) fn open(path: &Path) -> Result<Self, ImportError> {
-        let name = path.display();
-        let file = File::open(path)
-            .map_err(|error| ImportError::unreachable(format!("{name}: cannot open: {error}")))?;
+        let file = File::open(path).map_err(|error| ImportError::unreadable(path, error))?;
         let table = TableReader::open(file, &TableConfig::default())
-            .map_err(|error| ImportError::rejected(format!("{name}: {error}")))?;
+            .map_err(|error| ImportError::in_file(path, InputError::Table(error)))?;
         let header = table.header().to_vec();
         Ok(Self { path: path.to_owned(), table, header })
     }
@@ -67,7 +65,7 @@ impl ExportedRows {
 
     pub(super) fn next(&mut self) -> Result<Option<ExportedRow>, ImportError> {
         let row = self.table.next_row();
-        let row = row.map_err(|error| ImportError::rejected(format!("{}: {error}", self.path.display())))?;
+        let row = row.map_err(|error| ImportError::in_file(&self.path, InputError::Table(error)))?;
         Ok(row.map(|row| ExportedRow { line: row.line(), cells: row.cells().map(str::to_owned).collect() }))
     }
 
@@ -79,10 +77,11 @@ impl ExportedRows {
     fn parse_number<T: std::str::FromStr>(&self, record: &ExportedRow, name: &str) -> Result<T, ImportError> {
         let cell = self.cell_text(record, name);
         cell.parse().map_err(|_| {
-            let (path, line) = (self.path.display(), record.line);
-            ImportError::rejected(format!(
-                "{path}: line {line}: {name}: '{cell}' is not a valid `fen export` value"
-            ))
+            ImportError::at_line(
+                &self.path,
+                record.line,
+                InputError::ExportValue(name.to_owned(), cell.to_owned()),
+            )
             .with_help("import the file unmodified; spreadsheets truncate long numbers")
         })
     }
@@ -114,11 +113,7 @@ impl ExportedRows {
 
     pub(super) fn parse_transfer(&self, record: &ExportedRow) -> Result<ExportedTransfer, ImportError> {
         if self.parse_number::<u32>(record, "shard")? != 0 {
-            let (path, line) = (self.path.display(), record.line);
-            return Err(ImportError::rejected(format!(
-                "{path}: line {line}: this is an export of a cluster"
-            ))
-            .with_help(
+            return Err(ImportError::at_line(&self.path, record.line, InputError::ClusterExport).with_help(
                 "restore the cluster from its backup; only exports of single ledgers can be imported",
             ));
         }

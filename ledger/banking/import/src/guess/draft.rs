@@ -2,7 +2,7 @@
 
 use crate::column_names::{self, ColumnRole, currency_column};
 use crate::date::read_date;
-use crate::error::ImportError;
+use crate::error::{ImportError, InputError, UsageError};
 use crate::summary_rows::{SummaryRowKind, summary_kind};
 use fen_tabular::{
     AmountFormat, SeparatorDetector, Separators, TableConfig, TableError, TableReader, TextEncoding,
@@ -80,21 +80,18 @@ impl MappingDraft {
         display_path: &Path,
         encoding: Option<TextEncoding>,
     ) -> Result<Self, ImportError> {
-        let rejection =
-            |detail: String| ImportError::rejected(format!("{}: {detail}", display_path.display()));
+        let rejection = |cause: InputError| ImportError::in_file(display_path, cause);
         let (table, sample_rows) = read_sample(path, encoding).map_err(|error| {
-            let is_encoding = matches!(error, TableError::Encoding(_));
-            rejection(
-                error.to_string()
-                    + if is_encoding { ", or specify its encoding with --encoding" } else { "" },
-            )
+            let help = matches!(error, TableError::Encoding(_))
+                .then(|| "specify its encoding with --encoding".to_owned());
+            ImportError { help, ..rejection(InputError::Table(error)) }
         })?;
         let header = table.header().to_vec();
         if header.iter().all(String::is_empty) {
-            return Err(rejection("the file is empty".to_owned()));
+            return Err(rejection(InputError::Empty));
         }
-        let missing = |detail: &str| {
-            rejection(format!("no column was recognised as {detail}")).with_help(format!(
+        let missing = |detail: &'static str| {
+            rejection(InputError::ColumnNotRecognised(detail)).with_help(format!(
                 "write the mapping by hand, following ops/examples/berka.toml; the columns are {}",
                 header.join(", ")
             ))
@@ -186,7 +183,7 @@ impl MappingDraft {
     /// Sets the currency from its alphabetic code.
     pub fn set_currency(&mut self, code: &str) -> Result<(), ImportError> {
         self.currency = Currency::from_code(&code.to_ascii_uppercase());
-        let unknown_currency = || ImportError::usage(format!("'{code}' is not an ISO 4217 currency code"));
+        let unknown_currency = || ImportError::new(UsageError::Currency(code.to_owned()));
         self.currency.map(|_| ()).ok_or_else(unknown_currency)
     }
 

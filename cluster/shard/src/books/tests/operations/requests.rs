@@ -81,6 +81,8 @@ fn actions_for_agreement(operation: &AgreementAction) -> &'static [CustomerActio
 fn actions_for_loan_event(operation: &LoanAction) -> &'static [CustomerAction] {
     match operation {
         LoanAction::OpenLine(_) => &[CustomerAction::OpenCreditLine],
+        // A migration posts to no customer's account.
+        LoanAction::Migrate(_) => &[],
         LoanAction::Disburse(_) => &[CustomerAction::Disburse, CustomerAction::DisburseBackdated],
         LoanAction::Repay { .. } => {
             &[CustomerAction::Repay, CustomerAction::RepayBackdated, CustomerAction::RepayAhead]

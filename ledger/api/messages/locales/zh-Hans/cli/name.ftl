@@ -44,6 +44,7 @@ cli-name-rescheduled = 调整还款计划
 cli-name-recovered = 核销后收回
 cli-name-debt-waived = 减免本息
 cli-name-settled-by-agreement = 协议结清
+cli-name-migrated = 迁入
 cli-name-day-end = 日终
 cli-name-loan-event = 贷款事件
 cli-name-tax-on-interest = 利息税

@@ -1,8 +1,23 @@
 //! Errors from validating a mapping.
 
+use fen_tabular::AmbiguousColumnError;
+
+/// The reason why a mapping's column cannot be found in the file.
+#[derive(Debug, thiserror::Error)]
+pub enum ColumnError {
+    #[error("column numbers start at 1")]
+    ZeroNumber,
+    #[error("there is no column {0}")]
+    NotFound(String),
+    #[error("{0} is a name, but the file has no header")]
+    NoHeader(String),
+    #[error(transparent)]
+    Ambiguous(AmbiguousColumnError),
+}
+
 /// A violated constraint of a mapping. The message starts with the key.
 #[derive(Debug, thiserror::Error)]
-pub(super) enum MappingError {
+pub enum MappingError {
     #[error("key: is empty; list the columns that uniquely identify a row")]
     EmptyKey,
     #[error("file: delimiter and quote must be ASCII characters")]
@@ -44,4 +59,10 @@ pub(super) enum MappingError {
     UnknownEncoding(String),
     #[error("fee.contra: no `[[contra]]` rule is named '{0}'")]
     UnknownFeeContra(String),
+    #[error("account_code, contra: codes and numbers must not be 0")]
+    ZeroLoanCode,
+    #[error("{0}: a column for `{1}` is required")]
+    MissingColumnKey(&'static str, String),
+    #[error("{0}: `{1}` is not a column of this file")]
+    UnknownColumnKey(&'static str, String),
 }
