@@ -87,7 +87,7 @@ impl Gateway {
             if let Some(customer) = line.customer {
                 self.require_customer(customer, call).await?;
             }
-            Ok(line.format(&preview))
+            Ok(line.format(&preview).map_err(ServeError::invalid_input)?)
         })
     }
 
