@@ -47,7 +47,8 @@ impl PlanningView<'_> {
         }
         let available = available_balance(debit).max(0);
         let overdrawn = saturating_signed_amount(amount).saturating_sub(available).max(0);
-        let loan_debt = || self.book.loans.customer_debt(debit.id, debit.ledger, &self.book.accounts);
+        let counts_takings = self.book.behaviour().counts_takings_loans_in_limits();
+        let loan_debt = || self.book.customer_debt(debit.id, debit.ledger, counts_takings);
         let account_at = |slot| if sees_chains { *self.account(slot) } else { *self.book.accounts.get(slot) };
         let may_owe = overdrawn == 0
             || owes_as_before
