@@ -205,17 +205,16 @@ impl From<CommandError> for Failure {
 mod tests {
     use crate::exit::{Exit, Failure};
     use fen_api::ClientError;
-    use fen_ledger::LedgerError;
+    use fen_ledger::{CursorError, LedgerError, StorageError};
 
     #[test]
     fn english_translations_match_library_error_messages() {
-        for variant in [
-            LedgerError::CannotOpen,
-            LedgerError::DiskFull,
-            LedgerError::CorruptHistory,
-            LedgerError::InvalidCursor,
+        for error in [
+            LedgerError::CannotOpen(StorageError::NotALedger),
+            LedgerError::DiskFull(StorageError::HistoryAwaitsSpace),
+            LedgerError::CorruptHistory(StorageError::LogEndsEarly),
+            LedgerError::InvalidCursor(CursorError::NotACursor),
         ] {
-            let error = variant("detail".into());
             assert_eq!(super::translate_ledger_error(&error), error.to_string());
         }
         let error = ClientError::Unreachable {
