@@ -340,6 +340,7 @@ fn run(fen: &Cli) -> Result<Exit, Failure> {
         Command::Gl(arguments) => gl::run(arguments, fen.json),
         Command::Hold(arguments) => rule::place_or_release_hold(arguments, fen.json),
         Command::Import(arguments) => import::run(arguments, fen.json),
+        Command::Init(arguments) => init::run(arguments, fen.json),
         Command::Interbank(_) => interbank::run(),
         Command::Interest(arguments) => interest::run(arguments),
         Command::Product(arguments) => product::run(arguments, fen.json),
