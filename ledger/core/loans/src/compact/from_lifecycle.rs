@@ -63,7 +63,7 @@ impl CompactLoanState {
             charge_days_past_due_max: _,
             waived_charges: _,
             days_past_due_max_at_loss: _,
-            has_chargeback: _,
+            first_chargeback_on: _,
             owed_at_write_off: _,
             forgiven_debt,
             // The next three lifecycle fields are ignored: only a sale, a fee, or a change of rate sets them.

@@ -19,7 +19,10 @@ impl LoanLifecycle<'_> {
         let is_in_flat_base = self.terms.interest == InterestMethod::Flat
             && !self.is_settled_early
             && self.contract.prepayment != Prepayment::SmallerInstalments;
-        if !self.has_chargeback || self.contract.interest_on == InterestOn::Balance || is_in_flat_base {
+        if self.first_chargeback_on.is_none()
+            || self.contract.interest_on == InterestOn::Balance
+            || is_in_flat_base
+        {
             return Money::ZERO;
         }
         let uncharged = |row: &ScheduleRow| {
@@ -36,8 +39,9 @@ impl LoanLifecycle<'_> {
 
     /// Accrues the interest on that principal up to a day, period by period.
     pub(crate) fn accrue_chargeback_interest(&mut self, to: Day) {
-        let mut from = self.penalties_accrued_to;
-        while self.has_chargeback && from < to {
+        let Some(first) = self.first_chargeback_on else { return };
+        let mut from = first.max(self.penalties_accrued_to);
+        while from < to {
             let is_current = |row: &ScheduleRow| {
                 matches!(row.kind, RowKind::Instalment | RowKind::Extra) && row.due_on > from
             };

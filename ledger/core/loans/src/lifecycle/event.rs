@@ -238,8 +238,11 @@ impl LoanLifecycle<'_> {
             }
             EventKind::Chargeback { amount } | EventKind::Refund { amount } => {
                 effect.parts.principal = self.refund_to_borrower(amount, on);
-                self.has_chargeback |= matches!(event.kind, EventKind::Chargeback { .. })
-                    && self.event_behaviour.charges_interest_on_chargebacks();
+                if matches!(event.kind, EventKind::Chargeback { .. })
+                    && self.event_behaviour.charges_interest_on_chargebacks()
+                {
+                    self.first_chargeback_on.get_or_insert(on);
+                }
             }
             EventKind::ShiftDueDate { from, to } => {
                 self.amend_schedule(effect, |state| state.shift_due_date(from, to, on))?;

@@ -235,8 +235,8 @@ pub struct LoanLifecycle<'a> {
     pub(crate) waived_charges: Vec<(u32, Parts)>,
     /// The loan's highest days past due up to its charge-off or write-off, unless that is of an earlier behaviour version.
     pub(crate) days_past_due_max_at_loss: Option<u32>,
-    /// Whether a chargeback's principal bears interest before it is due. See `chargeback.rs`.
-    pub(crate) has_chargeback: bool,
+    /// The date of the first chargeback whose principal bears interest before it is due. See `chargeback.rs`.
+    pub(crate) first_chargeback_on: Option<Day>,
     /// The amount that would have settled the loan when it was written off.
     pub owed_at_write_off: Money,
     /// The interest and principal that were forgiven.
@@ -331,7 +331,7 @@ impl<'a> LoanLifecycle<'a> {
             charge_days_past_due_max: BTreeMap::new(),
             waived_charges: Vec::new(),
             days_past_due_max_at_loss: None,
-            has_chargeback: false,
+            first_chargeback_on: None,
             owed_at_write_off: Money::ZERO,
             forgiven_debt: ForgivenDebt::default(),
             sale_price: None,
