@@ -137,7 +137,7 @@ mod tests {
             pay(77, amount);
         }
         let (account, on) = (AccountId::new(2), Day::parse("2026-01-05").unwrap());
-        let status = set_value_date(books, account, TransferId::new(77), on).unwrap().status.to_string();
+        let status = set_value_date(books, account, TransferId::new(77), on).unwrap().status;
         close("2026-07-01");
         let account = books.account(account).unwrap().unwrap();
         (status, account.credits_posted.get().cast_signed() - account.debits_posted.get().cast_signed())

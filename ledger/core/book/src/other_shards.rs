@@ -16,7 +16,7 @@ impl Book {
     /// Returns what this book has lent under a product, or approved in a sandbox.
     pub fn product_usage(&self, product: ProductNumber) -> ProductUsage {
         self.loan_product_usage(product, self.behaviour().counts_takings_loans_in_limits())
-            .unwrap_or_else(|| self.credit_decisions.sandbox_usage(product))
+            .unwrap_or_else(|| self.credit_decisions.sandbox_usage(product.get()))
     }
 
     /// Returns a product's limits on the quantities of [`ProductUsage`].

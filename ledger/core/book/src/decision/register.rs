@@ -67,10 +67,10 @@ const _: () = assert!(size_of::<DecisionRecord>() == 128);
 fn pack_limit(mut limit: u128) -> ([u8; 4], u8) {
     let mut exponent = 0_u8;
     loop {
-        match u32::try_from(limit) {
-            Ok(digits) => return (digits.to_le_bytes(), exponent),
-            Err(_) => (limit, exponent) = (limit.div_ceil(10), exponent.saturating_add(1)),
+        if let Ok(digits) = u32::try_from(limit) {
+            return (digits.to_le_bytes(), exponent);
         }
+        (limit, exponent) = (limit.div_ceil(10), exponent.saturating_add(1));
     }
 }
 
