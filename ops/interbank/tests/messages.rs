@@ -98,7 +98,7 @@ fn reference_to(id: &str, transfer: &CreditTransfer) -> OriginalReference {
 }
 
 /// Returns a message of each type that a bank sends, with full and with minimal content.
-fn examples(profile: &SchemeProfile) -> Vec<Message> {
+fn examples(profile: &SchemeProfile) -> Vec<IsoMessage> {
     let transfer = transfer(profile);
     let (id, amount, settlement_date) =
         ("message-1".to_owned(), transfer.amount.clone(), transfer.settlement_date);
@@ -107,7 +107,7 @@ fn examples(profile: &SchemeProfile) -> Vec<Message> {
         end_to_end_id: id.clone(),
         transaction_id: id.clone(),
         amount: amount.clone(),
-        ..Transfer::default()
+        ..CreditTransfer::default()
     };
     let group = OriginalReference {
         message_id: id.clone(),
@@ -215,7 +215,7 @@ fn transfer_xml() -> String {
     xml(&sepa, &message(&sepa, IsoMessageBody::Transfers(vec![transfer(&sepa)])))
 }
 
-fn read(text: &str) -> Result<Message, iso::ReadError> {
+fn read(text: &str) -> Result<IsoMessage, iso::ReadError> {
     profile("batch").read(text.as_bytes())
 }
 

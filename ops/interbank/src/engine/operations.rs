@@ -64,7 +64,7 @@ impl PaymentEngine {
                     self.start_return(&mut edit, request.parse_reason_code("MS02", &[])?, user).await?;
                 }
                 "recall" => {
-                    self.start_recall(&mut edit, request.parse_reason_code("", &reasons.recall)?, user)?
+                    self.start_recall(&mut edit, request.parse_reason_code("", &reasons.recall)?, user)?;
                 }
                 "accept-recall" => {
                     ensure_or_conflict(
