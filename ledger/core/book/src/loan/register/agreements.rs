@@ -142,8 +142,10 @@ impl InternedLoanAgreements {
     pub(crate) fn intern_with_provision_rates(&mut self, number: u32, rates: [Percent; 5]) -> u32 {
         let agreement = self.get(number);
         let (product_id, version) = (agreement.product_id, agreement.product_version);
-        let mut writer = FieldWriter::default();
-        writer.bytes = encode_agreement(product_id, version, &agreement.loan_terms, Behaviour::V1);
+        // The behaviour version is always written here, because the rates follow it.
+        let mut writer = FieldWriter {
+            bytes: encode_agreement(product_id, version, &agreement.loan_terms, Behaviour::V1),
+        };
         writer.u16(agreement.contract.behaviour.get());
         writer.put(&rates);
         if let Some(number) = self.number_by_encoding.get(&writer.bytes) {
