@@ -8,7 +8,7 @@ use fen_connection::ConnectionError;
 use fen_tabular::{AmountError, TableError, TomlError};
 use fen_terms::Day;
 use fen_terms::shown::{count, plural};
-pub use mapping::{ColumnError, MappingError};
+pub(crate) use mapping::{ColumnError, MappingError};
 use std::io;
 use std::path::{Path, PathBuf};
 use thiserror::Error;

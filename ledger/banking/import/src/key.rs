@@ -87,8 +87,12 @@ impl RowKey {
             let wide: String = cell.chars().map(widen).collect();
             let mut widened = if wide == cell { Vec::new() } else { variants.clone() };
             widened.truncate(FULL_WIDTH_VARIANTS_PER_CELL_MAX);
-            variants.iter_mut().for_each(|cells| cells.push(cell.to_owned()));
-            widened.iter_mut().for_each(|cells| cells.push(wide.clone()));
+            for cells in &mut variants {
+                cells.push(cell.to_owned());
+            }
+            for cells in &mut widened {
+                cells.push(wide.clone());
+            }
             variants.extend(widened);
         }
         variants.iter().skip(1).map(|cells| cells.join(&KEY_SEPARATOR.to_string())).collect()

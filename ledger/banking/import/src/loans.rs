@@ -298,7 +298,7 @@ impl Run<'_> {
                 (LoanStatus::Created, Some(_)) => self.summary.corrected_count += 1,
                 (LoanStatus::Exists, _) => self.summary.existing_count += 1,
                 (_, Some(found)) if self.was_imported_by_replay(loan, found)? => {
-                    self.summary.existing_count += 1
+                    self.summary.existing_count += 1;
                 }
                 _ => {
                     self.reject(loan, "", status.name());
