@@ -63,3 +63,6 @@ status-releaser_must_be_named = Enter your name.
 status-releaser_must_not_be_submitter = Maker-checker rule: the file must be approved by a user other than its submitter.
 status-day_must_follow_business_date = This day is closed, or too far ahead.
 status-standing_instructions_due = Standing instructions are due and have not been executed. A user who may execute them must close the day.
+status-reschedule_must_name_one = Change one thing at a time: a due date, the rate, or the number of instalments.
+status-later_events_rest_on_it = Later transactions of the loan depend on this one: reverse those first.
+status-linked_events_cross_shards = These accounts are on different shards, so they cannot be posted together: post each part separately.

@@ -63,3 +63,6 @@ status-releaser_must_be_named = 请输入您的姓名。
 status-releaser_must_not_be_submitter = 四眼原则：提交人不能复核自己的文件。
 status-day_must_follow_business_date = 这一天已经日结，或过于靠后。
 status-standing_instructions_due = 有到期的定期指令尚未执行，须由有权执行的用户办理日终。
+status-reschedule_must_name_one = 一次只能调整一项：到期日、利率或期数。
+status-later_events_rest_on_it = 该贷款之后的业务以此为依据，请先冲正之后的业务。
+status-linked_events_cross_shards = 这些账户位于不同分片，无法一并入账，请分别入账。
