@@ -35,8 +35,6 @@ const TIMING: RaftTiming =
 /// The body of entries whose commit followers learn only from heartbeats.
 const DEFERRABLE_BODY: &[u8] = b"deferrable";
 
-/// The body of deferrable entries that one follower may receive together with the next ones.
-
 /// Waits before a condition is checked again, without taking the CPU from the nodes.
 async fn sleep_before_next_poll() {
     tokio::time::sleep(Duration::from_millis(2)).await;
