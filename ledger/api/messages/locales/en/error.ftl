@@ -5,6 +5,7 @@ error-cannot-render-document = cannot render the document: { $reason }
 error-no-installed-font-has-character = no installed font has the character { $character }: install one, such as Debian's fonts-noto-cjk, or set it in paper.toml: font = "/path/to/font.ttf"
 error-loan-is-not-past-due = loan { $loan } is not past due
 error-loan-does-not-exist = loan { $loan } does not exist
+error-no-usable-email-address = the statement was written but not sent, because the customer has no usable e-mail address: correct it
 error-account-has-no-interest-rate = account { $account } has no interest rate of its own
 error-loan-rate-applies-from = the current rate of loan { $loan } applies from { $date }: specify that date or a later one
 error-loan-has-no-stated-rate = loan { $loan } has no stated rate

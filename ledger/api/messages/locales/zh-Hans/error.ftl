@@ -5,6 +5,7 @@ error-cannot-render-document = 无法生成单据：{ $reason }
 error-no-installed-font-has-character = 本机没有字体含有“{ $character }”字：请安装字体，如 Debian 的 fonts-noto-cjk，或在 paper.toml 中指定：font = "/path/to/font.ttf"
 error-loan-is-not-past-due = 贷款 { $loan } 没有逾期
 error-loan-does-not-exist = 没有贷款 { $loan }
+error-no-usable-email-address = 对账单已生成但未发送，因为客户的电子邮箱地址无法使用：请更正
 error-account-has-no-interest-rate = 账户 { $account } 没有自己的计息利率
 error-loan-rate-applies-from = 贷款 { $loan } 的现行利率自 { $date } 起适用：请指定该日或之后的日期
 error-loan-has-no-stated-rate = 贷款 { $loan } 没有利率
