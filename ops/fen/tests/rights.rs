@@ -321,7 +321,7 @@ impl ScopedRoleGrant {
 }
 
 /// Operations scoped by product: loan operations, and those that reveal all activity in a currency.
-const PRODUCT_SCOPED_OPERATIONS: [Operation; 37] = [
+const PRODUCT_SCOPED_OPERATIONS: [Operation; 38] = [
     Operation::Release,
     Operation::PutCollateral,
     Operation::PutProduct,
