@@ -49,7 +49,7 @@ fn transfers_are_checked_against_the_scheme() {
         (|transfer| transfer.creditor.account = Some(AccountNumber::parse("4711")), "AC01"),
         (
             |transfer| {
-                transfer.creditor.account = Some(AccountNumber::Iban("DE88370400440532013000".to_owned()))
+                transfer.creditor.account = Some(AccountNumber::Iban("DE88370400440532013000".to_owned()));
             },
             "AC01",
         ),
