@@ -60,8 +60,7 @@ fn render_repricing_form(session: &Session, product: &str, basis: &str, input: F
 /// Registers the product's next version, from the form's rate, basis and date.
 fn reprice_product(books: &dyn Connection, form: &PostedForm, id: u128) -> Result<Done, ActionError> {
     let messages = MessageCatalog::current();
-    let (percent, day) =
-        (|| input::parse_percent_field("rate", form.field_text("rate"))?, form.date("from")?);
+    let (percent, day) = (|| input::parse_percent_field("rate", form.field_text("rate")), form.date("from")?);
     let kind_changed = || FormError::for_field("", messages.loan_servicing.rate_kind_changed);
     let rate = match form.field_text("basis") {
         REFERENCE_RATE_BASIS => NewRate::parse_reference("rate", form.field_text("rate"))?,

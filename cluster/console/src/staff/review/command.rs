@@ -186,7 +186,7 @@ fn describe_agreement(books: &dyn Connection, order: &AgreementOperation) -> Eve
     let mut event = Event::new(&show::localized_ledger_term(act.operation().name()));
     event.add_account(staff.account, order.account_id);
     let mut amount = Some(Amount::new(act.amount_towards_limits()));
-    if let AgreementAction::ClosePeriod { through } = act {
+    if let AgreementAction::ClosePeriod { through, .. } = act {
         event.add(messages.customer_pages.close_month_through, Some(through.to_string()));
     } else if let AgreementAction::Release { reference, .. } = act {
         event.add(staff.reference, Some(reference.to_string()));
