@@ -3,12 +3,12 @@
 use super::advance::rate_changes;
 use super::fees::{current_instalment_fee, future_instalment_fees};
 use super::invariants::{
-    Invariant, InvariantResult, LoanTransition, ROUNDING_TOLERANCE, interest_and_penalty_income,
-    is_paid_ahead,
+    Invariant, InvariantResult, LoanTransition, ROUNDING_TOLERANCE, bank_share_after_funders,
+    interest_and_penalty_income, is_paid_ahead,
 };
 use super::scenario::ObservedLoanState;
 use fen_book::loan::control::Role;
-use fen_book::loan::money::Money;
+use fen_book::loan::money::{Money, Parts};
 use fen_book::loan::pricing::Repricing;
 use fen_book::loan::product::Product;
 use fen_book::loan::quote::PayoffQuote;
@@ -16,6 +16,7 @@ use fen_book::loan::row::RowKind;
 use fen_book::loan::status::LoanStatus;
 use fen_book::loan::view::{LoanState, LoanView};
 use fen_terms::Percent;
+use std::collections::BTreeSet;
 
 pub(crate) const PRICING_INVARIANTS: [Invariant; 5] = [
     ("quote", paying_payoff_amount_closes_loan),
@@ -123,6 +124,29 @@ fn loan_buyer_owes_the_sale_price(step: &LoanTransition<'_>) -> InvariantResult 
     Ok(())
 }
 
+/// Returns the fees that must be earned, given those charged and the unpaid income in suspense. That is one amount, unless
+/// the loan has left non-accrual with income in suspense or had something waived in it. The view does not show which rows
+/// that concerns, so each row's unpaid and waived fees may then be missing, but only as a whole.
+fn possible_fee_income(step: &LoanTransition<'_>, charged: Money, suspended: Money) -> BTreeSet<Money> {
+    let ObservedLoanState { view, control_balances, .. } = step.after;
+    let waived: Parts = view.rows.iter().map(|row| row.waived).sum();
+    let expensed = bank_share_after_funders(step.product, waived.principal + waived.interest)
+        + (waived.fees + waived.penalties).get();
+    let is_cancelled = control_balances[Role::Waived].get() < expensed - ROUNDING_TOLERANCE;
+    let mut amounts =
+        BTreeSet::from([if view.standing.is_non_accrual { view.paid.fees + waived.fees } else { charged }]);
+    for row in &view.rows {
+        let is_held = suspended.is_positive() && !view.standing.is_non_accrual;
+        let unpaid = row.outstanding().fees - row.fees_deferred(view.as_of).0;
+        for missing in
+            [is_held.then_some(unpaid), is_cancelled.then_some(row.waived.fees)].into_iter().flatten()
+        {
+            amounts.extend(amounts.clone().into_iter().map(|amount| amount - missing));
+        }
+    }
+    amounts
+}
+
 fn fee_is_earned_once(step: &LoanTransition<'_>) -> InvariantResult {
     let ObservedLoanState { view, control_balances, pricing, .. } = step.after;
     let (Some(unearned), Some(before)) = (pricing.unearned_fee, step.before.pricing.unearned_fee) else {
@@ -139,14 +163,9 @@ fn fee_is_earned_once(step: &LoanTransition<'_>) -> InvariantResult {
     if is_asset {
         let charged: Money = view.rows.iter().map(|row| row.due.fees).sum();
         let charged = charged - future_instalment_fees(view).sum::<Money>();
-        // Only fees that were not paid can be in suspense, or have been waived there.
-        let waived: Money = view.rows.iter().map(|row| row.waived.fees).sum();
-        let is_all_earned = control_balances[Role::Suspense] == -unearned && waived.is_zero();
-        let earned_min = if is_all_earned { charged } else { view.paid.fees };
-        require!(
-            (earned_min..=charged).contains(&(unearned - control_balances[Role::FeeIncome])),
-            "{charged:?} was charged: {control_balances:?}"
-        );
+        let earned = unearned - control_balances[Role::FeeIncome];
+        let allowed = possible_fee_income(step, charged, -control_balances[Role::Suspense] - unearned);
+        require!(allowed.contains(&earned), "{earned:?} of {charged:?} is earned, not {allowed:?}");
     }
     if step.is_one_of_events_today(&["reschedule", "write_off"])
         && view.outstanding.principal == step.before.view.outstanding.principal
