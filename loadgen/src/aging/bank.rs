@@ -3,11 +3,13 @@
 
 use super::AgingPlan;
 use crate::error::{LoadError, LoadResult};
+use fen_book::agreement::command::{AgreementAction, AgreementCommand, AgreementOperation};
 use fen_book::loan::command::{LoanCommand, LoanReply};
 use fen_book::loan::order::{LoanAction, LoanOperation, Opening};
 use fen_book::loan::portfolio::Portfolio;
 use fen_book::loan::product::{Product, SpecifiedTerms};
 use fen_book::loan::status::LoanStatus;
+use fen_book::microfinance::MicrofinanceAction;
 use fen_book::slots::hash_of;
 use fen_book::{
     Account, AccountFlags, AccountId, Amount, BusinessDate, Code, LedgerCode, Transfer, TransferId,
@@ -28,6 +30,7 @@ const WRITTEN_OFF_AFTER_DAYS: u64 = 45;
 /// The first simulated business date, 5 January 2026, in days since 1970-01-01.
 const FIRST_BUSINESS_DATE: i32 = 20_458;
 const BATCH_SIZE: usize = 1_024;
+const OVERRIDES_PER_BATCH: usize = 32;
 const PRODUCT_ID: u128 = 101;
 const CNY_LEDGER: LedgerCode = LedgerCode::new(156);
 const ACCOUNT_AND_TRANSFER_CODE: Code = Code::new(1);
@@ -184,6 +187,7 @@ impl AgingBank {
             numbers.clone().map(|number| self.build_disbursement(day, number)).collect();
         let mut operations = numbers.end - numbers.start;
         self.disbursed_loans = numbers.end;
+        let mut overrides = Vec::new();
         if let Some(opened) = day.checked_sub(WRITTEN_OFF_AFTER_DAYS) {
             let numbers = self.first_loan_number_of_day(opened)..self.first_loan_number_of_day(opened + 1);
             for number in numbers.filter(|number| number % WRITTEN_OFF_ONE_IN == 7) {
@@ -197,11 +201,21 @@ impl AgingBank {
                     effective_on: business_date_of_day(day),
                     act: LoanAction::WriteOff,
                 });
+                // The borrower has further loans, like any other.
+                let allow = MicrofinanceAction::AllowNewLoans { loan_id: LoanNumber(loan_id) };
+                overrides.push(AgreementOperation {
+                    account_id: self.borrower_account_id(number),
+                    effective_on: BusinessDate::default(),
+                    act: AgreementAction::Microfinance(allow),
+                });
                 self.written_off_loans += 1;
                 operations += 1;
             }
         }
         self.submit_loan_operations(ledger, &orders, LoanStatus::Created)?;
+        for batch in overrides.chunks(OVERRIDES_PER_BATCH) {
+            ledger.agreements(&AgreementCommand::Orders(batch.to_vec()))?;
+        }
         self.closed_day_count += 1;
         while let LoanReply::DayEnd(reply) =
             ledger.loans(&LoanCommand::DayEnd { through: business_date_of_day(day), loans_max: 0 })?
