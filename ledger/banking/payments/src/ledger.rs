@@ -29,7 +29,7 @@ pub enum LedgerError {
     Rejected(fen_connection::RejectedRequest),
     /// The request failed without being rejected.
     #[error("{0}")]
-    Connection(fen_connection::ConnectionError),
+    Connection(Box<fen_connection::ConnectionError>),
     /// The response is of another kind than the request.
     #[error("the ledger's response does not match the request")]
     UnexpectedResponse,
@@ -43,7 +43,7 @@ impl From<fen_connection::ConnectionError> for LedgerError {
         if let fen_connection::ConnectionError::Rejected(reason) = error {
             Self::Rejected(reason)
         } else {
-            Self::Connection(error)
+            Self::Connection(Box::new(error))
         }
     }
 }

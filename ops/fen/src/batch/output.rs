@@ -103,7 +103,7 @@ fn format_files_table(entries: &[BatchEntry], now: Option<Timestamp>) -> String 
         .number(text!("cli-batch-items"), |entry| count(entry.file.items))
         .number(text!("cli-batch-done"), |entry| count(entry.progress.taken))
         .number(text!("cli-common-rejected"), |entry| count(entry.progress.refused))
-        .number(text!("cli-batch-sum"), |entry| format_file_total(entry))
+        .number(text!("cli-batch-sum"), format_file_total)
         .text(text!("cli-batch-by"), |entry| {
             let names = [&*entry.file.submitted_by, &entry.released_by].into_iter();
             names.filter(|name| !name.is_empty()).collect::<Vec<_>>().join(", ")

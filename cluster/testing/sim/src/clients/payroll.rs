@@ -80,7 +80,7 @@ struct PayrollChannel {
 impl PayrollChannel {
     fn call(&self, request: PayrollRequest) -> Result<PayrollResponse, LedgerError> {
         let interrupted = || {
-            LedgerError::Connection(fen_connection::ConnectionError::Unreachable(
+            LedgerError::from(fen_connection::ConnectionError::Unreachable(
                 "file execution was interrupted".to_owned(),
             ))
         };
