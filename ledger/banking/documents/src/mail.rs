@@ -21,10 +21,15 @@ const MIME_BOUNDARY: &str = "=_fen_paper";
 
 /// Returns whether `text` is a single e-mail address, with no characters that could start another header line
 /// or add recipients.
-pub(crate) fn is_single_email_address(text: &str) -> bool {
+fn is_single_email_address(text: &str) -> bool {
     let is_plain = |character: char| character.is_ascii_graphic() && !"<>()[],;:\\\"".contains(character);
     let parts: Vec<&str> = text.split('@').collect();
     matches!(parts[..], [name, host] if !name.is_empty() && host.contains('.')) && text.chars().all(is_plain)
+}
+
+/// Returns the first address in a list, whose entries may have the form `Name <address>`.
+pub(crate) fn first_email_address(list: &str) -> Option<&str> {
+    list.split([',', ';', '\n', '<', '>']).map(str::trim).find(|text| is_single_email_address(text))
 }
 
 /// Encodes bytes as base64, in lines short enough for any mail server.
@@ -130,6 +135,14 @@ impl CustomerDocument {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn first_address_is_found_in_a_list_and_after_a_name() {
+        for list in ["a@b.example; c@d.example", "Sommer, Anna <a@b.example>", " a@b.example "] {
+            assert_eq!(super::first_email_address(list), Some("a@b.example"), "{list}");
+        }
+        assert_eq!(super::first_email_address("anna at home"), None);
+    }
 
     #[test]
     fn address_must_be_single_and_free_of_line_breaks() {

@@ -6,13 +6,14 @@
 use crate::error::DocumentError;
 use crate::fonts::Fonts;
 use crate::format::DocumentFormat;
-use crate::mail::is_single_email_address;
+use crate::mail::first_email_address;
 use crate::outbox::SentStatementDirectory;
 use crate::source::DocumentSource;
 use fen_book::{AccountFlags, AccountId};
 use fen_connection::ConnectionError;
 use fen_customers::DetailField;
 use fen_ledger::{AccountSearch, Direction, Period};
+use fen_messages::message;
 use fen_terms::Day;
 use fen_workflows::{calendar, customer};
 use std::path::{Path, PathBuf};
@@ -175,11 +176,16 @@ impl StatementRun<'_> {
         Ok(())
     }
 
-    /// Returns the first e-mail address of an account's holder, if there is one.
-    fn email_address(&self, account: AccountId) -> Result<Option<String>, ConnectionError> {
+    /// Returns the first e-mail address of an account's holder, or `None` if the field is empty.
+    fn email_address(&self, account: AccountId) -> Result<Option<String>, DocumentError> {
         let Some(customers) = self.source.customers else { return Ok(None) };
         let details = customers.lookup_details(customer::customer_number(account.get()))?.unwrap_or_default();
-        let mut addresses = details.get(DetailField::Email).split([',', ';', '\n']).map(str::trim);
-        Ok(addresses.find(|text| is_single_email_address(text)).map(str::to_owned))
+        let text = details.get(DetailField::Email).trim();
+        match first_email_address(text) {
+            None if !text.is_empty() => {
+                Err(DocumentError::NotFound(message!("error-no-usable-email-address")))
+            }
+            address => Ok(address.map(str::to_owned)),
+        }
     }
 }
