@@ -79,8 +79,21 @@ fn preview_lines(bank: &dyn Connection) {
     for _ in 0..2 {
         assert_eq!(run(&hold)["results"][0]["status"], "created");
     }
+    let day_end = r#"{"op":"day_end","through":"2026-04-10","preview":true}"#;
+    if bank.shard_count().is_some_and(|count| count > 1) {
+        assert!(bank.execute_line(day_end).unwrap_err().to_string().contains("involves several shards"));
+    } else {
+        let (first, second) = (run(day_end), run(day_end));
+        assert!(!first["preview"]["postings"].as_array().unwrap().is_empty(), "interest accrues: {first}");
+        let executed = run(&day_end.replace("true", "false"));
+        for result in [&first, &second, &executed].map(|response| &response["results"][0]) {
+            assert_eq!(
+                (&result["status"], &result["business_date"]),
+                (&json!("created"), &json!("2026-04-11"))
+            );
+        }
+    }
     for (line, reason) in [
-        (r#"{"op":"day_end","through":"2026-04-02","preview":true}"#, "cannot be previewed"),
         (r#"{"op":"lookup_accounts","ids":[1],"preview":true}"#, "is for writes"),
         (r#"{"op":"add_account","customer_id":99,"id":8,"ledger":156,"preview":true}"#, "does not exist"),
         (r#"{"op":"create_customer","id":8,"ledger":156,"preview":"true"}"#, "preview"),

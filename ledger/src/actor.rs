@@ -33,6 +33,7 @@
 
 use crate::Ledger;
 use crate::async_ledger::QueryPool;
+use crate::causes::CommandError;
 use crate::error::{LedgerError, LedgerResult};
 use crate::past::HistorySource;
 use fen_book::callers::{CALLER_NAME_BYTES_MAX, RecordedCallers, caller_before};
@@ -52,8 +53,7 @@ impl Ledger {
     /// other control character.
     pub fn actor(&self, name: &str) -> LedgerResult<Self> {
         if name.is_empty() || name.len() > CALLER_NAME_BYTES_MAX || name.chars().any(char::is_control) {
-            let reason = format!("an actor name must be 1 to {CALLER_NAME_BYTES_MAX} bytes on a single line");
-            return Err(LedgerError::MalformedCommand(Arc::from(reason)));
+            return Err(LedgerError::MalformedCommand(CommandError::InvalidActorName));
         }
         Ok(Self {
             backend: Arc::clone(&self.backend),

@@ -5,6 +5,7 @@
 //! without that command (see [`recovery`](crate::recovery)). Its sender receives an error. All other callers
 //! wait for the rebuild and then get their normal replies.
 
+use crate::causes::StorageError;
 use crate::checkpoint::CheckpointWork;
 use crate::error::{LedgerError, LedgerResult};
 use crate::index_files::IdIndexFiles;
@@ -296,7 +297,7 @@ impl ApplyThread {
                 Ok(ApplyNotification::CheckpointDone(_)) => self.progress.checkpoint_is_running = false,
                 Ok(ApplyNotification::StorageFailed(error)) => return Err(error),
                 Err(_timeout) if self.disk_space.is_closing() => {
-                    return Err(LedgerError::Stopped(Arc::from("the ledger is closing: open it again")));
+                    return Err(LedgerError::Stopped(StorageError::Closed));
                 }
                 Err(_timeout) => {}
             }

@@ -1,5 +1,6 @@
 //! The owned events of a command, as they pass from the caller through the log to the book.
 
+use crate::causes::CommandError;
 use crate::error::{InvalidRequest, LedgerError, LedgerResult};
 use crate::future_days::{check_day_to_close, check_first_date, deposit_opening_dates};
 use fen_book::agreement::command::{AgreementCommand, AgreementOperation};
@@ -9,7 +10,6 @@ use fen_book::loan::order::LoanOperation;
 use fen_book::payment_files::BatchOperation;
 use fen_book::{Account, AccountOpening, Behaviour, ChainEnd, Command, DecodeError, LimitChange, Transfer};
 use fen_store::wal::BODY_BYTES_MAX;
-use std::sync::Arc;
 
 /// A command with its events, as accepted by [`Ledger::submit`](crate::Ledger::submit).
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -95,7 +95,7 @@ impl Body {
             | Body::Caller(_)
             | Body::Pulse => Ok(()),
         };
-        decoded.map_err(|reason| LedgerError::MalformedCommand(Arc::from(reason.to_string())))
+        decoded.map_err(|reason| LedgerError::MalformedCommand(CommandError::Undecodable(reason)))
     }
 
     /// Rejects a day-end that would close days after today. It decodes no events.

@@ -7,12 +7,12 @@
 //! **Invariants.** A page that starts at a cursor returns exactly the entries after it, regardless of what
 //! was booked since. Tested in `ledger/tests/history`.
 
+use crate::causes::CursorError;
 use crate::error::{LedgerError, LedgerResult};
 use data_encoding::{HEXLOWER, HEXLOWER_PERMISSIVE};
 use fen_book::{AccountId, RecordNumber, Timestamp, Transfer};
 use std::fmt;
 use std::str::FromStr;
-use std::sync::Arc;
 
 /// The sort order of entries.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
@@ -28,13 +28,6 @@ impl Direction {
     /// Returns whether newer entries come before older ones.
     pub fn is_reversed(self) -> bool {
         self == Self::NewestFirst
-    }
-
-    const fn description(self) -> &'static str {
-        match self {
-            Self::OldestFirst => "oldest first",
-            Self::NewestFirst => "newest first",
-        }
     }
 }
 
@@ -52,10 +45,6 @@ const FORMAT_VERSION: u8 = 1;
 const CURSOR_BODY_BYTES: usize = 34;
 const CURSOR_BYTES: usize = CURSOR_BODY_BYTES + 4;
 
-fn cursor_error(reason: &dyn fmt::Display) -> LedgerError {
-    LedgerError::InvalidCursor(Arc::from(reason.to_string()))
-}
-
 impl Cursor {
     /// Returns the timestamp of the last entry returned.
     pub fn timestamp(&self) -> Timestamp {
@@ -69,17 +58,14 @@ impl Cursor {
         direction: Direction,
     ) -> LedgerResult<()> {
         if self.account_id != account_id {
-            let reason = format!(
-                "it belongs to account {}, but the query is for account {account_id}",
-                self.account_id
-            );
-            return Err(cursor_error(&reason));
+            let cause = CursorError::OtherAccount { cursor: self.account_id, query: account_id };
+            return Err(LedgerError::InvalidCursor(cause));
         }
         if self.direction != direction {
-            let (cursor_order, query_order) = (self.direction.description(), direction.description());
-            return Err(cursor_error(&format!(
-                "it belongs to a statement sorted {cursor_order}, but this one is sorted {query_order}"
-            )));
+            return Err(LedgerError::InvalidCursor(match self.direction {
+                Direction::OldestFirst => CursorError::SortedOldestFirst,
+                Direction::NewestFirst => CursorError::SortedNewestFirst,
+            }));
         }
         Ok(())
     }
@@ -93,12 +79,8 @@ impl Cursor {
         let number = self.record_number;
         match record.filter(is_match) {
             Some(_) => Ok(()),
-            None if record.is_some() => Err(cursor_error(&format!(
-                "it is from another ledger or shard: record {number} is a different record here"
-            ))),
-            None => Err(cursor_error(&format!(
-                "it is from another ledger or shard: record {number} does not exist here"
-            ))),
+            None if record.is_some() => Err(LedgerError::InvalidCursor(CursorError::DifferentRecord(number))),
+            None => Err(LedgerError::InvalidCursor(CursorError::MissingRecord(number))),
         }
     }
 
@@ -124,17 +106,17 @@ impl FromStr for Cursor {
     type Err = LedgerError;
 
     fn from_str(text: &str) -> LedgerResult<Self> {
-        let malformed = || cursor_error(&"it is not a statement cursor: pass the value of `next` unchanged");
+        let malformed = || LedgerError::InvalidCursor(CursorError::NotACursor);
         let bytes = HEXLOWER_PERMISSIVE.decode(text.as_bytes()).map_err(|_| malformed())?;
         if bytes.len() != CURSOR_BYTES {
             return Err(malformed());
         }
         let (body, checksum) = bytes.split_at(CURSOR_BODY_BYTES);
         if crc32c::crc32c(body).to_be_bytes() != *checksum {
-            return Err(cursor_error(&"its checksum does not match: pass the value of `next` unchanged"));
+            return Err(LedgerError::InvalidCursor(CursorError::WrongChecksum));
         }
         if body[0] != FORMAT_VERSION || body[1] > 1 {
-            return Err(cursor_error(&"it was issued by a newer release: use that release"));
+            return Err(LedgerError::InvalidCursor(CursorError::NewerRelease));
         }
         let read_u64 =
             |offset: usize| body[offset..].first_chunk::<8>().map_or(0, |bytes| u64::from_be_bytes(*bytes));

@@ -1,6 +1,8 @@
 //! Ledger errors, such as I/O and storage failures. Rejected events are reported as statuses, not as errors.
 
+use crate::causes::{CommandError, CursorError, StorageError};
 use fen_book::CreateAccountStatus;
+use fen_book::loan::day_end::CHUNK_LOANS;
 use fen_terms::Day;
 use std::fmt::Display;
 use std::sync::Arc;
@@ -8,22 +10,22 @@ use std::sync::Arc;
 /// A ledger error. It is cheap to clone, because every caller receives the same one when storage fails.
 #[derive(Clone, Debug, thiserror::Error)]
 pub enum LedgerError {
-    /// The directory cannot be opened as a ledger. The message gives the path and the remedy.
+    /// The directory cannot be opened as a ledger.
     #[error("cannot open the ledger: {0}")]
-    CannotOpen(Arc<str>),
+    CannotOpen(StorageError),
     /// Storage failed while the ledger was running. The ledger stops, and the outcome of unacknowledged
     /// commands is unknown.
     #[error("the ledger has stopped: {0}")]
-    Stopped(Arc<str>),
+    Stopped(StorageError),
     /// The disk is full. The command was not applied and can be retried.
     #[error("the disk is full: {0}; free up space and retry the same command")]
-    DiskFull(Arc<str>),
+    DiskFull(StorageError),
     /// Part of the history is corrupt. The rest is still readable.
     #[error("history cannot be read: {0}")]
-    CorruptHistory(Arc<str>),
-    /// The cursor is not valid for this query. The message gives the reason.
+    CorruptHistory(StorageError),
+    /// The cursor is not valid for this query.
     #[error("invalid cursor: {0}")]
-    InvalidCursor(Arc<str>),
+    InvalidCursor(CursorError),
     /// The command has too many events.
     #[error("{count} events in one command; at most {max} are allowed: send them in several commands")]
     TooManyEvents {
@@ -43,7 +45,7 @@ pub enum LedgerError {
     /// The command is malformed or fails an assertion in this release. Nothing was applied, and the ledger
     /// keeps running.
     #[error("cannot execute this command: {0}")]
-    MalformedCommand(Arc<str>),
+    MalformedCommand(CommandError),
     /// Only an in-memory ledger's clock can be advanced manually.
     #[error("only an in-memory ledger's clock can be advanced: a durable ledger uses the system clock")]
     ClockNotManual,
@@ -91,11 +93,15 @@ pub enum InvalidRequest {
     /// The opening of a customer's account was rejected with this status.
     #[error("the account was not opened: {0}")]
     AccountRejected(CreateAccountStatus),
-    /// A day-end was to be previewed.
+    /// A day-end that takes more than one step was to be previewed.
     #[error(
-        "a day-end cannot be previewed, because it processes the whole ledger: close the day on a restored backup"
+        "this day-end is too large to preview, because it takes more than one step of {CHUNK_LOANS} loans and accounts: \
+         preview fewer days, or close the day on a restored backup"
     )]
-    DayEndPreview,
+    DayEndTooLargeToPreview,
+    /// A search would have to read more of the bank's own accounts than this.
+    #[error("the search could match more than {0} internal bank accounts: specify a ledger or a code")]
+    TooManyBankAccounts(usize),
 }
 
 /// The recommended response to a [`LedgerError`]. Later releases may add variants.
@@ -116,16 +122,25 @@ pub enum Remedy {
 }
 
 impl LedgerError {
-    pub(crate) fn cannot_open(cause: impl Display) -> Self {
-        Self::CannotOpen(cause.to_string().into())
+    pub(crate) fn cannot_open<E>(cause: E) -> Self
+    where
+        Arc<E>: Into<StorageError>,
+    {
+        Self::CannotOpen(Arc::new(cause).into())
     }
 
-    pub(crate) fn stopped(cause: impl Display) -> Self {
-        Self::Stopped(cause.to_string().into())
+    pub(crate) fn stopped<E>(cause: E) -> Self
+    where
+        Arc<E>: Into<StorageError>,
+    {
+        Self::Stopped(Arc::new(cause).into())
     }
 
-    pub(crate) fn corrupt_history(cause: impl Display) -> Self {
-        Self::CorruptHistory(cause.to_string().into())
+    pub(crate) fn corrupt_history<E>(cause: E) -> Self
+    where
+        Arc<E>: Into<StorageError>,
+    {
+        Self::CorruptHistory(Arc::new(cause).into())
     }
 
     /// Returns the recommended response to this error.

@@ -21,6 +21,7 @@
 //! that a loan has in addition to its product's are stored with the loan. Tested in `ledger/tests/history`.
 
 use crate::ProductNumber;
+use crate::causes::CursorError;
 use crate::error::{LedgerError, LedgerResult, error_message};
 use crate::past::HistorySource;
 use fen_book::loan::control::product_bits_from_product_id;
@@ -79,7 +80,7 @@ impl FromStr for FeedPosition {
             (Some(Ok(records_read)), Some(Ok(accounts_read)), Some(Ok(timestamp)), None) => {
                 Ok(Self { records_read, accounts_read, timestamp: Timestamp::new(timestamp) })
             }
-            _ => Err(cursor_error(&"not a valid feed position: pass the text exactly as it was returned")),
+            _ => Err(LedgerError::InvalidCursor(CursorError::NotAPosition)),
         }
     }
 }
@@ -138,10 +139,6 @@ pub struct FeedPage {
     pub is_end: bool,
     /// The ranges that could not be read.
     pub gaps: Vec<Gap>,
-}
-
-fn cursor_error(message: &dyn fmt::Display) -> LedgerError {
-    LedgerError::InvalidCursor(Arc::from(message.to_string()))
 }
 
 impl FeedRequest {
@@ -408,10 +405,8 @@ fn build_feed_page(
 ) -> LedgerResult<FeedPage> {
     let [accounts, records] = tail_page.account_and_record_counts;
     let from = request.from;
-    let foreign_position =
-        |detail: &str| Err(cursor_error(&format!("it is from another ledger or shard: {detail}")));
     if from.records_read > records || from.accounts_read > accounts {
-        return foreign_position("it is beyond the end of this ledger's history");
+        return Err(LedgerError::InvalidCursor(CursorError::BeyondEnd));
     }
     if !from.timestamp.is_zero() && tail_page.last_account_timestamp != Some(from.timestamp) {
         let last = record_number_before(&from);
@@ -422,7 +417,7 @@ fn build_feed_page(
             None => last.is_none(),
         };
         if is_mismatch {
-            return foreign_position("the preceding entry in this ledger is different");
+            return Err(LedgerError::InvalidCursor(CursorError::DifferentPredecessor));
         }
     }
     let has_all_accounts = from.accounts_read + to_u64(tail_page.accounts.len()) == accounts;

@@ -1,5 +1,6 @@
 //! The `FORMAT` file, which marks a directory as a ledger and records its format version and identity.
 
+use crate::causes::StorageError;
 use crate::error::{LedgerError, LedgerResult};
 use crate::text_file;
 use fen_store::disk::Disk;
@@ -15,45 +16,23 @@ const FORMAT_FILE_BYTES_MAX: u64 = 4096;
 /// every log segment, so that another ledger's log is never mistaken for this one's.
 pub(crate) fn read_or_create_identity(disk: &dyn Disk) -> LedgerResult<u64> {
     match text_file::read(disk, FORMAT_FILE_NAME, FORMAT_FILE_BYTES_MAX).map_err(LedgerError::cannot_open)? {
-        Some(text) => parse_format_file(&text),
+        Some(text) => parse_format_file(&text).map_err(LedgerError::CannotOpen),
         None => create_format_file(disk),
     }
 }
 
-fn parse_format_file(text: &str) -> LedgerResult<u64> {
+fn parse_format_file(text: &str) -> Result<u64, StorageError> {
     let mut lines = text.lines();
-    let version = lines.next().and_then(|line| line.strip_prefix("fen ledger, format "));
-    let ledger_identity = lines.next().and_then(|line| line.strip_prefix("identity "));
-    let (Some(version), Some(ledger_identity)) = (version, ledger_identity) else {
-        return Err(LedgerError::cannot_open(
-            "its FORMAT file was not written by Fen: is this the right directory?",
-        ));
+    let mut value_after = |prefix: &str| {
+        lines.next().and_then(|line| line.strip_prefix(prefix)).ok_or(StorageError::NotALedger)
     };
-    match version.trim().parse::<u32>() {
-        Ok(DATA_FORMAT) => {}
-        Ok(version) if version < DATA_FORMAT => {
-            let text = format!(
-                "it has format {version} from an older release, but this release reads format \
-                 {DATA_FORMAT}: export it with the release that wrote it (fen export), and import the \
-                 result"
-            );
-            return Err(LedgerError::cannot_open(text));
-        }
-        Ok(version) => {
-            let text = format!(
-                "it has format {version}, but this release supports up to {DATA_FORMAT}: use a newer release"
-            );
-            return Err(LedgerError::cannot_open(text));
-        }
-        Err(_) => {
-            return Err(LedgerError::cannot_open(format!(
-                "its FORMAT file has an invalid version: {version:?}"
-            )));
-        }
+    let (version, ledger_identity) = (value_after("fen ledger, format ")?, value_after("identity ")?);
+    let unreadable = |line| StorageError::UnreadableLine { file: FORMAT_FILE_NAME, line };
+    match version.trim().parse().map_err(|_| unreadable(1))? {
+        DATA_FORMAT => u64::from_str_radix(ledger_identity.trim(), 16).map_err(|_| unreadable(2)),
+        found if found < DATA_FORMAT => Err(StorageError::OlderFormat { found, supported: DATA_FORMAT }),
+        found => Err(StorageError::NewerFormat { found, supported: DATA_FORMAT }),
     }
-    u64::from_str_radix(ledger_identity.trim(), 16).map_err(|_| {
-        LedgerError::cannot_open(format!("its FORMAT file has an invalid identity: {ledger_identity:?}"))
-    })
 }
 
 fn create_format_file(disk: &dyn Disk) -> LedgerResult<u64> {

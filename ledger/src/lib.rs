@@ -83,6 +83,7 @@ mod async_ledger;
 mod audit;
 mod body;
 #[doc(hidden)]
+mod causes;
 pub mod checkpoint;
 pub mod clock;
 #[doc(hidden)]
@@ -146,6 +147,7 @@ pub use actor::LOCAL_CALLER_NAME;
 pub use async_ledger::AsyncLedger;
 pub use audit::Audit;
 pub use body::Body;
+pub use causes::{CommandError, CursorError, FailedEntry, StorageError};
 pub use clock::{Clock, SystemClock};
 pub use cursor::{Cursor, Direction};
 pub use customer_accounts::{NewAccount, OpenedAccount};

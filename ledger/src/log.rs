@@ -2,8 +2,9 @@
 //! commit).
 
 use crate::body::Body;
+use crate::causes::StorageError;
 use crate::clock::Clock;
-use crate::error::{LedgerError, LedgerResult, error_message};
+use crate::error::{LedgerError, LedgerResult};
 use crate::skipped::SkippedCommandList;
 use crossbeam_channel::{Receiver, RecvTimeoutError, Sender};
 use fen_book::agreement::command::AgreementCommand;
@@ -128,10 +129,7 @@ impl LogThread {
         staged: &mut Vec<DurableCommand>,
     ) -> LedgerResult<()> {
         if self.disk_space.has_waiters() {
-            send_reply(
-                submission.reply_sender,
-                Err(LedgerError::DiskFull(Arc::from("cannot write history"))),
-            );
+            send_reply(submission.reply_sender, Err(LedgerError::DiskFull(StorageError::HistoryAwaitsSpace)));
             return Ok(());
         }
         if let Some(error) = self.skipped_commands.error_if_previously_failed(&submission.body) {
@@ -151,7 +149,7 @@ impl LogThread {
             if !self.stage_entry_before_command(Body::Caller(name), staged)? {
                 send_reply(
                     submission.reply_sender,
-                    Err(LedgerError::DiskFull(Arc::from("cannot write the caller's name to the log"))),
+                    Err(LedgerError::DiskFull(StorageError::CallerAwaitsSpace)),
                 );
                 return Ok(());
             }
@@ -208,7 +206,7 @@ impl LogThread {
                 Ok(())
             }
             Err(error @ WalError::DiskFull { .. }) => {
-                send_reply(submission.reply_sender, Err(LedgerError::DiskFull(error_message(&error))));
+                send_reply(submission.reply_sender, Err(LedgerError::DiskFull(Arc::new(error).into())));
                 Ok(())
             }
             Err(error) => {

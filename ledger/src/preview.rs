@@ -1,21 +1,11 @@
 //! Shows what a command would do, without logging it. See [`fen_book::preview`] for the mechanism.
 
-use crate::error::{InvalidRequest, LedgerResult};
+use crate::error::LedgerResult;
 use crate::shard::Shard;
 use crate::stop::catch_panic;
 use crate::{Backend, Body, Ledger, lock_and_expire};
-use fen_book::loan::command::LoanCommand;
 use fen_book::preview::ReadLoan;
 use fen_book::{Behaviour, Book, Command, CrossShardFacts, Prefetch, Preview, Timestamp};
-
-/// Checks that a command can be previewed.
-///
-/// # Errors
-/// Returns [`InvalidRequest::DayEndPreview`] for a day-end.
-pub fn check_previewable(body: &Body) -> Result<(), InvalidRequest> {
-    let is_day_end = matches!(body, Body::Loans(body) if LoanCommand::day_end_through(body).is_some());
-    if is_day_end { Err(InvalidRequest::DayEndPreview) } else { Ok(()) }
-}
 
 impl Shard {
     /// Previews a command on `clone`, a clone of this shard's book. A failed assertion is an error.
@@ -36,10 +26,11 @@ impl Shard {
 
 impl Ledger {
     /// Returns the reply that a command would get now, its postings, and the accounts and loans as it would leave them.
-    /// Nothing is logged or changed, and the command's ids stay unused.
+    /// Nothing is logged or changed, and the command's ids stay unused. A day-end command is one step of a day-end, and its
+    /// reply says whether that step is the last.
     ///
     /// # Errors
-    /// Fails like [`Ledger::submit`], and with [`InvalidRequest::DayEndPreview`].
+    /// Fails like [`Ledger::submit`].
     pub fn preview(&self, body: Body) -> LedgerResult<Preview> {
         self.preview_with(body, |book, id| book.loans().view(id, book.accounts()))
     }
@@ -51,7 +42,6 @@ impl Ledger {
         body: Body,
         read_loan: ReadLoan<L>,
     ) -> LedgerResult<Preview<L>> {
-        check_previewable(&body)?;
         self.check_command(&body)?;
         match &*self.backend {
             Backend::Memory(memory) => {

@@ -9,6 +9,7 @@
 //! This has no cost in normal operation: panics are caught only around a thread's entire work, and no copy of
 //! the book is kept.
 
+use crate::causes::StorageError;
 use crate::error::{LedgerError, LedgerResult};
 use crate::format::read_or_create_identity;
 use crate::index_files::IdIndexFiles;
@@ -157,9 +158,7 @@ impl RecoveryStorage {
         loop {
             let RestoredCheckpoint { store, shard, newest_was_corrupt } = restore(&self.disk, &self.journal)?;
             if newest_was_corrupt {
-                return Err(LedgerError::Stopped(Arc::from(
-                    "the newest checkpoint is corrupt: reopen the ledger",
-                )));
+                return Err(LedgerError::Stopped(StorageError::NewestCheckpointCorrupt));
             }
             let mut replay = LogReplay::from_checkpoint(shard, &self.skipped_commands, suspect);
             let mut unsealed_chunks = Vec::new();
@@ -177,9 +176,7 @@ impl RecoveryStorage {
                     read.map_err(LedgerError::stopped)?;
                     let LogReplay { shard, last_reply: reply, replayed_bytes, .. } = replay;
                     let reply = reply.filter(|_| shard.applied() == entry);
-                    let reply = reply.ok_or_else(|| {
-                        LedgerError::Stopped(Arc::from("the log ended before the entry to be replayed"))
-                    })?;
+                    let reply = reply.ok_or(LedgerError::Stopped(StorageError::LogEndsEarly))?;
                     return Ok(RebuiltShard {
                         shard,
                         failed_entry_reply: reply,
@@ -201,9 +198,7 @@ impl RecoveryStorage {
     ) -> LedgerResult<Option<u64>> {
         let reason = panic_message(panic);
         if !replay.is_applying {
-            return Err(LedgerError::CannotOpen(Arc::from(format!(
-                "a ledger invariant was violated: {reason}"
-            ))));
+            return Err(LedgerError::CannotOpen(StorageError::InvariantViolated(reason.into())));
         }
         let book = replay.shard.book();
         let Some(failed) = replay.previously_failed_command else {
@@ -316,16 +311,16 @@ struct RestoredCheckpoint {
 /// also retained.
 fn restore(disk: &Arc<dyn Disk>, journal: &Arc<Journal>) -> LedgerResult<RestoredCheckpoint> {
     let path = Path::new(CHECKPOINT_DIRECTORY);
-    let newest = PageStore::open(Arc::clone(disk), path);
     let indexes: Arc<dyn StoredIndexSource> = Arc::new(IdIndexFiles(Arc::clone(disk)));
-    let restored = match &newest {
-        Ok(store) => Shard::restore_with_indexes(store, Arc::clone(journal), Some(&indexes)),
-        Err(error) => Err(LedgerError::cannot_open(error)),
-    };
-    let (error, is_corruption) = match (restored, newest) {
-        (Ok(shard), Ok(store)) => return Ok(RestoredCheckpoint { store, shard, newest_was_corrupt: false }),
-        (Err(error), newest) => (error, is_checkpoint_corrupt(newest)),
-        (Ok(_), Err(_)) => unreachable!("a checkpoint that failed to open cannot have been restored"),
+    let (error, is_corruption) = match PageStore::open(Arc::clone(disk), path) {
+        Ok(store) => match Shard::restore_with_indexes(&store, Arc::clone(journal), Some(&indexes)) {
+            Ok(shard) => return Ok(RestoredCheckpoint { store, shard, newest_was_corrupt: false }),
+            Err(error) => (error, store.load(&mut |_, _| Ok(())).is_err_and(|cause| is_corrupt(&cause))),
+        },
+        Err(cause) => {
+            let is_corruption = is_corrupt(&cause);
+            (LedgerError::cannot_open(cause), is_corruption)
+        }
     };
     let generations = PageStore::list_generations(disk.as_ref(), path).unwrap_or_default();
     let previous = generations.iter().rev().nth(1).filter(|_| is_corruption);
@@ -343,11 +338,8 @@ fn restore(disk: &Arc<dyn Disk>, journal: &Arc<Journal>) -> LedgerResult<Restore
 
 /// Adds the remedy to the error of a corrupt checkpoint that recovery could not replace with the previous one.
 fn with_restore_advice(error: LedgerError) -> LedgerError {
-    const ADVICE: &str = "no earlier checkpoint is usable: restore the ledger from a backup";
-    if let LedgerError::CannotOpen(message) = &error {
-        LedgerError::CannotOpen(format!("{message}; {ADVICE}").into())
-    } else if let LedgerError::CorruptHistory(message) = &error {
-        LedgerError::CorruptHistory(format!("{message}; {ADVICE}").into())
+    if let LedgerError::CannotOpen(cause) | LedgerError::CorruptHistory(cause) = error {
+        LedgerError::CannotOpen(StorageError::NoUsableCheckpoint(Box::new(cause)))
     } else {
         error
     }
@@ -355,12 +347,8 @@ fn with_restore_advice(error: LedgerError) -> LedgerError {
 
 /// Returns whether a checkpoint failed to restore because it is corrupt, rather than because another release
 /// wrote it.
-fn is_checkpoint_corrupt(open_result: Result<PageStore, CheckpointError>) -> bool {
-    let error = match open_result {
-        Ok(store) => store.load(&mut |_, _| Ok(())).err(),
-        Err(error) => Some(error),
-    };
-    matches!(error, Some(CheckpointError::Corrupt { .. } | CheckpointError::CorruptPage { .. }))
+fn is_corrupt(error: &CheckpointError) -> bool {
+    matches!(error, CheckpointError::Corrupt { .. } | CheckpointError::CorruptPage { .. })
 }
 
 /// Returns the current checkpoint's header. Without a checkpoint, the entire log is replayed.

@@ -4,7 +4,8 @@
 //! [`Prefetch`] holds every sealed record that it can refer to. A chunk is evicted from the book only once it
 //! is durable and indexed in the journal. A failure to read a retired record is an error, never a failed command.
 
-use crate::error::{LedgerError, LedgerResult, error_message};
+use crate::causes::StorageError;
+use crate::error::{LedgerError, LedgerResult};
 use crate::retired::page_source;
 use fen_book::home::Slots;
 use fen_book::loan::command::LoanReply;
@@ -102,8 +103,8 @@ impl Shard {
             Err(RestoreError::UnknownTable { table: page.table }.into())
         });
         restored.map_err(|error| {
-            if let LedgerError::CorruptHistory(message) = error {
-                LedgerError::CannotOpen(message)
+            if let LedgerError::CorruptHistory(cause) = error {
+                LedgerError::CannotOpen(cause)
             } else {
                 error
             }
@@ -146,22 +147,13 @@ impl Shard {
             });
         }
         // The bytes after the header belong to the shard's owner, such as a cluster node.
-        let (header, _log_owner_data) = CheckpointHeader::read_from_prefix(store.header()).map_err(|_| {
-            LedgerError::cannot_open(
-                "the checkpoint's header has the wrong size: it was written by another release",
-            )
-        })?;
-        if header.version != CHECKPOINT_VERSION {
-            return Err(LedgerError::cannot_open(format!(
-                "the checkpoint has layout {}, but this release supports {CHECKPOINT_VERSION}: use \
-                 the release that wrote it",
-                header.version
-            )));
-        }
+        let (header, _log_owner_data) = CheckpointHeader::read_from_prefix(store.header())
+            .ok()
+            .filter(|(header, _)| header.version == CHECKPOINT_VERSION)
+            .ok_or(LedgerError::CannotOpen(StorageError::UnknownCheckpointLayout))?;
         let mut restore = Restore::for_header(&header.book).map_err(LedgerError::cannot_open)?;
         let (generation, corruption_marker) = (store.pin_current_generation(), store.corruption_marker());
-        verify_retired_records(&generation, &corruption_marker)
-            .map_err(|error| checkpoint_load_error(&error))?;
+        verify_retired_records(&generation, &corruption_marker).map_err(checkpoint_load_error)?;
         let skipped =
             restore.leave_retired_records_on_disk(page_source(Arc::clone(&generation), &corruption_marker));
         let skipped = skipped.map_err(LedgerError::cannot_open)?;
@@ -174,14 +166,12 @@ impl Shard {
             LoadedPage::Columns(columns) => others(id, &columns.to_bytes()),
         };
         let loaded = generation.load_packed_where(&|id| !skipped.contains(id.table, id.page), &mut visit);
-        loaded.map_err(|error| checkpoint_load_error(&error))?;
+        loaded.map_err(checkpoint_load_error)?;
         let book = restore.finish().map_err(LedgerError::cannot_open)?;
         let sealed = journal.sealed_chunk_count();
         if sealed < header.book.chunk {
-            return Err(LedgerError::cannot_open(format!(
-                "the journal has {sealed} segments, the checkpoint needs {}: restore the missing ones from a backup",
-                header.book.chunk
-            )));
+            let cause = StorageError::MissingSegments { found: sealed, needed: header.book.chunk };
+            return Err(LedgerError::CannotOpen(cause));
         }
         Ok(Self {
             book,
@@ -293,7 +283,7 @@ impl Shard {
     /// Returns [`LedgerError::Stopped`] if such a read fails. The shard must then be discarded.
     pub fn catch_storage_failure<T>(&mut self, work: impl FnOnce(&mut Self) -> T) -> LedgerResult<T> {
         catch_unwind(AssertUnwindSafe(|| work(self))).map_err(|panic| match self.book.storage_failure() {
-            Some(reason) => LedgerError::Stopped(Arc::from(reason)),
+            Some(reason) => LedgerError::Stopped(StorageError::UnreadableRecords(reason.into())),
             None => resume_unwind(panic),
         })
     }
@@ -517,13 +507,8 @@ impl Shard {
     }
 }
 
-fn checkpoint_load_error(error: &CheckpointError) -> LedgerError {
-    let message = error_message(error);
-    if error.is_corruption() {
-        LedgerError::CorruptHistory(message)
-    } else {
-        LedgerError::CannotOpen(message)
-    }
+fn checkpoint_load_error(error: CheckpointError) -> LedgerError {
+    if error.is_corruption() { LedgerError::corrupt_history(error) } else { LedgerError::cannot_open(error) }
 }
 
 /// Verifies the list of retired records and, if a page was found corrupt since the last start, every page.

@@ -18,6 +18,7 @@
 //! Failing commands are detected in `recovery.rs`.
 
 use crate::body::Body;
+use crate::causes::{CommandError, FailedEntry, StorageError};
 use crate::error::{LedgerError, LedgerResult};
 use crate::text_file;
 use data_encoding::HEXLOWER;
@@ -145,8 +146,7 @@ impl SkippedCommandList {
             known.entry == *entry && known.quarantined_task == command.quarantined_task
         };
         if !command.can_be_skipped() || listed.iter().any(is_known) {
-            let text = format!("entry {entry} of the log, {op}, fails and cannot be skipped: {reason}");
-            return Err(LedgerError::Stopped(Arc::from(text)));
+            return Err(LedgerError::Stopped(StorageError::EntryCannotBeSkipped(failed_entry(&command))));
         }
         tracing::error!("entry {entry} of the log, {op}, fails an assertion and is skipped: {reason}");
         listed.push(command);
@@ -160,25 +160,27 @@ impl SkippedCommandList {
 
 /// Builds the error returned to the sender of a skipped command.
 pub(crate) fn skipped_command_error(listed: &SkippedCommand) -> LedgerError {
-    let SkippedCommand { entry, op, reason, .. } = listed;
-    LedgerError::MalformedCommand(Arc::from(format!(
-        "{op} fails an assertion in this release ({reason}); it had no effect, and log entry {entry} \
-         is skipped"
-    )))
+    LedgerError::MalformedCommand(CommandError::Skipped(failed_entry(listed)))
+}
+
+fn failed_entry(command: &SkippedCommand) -> Arc<FailedEntry> {
+    Arc::new(FailedEntry { entry: command.entry, op: command.op.clone(), assertion: command.reason.clone() })
 }
 
 /// Reads the list of skipped commands from its file. A missing file is an empty list.
 fn read(disk: &dyn Disk) -> LedgerResult<Vec<SkippedCommand>> {
-    let invalid = |reason: String| LedgerError::cannot_open(format!("{SKIPPED_LIST_FILE_NAME}: {reason}"));
+    let invalid =
+        |line| LedgerError::CannotOpen(StorageError::UnreadableLine { file: SKIPPED_LIST_FILE_NAME, line });
     let text = text_file::read(disk, SKIPPED_LIST_FILE_NAME, SKIPPED_LIST_BYTES_MAX);
-    let Some(text) = text.map_err(|error| invalid(error.to_string()))? else { return Ok(Vec::new()) };
+    let Some(text) = text.map_err(LedgerError::cannot_open)? else { return Ok(Vec::new()) };
     let mut lines = text.lines();
     if lines.next() != Some(SKIPPED_LIST_HEADER) {
-        return Err(invalid("unsupported format: use a newer release".to_owned()));
+        return Err(invalid(1));
     }
-    let line =
-        |line| SkippedCommand::from_line(line).ok_or_else(|| invalid(format!("cannot parse {line:?}")));
-    lines.map(line).collect()
+    lines
+        .zip(2..)
+        .map(|(line, number)| SkippedCommand::from_line(line).ok_or_else(|| invalid(number)))
+        .collect()
 }
 
 fn hash_command(command: &Command<'_>) -> [u8; 32] {

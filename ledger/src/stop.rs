@@ -4,6 +4,7 @@
 //! A panicking thread drops the reply channels that callers are waiting on before the reason is recorded.
 //! Callers therefore wait briefly for the reason, which [`spawn`] records as soon as the thread has unwound.
 
+use crate::causes::{CommandError, StorageError};
 use crate::error::{LedgerError, LedgerResult};
 use std::any::Any;
 use std::panic::{AssertUnwindSafe, catch_unwind};
@@ -32,9 +33,7 @@ impl StopReason {
         let reason = reason.lock().unwrap_or_else(PoisonError::into_inner);
         let waited = changed.wait_timeout_while(reason, STOP_REASON_TIMEOUT, |reason| reason.is_none());
         let (reason, _timeout) = waited.unwrap_or_else(PoisonError::into_inner);
-        reason
-            .clone()
-            .unwrap_or_else(|| LedgerError::Stopped(Arc::from("it was closed and its threads have exited")))
+        reason.clone().unwrap_or(LedgerError::Stopped(StorageError::Closed))
     }
 }
 
@@ -47,10 +46,7 @@ pub(crate) fn spawn(
     let stop = stop.clone();
     let guarded_run = move || {
         if let Err(panic) = catch_unwind(AssertUnwindSafe(run)) {
-            stop.record(LedgerError::Stopped(Arc::from(format!(
-                "a ledger invariant was violated: {}",
-                panic_message(&*panic)
-            ))));
+            stop.record(LedgerError::Stopped(StorageError::InvariantViolated(panic_message(&*panic).into())));
         }
     };
     let thread = std::thread::Builder::new().name(name.to_owned()).spawn(guarded_run);
@@ -60,7 +56,7 @@ pub(crate) fn spawn(
 /// Runs caller-supplied code and converts a panic into an error.
 pub(crate) fn catch_panic<T>(query: impl FnOnce() -> T) -> LedgerResult<T> {
     catch_unwind(AssertUnwindSafe(query)).map_err(|panic| {
-        LedgerError::MalformedCommand(Arc::from(format!("the query panicked: {}", panic_message(&*panic))))
+        LedgerError::MalformedCommand(CommandError::QueryPanicked(panic_message(&*panic).into()))
     })
 }
 

@@ -138,7 +138,7 @@ fn errors_indicate_whether_to_retry() {
     let ledger = Ledger::in_memory(Timestamp::new(1));
     let too_many = ledger.create_accounts(&vec![account(1); 10_000]).unwrap_err();
     assert_eq!((too_many.remedy(), too_many.is_retryable()), (Remedy::SendLess, false));
-    assert!(LedgerError::DiskFull(Arc::from("/")).is_retryable());
+    assert!(LedgerError::DiskFull(fen_ledger::StorageError::HistoryAwaitsSpace).is_retryable());
 }
 
 #[test]

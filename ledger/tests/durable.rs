@@ -7,8 +7,8 @@ use fen_book::loan::order::{LoanAction, LoanOperation, Opening};
 use fen_book::loan::product::{Product, SpecifiedTerms};
 use fen_ledger::{
     Account, AccountFilter, AccountFlags, AccountId, Amount, BusinessDate, Code, CreateTransferStatus,
-    Ledger, LedgerCode, LedgerError, LedgerResult, LoanNumber, Options, ProductNumber, QueryFilter, Transfer,
-    TransferFlags, TransferId,
+    Ledger, LedgerCode, LedgerError, LedgerResult, LoanNumber, Options, ProductNumber, QueryFilter,
+    StorageError, Transfer, TransferFlags, TransferId,
 };
 use fen_terms::{Percent, Period, PeriodUnit, Rate};
 use std::path::Path;
@@ -236,7 +236,7 @@ fn open_rejects_locked_or_incompatible_directory() {
     let first = Ledger::open(directory.path()).unwrap();
     let second = Ledger::open(directory.path());
     assert!(
-        matches!(&second, Err(LedgerError::CannotOpen(message)) if message.contains("in use")),
+        matches!(&second, Err(LedgerError::CannotOpen(cause @ StorageError::Directory(_))) if cause.to_string().contains("in use")),
         "{:?}",
         second.err()
     );
@@ -245,14 +245,14 @@ fn open_rejects_locked_or_incompatible_directory() {
     std::fs::write(directory.path().join("FORMAT"), "fen ledger, format 99\nidentity 1\n").unwrap();
     let newer = Ledger::open(directory.path());
     assert!(
-        matches!(&newer, Err(LedgerError::CannotOpen(message)) if message.contains("newer release")),
+        matches!(&newer, Err(LedgerError::CannotOpen(StorageError::NewerFormat { found: 99, .. }))),
         "{:?}",
         newer.err()
     );
     std::fs::write(directory.path().join("FORMAT"), "fen ledger, format 1\nidentity 1\n").unwrap();
     let older = Ledger::open(directory.path());
     assert!(
-        matches!(&older, Err(LedgerError::CannotOpen(message)) if message.contains("format 1 from an older release")),
+        matches!(&older, Err(LedgerError::CannotOpen(StorageError::OlderFormat { found: 1, .. }))),
         "{:?}",
         older.err()
     );

@@ -66,7 +66,7 @@ fn failing_command_is_skipped_without_affecting_others() {
     let Err(LedgerError::MalformedCommand(reason)) = failed else {
         panic!("the sender should get an error: {failed:?}")
     };
-    assert!(reason.contains("an injected failure"), "{reason}");
+    assert!(reason.to_string().contains("an injected failure"), "{reason}");
     assert!([before, after, last].iter().all(Result::is_ok), "all other commands succeed");
     assert_eq!(posted_total(&ledger), 4);
     let listed = ledger.skipped_commands();

@@ -27,7 +27,6 @@ use fen_book::reversal::reversed_payment_id;
 use fen_book::{Reply, Transfer};
 use fen_ledger::Body;
 use fen_ledger::future_days::deposit_opening_dates;
-use fen_ledger::preview::check_previewable;
 use fen_node::directory::Directory;
 use fen_node::directory::batch_split::{self, SubBatchesByShard};
 use fen_node::directory::command_content::{CommandContent, GatewayAuthorisationFacts};
@@ -76,7 +75,6 @@ impl Gateway {
     /// Returns what a command would do if it were executed now.
     pub(super) async fn preview(&self, command: Body, call: &CallContext) -> Result<Preview, ServeError> {
         command.check().map_err(ServeError::invalid_input)?;
-        check_previewable(&command).map_err(ServeError::invalid_input)?;
         let (directory, call) = (&self.directory(), &call.with_leader_only_reads());
         let (group, command) = if let Body::Loans(body) = &command {
             (Box::pin(self.admit_loan_preview(directory, body, call)).await?, command)
@@ -175,7 +173,17 @@ impl Gateway {
                 // Every shard has the same products.
                 return first_shard(directory);
             }
-            LoanCommand::DayEnd { .. } => unreachable!("a day-end is not previewable"),
+            LoanCommand::DayEnd { through, .. } => {
+                if let Some(caller) = Caller::current() {
+                    caller.record_operation(Operation::CloseDay, || "preview only: day-end".to_owned());
+                }
+                self.authorize_current_caller(Operation::CloseDay)?;
+                call.check_day_to_close(through)?;
+                if has_several_shards(directory) {
+                    return Err(spans_shards_error("a day-end"));
+                }
+                return first_shard(directory);
+            }
         };
         self.authorise_loan_preview(directory, &events, call).await?;
         if !has_several_shards(directory) {

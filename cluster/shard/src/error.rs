@@ -7,11 +7,7 @@ use thiserror::Error;
 /// Converts a ledger error into the error of a state machine. A storage failure is reduced to its cause, because the
 /// node reports the consequence: the replica has stopped or cannot start.
 pub(super) fn ledger_io_error(error: LedgerError) -> io::Error {
-    if let LedgerError::Stopped(cause) = error {
-        io::Error::other(cause.to_string())
-    } else {
-        io::Error::other(error)
-    }
+    if let LedgerError::Stopped(cause) = error { io::Error::other(cause) } else { io::Error::other(error) }
 }
 
 /// The reason why the records of a command, such as a cross-shard step, are invalid.
@@ -79,7 +75,7 @@ mod tests {
 
     #[test]
     fn storage_failure_is_reduced_to_its_cause() {
-        let error = ledger_io_error(LedgerError::Stopped("segment 0 is missing".into()));
-        assert_eq!(error.to_string(), "segment 0 is missing");
+        let error = ledger_io_error(LedgerError::Stopped(fen_ledger::StorageError::LogEndsEarly));
+        assert_eq!(error.to_string(), "the log ended before the entry to be replayed");
     }
 }

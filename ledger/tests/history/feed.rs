@@ -71,7 +71,7 @@ fn feed_returns_every_change_once_in_order() {
     let other_ledger = Ledger::in_memory(Timestamp::new(1));
     match other_ledger.feed(&FeedRequest { from: end, limit: 1, ..FeedRequest::default() }) {
         Err(LedgerError::InvalidCursor(message)) => {
-            assert!(message.contains("another ledger or shard"), "{message}");
+            assert!(message.to_string().contains("another ledger or shard"), "{message}");
         }
         other => panic!("{other:?}"),
     }
@@ -80,7 +80,10 @@ fn feed_returns_every_change_once_in_order() {
     let forged = FeedRequest { from: parts.join(".").parse().unwrap(), limit: 1, ..FeedRequest::default() };
     match world.ledger.feed(&forged) {
         Err(LedgerError::InvalidCursor(message)) => {
-            assert!(message.contains("the preceding entry in this ledger is different"), "{message}");
+            assert!(
+                message.to_string().contains("the preceding entry in this ledger is different"),
+                "{message}"
+            );
         }
         other => panic!("{other:?}"),
     }

@@ -239,7 +239,7 @@ mod tests {
 
     #[test]
     fn unknown_outcome_names_the_id() {
-        let stopped = ConnectionError::Ledger(LedgerError::Stopped("detail".into()));
+        let stopped = ConnectionError::Ledger(LedgerError::Stopped(fen_ledger::StorageError::Closed));
         for error in [timeout(), ConnectionError::Unreachable("detail".into()), stopped] {
             let (plain, failure) = (Failure::from(error.clone()), failed_write(error));
             let hint = "the outcome is unknown: repeat the command with `--id 7`";

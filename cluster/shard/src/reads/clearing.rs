@@ -9,7 +9,7 @@ use fen_base::error::ServeError;
 use fen_book::{AccountId, Timestamp};
 use fen_ledger::past::HistorySource;
 use fen_ledger::statement::{LINES_MAX, Period, StatementQuery, statement};
-use fen_ledger::{Cursor, Direction, LedgerError, LedgerResult};
+use fen_ledger::{Cursor, Direction, LedgerError, LedgerResult, StorageError};
 
 /// Sums the transfers sent from and received by this shard between two timestamps. Concurrent callers wait
 /// and reuse the result.
@@ -27,7 +27,7 @@ fn settled_clearing_totals(
         let request = StatementQuery { account_id, period, direction, after, limit: LINES_MAX };
         let Some(page) = statement(past, &request)? else { break };
         if let Some(error) = page.faults.first() {
-            return Err(LedgerError::CorruptHistory(error.clone()));
+            return Err(LedgerError::CorruptHistory(StorageError::UnreadableRecords(error.clone())));
         }
         for line in &page.lines {
             let is_source = line.transfer.credit_account_id == account_id;

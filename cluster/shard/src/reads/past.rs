@@ -13,7 +13,7 @@ use fen_base::thread_cpu::ThreadCpuStopwatch;
 use fen_book::{Book, Timestamp};
 use fen_ledger::past::HistorySource;
 use fen_ledger::search::booking_timestamp_bounds;
-use fen_ledger::{LedgerError, LedgerResult, Period, lookup};
+use fen_ledger::{LedgerError, LedgerResult, Period, StorageError, lookup};
 use fen_lookup::{BrokenIndex, IndexUpdateError, Lookup};
 use fen_store::journal::Journal;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -47,7 +47,7 @@ impl HistorySource for ShardHistory<'_> {
         result.map_err(|error| {
             let message = Arc::from(error.to_string());
             *self.read_error.lock().unwrap_or_else(PoisonError::into_inner) = Some(error);
-            LedgerError::Stopped(message)
+            LedgerError::Stopped(StorageError::UnreadableRecords(message))
         })
     }
 

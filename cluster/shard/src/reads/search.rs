@@ -14,8 +14,7 @@ use fen_book::{Account, RecordNumber, Timestamp};
 use fen_ledger::past::HistorySource;
 use fen_ledger::search::{AccountOwnerFilter, Bounds, SEARCH_LIMIT_MAX};
 use fen_ledger::{
-    AccountSearch, Direction, LedgerError, LedgerResult, TransferSearch, TurnoverQuery, search as searching,
-    turnover,
+    AccountSearch, Direction, LedgerResult, TransferSearch, TurnoverQuery, search as searching, turnover,
 };
 
 /// Maximum number of internal bank accounts examined for one page.
@@ -165,13 +164,7 @@ fn internal_account_parts(past: &impl HistorySource, search: &AccountSearch) -> 
                 request.timestamp = Bounds::default().after(last, Direction::OldestFirst);
             }
             Some(_) if !is_last => {
-                return Err(LedgerError::Stopped(
-                    format!(
-                        "the search could match more than {INTERNAL_ACCOUNTS_MAX} internal bank \
-                         accounts: specify a ledger or a code"
-                    )
-                    .into(),
-                ));
+                return Err(fen_ledger::InvalidRequest::TooManyBankAccounts(INTERNAL_ACCOUNTS_MAX).into());
             }
             Some(_) | None => return Ok(found),
         }

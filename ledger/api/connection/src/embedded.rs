@@ -110,7 +110,8 @@ impl Connection for Ledger {
         }
         let line = PreviewLine::try_from(command).map_err(invalid_field)?;
         line.customer.map_or(Ok(()), |customer| self.require_customer(customer))?;
-        Ok(line.format(&preview(self, line.command.clone())?))
+        line.format(&preview(self, line.command.clone())?)
+            .map_err(|error| ConnectionError::Ledger(error.into()))
     }
 
     fn execute_parsed(&self, _line: &str, command: ExecCommand) -> ConnectionResult<String> {

@@ -6,13 +6,13 @@
 use crate::lines::format_reply;
 use fen_book::Reply;
 use fen_book::agreement::command::AgreementCommand;
-use fen_book::loan::command::LoanCommand;
+use fen_book::loan::command::{LoanCommand, LoanReply};
 use fen_json::command::ExecCommand;
 use fen_json::loan_reply::LoanResponse;
 use fen_json::loans::LoanEventRequest;
 use fen_json::reply::{JsonResponse, format_response};
 use fen_json::{FieldError, FieldPath};
-use fen_ledger::{Body, OpenedAccount};
+use fen_ledger::{Body, InvalidRequest, OpenedAccount};
 use serde::Deserialize;
 use serde_json::value::RawValue;
 use std::borrow::Cow;
@@ -118,18 +118,24 @@ impl TryFrom<ExecCommand> for PreviewLine {
 
 impl PreviewLine {
     /// Formats the response line.
-    pub fn format(&self, preview: &Preview) -> String {
+    ///
+    /// # Errors
+    /// Returns an error if the preview covers only the first step of a day-end, because the line would run all steps.
+    pub fn format(&self, preview: &Preview) -> Result<String, InvalidRequest> {
+        if matches!(preview.reply, Reply::Loans(LoanReply::DayEnd(step)) if !step.is_done) {
+            return Err(InvalidRequest::DayEndTooLargeToPreview);
+        }
         let results = match (&preview.reply, self.opened_account) {
             (Reply::Accounts(outcomes), Some(opened)) => format_response(self.op, &[(outcomes[0], opened)]),
             (reply, _) => format_reply(self.op, reply),
         };
-        format!(
+        Ok(format!(
             r#"{},"preview":{{"postings":{},"accounts":{},"loans":{}}}}}"#,
             results.strip_suffix('}').expect("a response is an object"),
             json_list(&preview.postings),
             json_list(&preview.accounts),
             serde_json::to_string(&preview.loans).expect("serializing a response cannot fail"),
-        )
+        ))
     }
 }
 

@@ -13,7 +13,7 @@ use fen_book::{
     Reply, Timestamp, Transfer, TransferId,
 };
 use fen_json::report::{Report, ReportResults};
-use fen_ledger::{Body, Clock, InvalidRequest, Ledger, LedgerError, LoanView, Options};
+use fen_ledger::{Body, Clock, Ledger, LoanView, Options};
 use fen_script::golden::{self, MismatchAction};
 use fen_script::{BookSubject, LoanQuery, LoanQueryResult, Subject};
 use fen_store::disk::{Disk, MemoryDisk};
@@ -81,9 +81,6 @@ fn preview_and_execute(ledger: &Ledger, body: &Body) {
     // A query releases expired reservations by the ledger's clock, which on disk is behind the command's timestamps.
     execute(Body::Pulse);
     let loan_command = if let Body::Loans(body) = body { LoanCommand::decode(body).ok() } else { None };
-    if let Some(LoanCommand::DayEnd { .. }) = loan_command {
-        return assert!(matches!(preview, Err(LedgerError::Invalid(InvalidRequest::DayEndPreview))));
-    }
     let preview = preview.unwrap();
     assert_eq!(preview.reply, reply);
     assert_eq!(preview.postings, ledger.query_transfers(&all).unwrap()[transfers_before.len()..]);
