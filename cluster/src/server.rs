@@ -283,8 +283,8 @@ impl Node {
 }
 
 impl ShardStarter {
-    /// Returns the loops for reconciliation, archiving, monitoring, catch-up and the upgrade. Metrics history and
-    /// customer catch-up run only on a node with a client listener.
+    /// Returns the loops for reconciliation, archiving, monitoring, catch-up and the upgrade. Metrics history,
+    /// customer catch-up and the check of backups run only on a node with a client listener.
     fn periodic_tasks(&self, context: &Arc<NodeContext>, gateway: Gateway) -> Vec<BoxFuture<'static, ()>> {
         let (router, config) = (&self.router, &self.config);
         let day_end_payments = after_upgrade(router, gateway.clone().resume_day_end_payments());
@@ -320,6 +320,7 @@ impl ShardStarter {
             loops.push(last_hour::run_activity_sampler(context.clone()).boxed());
             loops.push(sync_texts_with_archives(context.clone()).boxed());
             loops.push(customers::maintain_keys(context.clone()).boxed());
+            loops.push(fen_node::restorable::run(context.clone()).boxed());
         }
         loops.extend(context.log_archiver.clone().map(|archiver| archiver.run().boxed()));
         loops

@@ -5,10 +5,11 @@
 
 mod diagnosis;
 mod host;
-mod key_archive;
+mod production;
+mod restorable;
+mod zones;
 
 pub use diagnosis::{Diagnosis, Problem};
-pub use key_archive::{key_archive_failure, log_archives};
 
 use crate::cluster_status::{ClusterStatus, decode_rejected_node, group_display_name};
 use crate::membership_status::UnderReplicatedShard;
@@ -21,9 +22,6 @@ const REPLICA_LAG_WARNING_ENTRIES: u64 = 1_000;
 /// A shard whose timestamps are further ahead of the wall clock than this is reported. Timestamps briefly run ahead
 /// when many transfers are posted at once.
 const TIMESTAMP_LEAD_WARNING_MS: u64 = 1_000;
-/// A log archive that lags by more than this is reported. An archive file is written every few seconds, or as
-/// configured.
-const ARCHIVE_LAG_WARNING_MS: u64 = 120_000;
 /// A standby site that lags by more than this is reported. A standby is normally a few seconds behind.
 const STANDBY_LAG_WARNING_MS: u64 = 60_000;
 
@@ -92,12 +90,13 @@ fn collect_problems(status: &ClusterStatus) -> Vec<Diagnosis> {
         problems.extend(replica_problems(status, group));
     }
     problems.extend(status.membership.under_replicated_shards.iter().map(under_replication_problem));
+    let shards = status.groups.iter().filter(|group| group.group > 0);
+    problems.extend(shards.filter_map(|shard| zones::zone_quorum_problem(status, shard)));
     problems.extend(host::clock_skew_problems(&status.healths));
     for health in &status.healths {
         host::append_host_problems(health, &mut problems);
     }
-    append_log_archive_problems(status, &mut problems);
-    problems.extend(status.healths.iter().flat_map(key_archive::key_archive_problems));
+    problems.extend(restorable::restore_problems(status));
     problems.extend(fenced_or_lagging_site_problem(status));
     problems.extend(stalled_standby_problems(status));
     problems
@@ -276,40 +275,6 @@ fn network_partition_problem(status: &ClusterStatus, group: &wire::RaftGroupStat
         "check the network between that node and the leader; as a workaround, move leadership to \
          another replica: fen cluster transfer-leader",
     ))
-}
-
-/// Reports stalled log archives, using the smallest lag that any replica reports.
-fn append_log_archive_problems(status: &ClusterStatus, problems: &mut Vec<Diagnosis>) {
-    let mut all: BTreeMap<u32, &wire::LogArchiveHealth> = BTreeMap::new();
-    for archive in status.healths.iter().flat_map(log_archives) {
-        let existing = all.entry(archive.group).or_insert(archive);
-        if (!archive.is_diverged, archive.behind_ms) < (!existing.is_diverged, existing.behind_ms) {
-            *existing = archive;
-        }
-    }
-    for archive in
-        all.into_values().filter(|archive| archive.is_diverged || archive.behind_ms > ARCHIVE_LAG_WARNING_MS)
-    {
-        if archive.is_diverged {
-            problems.push(Diagnosis::new(
-                "archive_diverged",
-                format!("{}: its log is not archived: {}", group_display_name(archive.group), archive.fault),
-                "acknowledged payments may be missing from this cluster: ops/runbooks/FenArchiveBehind.md",
-            ));
-            continue;
-        }
-        let cause = if archive.fault.is_empty() { String::new() } else { format!(": {}", archive.fault) };
-        problems.push(Diagnosis::new(
-            "archive_behind",
-            format!(
-                "{}: its log archive is {} s behind{cause}",
-                group_display_name(archive.group),
-                archive.behind_ms / 1_000
-            ),
-            "payments are not affected; check that the [archive] directory exists and has free \
-             space: ops/runbooks/FenArchiveBehind.md",
-        ));
-    }
 }
 
 /// Reports a Raft group that one more node failure would stop, and the group's lagging replicas.
@@ -521,22 +486,5 @@ mod tests {
             &[ahead(1, 3_600_000), ahead(2, 3_601_000)],
         );
         assert_eq!(found, ["shard 1: payment timestamps are 3,600 s ahead of the clock"]);
-    }
-
-    #[test]
-    fn archive_lag_is_reported_only_if_all_replicas_agree() {
-        let archived = |node, behind_ms, error: &str| {
-            let archive =
-                wire::LogArchiveHealth { group: 1, behind_ms, fault: error.to_owned(), is_diverged: false };
-            wire::HealthReply { archives: vec![archive], ..sample_health_reply(node, "") }
-        };
-        let groups = [sample_group_status(1, 1)];
-        assert!(
-            problem_descriptions(&groups, &[], &[archived(1, 500_000, "x"), archived(2, 3_000, "")])
-                .is_empty()
-        );
-        let found =
-            problem_descriptions(&groups, &[], &[archived(1, 500_000, "no mount"), archived(2, 600_000, "")]);
-        assert_eq!(found, ["shard 1: its log archive is 500 s behind: no mount"]);
     }
 }

@@ -54,12 +54,6 @@
 //! lost_seconds = 900                   # the downtime after which a node's replicas are replaced
 //! split_seconds = 15                   # the downtime after which a split restarts without the node
 //!
-//! [cross_shard]                        # optional; the same on all nodes
-//! pacing_ms = 2                        # the pause between rounds for each small request; more saves CPU time and adds latency
-//! batch_pacing_ms = 32                 # the same for large batches that wait for those of other shards; 0: they do not wait
-//! bulk_pacing_ms = 64                  # the same for transfers with bulk priority, and the most for others under congestion
-//! aggregator_shards_max = 12           # the most shards whose credits one node combines in such rounds; 0: none
-//!
 //! [tempo]                              # all optional; the same on all nodes
 //! heartbeat_ms = 25
 //! election_ms_min = 60
@@ -67,11 +61,9 @@
 //! ```
 
 mod balancer;
-mod cross_shard;
 mod tokens;
 
 pub use balancer::BalancerConfig;
-pub use cross_shard::CrossShardConfig;
 pub use tokens::TokensConfig;
 
 use crate::error::{ConfigError, NodeError};
@@ -145,9 +137,6 @@ pub struct Config {
     /// The balancer's grace periods.
     #[serde(default, skip_serializing_if = "is_default")]
     pub balancer: BalancerConfig,
-    /// The pacing of cross-shard transfers.
-    #[serde(default, skip_serializing_if = "is_default")]
-    pub cross_shard: CrossShardConfig,
 }
 
 /// Retention of a node's audit trail. The oldest lines are deleted first, once a backup has them.
@@ -452,25 +441,6 @@ impl Config {
         }
         check_range("limits.segment_mb", self.limits.log_segment_mb, 4, 4_096)?;
         check_range("audit.kept_gb", self.audit.retained_gb, 1, AUDIT_GB_MAX)?;
-        check_range("cross_shard.pacing_ms", self.cross_shard.pacing_ms, 1, CrossShardConfig::PACING_MS_MAX)?;
-        check_range(
-            "cross_shard.batch_pacing_ms",
-            self.cross_shard.batch_pacing_ms,
-            0,
-            CrossShardConfig::PACING_MS_MAX,
-        )?;
-        check_range(
-            "cross_shard.bulk_pacing_ms",
-            self.cross_shard.bulk_pacing_ms,
-            1,
-            CrossShardConfig::PACING_MS_MAX,
-        )?;
-        check_range(
-            "cross_shard.aggregator_shards_max",
-            self.cross_shard.aggregator_shards_max,
-            0,
-            CrossShardConfig::AGGREGATOR_SHARDS_LIMIT,
-        )?;
         let clients = &self.client_limits;
         if clients.connections_max == 0
             || clients.partial_requests_mb_max < REQUEST_MB_MAX
@@ -675,9 +645,6 @@ mod tests {
             "files of 64 MiB each"
         );
         assert!(with_retention(0).unwrap_err().contains("audit.kept_gb"));
-        let with_pacing = |ms: u32| read(&format!("{VALID_CONFIG_TOML}[cross_shard]\npacing_ms = {ms}\n"));
-        assert_eq!(with_pacing(64).unwrap().cross_shard.pacing_ms, 64);
-        assert!([0, 65].iter().all(|ms| with_pacing(*ms).unwrap_err().contains("cross_shard.pacing_ms")));
         let archived = format!("{VALID_CONFIG_TOML}[archive]\ndirectory = \"log\"\n");
         let archive = read(&archived).unwrap().archive.unwrap();
         assert!(archive.directory.ends_with("log") && archive.directory.is_absolute());

@@ -12,8 +12,8 @@ pub use spread::{SHARED_CPU_TIMING, write_raft_timing_config};
 
 use crate::certificates::{self, CaDirectory, CertificateError, LOCAL_ADMINISTRATOR, write_owner_only_file};
 use crate::config::{
-    AdvertiseConfig, AuditConfig, BalancerConfig, ClientLimits, Config, CrossShardConfig, NodeResourceLimits,
-    SecurityConfig, TimingConfig,
+    AdvertiseConfig, AuditConfig, BalancerConfig, ClientLimits, Config, NodeResourceLimits, SecurityConfig,
+    TimingConfig,
 };
 use crate::error::NodeError;
 use fen_api::{Client, ClientError, ClientOptions, ClientSecurity, wire};
@@ -207,7 +207,6 @@ impl LocalClusterLayout {
             audit: AuditConfig::default(),
             zone: None,
             balancer: BalancerConfig::default(),
-            cross_shard: CrossShardConfig::default(),
         })
     }
 
@@ -555,7 +554,8 @@ impl LocalCluster {
             if security.is_some() { format!("service/{LOCAL_ADMINISTRATOR}") } else { String::new() };
         let endpoints: Vec<String> = nodes.iter().map(|node| node.client_address.clone()).collect();
         let client = Client::new(&endpoints, ClientOptions { security, ..ClientOptions::default() })?;
-        client.init_with(wire::InitClusterRequest { nodes, shards, replicas: 0, administrator }).await?;
+        let request = wire::InitClusterRequest { nodes, shards, administrator, ..Default::default() };
+        client.init_with(request).await?;
         Ok(())
     }
 }

@@ -41,6 +41,7 @@ impl Cluster for Gateway {
         &self,
         request: Request<wire::TransferLeadershipRequest>,
     ) -> RpcReply<wire::TransferLeadershipReply> {
+        self.check_is_member()?;
         let (wire::TransferLeadershipRequest { group, to }, call) = accept(request);
         // A transfer to an unresponsive node stops the group until the next election.
         self.node_context.check_member_reachable(to, call.deadline).await.map_err(member_check_status)?;
@@ -94,6 +95,7 @@ impl Cluster for Gateway {
 
     async fn add_shard(&self, request: Request<wire::AddShardRequest>) -> RpcReply<wire::ClusterChangeReply> {
         let (wire::AddShardRequest { group, nodes, from }, call) = accept(request);
+        self.check_split_strands_no_funds(from, &call).await.map_err(to_grpc_status)?;
         self.change_directory(DirectoryChange::AddShard { group, nodes, from }, &call).await
     }
 
@@ -126,6 +128,7 @@ impl Cluster for Gateway {
         &self,
         request: Request<wire::RebalancePlanRequest>,
     ) -> RpcReply<wire::RebalancePlan> {
+        self.check_is_member()?;
         let (_, call) = accept(request);
         call.respond(self.node_context.rebalance_plan(call.deadline).await)
     }
@@ -134,6 +137,7 @@ impl Cluster for Gateway {
         &self,
         request: Request<wire::PendingClusterChangesRequest>,
     ) -> RpcReply<wire::PendingClusterChanges> {
+        self.check_is_member()?;
         let (_, call) = accept(request);
         call.respond(self.node_context.remaining_plan_steps(call.deadline).await)
     }
@@ -166,6 +170,7 @@ impl Cluster for Gateway {
         &self,
         request: Request<wire::ArchiveJournalRequest>,
     ) -> RpcReply<wire::ArchiveJournalReply> {
+        self.check_is_member()?;
         let query = ShardQuery::Archive(request.into_inner());
         Ok(Response::new(self.archive_old_segments(&query, &slow_call()).await))
     }
@@ -174,6 +179,7 @@ impl Cluster for Gateway {
         &self,
         request: Request<wire::ArchiveJournalToPathRequest>,
     ) -> RpcReply<wire::ArchiveJournalReply> {
+        self.check_is_member()?;
         let query = ShardQuery::ArchiveTo(request.into_inner());
         Ok(Response::new(self.archive_old_segments(&query, &slow_call()).await))
     }
@@ -186,6 +192,7 @@ impl Cluster for Gateway {
     }
 
     async fn upgrade(&self, request: Request<wire::UpgradeRequest>) -> RpcReply<wire::ClusterChangeReply> {
+        self.check_is_member()?;
         let (message, call) = accept(request);
         let to = Some(u16::try_from(message.behaviour).unwrap_or(u16::MAX)).filter(|to| *to != 0);
         self.node_context.activate_behaviour_version(to, call.deadline).await.map_err(to_grpc_status)?;
@@ -202,6 +209,7 @@ impl Cluster for Gateway {
         &self,
         request: Request<wire::PromoteStandbyRequest>,
     ) -> RpcReply<wire::ClusterChangeReply> {
+        self.check_is_member()?;
         let (accept_data_loss, is_switchover) =
             (fen_api::accepts_data_loss(&request), fen_api::is_switchover(&request));
         let (message, call) = accept(request);
@@ -210,6 +218,7 @@ impl Cluster for Gateway {
     }
 
     async fn fence(&self, request: Request<wire::FenceSiteRequest>) -> RpcReply<wire::ClusterChangeReply> {
+        self.check_is_member()?;
         let (message, call) = accept(request);
         call.respond(self.fence_site(message, &call).await.map(|()| wire::ClusterChangeReply {}))
     }
@@ -229,7 +238,10 @@ impl Cluster for Gateway {
         let (message, call) = accept(request);
         let reply = match serde_json::from_str(&message.json) {
             Ok(request) => self.run_diagnostics(request).await,
-            Err(_not_diagnostics) => self.execute_access_command(&message.json, &call).await,
+            Err(_not_diagnostics) => {
+                self.check_is_member()?;
+                self.execute_access_command(&message.json, &call).await
+            }
         };
         call.respond(reply.map(|json| wire::AccessCommandReply { json }))
     }
@@ -249,8 +261,9 @@ impl Cluster for Gateway {
         request: Request<wire::BackupCompletedRequest>,
     ) -> RpcReply<wire::BackupCompletedReply> {
         let backup = request.into_inner();
-        self.node_context.health_probe.record_backup(backup).await.map_err(to_grpc_status)?;
-        if let Some(audit) = self.node_context.access_control.audit().filter(|_| backup.is_checked) {
+        let is_checked = backup.is_checked;
+        self.node_context.record_backup(backup).await.map_err(to_grpc_status)?;
+        if let Some(audit) = self.node_context.access_control.audit().filter(|_| is_checked) {
             audit.complete_backup();
         }
         Ok(Response::new(wire::BackupCompletedReply {}))
@@ -312,6 +325,15 @@ impl Gateway {
         Ok(appointed)
     }
 
+    /// Sends the client to its next node unless this one has joined a cluster. Its empty directory would give wrong answers.
+    fn check_is_member(&self) -> Result<(), Status> {
+        if self.directory().is_initialised() {
+            Ok(())
+        } else {
+            Err(to_grpc_status(ServeError::not_bootstrapped()))
+        }
+    }
+
     fn request_restart(&self, node: u64) -> Result<(), ServeError> {
         if node != self.node_context.node_id.0 {
             let reason = format!("this is {}, not node {node}", self.node_context.node_id);
@@ -333,13 +355,15 @@ impl Gateway {
         change: DirectoryChange,
         call: &CallContext,
     ) -> RpcReply<wire::ClusterChangeReply> {
+        self.check_is_member()?;
         self.check_involved_nodes_reachable(&change, call).await.map_err(member_check_status)?;
-        let fitted =
-            self.node_context.fit_to_disk_space(&change, call.deadline).await.map_err(to_grpc_status)?;
+        let (context, deadline) = (&self.node_context, call.deadline);
+        let chosen = context.with_healthy_split_parent(&change, deadline).await.map_err(to_grpc_status)?;
+        let fitted = context.fit_to_disk_space(&chosen, deadline).await.map_err(to_grpc_status)?;
         self.authorise_command(CommandContent::DirectoryChange(&change), call)
             .await
             .map_err(to_grpc_status)?;
-        self.node_context.commit_directory_change(&fitted, call.deadline).await.map_err(to_grpc_status)?;
+        context.commit_directory_change(&fitted, deadline).await.map_err(to_grpc_status)?;
         self.record_operator_action(&change.describe());
         Ok(Response::new(wire::ClusterChangeReply {}))
     }
@@ -349,8 +373,7 @@ impl Gateway {
     async fn check_move_source(&self, node: u64, call: &CallContext) -> Result<(), ServeError> {
         let router = self.router();
         let directory = router.directory();
-        if !directory.is_initialised()
-            || directory.is_current_or_removed_node(node)
+        if directory.is_current_or_removed_node(node)
             || router.read_latest_directory(call.deadline).await?.is_current_or_removed_node(node)
         {
             return Ok(());

@@ -62,21 +62,12 @@ fn register_metric_descriptions() {
         "fen_apply_seconds",
         "Time for a group's state machine to apply one entry batch"
     );
-    metrics::describe_counter!(
-        "fen_cross_shard_delayed_batches_total",
-        "Batches of cross-shard transfers that were allowed to wait for those of other shards"
-    );
-    metrics::describe_counter!(
-        "fen_cross_shard_aggregated_steps_total",
-        "Requests with credits that were sent through an aggregator, by outcome: decided, or retried directly"
-    );
     metrics::describe_counter!("fen_peer_sent_frames_total", "Frames that this node has sent to other nodes");
     metrics::describe_counter!("fen_peer_sent_bytes_total", "Size of those frames, before encryption");
     metrics::describe_counter!("fen_archive_bytes_total", "Bytes of log that this node has archived");
-    metrics::describe_counter!("fen_archive_errors_total", "Archiving rounds that failed");
     metrics::describe_counter!(
-        "fen_archive_gaps_total",
-        "Log ranges that were purged before they were archived"
+        "fen_damage_total",
+        "Corrupt data on this node's disk that was found, or mended"
     );
     metrics::describe_counter!(
         "fen_connections_rejected_total",
@@ -84,7 +75,9 @@ fn register_metric_descriptions() {
     );
     // Alerts use the increase of these counters. Prometheus misses the first increase unless the counter was
     // exported as zero before.
-    metrics::counter!("fen_archive_gaps_total").increment(0);
+    for kind in ["index", "segment", "books"] {
+        metrics::counter!("fen_damage_total", "what" => kind, "mended" => "found").increment(0);
+    }
     metrics::counter!("fen_calls_shed_total").increment(0);
     for listener in ["peers", "clients"] {
         for reason in ["stranger", "refused", "garbled", "too_large"] {
@@ -285,17 +278,7 @@ async fn write_health_gauges(context: &NodeContext, gauges: &mut GaugeWriter) {
          was replaced or restored differently",
         rejected.into_iter().map(|peer| (format_extra_label("peer", peer), 1)),
     );
-    gauges.write_gauge(
-        "fen_archive_behind_seconds",
-        "Age of the oldest change that is not yet in the log archive, as seen by this node",
-        fen_api::problems::log_archives(&health)
-            .map(|archive| (group_label(archive.group), format_ms_as_seconds(archive.behind_ms))),
-    );
-    gauges.write_gauge(
-        "fen_key_archive_failing",
-        "1 if this node keeps failing to copy the shard's customer keys to the log archive",
-        context.key_archive_errors().into_keys().map(|group| (group_label(group.0), 1)),
-    );
+    write_restorable_gauge(&health, gauges);
     if let Some(days) = health.certificate_days {
         gauges.write_single_gauge(
             "fen_certificate_expiry_days",
@@ -303,21 +286,24 @@ async fn write_health_gauges(context: &NodeContext, gauges: &mut GaugeWriter) {
             days,
         );
     }
-    if let Some(at_ms) = health.backup_at_ms {
-        gauges.write_single_gauge(
-            "fen_backup_timestamp_seconds",
-            "Time of the last backup reported to this node",
-            at_ms / 1_000,
-        );
-        gauges.write_single_gauge(
-            "fen_backup_verified",
-            "1 if the last backup passed its consistency check",
-            u8::from(health.backup_is_checked),
-        );
-    }
     gauges.write_single_gauge("fen_memory_bytes", "Memory used by the node's process", health.memory_bytes);
     let release = format_extra_label("release", env!("CARGO_PKG_VERSION"));
     gauges.write_labelled_gauge("fen_build_info", "The release that the node runs; always 1", release, 1);
+}
+
+/// Writes the time up to which each part of a restore is intact: the backup, each log, and any broken key archive.
+fn write_restorable_gauge(health: &wire::HealthReply, gauges: &mut GaugeWriter) {
+    let is_intact = health.backup_is_checked && health.backup_fault.is_empty();
+    let backup = health.backup_at_ms.map(|at_ms| ("backup".to_owned(), if is_intact { at_ms } else { 0 }));
+    let archives = health.archives.iter().map(|archive| {
+        let kind = if archive.is_keys { "keys" } else { "log" };
+        (format!("{kind}-{}", archive.group), archive.restorable_until_ms)
+    });
+    gauges.write_gauge(
+        "fen_restorable_timestamp_seconds",
+        "The time up to which this part of a restore was found intact; 0 if it is unusable",
+        backup.into_iter().chain(archives).map(|(part, ms)| (format_extra_label("part", part), ms / 1_000)),
+    );
 }
 
 /// Writes the count and amount of in-flight cross-shard transfers from the shards that this node leads.

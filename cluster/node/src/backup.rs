@@ -36,7 +36,7 @@ pub use fen_encryption::Keys;
 use fen_encryption::keys;
 pub use fetch::{BackupOutcome, take_and_verify_backup, take_backup};
 pub use personal_data::PersonalDataRequest;
-pub use point_in_time::{InvalidTimestamp, RestorePoint, are_other_groups_archived};
+pub use point_in_time::{InvalidTimestamp, RestorePoint};
 pub use restore::read_restore_origin;
 pub use restore::{
     RestoreOutcome, is_partially_restored, restore, restore_standby, restore_to_point_in_time,
@@ -79,6 +79,9 @@ pub enum BackupError {
     /// The request cannot be carried out. The message gives the remedy.
     #[error("{0}")]
     InvalidRequest(String),
+    /// A log in the archive ends before the target time. It may only be late.
+    #[error("{0}")]
+    LogIncomplete(String),
     /// The cluster is not responding.
     #[error(transparent)]
     Client(#[from] ClientError),

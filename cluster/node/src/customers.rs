@@ -51,10 +51,10 @@ use futures_util::future::BoxFuture;
 use key_archive_schedule::KeyArchiveSchedule;
 use key_ring::KeyRing;
 use name_search::CustomerNameIndex;
-use std::collections::{BTreeMap, HashMap};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::io;
-use std::path::PathBuf;
-use std::sync::atomic::AtomicBool;
+use std::path::{Path, PathBuf};
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 use tokio::sync::{Notify, Semaphore};
 use tokio::time::Instant;
@@ -90,7 +90,7 @@ struct CustomerLeaderState {
     /// Held from reading a record until its change is applied. It only avoids conflicts; the log detects them.
     record_change_lock: tokio::sync::Mutex<()>,
     name_index: tokio::sync::Mutex<CustomerNameIndex>,
-    /// Whether a deposed leader has reported a write to the key archive.
+    /// Whether a deposed leader has reported a write to the key archive, or a file is missing there.
     is_archive_check_requested: AtomicBool,
 }
 
@@ -178,6 +178,24 @@ impl NodeContext {
     /// Returns the shards whose keys this node has failed to archive for some time, with the errors.
     pub fn key_archive_errors(&self) -> BTreeMap<GroupId, ServeError> {
         self.customer_record_state.key_archive_errors.lock().unwrap_or_else(PoisonError::into_inner).clone()
+    }
+
+    /// Has a shard's archived keys written again if one of their files is missing.
+    pub(crate) async fn heal_key_archive(&self, group: GroupId) -> Result<(), ServeError> {
+        let Some(disk) = self.customer_record_state.log_archive_disk.clone() else { return Ok(()) };
+        let records = self.read_local_replica_records(group).await?.records;
+        let directory = self.shard_router.directory();
+        let served = records.occupied_slots().filter(|slot| directory.shard_of_slot(*slot) == Some(group));
+        let needed: BTreeSet<u16> = served.map(key_archive::key_file_number).collect();
+        let dir = Path::new(&self.cluster_id).join(CUSTOMER_KEYS_DIR).join(group.0.to_string());
+        let names = run_blocking(move || Ok(disk.list(&dir).unwrap_or_default())).await?;
+        if needed.iter().any(|file| !names.contains(&file.to_string())) {
+            self.customer_record_state
+                .leader_state(group)
+                .is_archive_check_requested
+                .store(true, Ordering::Release);
+        }
+        Ok(())
     }
 
     /// Replaces the result of [`Self::key_archive_errors`], given the schedules of all replicas on this node.

@@ -301,7 +301,13 @@ mod tests {
         let mut directory = Directory::default();
         let (nodes, version) = ((1..=3).map(|node| (node, node_entry(node))).collect(), Behaviour::V6.get());
         directory
-            .apply_change(DirectoryChange::FoundAtVersion { nodes, shards: 2, replicas: 0, version })
+            .apply_change(DirectoryChange::FoundAtVersion {
+                nodes,
+                shards: 2,
+                replicas: 0,
+                version,
+                zones: [].into(),
+            })
             .unwrap();
         for node in [4, 5] {
             directory.apply_change(DirectoryChange::Join { node, entry: node_entry(node) }).unwrap();

@@ -11,14 +11,12 @@ use super::disk_monitor::{DiskMonitor, read_disk_usage};
 use super::disk_reports::{DISK_STALL_THRESHOLD, DiskUsage};
 use super::memory::resident_memory_bytes;
 use crate::NodeContext;
-use crate::log_archive::{ArchiveStatus, LogArchiver};
+use crate::restorable::Restorability;
 use bytes::Bytes;
 use fen_api::cluster_status::encode_rejected_node;
 use fen_api::cluster_status::replica_stopped_prefix;
 use fen_api::findings::{Finding, FindingCode};
-use fen_api::problems::key_archive_failure;
 use fen_api::wire;
-use fen_base::certificates::write_owner_only_file;
 use fen_base::clock::ProposalClock as _;
 use fen_base::entry_batch::PackedCommand;
 use fen_base::error::ServeError;
@@ -44,8 +42,8 @@ const DISK_USAGE_TIMEOUT: Duration = Duration::from_millis(250);
 #[derive(Default)]
 pub struct HealthProbeState {
     cached_group_health: Mutex<Option<(Instant, Vec<wire::RaftGroupHealth>)>>,
-    /// The latest backup reported to this node.
-    latest_backup: Mutex<Option<wire::BackupCompletedRequest>>,
+    /// The state of the last backup and of the log archive.
+    pub(crate) restorability: Restorability,
     host_resources: Option<HostResources>,
     /// The free and total bytes that the file system last reported.
     last_disk_usage: Arc<Mutex<Option<(u64, u64)>>>,
@@ -53,10 +51,6 @@ pub struct HealthProbeState {
     disk_usage_query_lock: Arc<Mutex<()>>,
     disk_monitor: DiskMonitor,
 }
-
-/// File in the data directory that records when the last backup was taken, in milliseconds since 1970, and
-/// whether it was verified.
-const LAST_BACKUP_TIME_FILE: &str = "BACKUP";
 
 /// Host resources of a node. Absent in a simulation.
 pub struct HostResources {
@@ -74,19 +68,9 @@ impl HealthProbeState {
 
     /// Creates the state. Without host resources, the host is not probed.
     pub fn from_host_resources(host_resources: Option<HostResources>) -> Self {
-        let backup = host_resources.as_ref().and_then(|host_resources| {
-            std::fs::read_to_string(host_resources.data_dir.join(LAST_BACKUP_TIME_FILE)).ok()
-        });
-        let backup = backup.as_deref().and_then(|text| {
-            let (at_ms, is_checked) = text.trim().split_once(' ')?;
-            Some(wire::BackupCompletedRequest {
-                at_ms: at_ms.parse().ok()?,
-                is_checked: is_checked == "right",
-            })
-        });
         let disk_usage = host_resources.as_ref().and_then(|host| read_disk_usage(&host.data_dir));
         Self {
-            latest_backup: Mutex::new(backup),
+            restorability: Restorability::open(host_resources.as_ref().map(|host| &*host.data_dir)),
             host_resources,
             last_disk_usage: Arc::new(Mutex::new(disk_usage)),
             ..Self::default()
@@ -110,27 +94,6 @@ impl HealthProbeState {
         };
         let _result = tokio::time::timeout(DISK_USAGE_TIMEOUT, query).await;
         *self.last_disk_usage.lock().await
-    }
-
-    /// Records a backup for metrics and status.
-    pub async fn record_backup(&self, backup: wire::BackupCompletedRequest) -> Result<(), ServeError> {
-        let mut last = self.latest_backup.lock().await;
-        if last.is_some_and(|last| last.at_ms > backup.at_ms) {
-            return Ok(());
-        }
-        *last = Some(backup);
-        let Some(host) = &self.host_resources else { return Ok(()) };
-        let (path, state) = (
-            host.data_dir.join(LAST_BACKUP_TIME_FILE),
-            if backup.is_checked { "right" } else { "unchecked" },
-        );
-        let text = format!("{} {state}\n", backup.at_ms);
-        let written = tokio::task::spawn_blocking(move || write_owner_only_file(&path, &text)).await;
-        match written {
-            Ok(Ok(())) => Ok(()),
-            Ok(Err(error)) => Err(ServeError::storage_failure(format!("{LAST_BACKUP_TIME_FILE}: {error}"))),
-            Err(_stopping) => Err(ServeError::not_ready("the node is shutting down")),
-        }
     }
 }
 
@@ -159,7 +122,6 @@ impl NodeContext {
             self.health_probe.free_and_total_disk_bytes().await.unwrap_or_default();
         let host = self.health_probe.host_resources.as_ref();
         let now = jiff::Timestamp::now().as_second();
-        let backup = *self.health_probe.latest_backup.lock().await;
         let expires_at = host.and_then(|host| host.credentials.as_ref()?.expires_at());
         let exclusions = [self.group_exclusion_findings(), self.blocked_replica_findings()].concat();
         let rejected_peers = self.shard_router.rejected_peers().into_iter().map(|(node, _, reason)| {
@@ -181,9 +143,7 @@ impl NodeContext {
             refusals: messages(&exclusions),
             memory_bytes: resident_memory_bytes(),
             refused: messages(&rejected_peers),
-            backup_at_ms: backup.map(|backup| backup.at_ms),
-            backup_is_checked: backup.is_some_and(|backup| backup.is_checked),
-            archives: self.archive_health(),
+            ..self.restorability_health()
         };
         (reply, [exclusions, rejected_peers].concat())
     }
@@ -266,20 +226,6 @@ impl NodeContext {
             replicas.filter_map(|replica| Some((replica.id().0, replica.status().stop_reason?))).collect();
         stopped.sort();
         stopped
-    }
-
-    /// Returns this node's view of the archive lag of each of its groups, followed by its failing key archives.
-    fn archive_health(&self) -> Vec<wire::LogArchiveHealth> {
-        let status = self.log_archiver.as_ref().map(LogArchiver::statuses_by_group).unwrap_or_default();
-        let health = |(group, status): (u32, ArchiveStatus)| wire::LogArchiveHealth {
-            group,
-            behind_ms: u64::try_from(status.lag().as_millis()).unwrap_or(u64::MAX),
-            fault: status.last_error,
-            is_diverged: status.is_diverged,
-        };
-        let key_errors = self.key_archive_errors().into_iter();
-        let key_failures = key_errors.map(|(group, error)| key_archive_failure(group.0, error.to_string()));
-        status.into_iter().map(health).chain(key_failures).collect()
     }
 
     async fn probe_groups(&self) -> Vec<wire::RaftGroupHealth> {

@@ -9,6 +9,7 @@
 //! | `founding`, `zone` | appoints a cluster's first administrator; records this node's zone in the directory |
 //! | `repair`, `indexes` | replaces corrupt history from another replica; feeds secondary indexes |
 //! | [`backup`], `log_archive` | backup and restore; continuous archiving of all logs |
+//! | `restorable`, `rolling_scrub` | checks the last backup and the log archive, and fills the archive's gaps |
 //! | `standby` | replicates another site's log archive, performs failover, and fences the old primary |
 //! | `payer_texts` | remittance text from payment files, stored on every node until it is erased |
 //! | `customers` | customer records: their keys, and the requests to their shards |
@@ -55,6 +56,8 @@ pub mod poll_interval;
 pub mod readiness;
 pub mod reconciler;
 pub mod repair;
+pub mod restorable;
+mod rolling_scrub;
 pub mod router;
 mod site_state;
 pub mod stale_disk;
@@ -154,6 +157,11 @@ impl NodeContext {
             node: self.node_id.0,
             groups,
             nodes,
+            zones: directory
+                .nodes
+                .keys()
+                .map(|id| directory.zone_of(*id).unwrap_or_default().to_owned())
+                .collect(),
             shards_last,
             behaviour: u32::from(directory.behaviour_version),
             clock_ahead_ms: self.shard_router.clocks().offset_from_median_ms(),
@@ -246,18 +254,16 @@ impl NodeContext {
         }
         let group = self.shard_router.directory_group().ok_or(ServeError::NotLeader(None))?;
         group.bootstrap(&members).await?;
-        let nodes: BTreeMap<u64, NodeEntry> = request
-            .nodes
-            .into_iter()
-            .map(|node| {
-                let entry =
-                    NodeEntry { peer_address: node.peer_address, client_address: node.client_address };
-                (node.id, entry)
-            })
-            .collect();
+        let zones = request.nodes.iter().map(|node| node.id).zip(request.zones);
+        let zones: BTreeMap<u64, String> = zones.filter(|(_, zone)| !zone.is_empty()).collect();
+        let entry = |wire::Node { id, peer_address, client_address }| {
+            (id, NodeEntry { peer_address, client_address })
+        };
+        let nodes = request.nodes.into_iter().map(entry).collect();
         // A node that starts later must support this version, or its peers reject it.
         let version = self.shard_router.supported_versions().behaviour_version_max;
-        let change = DirectoryChange::FoundAtVersion { nodes, shards: request.shards, replicas, version };
+        let change =
+            DirectoryChange::FoundAtVersion { nodes, shards: request.shards, replicas, version, zones };
         self.shard_router.submit_directory_change(&change, deadline).await?;
         self.wait_until_founded(deadline).await
     }

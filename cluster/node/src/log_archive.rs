@@ -5,6 +5,7 @@
 //!     <shelf>/<first>-<last>.log   log ranges, see `fen_store::log_archive`
 //!     reached                      how far the archive is known to be complete
 //!     diverged                     written when the group's log stops matching the archive, see `continuity.rs`
+//!     recovered-before-<shard>     written while several shards are lost, see `backup/shard_recovery/other_losses.rs`
 //!     interval                     for the directory group only: `every_seconds`
 //!     catalogue                    the ranges in full <shelf> directories; rebuilt if missing
 //! ```
@@ -32,6 +33,7 @@ mod file_ops;
 mod interval;
 mod merging;
 
+pub(crate) use archiver::ArchiveCheck;
 pub use archiver::{ArchiveStatus, LogArchiver};
 pub(crate) use catalogue::{ArchivePosition, LogArchiveCatalogue, range_file_path};
 pub(crate) use chain::VerifiedLogChain;
@@ -44,7 +46,9 @@ use crate::directory;
 use bytes::Bytes;
 use fen_base::entry_batch;
 use fen_raft::{CommittedEntry, EntryBatch, GroupId, LogPosition};
-use fen_store::log_archive::{ArchivedLogEntry, LogOwner};
+use fen_store::disk::Disk;
+use fen_store::log_archive::{self as files, ArchiveError, ArchivedLogEntry, LogOwner, LogRange};
+use std::num::NonZeroU64;
 use std::path::PathBuf;
 
 /// Returns a group's directory in an archive.
@@ -59,6 +63,37 @@ pub fn log_time_of(group: GroupId, entry_batch: &EntryBatch) -> u64 {
     } else {
         entry_batch::entry_batch_log_time(&entry_batch.body)
     }
+}
+
+/// Writes contiguous entries as one file. `previous` is the digest of the entry before them.
+fn write_range_file(
+    disk: &dyn Disk,
+    owner: LogOwner,
+    previous: Option<NonZeroU64>,
+    entries: &[CommittedEntry],
+    writer: u64,
+) -> Result<LogRange, ArchiveError> {
+    let entries: Vec<_> = entries.iter().map(|entry| to_archive_entry(GroupId(owner.group), entry)).collect();
+    let (range, bytes) = files::encode_with_previous_digest(owner, previous, &entries);
+    let bucket = group_dir(owner).join(files::range_directory(range.first_index));
+    disk.create_dir(&bucket).map_err(file_ops::wrap_io_error(&bucket))?;
+    files::write_file_atomically(disk, &range_file_path(owner, &range), &bytes, writer)?;
+    Ok(range)
+}
+
+/// Adds contiguous entries that the archiver has not written, or whose files are lost. Returns the new files.
+pub(crate) fn add_missing_entries(
+    disk: &dyn Disk,
+    owner: LogOwner,
+    entries: &[CommittedEntry],
+    node: u64,
+) -> Result<Vec<LogRange>, ArchiveError> {
+    let blocks = entries
+        .chunk_by(|_, next| !next.position.index.is_multiple_of(boundaries::ENTRIES_PER_ARCHIVE_BLOCK));
+    // The node's archiver may be writing too, so this needs a temporary file of its own.
+    let written = blocks.map(|block| write_range_file(disk, owner, None, block, !node)).collect();
+    LogArchiveCatalogue::discard(disk, owner)?;
+    written
 }
 
 /// Converts an entry to its archive file representation.

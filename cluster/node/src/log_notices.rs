@@ -1,4 +1,4 @@
-//! Logs the events that an operator looks for during an incident: leader changes, and peers that become
+//! Logs the events that an operator looks for during an incident: leader changes, lost quorums, and peers that become
 //! unreachable or recover.
 
 use crate::router::ShardRouter;
@@ -6,7 +6,7 @@ use fen_api::cluster_status::group_display_name;
 use fen_api::node_reports::EventKind;
 use fen_net::NodeId;
 use fen_raft::{GroupId, GroupStatus};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 /// The polling interval.
@@ -16,9 +16,12 @@ const POLL_INTERVAL: Duration = Duration::from_secs(1);
 pub async fn log_leader_and_peer_changes(router: ShardRouter) {
     let mut leaders: BTreeMap<GroupId, Option<NodeId>> = BTreeMap::new();
     let mut unreachable: BTreeMap<u64, String> = BTreeMap::new();
+    let mut without_quorum: BTreeSet<GroupId> = BTreeSet::new();
     loop {
         for replica in router.replicas() {
-            report_leader_change(&router, &mut leaders, replica.id(), &replica.status());
+            let status = replica.status();
+            report_leader_change(&router, &mut leaders, replica.id(), &status);
+            report_quorum_change(&router, &mut without_quorum, replica.id(), &status);
         }
         for node in router.directory().nodes.keys().filter(|node| **node != router.node().0) {
             match (router.last_connection_error(NodeId(*node)), unreachable.get(node)) {
@@ -40,6 +43,23 @@ pub async fn log_leader_and_peer_changes(router: ShardRouter) {
             }
         }
         router.clocks().poll_tick().sleep_at_most(POLL_INTERVAL).await;
+    }
+}
+
+/// A replica without a quorum goes on naming its last leader, so no change of leader shows the outage.
+fn report_quorum_change(
+    router: &ShardRouter,
+    without_quorum: &mut BTreeSet<GroupId>,
+    group: GroupId,
+    status: &GroupStatus,
+) {
+    let silent = status.voters.iter().filter(|voter| router.clocks().is_unresponsive(voter.0)).count();
+    if silent == 0 || silent * 2 < status.voters.len() {
+        if without_quorum.remove(&group) {
+            tracing::info!(group = group.0, "a quorum of the group is reachable again");
+        }
+    } else if without_quorum.insert(group) {
+        tracing::error!(group = group.0, silent, "group has no quorum: see ops/runbooks/FenCannotCommit.md");
     }
 }
 

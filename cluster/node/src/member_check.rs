@@ -9,13 +9,18 @@ use crate::directory::{Directory, DirectoryChange, NODES_MAX};
 use fen_api::findings::{Finding, FindingCode};
 use fen_api::{ErrorCause, wire};
 use fen_base::error::ServeError;
+use fen_base::peer_request::PeerRequest;
 use fen_net::NodeId;
+use fen_raft::GroupId;
 use futures_util::future::join_all;
+use std::cmp::Reverse;
 use std::time::Duration;
 use tokio::time::Instant;
 
 /// How long a node may take to respond. It may have only just been started.
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(5);
+/// How long a shard may take to confirm its quorum before it is split. This covers an election.
+const QUORUM_TIMEOUT: Duration = Duration::from_secs(3);
 /// The delay between attempts.
 const RETRY_DELAY: Duration = Duration::from_millis(100);
 
@@ -119,6 +124,41 @@ impl NodeContext {
         let (peer_address, client_address) = (entry.peer_address.clone(), entry.client_address.clone());
         self.check_reachable_and_compatible(&wire::Node { id: node, peer_address, client_address }, deadline)
             .await
+    }
+
+    /// Returns the change, with a new split taking its customers from a shard that has a quorum: the named one, or else
+    /// the largest. The split of any other could not finish.
+    pub async fn with_healthy_split_parent(
+        &self,
+        change: &DirectoryChange,
+        deadline: Instant,
+    ) -> Result<DirectoryChange, ServeError> {
+        let directory = self.shard_router.directory();
+        let DirectoryChange::AddShard { group, nodes, from } = change else { return Ok(change.clone()) };
+        if directory.split_in_progress.is_some() || *group != directory.next_shard_number() {
+            // The cluster directory recognises a retry, and rejects anything else.
+            return Ok(change.clone());
+        }
+        let shards = directory.shards.iter().map(|shard| shard.group);
+        let mut parents: Vec<u32> = shards.filter(|shard| *from == 0 || shard == from).collect();
+        parents.sort_by_cached_key(|shard| Reverse(directory.slot_count(GroupId(*shard))));
+        let mut first_error = None;
+        for parent in parents {
+            let until = deadline.min(Instant::now() + QUORUM_TIMEOUT);
+            match self.shard_router.request_from_leader(GroupId(parent), &PeerRequest::ReadIndex, until).await
+            {
+                Ok(_) if first_error.is_none() => break,
+                Ok(_) => {
+                    return Ok(DirectoryChange::AddShard {
+                        group: *group,
+                        nodes: nodes.clone(),
+                        from: parent,
+                    });
+                }
+                Err(error) => first_error = first_error.or(Some(error)),
+            }
+        }
+        first_error.map_or_else(|| Ok(change.clone()), Err)
     }
 
     /// Rejects the removal of a running node if the voters that remain in one of its groups have no quorum. Such a

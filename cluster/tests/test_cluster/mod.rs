@@ -8,7 +8,7 @@ use fen_book::{
     Account, AccountFlags, AccountId, Amount, Code, CreateAccountStatus, CreateTransferStatus, LedgerCode,
     TimestampedStatus, Transfer, TransferId,
 };
-use fen_cluster::config::{AdvertiseConfig, AuditConfig, BalancerConfig, ClientLimits, CrossShardConfig};
+use fen_cluster::config::{AdvertiseConfig, AuditConfig, BalancerConfig, ClientLimits};
 use fen_cluster::{
     Config, Node, NodeEnvironment, NodeError, NodeResourceLimits, PemCredentials, SecurityConfig,
     TimingConfig,
@@ -139,7 +139,6 @@ impl TestCluster {
                 audit: AuditConfig::default(),
                 zone: None,
                 balancer: BalancerConfig::default(),
-                cross_shard: CrossShardConfig::default(),
             });
         }
         prepare(&mut configs);

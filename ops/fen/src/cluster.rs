@@ -6,6 +6,7 @@
 mod archive;
 mod backup;
 mod certificates;
+mod check;
 mod debug_bundle;
 mod drain;
 mod init;
@@ -44,6 +45,7 @@ enum Command {
     Prepare(prepare::PrepareClusterArguments),
     Init(init::InitClusterArguments),
     Status(ClusterStatusArguments),
+    Check(check::CheckClusterArguments),
     Locate(locate::LocateArguments),
     Ready(ready::ReadinessArguments),
     DebugBundle(debug_bundle::DebugBundleArguments),
@@ -211,7 +213,7 @@ struct AddShardArguments {
     /// The nodes that get its replicas, separated by commas. The first one copies the ledger.
     #[arg(long, value_delimiter = ',', required = true)]
     nodes: Vec<u64>,
-    /// The shard to take customers from [default: the one with the most slots].
+    /// The shard to take customers from [default: the largest one that has a quorum].
     #[arg(long, default_value_t = 0, hide_default_value = true)]
     from: u32,
     #[command(flatten)]
@@ -256,6 +258,7 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
         Command::Prepare(options) => prepare::prepare_cluster(options, json),
         Command::Init(options) => init::run(options, json),
         Command::Status(status) => status::run(&status.reach, json),
+        Command::Check(options) => check::run(options, json),
         Command::Locate(options) => locate::run(options, json),
         Command::DebugBundle(options) => debug_bundle::run(options, json),
         Command::Seed(options) => seed::run(options, json),

@@ -127,11 +127,6 @@ impl ClusterArgs {
         }
     }
 
-    /// Creates a separate client for each address.
-    pub(crate) fn client_per_node(&self) -> impl Iterator<Item = Client> {
-        self.endpoint.iter().filter_map(|address| self.probe_client(address).ok())
-    }
-
     /// Returns the addresses formatted for display.
     pub(crate) fn format_addresses(&self) -> String {
         self.endpoint.join(",")

@@ -2,6 +2,7 @@
 
 mod fence;
 mod lost_shard;
+mod restorable;
 
 use crate::nodes::{Nodes, wait_until};
 use fen_api::{Client, ClientOptions};

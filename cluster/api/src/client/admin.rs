@@ -21,9 +21,20 @@ const VERIFY_TIMEOUT: Duration = Duration::from_hours(2);
 const BEGIN_BACKUP_REPLY_BYTES_MAX: usize = 1 << 30;
 
 impl Client {
-    /// Returns the cluster status as seen by the first node that responds.
+    /// Returns the cluster status as seen by the first member that responds. The reply lists no nodes if none of the
+    /// nodes that respond belongs to a cluster.
     pub async fn status(&self) -> Result<wire::StatusReply, ClientError> {
-        call!(self.call_with_retry, new_cluster_client.status(wire::StatusRequest {})).await
+        let mut untried = self.with_node_pool(|nodes| nodes.addresses().len());
+        loop {
+            let reply =
+                call!(self.call_with_retry, new_cluster_client.status(wire::StatusRequest {})).await?;
+            if !reply.nodes.is_empty() || untried <= 1 {
+                return Ok(reply);
+            }
+            untried -= 1;
+            let (index, _) = self.preferred_node();
+            self.with_node_pool(|nodes| nodes.mark_failed_and_prefer_next(index));
+        }
     }
 
     /// Returns the departing nodes and under-replicated shards.
@@ -74,9 +85,8 @@ impl Client {
         call!(self.call_with_retry, new_cluster_client.read_backup(*request)).await
     }
 
-    /// Reports a completed backup to the first node that responds, so that the node's metrics show the backup's age.
-    pub async fn report_backup(&self, at_ms: u64, is_checked: bool) -> Result<(), ClientError> {
-        let message = wire::BackupCompletedRequest { at_ms, is_checked };
+    /// Reports a completed backup to the first node that responds, which from then on checks that it can be restored.
+    pub async fn report_backup(&self, message: wire::BackupCompletedRequest) -> Result<(), ClientError> {
         call!(self.call_with_retry, new_cluster_client.note_backup(message)).await.map(drop)
     }
 
@@ -129,7 +139,7 @@ impl Client {
     }
 
     /// Adds a shard on `nodes`; `group` is the next shard number. The new shard takes over half of the customers of the
-    /// shard `from` or, if `from` is 0, of the shard with the most customers.
+    /// shard `from` or, if `from` is 0, of the largest shard that has a quorum.
     pub async fn add_shard(&self, group: u32, nodes: Vec<u64>, from: u32) -> Result<(), ClientError> {
         let message = wire::AddShardRequest { group, nodes, from };
         call!(self.call_with_retry, new_cluster_client.add_shard(message)).await.map(drop)

@@ -1,6 +1,7 @@
 //! Fetches a snapshot of all shards into the backup directory, skipping the files that are already there.
 
 use super::personal_data::fetch_personal_data;
+use super::point_in_time::log_starts_after_backup;
 use super::{
     BackupDirectory, BackupError, BackupProgress, MANIFEST_FORMAT_VERSION, Manifest, ManifestShardEntry,
     ProgressCallback, SnapshotSource, VerificationScope, rejection_error,
@@ -39,6 +40,8 @@ pub struct BackupOutcome {
     pub incomplete_backups: Vec<String>,
     /// What this backup lacks, because the cluster could not supply it.
     pub lacks: Vec<String>,
+    /// The positions after which the log archive must continue this backup.
+    pub logs: Vec<wire::BackedUpLog>,
 }
 
 /// Like [`take_and_verify_backup`], but returns only the backup's name and its byte counts.
@@ -118,6 +121,10 @@ impl<S: SnapshotSource> BackupFetcher<'_, S> {
             personal_data: Some(personal_data),
         };
         let defects = backup_directory.find_defects(scope)?;
+        let starts = log_starts_after_backup(backup_directory, &manifest)?.unwrap_or_default();
+        let logs = starts
+            .into_iter()
+            .map(|(group, start)| wire::BackedUpLog { group, last_index: start.last_backed_up_log_index });
         let manifest_name = backup_directory.write_manifest(&manifest, snapshot_time)?;
         backup_directory.remove_unreferenced_personal_data()?;
         Ok(BackupOutcome {
@@ -127,6 +134,7 @@ impl<S: SnapshotSource> BackupFetcher<'_, S> {
             corrupt_files: defects.corrupt_files.iter().map(|path| path.display().to_string()).collect(),
             incomplete_backups: defects.incomplete_backups,
             lacks,
+            logs: logs.collect(),
         })
     }
 

@@ -178,6 +178,9 @@ struct GroupLogRange {
 pub(super) struct ArchivedLogs {
     disk: Arc<dyn Disk>,
     cluster: u128,
+    path: PathBuf,
+    /// The groups whose log ends before the target time, each with the log time at which it ends.
+    pub(super) short_logs: BTreeMap<u32, u64>,
     log_ranges_by_group: BTreeMap<u32, GroupLogRange>,
     /// The shards that splits created up to the target time, each after its parent.
     shards_created_by_splits: Vec<SplitCopyOrigin>,
@@ -239,15 +242,15 @@ impl ArchivedLogs {
         manifest: &Manifest,
         target: &RestorePoint,
     ) -> Result<Self, BackupError> {
-        Self::open_with_lost_shard(backup_dir, manifest, target, None)
+        Self::open_requiring(backup_dir, manifest, target, |_| true)
     }
 
-    /// Like [`Self::open`], but the log of the `lost` shard may end earlier.
-    pub(super) fn open_with_lost_shard(
+    /// Like [`Self::open`], but the logs that are not required may end earlier.
+    pub(super) fn open_requiring(
         backup_dir: &BackupDirectory,
         manifest: &Manifest,
         target: &RestorePoint,
-        lost: Option<u32>,
+        is_required: impl Fn(u32) -> bool,
     ) -> Result<Self, BackupError> {
         let mut starts = log_starts_after_backup(backup_dir, manifest)?.ok_or_else(|| {
             rejection_error(
@@ -268,6 +271,8 @@ impl ArchivedLogs {
         let mut logs = Self {
             disk,
             cluster,
+            path: target.log_archive_path.clone(),
+            short_logs: BTreeMap::new(),
             log_ranges_by_group: BTreeMap::new(),
             shards_created_by_splits: Vec::new(),
         };
@@ -276,17 +281,9 @@ impl ArchivedLogs {
         for (group, start) in &starts {
             contiguous.insert(*group, ArchivedLog::find(&*logs.disk, logs.log_owner(*group), *start)?);
         }
-        let needed = contiguous.iter().filter(|(group, _)| Some(**group) != lost);
-        let first_to_end =
-            needed.map(|(group, log)| (group, log.restorable_until_log_time)).min_by_key(|(_, end)| *end);
-        if let Some((group, end)) = first_to_end.filter(|(_, end)| *end <= until) {
-            return Err(rejection_error(format!(
-                "{}: the log of {} ends at {}, so no later point in time can be restored",
-                target.log_archive_path.display(),
-                if *group == 0 { "the cluster directory".to_owned() } else { format!("shard {group}") },
-                RestorePoint::format_time(end.saturating_sub(1)),
-            )));
-        }
+        let ends = contiguous.iter().map(|(group, log)| (*group, log.restorable_until_log_time));
+        logs.short_logs = ends.filter(|(_, end)| *end <= until).collect();
+        logs.check_complete(is_required)?;
         let mut log_ranges_by_group = BTreeMap::new();
         for (group, log) in contiguous {
             let part = logs.group_log_range(group, starts[&group], log.files_after_backup, until)?;
@@ -301,6 +298,23 @@ impl ArchivedLogs {
             log_ranges_by_group.insert(group, part);
         }
         Ok(Self { log_ranges_by_group, ..logs })
+    }
+
+    /// Checks that the required logs reach the target time.
+    pub(super) fn check_complete(&self, is_required: impl Fn(u32) -> bool) -> Result<(), BackupError> {
+        let required = self.short_logs.iter().filter(|(group, _)| is_required(**group));
+        let Some((group, end)) = required.min_by_key(|(_, end)| **end) else { return Ok(()) };
+        Err(BackupError::LogIncomplete(format!(
+            "{}: the log of {} ends at {}, so no later point in time can be restored",
+            self.path.display(),
+            if *group == 0 { "the cluster directory".to_owned() } else { format!("shard {group}") },
+            RestorePoint::format_time(end.saturating_sub(1)),
+        )))
+    }
+
+    /// Returns the last entry to replay, or `None` if the group did not exist yet.
+    pub(super) fn last_replayed_index(&self, group: u32) -> Option<u64> {
+        self.log_ranges_by_group.get(&group).map(|part| part.last_log_index)
     }
 
     /// Adds the shards that splits created between the backup and the target time.
@@ -355,7 +369,7 @@ impl ArchivedLogs {
     pub(super) fn last_archived_index(&self, group: u32) -> Result<u64, BackupError> {
         let (disk, owner) = (&*self.disk, self.log_owner(group));
         let reached = ArchivePosition::read(disk, owner)?.map_or(0, |reached| reached.next_log_index);
-        let known = reached.max(self.log_ranges_by_group.get(&group).map_or(0, |part| part.last_log_index));
+        let known = reached.max(self.last_replayed_index(group).unwrap_or(0));
         Ok(LogArchiveCatalogue::open(disk, owner)?
             .ranges()
             .iter()
@@ -363,7 +377,7 @@ impl ArchivedLogs {
             .fold(known, u64::max))
     }
 
-    fn log_owner(&self, group: u32) -> LogOwner {
+    pub(super) fn log_owner(&self, group: u32) -> LogOwner {
         LogOwner { cluster: self.cluster, group }
     }
 
@@ -524,35 +538,6 @@ impl ArchivedLogs {
             self.replay_shard_log(machine, (group, through), on_progress)
         })
     }
-}
-
-/// Returns whether the archive has reached the target time for all groups of the latest complete backup except
-/// one shard.
-pub fn are_other_groups_archived(
-    backup_dir: &BackupDirectory,
-    target: &RestorePoint,
-    lost: u32,
-) -> Result<bool, BackupError> {
-    let manifest = backup_dir.read_manifest(&latest_backup_before(backup_dir, target)?)?;
-    let cluster = u128::from_str_radix(&manifest.source_cluster_id, 16)
-        .map_err(|error| rejection_error(error.to_string()))?;
-    let mut starts = log_starts_after_backup(backup_dir, &manifest)?.unwrap_or_default();
-    let disk = backup_dir.open_archive(&target.log_archive_path)?;
-    let mut logs = ArchivedLogs {
-        disk,
-        cluster,
-        log_ranges_by_group: BTreeMap::new(),
-        shards_created_by_splits: Vec::new(),
-    };
-    logs.add_new_shards(&mut starts, target.target_time_ns)?;
-    for (group, start) in starts.into_iter().filter(|(group, _)| *group != lost) {
-        if ArchivedLog::find(&*logs.disk, logs.log_owner(group), start)?.restorable_until_log_time
-            <= target.target_time_ns
-        {
-            return Ok(false);
-        }
-    }
-    Ok(true)
 }
 
 /// Opens a shard's ledger without threads, so that nothing holds its directory open once it is dropped.

@@ -405,6 +405,7 @@ impl RestoreJob<'_> {
                     // This includes errors in backup files, which already name their path.
                     BackupError::File { .. }
                     | BackupError::Corrupt(_)
+                    | BackupError::LogIncomplete(_)
                     | BackupError::InvalidRequest(_)
                     | BackupError::Client(_) => error,
                 }

@@ -4,7 +4,8 @@
 //! again on every run until it is repaired or no backup needs it, so the nightly job keeps failing until
 //! then.
 
-use super::{BackupDirectory, BackupError, is_manifest_name, sha256_hex};
+use super::{BackupDirectory, BackupError, file_error, is_manifest_name, sha256_hex};
+use crate::rolling_scrub::RollingScrub;
 use fen_store::segment::{self, SegmentHash};
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
@@ -63,7 +64,7 @@ impl BackupDirectory {
     pub(super) fn find_defects(&self, scope: VerificationScope) -> Result<BackupDefects, BackupError> {
         let list = self.path.join(CORRUPT_LIST_FILE);
         let previously_corrupt = self.known_corrupt_names();
-        let (referenced_files, mut defects) = self.referenced_files()?;
+        let (referenced_files, mut defects) = self.referenced_files(self.list_backups()?);
         let is_due = |path: &PathBuf| {
             scope.includes_file(path) || previously_corrupt.contains(Self::name(path).as_str())
         };
@@ -76,17 +77,45 @@ impl BackupDirectory {
         if !names.is_empty() {
             self.storage.write(&list, names.join("\n").as_bytes())?;
         } else if !previously_corrupt.is_empty() {
-            self.storage.remove(&list).map_err(super::file_error(&list))?;
+            self.storage.remove(&list).map_err(file_error(&list))?;
         }
         Ok(defects)
     }
 
-    /// Returns the files that the backups need, and the defects of their manifests and contents lists.
-    fn referenced_files(&self) -> Result<(BTreeSet<PathBuf>, BackupDefects), BackupError> {
+    /// Checks that a backup exists, and that the keys decrypt it.
+    pub(crate) fn check_readable(&self, name: &str) -> Result<(), BackupError> {
+        self.read_by_hash(&self.read_manifest(name)?.cluster_directory_hash).map(drop)
+    }
+
+    /// Checks that the keys decrypt one backup and that all its files exist, and verifies the next share of them.
+    pub(crate) fn check_restorable(
+        &self,
+        name: &str,
+        scrub: &mut RollingScrub<PathBuf>,
+    ) -> Result<(), BackupError> {
+        self.check_readable(name)?;
+        self.find_omitted_history(&self.read_manifest(name)?)?.into_iter().try_for_each(Err)?;
+        let files: Vec<PathBuf> = self.referenced_files(vec![name.to_owned()]).0.into_iter().collect();
+        for siblings in files.chunk_by(|one, other| one.parent() == other.parent()) {
+            let directory = siblings[0].parent().unwrap_or(&self.path);
+            let names = self.storage.list_names(directory).map_err(file_error(directory))?;
+            let names: BTreeSet<String> = names.into_iter().collect();
+            if let Some(missing) = siblings.iter().find(|path| !names.contains(&Self::name(path))) {
+                return Err(file_error(missing)(std::io::ErrorKind::NotFound.into()));
+            }
+        }
+        let verify = |path: &PathBuf| self.storage.file_size(path).ok().filter(|_| self.matches_hash(path));
+        scrub
+            .find_corrupt(&files, verify)
+            .map_or(Ok(()), |path| Err(BackupError::Corrupt(path.display().to_string())))
+    }
+
+    /// Returns the files that these backups need, and the defects of their manifests and contents lists.
+    fn referenced_files(&self, backups: Vec<String>) -> (BTreeSet<PathBuf>, BackupDefects) {
         let (mut referenced_files, mut defects) = (BTreeSet::new(), BackupDefects::default());
         // Backups of an unchanged shard share its contents list. A complete list is read only once.
         let mut complete_lists = BTreeSet::new();
-        for backup in self.list_backups()? {
+        for backup in backups {
             let manifest = match self.read_manifest(&backup) {
                 Ok(manifest) => manifest,
                 // A backup from a later release.
@@ -124,7 +153,7 @@ impl BackupDirectory {
                 referenced_files.extend(listed.pages.iter().map(|part| self.page_path(part.hash)));
             }
         }
-        Ok((referenced_files, defects))
+        (referenced_files, defects)
     }
 
     fn matches_hash(&self, path: &Path) -> bool {

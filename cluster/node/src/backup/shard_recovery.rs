@@ -9,15 +9,16 @@
 //! ```
 //! A shard without a quorum takes no steps, so what the others know about it no longer changes. Their archived logs
 //! therefore suffice for step 2, and none of their records is changed. When the node starts, the reconciler adds the
-//! other replicas and the transfers in flight complete.
+//! other replicas and the transfers in flight complete. `other_losses.rs` explains what changes if several shards are lost.
 //!
 //! **Invariants.** Steps 1 to 3 work in a scratch directory. Step 4 is atomic. The gap keeps every reader of the
 //! archive from joining the old log to the new one.
 //!
 //! **Limits.** Commands that involved no other shard and reached neither the archive nor this node leave no trace. The
-//! directory needs its quorum. A shard that was being split cannot be recovered this way.
+//! directory needs its quorum. A shard that was being split can be recovered only if the split can still be cancelled.
 
 mod lending;
+mod other_losses;
 mod reconcile;
 mod steps;
 
@@ -27,7 +28,7 @@ use super::point_in_time::{self, ArchivedLogs, RestorePoint, replay_and_checkpoi
 use super::restore::{read_ancestor_snapshot, unpack_backup};
 use super::{BackupDirectory, BackupError, Manifest, file_error, raft_members_from_configs, rejection_error};
 use crate::customers::key_archive::ArchiveSource;
-use crate::directory::{Directory, DirectoryBackup};
+use crate::directory::{Directory, DirectoryBackup, SplitOutcome};
 use crate::write_ahead_log;
 use fen_base::config::Config;
 use fen_base::entry_batch::{EntryBatchPacker, PackedCommand};
@@ -44,6 +45,7 @@ use fen_shard::snapshot::install;
 use fen_shard::{CHECKPOINT_TIME_PAGE, ShardMachine, decode_latest_log_time, restore_ledger, shard_dir};
 use fen_store::checkpoint::PAGE_BYTES;
 use fen_store::disk::{Disk, RealDisk};
+use std::ops::RangeInclusive;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::{fs, io};
@@ -115,10 +117,12 @@ struct ShardRecoveryJob<'a> {
     archived_logs: ArchivedLogs,
     /// The cluster directory at the request's log time.
     cluster_directory: Directory,
+    other_losses: other_losses::OtherLosses,
     disk: Arc<dyn Disk>,
 }
 
-/// Recovers a shard on a stopped node. See the module documentation.
+/// Recovers a shard on a stopped node. See the module documentation. After [`BackupError::LogIncomplete`], a later attempt
+/// may succeed.
 pub fn recover_shard(
     backup_dir: impl Into<BackupDirectory>,
     request: &ShardRecoveryRequest<'_>,
@@ -150,7 +154,7 @@ pub fn recover_shard(
         )));
     }
     let archived_logs =
-        ArchivedLogs::open_with_lost_shard(&backup_dir, &manifest, &target, Some(request.group))?;
+        ArchivedLogs::open_requiring(&backup_dir, &manifest, &target, |group| group == GroupId::DIRECTORY.0)?;
     let disk = fen_objects::with_remote_history(Arc::new(disk), config.backup_key_path());
     let mut job = ShardRecoveryJob {
         request,
@@ -158,11 +162,13 @@ pub fn recover_shard(
         manifest,
         archived_logs,
         cluster_directory: Directory::default(),
+        other_losses: other_losses::OtherLosses::new(config, archive)?,
         disk,
     };
     job.cluster_directory = job.restore_directory_at(request.quorum_lost_log_time)?;
     job.check_no_conflicting_replica()?;
     job.check_suspense_accounts()?;
+    job.find_other_losses(archive)?;
     job.remove_scratch_dir(Path::new(RECOVERY_SCRATCH_DIR))?;
     let recovered = job.run(backup);
     job.remove_scratch_dir(Path::new(RECOVERY_SCRATCH_DIR))?;
@@ -239,7 +245,7 @@ impl ShardRecoveryJob<'_> {
 
     fn run(&self, backup_name: String) -> Result<RecoveredShard, BackupError> {
         let (group, local) = (self.request.group, self.read_local_log()?);
-        let (ledger, used_local_replica_log) = self.rebuild_ledger(&local)?;
+        let (ledger, from_replica) = self.rebuild_ledger(&local)?;
         let mut page = vec![0; PAGE_BYTES];
         let checkpoint = ledger.open_checkpoint_store().map_err(self.io_error())?.current();
         checkpoint
@@ -250,21 +256,7 @@ impl ShardRecoveryJob<'_> {
         let lossless_until_log_time =
             decode_latest_log_time(&page).max(self.archived_logs.complete_until(group)?);
         let earlier = self.restore_directory_at(lossless_until_log_time)?;
-        let is_split = |directory: &Directory| {
-            directory
-                .split_in_progress
-                .as_ref()
-                .is_some_and(|split| [split.parent_shard, split.new_shard.group].contains(&group))
-        };
-        let slots = |directory: &Directory| directory.slot_count(GroupId(group));
-        if is_split(&earlier)
-            || is_split(&self.cluster_directory)
-            || slots(&earlier) != slots(&self.cluster_directory)
-        {
-            return Err(rejection_error(format!(
-                "shard {group} was being split when its log ended: restore the whole cluster with fen cluster restore --until"
-            )));
-        }
+        self.check_not_split(&earlier)?;
         let open = || {
             let journal = Arc::new(ledger.open_journal()?);
             restore_ledger(
@@ -284,14 +276,42 @@ impl ShardRecoveryJob<'_> {
             .map_err(self.io_error())?;
         let plan = plan.map_err(rejection_error)?;
         if self.request.should_install_replica {
+            let adopted = local.entries.iter().filter(|entry| from_replica.contains(&entry.position.index));
+            self.prepare_later_recoveries(&adopted.cloned().collect::<Vec<_>>())?;
             self.install_recovered_replica(&ledger, &plan, &local)?;
+            self.forget_earlier_recoveries()?;
         }
         Ok(RecoveredShard {
             backup_name,
             lossless_until_log_time,
-            used_local_replica_log,
+            used_local_replica_log: !from_replica.is_empty(),
             reapplied_transfers: plan.transfers,
         })
+    }
+
+    /// Checks that no split has moved the shard's customers since its log ended, or still can. The reconciler ends a
+    /// cancelled split once the shard runs again.
+    fn check_not_split(&self, earlier: &Directory) -> Result<(), BackupError> {
+        let (group, now) = (self.request.group, &self.cluster_directory);
+        let [before, current] = [earlier, now].map(|directory| {
+            let split = directory.split_in_progress.as_ref();
+            split.filter(|split| [split.parent_shard, split.new_shard.group].contains(&group))
+        });
+        let is_cancelled = current.is_some_and(|split| {
+            split.outcome == Some(SplitOutcome::Aborted)
+                && before.is_none_or(|before| before.new_shard.group == split.new_shard.group)
+        });
+        if earlier.slot_count(GroupId(group)) == now.slot_count(GroupId(group))
+            && (is_cancelled || before.or(current).is_none())
+        {
+            return Ok(());
+        }
+        let remedy = if current.is_some_and(|split| split.outcome.is_none() && !split.is_fully_replicated) {
+            "run fen cluster cancel-split --detach, and then this command again"
+        } else {
+            "restore the whole cluster with fen cluster restore --until"
+        };
+        Err(rejection_error(format!("shard {group} was being split when its log ended: {remedy}")))
     }
 
     fn read_local_log(&self) -> Result<LocalLog, BackupError> {
@@ -341,31 +361,46 @@ impl ShardRecoveryJob<'_> {
         Ok(ledger)
     }
 
-    /// Rebuilds the lost shard's ledger as far as any log reaches. Also returns whether this node contributed.
-    fn rebuild_ledger(&self, local: &LocalLog) -> Result<(ShardDir, bool), BackupError> {
+    /// Rebuilds the lost shard's ledger as far as any log reaches. Also returns the entries that only this node has.
+    fn rebuild_ledger(&self, local: &LocalLog) -> Result<(ShardDir, RangeInclusive<u64>), BackupError> {
         let (group, ledger) = (self.request.group, self.restore_base_state_to_scratch(self.request.group)?);
         let apply = |machine: &mut ShardMachine, position, batch: &EntryBatch| {
             machine.apply(position, batch, ResponseRecipient::Discard).map(drop).map_err(self.io_error())
         };
-        let (mut archived, mut is_from_replica) = (LogPosition::default(), false);
+        let (mut archived, mut last_local_index) = (LogPosition::default(), 0);
+        let cannot_reconcile = || {
+            rejection_error(format!(
+                "shard {group} cannot be reconciled with the other lost shards, because the log archive lacked too much \
+                 of its log: restore the whole cluster with fen cluster restore --until"
+            ))
+        };
         let checkpoint =
             || (self.scratch_snapshot_mark(), self.cluster_directory.skipped_commands_of_shard(group));
         replay_and_checkpoint(group, &ledger, checkpoint(), &mut |machine| {
             archived = machine.meta().position.unwrap_or_default();
             for batches in self.archived_logs.entry_batches(group) {
                 for (position, batch) in batches? {
+                    if self.depends_on_lost_step(machine.books(), position.index, &batch)? {
+                        return Err(cannot_reconcile());
+                    }
                     apply(machine, position, &batch)?;
                     archived = position;
                 }
             }
             for (position, batch) in local.entries_after(archived) {
+                if self.depends_on_lost_step(machine.books(), position.index, &batch)? {
+                    break;
+                }
                 apply(machine, position, &batch)?;
-                is_from_replica = true;
+                last_local_index = position.index;
             }
             Ok(())
         })?;
         if local.last_purged_position.is_none_or(|purged| purged.index <= archived.index) {
-            return Ok((ledger, is_from_replica));
+            return Ok((ledger, archived.index + 1..=last_local_index));
+        }
+        if !self.other_losses.is_empty() {
+            return Err(cannot_reconcile());
         }
         // The replica's log starts after the end of the archive, so its checkpoint is the better base.
         let copy =
@@ -375,7 +410,7 @@ impl ShardRecoveryJob<'_> {
             let start = machine.meta().position.unwrap_or_default();
             local.entries_after(start).try_for_each(|(position, batch)| apply(machine, position, &batch))
         })?;
-        Ok((copy, true))
+        Ok((copy, archived.index + 1..=local.last_position().index))
     }
 
     fn replica_dir(&self) -> Result<ShardDir, BackupError> {
@@ -392,12 +427,13 @@ impl ShardRecoveryJob<'_> {
         let mut lending = lending::LendingRecovery::new(&self.cluster_directory, recovered_ledger);
         let mut collector =
             steps::LostShardStepCollector::new(&self.cluster_directory, self.request.group, after);
-        for group in self
-            .cluster_directory
-            .all_shard_entries()
-            .map(|shard| shard.group)
-            .filter(|group| *group != self.request.group)
-        {
+        // The new shard of a split has no log until its copy is final, and has taken no steps.
+        let has_log = |group: u32| {
+            self.cluster_directory.slot_count(GroupId(group)) > 0
+                || self.archived_logs.last_replayed_index(group).is_some()
+        };
+        let shards = self.cluster_directory.all_shard_entries().map(|shard| shard.group);
+        for group in shards.filter(|group| *group != self.request.group && has_log(*group)) {
             let ledger = self.restore_base_state_to_scratch(group)?;
             replay_and_checkpoint(
                 group,

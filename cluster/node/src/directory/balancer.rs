@@ -201,8 +201,13 @@ mod tests {
     fn sample_cluster_directory(count: u64) -> Directory {
         let mut directory = Directory::default();
         let version = Behaviour::V6.get();
-        let found =
-            DirectoryChange::FoundAtVersion { nodes: sample_nodes(count), shards: 1, replicas: 0, version };
+        let found = DirectoryChange::FoundAtVersion {
+            nodes: sample_nodes(count),
+            shards: 1,
+            replicas: 0,
+            version,
+            zones: BTreeMap::new(),
+        };
         directory.apply_change(found.clone()).unwrap();
         directory.apply_change(found).expect("a retry after a leader change succeeds");
         directory

@@ -44,6 +44,9 @@ pub enum DirectoryChange {
         replicas: u32,
         /// The behaviour version.
         version: u16,
+        /// The zone of each node that has one.
+        #[serde(default, skip_serializing_if = "is_default")]
+        zones: BTreeMap<u64, String>,
     },
     /// Adds a node. It becomes a desired replica of every shard that has fewer than
     /// [`Directory::desired_replica_count`].
@@ -280,8 +283,8 @@ impl Directory {
         }
         match change {
             DirectoryChange::Found { nodes, shards, replicas } => self.initialise(nodes, shards, replicas),
-            DirectoryChange::FoundAtVersion { nodes, shards, replicas, version } => {
-                self.initialise_at_version(version, nodes, shards, replicas)
+            DirectoryChange::FoundAtVersion { nodes, shards, replicas, version, zones } => {
+                self.initialise_at_version(version, nodes, zones, shards, replicas)
             }
             DirectoryChange::Balancer(change) => self.change_balancer(change),
             DirectoryChange::Split { group, change } => self.change_split(group, change),

@@ -5,15 +5,19 @@
 //! configured. No coordination is needed, because a file's path and contents depend only on the log.
 //!
 //! **Invariants.** The archiver has no state outside the log and the archive, so it starts afresh after every
-//! restart and election. Failures are recorded, counted and retried in the next round. Logs are retained in
+//! restart and election. Failures are recorded and retried in the next round. Logs are retained in
 //! the meantime, up to their limit.
+
+mod healing;
+
+pub(crate) use healing::ArchiveCheck;
 
 use super::boundaries::{EntryBoundaryInfo, next_file_entry_count};
 use super::chain::entry_digest;
 use super::continuity::{self, ArchiveContinuity, ArchiveEnd};
 use super::interval;
 use super::merging::{completes_block, completes_bucket, merge_completed_block_or_bucket};
-use super::{ArchivePosition, LogArchiveCatalogue, group_dir, range_file_path, to_archive_entry};
+use super::{ArchivePosition, LogArchiveCatalogue, group_dir, to_archive_entry, write_range_file};
 use crate::directory::{IDLE_ENTRY_TAG, idle_entry_batch};
 use crate::router::ShardRouter;
 use bytes::Bytes;
@@ -47,6 +51,10 @@ const ARCHIVE_GAP_TIMEOUT_WINDOWS: u64 = 10;
 const MIN_FREE_DISK_DIVISOR: u64 = 20;
 /// The interval between probes of the archive's storage after a probe has failed.
 const STORAGE_PROBE_INTERVAL: Duration = Duration::from_secs(10);
+/// How long rounds must fail before the archive counts as broken.
+const LASTING_ERROR_AFTER: Duration = Duration::from_secs(30);
+/// The longest interval between the entries of an inactive log, by which its restorable time advances.
+const IDLE_ENTRY_INTERVAL_MAX: Duration = Duration::from_secs(30);
 /// The timeout for committing an idle entry, which ends the current time window of an inactive log.
 const IDLE_ENTRY_TIMEOUT: Duration = Duration::from_secs(2);
 
@@ -83,8 +91,10 @@ enum ArchiverError {
 /// The status of one group's archive as seen by this node.
 #[derive(Clone, Default, Debug)]
 pub struct ArchiveStatus {
-    /// The time since which applied changes have been unarchived, or `None` if all are archived.
-    lagging_since: Option<Instant>,
+    /// The first entry that this node does not know to be archived.
+    next_log_index: u64,
+    /// The time since which every round has failed.
+    failing_since: Option<Instant>,
     /// The error of the last round, or empty if it succeeded.
     pub(crate) last_error: String,
     /// Whether the archive holds a different history than the log.
@@ -92,9 +102,8 @@ pub struct ArchiveStatus {
 }
 
 impl ArchiveStatus {
-    /// Returns the archive's lag, which is the data loss window if the site is lost.
-    pub(crate) fn lag(&self) -> Duration {
-        self.lagging_since.map_or(Duration::ZERO, |lagging_since| lagging_since.elapsed())
+    pub(crate) fn has_lasting_error(&self) -> bool {
+        self.failing_since.is_some_and(|since| since.elapsed() > LASTING_ERROR_AFTER)
     }
 }
 
@@ -118,10 +127,6 @@ struct GroupArchiveState {
     gap_since: Option<Instant>,
     /// The last log entry and when it was first seen.
     last_entry: Option<(u64, Instant)>,
-    /// The first unarchived entry that is not idle, and when it was first seen.
-    first_unarchived: Option<(u64, Instant)>,
-    /// The time since which every round has failed.
-    failing_since: Option<Instant>,
     /// For the directory group: the time and result of the last probe of the storage.
     last_storage_probe: Option<(Instant, Result<(), ProbeError>)>,
     status: ArchiveStatus,
@@ -202,19 +207,10 @@ impl LogArchiver {
                 tracing::error!(group = group.id().0, fault = %error, "cannot archive the log; payments are not affected");
             }
         }
-        if !error.is_empty() {
-            metrics::counter!("fen_archive_errors_total").increment(1);
-        }
-        state.failing_since = (!error.is_empty()).then(|| state.failing_since.unwrap_or_else(Instant::now));
-        let unarchived_since = state.first_unarchived.map(|(_, since)| since);
-        // A replica that does not write can only observe whether others make progress.
-        let others_stalled_since = state.stalled_since.filter(|since| {
-            since.elapsed() > self.archive_windows_to_duration(FOLLOWER_ARCHIVE_DELAY_WINDOWS)
-        });
-        let since = if group.status().is_leader { unarchived_since } else { others_stalled_since };
-        // If the archive cannot even be read, its lag is unknown.
         state.status = ArchiveStatus {
-            lagging_since: since.or(state.failing_since),
+            next_log_index: state.archived_position.next_log_index,
+            failing_since: (!error.is_empty())
+                .then(|| state.status.failing_since.unwrap_or_else(Instant::now)),
             last_error: error,
             is_diverged: state.is_diverged,
         };
@@ -292,11 +288,8 @@ impl LogArchiver {
             group.mark_archived(released);
         }
         // An idle log gets an entry that closes the last file and shows readers that nothing is missing.
-        if status.is_leader
-            && state
-                .last_entry
-                .is_none_or(|(_, since)| since.elapsed() >= self.archive_windows_to_duration(1))
-        {
+        let idle_interval = self.archive_windows_to_duration(1).min(IDLE_ENTRY_INTERVAL_MAX);
+        if status.is_leader && state.last_entry.is_none_or(|(_, since)| since.elapsed() >= idle_interval) {
             // If the group cannot commit or leadership has moved, the archive is unharmed and the next round
             // retries.
             drop(tokio::time::timeout(IDLE_ENTRY_TIMEOUT, self.propose_idle_entry(group.id())).await);
@@ -406,7 +399,6 @@ impl LogArchiver {
             next = last.position.index + 1;
             state.last_entry = Some(with_first_seen_time(last.position.index, state.last_entry));
             pending.extend(chunk);
-            Self::track_first_unarchived_entry(state, id, &pending);
             while let Some(count) = next_file_entry_count(
                 pending.iter().map(|entry| entry_boundary_info(id, entry)),
                 self.archive_interval_ns,
@@ -420,7 +412,6 @@ impl LogArchiver {
                     latest_log_time: written.latest_log_time.max(state.archived_position.latest_log_time),
                 };
                 state.has_files = true;
-                Self::track_first_unarchived_entry(state, id, &pending);
             }
         }
         let idle = pending.iter().take_while(|entry| entry_boundary_info(id, entry).only_advances_time);
@@ -434,16 +425,6 @@ impl LogArchiver {
             self.run_blocking(move || position.write(&*disk, owner, writer)).await?;
         }
         Ok(())
-    }
-
-    fn track_first_unarchived_entry(
-        state: &mut GroupArchiveState,
-        group: GroupId,
-        pending: &[CommittedEntry],
-    ) {
-        let first = pending.iter().find(|entry| !entry_boundary_info(group, entry).only_advances_time);
-        state.first_unarchived =
-            first.map(|entry| with_first_seen_time(entry.position.index, state.first_unarchived));
     }
 
     /// Finds the first entry of the next file. Entries missing from this node's log may still be on another
@@ -463,7 +444,6 @@ impl LogArchiver {
             if since.elapsed() < self.archive_windows_to_duration(ARCHIVE_GAP_TIMEOUT_WINDOWS) {
                 return Err(ArchiverError::Gap(missing));
             }
-            metrics::counter!("fen_archive_gaps_total").increment(1);
             tracing::error!(
                 group = group.id().0,
                 %missing,
@@ -484,15 +464,9 @@ impl LogArchiver {
     ) -> Result<LogRange, ArchiverError> {
         let (disk, owner, writer) = (self.disk.clone(), self.log_owner(group), self.router.node().0);
         let write = move || {
-            let entries: Vec<files::ArchivedLogEntry<'_>> =
-                entries.iter().map(|entry| to_archive_entry(group, entry)).collect();
-            let (range, bytes) = files::encode_with_previous_digest(owner, previous, &entries);
-            let path = range_file_path(owner, &range);
-            let bucket = group_dir(owner).join(files::range_directory(range.first_index));
-            let is_new_bucket = disk.list(&bucket).is_err();
-            disk.create_dir(&bucket)
-                .map_err(|source| ArchiveError::Io { file: bucket.display().to_string(), source })?;
-            files::write_file_atomically(&*disk, &path, &bytes, writer)?;
+            let bucket = files::range_directory(entries.first().map_or(0, |entry| entry.position.index));
+            let is_new_bucket = disk.list(&group_dir(owner).join(bucket)).is_err();
+            let range = write_range_file(&*disk, owner, previous, &entries, writer)?;
             // The catalogue lists the files of full buckets, so their merge must precede the next file.
             if completes_bucket(&range) {
                 merge_or_warn(&*disk, owner, &range, writer);

@@ -97,6 +97,23 @@ impl LogArchiveCatalogue {
         Ok(catalogue)
     }
 
+    /// Lists the files that exist now and may have entries from `first` on, by name alone: their times and sizes are zero.
+    pub(super) fn list_from(disk: &dyn Disk, owner: LogOwner, first: u64) -> Result<Self, ArchiveError> {
+        let (directory, mut catalogue) = (group_dir(owner), Self::default());
+        for bucket in list_bucket_names(disk, &directory)? {
+            if bucket.parse().is_ok_and(|number: u64| number >= bucket_number(first)) {
+                catalogue.archived_ranges.extend(list_ranges(disk, &directory.join(bucket))?);
+            }
+        }
+        catalogue.archived_ranges.sort_unstable();
+        Ok(catalogue)
+    }
+
+    /// Removes the stored catalogue, after the files of a full bucket have changed.
+    pub(super) fn discard(disk: &dyn Disk, owner: LogOwner) -> Result<(), ArchiveError> {
+        remove(disk, &group_dir(owner).join("catalogue"))
+    }
+
     fn scan_bucket(&mut self, disk: &dyn Disk, bucket: &Path, owner: LogOwner) -> Result<(), ArchiveError> {
         for name in disk.list(bucket).map_err(wrap_io_error(bucket))? {
             let Some((first, last)) = LogRange::parse_name(&name) else { continue };
@@ -197,15 +214,22 @@ pub(super) fn find_furthest_range(
 ) -> Result<Option<LogRange>, ArchiveError> {
     let directory = group_dir(owner);
     for bucket in list_bucket_names(disk, &directory)?.iter().rev() {
-        let names = list_directory(disk, &directory.join(bucket))?;
-        let ranges = names.iter().filter_map(|name| LogRange::parse_name(name));
-        if let Some((first_index, last_index)) =
-            ranges.max_by_key(|(first_index, last_index)| (*last_index, *first_index))
-        {
-            return Ok(Some(LogRange { first_index, last_index, latest_log_time: 0, file_bytes: 0 }));
+        let ranges = list_ranges(disk, &directory.join(bucket))?;
+        if let Some(range) = ranges.into_iter().max_by_key(|range| (range.last_index, range.first_index)) {
+            return Ok(Some(range));
         }
     }
     Ok(None)
+}
+
+fn list_ranges(disk: &dyn Disk, bucket: &Path) -> Result<Vec<LogRange>, ArchiveError> {
+    let range =
+        |(first_index, last_index)| LogRange { first_index, last_index, latest_log_time: 0, file_bytes: 0 };
+    Ok(list_directory(disk, bucket)?
+        .iter()
+        .filter_map(|name| LogRange::parse_name(name))
+        .map(range)
+        .collect())
 }
 
 /// Returns a group's bucket names in order.

@@ -8,7 +8,7 @@ use crate::trace::RunTrace;
 use crate::wire::SimNetwork;
 use fen_book::BusinessDate;
 use fen_cluster::clock::ProposalClock;
-use fen_cluster::config::{AdvertiseConfig, AuditConfig, BalancerConfig, ClientLimits, CrossShardConfig};
+use fen_cluster::config::{AdvertiseConfig, AuditConfig, BalancerConfig, ClientLimits};
 use fen_cluster::gateway::Gateway;
 use fen_cluster::{
     ArchiveConfig, ClientListenerMode, Config, Node, NodeEnvironment, NodeResourceLimits, SecurityConfig,
@@ -198,8 +198,6 @@ pub struct SimCluster {
     pub raft_timing: TimingConfig,
     /// The balancer's grace periods on every node.
     pub balancer_config: BalancerConfig,
-    /// The pacing of cross-shard transfers on every node.
-    pub cross_shard_config: CrossShardConfig,
     seed: u64,
     started_at: Instant,
 }
@@ -259,7 +257,6 @@ impl SimCluster {
             node_resource_limits,
             raft_timing: TimingConfig::default(),
             balancer_config: DISABLED_BALANCER_CONFIG,
-            cross_shard_config: CrossShardConfig::default(),
             seed,
             started_at: Instant::now(),
         };
@@ -317,7 +314,7 @@ impl SimCluster {
             nodes: nodes.collect(),
             shards: self.highest_shard_number,
             replicas: self.replicas_per_shard,
-            administrator: String::new(),
+            ..Default::default()
         };
         loop {
             let Some((node, _)) = &self.hosts[0].running_node else { return };
@@ -353,7 +350,6 @@ impl SimCluster {
             audit: AuditConfig::default(),
             zone: None,
             balancer: self.balancer_config.clone(),
-            cross_shard: self.cross_shard_config,
         }
     }
 

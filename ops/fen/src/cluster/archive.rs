@@ -81,7 +81,7 @@ pub(super) fn show_restorable_time_range(options: &LogArchiveArguments, json: bo
             "{}: the cluster's log has diverged from this archive, so its later changes are not archived",
             fen_api::cluster_status::group_display_name(*group)
         ))
-        .with_help("start a new archive and take a backup: ops/runbooks/FenArchiveBehind.md"));
+        .with_help("start a new archive and take a backup: ops/runbooks/FenNotRestorable.md"));
     }
     match span.corrupt_files.first() {
         None => Ok(Exit::Success),

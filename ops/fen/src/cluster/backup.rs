@@ -2,11 +2,13 @@
 
 use super::Config;
 use super::read_configs;
+use super::status::fetch_cluster_status;
 use crate::connect::{ClusterArgs, block_on};
-use crate::exit::{Exit, Failure, print_result, print_stdout};
+use crate::exit::{Exit, Failure, file_failure, print_result, print_stdout};
 use crate::print::plural;
 use crate::progress;
 use clap::Args;
+use fen_api::wire;
 use fen_cluster::backup::{
     self, BackupDirectory, BackupError, BackupOutcome, BackupProgress, Keys, RestorePoint,
 };
@@ -15,7 +17,12 @@ use futures_util::future::join_all;
 use indicatif::ProgressBar;
 use serde_json::json;
 use std::path::{Path, PathBuf};
-use std::time::{SystemTime, UNIX_EPOCH};
+use std::time::Duration;
+
+/// A backup fails if it makes no progress in [`OUTAGE_CHECKS_MAX`] consecutive intervals, and a group cannot commit
+/// after each of them.
+const OUTAGE_CHECK_INTERVAL: Duration = Duration::from_secs(5);
+const OUTAGE_CHECKS_MAX: u32 = 3;
 
 /// The keys of encrypted backups.
 #[derive(Args, Debug)]
@@ -168,13 +175,16 @@ fn restore_target(until: &str, archive: Option<&Path>, configs: &[Config]) -> Re
 impl From<BackupError> for Failure {
     fn from(error: BackupError) -> Self {
         match error {
-BackupError::Client(error) => error.into(),
-BackupError::File { .. } => Self::unreachable(error.to_string()),
-BackupError::InvalidRequest(reason) => Self::rejected(reason),
-BackupError::Corrupt(_) => Self::rejected(error).with_help(
-"fen cluster backup --check copies it again while the cluster runs; otherwise use another backup or copy",
-),
-}
+            BackupError::Client(error) => error.into(),
+            BackupError::File { .. } => Self::unreachable(error.to_string()),
+            BackupError::InvalidRequest(reason) | BackupError::LogIncomplete(reason) => {
+                Self::rejected(reason)
+            }
+            BackupError::Corrupt(_) => Self::rejected(error).with_help(
+                "fen cluster backup --check copies it again while the cluster runs; otherwise use another \
+                 backup or copy",
+            ),
+        }
     }
 }
 
@@ -186,14 +196,39 @@ pub(super) fn show_progress(bar: &ProgressBar) -> impl Fn(BackupProgress) {
     }
 }
 
-/// Notifies every node of a backup, so that alerts can track its age. The backup is valid regardless: a node
-/// that is down learns of the next one.
-async fn notify_nodes_of_backup(reach: &ClusterArgs, is_checked: bool) -> Result<(), Failure> {
-    let at_ms = SystemTime::now().duration_since(UNIX_EPOCH).map_or(0, |since_epoch| since_epoch.as_millis());
-    let at_ms = u64::try_from(at_ms).unwrap_or(u64::MAX);
+/// Returns the outage that keeps a backup from making progress, once there is one. The backup's own calls would wait for
+/// minutes, because a large snapshot takes that long.
+async fn wait_for_outage(reach: ClusterArgs, bar: ProgressBar) -> Failure {
+    let mut failed_checks = 0;
+    loop {
+        let position = bar.position();
+        tokio::time::sleep(OUTAGE_CHECK_INTERVAL).await;
+        let outage = if bar.position() == position { find_outage(&reach).await } else { None };
+        failed_checks = if outage.is_some() { failed_checks + 1 } else { 0 };
+        if let Some(outage) = outage.filter(|_| failed_checks >= OUTAGE_CHECKS_MAX) {
+            return outage;
+        }
+    }
+}
+
+async fn find_outage(reach: &ClusterArgs) -> Option<Failure> {
+    let diagnoses = match Box::pin(fetch_cluster_status(reach)).await {
+        Ok(status) => status.diagnoses(),
+        Err(error) => return (error.exit() != Exit::Rejected).then_some(error),
+    };
+    let problem = diagnoses.into_iter().find(|diagnosis| diagnosis.code == "cannot_commit")?.problem;
+    Some(Failure::unreachable(format!("no backup was taken: {}", problem.what)).with_help(problem.help))
+}
+
+/// Notifies every node of a backup, so that they check it and the log archive after it. The backup is valid
+/// regardless: a node that is down learns of the next one.
+async fn notify_nodes_of_backup(
+    reach: &ClusterArgs,
+    report: &wire::BackupCompletedRequest,
+) -> Result<(), Failure> {
     let nodes = reach.create_client()?.status().await?.nodes;
     let notifications = nodes.iter().map(|node| async move {
-        reach.probe_client(&node.client_address)?.report_backup(at_ms, is_checked).await
+        reach.probe_client(&node.client_address)?.report_backup(report.clone()).await
     });
     let _results = join_all(notifications).await;
     Ok(())
@@ -204,16 +239,28 @@ pub(super) fn back_up(options: &ClusterBackupArguments, json: bool) -> Result<Ex
     let bar = progress::bytes_progress_bar("backup", 0);
     let on_progress = show_progress(&bar);
     let backup_dir = options.keys.writable_backup_dir(&options.folder, &options.reach)?;
+    let location = fen_objects::absolute_location(&options.folder).map_err(file_failure(&options.folder))?;
+    // The backup has everything that was acknowledged by now.
+    let at_ms = u64::try_from(jiff::Timestamp::now().as_millisecond()).unwrap_or(0);
     let result = block_on(async {
         let client = options.reach.create_client()?;
-        backup::take_and_verify_backup(&client, backup_dir, options.check, &on_progress)
-            .await
-            .map_err(Failure::from)
+        // A task of its own, because the backup blocks this one while it accesses files.
+        let outage = tokio::spawn(wait_for_outage(options.reach.clone(), bar.clone()));
+        tokio::select! {
+            biased;
+            result = backup::take_and_verify_backup(&client, backup_dir, options.check, &on_progress) => Ok(result?),
+            Ok(outage) = outage => Err(outage),
+        }
     })?;
     bar.finish_and_clear();
     // Defects of earlier backups are reported below and do not affect this backup.
-    let is_verified = result.shard_inconsistencies.is_empty() && result.lacks.is_empty();
-    let notified = block_on(notify_nodes_of_backup(&options.reach, is_verified));
+    let report = wire::BackupCompletedRequest {
+        at_ms,
+        is_checked: result.shard_inconsistencies.is_empty() && result.lacks.is_empty(),
+        manifest: location.join(&result.manifest_name).display().to_string(),
+        logs: result.logs.clone(),
+    };
+    let notified = block_on(notify_nodes_of_backup(&options.reach, &report));
     if let Err(error) = notified {
         eprintln!("fen: the backup is complete, but no node could be notified: {error}");
     }

@@ -39,6 +39,7 @@ pub(super) fn run(options: &InitClusterArguments, json: bool) -> Result<Exit, Fa
     let (nodes, shards) = (configs.len(), options.shards);
     let request = wire::InitClusterRequest {
         nodes: options.configs.iter().map(|file| read_node_entry(file)).collect::<Result<_, _>>()?,
+        zones: configs.iter().map(|config| config.zone.clone().unwrap_or_default()).collect(),
         shards,
         replicas: options.replicas,
         administrator: options.administrator.as_ref().map(Principal::to_string).unwrap_or_default(),

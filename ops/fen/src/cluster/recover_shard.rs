@@ -7,7 +7,9 @@ use crate::exit::{Exit, Failure, print_result};
 use crate::print::{count, currency, unsigned_money};
 use clap::Args;
 use fen_book::{AccountId, TransferFlags};
-use fen_cluster::backup::{self, RecoveredShard, RecoveredTransfer, RestorePoint, ShardRecoveryRequest};
+use fen_cluster::backup::{
+    self, BackupError, RecoveredShard, RecoveredTransfer, RestorePoint, ShardRecoveryRequest,
+};
 use serde_json::{Value, json};
 use std::path::PathBuf;
 use std::time::{Duration, Instant};
@@ -59,14 +61,6 @@ pub(super) fn run(options: &RecoverShardArguments, json: bool) -> Result<Exit, F
     })?;
     let (quorum_lost_log_time, empty_nodes) = block_on(fetch_log_time_and_empty_nodes(options, &config))?;
     let deadline = Instant::now() + Duration::from_secs(archive.interval_seconds) + LOG_ARCHIVE_EXTRA_WAIT;
-    let target =
-        RestorePoint { target_time_ns: quorum_lost_log_time, log_archive_path: archive.directory.clone() };
-    // After the deadline, the recovery itself names the log that is missing.
-    while !backup::are_other_groups_archived(&backup_dir, &target, options.shard)?
-        && Instant::now() < deadline
-    {
-        std::thread::sleep(POLL_INTERVAL);
-    }
     let suspense: Vec<AccountId> = options.suspense.iter().copied().map(AccountId::new).collect();
     let request = ShardRecoveryRequest {
         config: &config,
@@ -76,7 +70,13 @@ pub(super) fn run(options: &RecoverShardArguments, json: bool) -> Result<Exit, F
         suspense_accounts: &suspense,
         should_install_replica: options.accept_data_loss,
     };
-    let recovered = backup::recover_shard(backup_dir, &request)?;
+    let recovered = loop {
+        let may_retry = Instant::now() < deadline;
+        match backup::recover_shard(backup_dir.clone(), &request) {
+            Err(BackupError::LogIncomplete(_)) if may_retry => std::thread::sleep(POLL_INTERVAL),
+            result => break result?,
+        }
+    };
     print_result(
         json,
         &recovery_report_json(&request, &recovered),

@@ -10,7 +10,9 @@ use crate::print::{count, plural};
 use fen_api::cluster_status::group_display_name;
 use fen_api::cluster_status::{ClusterStatus, NodeStatusResponse};
 use fen_api::findings::Finding;
+use fen_api::problems::Diagnosis;
 use fen_api::{ClientError, wire};
+use fen_cluster::backup::RestorePoint;
 use futures_util::future::join_all;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
@@ -64,26 +66,11 @@ pub(super) async fn fetch_cluster_status(connection: &ClusterArgs) -> Result<Clu
 pub(super) async fn fetch_status_and_findings(
     connection: &ClusterArgs,
 ) -> Result<(ClusterStatus, NodeFindings), Failure> {
-    let mut client = connection.create_client()?;
-    let mut reply = client.status().await?;
+    let client = connection.create_client()?;
+    let reply = client.status().await?;
     if reply.nodes.is_empty() {
-        // A node that has lost its disk knows no peers. The other endpoints know the cluster and may be
-        // rejecting this node.
-        let others = join_all(
-            connection
-                .client_per_node()
-                .map(|other| async move { Some((other.status().await.ok()?, other)) }),
-        );
-        let informed = others.await.into_iter().flatten().find(|(response, _)| !response.nodes.is_empty());
-        let Some((response, other)) = informed else {
-            let healths = vec![interpret_health_reply(reply.node, client.health().await)];
-            return Ok((
-                ClusterStatus { reply, healths, ..ClusterStatus::default() },
-                NodeFindings::default(),
-            ));
-        };
-        client = other;
-        reply = response;
+        let healths = vec![interpret_health_reply(reply.node, client.health().await)];
+        return Ok((ClusterStatus { reply, healths, ..ClusterStatus::default() }, NodeFindings::default()));
     }
     let requests = reply.nodes.iter().map(|node| async move {
         let mut findings = Vec::new();
@@ -139,6 +126,16 @@ fn payment_availability_summary(overview: &ClusterStatus) -> String {
     }
 }
 
+/// Formats each problem and its remedy as two indented lines.
+pub(super) fn format_problems(problems: &[Diagnosis]) -> String {
+    let problems = problems.iter().map(|diagnosis| &diagnosis.problem);
+    problems.flat_map(|problem| ["  ! ", &problem.what, "\n    help: ", problem.help, "\n"]).collect()
+}
+
+fn format_restorable_time(overview: &ClusterStatus) -> Option<String> {
+    overview.restorable_until_ms().map(|ms| RestorePoint::format_time(ms.saturating_mul(1_000_000)))
+}
+
 /// Formats the status as human-readable text.
 pub(super) fn format_cluster_status(overview: &ClusterStatus) -> String {
     let mut text = format!("cluster {}, seen from node {}", overview.reply.cluster_id, overview.reply.node);
@@ -162,10 +159,7 @@ pub(super) fn format_cluster_status(overview: &ClusterStatus) -> String {
             plural(problem_count as u64, "thing", "things")
         )),
     }
-    for problem in problems.iter().map(|diagnosis| &diagnosis.problem) {
-        line(format_args!("  ! {}", problem.what));
-        line(format_args!("    help: {}", problem.help));
-    }
+    format_problems(&problems).lines().for_each(|problem| line(format_args!("{problem}")));
     if let Some(standby) = &overview.reply.standby {
         let seconds = standby.behind_ms.div_ceil(1_000);
         line(format_args!(
@@ -174,6 +168,10 @@ pub(super) fn format_cluster_status(overview: &ClusterStatus) -> String {
             count(seconds),
             standby.cluster
         ));
+    } else if let Some(time) = format_restorable_time(overview) {
+        line(format_args!("  restorable up to {time}"));
+    } else {
+        line(format_args!("  not restorable: no intact backup is known"));
     }
     for step in &overview.plan {
         line(format_args!("  in progress: {step}"));
@@ -224,6 +222,7 @@ pub(super) fn cluster_status_json(overview: &ClusterStatus, findings: &NodeFindi
             "disk_free_bytes": health.map(|health| health.disk_free_bytes),
             "clock_ahead_ms": health.map(|health| health.clock_ahead_ms),
             "certificate_days": health.and_then(|health| health.certificate_days),
+            "zone": overview.zone_of(node.id),
             "leaving": overview.membership.departing_nodes.contains(&node.id),
             "findings": findings.get(&node.id).into_iter().flatten().map(Finding::to_json).collect::<Vec<_>>(),
         })
@@ -231,12 +230,13 @@ pub(super) fn cluster_status_json(overview: &ClusterStatus, findings: &NodeFindi
     let groups = overview.groups.iter().map(|group| {
         let mut value = group_json(group);
         value["healthy_voters"] = json!(overview.healthy_voter_count(group));
-        value["rpo_ms"] = json!(status_tables::rpo_ms(overview, group.group));
+        let archive = overview.archive_health(group.group).filter(|archive| !archive.is_broken);
+        value["rpo_ms"] = json!(archive.map(|archive| archive.behind_ms));
         value
     });
     let mut status = json!({
         "cluster": overview.reply.cluster_id, "node": overview.reply.node, "behaviour": overview.reply.behaviour,
-        "access": overview.reply.access,
+        "access": overview.reply.access, "restorable_until": format_restorable_time(overview),
         "troubles": diagnoses.iter().map(|diagnosis| &diagnosis.problem.what).collect::<Vec<_>>(),
         "problem_codes": diagnoses.iter().map(|diagnosis| diagnosis.code).collect::<Vec<_>>(),
         "help": diagnoses.iter().map(|diagnosis| diagnosis.problem.help).collect::<Vec<_>>(),

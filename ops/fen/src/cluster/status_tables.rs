@@ -7,17 +7,6 @@ use fen_api::wire;
 /// The cell of a value that is unknown or does not apply.
 const EMPTY_CELL: &str = "-";
 
-/// Returns the age of a group's oldest change that is not in the log archive. A diverged archive protects
-/// nothing. Only the replica that writes the archive is up to date, so the smallest lag counts.
-pub(super) fn rpo_ms(status: &ClusterStatus, group: u32) -> Option<u64> {
-    let archives = status.healths.iter().flat_map(fen_api::problems::log_archives);
-    let archives = archives.filter(|archive| archive.group == group);
-    if archives.clone().any(|archive| archive.is_diverged) {
-        return None;
-    }
-    archives.map(|archive| archive.behind_ms).min()
-}
-
 fn format_quorum(status: &ClusterStatus, group: &wire::RaftGroupStatus) -> String {
     if status.is_being_created(group) && !status.can_commit(group) {
         return "being created".to_owned();
@@ -74,10 +63,6 @@ pub(super) fn format_group_table(status: &ClusterStatus) -> String {
             "SLOTS",
             |group| if group.group == 0 { EMPTY_CELL.to_owned() } else { group.slots.to_string() },
         )
-        .number("RPO", |group| {
-            rpo_ms(status, group.group)
-                .map_or(EMPTY_CELL.to_owned(), |ms| format!("{} s", count(ms.div_ceil(1_000))))
-        })
         .text("LAG", format_replica_lag)
         .render()
 }
@@ -99,6 +84,7 @@ pub(super) fn format_node_table(status: &ClusterStatus, departing_nodes: &[u64])
     Table::of(&status.reply.nodes)
         .text("NODE", |node| format!("node {}", node.id))
         .text("STATE", |node| state(node.id))
+        .text("ZONE", |node| status.zone_of(node.id).unwrap_or(EMPTY_CELL))
         .text("RELEASE", |node| release(node.id).map_or(EMPTY_CELL, |info| info.release.as_str()))
         .number("REPLICAS", |node| {
             status
@@ -126,7 +112,7 @@ mod tests {
     }
 
     #[test]
-    fn tables_show_quorum_lag_and_rpo() {
+    fn tables_show_quorum_lag_and_zone() {
         let group = |group, leader, voters: &[u64], lags| wire::RaftGroupStatus {
             group,
             leader,
@@ -137,10 +123,9 @@ mod tests {
             ..Default::default()
         };
         let lags = vec![wire::ReplicationLag { node: 3, entries: 1_200, ..Default::default() }];
-        let archives = vec![wire::LogArchiveHealth { group: 1, behind_ms: 2_100, ..Default::default() }];
         let nodes = [1, 3].map(|id| wire::Node { id, ..Default::default() }).to_vec();
         let status = ClusterStatus {
-            reply: wire::StatusReply { nodes, ..Default::default() },
+            reply: wire::StatusReply { nodes, zones: vec!["a".to_owned()], ..Default::default() },
             groups: vec![
                 group(0, 1, &[1, 2, 5], Vec::new()),
                 group(1, 1, &[1, 2, 3], lags),
@@ -149,24 +134,24 @@ mod tests {
                 wire::RaftGroupStatus { group: 4, ..Default::default() },
             ],
             silent: vec![(3, String::new()), (4, String::new())],
-            healths: vec![wire::HealthReply { node: 1, archives, ..Default::default() }],
+            healths: vec![wire::HealthReply { node: 1, ..Default::default() }],
             ..ClusterStatus::default()
         };
         let expected = [
-            "directory node 1 3/3 ok voters [1, 2, 5] 2 0 - - 0",
-            "shard 1 node 1 2/3 at risk voters [1, 2, 3] 2 0 2048 3 s node 3 lags by 1,200",
-            "shard 2 no leader 1/3 LOST voters [1, 3, 4] 2 0 2048 - -",
-            "shard 3 no leader 3/3 STALLED voters [1, 2, 5] 2 0 2048 - -",
-            "shard 4 no leader LOST unknown 0 0 0 - -",
+            "directory node 1 3/3 ok voters [1, 2, 5] 2 0 - 0",
+            "shard 1 node 1 2/3 at risk voters [1, 2, 3] 2 0 2048 node 3 lags by 1,200",
+            "shard 2 no leader 1/3 LOST voters [1, 3, 4] 2 0 2048 -",
+            "shard 3 no leader 3/3 STALLED voters [1, 2, 5] 2 0 2048 -",
+            "shard 4 no leader LOST unknown 0 0 0 -",
         ];
         assert_eq!(normalized_table_rows(&format_group_table(&status)), expected);
         assert_eq!(
             normalized_table_rows(&super::format_node_table(&status, &[])),
-            ["node 1 up - 4 2 -", "node 3 DOWN - 2 0 -"]
+            ["node 1 up a - 4 2 -", "node 3 DOWN - - 2 0 -"]
         );
         assert_eq!(
             normalized_table_rows(&super::format_node_table(&status, &[3])),
-            ["node 1 up - 4 2 -", "node 3 DOWN, leaving - 2 0 -"]
+            ["node 1 up a - 4 2 -", "node 3 DOWN, leaving - - 2 0 -"]
         );
     }
 }

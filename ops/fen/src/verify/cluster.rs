@@ -69,10 +69,8 @@ fn advice_for_findings(findings: &[Finding], error_count: usize) -> &'static str
 /// Returns the hung disks and blocked replicas that the nodes report, which can explain a failed verification. Nodes
 /// that do not respond are skipped.
 async fn find_stalled_replicas(reach: &ClusterArgs) -> Vec<Finding> {
-    let statuses =
-        join_all(reach.client_per_node().map(|client| async move { client.status().await.ok() })).await;
-    let nodes = statuses.into_iter().flatten().map(|status| status.nodes).find(|nodes| !nodes.is_empty());
-    let requests = nodes.into_iter().flatten().map(|node| async move {
+    let status = async { reach.create_client().ok()?.status().await.ok() }.await;
+    let requests = status.unwrap_or_default().nodes.into_iter().map(|node| async move {
         let client = reach.probe_client(&node.client_address).ok()?;
         let (_, mut findings) = client.health_with_findings().await.ok()?;
         findings

@@ -99,9 +99,12 @@ impl ShardedBank {
     }
 
     async fn await_health(&self) {
-        wait_until("all is well", async || {
+        wait_until("all is well except for the archive", async || {
             let status = self.status();
-            status["troubles"] == json!([]) && status["under_way"] == json!([])
+            // A recovery leaves a gap in the archive until the next backup.
+            let problems = status["problem_codes"].as_array();
+            problems.is_some_and(|codes| codes.iter().all(|code| code == "not_restorable"))
+                && status["under_way"] == json!([])
         })
         .await;
     }
@@ -367,4 +370,53 @@ async fn a_repeated_day_end_pays_no_receivable_or_recourse_twice() {
     assert_eq!(bank.execute_status(&day_end("2026-05-03")), "created");
     assert_eq!(accounts.map(|account| bank.balance(account)), [800, 1_000, 500]);
     bank.succeed("verify");
+}
+
+/// Shards 2 and 3 are lost with their only node. The archive has only the payee's side of a payment between them.
+#[tokio::test]
+async fn two_lost_shards_are_recovered_in_either_order() {
+    for order in [[2, 3], [3, 2]] {
+        let mut bank = ShardedBank::new();
+        bank.succeed("cluster add-shard --nodes 3 --from 1");
+        let (payer, payee) = (bank.account_ids_on_shard(2).remove(0), bank.account_ids_on_shard(3).remove(0));
+        bank.succeed(&format!("account open {payer} --currency JPY --bank"));
+        bank.succeed(&format!("account open {payee} --currency JPY"));
+        bank.back_up("first").await;
+        bank.pay(1..2, (&payer, &payee), 70);
+        bank.await_archived().await;
+        bank.lose_archived_tail("first");
+        bank.replace_lost_node().await;
+        for shard in order {
+            bank.succeed(&format!(
+                "cluster recover-shard backup node-4.toml --shard {shard} --accept-data-loss"
+            ));
+        }
+        bank.nodes.start(4);
+        bank.await_health().await;
+        bank.succeed("verify");
+        assert_eq!([&payer, &payee].map(|account| bank.balance(account)), [-70, 70], "{order:?}");
+    }
+}
+
+#[tokio::test]
+async fn commands_pass_over_a_lost_shard_and_a_node_that_has_not_joined() {
+    let mut bank = ShardedBank::new();
+    bank.succeed("cluster add-shard --nodes 1 --from 1");
+    bank.succeed("cluster backup backup");
+    bank.nodes.kill(3);
+    bank.add(4);
+    let endpoints = bank.nodes.endpoints(&[4, 1]).join(",");
+    for command in ["cluster rebalance --dry-run", "cluster transfer-leader --group 3 --to 1", "access list"]
+    {
+        let line = format!("{command} --endpoint {endpoints}");
+        bank.nodes.run_ok(&line.split(' ').collect::<Vec<_>>());
+    }
+    let backup = stderr(&bank.run("cluster backup backup"));
+    assert!(backup.contains("no backup was taken: shard 2 cannot commit"), "{backup}");
+
+    // The lost shard is the largest.
+    let named = bank.run("cluster add-shard --nodes 1 --from 2");
+    assert!(!named.status.success() && stderr(&named).contains("shard 2"), "{}", stderr(&named));
+    bank.succeed("cluster add-shard --nodes 1 --detach");
+    wait_until("shard 1 is split instead", async || bank.status()["groups"][1]["slots"] == 512).await;
 }

@@ -159,6 +159,25 @@ impl<'a> LostShardStepCollector<'a> {
         Ok(())
     }
 
+    /// Returns whether an entry that is about to be applied to `books` may be the result of a step of the lost shard.
+    pub(super) fn may_prove_step(mut self, books: &ShardLedger, batch: &EntryBatch) -> io::Result<bool> {
+        let time = entry_batch::entry_batch_log_time(&batch.body);
+        if time <= self.after_log_time {
+            return Ok(false);
+        }
+        for command in entry_batch::unpack_entry_batch(batch.body.clone()).map_err(io::Error::other)? {
+            let is_leg = [kind::APPLY_LEG_ON_TARGET, kind::ABANDON_LEG_ON_TARGET].contains(&command.kind);
+            // An `end` names the shard on which its reservation started, which a split may have changed.
+            if command.kind == kind::END_LEG_ON_TARGET
+                || is_leg && steps::decode_source_and_target(&command.body).0 == self.lost_shard
+            {
+                return Ok(true);
+            }
+            self.add_steps_from_outcomes(books, &command, time);
+        }
+        Ok(!self.steps.is_empty())
+    }
+
     fn add_steps_from_outcomes(&mut self, books: &ShardLedger, command: &PackedCommand, time: u64) {
         let open = |id: TransferId| books.cross_shard_transfers().get(id);
         if [kind::DECIDE_ON_SOURCE, kind::ACCEPT_RANGES_ON_SOURCE].contains(&command.kind) {

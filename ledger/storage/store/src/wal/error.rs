@@ -11,8 +11,9 @@ pub type VisitError = Box<dyn std::error::Error + Send + Sync>;
 pub enum WalError {
     /// Bytes that were once durable differ from what was written.
     #[error(
-        "{file} is corrupt at byte {offset}: {reason}. Nothing was changed. Restore this node from \
-         its peers or from a backup; do not edit or remove the file"
+        "{file} is corrupt at byte {offset}: {reason}. Nothing was changed. Do not edit or remove \
+         the file. Replace a cluster's node with fen cluster replace-node, or restore an embedded ledger \
+         from a backup"
     )]
     Corrupt {
         /// The corrupt file.
