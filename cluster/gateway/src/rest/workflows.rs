@@ -210,7 +210,7 @@ pub(super) async fn close_days(
     else {
         return Response::from_parts(head, reply.into());
     };
-    let opened = tokio::task::spawn_blocking(move || services.open_day(BusinessDate::new(through.number())));
+    let opened = tokio::task::spawn_blocking(move || services.open_day(BusinessDate::from(through)));
     if let Ok(Err(error)) = opened.await {
         return failure_response(&error.into());
     }

@@ -92,7 +92,7 @@ impl FileInspection {
                 && is_before_first_item_date(*day, &self.registry_record)
         });
         if let Some(day) = first {
-            self.registry_record.first_on = BusinessDate::new(day.number());
+            self.registry_record.first_on = BusinessDate::from(day);
             self.initial_business_date = Some(day);
         }
         self
@@ -150,7 +150,7 @@ fn is_before_first_item_date(day: Day, file: &BatchFile) -> bool {
 /// Returns the business date for a ledger that has none yet: the calendar date, or the date on which the
 /// file's loans start.
 pub(crate) fn initial_business_date(file: &BatchFile, rules: &PaymentFileRules, calendar: Day) -> Day {
-    let first_on = Day::from_number(file.first_on.get()).filter(|_| !file.first_on.is_zero());
+    let first_on = file.first_on.day().filter(|_| !file.first_on.is_zero());
     match (rules.dates.past_date_policy, first_on) {
         (PastDatePolicy::AsStated, Some(first_on)) => first_on.min(calendar),
         (PastDatePolicy::AsStated | PastDatePolicy::Today | PastDatePolicy::Refuse, _) => calendar,

@@ -148,9 +148,9 @@ impl ItemCommandBuilder<'_> {
             .execution_date
             .filter(|on| *on < self.today && self.rules.dates.past_date_policy == PastDatePolicy::AsStated);
         match requested {
-            Some(day) => BusinessDate::new(day.number()),
+            Some(day) => BusinessDate::from(day),
             None if self.has_business_date => BusinessDate::ZERO,
-            None => BusinessDate::new(self.today.number()),
+            None => BusinessDate::from(self.today),
         }
     }
 }

@@ -37,7 +37,6 @@ pub(crate) use restored::discard_lost_outcomes;
 use crate::booking_dates::{self, LateSubmission};
 use crate::ids::FileIds;
 use crate::item::{FileElement, ItemSource, PaymentItem};
-use crate::item_hash::hash_id;
 use crate::item_outcomes::OutcomeFile;
 use crate::ledger::{BatchLimits, ItemOutcomes, PaymentLedger, PendingOutcomes};
 use crate::outcome::{ItemOutcome, ItemStatus};
@@ -62,8 +61,6 @@ pub struct FileRun<'a> {
     pub registry_entry: &'a BatchEntry,
     /// The rules under which the file was accepted.
     pub rules: &'a PaymentFileRules,
-    /// The duplicate items found by validation, unless the item source marks them itself.
-    pub duplicate_hashes: &'a HashSet<u64>,
     /// The date to use if the ledger has no business date.
     pub today: Day,
     /// The file's arrival, if it was after the cut-off time or on a non-business day.
@@ -200,13 +197,13 @@ pub(crate) struct RunContext<'a, B: PaymentLedger + ?Sized> {
     pub(crate) holidays: Holidays,
     /// The next date on which an open item is due.
     pub(crate) next_due_on: Option<Day>,
-    seen_duplicates: HashSet<String>,
     last_progress_report_at: Instant,
     /// The file's state, as last reported by the registry.
     state: BatchState,
 }
 
-/// Executes the due items of a file. `on_progress` is called with the progress after every command.
+/// Executes the due items of a file. `source` must mark items whose ids repeat. `on_progress` is called with the
+/// progress after every command.
 ///
 /// # Errors
 /// See [`RunError`]. Work completed before the error is retained.
@@ -289,7 +286,6 @@ impl<'a, B: PaymentLedger + ?Sized> RunContext<'a, B> {
             throttle: Throttle::new(ledger.command_count()),
             progress: BatchProgress::default(),
             next_due_on: None,
-            seen_duplicates: HashSet::new(),
             last_progress_report_at: Instant::now(),
             state: file_run.registry_entry.state,
         })
@@ -317,10 +313,6 @@ impl<'a, B: PaymentLedger + ?Sized> RunContext<'a, B> {
     /// Adds an item to the chunk, unless it already has an outcome.
     fn process_item(&mut self, item: PaymentItem, position: u64) -> Result<(), RunError> {
         let previous = self.outcome_file.get(position)?;
-        let is_duplicate = item.id_in_file().filter(|_| item.disambiguator.is_none()).is_some_and(|name| {
-            self.file_run.duplicate_hashes.contains(&hash_id(name))
-                && !self.seen_duplicates.insert(name.to_owned())
-        });
         let is_already_held =
             self.item_action == ItemAction::Reserve && previous.status == ItemStatus::FundsReserved;
         if previous.is_final() || is_already_held {
@@ -329,7 +321,6 @@ impl<'a, B: PaymentLedger + ?Sized> RunContext<'a, B> {
         }
         let decided = match &item.error {
             Some(error) => Some(ItemOutcome::rejected(error.reason)),
-            None if is_duplicate => Some(ItemOutcome::rejected(Reason::EndToEndDuplicate)),
             None if self.state.is_decided() || self.has_ended() => None,
             None => self.outcome_if_early_or_late(&item),
         };

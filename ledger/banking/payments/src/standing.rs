@@ -152,13 +152,13 @@ impl StandingInstructions<'_> {
         let Self { books, today, .. } = *self;
         loop {
             let current = books.standing_instructions(InstructionFilter::OfDay)?;
-            let started = Day::from_number(current.begun.get()).filter(|_| !current.found.is_empty());
+            let started = current.begun.day().filter(|_| !current.found.is_empty());
             if let Some(day) = started {
                 self.register_file_for_day(day, &current.found)?;
             }
-            let next = current.next_on.and_then(|next| Day::from_number(next.get()));
+            let next = current.next_on.and_then(BusinessDate::day);
             let Some(due) = next.filter(|next| *next <= today) else { return Ok(next) };
-            books.registry(&BatchOperation::Begin { day: BusinessDate::new(due.number()) })?;
+            books.registry(&BatchOperation::Begin { day: BusinessDate::from(due) })?;
         }
     }
 
@@ -242,9 +242,9 @@ fn item_to_instruction(
         loan_id: if is_transfer { LoanNumber::ZERO } else { LoanNumber(item.loan_id) },
         amount: Some(Amount::new(item.amount)).filter(|_| item.amount != AMOUNT_DUE_SENTINEL),
         ledger: LedgerCode::new(item.ledger),
-        first_on: BusinessDate::new(first_on.number()),
+        first_on: BusinessDate::from(first_on),
         every: recurrence.interval,
-        last_on: recurrence.end_date.map(|until| BusinessDate::new(until.number())),
+        last_on: recurrence.end_date.map(BusinessDate::from),
         given_by: recurrence.created_by.clone(),
         cancelled_by: String::new(),
     })

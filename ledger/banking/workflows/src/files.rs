@@ -30,7 +30,7 @@ use fen_book::payment_files::{BatchEntry, BatchFile, BatchOperation, BatchProgre
 use fen_connection::{ConnectionError, RemittanceNodes};
 use fen_customers::CustomerFile;
 use fen_ledger::statement::LINES_MAX;
-use fen_ledger::{AccountId, Direction, Period, StatementLine, StatementQuery};
+use fen_ledger::{AccountId, BusinessDate, Direction, Period, StatementLine, StatementQuery};
 use fen_payments::file_store::FileStore;
 use fen_payments::ledger::{ConnectedLedger, PaymentLedger as _};
 use fen_payments::rules::PaymentFileRules;
@@ -122,7 +122,7 @@ impl<'b> PaymentFiles<'b> {
     /// # Errors
     /// Returns an error if the ledger request fails.
     pub fn business_date(&self) -> Result<Option<Day>, PaymentFilesError> {
-        Ok(self.ledger.business_date()?.and_then(|date| Day::from_number(date.get())))
+        Ok(self.ledger.business_date()?.and_then(BusinessDate::day))
     }
 
     fn find_registry_entry(&self, file: &BatchFile) -> Result<Option<BatchEntry>, PaymentFilesError> {

@@ -134,7 +134,7 @@ fn frequency_text(period: Period) -> String {
 }
 
 fn format_date(date: BusinessDate) -> String {
-    Day::from_number(date.get()).map_or_else(String::new, |day| day.to_string())
+    date.day().map_or_else(String::new, |day| day.to_string())
 }
 
 /// Runs the command.

@@ -180,10 +180,8 @@ fn execute_file(
     outcomes: &Path,
 ) -> Result<RunResult, RunError> {
     let rules = PaymentFileRules::default();
-    let duplicates = validate_file(open(text.as_bytes(), &rules)?.as_mut(), &mut |_| {})?.duplicate_hashes;
     let today = Day::from_number(first_day().get()).expect("the first business date is a valid day");
-    let job =
-        FileRun { registry_entry, rules: &rules, duplicate_hashes: &duplicates, today, late_arrival: None };
+    let job = FileRun { registry_entry, rules: &rules, today, late_arrival: None };
     let mut spool = OutcomeFile::open(outcomes)?;
     run(channel_end, &job, open(text.as_bytes(), &rules)?.as_mut(), &mut spool, &mut |_| {})
 }

@@ -166,7 +166,7 @@ fn build_registry_record(
         items: checked.item_count,
         sum: file_total_for_registry(checked),
         ledger: LedgerCode::new(checked.ledger),
-        first_on: BusinessDate::new(first_on.number()),
+        first_on: BusinessDate::from(first_on),
         submitted_by: submission.submitted_by.to_owned(),
         needs_release: rules.needs_approval(checked.control_sum),
     })

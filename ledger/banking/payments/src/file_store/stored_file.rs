@@ -47,14 +47,7 @@ impl StoredFile {
         loop {
             let known = |ids: &[AccountId]| known_accounts(books, ids);
             let mut source = AccountResolvingSource::new(self.open_items()?, &known);
-            // The source itself marks duplicate items.
-            let job = FileRun {
-                registry_entry: &entry,
-                rules: &self.rules,
-                duplicate_hashes: &HashSet::new(),
-                today,
-                late_arrival,
-            };
+            let job = FileRun { registry_entry: &entry, rules: &self.rules, today, late_arrival };
             let outcome = run(books, &job, &mut source, &mut spool, on_progress)?;
             if !outcome.state.is_decided() {
                 return Ok(outcome);
@@ -81,13 +74,7 @@ impl StoredFile {
         if entry.state == BatchState::Done || outcomes.is_empty() {
             return Ok(());
         }
-        let job = FileRun {
-            registry_entry: entry,
-            rules: &self.rules,
-            duplicate_hashes: &HashSet::new(),
-            today,
-            late_arrival: None,
-        };
+        let job = FileRun { registry_entry: entry, rules: &self.rules, today, late_arrival: None };
         discard_lost_outcomes(books, &job, self.open_items()?.as_mut(), &mut outcomes)
     }
 

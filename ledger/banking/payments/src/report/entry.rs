@@ -153,5 +153,5 @@ fn write_remittance<W: Write>(writer: &mut XmlWriter<W>, details: &RemittanceInf
 }
 
 fn format_business_date(date: BusinessDate) -> String {
-    Day::from_number(date.get()).unwrap_or(Day::MIN).to_string()
+    date.day().unwrap_or(Day::MIN).to_string()
 }

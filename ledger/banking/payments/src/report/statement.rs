@@ -293,5 +293,5 @@ fn write_transaction_summary<W: Write>(
 
 /// Returns the period that selects entries by booking date.
 pub fn booking_period(first: Day, last: Day) -> Period {
-    Period::Booked { first: BusinessDate::new(first.number()), last: BusinessDate::new(last.number()) }
+    Period::Booked { first: BusinessDate::from(first), last: BusinessDate::from(last) }
 }

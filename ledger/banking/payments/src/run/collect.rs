@@ -205,7 +205,7 @@ impl<B: PaymentLedger + ?Sized> RunContext<'_, B> {
     /// Returns the date from which an item with the given requested date is due, which may be a holiday.
     fn due_day(&self, on: Option<Day>) -> Day {
         let entry = self.file_run.registry_entry;
-        let first_on = Day::from_number(entry.file.first_on.get()).filter(|_| entry.file.first_on.get() != 0);
+        let first_on = entry.file.first_on.day().filter(|_| entry.file.first_on.get() != 0);
         let first = first_on.unwrap_or_else(|| utc_day(entry.submitted_at));
         on.map_or(first, |on| on.max(first))
     }

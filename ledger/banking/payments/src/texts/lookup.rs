@@ -95,7 +95,7 @@ impl RemittanceStore {
                 && (*first_timestamp..*first_timestamp + LOAN_EVENT_POSTINGS_MAX).contains(&timestamp);
             return info.clone().filter(|_| is_same);
         }
-        let day = Day::from_number(line.booked_on.get()).unwrap_or(Day::MIN);
+        let day = line.booked_on.day().unwrap_or(Day::MIN);
         let mut with_loans = self.files_with_loans.take().unwrap_or_else(|| self.files_with_loans());
         let mut search = |days: &[Day]| {
             with_loans.iter().enumerate().find_map(|(index, key)| {
@@ -223,7 +223,7 @@ mod tests {
             [(0, true, 1), (1, true, 1), (14, true, 1), (15, true, 2), (366, true, 2), (367, false, 2)]
         {
             let day = Day::parse("2026-03-02").unwrap().plus_days(age_days).unwrap();
-            let booked_on = BusinessDate::new(day.number());
+            let booked_on = BusinessDate::from(day);
             let line = StatementLine {
                 number: RecordNumber::new(1),
                 transfer: Transfer { id, user_data_128: 77, ..Transfer::default() },

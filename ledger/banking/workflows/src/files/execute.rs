@@ -92,7 +92,7 @@ impl PaymentFiles<'_> {
                 each(DuePaymentWork::UnauthorisedInstructions(error));
                 None
             }
-            entered => entered?.map(|day| BusinessDate::new(day.number())),
+            entered => entered?.map(BusinessDate::from),
         };
         let business_date = self.ledger.business_date()?;
         let is_due = |entry: &BatchEntry| business_date.is_none_or(|today| entry.next_on <= today);

@@ -173,7 +173,7 @@ impl PaymentFiles<'_> {
         } else {
             LoanAction::Repay { account_id, amount, in_advance: None }
         };
-        let (id, effective_on) = (resolution_id(&receipt.transfer).get(), BusinessDate::new(on.number()));
+        let (id, effective_on) = (resolution_id(&receipt.transfer).get(), BusinessDate::from(on));
         Ok(CommandOutcome::from(
             &books.apply_loan_events(&[LoanOperation { id, loan_id, effective_on, act }])?[0],
         ))

@@ -53,7 +53,7 @@ pub struct Instruction {
 impl Instruction {
     /// Returns the first due date after `after`.
     pub fn next_after(&self, after: BusinessDate) -> Option<BusinessDate> {
-        let first = Day::from_number(self.first_on.get())?;
+        let first = self.first_on.day()?;
         let every = u32::from(self.every.every.max(1));
         let unit_days_max = match self.every.unit {
             PeriodUnit::Day => 1,
@@ -64,7 +64,7 @@ impl Instruction {
         let elapsed_days = u32::try_from(after.get().saturating_sub(self.first_on.get())).unwrap_or(0);
         let periods_min = elapsed_days.checked_div(every.saturating_mul(unit_days_max)).unwrap_or(0);
         let days = (periods_min..).map_while(|count| first.plus_periods(self.every, count));
-        let next = days.map(|day| BusinessDate::new(day.number())).find(|day| *day > after)?;
+        let next = days.map(BusinessDate::from).find(|day| *day > after)?;
         self.last_on.is_none_or(|last| next <= last).then_some(next)
     }
 
@@ -84,7 +84,7 @@ impl Instruction {
         has_parties
             && self.every.every > 0
             && self.amount.is_none_or(|amount| !amount.is_zero())
-            && Day::from_number(self.first_on.get()).is_some()
+            && self.first_on.day().is_some()
     }
 
     /// Returns the invariant that the instruction under `name` violates, if any.
@@ -263,7 +263,7 @@ mod tests {
         let days = |instruction: &Instruction| -> Vec<String> {
             let next = |day: &BusinessDate| instruction.next_after(*day);
             let days = std::iter::successors(instruction.next_after(BusinessDate::ZERO), next).take(4);
-            days.map(|day| Day::from_number(day.get()).unwrap().to_string()).collect()
+            days.map(|day| day.day().unwrap().to_string()).collect()
         };
         assert_eq!(
             days(&sample_rent_instruction()),
