@@ -45,7 +45,7 @@ pub fn date_after_march_1(days_after_march_1: u64) -> BusinessDate {
     let day = first
         .plus_days(i64::try_from(days_after_march_1).expect("the day offset fits in i64"))
         .expect("the date is in range");
-    BusinessDate::new(day.number())
+    BusinessDate::from(day)
 }
 
 fn customer_base_id(number: u64) -> u128 {

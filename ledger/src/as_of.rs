@@ -52,7 +52,7 @@ impl AsOf<'_> {
 
 /// Returns the last timestamp of a day, or the maximum for today and future days.
 fn last_timestamp_of_day(book: &Book, date: BusinessDate) -> Timestamp {
-    let day = Day::from_number(date.get()).unwrap_or(Day::MAX);
+    let day = date.day().unwrap_or(Day::MAX);
     book.loans().days().closing_timestamp(day, book.clock()).unwrap_or(Timestamp::MAX)
 }
 

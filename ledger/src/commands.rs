@@ -219,11 +219,11 @@ macro_rules! typed_methods {
 
             /// Like [`Self::run_day_end`], but returns the new business date. Closing a closed day does nothing.
             pub $($async)? fn close_day(&self, through: Day) -> Result<Day, LendingError<$error>> {
-                let reply = self.run_day_end(BusinessDate::new(through.number()))$(.$await)??;
+                let reply = self.run_day_end(BusinessDate::from(through))$(.$await)??;
                 if !matches!(reply.outcome.status, LoanStatus::Created | LoanStatus::DayAlreadyClosed) {
                     return Err(LendingError::Rejected(reply.outcome.status));
                 }
-                Day::from_number(reply.business_date.get()).ok_or(LendingError::Rejected(LoanStatus::DateOutOfRange))
+                reply.business_date.day().ok_or(LendingError::Rejected(LoanStatus::DateOutOfRange))
             }
 
             /// Applies any one operation to a loan. The following methods are short forms of it.
@@ -279,7 +279,7 @@ macro_rules! typed_methods {
                 amount: Amount,
                 due_on: Day,
             ) -> LoanResult<$error> {
-                let action = LoanAction::Charge { kind, amount, due_on: BusinessDate::new(due_on.number()) };
+                let action = LoanAction::Charge { kind, amount, due_on: BusinessDate::from(due_on) };
                 self.apply_to_loan(request, action)$(.$await)?
             }
 

@@ -63,7 +63,7 @@ fn check_day_at(through: BusinessDate, now: &jiff::Zoned) -> Result<(), InvalidR
     if through.get() <= today.number() {
         return Ok(());
     }
-    Err(InvalidRequest::FutureDay { through: Day::from_number(through.get()).unwrap_or(Day::MAX), today })
+    Err(InvalidRequest::FutureDay { through: through.day().unwrap_or(Day::MAX), today })
 }
 
 #[cfg(test)]

@@ -152,7 +152,7 @@ fn next_timestamp(timestamp: Timestamp) -> Timestamp {
 }
 
 fn business_date_to_day(date: BusinessDate) -> Day {
-    Day::from_number(date.get()).unwrap_or(Day::MAX)
+    date.day().unwrap_or(Day::MAX)
 }
 
 /// Returns a period's first timestamp and its exclusive end, which is `None` if the period is open-ended.

@@ -18,7 +18,6 @@ use crate::statement::{LINES_MAX, Period, StatementQuery, period_timestamp_range
 use crate::totals::Total;
 use fen_book::{AccountId, AccountSlot, Amount, Book, BusinessDate, Timestamp, Transfer};
 use fen_store::segment::CodeTurnover;
-use fen_terms::Day;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -104,14 +103,14 @@ fn reporting_intervals(book: &Book, query: &TurnoverQuery) -> Vec<TurnoverTimeBu
     let earliest = earliest_timestamp(book);
     let mut intervals: Vec<TurnoverTimeBucket> = Vec::new();
     let last = Timestamp::new(clock.get().min(end_timestamp.get().saturating_sub(1)));
-    let mut day = Day::from_number(days.day_of(last).get());
+    let mut day = days.day_of(last).day();
     let mut interval_end = end_timestamp;
     while let Some(today) = day.filter(|_| intervals.len() < DAYS_MAX && interval_end > start_timestamp) {
         day = today.plus_days(-1);
         let close = day.and_then(|before| days.closing_timestamp(before, clock));
         let day_start = close.map_or(Timestamp::ZERO, |close| Timestamp::new(close.get().saturating_add(1)));
         if day_start < interval_end {
-            let date = Some(BusinessDate::new(today.number()));
+            let date = Some(BusinessDate::from(today));
             intervals.push(TurnoverTimeBucket {
                 date,
                 start_timestamp: day_start.max(start_timestamp),

@@ -24,7 +24,7 @@ pub fn bank_with_arrears() -> Arc<Ledger> {
     );
     assert!(reply.unwrap().contains("created"));
     let through = Day::parse("2026-04-11").unwrap();
-    connection.run_day_end(BusinessDate::new(through.number())).unwrap();
+    connection.run_day_end(BusinessDate::from(through)).unwrap();
     ledger
 }
 
@@ -281,7 +281,7 @@ async fn month_with_currency_positions_is_closed_only_after_its_revaluation() {
     let (ledger, directory) = (bank(), tempfile::tempdir().unwrap());
     let books: &dyn Connection = &*ledger;
     let day = |text| Day::parse(text).unwrap();
-    let close_days = |through| books.run_day_end(BusinessDate::new(day(through).number())).unwrap();
+    let close_days = |through| books.run_day_end(BusinessDate::from(day(through))).unwrap();
     close_days("2026-03-01");
     books.execute_line(r#"{"op":"create_accounts","events":[{"id":1003,"ledger":840,"code":1}]}"#).unwrap();
     let [payer, payee] = [1001, 1003].map(|id| books.account(AccountId::new(id)).unwrap().unwrap());

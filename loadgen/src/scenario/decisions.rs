@@ -95,7 +95,7 @@ pub(super) fn measure(run: ScenarioRun<'_>, report: &mut RunReport) -> LoadResul
     open_accounts(site.target(), &plan.workload(), progress)?;
     create_product(site.target(), ApplicationGenerator::loan_product())?;
     let previous_day = Day::from_ymd(2026, 2, 28).expect("the date is valid");
-    close_days(site.target(), BusinessDate::new(previous_day.number()))?;
+    close_days(site.target(), BusinessDate::from(previous_day))?;
     let applicants = ApplicationGenerator::new(plan.seed, plan.account_number_offset(), plan.accounts);
     let decider = applicants.build_decider().map_err(|error| LoadError::ChildProcess(error.to_string()))?;
     let recorder = DecisionRecorder {

@@ -340,7 +340,7 @@ pub(crate) fn close_days(target: &dyn Target, through: BusinessDate) -> LoadResu
 
 /// Returns the business date for a number of days since 1 March.
 pub(crate) fn business_date(march_day: u64) -> BusinessDate {
-    BusinessDate::new(day_from_march_offset(march_day).number())
+    BusinessDate::from(day_from_march_offset(march_day))
 }
 
 /// Statistics of one day-end.

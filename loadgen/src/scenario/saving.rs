@@ -115,7 +115,7 @@ fn parse_day(text: &str) -> Day {
 }
 
 fn parse_business_date(text: &str) -> BusinessDate {
-    BusinessDate::new(parse_day(text).number())
+    BusinessDate::from(parse_day(text))
 }
 
 /// Returns the savers' deposit product. Each rate change is a pair of an effective date and an annual percentage.

@@ -191,7 +191,7 @@ pub struct ExportSummary {
 
 impl ExportSelection {
     fn period(&self) -> Result<Period, ExportError> {
-        let date = |day: Day| BusinessDate::new(day.number());
+        let date = BusinessDate::from;
         let (from, to) = match (self.from, self.to) {
             (None, None) => return Ok(Period::All),
             (Some(PeriodBound::Timestamp(_)) | None, Some(PeriodBound::Timestamp(_)) | None) => {
@@ -360,7 +360,7 @@ impl ExportSelection {
                  day-end, without --as-of";
             return Err(ExportError::Usage(message.to_owned()));
         };
-        let found = fen_ledger::as_of::accounts_as_of(&ledger, BusinessDate::new(day.number()));
+        let found = fen_ledger::as_of::accounts_as_of(&ledger, BusinessDate::from(day));
         let found = found.map_err(|error| ExportError::FileOrLedgerAccess(error.to_string()))?;
         let is_selected = |account: &&Account| {
             (self.ledger.is_empty() || self.ledger.contains(&account.ledger.get()))
@@ -425,7 +425,7 @@ pub type RecordVisitor<'a, T> = &'a mut dyn FnMut(u32, &T) -> Result<(), ExportE
 
 /// Converts a business date to a calendar day.
 pub fn to_calendar_day(date: BusinessDate) -> Day {
-    Day::from_number(date.get()).unwrap_or(Day::MAX)
+    date.day().unwrap_or(Day::MAX)
 }
 
 /// Returns the temporary path that a file has until it is complete.

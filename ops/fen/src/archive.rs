@@ -60,7 +60,7 @@ fn archive_cluster_segments(
     connection: &ClusterArgs,
     json: bool,
 ) -> Result<Exit, Failure> {
-    let before = BusinessDate::new(arguments.before.number());
+    let before = BusinessDate::from(arguments.before);
     let replicas = connect::block_on(async {
         let client = connection.client_with_timeout(CLUSTER_ARCHIVE_TIMEOUT)?;
         let archived = match &arguments.to {
@@ -109,7 +109,7 @@ fn archive_local_segments(arguments: &Arguments, data: &Path, json: bool) -> Res
         ensure_archive_symlink(&data.join("journal").join("archive"), to)?;
     }
     let before = ledger
-        .start_of_day(BusinessDate::new(arguments.before.number()))
+        .start_of_day(BusinessDate::from(arguments.before))
         .map_err(|error| ledger_stopped_failure(&error))?;
     let bar = crate::progress::items_progress_bar("archive", 0);
     let moved = ledger.archive_sealed_segments_before(before, |_| bar.inc(1));

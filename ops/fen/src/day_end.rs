@@ -108,7 +108,7 @@ fn close_business_days(
 ) -> Result<Exit, Failure> {
     let status = bank.ledger.day_end_status()?;
     let through = match (through, status.business_date) {
-        (Some(day), _) => BusinessDate::new(day.number()),
+        (Some(day), _) => BusinessDate::from(day),
         (None, Some(current_date)) => current_date,
         (None, None) => {
             return Err(Failure::rejected(text!("cli-common-ledger-has-no-business-date-yet"))

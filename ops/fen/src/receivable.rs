@@ -16,7 +16,7 @@ use fen_book::agreement::command::AgreementAction;
 use fen_book::receivables::order::{
     LatePaymentTerms, ReceivableAction, ReceivableAssignment, ReceivableOperation,
 };
-use fen_book::{AccountId, Amount, ProductNumber};
+use fen_book::{AccountId, Amount, BusinessDate, ProductNumber};
 use fen_connection::{Connection, report_query};
 use fen_json::receivables::ReceivableResponse;
 use fen_json::responses::MinorUnits;
@@ -283,7 +283,7 @@ fn price_at_discount(
     rate: Percent,
 ) -> Result<u128, Failure> {
     let today = connection.day_end_status()?.business_date;
-    let today = today.and_then(|date| Day::from_number(date.get())).ok_or_else(|| {
+    let today = today.and_then(BusinessDate::day).ok_or_else(|| {
         Failure::rejected(text!("cli-receivable-ledger-has-no-business-date-yet"))
             .with_help(text!("cli-receivable-specify-price-or-close-day"))
     })?;

@@ -32,7 +32,7 @@ pub(crate) struct Arguments {
 
 /// Runs the command.
 pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
-    let as_of = arguments.as_of.map(|day| BusinessDate::new(day.number()));
+    let as_of = arguments.as_of.map(BusinessDate::from);
     let connection = arguments.books.open()?;
     let business_date = connection.day_end_status()?.business_date;
     // Until the ledger has a business date, it uses the UTC calendar date.

@@ -35,7 +35,7 @@ const IN_MEMORY_EXPECT_MESSAGE: &str = "an in-memory ledger does not fail";
 /// Returns the second day of a month of 2026.
 fn second_day_of_month(month: u8) -> BusinessDate {
     let day = Day::parse(&format!("2026-{month:02}-02")).expect("the month exists");
-    BusinessDate::new(day.number())
+    BusinessDate::from(day)
 }
 
 /// Returns the amount that a customer borrows.

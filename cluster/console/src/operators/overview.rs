@@ -12,7 +12,6 @@ use fen_api::cluster_status::ClusterStatus;
 use fen_api::node_reports::{ClusterReport, NodeReport};
 use fen_book::BusinessDate;
 use fen_book::payment_files::{BatchEntry, BatchState};
-use fen_terms::Day;
 use fen_terms::shown::count;
 use maud::{Markup, html};
 
@@ -175,8 +174,7 @@ async fn embedded_overview(session: &Session, messages: &Operators) -> Result<Ma
     let query = session.query_ledger(|books| Ok((books.day_end_status()?, books.batches(None)?)));
     let (day, files) = query.await?;
     let date = |date: Option<BusinessDate>| {
-        date.and_then(|date| Day::from_number(date.get()))
-            .map_or_else(|| "–".to_owned(), |day| day.to_string())
+        date.and_then(BusinessDate::day).map_or_else(|| "–".to_owned(), |day| day.to_string())
     };
     let is_open = |entry: &&BatchEntry| !matches!(entry.state, BatchState::Done | BatchState::Cancelled);
     let metrics = [

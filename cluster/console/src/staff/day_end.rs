@@ -141,7 +141,7 @@ pub(super) async fn start_day_end(
         Ok(rejected_page(&posted, strings.day_end, "/console/day-end", error, |_| form))
     };
     let through = match posted.date("through") {
-        Ok(day) => BusinessDate::new(day.number()),
+        Ok(day) => BusinessDate::from(day),
         Err(error) => return reject(&error),
     };
     if today.is_some_and(|today| through < today) {

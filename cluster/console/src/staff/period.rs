@@ -20,7 +20,7 @@ use maud::{Markup, html};
 
 /// Returns the last day of the month before a business date.
 fn end_of_last_month(today: Option<BusinessDate>) -> Option<Day> {
-    super::show::previous_month_end(Day::from_number(today?.get())?)
+    super::show::previous_month_end(today?.day()?)
 }
 
 /// Renders the form, prefilled with the last completed month.

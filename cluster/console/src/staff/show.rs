@@ -46,7 +46,7 @@ pub(super) fn parse_date_query_param(query: &PageQuery, name: &str) -> Result<Op
 /// Fetches the business date. Returns `None` if the ledger has none yet.
 pub(super) async fn fetch_business_date(session: &Session) -> Result<Option<Day>, Error> {
     let status = session.query_ledger(|connection| connection.day_end_status()).await?;
-    Ok(status.business_date.and_then(|date| Day::from_number(date.get())))
+    Ok(status.business_date.and_then(BusinessDate::day))
 }
 
 /// Returns the last day of the month before a day's month.
@@ -225,7 +225,7 @@ pub(super) fn transfer_link(transfer: &Transfer) -> Markup {
 }
 
 pub(super) fn format_business_date(date: BusinessDate) -> String {
-    Day::from_number(date.get()).map_or_else(String::new, |day| day.to_string())
+    date.day().map_or_else(String::new, |day| day.to_string())
 }
 
 /// Renders a date in a table column, without line breaks on narrow screens.

@@ -35,7 +35,7 @@ fn parse_as_of_date(requested: &PageQuery) -> Result<Option<BusinessDate>, Error
     match query_param(requested, "as_of") {
         "" => Ok(None),
         text => match Day::parse(text) {
-            Some(day) => Ok(Some(BusinessDate::new(day.number()))),
+            Some(day) => Ok(Some(BusinessDate::from(day))),
             None => Err(Error::bad_request(MessageCatalog::current().staff_pages.invalid_date)),
         },
     }

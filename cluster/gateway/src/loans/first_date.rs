@@ -80,7 +80,7 @@ impl Gateway {
         if lacks_business_date(directory) {
             // Each shard would derive the same date from its clock, but would set it only for itself.
             let now = Timestamp::new(self.router().clocks().now());
-            let clock_date = BusinessDate::new(calendar_day(now).number());
+            let clock_date = BusinessDate::from(calendar_day(now));
             for (event, shard) in events.iter().zip(shards) {
                 let default_date = event.act.opening().map(|_| clock_date);
                 if let Some(date) = explicit_date(event.effective_on).or(default_date) {

@@ -73,7 +73,7 @@ impl<'a> ParsedQueryString<'a> {
         let Some(text) = self.parameter_text(name) else { return Ok(None) };
         let day = Day::parse(text)
             .ok_or_else(|| invalid_field(name, format!("'{text}' is not a date like 2026-03-02")))?;
-        Ok(Some(BusinessDate::new(day.number())))
+        Ok(Some(BusinessDate::from(day)))
     }
 
     pub(super) fn parse_boolean_parameter(&self, name: &str) -> Result<bool, ExecuteError> {

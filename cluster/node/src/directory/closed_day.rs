@@ -16,7 +16,7 @@ pub fn is_too_far_ahead(business_date: i32, through: i32) -> bool {
 
 /// Returns the status with which a shard with this business date rejects a day-end through an open day.
 pub fn day_end_rejection(business_date: Option<BusinessDate>, through: BusinessDate) -> Option<LoanStatus> {
-    if Day::from_number(through.get()).and_then(|day| day.plus_days(1)).is_none() {
+    if through.day().and_then(|day| day.plus_days(1)).is_none() {
         return Some(LoanStatus::DateOutOfRange);
     }
     let is_too_far = business_date.is_some_and(|date| is_too_far_ahead(date.get(), through.get()));

@@ -160,7 +160,7 @@ impl AgreementsResponse {
         // If no business day has ever been closed, use the calendar date.
         let loans = book.loans();
         let today = loans.business_date().unwrap_or_else(|| loans.days().day_of(book.clock()));
-        let today = Day::from_number(today.get());
+        let today = today.day();
         let holds = state.holds.iter().map(|(reference, hold)| HoldResponse {
             reference: reference.to_string(),
             amount: if hold.amount.is_max() { "max".to_owned() } else { hold.amount.to_string() },

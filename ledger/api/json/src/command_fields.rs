@@ -32,7 +32,7 @@ impl CommandFields {
 
     /// Adds a date, unless it is outside the calendar.
     pub(crate) fn date(&mut self, name: &'static str, date: BusinessDate) -> &mut Self {
-        match Day::from_number(date.get()) {
+        match date.day() {
             Some(day) => self.text(name, day),
             None => self,
         }

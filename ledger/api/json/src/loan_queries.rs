@@ -10,7 +10,7 @@ use crate::responses::{MinorUnits, ToResponse as _, responses};
 use crate::values::{Date, Id};
 use fen_book::loan::order::Reschedule;
 use fen_book::loan::status::LoanStatus;
-use fen_book::{Book, LoanNumber};
+use fen_book::{Book, BusinessDate, LoanNumber};
 use fen_terms::Day;
 use schemars::JsonSchema;
 use serde::Deserialize;
@@ -110,7 +110,7 @@ impl PayoffQuoteRequest {
     /// Computes the quote. Returns `None` if the book does not hold the loan.
     pub fn compute_quote(&self, book: &Book) -> Option<LoanQuoteResponse> {
         let [id, product_id, account_id] = loan_authorization_ids(book, self.loan_id)?;
-        let today = book.loans().business_date().and_then(|date| Day::from_number(date.get()));
+        let today = book.loans().business_date().and_then(BusinessDate::day);
         let result = book.loans().quote_payoff(self.loan_id, self.settlement_date, book.accounts());
         let quote = result.ok();
         Some(LoanQuoteResponse {

@@ -13,7 +13,7 @@ pub struct LoanEventRequest(pub(crate) LoanOperation);
 
 /// Converts a calendar day to the ledger's business date.
 pub fn business_date(day: Day) -> BusinessDate {
-    BusinessDate::new(day.number())
+    BusinessDate::from(day)
 }
 
 impl LoanEventRequest {

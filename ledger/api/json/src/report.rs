@@ -66,7 +66,7 @@ pub fn response_schemas() -> Schemas {
 
 /// Formats a business date.
 pub fn format_business_date(date: BusinessDate) -> String {
-    Day::from_number(date.get()).map_or_else(|| "none".to_owned(), |day| day.to_string())
+    date.day().map_or_else(|| "none".to_owned(), |day| day.to_string())
 }
 
 responses! {

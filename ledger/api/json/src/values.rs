@@ -99,7 +99,7 @@ pub(crate) fn parse_date(text: &str) -> Result<Day, ValueError> {
 impl Date {
     /// Converts a business date. Returns `None` if it precedes the supported calendar range.
     pub fn from_business_date(date: BusinessDate) -> Option<Self> {
-        Day::from_number(date.get()).map(Self)
+        date.day().map(Self)
     }
 }
 
@@ -125,7 +125,7 @@ impl From<Date> for BusinessDate {
 #[derive(Clone, Copy, Default)]
 pub(crate) struct BookingDate(pub(crate) BusinessDate);
 text_field!(BookingDate, "date", "a string", |text| match parse_date(text)? {
-    day if day.number() > 0 => Ok(BusinessDate::new(day.number())),
+    day if day.number() > 0 => Ok(BusinessDate::from(day)),
     day => Err(ValueError::BeforeEpoch(day)),
 });
 

@@ -8,7 +8,7 @@ use fen_terms::Day;
 
 /// Converts a day to the ledger's business date type.
 pub fn to_business_date(day: Day) -> BusinessDate {
-    BusinessDate::new(day.number())
+    BusinessDate::from(day)
 }
 
 /// Returns the current business date, or `None` if no day has been closed yet.
@@ -16,7 +16,7 @@ pub fn to_business_date(day: Day) -> BusinessDate {
 /// # Errors
 /// Returns an error if the ledger request fails.
 pub fn current_business_date(books: &dyn Connection) -> Result<Option<Day>, AccountingError> {
-    Ok(books.day_end_status()?.business_date.and_then(|date| Day::from_number(date.get())))
+    Ok(books.day_end_status()?.business_date.and_then(BusinessDate::day))
 }
 
 /// Checks that `day` no longer accepts entries.

@@ -181,7 +181,7 @@ fn read_ledger_entries(
             } else {
                 DebitsAndCredits::from_amounts(zero, amount)
             };
-            let booked_on = Day::from_number(line.booked_on.get()).unwrap_or(Day::MAX);
+            let booked_on = line.booked_on.day().unwrap_or(Day::MAX);
             entries.push(LedgerEntry {
                 booked_on,
                 amount: signed_net_balance(sum)?,

@@ -4,7 +4,7 @@ use crate::error::DocumentError;
 use crate::loan::build_instalment_table;
 use crate::model::CustomerDocument;
 use crate::source::{DocumentSource, format_account_number};
-use fen_book::AccountId;
+use fen_book::{AccountId, BusinessDate};
 use fen_deposits::{AnnualRate, Deposit, DepositTerms, RateChange, Tier, TierRule};
 use fen_json::deposit_terms::parse_terms;
 use fen_messages::fill;
@@ -105,8 +105,7 @@ impl DocumentSource<'_> {
             || DocumentError::NothingToReport(message!("error-account-has-no-interest-rate", account = name));
         let deposit = agreement::latest_deposit(self.connection, account)?.ok_or_else(no_rate)?;
         let ledger = self.connection.account(account)?.map_or(0, |account| account.ledger.get());
-        let today =
-            self.connection.day_end_status()?.business_date.and_then(|date| Day::from_number(date.get()));
+        let today = self.connection.day_end_status()?.business_date.and_then(BusinessDate::day);
         let opened_on = Day::parse(&deposit.opened_on).ok_or_else(no_rate)?;
         let from = from.or(today).unwrap_or(opened_on).max(opened_on);
         let closed_on = deposit.closed_on.as_deref().and_then(Day::parse);

@@ -4,7 +4,7 @@ use crate::error::DocumentError;
 use crate::loan::{LoanWithAccount, build_instalment_table};
 use crate::model::CustomerDocument;
 use crate::source::{DocumentSource, format_account_number};
-use fen_book::{Account, AccountFlags, AccountId, LoanNumber};
+use fen_book::{Account, AccountFlags, AccountId, BusinessDate, LoanNumber};
 use fen_connection::{ConnectionError, report_query};
 use fen_json::microfinance::TakingsLoanResponse;
 use fen_messages::labels::DocumentLabels;
@@ -75,7 +75,7 @@ impl DocumentSource<'_> {
             ledger: loan.ledger,
             overdue_amount: loan.overdue.0,
             days_past_due: loan.days_past_due,
-            as_of: today.and_then(|date| Day::from_number(date.get())),
+            as_of: today.and_then(BusinessDate::day),
             is_auto_collected: self.will_auto_debit_takings_arrears(account)?,
         })?;
         document.add_summary_field(

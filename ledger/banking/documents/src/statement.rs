@@ -112,7 +112,7 @@ impl DocumentSource<'_> {
         account: AccountId,
         (first, last): StatementDateRange,
     ) -> Result<Statement, DocumentError> {
-        let bound = |day: Option<Day>, default: Day| BusinessDate::new(day.unwrap_or(default).number());
+        let bound = |day: Option<Day>, default: Day| BusinessDate::from(day.unwrap_or(default));
         let (first, last) = (bound(first, Day::MIN), bound(last, Day::MAX));
         // Until the bank's first business day starts, calendar days are used.
         let uses_calendar_days = self.connection.day_end_status()?.business_date.is_none();
@@ -286,7 +286,7 @@ fn format_statement_row(account: AccountId, ledger: u32, line: &StatementLine, t
     let sum = unsigned_money(ledger, line.transfer.amount.get());
     let is_debit = line.transfer.debit_account_id == account;
     let (paid_out, paid_in) = if is_debit { (sum, String::new()) } else { (String::new(), sum) };
-    let day = Day::from_number(line.booked_on.get()).map_or_else(String::new, |day| day.to_string());
+    let day = line.booked_on.day().map_or_else(String::new, |day| day.to_string());
     vec![day, text, paid_out, paid_in, format_net_balance(ledger, &line.balances)]
 }
 

@@ -9,7 +9,7 @@ use data_encoding::HEXLOWER;
 use fen_book::agreement::command::AgreementCommand;
 use fen_book::{LimitChange, Timestamp, Transfer};
 use fen_ledger::search::Bounds;
-use fen_ledger::{AccountSearch, Direction, Period, TransferSearch};
+use fen_ledger::{AccountSearch, BusinessDate, Direction, Period, TransferSearch};
 use fen_terms::Day;
 use std::ops::Deref;
 use std::sync::Arc;
@@ -65,7 +65,7 @@ impl ImportTarget {
 
     /// Returns the business date, or `None` before the first loan event or day-end.
     pub(crate) fn business_date(&self) -> Result<Option<Day>, ImportError> {
-        Ok(self.day_end_status()?.business_date.and_then(|date| Day::from_number(date.get())))
+        Ok(self.day_end_status()?.business_date.and_then(BusinessDate::day))
     }
 
     /// Changes account limits and returns the statuses.

@@ -40,14 +40,14 @@ pub fn booking_period(from: Option<Day>, to: Option<Day>) -> Period {
     if from.is_none() && to.is_none() {
         return Period::All;
     }
-    let bound = |day: Option<Day>, open: Day| BusinessDate::new(day.unwrap_or(open).number());
+    let bound = |day: Option<Day>, open: Day| BusinessDate::from(day.unwrap_or(open));
     Period::Booked { first: bound(from, Day::MIN), last: bound(to, Day::MAX) }
 }
 
 /// Returns the first and last timestamp of a range of days.
 pub fn timestamp_range(first: BusinessDate, last: BusinessDate) -> (Timestamp, Timestamp) {
     let start_of = |date: BusinessDate| {
-        let (year, month, day) = Day::from_number(date.get())?.ymd();
+        let (year, month, day) = date.day()?.ymd();
         let date = Date::new(year.try_into().ok()?, month.try_into().ok()?, day.try_into().ok()?).ok()?;
         let start_ns = date.to_zoned(TimeZone::system()).ok()?.timestamp().as_nanosecond();
         u64::try_from(start_ns).ok()

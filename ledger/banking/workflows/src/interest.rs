@@ -110,7 +110,7 @@ fn load_deposit_history(
         // The ledger does not record which savings withdrawals had notice, so it treats none as early.
         terms.early = None;
     }
-    let today = books.day_end_status()?.business_date.and_then(|date| Day::from_number(date.get()));
+    let today = books.day_end_status()?.business_date.and_then(BusinessDate::day);
     let (opened_on, closed_on) =
         (parse_day(&view.opened_on)?, view.closed_on.as_deref().map(parse_day).transpose()?);
     let mut deposit = Deposit {
@@ -250,7 +250,7 @@ fn load_movements(
     postings: &mut BTreeMap<Day, i128>,
 ) -> Result<(Vec<Movement>, Vec<ReversedPayment>), InterestError> {
     let opened_on = deposit.opened_on;
-    let (first, last) = (BusinessDate::new(opened_on.number()), BusinessDate::new(Day::MAX.number()));
+    let (first, last) = (BusinessDate::from(opened_on), BusinessDate::new(Day::MAX.number()));
     let request = StatementQuery {
         account_id,
         period: Period::Booked { first, last },
@@ -276,7 +276,7 @@ fn load_movements(
         for line in &page.lines {
             let amount = net_credit_balance(&line.balances).saturating_sub(balance);
             balance = net_credit_balance(&line.balances);
-            let booked_on = Day::from_number(line.booked_on.get()).unwrap_or(opened_on);
+            let booked_on = line.booked_on.day().unwrap_or(opened_on);
             if is_interest_related(line.transfer.id, line) && booked_on > opened_on {
                 if line.transfer.code.get() == INTEREST_CODE {
                     let sum = postings.entry(booked_on).or_default();

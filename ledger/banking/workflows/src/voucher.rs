@@ -173,8 +173,7 @@ pub(crate) fn reverse_voucher_of_leg(
 fn booked_main_legs(books: &dyn Connection, first: Day, last: Day) -> Result<Vec<Transfer>, ConnectionError> {
     let code = Bounds::only(Code::new(VOUCHER_CODE));
     let search = TransferSearch { code, limit: SEARCH_LIMIT_MAX, ..TransferSearch::default() };
-    let period =
-        Period::Booked { first: BusinessDate::new(first.number()), last: BusinessDate::new(last.number()) };
+    let period = Period::Booked { first: BusinessDate::from(first), last: BusinessDate::from(last) };
     let (mut main_legs, mut cursor) = (Vec::new(), None);
     loop {
         let (found, next) = books.find_transfers(search.clone(), period, cursor)?;

@@ -110,7 +110,7 @@ impl Book {
         let operation = LoanOperation {
             id: (FIRST_PREVIEW_EVENT_ID..u128::MAX).find(is_unused).unwrap_or(FIRST_PREVIEW_EVENT_ID),
             loan_id,
-            effective_on: BusinessDate::new(effective_on.unwrap_or(self.loans.today()).number()),
+            effective_on: BusinessDate::from(effective_on.unwrap_or(self.loans.today())),
             act: LoanAction::Reschedule(change),
         };
         let body = LoanCommand::Orders(vec![operation]).encode();

@@ -47,7 +47,7 @@ fn day(text: &str) -> Day {
 }
 
 fn date(day: Day) -> BusinessDate {
-    BusinessDate::new(day.number())
+    BusinessDate::from(day)
 }
 
 impl Bank {

@@ -84,7 +84,7 @@ impl TestBank {
     }
 
     fn close_through(&mut self, last: &str) {
-        let through = BusinessDate::new(day(last).number());
+        let through = BusinessDate::from(day(last));
         self.apply(&Command::Loans(&LoanCommand::DayEnd { through, loans_max: 0 }.encode()));
     }
 
@@ -94,7 +94,7 @@ impl TestBank {
     }
 
     fn lend(&mut self, loan_id: u128, on: &str, action: LoanAction) -> &'static str {
-        let (id, effective_on) = (self.next_id(), BusinessDate::new(day(on).number()));
+        let (id, effective_on) = (self.next_id(), BusinessDate::from(day(on)));
         let order = LoanOperation { id, loan_id: LoanNumber(loan_id), effective_on, act: action };
         let command = LoanCommand::Orders(vec![order]).encode();
         let Reply::Loans(LoanReply::Orders(outcomes)) = self.apply(&Command::Loans(&command)) else {

@@ -70,7 +70,7 @@ impl Bank {
     }
 
     fn close_through(&mut self, last: Day) {
-        let through = BusinessDate::new(last.number());
+        let through = BusinessDate::from(last);
         loop {
             let command = LoanCommand::DayEnd { through, loans_max: 1 }.encode();
             let Reply::Loans(LoanReply::DayEnd(step)) = self.apply(&Command::Loans(&command)) else {

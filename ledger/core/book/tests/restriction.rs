@@ -62,7 +62,7 @@ impl Bank {
     }
 
     fn close_through(&mut self, last: Day) {
-        let through = BusinessDate::new(last.number());
+        let through = BusinessDate::from(last);
         self.apply(&Command::Loans(&LoanCommand::DayEnd { through, loans_max: 0 }.encode()));
     }
 

@@ -7,6 +7,7 @@ use crate::codec::{Field, FieldReader, FieldWriter};
 use core::fmt;
 use core::num::ParseIntError;
 use core::str::FromStr;
+use fen_terms::Day;
 use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout};
 
 macro_rules! quantity {
@@ -137,8 +138,8 @@ quantity! {
 quantity! {
     /// The business date, in days since 1970-01-01. It is advanced by day-end, not by a clock.
     ///
-    /// This is a field of commands and records, so it can hold any number, and zero means "absent". Calculations use
-    /// [`fen_terms::Day`], which is always a valid date.
+    /// This is the stored form of a date. It can hold any number, because logs contain commands that were rejected for
+    /// their date, and zero means "absent". [`BusinessDate::day`] validates it.
     BusinessDate(i32)
 }
 quantity! {
@@ -186,6 +187,21 @@ impl Timestamp {
         let nanoseconds = u64::from(timeout.get()).checked_mul(NANOSECONDS_PER_SECOND)?;
         let timestamp = Timestamp::new(self.get().checked_add(nanoseconds)?);
         timestamp.is_in_range().then_some(timestamp)
+    }
+}
+
+impl BusinessDate {
+    /// Returns the calendar day, or `None` if the number is out of range.
+    #[inline]
+    pub const fn day(self) -> Option<Day> {
+        Day::from_number(self.get())
+    }
+}
+
+impl From<Day> for BusinessDate {
+    #[inline]
+    fn from(day: Day) -> Self {
+        Self::new(day.number())
     }
 }
 

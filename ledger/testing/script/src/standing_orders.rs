@@ -12,7 +12,7 @@ use fen_book::{BusinessDate, Command, LoanNumber, Reply};
 use fen_terms::{Day, Period, PeriodUnit};
 
 fn parse_business_date(text: &str) -> Result<BusinessDate, String> {
-    Day::parse(text).map(|day| BusinessDate::new(day.number())).ok_or_else(|| format!("{text} is not a date"))
+    Day::parse(text).map(BusinessDate::from).ok_or_else(|| format!("{text} is not a date"))
 }
 
 impl ScriptRunner<'_> {
@@ -70,7 +70,7 @@ impl ScriptRunner<'_> {
         while let Some(day) = self.next_standing_order_date().filter(|day| *day <= today) {
             self.send_standing_order_command(&BatchOperation::Begin { day });
             self.standing_orders.last_paid_on = day;
-            let on = Day::from_number(day.get()).unwrap_or(Day::MAX);
+            let on = day.day().unwrap_or(Day::MAX);
             let due =
                 self.standing_orders.orders.iter().filter(|(instruction, _)| instruction.is_due_on(day));
             let lines =

@@ -6,7 +6,6 @@ use crate::session::Session;
 use fen_payments::reason::ItemError;
 use fen_payments::repeats::{DuplicateItem, NonDuplicatePayment};
 use fen_payments::values::{currency_code, format_money};
-use fen_terms::Day;
 use fen_terms::shown::{count, decimal};
 use fen_workflows::files::FileCheckResult;
 use maud::{Markup, html};
@@ -69,7 +68,7 @@ fn render_warnings(strings: &Staff, check: &FileCheckResult) -> Markup {
     if file.needs_release {
         notes.push(strings.needs_approval.to_owned());
     }
-    let first_on = Day::from_number(file.first_on.get()).filter(|day| *day > check.today);
+    let first_on = file.first_on.day().filter(|day| *day > check.today);
     notes.extend(first_on.map(|day| fill!(strings.earliest_date, day)));
     notes.extend(inspection.initial_business_date.map(|day| fill!(strings.ledger_starts_on, day)));
     notes.extend(check.rescheduled_items.iter().map(|moved| match moved.booked_on {

@@ -13,7 +13,6 @@ use fen_book::{Account, AccountFlags, AccountId, LoanNumber, Transfer};
 use fen_connection::{Connection, Preview, report_query};
 use fen_json::loan_queries::ReschedulePreviewRequest;
 use fen_ledger::Body;
-use fen_terms::Day;
 use fen_terms::shown::{currency, money};
 use fen_workflows::formatting::{format_balance, parse_id};
 use fen_workflows::loan::{InstalmentView, LoanResponse, next_due_date_and_amount};
@@ -47,7 +46,7 @@ pub(super) fn render_effects(books: &dyn Connection, command: &Body, forecast: &
 /// Returns a loan as a rescheduling would leave it. Unlike a preview, this query needs no approval.
 fn rescheduled_loan(books: &dyn Connection, event: &LoanOperation) -> Option<LoanResponse> {
     let LoanAction::Reschedule(change) = event.act else { return None };
-    let effective_on = Day::from_number(event.effective_on.get()).filter(|_| !event.effective_on.is_zero());
+    let effective_on = event.effective_on.day().filter(|_| !event.effective_on.is_zero());
     let request = ReschedulePreviewRequest { loan_id: event.loan_id, effective_on, change };
     books.run_report(report_query::LoanPreview(request)).ok()?.pop()??.loan
 }

@@ -6,7 +6,6 @@ use fen_book::loan::order::{
     ALL_AMOUNTS_DUE, DebtChange, LoanAction, LoanOperation, PaymentDirection, Reschedule,
 };
 use fen_book::{AccountId, Amount, BusinessDate};
-use fen_terms::Day;
 
 /// Returns the amount owed on a loan today, excluding future interest.
 fn owed_today(loan: &LoanResponse) -> i128 {
@@ -15,8 +14,7 @@ fn owed_today(loan: &LoanResponse) -> i128 {
 
 /// Describes the terms that a reschedule changes.
 fn describe_reschedule(change: &Reschedule) -> String {
-    let date =
-        |date: BusinessDate| Day::from_number(date.get()).map(|day| day.to_string()).unwrap_or_default();
+    let date = |date: BusinessDate| date.day().map(|day| day.to_string()).unwrap_or_default();
     let terms = [
         change.shift.map(|(from, to)| format!("due date {} moved to {}", date(from), date(to))),
         change.rate.map(|rate| format!("rate {rate} %")),

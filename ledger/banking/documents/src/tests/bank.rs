@@ -219,7 +219,7 @@ impl TestBank {
     pub(super) fn wait(&mut self, days: i64) {
         let through = self.scenario.today.plus_days(days - 1).unwrap();
         self.command_log.push(format!("day-end {through}"));
-        let command = LoanCommand::DayEnd { through: BusinessDate::new(through.number()), loans_max: 0 };
+        let command = LoanCommand::DayEnd { through: BusinessDate::from(through), loans_max: 0 };
         while matches!(self.connection().execute_loan_command(&command).unwrap(), LoanReply::DayEnd(reply) if !reply.is_done)
         {
         }

@@ -142,7 +142,7 @@ impl PaymentFiles<'_> {
         };
         check.duplicates =
             repeats::find_duplicate_payments(&self.ledger, &self.store, &check.inspection, &reopen)?;
-        let first_on = Day::from_number(check.inspection.registry_record.first_on.get()).unwrap_or(Day::MIN);
+        let first_on = check.inspection.registry_record.first_on.day().unwrap_or(Day::MIN);
         check.rejections = preview_items(&self.ledger, rules, reopen()?.as_mut(), first_on)?;
         Ok(check)
     }

@@ -105,7 +105,7 @@ impl Book {
         }
         let is_selected = |index: u32| slot.is_none_or(|slot| self.deposits.record(index).account == slot);
         let explicit = self.deposits.all_value_dates().filter(|(index, ..)| is_selected(*index));
-        explicit.map(|(_, transfer, on)| (transfer, BusinessDate::new(on.number()))).collect()
+        explicit.map(|(_, transfer, on)| (transfer, BusinessDate::from(on))).collect()
     }
 
     /// Returns the deposit register.

@@ -107,7 +107,7 @@ impl Book {
             } else {
                 ProductNumber::ZERO
             },
-            day: BusinessDate::new(self.loans.today().number()),
+            day: BusinessDate::from(self.loans.today()),
             stamp: timestamp,
             body: AgreementCommand::Orders(vec![order.clone()]).encode(),
         });
@@ -123,7 +123,7 @@ impl Book {
             ledger,
             about: id,
             product_id: ProductNumber::ZERO,
-            day: BusinessDate::new(self.loans.today().number()),
+            day: BusinessDate::from(self.loans.today()),
             stamp: timestamp,
             body: AgreementCommand::Orders(vec![order]).encode(),
         });
@@ -167,13 +167,13 @@ impl Book {
         }
         self.loans.business_days.begin_business_day(day, last_before);
         let closed = day.plus_days(-1).unwrap_or(day);
-        let through = BusinessDate::new(closed.number());
+        let through = BusinessDate::from(closed);
         self.write_non_money_record(&NonMoneyRecord {
             code: Code::new(BUSINESS_DATE_CODE),
             ledger: LedgerCode::default(),
             about: 0,
             product_id: ProductNumber::ZERO,
-            day: BusinessDate::new(day.number()),
+            day: BusinessDate::from(day),
             stamp: last_before,
             body: LoanCommand::DayEnd { through, loans_max: 0 }.encode(),
         });

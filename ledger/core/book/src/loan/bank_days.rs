@@ -120,13 +120,13 @@ impl BankDays {
             let last = self.day_start_timestamps.first().and_then(|(first, _)| first.plus_days(-1));
             last.map_or(calendar_day(timestamp), |last| calendar_day(timestamp).min(last))
         });
-        BusinessDate::new(day.number())
+        BusinessDate::from(day)
     }
 
     /// Returns a transfer's value date: its explicit one, or otherwise its booking date.
     pub fn value_date_of(&self, record: &Transfer) -> BusinessDate {
         match explicit_value_date(record) {
-            Some(day) => BusinessDate::new(day.number()),
+            Some(day) => BusinessDate::from(day),
             None => self.day_of(record.timestamp),
         }
     }

@@ -87,7 +87,7 @@ pub struct Loans {
 impl Loans {
     /// Returns the business date.
     pub fn business_date(&self) -> Option<BusinessDate> {
-        self.business_date.map(|day| BusinessDate::new(day.number()))
+        self.business_date.map(BusinessDate::from)
     }
 
     /// Returns the start times of the business days.
@@ -314,7 +314,7 @@ impl Loans {
         if operation.effective_on.is_zero() {
             let clock_date = || {
                 let is_used = self.behaviour.dates_first_loan_by_clock();
-                is_used.then(|| BusinessDate::new(calendar_day(timestamp).number()))
+                is_used.then(|| BusinessDate::from(calendar_day(timestamp)))
             };
             let original = find_event(operation.id).map(|existing| BusinessDate::new(existing.value_date));
             operation.effective_on =
@@ -535,7 +535,7 @@ impl Loans {
             accounts.slot_of(opening.account_id).expect("a planned event's borrower account exists");
         let entry = self.products.get(&opening.product_id).expect("a planned event's product exists");
         let version = u32::try_from(entry.versions.len()).unwrap_or(u32::MAX);
-        let on = Day::from_number(operation.effective_on.get()).expect("a planned event has a valid date");
+        let on = operation.effective_on.day().expect("a planned event has a valid date");
         let terms = self.terms_of_new_loan(opening, on);
         let agreement = self.register.agreements.intern(entry.current(), version, &terms, self.behaviour);
         self.open_with_agreement(operation, agreement, account)

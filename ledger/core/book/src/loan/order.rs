@@ -13,7 +13,7 @@ use fen_loans::migration::OpeningBalances;
 use fen_loans::money::Money;
 use fen_loans::product::SpecifiedTerms;
 use fen_loans::status::LoanStatus;
-use fen_terms::{Day, Percent, Period};
+use fen_terms::{Percent, Period};
 
 /// A sentinel repayment amount that means everything due on the repayment date. It is far above any real loan
 /// amount.
@@ -509,7 +509,7 @@ impl LoanOperation {
 
 /// Returns the event that an operation produces, if any.
 pub(crate) fn event_kind(action: &LoanAction, amount: Money) -> Option<EventKind> {
-    let day = |date: BusinessDate| Day::from_number(date.get());
+    let day = BusinessDate::day;
     Some(match action {
         LoanAction::Disburse(_) => EventKind::Disburse { amount },
         LoanAction::Migrate(migration) => {
@@ -538,7 +538,7 @@ pub(crate) fn event_kind(action: &LoanAction, amount: Money) -> Option<EventKind
 
 /// Returns the event that a reschedule produces, or `None` if it specifies no change.
 fn reschedule_event(change: &Reschedule) -> Option<EventKind> {
-    let day = |date: BusinessDate| Day::from_number(date.get());
+    let day = BusinessDate::day;
     let Reschedule { shift, rate, periods, first_due_on, period, is_reamortisation } = *change;
     Some(if is_reamortisation {
         EventKind::Reamortise

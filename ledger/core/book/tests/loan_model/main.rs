@@ -195,7 +195,7 @@ impl Scenario {
                 let act = LoanAction::Charge {
                     kind,
                     amount: Amount::new(u128::from(*amount)),
-                    due_on: BusinessDate::new(due_on.number()),
+                    due_on: BusinessDate::from(due_on),
                 };
                 let event_kind = ModelEventKind::Charge { component, amount: i128::from(*amount), due_on };
                 self.apply_and_record_action(self.today, act, Some(event_kind));

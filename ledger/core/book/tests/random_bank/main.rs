@@ -172,8 +172,7 @@ impl Bank {
     /// Returns the business date or an earlier one, and rarely a later one.
     fn day(&mut self) -> Day {
         let first = Day::parse("2026-01-01").unwrap();
-        let today =
-            self.book.loans().business_date().and_then(|day| Day::from_number(day.get())).unwrap_or(first);
+        let today = self.book.loans().business_date().and_then(BusinessDate::day).unwrap_or(first);
         let days = i64::try_from(self.rng.below(200)).unwrap();
         let few_days = i64::try_from(self.rng.below(12)).unwrap();
         let offset = self.rng.choose(&[0, 0, -few_days, -few_days, -days, -days, 1, days]);
@@ -181,7 +180,7 @@ impl Bank {
     }
 
     fn date(&mut self) -> BusinessDate {
-        if self.rng.once_in(3) { BusinessDate::default() } else { BusinessDate::new(self.day().number()) }
+        if self.rng.once_in(3) { BusinessDate::default() } else { BusinessDate::from(self.day()) }
     }
 
     /// Sends one random command.
@@ -199,10 +198,10 @@ impl Bank {
 
     fn close_days(&mut self) {
         let days = self.rng.choose(&[1, 1, 2, 7, 31, 45, 100]);
-        let today = self.book.loans().business_date().and_then(|day| Day::from_number(day.get()));
+        let today = self.book.loans().business_date().and_then(BusinessDate::day);
         let Some(through) = today.and_then(|day| day.plus_days(days - 1)) else { return };
         let loans_max = self.rng.choose(&[0, 0, 1, 2]);
-        let command = LoanCommand::DayEnd { through: BusinessDate::new(through.number()), loans_max };
+        let command = LoanCommand::DayEnd { through: BusinessDate::from(through), loans_max };
         self.trace(&command);
         let body = command.encode();
         // An unfinished day-end is completed by the next one, so other commands run between its chunks.

@@ -106,7 +106,7 @@ impl Bank {
     }
 
     fn close_through(&mut self, day: Day) {
-        let command = LoanCommand::DayEnd { through: BusinessDate::new(day.number()), loans_max: 0 }.encode();
+        let command = LoanCommand::DayEnd { through: BusinessDate::from(day), loans_max: 0 }.encode();
         while matches!(self.apply(&Command::Loans(&command)), Reply::Loans(LoanReply::DayEnd(reply)) if !reply.is_done)
         {
         }

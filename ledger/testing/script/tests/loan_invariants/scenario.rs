@@ -240,7 +240,7 @@ impl LoanHarness {
     pub(crate) fn wait(&mut self, days: i64) {
         let through = self.today.plus_days(days - 1).unwrap();
         writeln!(self.script, "day-end {through}").unwrap();
-        let command = LoanCommand::DayEnd { through: BusinessDate::new(through.number()), loans_max: 0 };
+        let command = LoanCommand::DayEnd { through: BusinessDate::from(through), loans_max: 0 };
         while matches!(self.run(&command), LoanReply::DayEnd(reply) if !reply.is_done) {}
         self.today = through.plus_days(1).unwrap();
     }

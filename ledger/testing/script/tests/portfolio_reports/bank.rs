@@ -62,7 +62,7 @@ impl Bank {
 
     /// Runs one chunk of day-end.
     pub(super) fn run_day_end_chunk(&mut self, through: Day) -> DayEndReply {
-        let command = LoanCommand::DayEnd { through: BusinessDate::new(through.number()), loans_max: 0 };
+        let command = LoanCommand::DayEnd { through: BusinessDate::from(through), loans_max: 0 };
         let Reply::Loans(LoanReply::DayEnd(reply)) = self.apply(&Command::Loans(&command.encode())) else {
             panic!("expected a day-end reply")
         };

@@ -151,8 +151,7 @@ impl Book {
         if self.account_restrictions.periods_closed_through >= Some(value_on) {
             return Status::PeriodIsClosed;
         }
-        let booked_on = Day::from_number(self.loans.business_days.day_of(transfer_record.timestamp).get())
-            .unwrap_or(value_on);
+        let booked_on = self.loans.business_days.day_of(transfer_record.timestamp).day().unwrap_or(value_on);
         let current_value_on = self
             .deposits
             .specified_value_date(deposit_index, transfer_id)

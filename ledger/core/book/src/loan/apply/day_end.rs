@@ -48,7 +48,7 @@ impl Book {
             business_date: book.loans.business_date().unwrap_or_default(),
             loans,
         };
-        let Some(target) = Day::from_number(through.get()).and_then(|day| day.plus_days(1)) else {
+        let Some(target) = through.day().and_then(|day| day.plus_days(1)) else {
             return reply(self, LoanStatus::DateOutOfRange, true, 0);
         };
         // Recording a month-end has a separate budget, so that `loans_max` does not affect where the recording pauses.
@@ -363,7 +363,7 @@ impl Book {
         let mut operation = LoanOperation {
             id,
             loan_id: self.loans.register.record(slot).id,
-            effective_on: BusinessDate::new(yesterday.number()),
+            effective_on: BusinessDate::from(yesterday),
             act: LoanAction::Repay {
                 account_id: AccountId::ZERO,
                 amount: amount.to_amount(),
@@ -408,7 +408,7 @@ impl Book {
         let today = yesterday.unwrap_or(day).max(self.loans.today());
         self.loans.business_date = Some(today);
         let loan_id = self.loans.register.record(slot).id;
-        let effective_on = BusinessDate::new(day.min(today).number());
+        let effective_on = BusinessDate::from(day.min(today));
         let mut operation = LoanOperation { id, loan_id, effective_on, act: LoanAction::WriteOff };
         self.apply_loan_operation(&mut operation, Originator::Bank, *timestamp, context);
     }

@@ -27,7 +27,6 @@ use fen_loans::money::Money;
 use fen_loans::product::Product;
 use fen_loans::product_status::ProductStatus;
 use fen_loans::status::LoanStatus;
-use fen_terms::Day;
 
 use look_ahead::LOANS_PER_PREFETCH;
 use posting::{LoanChangeToPost, SharedTransferFields, TimestampPlacement};
@@ -241,8 +240,7 @@ impl Book {
                 self.loans.register.operation_at(event, &self.accounts).act.amount().unwrap_or_default();
             return;
         }
-        let (slot, on) =
-            (self.loans.register.slot_of(operation.loan_id), Day::from_number(operation.effective_on.get()));
+        let (slot, on) = (self.loans.register.slot_of(operation.loan_id), operation.effective_on.day());
         let (Some(slot), Some(on)) = (slot, on) else {
             // The amount is irrelevant, because the event will be rejected for its loan or its date.
             *amount = Amount::new(1);

@@ -50,8 +50,7 @@ impl Book {
             .attempts(yesterday, self.account_restrictions.periods_closed_through);
         for (on, rate) in attempts {
             let act = LoanAction::Reschedule(Reschedule { rate: Some(rate), ..Reschedule::default() });
-            let mut operation =
-                LoanOperation { id, loan_id, effective_on: BusinessDate::new(on.number()), act };
+            let mut operation = LoanOperation { id, loan_id, effective_on: BusinessDate::from(on), act };
             let outcome = self.apply_loan_operation(&mut operation, Originator::Bank, *timestamp, context);
             if outcome.status == LoanStatus::Created {
                 return Some(on);

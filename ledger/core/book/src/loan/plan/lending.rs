@@ -109,7 +109,7 @@ impl LoanPlanner<'_> {
         opening: &Opening,
         product: &Product,
     ) -> Result<Loan, Status> {
-        let opened_on = Day::from_number(operation.effective_on.get()).ok_or(Status::DateOutOfRange)?;
+        let opened_on = operation.effective_on.day().ok_or(Status::DateOutOfRange)?;
         let terms = self.loans.terms_of_new_loan(opening, opened_on);
         Ok(Loan {
             id: operation.loan_id,

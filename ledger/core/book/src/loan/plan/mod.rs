@@ -198,7 +198,7 @@ impl LoanPlanner<'_> {
             Some(amount) => Money::from_amount(amount).ok_or(Status::AmountTooLarge)?,
             None => Money::ZERO,
         };
-        let on = Day::from_number(operation.effective_on.get()).ok_or(Status::DateOutOfRange)?;
+        let on = operation.effective_on.day().ok_or(Status::DateOutOfRange)?;
         let today = self.loans.business_date.unwrap_or(on);
         if on > today {
             return Err(Status::EffectiveOnMustNotFollowBusinessDate);

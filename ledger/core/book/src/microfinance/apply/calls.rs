@@ -166,7 +166,7 @@ impl Book {
             } else {
                 LoanAction::Repay { account_id, amount: amount.to_amount(), in_advance: None }
             };
-            let effective_on = BusinessDate::new(self.loans.today().number());
+            let effective_on = BusinessDate::from(self.loans.today());
             let mut operation = LoanOperation { id, loan_id: loan.id, effective_on, act };
             let last = after.plus(TIMESTAMPS_PER_EVENT);
             let status = self.apply_loan_operation(&mut operation, Originator::Bank, last, context).status;

@@ -265,7 +265,7 @@ impl PlanningView<'_> {
 
 impl Book {
     pub(crate) fn booking_date_of(&self, timestamp: Timestamp) -> Day {
-        Day::from_number(self.loans.business_days.day_of(timestamp).get()).unwrap_or(Day::MAX)
+        self.loans.business_days.day_of(timestamp).day().unwrap_or(Day::MAX)
     }
 
     /// Returns the time at which an open reservation was counted as spent, or zero if it never was.

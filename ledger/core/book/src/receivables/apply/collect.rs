@@ -275,7 +275,7 @@ impl Book {
         let mut operation = LoanOperation {
             id,
             loan_id,
-            effective_on: BusinessDate::new(on.number()),
+            effective_on: BusinessDate::from(on),
             act: LoanAction::Disburse(Box::new(Opening {
                 product_id: claim.overdue_loan_product_id,
                 account_id: claim.debtor,
