@@ -245,6 +245,21 @@ fn received_money_is_matched_or_waits_in_suspense() {
 }
 
 #[test]
+fn reference_to_both_a_loan_and_another_account_is_only_suggested() {
+    let lender = Lender::open();
+    lender.ok("account open 2 --currency CNY");
+    lender.write(
+        "paid.csv",
+        "id,act,debit_account,credit_account,amount,currency\nT1,receive,10,2,10.00,CNY\n",
+    );
+    lender.ok("batch submit paid.csv");
+    assert_eq!(
+        lender.json("suspense")["receipts"][0]["suggestions"],
+        json!([{"loan_id": "2", "by": "number"}])
+    );
+}
+
+#[test]
 fn cluster_books_receipts_and_runs_instructions_at_a_rest_day_end() {
     let mut nodes = Nodes::new();
     nodes.add(1);

@@ -12,7 +12,7 @@ use fen_book::reversal::reversal_id;
 use fen_book::{Account, AccountId, BusinessDate, Code, LoanNumber, Transfer, TransferFlags, TransferId};
 use fen_connection::ConnectionError;
 use fen_ledger::StatementLine;
-use fen_payments::ids::FileIds;
+use fen_payments::ids::{FileIds, is_reversal};
 use fen_payments::suspense::suspense_account;
 use fen_payments::texts::RemittanceInfo;
 use fen_payments::values::parse_id;
@@ -84,7 +84,9 @@ impl PaymentFiles<'_> {
         let ids = (1..=CURRENCY_NUMBER_MAX).map(|ledger| suspense_account(ledger).id).collect();
         for account in books.accounts(ids)?.into_iter().flatten() {
             let mut unexplained = account.credits_posted.get().wrapping_sub(account.debits_posted.get());
+            let mut has_reversals = false;
             self.visit_statement(account.id, |lines| {
+                has_reversals |= lines.iter().any(|line| is_reversal(&line.transfer));
                 let is_receipt = |line: &&StatementLine| {
                     let Transfer { credit_account_id, flags, .. } = line.transfer;
                     credit_account_id == account.id
@@ -110,8 +112,9 @@ impl PaymentFiles<'_> {
                         });
                     }
                 }
-                // Once the open receipts add up to the balance, older history has none.
-                Ok(unexplained != 0)
+                // Once the open receipts add up to the balance, older history has none. A reversal breaks that sum if
+                // its receipt was assigned too.
+                Ok(unexplained != 0 || has_reversals)
             })?;
         }
         receipts.reverse();
@@ -234,6 +237,12 @@ impl PaymentFiles<'_> {
         for id in ids.into_iter().take(CANDIDATES_MAX) {
             loans.extend(books.loan(LoanNumber(id))?);
             accounts.extend(books.account(AccountId::new(id))?);
+        }
+        // A number that is both a loan and another account identifies neither, even if only one of them owes something.
+        if let (Clue::Reference, [loan], [account]) = (clue, &loans[..], &accounts[..])
+            && loan.account_id != account.id.to_string()
+        {
+            return Ok(Vec::new());
         }
         for (customers, text) in self.customers.iter().cycle().zip(searches.into_iter().take(CANDIDATES_MAX))
         {
