@@ -285,21 +285,16 @@ async fn require_login(
 /// original page, so only the user who opened that page can resend it.
 fn form_resubmission_page(action: &str, fields: &[(String, String)]) -> Markup {
     let words = MessageCatalog::current();
-    html! {
-        (DOCTYPE)
-        html lang=(words.language.tag()) {
-            (layout::render_html_head(words.page_layout.logged_out))
-            body { main #main {
-                h1 { (words.page_layout.logged_out) }
-                p.message.careful role="alert" { (words.page_layout.logged_out_help) }
-                p { a href="/console/login" target="_blank" { (words.page_layout.log_in_again) } }
-                form method="post" action=(action) {
-                    @for (name, value) in fields { input type="hidden" name=(name) value=(value); }
-                    button { (words.page_layout.submit_now) }
-                }
-            } }
+    let body = html! {
+        h1 { (words.page_layout.logged_out) }
+        p.message.careful role="alert" { (words.page_layout.logged_out_help) }
+        p { a href="/console/login" target="_blank" { (words.page_layout.log_in_again) } }
+        form method="post" action=(action) {
+            @for (name, value) in fields { input type="hidden" name=(name) value=(value); }
+            button { (words.page_layout.submit_now) }
         }
-    }
+    };
+    layout::render_bare_page(words.page_layout.logged_out, &body)
 }
 
 pub(crate) fn routes() -> Router<ConsoleState> {
@@ -313,31 +308,26 @@ pub(crate) fn routes() -> Router<ConsoleState> {
 /// Renders the login page with the available login methods.
 fn login_page(site: &ConsoleState, token: &str, reason: Option<&str>) -> Markup {
     let words = MessageCatalog::current();
-    html! {
-        (DOCTYPE)
-        html lang=(words.language.tag()) {
-            (layout::render_html_head(words.page_layout.log_in))
-            body { main #main {
-                h1 { "Fen" }
-                @if let Some(reason) = reason { p.message.bad role="alert" { (reason) } }
-                p { (words.page_layout.log_in_help) }
-                ul {
-                    li { (words.page_layout.by_link) }
-                    li { (words.page_layout.by_certificate) }
-                    @if site.backend_host.accepts_tokens() { li { (words.page_layout.by_token) } }
-                }
-                @if site.backend_host.accepts_tokens() {
-                    form method="post" action="/console/login" {
-                        input type="hidden" name="form" value=(token);
-                        label for="token" { (words.page_layout.token) }
-                        input #token name="token" type="password" autocomplete="off" required;
-                        button { (words.page_layout.log_in) }
-                    }
-                }
-                (layout::render_language_links(words))
-            } }
+    let body = html! {
+        h1 { "Fen" }
+        @if let Some(reason) = reason { p.message.bad role="alert" { (reason) } }
+        p { (words.page_layout.log_in_help) }
+        ul {
+            li { (words.page_layout.by_link) }
+            li { (words.page_layout.by_certificate) }
+            @if site.backend_host.accepts_tokens() { li { (words.page_layout.by_token) } }
         }
-    }
+        @if site.backend_host.accepts_tokens() {
+            form method="post" action="/console/login" {
+                input type="hidden" name="form" value=(token);
+                label for="token" { (words.page_layout.token) }
+                input #token name="token" type="password" autocomplete="off" required;
+                button { (words.page_layout.log_in) }
+            }
+        }
+        (layout::render_language_links(words))
+    };
+    layout::render_bare_page(words.page_layout.log_in, &body)
 }
 
 /// Stores the selected language and redirects back to the referring page.

@@ -13,7 +13,7 @@ use maud::{DOCTYPE, Markup, Render, html};
 use uuid::Uuid;
 
 /// Renders the head of every page. Asset URLs include the release version to invalidate browser caches.
-pub(crate) fn render_html_head(title: &str) -> Markup {
+fn render_html_head(title: &str) -> Markup {
     const STYLESHEET_URL: &str = concat!("/console/style.css?", env!("CARGO_PKG_VERSION"));
     const LIVE_UPDATE_SCRIPT_URL: &str = concat!("/console/live.js?", env!("CARGO_PKG_VERSION"));
     html! {
@@ -26,6 +26,11 @@ pub(crate) fn render_html_head(title: &str) -> Markup {
             script src=(LIVE_UPDATE_SCRIPT_URL) defer {}
         }
     }
+}
+
+/// Renders a page without a menu, for a user who is not logged in.
+pub(crate) fn render_bare_page(title: &str, body: &Markup) -> Markup {
+    html! { (DOCTYPE) html lang=(MessageCatalog::current().language.tag()) { (render_html_head(title)) body { main #main { (body) } } } }
 }
 
 /// Renders a complete page. The menu is a sidebar; on narrow screens, a link opens it.

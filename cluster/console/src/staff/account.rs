@@ -3,13 +3,13 @@
 use super::agreements::{self, AccountAgreements, AccountContext};
 use super::cash;
 use super::deposit_products;
-use super::documents;
 use super::forms::{FormFieldKind, FormInput, PageResult};
 use super::payment_forms::{render_payment_form, render_reserve_funds_form};
 use super::show::format_timestamp;
 use super::show::{self, PageQuery, parse_path_id, query_param};
 use super::standing;
 use crate::charts::{self, Chart, Series};
+use crate::components::render_toolbar;
 use crate::error::Error;
 use crate::i18n::{Staff, fill};
 use crate::layout::{self, Cell, MessageSeverity, render_key_metrics, render_responsive_table};
@@ -220,7 +220,7 @@ pub(super) async fn account_page(
         (period_form(strings, &account_param, &query))
         @for error in &view.statement.faults { (layout::render_message(MessageSeverity::Error, &html! { p { (error) } })) }
         div #entries data-live=[refresh] { (entries) }
-        (documents::render_document_links(&statement_download_links(&session, &account_param, &query)))
+        (render_toolbar(&statement_download_links(&session, &account_param, &query)))
         @if let Some(next) = &view.next_page_cursor { p { (render_next_page_link(&session, &account_param, &query, next)) } }
     };
     Ok(layout::render_page(&session, &format!("{} {}", strings.account, show::name(account.get())), &body)

@@ -2,26 +2,16 @@
 //! language.
 
 use super::forms::PageResult;
-use super::show::{PageQuery, parse_path_id, query_param};
+use super::show::{PageQuery, parse_date_query_param, parse_path_id, query_param};
 use crate::error::Error;
 use crate::i18n::{MessageCatalog, fill};
 use crate::session::Session;
 use axum::extract::Path;
 use axum::http::header;
-use axum::response::{IntoResponse, Response};
+use axum::response::IntoResponse;
 use fen_access::role::Permission;
 use fen_book::{AccountId, LoanNumber, TransferId};
-use fen_paper::{
-    CustomerDocument, DocumentError, DocumentFormat, DocumentSettings, DocumentSource, Fonts,
-    StatementDateRange,
-};
-use fen_terms::Day;
-use maud::Markup;
-
-/// Renders links to documents from (URL, label) pairs.
-pub(super) fn render_document_links(documents: &[(String, &str)]) -> Markup {
-    crate::components::render_toolbar(documents)
-}
+use fen_paper::{CustomerDocument, DocumentError, DocumentFormat, DocumentSettings, DocumentSource, Fonts};
 
 fn document_error_to_page_error(cause: DocumentError) -> Error {
     match cause {
@@ -89,8 +79,7 @@ async fn download_documents(
         (header::CONTENT_TYPE, format.media_type().to_owned()),
         (header::CONTENT_DISPOSITION, format!("attachment; filename=\"{name}\"")),
     ];
-    let response: Response = (headers, bytes).into_response();
-    Ok(response)
+    Ok((headers, bytes).into_response())
 }
 
 /// Splits a file name into its stem, such as `schedule`, and its format.
@@ -99,24 +88,14 @@ fn parse_file_name(file: &str) -> Result<(&str, DocumentFormat), Error> {
     Ok((name, DocumentFormat::from_extension(extension).ok_or_else(Error::page_not_found)?))
 }
 
-/// Returns the requested date range, which is unbounded by default.
-fn parse_date_range(query: &PageQuery) -> Result<StatementDateRange, Error> {
-    let day = |name| match query_param(query, name) {
-        "" => Ok(None),
-        text => Day::parse(text)
-            .map(Some)
-            .ok_or_else(|| Error::bad_request(MessageCatalog::current().staff_pages.invalid_date)),
-    };
-    Ok((day("from")?, day("to")?))
-}
-
 /// Serves `statement.pdf` or `statement.csv`.
 pub(super) async fn download_account_statement(
     session: Session,
     Path((account, file)): Path<(String, String)>,
     query: PageQuery,
 ) -> PageResult {
-    let (account, days) = (AccountId::new(parse_path_id(&account)?), parse_date_range(&query)?);
+    let account = AccountId::new(parse_path_id(&account)?);
+    let days = (parse_date_query_param(&query, "from")?, parse_date_query_param(&query, "to")?);
     match parse_file_name(&file)? {
         ("statement", format) => {
             download_document(&session, format, move |source| source.build_statement(account, days)).await

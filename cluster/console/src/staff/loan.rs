@@ -1,13 +1,12 @@
 //! The loan page: the amounts owed and their history, the instalments, the events and the available actions.
 
-use super::documents;
 use super::forms::PageResult;
 use super::loan_actions;
 use super::loan_view::{LoanWithCurrency, load_loan};
 use super::microfinance;
 use super::show::{self, parse_path_id};
 use crate::charts::{self, Chart, Series};
-use crate::components::{StatusColour, render_badge, render_labelled_values};
+use crate::components::{StatusColour, render_badge, render_labelled_values, render_toolbar};
 use crate::error::Error;
 use crate::i18n::{MessageCatalog, Staff, fill};
 use crate::layout::{self, Cell, render_key_metrics, render_scrolling_table};
@@ -72,7 +71,7 @@ pub(super) async fn loan_page(session: Session, Path(loan_param): Path<String>) 
         (principal_chart(strings, &view, &events))
         h2 { (strings.instalments) }
         (render_instalments(strings, &view))
-        (documents::render_document_links(&document_links(&session, &view, &loan_param)))
+        (render_toolbar(&document_links(&session, &view, &loan_param)))
         h2 { (strings.events) }
         div #events data-live=[refresh] {
             (render_event_timeline(&session, &view, &events, &moved, requesters))

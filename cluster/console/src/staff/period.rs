@@ -3,7 +3,7 @@
 use super::forms::{
     ActionError, Done, FormError, FormFieldKind, FormInput, PageResult, rejected_page, run_action,
 };
-use super::review;
+use super::{review, show};
 use crate::bank_settings::BankSettings;
 use crate::i18n::{MessageCatalog, fill};
 use crate::layout;
@@ -18,11 +18,6 @@ use fen_terms::Day;
 use fen_workflows::period::{CloseError, PeriodEnd};
 use maud::{Markup, html};
 
-/// Returns the last day of the month before a business date.
-fn end_of_last_month(today: Option<BusinessDate>) -> Option<Day> {
-    super::show::previous_month_end(today?.day()?)
-}
-
 /// Renders the form, prefilled with the last completed month.
 pub(super) fn render_close_month_form(
     session: &Session,
@@ -33,7 +28,8 @@ pub(super) fn render_close_month_form(
     if !session.has_permission(Permission::OperateCluster) {
         return html! {};
     }
-    let initial = end_of_last_month(today).map_or_else(String::new, |day| day.to_string());
+    let last_month = today.and_then(|today| show::previous_month_end(Day::from_number(today.get())?));
+    let initial = last_month.map_or_else(String::new, |day| day.to_string());
     let fields = html! {
         p { (strings.close_month_help) }
         (input.render_required_field(strings.close_month_through, "through", FormFieldKind::Date, &initial))

@@ -104,13 +104,16 @@ pub(super) fn account_with_holder(account: AccountId) -> Markup {
     }
 }
 
-/// Returns the line of the chart that one of the bank's own accounts belongs to, or else its code.
+/// Returns the line of the chart that an account code belongs to.
+pub(super) fn chart_line_title(code: u16) -> Option<String> {
+    let chart = BankSettings::current().chart_of_accounts.clone()?;
+    Some(chart.accounts[chart.index_of(ChartMappingKey::AccountCode(code))?].title())
+}
+
+/// Returns the name of one of the bank's own accounts: its line of the chart, or else its code.
 pub(super) fn account_title(account: &Account) -> String {
-    let chart = BankSettings::current().chart_of_accounts.clone();
-    let line = chart.and_then(|chart| {
-        Some(chart.accounts[chart.index_of(ChartMappingKey::AccountCode(account.code.get()))?].title())
-    });
-    line.unwrap_or_else(|| format!("{} {}", MessageCatalog::current().staff_pages.account_code, account.code))
+    let (code, label) = (account.code.get(), MessageCatalog::current().staff_pages.account_code);
+    chart_line_title(code).unwrap_or_else(|| format!("{label} {code}"))
 }
 
 /// Renders an account with its holder's name, or with its title if it is one of the bank's own.

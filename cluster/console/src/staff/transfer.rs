@@ -9,7 +9,8 @@ use super::payment_forms::{render_payment_form, render_reserve_funds_form};
 use super::picker::pick_account;
 use super::show::format_timestamp;
 use super::show::{self, parse_path_id};
-use super::{cash, customer_changes, details, documents};
+use super::{cash, customer_changes, details};
+use crate::components::render_toolbar;
 use crate::error::Error;
 use crate::i18n::{MessageCatalog, MessageTemplate, fill};
 use crate::layout::{self, render_key_metrics};
@@ -190,7 +191,7 @@ pub(super) async fn transfer_page(session: Session, Path(raw_id): Path<String>) 
         (requester)
         @if let Some(reversal) = &reversal { p { (labels.reversed_by) " " (show::transfer_link(reversal)) } }
         @if !transfer.flags.contains(TransferFlags::PENDING) {
-            (documents::render_document_links(&[(format!("/console/transfers/{raw_id}/receipt.pdf"), session.messages().customer_pages.receipt_pdf)]))
+            (render_toolbar(&[(format!("/console/transfers/{raw_id}/receipt.pdf"), session.messages().customer_pages.receipt_pdf)]))
         }
         @if state == Some("reserved") { (render_post_and_void_forms(&session, &raw_id)) }
         @if reversal.is_none() { (render_payment_reversal_form(&session, &transfer)) }

@@ -2,19 +2,18 @@
 
 use super::forms::{FormFieldKind, FormInput, PageResult};
 use super::show::{self, PageQuery, query_param};
-use crate::bank_settings::BankSettings;
 use crate::error::Error;
-use crate::i18n::{MessageCatalog, Staff, fill};
+use crate::i18n::{Staff, fill};
 use crate::layout::{self, Cell, MessageSeverity, render_scrolling_table};
 use crate::session::Session;
 use crate::sum_cache::FreshnessPolicy;
 use axum::extract::Path;
 use axum::response::IntoResponse;
-use fen_accounting::ChartMappingKey;
 use fen_book::clearing::is_clearing;
 use fen_book::deposit::product::DepositRole;
 use fen_book::{Account, Balances, Code, LedgerCode};
 use fen_connection::{Connection, ConnectionError};
+use fen_json::loans::business_date;
 use fen_json::report::totals_by_ledger;
 use fen_ledger::reports::TrialBalanceLine;
 use fen_ledger::search::Bounds;
@@ -32,13 +31,7 @@ const CONCURRENT_LOOKUPS: usize = 10;
 
 /// Returns the requested date, or `None` for current balances.
 fn parse_as_of_date(requested: &PageQuery) -> Result<Option<BusinessDate>, Error> {
-    match query_param(requested, "as_of") {
-        "" => Ok(None),
-        text => match Day::parse(text) {
-            Some(day) => Ok(Some(BusinessDate::from(day))),
-            None => Err(Error::bad_request(MessageCatalog::current().staff_pages.invalid_date)),
-        },
-    }
+    Ok(show::parse_date_query_param(requested, "as_of")?.map(business_date))
 }
 
 pub(super) async fn trial_balance_page(session: Session, requested: PageQuery) -> PageResult {
@@ -75,15 +68,8 @@ fn deposit_role(line: &TrialBalanceLine) -> Option<DepositRole> {
 
 /// Returns the name of an account code, with the chart's account if the code is mapped to one.
 fn account_code_label(labels: &Staff, code: u16) -> String {
-    let numbered = format!("{} {code}", labels.account_code);
-    let settings = BankSettings::current();
-    let account = |chart: &fen_accounting::Chart| {
-        Some(chart.accounts[chart.index_of(ChartMappingKey::AccountCode(code))?].title())
-    };
-    match settings.chart_of_accounts.as_deref().and_then(account) {
-        Some(title) => format!("{title} ({} {code})", labels.code),
-        None => numbered,
-    }
+    let titled = show::chart_line_title(code).map(|title| format!("{title} ({} {code})", labels.code));
+    titled.unwrap_or_else(|| format!("{} {code}", labels.account_code))
 }
 
 fn render_trial_balance(labels: &Staff, lines: &[TrialBalanceLine], as_of: &str) -> Markup {
