@@ -95,7 +95,7 @@ impl LoanLifecycle<'_> {
 
     /// Records that fees or penalties of a row were waived.
     pub(crate) fn record_waived_charges(&mut self, key: u32, waived: Parts) {
-        if !self.event_behaviour.suspends_income_until_paid() || self.sold.is_some() {
+        if self.sold.is_some() || !self.event_behaviour.suspends_income_until_paid() {
             return;
         }
         for component in suspended_charges(self.event_behaviour) {
