@@ -3,7 +3,6 @@
 //! Each Raft group (the replicas of one shard, or of the cluster's metadata) is reported from its leader's view.
 //! Unresponsive nodes are listed, and do not prevent reporting on the other nodes.
 
-use crate::membership_status::MembershipStatus;
 use crate::wire;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Display;
@@ -30,8 +29,6 @@ pub struct ClusterStatus {
     /// Whether the node that supplied `reply` is missing from most other nodes' membership lists. If so, that node was
     /// removed from the cluster and its view is stale.
     pub has_left: bool,
-    /// The departing nodes and under-replicated shards.
-    pub membership: MembershipStatus,
 }
 
 /// Returns a Raft group's display name: `directory` for group 0, and `shard N` for any other.
@@ -64,8 +61,7 @@ pub(crate) fn decode_rejected_node(entry: &str) -> Option<u64> {
 }
 
 impl ClusterStatus {
-    /// Combines one node's view of the cluster with each node's own status. `plan`, `releases` and `membership`
-    /// are left empty.
+    /// Combines one node's view of the cluster with each node's own status. `plan` and `releases` are left empty.
     pub fn from_node_responses(
         mut reply: wire::StatusReply,
         response: Vec<(u64, Result<NodeStatusResponse, impl Display>)>,

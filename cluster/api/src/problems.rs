@@ -12,7 +12,6 @@ mod zones;
 pub use diagnosis::{Diagnosis, Problem};
 
 use crate::cluster_status::{ClusterStatus, decode_rejected_node, group_display_name};
-use crate::membership_status::UnderReplicatedShard;
 use crate::wire;
 use fen_terms::shown::count;
 use std::collections::{BTreeMap, BTreeSet};
@@ -89,7 +88,7 @@ fn collect_problems(status: &ClusterStatus) -> Vec<Diagnosis> {
     for group in &status.groups {
         problems.extend(replica_problems(status, group));
     }
-    problems.extend(status.membership.under_replicated_shards.iter().map(under_replication_problem));
+    problems.extend(status.reply.under_replicated_shards.iter().map(under_replication_problem));
     let shards = status.groups.iter().filter(|group| group.group > 0);
     problems.extend(shards.filter_map(|shard| zones::zone_quorum_problem(status, shard)));
     problems.extend(host::clock_skew_problems(&status.healths));
@@ -308,7 +307,7 @@ fn replica_problems(status: &ClusterStatus, group: &wire::RaftGroupStatus) -> Ve
     problems
 }
 
-fn under_replication_problem(shard: &UnderReplicatedShard) -> Diagnosis {
+fn under_replication_problem(shard: &wire::UnderReplicatedShard) -> Diagnosis {
     Diagnosis::new(
         UNDER_REPLICATED_CODE,
         format!(

@@ -22,7 +22,7 @@ use tonic::{Request, Response, Status};
 #[tonic::async_trait]
 impl Cluster for Gateway {
     async fn status(&self, _request: Request<wire::StatusRequest>) -> RpcReply<wire::StatusReply> {
-        Ok(self.directory().membership_status().response_with(self.node_context.status()))
+        Ok(Response::new(self.node_context.status()))
     }
 
     async fn health(&self, _request: Request<wire::HealthRequest>) -> RpcReply<wire::HealthReply> {

@@ -149,7 +149,6 @@ impl NodeConsoleHost {
         let status = ClusterStatus {
             plan,
             releases,
-            membership: directory.membership_status(),
             ..ClusterStatus::from_node_responses(self.node_context.status(), statuses)
         };
         let reports = results.into_iter().filter_map(|(node, report)| Some((node, report.ok()??))).collect();

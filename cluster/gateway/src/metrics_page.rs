@@ -199,7 +199,7 @@ fn write_shard_gauges(context: &NodeContext, gauges: &mut GaugeWriter) {
          of replicas",
         shards.map(|shard| (group_label(shard), directory.skipped_commands_of_shard(shard).len())),
     );
-    let under_replicated = directory.membership_status().under_replicated_shards;
+    let under_replicated = directory.under_replicated_shards();
     gauges.write_gauge(
         "fen_shard_missing_replicas",
         "For an under-replicated shard: the number of replicas that are not assigned to any node",

@@ -162,6 +162,8 @@ impl NodeContext {
                 .keys()
                 .map(|id| directory.zone_of(*id).unwrap_or_default().to_owned())
                 .collect(),
+            departing_nodes: directory.departing_nodes.iter().copied().collect(),
+            under_replicated_shards: directory.under_replicated_shards(),
             shards_last,
             behaviour: u32::from(directory.behaviour_version),
             clock_ahead_ms: self.shard_router.clocks().offset_from_median_ms(),

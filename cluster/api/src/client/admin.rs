@@ -5,7 +5,6 @@ use super::retry::SLOW_CALL_ATTEMPT_TIMEOUT;
 use super::{Client, call};
 use crate::error::ClientError;
 use crate::findings::{self, Finding, FindingCode};
-use crate::membership_status::MembershipStatus;
 use crate::services::new_cluster_client;
 use crate::wire;
 use fen_book::BusinessDate;
@@ -35,16 +34,6 @@ impl Client {
             let (index, _) = self.preferred_node();
             self.with_node_pool(|nodes| nodes.mark_failed_and_prefer_next(index));
         }
-    }
-
-    /// Returns the departing nodes and under-replicated shards.
-    pub async fn membership(&self) -> Result<MembershipStatus, ClientError> {
-        let call = |channel| async move {
-            let response = new_cluster_client(channel).status(wire::StatusRequest {}).await?;
-            let membership = MembershipStatus::from_response(&response);
-            Ok(response.map(|_| membership))
-        };
-        self.call_with_retry(call).await
     }
 
     /// Returns whether each Raft group can currently commit, as seen by the first node that responds.

@@ -2,7 +2,7 @@
 
 use super::error::ChangeError;
 use super::{DIRECTORY_VOTERS, Directory, NodeEntry, ShardEntry};
-use fen_api::membership_status::{MembershipStatus, UnderReplicatedShard};
+use fen_api::wire::UnderReplicatedShard;
 use std::collections::BTreeMap;
 
 /// The first behaviour version in which a removal records that the cluster was fully replicated.
@@ -92,19 +92,14 @@ impl Directory {
         candidates.iter().copied().filter(|other| !shard.desired_voters.contains(other)).min_by_key(rank)
     }
 
-    /// Returns the nodes that are being removed, and the shards that removals have left with too few replicas.
-    pub fn membership_status(&self) -> MembershipStatus {
+    /// Returns the shards that removals have left with too few replicas.
+    pub fn under_replicated_shards(&self) -> Vec<UnderReplicatedShard> {
         let shards = self.shards.iter().map(|shard| UnderReplicatedShard {
             shard: shard.group,
-            replicas: shard.desired_voters.len(),
-            expected_replicas: self.expected_replica_count(shard),
+            replicas: shard.desired_voters.len() as u64,
+            expected_replicas: self.expected_replica_count(shard) as u64,
         });
-        MembershipStatus {
-            departing_nodes: self.departing_nodes.iter().copied().collect(),
-            under_replicated_shards: shards
-                .filter(|shard| shard.replicas < shard.expected_replicas)
-                .collect(),
-        }
+        shards.filter(|shard| shard.replicas < shard.expected_replicas).collect()
     }
 
     /// Returns the number of replicas that a shard should have. That is the replication factor, unless the shard is
@@ -226,9 +221,8 @@ mod tests {
     fn only_a_reduced_cluster_is_under_replicated() {
         let remove = |directory: &mut Directory, node| {
             directory.apply_change(DirectoryChange::Remove { node }).unwrap();
-            let status = directory.membership_status();
-            assert!(status.departing_nodes.contains(&node));
-            status.under_replicated_shards.first().map(|shard| (shard.replicas, shard.expected_replicas))
+            assert!(directory.departing_nodes.contains(&node));
+            directory.under_replicated_shards().first().map(|shard| (shard.replicas, shard.expected_replicas))
         };
         let mut directory = bootstrapped_directory(4);
         assert_eq!([4, 3, 2].map(|node| remove(&mut directory, node)), [None, Some((2, 3)), Some((1, 3))]);
@@ -241,7 +235,7 @@ mod tests {
         };
         let mut directory = bootstrapped_directory(1);
         directory.behaviour_version = FULL_REPLICATION_RECORD_BEHAVIOUR_MIN;
-        assert_eq!(directory.membership_status(), MembershipStatus::default());
+        assert_eq!(directory.under_replicated_shards(), []);
         for node in 2..=4 {
             join(&mut directory, node);
             assert_eq!(remove(&mut directory, node - 1), None);
@@ -252,7 +246,7 @@ mod tests {
         join(&mut directory, 6);
         assert_eq!([6, 5].map(|node| remove(&mut directory, node)), [Some((2, 3)), Some((1, 3))]);
         let restored = directory.with_new_nodes([(1, sample_node_entry(10))].into()).unwrap();
-        assert_eq!(restored.membership_status(), MembershipStatus::default());
+        assert!(restored.under_replicated_shards().is_empty() && restored.departing_nodes.is_empty());
     }
 
     #[test]

@@ -95,7 +95,6 @@ pub(super) async fn fetch_status_and_findings(
         overview.plan = client.pending_cluster_changes().await.unwrap_or_default();
     }
     overview.releases = client.node_versions().await.unwrap_or_default();
-    overview.membership = client.membership().await.unwrap_or_default();
     Ok((overview, findings))
 }
 
@@ -194,7 +193,7 @@ pub(super) fn format_cluster_status(overview: &ClusterStatus) -> String {
     format!(
         "{text}\n{}\n{}",
         status_tables::format_group_table(overview),
-        status_tables::format_node_table(overview, &overview.membership.departing_nodes)
+        status_tables::format_node_table(overview)
     )
 }
 
@@ -223,7 +222,7 @@ pub(super) fn cluster_status_json(overview: &ClusterStatus, findings: &NodeFindi
             "clock_ahead_ms": health.map(|health| health.clock_ahead_ms),
             "certificate_days": health.and_then(|health| health.certificate_days),
             "zone": overview.zone_of(node.id),
-            "leaving": overview.membership.departing_nodes.contains(&node.id),
+            "leaving": overview.reply.departing_nodes.contains(&node.id),
             "findings": findings.get(&node.id).into_iter().flatten().map(Finding::to_json).collect::<Vec<_>>(),
         })
     });

@@ -68,7 +68,7 @@ pub(super) fn format_group_table(status: &ClusterStatus) -> String {
 }
 
 /// Formats the table of nodes.
-pub(super) fn format_node_table(status: &ClusterStatus, departing_nodes: &[u64]) -> String {
+pub(super) fn format_node_table(status: &ClusterStatus) -> String {
     let health = |node: u64| status.healths.iter().find(|health| health.node == node);
     let state = |node: u64| {
         let state = if status.silent.iter().any(|(unresponsive, _)| *unresponsive == node) {
@@ -78,7 +78,11 @@ pub(super) fn format_node_table(status: &ClusterStatus, departing_nodes: &[u64])
         } else {
             "up"
         };
-        if departing_nodes.contains(&node) { format!("{state}, leaving") } else { state.to_owned() }
+        if status.reply.departing_nodes.contains(&node) {
+            format!("{state}, leaving")
+        } else {
+            state.to_owned()
+        }
     };
     let release = |node: u64| status.releases.iter().find(|info| info.node == node && info.fault.is_empty());
     Table::of(&status.reply.nodes)
@@ -124,7 +128,7 @@ mod tests {
         };
         let lags = vec![wire::ReplicationLag { node: 3, entries: 1_200, ..Default::default() }];
         let nodes = [1, 3].map(|id| wire::Node { id, ..Default::default() }).to_vec();
-        let status = ClusterStatus {
+        let mut status = ClusterStatus {
             reply: wire::StatusReply { nodes, zones: vec!["a".to_owned()], ..Default::default() },
             groups: vec![
                 group(0, 1, &[1, 2, 5], Vec::new()),
@@ -146,11 +150,12 @@ mod tests {
         ];
         assert_eq!(normalized_table_rows(&format_group_table(&status)), expected);
         assert_eq!(
-            normalized_table_rows(&super::format_node_table(&status, &[])),
+            normalized_table_rows(&super::format_node_table(&status)),
             ["node 1 up a - 4 2 -", "node 3 DOWN - - 2 0 -"]
         );
+        status.reply.departing_nodes.push(3);
         assert_eq!(
-            normalized_table_rows(&super::format_node_table(&status, &[3])),
+            normalized_table_rows(&super::format_node_table(&status)),
             ["node 1 up a - 4 2 -", "node 3 DOWN, leaving - - 2 0 -"]
         );
     }
