@@ -148,7 +148,7 @@ impl LoanLifecycle<'_> {
         if !listed.is_sorted_by(|earlier, later| earlier.due_on < later.due_on) {
             return Err(LoanStatus::DueDatesMustRise);
         }
-        let planned_dates = self.instalment_due_dates();
+        let planned_dates = self.due_dates();
         let is_past = |row: &ScheduleRow| {
             row.kind != RowKind::Instalment || (row.due_on < first && row.due_on <= cut_over)
         };
@@ -158,7 +158,7 @@ impl LoanLifecycle<'_> {
             self.rows.push(row);
         }
         self.sort_rows();
-        if self.instalment_due_dates() != planned_dates {
+        if self.due_dates() != planned_dates {
             require(self.terms.amortisation != Amortisation::Bullet)?;
             self.fix_due_dates();
             self.assign_interest_periods(0)?;
@@ -233,14 +233,10 @@ impl LoanLifecycle<'_> {
         Ok(())
     }
 
-    fn instalment_due_dates(&self) -> Vec<Day> {
-        self.rows.iter().filter(|row| row.kind == RowKind::Instalment).map(|row| row.due_on).collect()
-    }
-
     /// Records that the schedule no longer follows from the contract alone, which also rules out the compact state.
     fn fix_due_dates(&mut self) {
         if self.terms.amortisation != Amortisation::Bullet {
-            let (due_dates, period) = (self.instalment_due_dates(), self.repayment_frequency());
+            let (due_dates, period) = (self.due_dates(), self.repayment_frequency());
             self.terms.timing = Timing::Dates { due_dates, period };
         }
     }
