@@ -10,14 +10,15 @@ use crate::layout;
 use crate::posted::{PostedForm, redirect_with_flash};
 use crate::session::Session;
 use axum::extract::Path;
-use fen_access::role::Permission;
+use fen_access::Operation;
+use fen_access::role::{Permission, Permissions};
 use fen_connection::ConnectionError;
 use fen_customers::{
     CustomerDetails, CustomerFile, CustomerReply, CustomerRequest, DetailField, ErasureGuard,
 };
 use fen_paper::SentStatementDirectory;
 use fen_workflows::customer::{self, UnsettledObligation};
-use fen_workflows::files::PaymentFiles;
+use fen_workflows::files::{PaymentFiles, PaymentFilesError};
 use maud::{Markup, html};
 
 /// The hidden field with the digest of the details that prefilled the form.
@@ -201,6 +202,20 @@ pub(super) fn truncate_erased_documents(
         .map_err(|error| ConnectionError::Unreachable(error.to_string()))
 }
 
+/// Erases a customer from payment files and standing instructions, and returns the places where that failed. This precedes
+/// the erasure of the record, so it does nothing for a user to whom that will be denied.
+pub(super) fn erase_payment_texts(
+    permissions: Permissions,
+    files: &PaymentFiles<'_>,
+    customers: &dyn CustomerFile,
+    customer: u64,
+) -> Result<Vec<String>, PaymentFilesError> {
+    if !permissions.has(Operation::EraseCustomer.permission()) {
+        return Ok(Vec::new());
+    }
+    Ok(files.erase_customer(customers, customer)?.unerased_nodes)
+}
+
 /// Erases a customer who has no remaining balances or loans at the bank.
 pub(super) async fn erase_customer(Path(customer_param): Path<String>, posted: PostedForm) -> PageResult {
     let (session, strings) = (&posted.session, &posted.session.messages().customer_pages);
@@ -216,18 +231,20 @@ pub(super) async fn erase_customer(Path(customer_param): Path<String>, posted: P
             let facts = html! { p.request { b { (strings.erase) } " · " (show::customer_link(number)) } };
             review::confirm(&posted, &back, &facts, || review::render_warning(strings.erase_help))?;
             let (books, files) = (session.ledger_connection.clone(), directory.clone().unwrap_or_default());
-            session
-                .query_customer_file(move |file| {
-                    let erased = PaymentFiles::new(&*books, files).erase_customer(file, number);
-                    erased.map_err(|error| ConnectionError::Unreachable(error.to_string()))
-                })
-                .await?;
+            let permissions = session.permissions;
+            let left = session.query_customer_file(move |file| {
+                let erased =
+                    erase_payment_texts(permissions, &PaymentFiles::new(&*books, files), file, number);
+                erased.map_err(|error| ConnectionError::Unreachable(error.to_string()))
+            });
+            let is_incomplete = left.await?.is_some_and(|left| !left.is_empty());
             customer_changes::submit(&posted, CustomerRequest::Erase(number)).await?;
             session
                 .query_customer_file(move |file| truncate_erased_documents(directory.as_deref(), file))
                 .await?;
             posted.mark_processed();
-            return Ok(redirect_with_flash(session, &back, &fill!(strings.erased, customer = number)));
+            let template = if is_incomplete { strings.erased_in_part } else { strings.erased };
+            return Ok(redirect_with_flash(session, &back, &fill!(template, customer = number)));
         }
         Some(UnsettledObligation::Account(account)) => {
             fill!(strings.account_unsettled, account = show::name(account.get()))

@@ -8,7 +8,7 @@
 pub mod general_ledger;
 
 use super::background_jobs::lock_file_registration;
-use super::details::truncate_erased_documents;
+use super::details::{erase_payment_texts, truncate_erased_documents};
 use super::files::load_payment_file_rules;
 use crate::host::User;
 use fen_access::role::Permission;
@@ -172,7 +172,7 @@ impl UserWorkflows {
         }
         let directory = self.payment_files_directory.clone().unwrap_or_default();
         let files = PaymentFiles::new(&*self.user.ledger_connection, directory);
-        let mut lagging_nodes = files.erase_customer(file, number)?.unerased_nodes;
+        let mut lagging_nodes = erase_payment_texts(self.user.permissions, &files, file, number)?;
         lagging_nodes.extend(file.erase(number)?);
         truncate_erased_documents(self.payment_files_directory.as_deref(), file)?;
         Ok(lagging_nodes)

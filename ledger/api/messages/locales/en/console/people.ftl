@@ -18,6 +18,7 @@ console-people-text-too-long = This text is too long: the limit is 2,000 bytes, 
 console-people-erase = Erase name and contact details
 console-people-erase-help = Destroys the key to all personal data stored here for this customer. Accounts, payments and the customer number remain in the ledger. This cannot be undone.
 console-people-erased = Erased the name and contact details of customer { $customer }.
+console-people-erased-in-part = Erased the name and contact details of customer { $customer }, but not everywhere: texts in payment files may remain, and standing instructions may still run. Ask a user who manages payment files to erase and cancel them.
 console-people-account-unsettled = Account { $account } is not settled: pay out its balance first.
 console-people-loan-unsettled = Loan { $loan } has not been repaid.
 

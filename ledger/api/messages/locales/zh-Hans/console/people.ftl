@@ -18,6 +18,7 @@ console-people-text-too-long = 文字过长：最多 2,000 字节，约 650 个�
 console-people-erase = 删除姓名和联系方式
 console-people-erase-help = 销毁此客户全部资料的密钥。账户、付款和客户号仍保留在账簿中。此操作无法撤销。
 console-people-erased = 已删除客户 { $customer } 的姓名和联系方式。
+console-people-erased-in-part = 已删除客户 { $customer } 的姓名和联系方式，但未全部删除：付款文件中的文字可能仍然保留，定期付款可能仍在执行。请管理付款文件的人员删除并取消。
 console-people-account-unsettled = 账户 { $account } 尚未结清：请先付清余额。
 console-people-loan-unsettled = 贷款 { $loan } 尚未还清。
 
