@@ -21,7 +21,6 @@ pub mod findings;
 mod identified_calls;
 mod liveness;
 mod mapping;
-pub mod membership_status;
 pub mod node_reports;
 mod nodes;
 pub mod payment_files;
