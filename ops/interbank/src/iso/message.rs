@@ -38,9 +38,9 @@ pub enum IsoMessageBody {
     Recalls(Vec<RecallRequest>),
     /// camt.029.
     RecallResolutions(Vec<RecallResolution>),
-    /// camt.053, or the reports of a camt.052 that have entries.
+    /// camt.053, or the reports with entries in the Federal Reserve's camt.052.
     Statements(Vec<SettlementStatement>),
-    /// camt.054, which has no balances.
+    /// camt.054, which has no balances, or any other camt.052.
     Notifications(Vec<SettlementStatement>),
     /// admi.002.
     Rejection(MessageRejection),

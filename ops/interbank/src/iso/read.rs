@@ -62,7 +62,7 @@ pub fn read(bytes: &[u8], format: &WireFormat, limits: &IsoLimits) -> Result<Iso
         if roots.len() > 1 || headers.len() > 1 {
             return Err(root.invalid_element_error("..", "contains more than one message"));
         }
-        read_message(kind.ok_or(ReadErrorKind::Unsupported)?, root, header, limits)
+        read_message(kind.ok_or(ReadErrorKind::Unsupported)?, root, header, format, limits)
     };
     convert().map_err(|kind| {
         let ids = tree.outermost_matching_elements(|name| matches!(name, "MsgId" | "Assgnmt" | "BizMsgIdr"));
@@ -77,6 +77,7 @@ fn read_message(
     kind: IsoMessageKind,
     root: ElementRef<'_>,
     header: Option<ElementRef<'_>>,
+    format: &WireFormat,
     limits: &IsoLimits,
 ) -> ReadResult<IsoMessage> {
     use {IsoMessageBody as Body, IsoMessageKind as Kind};
@@ -116,7 +117,9 @@ fn read_message(
         Kind::Recall => Body::Recalls(read_recalls(root, &id)?),
         Kind::RecallResolution => Body::RecallResolutions(read_recall_resolutions(root, &id)?),
         Kind::Statement => Body::Statements(read_statements(root, "Stmt")?),
-        Kind::Report => Body::Statements(read_statements(root, "Rpt")?),
+        // Other schemes send a statement too, so their reports are intraday and may overlap.
+        Kind::Report if format.is_fednow() => Body::Statements(read_statements(root, "Rpt")?),
+        Kind::Report => Body::Notifications(read_statements(root, "Rpt")?),
         Kind::DebitCreditNotification => Body::Notifications(read_statements(root, "Ntfctn")?),
         Kind::Rejection => Body::Rejection(MessageRejection {
             reference: root.id("RltdRef/Ref")?,

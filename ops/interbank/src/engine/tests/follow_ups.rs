@@ -142,8 +142,14 @@ async fn only_the_schemes_reasons_are_sent_and_a_recall_waits_for_its_response()
 }
 
 #[tokio::test]
-async fn activity_report_is_reconciled_and_a_report_of_totals_is_not() {
-    let mut bank = TestSchemeBank::with_profile(FEDNOW, "", None).await;
+async fn report_with_entries_is_a_statement_only_in_fednow() {
+    assert_eq!(reconcile_reports(FEDNOW).await, [json!(["EDAY-2099-03-02", true, 1, 2])]);
+    assert!(reconcile_reports("").await.is_empty());
+}
+
+/// Sends a report of details, which settles a payment, and one of totals. Returns the reconciliations.
+async fn reconcile_reports(keys: &str) -> Vec<serde_json::Value> {
+    let mut bank = TestSchemeBank::with_profile(keys, "", None).await;
     let payment = bank.submit_sample_order("rent", "100.00").await;
     let entry = |status: &str, name: &str, id: &str| {
         format!(
@@ -171,5 +177,5 @@ async fn activity_report_is_reconciled_and_a_report_of_totals_is_not() {
     let reports = bank.engine().newest_records(StoreTable::Reconciliations, 9).unwrap();
     let summary =
         |it: &serde_json::Value| json!([it["statement"], it["balanced"], it["matched"], it["other_entries"]]);
-    assert_eq!(reports.iter().map(summary).collect::<Vec<_>>(), [json!(["EDAY-2099-03-02", true, 1, 2])]);
+    reports.iter().map(summary).collect()
 }
