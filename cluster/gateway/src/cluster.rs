@@ -95,7 +95,11 @@ impl Cluster for Gateway {
 
     async fn add_shard(&self, request: Request<wire::AddShardRequest>) -> RpcReply<wire::ClusterChangeReply> {
         let (wire::AddShardRequest { group, nodes, from }, call) = accept(request);
-        self.check_split_strands_no_funds(from, &call).await.map_err(to_grpc_status)?;
+        self.check_is_member()?;
+        // A retry names a shard that exists already.
+        if group >= self.directory().next_shard_number() {
+            self.check_split_strands_no_funds(from, &call).await.map_err(to_grpc_status)?;
+        }
         self.change_directory(DirectoryChange::AddShard { group, nodes, from }, &call).await
     }
 
