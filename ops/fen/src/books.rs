@@ -5,7 +5,7 @@
 use crate::connect::ClusterArgs;
 use crate::errors::{open, open_existing};
 use crate::exit::Failure;
-use crate::print;
+use crate::{preview, print};
 use clap::Args;
 use fen_api::{Client, ClientOptions, ClusterConnection};
 use fen_connection::Connection;
@@ -126,17 +126,19 @@ impl LedgerArguments {
 
     /// Opens an existing ledger.
     pub(crate) fn open(&self) -> Result<Arc<dyn Connection>, Failure> {
-        Ok(match self.location() {
+        Ok(preview::intercept(match self.location() {
             LedgerLocation::Directory(directory) => Arc::new(open_existing(directory)?),
             LedgerLocation::Cluster(reach) => Arc::new(connect_to_cluster(&reach)?),
-        })
+        }))
     }
 
     /// Opens the ledger, creating a local one if it does not exist.
     pub(crate) fn open_or_create(&self) -> Result<Arc<dyn Connection>, Failure> {
         match self.location() {
-            LedgerLocation::Directory(directory) => Ok(Arc::new(open(directory)?)),
-            LedgerLocation::Cluster(_) => self.open(),
+            LedgerLocation::Directory(directory) if !preview::is_requested() => {
+                Ok(Arc::new(open(directory)?))
+            }
+            LedgerLocation::Directory(_) | LedgerLocation::Cluster(_) => self.open(),
         }
     }
 }

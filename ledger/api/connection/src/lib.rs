@@ -25,7 +25,7 @@ pub use error_cause::ErrorCause;
 pub use error_code::{ErrorCode, RejectedRequest};
 pub use fen_json::report::{Report, ReportDocument, report_query};
 pub use id_state::TransferIdState;
-pub use preview::{Preview, PreviewLine, take_preview_flag};
+pub use preview::{Preview, PreviewLine, preview_member, take_preview_flag};
 pub use products::StoredProduct;
 pub use query::{ExportResponse, LoanEventAmounts, Query, QueryResponse};
 pub use texts::{RemittanceNodes, RemittanceUploadChunk};
