@@ -54,7 +54,6 @@ pub mod decisions;
 mod milestone;
 pub mod ranges;
 pub mod requesters;
-mod sorted_waits;
 pub mod steps;
 pub mod table;
 pub mod tracker;

@@ -1,14 +1,11 @@
 //! Shared state between a shard's state machine and its node's tasks: the number of transfers in flight, a
 //! work notification, and the listeners that wait for transfer outcomes.
 
-use crate::cross_shard_transfer::sorted_waits::SortedWaits;
 use crate::cross_shard_transfer::steps;
 use crate::cross_shard_transfer::table::CrossShardTable;
 use fen_api::records::PackedResult;
-use fen_book::slots::{SlotIndex, hash_of};
 use fen_book::{Transfer, TransferId};
-use std::collections::HashMap;
-use std::num::NonZeroU32;
+use std::collections::{BTreeSet, HashMap};
 use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use tokio::sync::Notify;
@@ -22,8 +19,7 @@ type DeliveredResults = Vec<(usize, PackedResult)>;
 pub struct TransferOutcomeWaiter {
     all_waiting_listeners: Arc<Mutex<WaitingListeners>>,
     listener_id: u64,
-    /// This listener's rows in the shared table.
-    wait_table_rows: Vec<RowNumber>,
+    milestones: Vec<(TransferId, TransferMilestone)>,
     inbox: Arc<OutcomeInbox>,
 }
 
@@ -33,121 +29,21 @@ struct OutcomeInbox {
     notify: Notify,
 }
 
-/// One event that a listener waits for.
-#[derive(Clone, Copy)]
-struct AwaitedMilestone {
-    transfer_id: TransferId,
-    milestone: TransferMilestone,
-    /// The listener's unique number, or zero if the row is free.
-    listener_id: u64,
-    index_in_listener: usize,
-    /// The neighbours in the list of rows that wait for the same event. The index contains only the first.
-    previous_row: Option<RowNumber>,
-    next_row: Option<RowNumber>,
-}
-
-/// A one-based row number.
-type RowNumber = NonZeroU32;
-
-/// All waiting listeners, indexed by transfer id. Payments arrive by the thousand, so each costs one row and
-/// no separate allocation. A batch may name one reservation thousands of times, so the rows that wait for the
-/// same event form a linked list.
+/// All waiting listeners.
 #[derive(Default)]
 struct WaitingListeners {
-    inboxes: HashMap<u64, Arc<OutcomeInbox>>,
+    /// Each listener's inbox, and the number of results that it still waits for.
+    inboxes: HashMap<u64, (Arc<OutcomeInbox>, usize)>,
     last_listener_id: u64,
-    row_index_by_transfer_id: SlotIndex,
-    awaited_milestones: Vec<AwaitedMilestone>,
-    free_rows: Vec<RowNumber>,
-    /// The listeners that need no rows.
-    sorted_waits: SortedWaits,
-}
-
-fn row_number_to_index(row: RowNumber) -> usize {
-    usize::try_from(row.get() - 1).unwrap_or(usize::MAX)
+    /// Each awaited event, with its listener and its index in that listener's list.
+    awaited: BTreeSet<(TransferId, TransferMilestone, u64, usize)>,
 }
 
 impl WaitingListeners {
-    fn insert(&mut self, awaited: AwaitedMilestone) -> RowNumber {
-        let row = self.free_rows.pop().unwrap_or_else(|| {
-            self.awaited_milestones.push(awaited);
-            let row = u32::try_from(self.awaited_milestones.len()).ok().and_then(RowNumber::new);
-            row.expect("fewer than 2^32 payments are in flight")
-        });
-        let first = self.first_waiting_row(awaited.transfer_id, awaited.milestone);
-        let next_row =
-            first.and_then(|first| self.awaited_milestones[row_number_to_index(first)].next_row.replace(row));
-        if let Some(next_row) = next_row {
-            self.awaited_milestones[row_number_to_index(next_row)].previous_row = Some(row);
-        }
-        if first.is_none() {
-            self.row_index_by_transfer_id.insert(hash_of(awaited.transfer_id.get()), row.get());
-        }
-        self.awaited_milestones[row_number_to_index(row)] =
-            AwaitedMilestone { previous_row: first, next_row, ..awaited };
-        row
-    }
-
-    fn remove(&mut self, row: RowNumber) -> AwaitedMilestone {
-        let awaited = self.awaited_milestones[row_number_to_index(row)];
-        if let Some(next) = awaited.next_row {
-            self.awaited_milestones[row_number_to_index(next)].previous_row = awaited.previous_row;
-        }
-        if let Some(previous) = awaited.previous_row {
-            self.awaited_milestones[row_number_to_index(previous)].next_row = awaited.next_row;
-        } else {
-            let hash = hash_of(awaited.transfer_id.get());
-            self.row_index_by_transfer_id.remove(hash, row.get());
-            if let Some(next) = awaited.next_row {
-                self.row_index_by_transfer_id.insert(hash, next.get());
-            }
-        }
-        self.awaited_milestones[row_number_to_index(row)].listener_id = 0;
-        self.free_rows.push(row);
-        awaited
-    }
-
-    /// Loads the index entries of these ids into the CPU cache. These reads overlap, whereas the lookups that follow
-    /// would wait for each miss in turn.
-    fn preload_index(&self, ids: impl Iterator<Item = TransferId>) {
-        std::hint::black_box(ids.fold(0, |entries, id| {
-            entries ^ self.row_index_by_transfer_id.touch_home_bucket(hash_of(id.get()))
-        }));
-    }
-
-    /// Like [`Self::preload_index`], before lookups. They do not read an empty index.
-    fn preload_for_lookups(&self, ids: impl Iterator<Item = TransferId>) {
-        if !self.row_index_by_transfer_id.is_empty() {
-            self.preload_index(ids);
-        }
-    }
-
-    /// Returns the first row that waits for this event.
-    #[inline]
-    fn first_waiting_row(&self, id: TransferId, milestone: TransferMilestone) -> Option<RowNumber> {
-        if self.row_index_by_transfer_id.is_empty() {
-            return None;
-        }
-        let is_match = |row| {
-            let awaited = RowNumber::new(row).map(|row| &self.awaited_milestones[row_number_to_index(row)]);
-            awaited.is_some_and(|awaited| awaited.transfer_id == id && awaited.milestone == milestone)
-        };
-        self.row_index_by_transfer_id.find(hash_of(id.get()), is_match).and_then(RowNumber::new)
-    }
-
-    /// Removes and returns one row that waits for this event, if any.
-    #[inline]
-    fn take_milestone_waiter(
-        &mut self,
-        id: TransferId,
-        milestone: TransferMilestone,
-    ) -> Option<AwaitedMilestone> {
-        self.first_waiting_row(id, milestone).map(|row| self.remove(row))
-    }
-
     /// Passes results to a listener, and clears them.
-    fn deliver_to_listener(&self, listener: u64, results: &mut DeliveredResults) {
-        if let Some(inbox) = self.inboxes.get(&listener) {
+    fn deliver_to_listener(&mut self, listener: u64, results: &mut DeliveredResults) {
+        if let Some((inbox, remaining)) = self.inboxes.get_mut(&listener) {
+            *remaining -= results.len();
             inbox.push_results(results);
         }
         results.clear();
@@ -220,26 +116,13 @@ impl CrossShardTracker {
         let mut waiting = lock_ignoring_poison(&self.waiting_listeners);
         waiting.last_listener_id += 1;
         let listener_id = waiting.last_listener_id;
-        waiting.inboxes.insert(listener_id, inbox.clone());
-        let is_sorted = waiting.sorted_waits.try_insert(listener_id, milestones);
-        let milestones = if is_sorted { &[] } else { milestones };
-        waiting.preload_index(milestones.iter().map(|(id, _)| *id));
-        let register = |(index_in_listener, (id, milestone)): (usize, &(TransferId, TransferMilestone))| {
-            let (previous_row, next_row) = (None, None);
-            waiting.insert(AwaitedMilestone {
-                transfer_id: *id,
-                milestone: *milestone,
-                listener_id,
-                index_in_listener,
-                previous_row,
-                next_row,
-            })
-        };
-        let wait_table_rows = milestones.iter().enumerate().map(register).collect();
+        waiting.inboxes.insert(listener_id, (inbox.clone(), milestones.len()));
+        let awaited = milestones.iter().enumerate();
+        waiting.awaited.extend(awaited.map(|(index, (id, milestone))| (*id, *milestone, listener_id, index)));
         TransferOutcomeWaiter {
             all_waiting_listeners: self.waiting_listeners.clone(),
             listener_id,
-            wait_table_rows,
+            milestones: milestones.to_vec(),
             inbox,
         }
     }
@@ -253,21 +136,17 @@ impl CrossShardTracker {
         if waiting.inboxes.is_empty() {
             return;
         }
-        waiting.preload_for_lookups(results.iter().map(|(_, id, _)| *id));
         // Transfers that settle together were usually submitted together.
         let (mut listener, mut batch) = (0, DeliveredResults::with_capacity(results.len()));
+        let mut matches = Vec::new();
         for (milestone, id, result) in results {
-            let mut deliver = |waiting: &WaitingListeners, listener_id, index_in_listener| {
+            let event = (id, milestone, 0, 0)..=(id, milestone, u64::MAX, usize::MAX);
+            matches.extend(waiting.awaited.extract_if(event, |_| true));
+            for (_, _, listener_id, index) in matches.drain(..) {
                 if listener_id != listener {
                     waiting.deliver_to_listener(std::mem::replace(&mut listener, listener_id), &mut batch);
                 }
-                batch.push((index_in_listener, result));
-            };
-            if let Some(wait) = waiting.sorted_waits.find(id, milestone) {
-                deliver(&waiting, wait.listener_id, wait.index_in_listener);
-            }
-            while let Some(awaited) = waiting.take_milestone_waiter(id, milestone) {
-                deliver(&waiting, awaited.listener_id, awaited.index_in_listener);
+                batch.push((index, result));
             }
         }
         waiting.deliver_to_listener(listener, &mut batch);
@@ -303,14 +182,9 @@ impl TransferOutcomeWaiter {
 impl Drop for TransferOutcomeWaiter {
     fn drop(&mut self) {
         let mut waiting = lock_ignoring_poison(&self.all_waiting_listeners);
-        waiting.inboxes.remove(&self.listener_id);
-        if self.wait_table_rows.is_empty() {
-            waiting.sorted_waits.remove(self.listener_id);
-        }
-        for row in &self.wait_table_rows {
-            // Most results have been delivered, and their rows may now belong to another listener.
-            if waiting.awaited_milestones[row_number_to_index(*row)].listener_id == self.listener_id {
-                waiting.remove(*row);
+        if waiting.inboxes.remove(&self.listener_id).is_some_and(|(_, remaining)| remaining > 0) {
+            for (index, (id, milestone)) in self.milestones.iter().enumerate() {
+                waiting.awaited.remove(&(*id, *milestone, self.listener_id, index));
             }
         }
     }
@@ -345,7 +219,7 @@ mod tests {
             (TransferMilestone::TargetShardDecided, id(9), sample_result(8)),
         ]);
         assert_eq!((received_outcomes(&first), received_outcomes(&second)), (vec![(1, 7)], vec![(0, 7)]));
-        // The delivered rows now belong to another listener, which keeps them when the first one is dropped.
+        // Dropping the first listener does not affect another that waits for the same events.
         let third = tracker.register_listener(&[decision(2), decision(1)]);
         drop(first);
         let deliver_one = |milestone, number, status| {
@@ -357,10 +231,7 @@ mod tests {
         assert_eq!((received_outcomes(&second), received_outcomes(&third)), (vec![], vec![(1, 5), (0, 0)]));
         drop((second, third));
         let waiting = lock_ignoring_poison(&tracker.waiting_listeners);
-        assert!(
-            waiting.row_index_by_transfer_id.is_empty() && waiting.inboxes.is_empty(),
-            "no listener remains"
-        );
+        assert!(waiting.awaited.is_empty() && waiting.inboxes.is_empty(), "no listener remains");
     }
 
     proptest::proptest! {
@@ -395,7 +266,7 @@ mod tests {
     }
 
     #[test]
-    fn listeners_for_one_event_share_an_index_slot() {
+    fn all_listeners_for_one_event_receive_it() {
         let (tracker, hold) = (CrossShardTracker::default(), TransferId::new(5));
         let milestones = vec![(hold, TransferMilestone::TargetShardDecided); 8_189];
         let listeners = [
@@ -403,7 +274,6 @@ mod tests {
             tracker.register_listener(&milestones[..3]),
             tracker.register_listener(&milestones),
         ];
-        assert_eq!(lock_ignoring_poison(&tracker.waiting_listeners).row_index_by_transfer_id.len(), 1);
         // Drop the first listener; the middle and last ones still receive the result.
         let [first, second, third] = listeners;
         drop(first);
@@ -418,6 +288,6 @@ mod tests {
         };
         assert_eq!(sorted_results(&second), [(0, 7), (1, 7), (2, 7)]);
         assert_eq!(sorted_results(&third), (0..8_189).map(|position| (position, 7)).collect::<Vec<_>>());
-        assert!(lock_ignoring_poison(&tracker.waiting_listeners).row_index_by_transfer_id.is_empty());
+        assert!(lock_ignoring_poison(&tracker.waiting_listeners).awaited.is_empty());
     }
 }

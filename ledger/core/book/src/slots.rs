@@ -98,12 +98,6 @@ impl SlotIndex {
         self.bucket_count().wrapping_sub(1)
     }
 
-    /// Reads the entry in a hash's home bucket, to prefetch its cache line for a lookup.
-    #[inline]
-    pub fn touch_home_bucket(&self, hash: u32) -> u64 {
-        self.entries[self.home_position(hash)]
-    }
-
     /// Starts loading a hash's home bucket into the CPU cache.
     #[inline]
     pub(crate) fn prefetch(&self, hash: u32) {
