@@ -101,6 +101,7 @@ mod microfinance;
 mod model;
 mod order;
 mod portfolio;
+mod preview;
 mod print;
 mod product;
 #[cfg(feature = "profiling")]
@@ -157,6 +158,9 @@ struct Cli {
     /// With --endpoint: the reason and reference for the request, shown to its approver.
     #[arg(long, global = true, value_name = "TEXT", display_order = GLOBAL_OPTIONS_DISPLAY_ORDER)]
     reason: Option<String>,
+    /// For a write: print what would be posted, and change nothing.
+    #[arg(long, global = true, display_order = GLOBAL_OPTIONS_DISPLAY_ORDER)]
+    preview: bool,
     #[command(subcommand)]
     command: Command,
 }
@@ -240,7 +244,12 @@ fn main() -> ExitCode {
     if !matches!(fen.command, Command::Start(_)) {
         log::enable_ledger_warning_log();
     }
-    match run(&fen) {
+    let result = match (fen.preview, can_be_previewed(&fen.command)) {
+        (false, _) => run(&fen),
+        (true, true) => preview::run(|| run(&fen), fen.json),
+        (true, false) => Err(Failure::usage(text!("cli-preview-unsupported"))),
+    };
+    match result {
         Ok(exit) => exit.into(),
         Err(_broken_pipe) if fen_export::is_pipe_closed() => Exit::Success.into(),
         Err(failure) => {
@@ -269,6 +278,31 @@ fn option_value(name: &str) -> Option<String> {
     let index = arguments.iter().position(|argument| argument.split('=').next() == Some(name))?;
     let value = arguments[index].split_once('=').map(|(_, value)| value.to_owned());
     value.or_else(|| arguments.get(index + 1).cloned())
+}
+
+/// Returns whether a command writes only through the connection of its ledger arguments, or has a preview of its own.
+fn can_be_previewed(command: &Command) -> bool {
+    matches!(
+        command,
+        Command::Account(_)
+            | Command::Collateral(_)
+            | Command::DayEnd(_)
+            | Command::Deposit(_)
+            | Command::Gl(_)
+            | Command::Guarantee(_)
+            | Command::Hold(_)
+            | Command::Import(_)
+            | Command::Loan(_)
+            | Command::Pay(_)
+            | Command::Post(_)
+            | Command::Product(_)
+            | Command::Receivable(_)
+            | Command::Reserve(_)
+            | Command::Reverse(_)
+            | Command::Rule(_)
+            | Command::Takings(_)
+            | Command::Void(_)
+    )
 }
 
 /// Returns whether a command writes files that only its user may read.

@@ -39,6 +39,7 @@
 help-fen = 核心银行账务系统：复式记账，一笔分录都不会丢失
     .arg-json = 以 JSON 输出结果；设置 `FEN_JSON_ERRORS=1` 后，错误也以一行 JSON 写入标准错误
     .arg-reason = 配合 --endpoint：办理的原因和参考号，供审批人查看
+    .arg-preview = 用于写入命令：只显示将要入账的内容，不作任何更改
     .arg-token = 配合 --endpoint：用此文件中的令牌登录；也可把令牌或文件名放在环境变量 `FEN_TOKEN` 中
 
 help-fen-access = 管理集群权限：证书和角色
