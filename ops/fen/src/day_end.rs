@@ -5,17 +5,20 @@ use crate::books::LedgerArguments;
 use crate::exit::{Exit, Failure, print_json, print_stdout, print_text};
 use crate::i18n;
 use crate::ids::parse_day;
-use crate::progress;
+use crate::{preview, progress};
 use clap::{Args, Subcommand};
 use fen_book::BusinessDate;
 use fen_book::loan::day_end::{DAYS_PER_DAY_END_MAX, DayEndReply};
 use fen_book::loan::status::LoanStatus;
+use fen_connection::Connection;
 use fen_json::report;
 use fen_json::report::format_business_date;
+use fen_ledger::BatchEntry;
 use fen_ledger::reports::DayEndStatus;
 use fen_payments::rules::PaymentFileRules;
 use fen_terms::Day;
 use fen_workflows::day_end::close_days;
+use fen_workflows::files::is_runnable;
 use serde::Serialize;
 use std::path::PathBuf;
 
@@ -83,6 +86,9 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
             if *allow_future {
                 fen_ledger::allow_future_days();
             }
+            if preview::is_requested() {
+                return preview_day_end(&*books.open()?, *through);
+            }
             let rules = batch::load_processing_rules(rules.as_deref())?;
             let location = PaymentFilesLocation::from(books.clone()).with_files_directory(files.clone());
             // With an explicit date, this may be the first command on a new ledger.
@@ -100,6 +106,24 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     }
 }
 
+fn last_day_to_close(through: Option<Day>, status: &DayEndStatus) -> Result<BusinessDate, Failure> {
+    through.map(BusinessDate::from).or(status.business_date).ok_or_else(|| {
+        Failure::rejected(text!("cli-common-ledger-has-no-business-date-yet"))
+            .with_help(text!("cli-day-end-specify-day-to-close"))
+    })
+}
+
+/// Previews the day-end alone. Payment files would run before it, so none may be due.
+fn preview_day_end(books: &dyn Connection, through: Option<Day>) -> Result<Exit, Failure> {
+    let through = last_day_to_close(through, &books.day_end_status()?)?;
+    let is_due = |file: &&BatchEntry| is_runnable(file) && file.next_on <= through;
+    if let Some(due) = books.batches(None)?.iter().find(is_due) {
+        return Err(Failure::rejected(translate!("cli-preview-file-is-due", file = due.file.message_id)));
+    }
+    let last = books.run_day_end(through)?;
+    if is_day_closed(&last) { Ok(Exit::Success) } else { Err(day_end_failure(through, &last)) }
+}
+
 fn close_business_days(
     bank: &LedgerWithPaymentFiles,
     rules: &PaymentFileRules,
@@ -107,14 +131,7 @@ fn close_business_days(
     json: bool,
 ) -> Result<Exit, Failure> {
     let status = bank.ledger.day_end_status()?;
-    let through = match (through, status.business_date) {
-        (Some(day), _) => BusinessDate::from(day),
-        (None, Some(current_date)) => current_date,
-        (None, None) => {
-            return Err(Failure::rejected(text!("cli-common-ledger-has-no-business-date-yet"))
-                .with_help(text!("cli-day-end-specify-day-to-close")));
-        }
-    };
+    let through = last_day_to_close(through, &status)?;
     let first = status.business_date.map_or(through.get(), BusinessDate::get);
     let days = |until: BusinessDate| u64::try_from(until.get() - first).unwrap_or(0);
     let progress = progress::items_progress_bar(text!("cli-day-end-day-end"), days(through) + 1);

@@ -5,6 +5,7 @@ use fen_json::abbreviate;
 use serde::Serialize;
 use std::fmt;
 use std::process::ExitCode;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 /// The exit codes, which are the same for every command.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -151,6 +152,11 @@ impl Failure {
         Self { error_code, rejection_status: Some(status.into()), ..self }
     }
 
+    /// Returns whether the ledger rejected an event with a status.
+    pub(crate) fn is_rejected_event(&self) -> bool {
+        self.rejection_status.is_some()
+    }
+
     /// Records whether a rejected request may have been executed in whole or in part.
     #[must_use]
     pub(crate) fn with_unknown_outcome(self, is_outcome_unknown: bool) -> Self {
@@ -254,9 +260,19 @@ impl fmt::Display for Failure {
     }
 }
 
+static IS_MUTED: AtomicBool = AtomicBool::new(false);
+
+/// Starts or stops discarding all output.
+pub(crate) fn set_muted(is_muted: bool) {
+    IS_MUTED.store(is_muted, Ordering::Relaxed);
+}
+
 /// Prints to standard output. If the reader has closed it, the command exits silently.
 pub(crate) fn print_stdout(text: &str) -> Result<(), Failure> {
     use std::io::Write as _;
+    if IS_MUTED.load(Ordering::Relaxed) {
+        return Ok(());
+    }
     let mut out = fen_export::lock_stdout();
     out.write_all(text.as_bytes())
         .and_then(|()| out.flush())
@@ -287,8 +303,10 @@ pub(crate) fn to_json_line(value: &impl Serialize) -> Result<String, Failure> {
 /// Prints to standard error, ignoring write errors.
 pub(crate) fn print_stderr(message: fmt::Arguments<'_>) {
     use std::io::Write as _;
-    // There is nowhere left to report a failure.
-    std::io::stderr().write_fmt(message).unwrap_or_default();
+    if !IS_MUTED.load(Ordering::Relaxed) {
+        // There is nowhere left to report a failure.
+        std::io::stderr().write_fmt(message).unwrap_or_default();
+    }
 }
 
 /// Returns the conversion for errors in reading or writing a file.

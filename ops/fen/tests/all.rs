@@ -37,6 +37,7 @@ mod loans;
 mod membership;
 mod nodes;
 mod overload;
+mod preview;
 mod proof;
 mod rebalance;
 mod recovery;

@@ -129,14 +129,19 @@ impl PreviewLine {
             (Reply::Accounts(outcomes), Some(opened)) => format_response(self.op, &[(outcomes[0], opened)]),
             (reply, _) => format_reply(self.op, reply),
         };
-        Ok(format!(
-            r#"{},"preview":{{"postings":{},"accounts":{},"loans":{}}}}}"#,
-            results.strip_suffix('}').expect("a response is an object"),
-            json_list(&preview.postings),
-            json_list(&preview.accounts),
-            serde_json::to_string(&preview.loans).expect("serializing a response cannot fail"),
-        ))
+        let results = results.strip_suffix('}').expect("a response is an object");
+        Ok(format!("{results},{}}}", preview_member(preview)))
     }
+}
+
+/// Formats the member `preview` of a JSON response, with its name.
+pub fn preview_member(preview: &Preview) -> String {
+    format!(
+        r#""preview":{{"postings":{},"accounts":{},"loans":{}}}"#,
+        json_list(&preview.postings),
+        json_list(&preview.accounts),
+        serde_json::to_string(&preview.loans).expect("serializing a response cannot fail"),
+    )
 }
 
 fn json_list(records: &[impl JsonResponse]) -> String {

@@ -1,0 +1,100 @@
+//! `--preview`: runs a command against a connection that has the ledger preview its write instead of executing it.
+//!
+//! **Invariants.** No command has preview code of its own, so a preview cannot differ from the write. A rejection is
+//! reported as the write's would be. A command that writes twice is rejected, because the second write would not see
+//! the first.
+
+use crate::exit::{Exit, Failure, print_text, set_muted};
+use crate::print::{Table, account_name};
+use fen_book::loan::command::LoanReply;
+use fen_book::{Account, Reply, Transfer};
+use fen_connection::{Connection, ConnectionError, PendingReply, Preview, Query, QueryResponse};
+use fen_ledger::{Body, InvalidRequest, LedgerError};
+use fen_workflows::formatting::format_money;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Mutex, PoisonError};
+
+static IS_REQUESTED: AtomicBool = AtomicBool::new(false);
+
+/// The previews of the writes that the command has attempted.
+static PREVIEWS: Mutex<Vec<Preview>> = Mutex::new(Vec::new());
+
+/// Returns whether this process runs with `--preview`.
+pub(crate) fn is_requested() -> bool {
+    IS_REQUESTED.load(Ordering::Relaxed)
+}
+
+/// Returns the connection that a command must use.
+pub(crate) fn intercept(connection: Arc<dyn Connection>) -> Arc<dyn Connection> {
+    if is_requested() { Arc::new(Previewer(connection)) } else { connection }
+}
+
+/// Runs a command, and prints the preview of its write in place of its confirmation.
+pub(crate) fn run(command: impl FnOnce() -> Result<Exit, Failure>, json: bool) -> Result<Exit, Failure> {
+    IS_REQUESTED.store(true, Ordering::Relaxed);
+    let result = command();
+    set_muted(false);
+    match (&PREVIEWS.lock().unwrap_or_else(PoisonError::into_inner)[..], result) {
+        ([], result) => result,
+        ([_], Err(failure)) if failure.is_rejected_event() => Err(failure),
+        // Any other failure comes from reading what was not written.
+        ([preview], _) if json => print_text(&format!("{{{}}}\n", fen_connection::preview_member(preview))),
+        ([preview], _) => print_text(&describe(preview)),
+        (_, _) => Err(Failure::usage(text!("cli-preview-several-writes"))),
+    }
+}
+
+fn describe(preview: &Preview) -> String {
+    let postings = Table::of(&preview.postings)
+        .text(text!("cli-common-debit"), |posting: &Transfer| account_name(posting.debit_account_id))
+        .text(text!("cli-common-credit"), |posting| account_name(posting.credit_account_id))
+        .number(text!("cli-common-amount"), |posting| {
+            format_money(posting.ledger.get(), posting.amount.get())
+        });
+    let balance = |account: &Account| {
+        let (debits, credits) = (account.debits_posted.get(), account.credits_posted.get());
+        let side = if debits > credits { text!("cli-common-dr") } else { text!("cli-common-cr") };
+        format!("{} {side}", format_money(account.ledger.get(), debits.abs_diff(credits)))
+    };
+    let accounts = Table::of(&preview.accounts)
+        .text(text!("cli-common-account"), |account: &Account| account_name(account.id))
+        .number(text!("cli-preview-balance-afterwards"), balance)
+        .number(text!("cli-common-reserved"), |account| {
+            format_money(account.ledger.get(), account.debits_pending.get())
+        });
+    let parts =
+        [translate_line!("cli-preview-nothing-changed"), postings.render_or(""), accounts.render_or("")];
+    parts.into_iter().filter(|part| !part.is_empty()).collect::<Vec<_>>().join("\n")
+}
+
+struct Previewer(Arc<dyn Connection>);
+
+impl Connection for Previewer {
+    fn execute(&self, command: Body) -> Result<Reply, ConnectionError> {
+        let preview = self.0.preview(command)?;
+        if matches!(preview.reply, Reply::Loans(LoanReply::DayEnd(step)) if !step.is_done) {
+            return Err(LedgerError::from(InvalidRequest::DayEndTooLargeToPreview).into());
+        }
+        // The command would go on to confirm the write.
+        set_muted(true);
+        let reply = preview.reply.clone();
+        PREVIEWS.lock().unwrap_or_else(PoisonError::into_inner).push(preview);
+        Ok(reply)
+    }
+
+    fn submit(&self, _command: Body) -> Result<PendingReply, ConnectionError> {
+        Err(ConnectionError::invalid_request(text!("cli-preview-several-writes")))
+    }
+
+    fn execute_line(&self, _line: &str) -> Result<String, ConnectionError> {
+        Err(ConnectionError::invalid_request(text!("cli-preview-unsupported")))
+    }
+
+    fn read(&self, query: Query) -> Result<QueryResponse, ConnectionError> {
+        self.0.read(query)
+    }
+
+    fn shard_count(&self) -> Option<usize> {
+        self.0.shard_count()
+    }
+}
