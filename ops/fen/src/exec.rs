@@ -203,6 +203,9 @@ impl ExecLedgerArguments {
 
     /// Opens the ledger, which is in memory if none was specified.
     pub(crate) fn open(&self) -> Result<Arc<dyn Connection>, Failure> {
+        if crate::preview::is_requested() && !self.is_in_memory() {
+            return crate::books::LedgerArguments::from(self.books.clone()).open();
+        }
         Ok(match &self.books.data {
             Some(directory) => Arc::new(open(directory)?),
             None if self.is_in_memory() => Arc::new(Ledger::in_memory(IN_MEMORY_CLOCK_START)),
