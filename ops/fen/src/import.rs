@@ -9,7 +9,7 @@ mod summary;
 use crate::argument_error::ArgumentError;
 use crate::books::{cluster_args, connect_for_long_job};
 use crate::encoding::parse_encoding;
-use crate::errors::open;
+use crate::errors::{open, open_existing};
 use crate::exit::{Exit, Failure, file_failure};
 use crate::progress;
 use clap::Args;
@@ -64,10 +64,10 @@ pub(crate) struct Arguments {
     #[command(flatten)]
     books: LedgerAddress,
     /// For loans: report the differences from the old system's figures, and change nothing.
-    #[arg(long, requires = "map")]
+    #[arg(long)]
     preview: bool,
     /// For loans: compare the ledger with a file that shows them at the end of this day, the last closed one.
-    #[arg(long, value_name = "DATE", value_parser = crate::ids::parse_day, requires = "map", conflicts_with = "preview")]
+    #[arg(long, value_name = "DATE", value_parser = crate::ids::parse_day, conflicts_with = "preview")]
     compare: Option<Day>,
     /// List all differences between the file and the ledger in this file [default for transfers: in DIR/imports].
     #[arg(long, value_name = "FILE")]
@@ -177,18 +177,25 @@ fn copy_pipes_to_temp_files(files: &[PathBuf]) -> Result<Option<(TempDir, Vec<Pa
 
 fn import_files(arguments: &Arguments, original_name: Option<&Path>, json: bool) -> Result<Exit, Failure> {
     let started_at = Instant::now();
-    let Some(map) = &arguments.map else { return run_without_column_mapping(arguments, original_name, json) };
-    let text = read_mapping(map)?;
-    if is_loan_mapping(&text) {
+    let mapping = arguments.map.as_ref().map(|map| read_mapping(map).map(|text| (map, text))).transpose()?;
+    if let Some((map, text)) = mapping.as_ref().filter(|(_, text)| is_loan_mapping(text)) {
         let mode = if arguments.preview { LoanImportMode::DryRun } else { LoanImportMode::Migrate };
         let mode = arguments.compare.map_or(mode, LoanImportMode::SideBySide);
-        let loans = LoanImport::check(&arguments.files, (map, &text), mode, arguments.report.as_deref())?;
-        return print_loan_import_summary(&loans.run(&arguments.open_import_target()?)?, mode, json);
+        let loans = LoanImport::check(&arguments.files, (map, text), mode, arguments.report.as_deref())?;
+        // The loans' product must be in the ledger, so a new one would be of no use.
+        let target = match &arguments.books.data {
+            Some(directory) => ImportTarget(Arc::new(open_existing(directory)?)),
+            None => arguments.open_import_target()?,
+        };
+        return print_loan_import_summary(&loans.run(&target)?, mode, json);
     }
     if arguments.preview || arguments.compare.is_some() {
         return Err(Failure::usage("--preview and --compare need a loan mapping")
             .with_help("for a dry run of other files, omit --data and --endpoint"));
     }
+    let Some((map, text)) = mapping else {
+        return run_without_column_mapping(arguments, original_name, json);
+    };
     // Sort the rows in the ledger's directory only if it already exists, so that a rejected file does not
     // create one.
     let location = arguments.books.data.as_deref().filter(|directory| directory.is_dir());

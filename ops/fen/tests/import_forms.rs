@@ -306,6 +306,21 @@ fn loan_import_is_idempotent() {
 }
 
 #[test]
+fn preview_of_other_files_than_loans_is_rejected() {
+    let fixture = ImportFixture::new();
+    fixture.exec(&json!({"op": "create_accounts", "events": [{"id": 7, "ledger": 978, "code": 1}]}));
+    let (books, export, copy) = (fixture.path("books"), fixture.path("accounts.csv"), fixture.path("copy"));
+    assert_eq!(
+        code(&run(&["export", "--what", "accounts", "--data", text(&books), "--out", text(&export)], b"")),
+        0
+    );
+    for option in ["--preview", "--compare=2026-03-31"] {
+        assert_eq!(code(&run(&["import", text(&export), "--data", text(&copy), option], b"")), 2);
+        assert!(!copy.exists());
+    }
+}
+
+#[test]
 fn row_is_posted_once_whichever_digits_come_first() {
     let [wide, ascii] =
         ["７００１", "7001"].map(|key| format!("date,account,text,amount\n03.03.2025,7,order {key},50.00\n"));
