@@ -108,6 +108,7 @@ fn lend(fixture: &mut LoanFixture, loans: &[DecidedLoan]) -> Vec<Status> {
 #[test]
 fn loans_on_decisions_use_up_the_approved_limit() {
     let mut fixture = LoanFixture::new(&microloan());
+    fixture.book.set_behaviour_version(Behaviour::NEWEST);
     fixture.lend("2018-09-11", 300_000);
     let [created, exceeded] = [LoanStatus::Created, LoanStatus::ExceedsApprovedLimit].map(Status::Loan);
     let loans = [1, 2, 3].map(|id| decided_loan(decision(id, "440")));

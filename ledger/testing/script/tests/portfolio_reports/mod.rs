@@ -327,10 +327,8 @@ fn events_during_a_paused_day_end_do_not_change_the_month_end_report() {
     };
     for loan in 1..=200 {
         assert_eq!(bank.run(&disburse(loan)), "created");
-        if loan == 198 {
-            assert_eq!(bank.run(&json!({"op": "write_off", "id": 1_000 + loan, "loan_id": loan})), "created");
-        }
     }
+    assert_eq!(bank.run(&json!({"op": "write_off", "id": 1_198, "loan_id": 198})), "created");
     let through = day("2033-06-30");
     let paused = bank.run_day_end_chunk(through);
     assert!(!paused.is_done);
