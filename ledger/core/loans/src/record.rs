@@ -87,8 +87,8 @@ impl Loan {
     }
 
     /// Returns whether the newest event is a backdated rate, term or schedule that makes more fall due by some day up to
-    /// `today`. The borrower would then be late with an amount that was never billed. Later events are ignored, because
-    /// payments would hide the difference.
+    /// `today`. The borrower would then be late with an amount that was never billed. The loan is compared with its
+    /// later events, and also without them, because their payments can hide the difference.
     pub fn last_event_raises_billed_instalments(&self, today: Day) -> bool {
         use EventKind::{ChangePeriods, ChangeRate, Reamortise, Restructure};
         let Some(change) = self.events.last().filter(|event| {
@@ -100,16 +100,17 @@ impl Loan {
         }) else {
             return false;
         };
-        let mut events = self.events_through(change.effective_on);
-        let Ok(after) = self.replay_events(&events, today) else { return false };
-        events.pop();
-        let Ok(before) = self.replay_events(&events, today) else { return false };
         let unpaid_by = |state: &LoanLifecycle<'_>, day: Day| -> Money {
             let rows = state.rows.iter().filter(|row| row.due_on <= day);
             rows.map(|row| row.outstanding().principal + row.outstanding().interest).sum()
         };
-        let mut days = after.rows.iter().map(|row| row.due_on).filter(|day| *day <= today);
-        days.any(|day| unpaid_by(&after, day) > unpaid_by(&before, day))
+        [self.events_through(change.effective_on), self.events.clone()].into_iter().any(|mut events| {
+            let Ok(after) = self.replay_events(&events, today) else { return false };
+            events.pop();
+            let Ok(before) = self.replay_events(&events, today) else { return false };
+            let mut days = after.rows.iter().map(|row| row.due_on).filter(|day| *day <= today);
+            days.any(|day| unpaid_by(&after, day) > unpaid_by(&before, day))
+        })
     }
 
     /// Folds some or all of the loan's events, each under its own behaviour version.

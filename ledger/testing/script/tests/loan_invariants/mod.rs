@@ -316,7 +316,7 @@ fn invariants_detect_the_defects_of_behaviour_version_6() {
 /// Sequences that once failed.
 #[test]
 fn invariants_hold_for_regression_seeds() {
-    for seed in [
+    let seeds = [
         141, 217, 233, 358, 1029, 1197, 1841, 2367, 2514, 2548, 2710, 2800, 3300, 3677, 5821, 6027, 7400,
         8364, 9614, 11_004, 12_530, 12_566, 12_660, 13_614, 14_972, 15_393, 22_906, 27_064, 29_819, 33_317,
         33_596, 33_824, 30_862, 107_349, 107_540, 1_000_080, 1_000_407, 1_000_643, 1_001_748, 1_003_434,
@@ -335,9 +335,10 @@ fn invariants_hold_for_regression_seeds() {
         32_021_175, 32_039_350, 42_003_649, 42_019_444, 42_034_748, 42_057_607, 44_008_993, 43_126_131,
         33_129_379, 33_131_327, 33_169_967, 44_219_818, 43_201_096, 44_210_859, 43_321_693, 21_078_968,
         32_092_841, 21_096_721, 11_108_147, 32_110_657,
-    ] {
-        assert_eq!(find_failure_for_seed(seed), None, "seed {seed}");
-    }
+    ];
+    let failures: Vec<_> =
+        seeds.into_iter().filter_map(|seed| Some((seed, find_failure_for_seed(seed)?))).collect();
+    assert_eq!(failures, []);
 }
 
 /// The steps that lead to each state: current, paid ahead, overdue and non-accrual.
