@@ -47,7 +47,7 @@ fn book_matches_golden_output_for_loans_agreements_and_deposits() {
 /// Statuses that no script can reach: loan events are never linked, a well-formed date is never out of range,
 /// and no scripted balance overflows 128 bits. The book's own tests cover customer records, closed
 /// periods, credit decisions and the override of a write-off.
-const UNREACHABLE_STATUSES: [&str; 10] = [
+const UNREACHABLE_STATUSES: [&str; 12] = [
     // A script pays its standing orders before it closes their day.
     "standing_instructions_due",
     "linked_event_failed",
@@ -59,6 +59,9 @@ const UNREACHABLE_STATUSES: [&str; 10] = [
     "borrower_has_a_write_off",
     "exceeds_approved_limit",
     "exceeds_customer_owed_max",
+    // Scripts cannot migrate loans. The tests of `fen_import::loans` reach these two.
+    "migration_account_must_be_internal",
+    "balances_do_not_fit_schedule",
 ];
 
 #[test]
