@@ -9,7 +9,7 @@ use crate::books::LedgerArguments;
 use crate::customer;
 use crate::exit::{Exit, Failure, file_failure, print_result};
 use crate::i18n;
-use crate::ids::{parse_day, parse_id_or_iban, parse_month};
+use crate::ids::{parse_day, parse_id_or_iban, parse_month, parse_typed_id};
 use crate::print;
 use clap::{Args, Subcommand};
 use fen_connection::Connection;
@@ -91,7 +91,7 @@ enum DocumentCommand {
   fen document schedule 5 --out schedule.csv --data ./books")]
     Schedule {
         /// The loan.
-        #[arg(value_parser = parse_id_or_iban)]
+        #[arg(value_parser = parse_typed_id::<LoanNumber>)]
         loan: LoanNumber,
         #[command(flatten)]
         to: DocumentDestination,
@@ -101,7 +101,7 @@ enum DocumentCommand {
   fen document reminder 5 --data ./books")]
     Reminder {
         /// The loan.
-        #[arg(value_parser = parse_id_or_iban)]
+        #[arg(value_parser = parse_typed_id::<LoanNumber>)]
         loan: LoanNumber,
         #[command(flatten)]
         to: DocumentDestination,
@@ -114,7 +114,7 @@ enum DocumentCommand {
         #[arg(value_parser = parse_id_or_iban, required_unless_present = "loan", conflicts_with = "loan")]
         account: Option<u128>,
         /// The loan.
-        #[arg(long, value_name = "LOAN", value_parser = parse_id_or_iban)]
+        #[arg(long, value_name = "LOAN", value_parser = parse_typed_id::<LoanNumber>)]
         loan: Option<LoanNumber>,
         /// The day from which the rate applies [default: the business date].
         #[arg(long, value_name = "DATE", value_parser = parse_day)]

@@ -49,7 +49,7 @@ pub(crate) struct Arguments {
     #[arg(long)]
     code: Option<u16>,
     /// Only this loan product's transfers and control accounts.
-    #[arg(long, value_parser = ids::parse_id_or_iban)]
+    #[arg(long, value_parser = ids::parse_typed_id::<ProductNumber>)]
     product: Option<ProductNumber>,
     /// Print at most this many changes [default: all].
     #[arg(long)]

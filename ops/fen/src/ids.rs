@@ -11,6 +11,11 @@ pub(crate) fn parse_id_or_iban(text: &str) -> Result<u128, ArgumentError> {
         .map_err(|source| ArgumentError::Id { source })
 }
 
+/// Like [`parse_id_or_iban`], for an id that has a type of its own.
+pub(crate) fn parse_typed_id<T: From<u128>>(text: &str) -> Result<T, ArgumentError> {
+    parse_id_or_iban(text).map(T::from)
+}
+
 /// Parses a date. For use as a `value_parser`.
 pub(crate) fn parse_day(text: &str) -> Result<Day, ArgumentError> {
     Day::parse(text).ok_or_else(|| ArgumentError::Date { text: text.to_owned() })

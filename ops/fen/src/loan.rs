@@ -10,7 +10,7 @@ pub(crate) use fen_workflows::loan::LoanResponse;
 use crate::books::LedgerArguments;
 use crate::exit::{Exit, Failure, print_json, print_result, print_text};
 use crate::i18n;
-use crate::ids::parse_id_or_iban;
+use crate::ids::{parse_id_or_iban, parse_typed_id};
 use crate::microfinance::takings::{format_takings_loan, format_takings_loans};
 use crate::print::{self, Table};
 use clap::{Args, Subcommand};
@@ -36,7 +36,7 @@ pub(crate) struct Arguments {
     #[command(subcommand)]
     act: Option<LoanSubcommand>,
     /// The loan's id: decimal, 0x hexadecimal or a UUID.
-    #[arg(value_name = "LOAN", required = true, value_parser = parse_id_or_iban)]
+    #[arg(value_name = "LOAN", required = true, value_parser = parse_typed_id::<LoanNumber>)]
     loan: Option<LoanNumber>,
     #[command(flatten)]
     books: LedgerArguments,

@@ -6,7 +6,7 @@ mod models;
 use crate::books::LedgerArguments;
 use crate::exit::{Exit, Failure, print_stdout};
 use crate::i18n;
-use crate::ids::parse_id_or_iban;
+use crate::ids::parse_typed_id;
 use crate::print::{self, Table, count};
 use clap::Args;
 use fen_book::loan::classes::Class;
@@ -30,7 +30,7 @@ Figures are as of the business date. Ratios are of outstanding principal; loans 
 Scoring models are shown with approval rates, bad loans by score, and drift: how much the last month's scores differ from earlier ones.")]
 pub(crate) struct Arguments {
     /// Only this loan product.
-    #[arg(long, value_name = "PRODUCT", value_parser = parse_id_or_iban)]
+    #[arg(long, value_name = "PRODUCT", value_parser = parse_typed_id::<ProductNumber>)]
     product: Option<ProductNumber>,
     #[command(flatten)]
     books: LedgerArguments,

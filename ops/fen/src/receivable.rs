@@ -5,7 +5,7 @@ use crate::argument_error::ArgumentError;
 use crate::books::LedgerArguments;
 use crate::exit::{Exit, Failure, print_json, print_text};
 use crate::i18n;
-use crate::ids::{parse_day, parse_id_or_iban};
+use crate::ids::{parse_day, parse_id_or_iban, parse_typed_id};
 use crate::order::{
     AccountArguments, format_money, new_id, new_short_id_in_account_slot, parse_amount, print_outcome,
     require_account, require_response_for_id, submit_account_action, view_hint,
@@ -87,7 +87,7 @@ struct ConfirmReceivableArguments {
     #[arg(long, value_name = "PERCENT", value_parser = parse_percent)]
     penalty_rate: Option<Percent>,
     /// The loan product into which the bank's part is converted if the buyer does not pay by the due date.
-    #[arg(long, value_name = "PRODUCT", value_parser = parse_id_or_iban)]
+    #[arg(long, value_name = "PRODUCT", value_parser = parse_typed_id::<ProductNumber>)]
     overdue_product: Option<ProductNumber>,
     /// The receivable's id [default: a new one, which is printed].
     #[arg(long, value_name = "ID", value_parser = parse_id_or_iban)]

@@ -6,7 +6,7 @@
 use crate::books::LedgerArguments;
 use crate::exit::{Exit, Failure, print_stdout, print_text};
 use crate::i18n;
-use crate::ids::{parse_day, parse_id_or_iban};
+use crate::ids::{parse_day, parse_id_or_iban, parse_typed_id};
 use crate::print::{self, Table};
 use clap::{Args, ValueEnum};
 use fen_book::loan::bank_days::explicit_value_date;
@@ -42,7 +42,7 @@ pub(crate) struct Arguments {
     #[arg(required_unless_present = "loan", conflicts_with = "loan", value_parser = parse_id_or_iban)]
     account: Option<u128>,
     /// Print a loan's statement instead.
-    #[arg(long, value_name = "LOAN", value_parser = parse_id_or_iban)]
+    #[arg(long, value_name = "LOAN", value_parser = parse_typed_id::<LoanNumber>)]
     loan: Option<LoanNumber>,
     #[command(flatten)]
     books: LedgerArguments,

@@ -4,7 +4,7 @@
 
 use crate::books::LedgerArguments;
 use crate::exit::{Exit, Failure};
-use crate::ids::parse_id_or_iban;
+use crate::ids::{parse_id_or_iban, parse_typed_id};
 use crate::order::{
     accept, accept_with_id, format_money, new_id, next_step, parse_amount, print_outcome,
     require_account_ledger, require_response, require_success, reverse_hint,
@@ -115,7 +115,7 @@ pub(crate) struct ReverseArguments {
     #[arg(long, value_name = "ACCOUNT", value_parser = parse_id_or_iban, conflicts_with = "loan")]
     account: Option<u128>,
     /// The loan, if loan events on several shards have this id.
-    #[arg(long, value_name = "LOAN", value_parser = parse_id_or_iban)]
+    #[arg(long, value_name = "LOAN", value_parser = parse_typed_id::<LoanNumber>)]
     loan: Option<LoanNumber>,
     #[command(flatten)]
     books: LedgerArguments,

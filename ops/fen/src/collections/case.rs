@@ -3,7 +3,7 @@
 use super::selection::{borrower_details, case_json, format_amount, format_next_due};
 use crate::books::LedgerArguments;
 use crate::exit::{Exit, Failure, print_result, to_json_line};
-use crate::ids::{parse_day, parse_id_or_iban, user_name_parser};
+use crate::ids::{parse_day, parse_id_or_iban, parse_typed_id, user_name_parser};
 use crate::order::{
     self, accept_with_id, print_confirmation, print_outcome, require_response_for_id, require_success,
 };
@@ -24,7 +24,7 @@ use serde_json::{Value, json};
   fen collections show 100 --data ./books")]
 pub(super) struct ShowCaseArguments {
     /// The loan.
-    #[arg(value_parser = parse_id_or_iban)]
+    #[arg(value_parser = parse_typed_id::<LoanNumber>)]
     loan: LoanNumber,
     #[command(flatten)]
     books: LedgerArguments,
@@ -37,7 +37,7 @@ pub(super) struct ShowCaseArguments {
   fen collections assign 100 101 --officer anna --branch north --data ./books")]
 pub(super) struct AssignCaseArguments {
     /// The loans.
-    #[arg(value_name = "LOAN", value_parser = parse_id_or_iban, required = true)]
+    #[arg(value_name = "LOAN", value_parser = parse_typed_id::<LoanNumber>, required = true)]
     loans: Vec<LoanNumber>,
     /// The loan officer; "" removes the current one.
     #[arg(long, value_name = "NAME")]
@@ -55,7 +55,7 @@ pub(super) struct AssignCaseArguments {
   fen collections note 100 \"Stall closed for a week; will pay on Friday\" --author anna --data ./books")]
 pub(super) struct CaseNoteArguments {
     /// The loan.
-    #[arg(value_parser = parse_id_or_iban)]
+    #[arg(value_parser = parse_typed_id::<LoanNumber>)]
     loan: LoanNumber,
     /// The text of the note.
     text: String,
@@ -75,7 +75,7 @@ pub(super) struct CaseNoteArguments {
   fen collections promise 100 300.00 2026-04-10 --data ./books")]
 pub(super) struct PaymentPromiseArguments {
     /// The loan.
-    #[arg(value_parser = parse_id_or_iban)]
+    #[arg(value_parser = parse_typed_id::<LoanNumber>)]
     loan: LoanNumber,
     /// The amount, such as 300.00.
     amount: String,

@@ -1,7 +1,7 @@
 //! Shared parts of the `fen collections` commands: the selection of loans, and borrowers' contact details.
 
 use crate::exit::Failure;
-use crate::ids::{parse_id_or_iban, user_name_parser};
+use crate::ids::{parse_typed_id, user_name_parser};
 use crate::print;
 use clap::Args;
 use fen_customers::{CustomerDetails, CustomerFile, DetailField};
@@ -15,7 +15,7 @@ use serde_json::{Value, json};
 #[derive(Args, Debug)]
 pub(super) struct LoanSelection {
     /// Only this loan product; repeat it for several.
-    #[arg(long, value_name = "PRODUCT", value_parser = parse_id_or_iban)]
+    #[arg(long, value_name = "PRODUCT", value_parser = parse_typed_id::<ProductNumber>)]
     product: Vec<ProductNumber>,
     /// Only the loans of this officer; "" selects those without one.
     #[arg(long, value_name = "NAME", value_parser = user_name_parser())]

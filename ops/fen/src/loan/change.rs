@@ -5,7 +5,7 @@ use super::operations::{LoanAndAmountArguments, LoanEventOptions, OpenedLoan};
 use super::pricing::require_accepted_status;
 use crate::exit::{Exit, Failure, print_result};
 use crate::i18n;
-use crate::ids::{parse_day, parse_id_or_iban};
+use crate::ids::{parse_day, parse_id_or_iban, parse_typed_id};
 use crate::order::parse_amount;
 use crate::print;
 use clap::{Args, ValueEnum};
@@ -136,7 +136,7 @@ A restructured loan is put on the watch list: docs/loans.md. Exit codes: 0 resch
     .args(["due", "rate", "periods", "first_due_on", "spread_overdue"]))]
 pub(crate) struct RescheduleLoanArguments {
     /// The loan's id.
-    #[arg(value_name = "LOAN", value_parser = parse_id_or_iban)]
+    #[arg(value_name = "LOAN", value_parser = parse_typed_id::<LoanNumber>)]
     loan: LoanNumber,
     /// The due date to move. All later due dates move with it.
     #[arg(long, value_name = "DATE", value_parser = parse_day, requires = "to")]
@@ -172,7 +172,7 @@ pub(crate) struct RescheduleLoanArguments {
 `fen gl balance-sheet` shows what buyers owe. Exit codes: 0 sold, 1 rejected.")]
 pub(crate) struct SellLoanArguments {
     /// The loan's id.
-    #[arg(value_name = "LOAN", value_parser = parse_id_or_iban)]
+    #[arg(value_name = "LOAN", value_parser = parse_typed_id::<LoanNumber>)]
     loan: LoanNumber,
     /// The bank's number for the buyer.
     #[arg(value_name = "BUYER", value_parser = parse_id_or_iban)]

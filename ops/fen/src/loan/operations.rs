@@ -4,7 +4,7 @@ use super::LoanResponse;
 use crate::books::LedgerArguments;
 use crate::exit::{Exit, Failure};
 use crate::i18n;
-use crate::ids::{parse_day, parse_id_or_iban};
+use crate::ids::{parse_day, parse_id_or_iban, parse_typed_id};
 use crate::order::{
     accept_with_id, format_money, new_id, next_step, parse_amount, print_outcome, print_outcome_with_details,
     require_account, require_response, require_response_for_id, require_success, reverse_hint, view_hint,
@@ -38,10 +38,10 @@ pub(crate) struct DisburseLoanArguments {
     #[arg(value_name = "AMOUNT")]
     amount: String,
     /// The loan product's id.
-    #[arg(long, value_name = "PRODUCT", value_parser = parse_id_or_iban)]
+    #[arg(long, value_name = "PRODUCT", value_parser = parse_typed_id::<ProductNumber>)]
     product: ProductNumber,
     /// The loan's id [default: a new one, which is printed].
-    #[arg(long, value_name = "LOAN", value_parser = parse_id_or_iban)]
+    #[arg(long, value_name = "LOAN", value_parser = parse_typed_id::<LoanNumber>)]
     loan: Option<LoanNumber>,
     /// The interest rate, in per cent per year.
     #[arg(long, value_name = "PERCENT", conflicts_with = "daily_rate")]
@@ -67,7 +67,7 @@ pub(crate) struct DisburseLoanArguments {
 Without --from the borrower's account pays. Paying all that is owed today settles the loan. Exit codes: 0 repaid, 1 rejected.")]
 pub(crate) struct RepayLoanArguments {
     /// The loan's id.
-    #[arg(value_name = "LOAN", value_parser = parse_id_or_iban)]
+    #[arg(value_name = "LOAN", value_parser = parse_typed_id::<LoanNumber>)]
     loan: LoanNumber,
     /// The amount, such as 2150.00; `due` for what is due today; `all` to settle the loan.
     #[arg(value_name = "AMOUNT")]
@@ -88,7 +88,7 @@ pub(crate) struct RepayLoanArguments {
 Later payments on the loan are recoveries: `fen loan recover`. Exit codes: 0 written off, 1 rejected.")]
 pub(crate) struct WriteOffLoanArguments {
     /// The loan's id.
-    #[arg(value_name = "LOAN", value_parser = parse_id_or_iban)]
+    #[arg(value_name = "LOAN", value_parser = parse_typed_id::<LoanNumber>)]
     loan: LoanNumber,
     #[command(flatten)]
     event: LoanEventOptions,
@@ -120,7 +120,7 @@ pub(crate) struct LoanRecoveryArguments {
 It is credited to the borrower's account. Exit codes: 0 refunded, 1 rejected.")]
 pub(crate) struct LoanRefundArguments {
     /// The loan's id.
-    #[arg(value_name = "LOAN", value_parser = parse_id_or_iban)]
+    #[arg(value_name = "LOAN", value_parser = parse_typed_id::<LoanNumber>)]
     loan: LoanNumber,
     /// The amount, such as 10.00 [default: all that was overpaid].
     #[arg(value_name = "AMOUNT")]
@@ -133,7 +133,7 @@ pub(crate) struct LoanRefundArguments {
 #[derive(Args, Debug)]
 pub(super) struct LoanAndAmountArguments {
     /// The loan's id.
-    #[arg(value_name = "LOAN", value_parser = parse_id_or_iban)]
+    #[arg(value_name = "LOAN", value_parser = parse_typed_id::<LoanNumber>)]
     loan: LoanNumber,
     /// The amount, such as 300.00.
     #[arg(value_name = "AMOUNT")]

@@ -3,7 +3,7 @@
 use super::operations::OpenedLoan;
 use crate::books::LedgerArguments;
 use crate::exit::{Exit, Failure, print_json, print_text};
-use crate::ids::{parse_day, parse_id_or_iban};
+use crate::ids::{parse_day, parse_typed_id};
 use crate::order::{CommandOutcome, print_outcome, require_success};
 use crate::print;
 use clap::Args;
@@ -23,7 +23,7 @@ use fen_workflows::repricing::{self, NewRate, RepricingError};
 The quote assumes that nothing is paid before that date. Exit codes: 0 quoted, 1 rejected.")]
 pub(crate) struct PayoffQuoteArguments {
     /// The loan's id.
-    #[arg(value_name = "LOAN", value_parser = parse_id_or_iban)]
+    #[arg(value_name = "LOAN", value_parser = parse_typed_id::<LoanNumber>)]
     loan: LoanNumber,
     /// The settlement date [default: the business date].
     #[arg(long, value_name = "DATE", value_parser = parse_day)]
@@ -42,7 +42,7 @@ This registers a new version of the product. The day-end of that date changes th
 #[command(group = clap::ArgGroup::new("new_rate").required(true).args(["reference", "annual_rate", "daily_rate"]))]
 pub(crate) struct RepriceLoanArguments {
     /// The loan product's id.
-    #[arg(value_name = "PRODUCT", value_parser = parse_id_or_iban)]
+    #[arg(value_name = "PRODUCT", value_parser = parse_typed_id::<ProductNumber>)]
     product: ProductNumber,
     /// The new reference of a floating rate, in per cent per year. Each loan keeps its margin.
     #[arg(long, value_name = "PERCENT", allow_negative_numbers = true)]

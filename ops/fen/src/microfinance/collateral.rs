@@ -8,7 +8,7 @@ use crate::argument_error::ArgumentError;
 use crate::books::LedgerArguments;
 use crate::exit::{Exit, Failure, print_result};
 use crate::i18n;
-use crate::ids::parse_id_or_iban;
+use crate::ids::{parse_id_or_iban, parse_typed_id};
 use crate::order::{
     AccountArguments, parse_amount, print_outcome, print_outcome_with_details, require_account,
 };
@@ -105,7 +105,7 @@ impl CollateralItemArguments {
 #[derive(Args, Debug)]
 struct CollateralCoverPolicyArguments {
     /// The loan product.
-    #[arg(value_name = "PRODUCT", value_parser = parse_id_or_iban)]
+    #[arg(value_name = "PRODUCT", value_parser = parse_typed_id::<ProductNumber>)]
     product: ProductNumber,
     /// The weight of guarantors' held savings.
     #[arg(long, value_name = "PERCENT", value_parser = parse_percent, default_value = "0")]

@@ -4,7 +4,7 @@ use crate::argument_error::ArgumentError;
 use crate::books::LedgerArguments;
 use crate::exit::{Exit, Failure, print_result};
 use crate::i18n;
-use crate::ids::parse_id_or_iban;
+use crate::ids::parse_typed_id;
 use crate::order::{
     CommandOutcome, print_outcome_with_details, require_account, require_response, require_response_for_id,
     require_success,
@@ -26,7 +26,7 @@ use fen_workflows::order::change_agreement;
 #[derive(Args, Debug)]
 pub(super) struct LoanArguments {
     /// The loan's id.
-    #[arg(value_name = "LOAN", value_parser = parse_id_or_iban)]
+    #[arg(value_name = "LOAN", value_parser = parse_typed_id::<LoanNumber>)]
     pub(super) loan: LoanNumber,
     #[command(flatten)]
     pub(super) books: LedgerArguments,

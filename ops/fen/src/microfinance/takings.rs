@@ -4,7 +4,7 @@ use super::common::{LoanArguments, format_amount, parse_percent, send, unknown_l
 use crate::books::LedgerArguments;
 use crate::exit::{Exit, Failure, print_result, print_text, to_json_line};
 use crate::i18n;
-use crate::ids::{parse_day, parse_id_or_iban};
+use crate::ids::{parse_day, parse_id_or_iban, parse_typed_id};
 use crate::order::{
     AccountArguments, new_id, new_short_id_in_account_slot, parse_amount, print_outcome_with_details,
     require_account,
@@ -74,7 +74,7 @@ struct DisburseTakingsLoanArguments {
     #[arg(value_name = "AMOUNT")]
     amount: String,
     /// The loan product, which provides the limits, classes and provision rates.
-    #[arg(long, value_name = "PRODUCT", value_parser = parse_id_or_iban)]
+    #[arg(long, value_name = "PRODUCT", value_parser = parse_typed_id::<ProductNumber>)]
     product: ProductNumber,
     /// The fixed fee.
     #[arg(long, value_name = "AMOUNT")]
