@@ -22,7 +22,7 @@ use zerocopy::IntoBytes as _;
 #[derive(Args, Debug)]
 pub(super) struct LoanEventArguments {
     /// Prove an event of this loan instead of a transfer: what it posted, and who requested it.
-    #[arg(long, value_name = "ID", value_parser = crate::ids::parse_id_or_iban, requires = "event", conflicts_with_all = ["transfer", "from"])]
+    #[arg(long, value_name = "ID", value_parser = crate::ids::parse_typed_id::<LoanNumber>, requires = "event", conflicts_with_all = ["transfer", "from"])]
     loan: Option<LoanNumber>,
     /// With --loan: the kind of event. The latest one is proved.
     #[arg(long, requires = "loan", value_parser = PossibleValuesParser::new(LOAN_OPS))]
