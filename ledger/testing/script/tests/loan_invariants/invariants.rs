@@ -301,10 +301,15 @@ fn past_interest_is_charged_once(step: &LoanTransition<'_>) -> InvariantResult {
     {
         let cost = change + (after.paid.total() - before.paid.total()).get();
         let days = before.as_of.days_until(after.as_of);
-        // The day-end may have repriced the loan.
-        let at_both_rates =
-            |amount, days| [before, after].map(|view| interest(view, amount, days)).into_iter();
-        let cost_max = at_both_rates(before.outstanding.principal, days).max().unwrap()
+        // The day-ends may have repriced the loan, more than once.
+        let changes = rate_changes(step.after)
+            .into_iter()
+            .filter(|(event, _)| !step.before.loan.events.contains(event));
+        let rates: Vec<Rate> =
+            changes.map(|(_, percent)| Rate { percent, ..after.rate }).chain([before.rate]).collect();
+        let at_each_rate =
+            |amount, days| rates.iter().map(move |rate| simple_interest_at_rate(*rate, amount, days));
+        let cost_max = at_each_rate(before.outstanding.principal, days).max().unwrap()
             * daily_cost_percent_max(step.product)
             / 100;
         let in_time = after.rows.iter().filter(|row| row.due_on >= after.as_of);
@@ -312,7 +317,7 @@ fn past_interest_is_charged_once(step: &LoanTransition<'_>) -> InvariantResult {
         let borrower_percent = if step.product.subsidy.is_some() { 42 } else { 85 };
         let charged_days =
             interest_free_until(step.after).map_or(days, |end| end.days_until(after.as_of).clamp(0, days));
-        let cost_min = at_both_rates(in_time, charged_days).min().unwrap() * borrower_percent / 100;
+        let cost_min = at_each_rate(in_time, charged_days).min().unwrap() * borrower_percent / 100;
         let tolerance = ROUNDING_TOLERANCE * i128::from(days) + step.settlement_day_interest_max();
         // The penalty of each overdue row is rounded separately.
         let overdue = after.rows.iter().filter(|row| row.due_on < after.as_of && !row.is_settled());
