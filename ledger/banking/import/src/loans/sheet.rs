@@ -9,7 +9,9 @@ use crate::row_error::{CellError, CellLocation, RowError};
 use fen_book::loan::money::{Money, Parts};
 use fen_book::microfinance::CollateralKind;
 use fen_book::{AccountId, Amount, LoanNumber};
-use fen_tabular::{TableConfig, TableError, TableReader, TableRow, canonical_name, parse_formatted_integer};
+use fen_tabular::{
+    TableConfig, TableError, TableReader, TableRow, canonical_name, is_total_label, parse_formatted_integer,
+};
 use fen_terms::{Day, Percent};
 use std::collections::BTreeMap;
 use std::fs::File;
@@ -130,6 +132,9 @@ impl<'m> Sheet<'m> {
             ..TableConfig::default()
         };
         let table = TableReader::open(file, &config).map_err(|error| table_error(path, error))?;
+        if table.header().is_empty() {
+            return Err(ImportError::in_file(path, InputError::Empty));
+        }
         let locate = |(key, name): (&Column, &'m String)| {
             let index = table.find_column(name).map_err(ColumnError::Ambiguous)?;
             Ok((*key, name.as_str(), index.ok_or_else(|| ColumnError::NotFound(format!("\"{name}\"")))?))
@@ -148,10 +153,10 @@ impl<'m> Sheet<'m> {
         }
         while let Some(cells) = self.table.next_row().map_err(|error| table_error(self.path, error))? {
             let (row, error) = parse_row(cells, &self.columns, self.mapping);
-            // A title, a note or a total names no loan, no account and no date.
-            if row.values.keys().any(|key| {
-                matches!(key, Column::Id | Column::Account) || row.day(*key).is_some_and(|_| key.is_date())
-            }) {
+            // A title, a note or a total names no loan and no date. A spreadsheet's total may add up the accounts too.
+            let has_date = row.values.keys().any(|key| key.is_date() && row.day(*key).is_some());
+            let has_account = || row.account().is_some() && !cells.cells().any(is_total_label);
+            if row.get(Column::Id).is_some() || has_date || has_account() {
                 for (column, amount) in row.values.iter().filter(|(column, _)| column.is_amount()) {
                     let (all, recent) = self.sums.entry(*column).or_default();
                     (*all, *recent) = (*all + amount, *recent + amount);

@@ -42,7 +42,7 @@ impl Bank {
         let bank = Self { target: ImportTarget(Arc::<Ledger>::clone(&ledger)), ledger };
         let mut product = json!({"op": "put_product", "id": "7", "ledger": 156, "periods": 12, "annual_rate": "12",
             "period": {"unit": "month"}, "amortisation": "equal_principal", "interest_accrual": "per_period",
-            "day_count": "30/360", "rounding": {"mode": "half_up", "to": "1"}});
+            "day_count": "30/360", "penalty_multiple": "0", "rounding": {"mode": "half_up", "to": "1"}});
         product.as_object_mut().unwrap().extend(terms.as_object().unwrap().clone());
         bank.apply(&product);
         bank.apply(&json!({"op": "create_accounts", "events": [{"id": 2, "ledger": 156, "code": 1}]}));
@@ -262,6 +262,13 @@ fn prepaid_and_rescheduled_loans_keep_their_own_figures() {
         )
     };
     let bank = Bank::new(&json!({"prepayment": "smaller_instalments"}));
+    for cells in ["12000.01,0,0,0,", "8000.00,1000.00,80.00,0,2026-03-16", "900.00,1000.00,0,0,2026-03-15"] {
+        assert_eq!(
+            bank.migrate(BALANCES, cells).rejected[0].status,
+            "balances_do_not_fit_schedule",
+            "{cells}"
+        );
+    }
     bank.migrate(BALANCES, "3500.00,0,0,0,");
     assert_eq!(instalment(&bank, "2026-04-15"), "500.00,35.00,0.00");
     bank.migrate(BALANCES, "6999.98,0,0,0,");
@@ -328,7 +335,7 @@ fn reversal_empties_every_account() {
 fn dry_run_and_side_by_side_run_name_the_differences() {
     let bank = Bank::new(&json!({}));
     let file =
-        loan_file("paid,outstanding_principal", "5500.00,7000.01") + "Total,,,12000.00,5400.00,7000.01\n";
+        loan_file("paid,outstanding_principal", "5500.00,7000.01") + "Total,1,,12000.00,5400.00,7000.01\n";
     let summary = bank.import(&[("loans", &file)], LoanImportMode::DryRun).unwrap();
     let expected = [
         "paid 5400.00 5500.00: the rows do not add up to the control total",
