@@ -42,8 +42,10 @@ class StatementMismatch(Exception):
 
 
 def net_amounts(figures: list[dict[str, str]]) -> Amounts:
-    """Returns a statement's non-zero amounts, with credits positive."""
-    nets = {one["account"]: int(one["credits"]) - int(one["debits"]) for one in figures}
+    """Returns a statement's non-zero amounts, with credits positive. An account can have a line on each side."""
+    nets: Amounts = {}
+    for one in figures:
+        nets[one["account"]] = nets.get(one["account"], 0) + int(one["credits"]) - int(one["debits"])
     return {account: net for account, net in nets.items() if net}
 
 
