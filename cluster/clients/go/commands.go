@@ -5,6 +5,7 @@ package fen
 // The commands of `fen exec` that are not idempotent, and therefore need a request id.
 var requestIDCommands = map[string]bool{
 	"add_guarantee":          true,
+	"allow_new_loans":        true,
 	"assign_loan":            true,
 	"close_deposit":          true,
 	"close_period":           true,

@@ -158,6 +158,18 @@ type Allocation struct {
 	Order []AllocationTarget `json:"order,omitempty"`
 }
 
+// The fields of `allow_new_loans`.
+type AllowNewLoansRequest struct {
+	// The account.
+	AccountID Uint128 `json:"account_id"`
+
+	// The loan that was written off or charged off.
+	LoanID Uint128 `json:"loan_id"`
+
+	// Defaults to the business date.
+	EffectiveOn *Date `json:"effective_on,omitempty"`
+}
+
 // An approval.
 type ApproveProposalRequest struct {
 	// The `hash` of the proposal that was reviewed.
@@ -474,7 +486,7 @@ type CollectionCase struct {
 
 	DaysPastDue int64 `json:"days_past_due"`
 
-	// The past-due amount, with fees and penalties.
+	// The past-due amount, with fees and penalties; after a write-off or charge-off, all that is still owed.
 	Overdue BigAmount `json:"overdue"`
 
 	// The outstanding principal.
@@ -815,6 +827,10 @@ type Deposit struct {
 
 	// Whether the sweep moves no money, because a shard split has separated its two accounts.
 	SweepSuspended *bool `json:"sweep_suspended,omitempty"`
+
+	// For savings whose product has several versions, terms that give each period since the opening the rates of its version.
+	// Absent if those versions differ in more than their rates.
+	TermsSinceOpening map[string]any `json:"terms_since_opening,omitempty"`
 }
 
 // An account's charges.
@@ -1088,10 +1104,10 @@ type FinancialStatements struct {
 
 // A rate that follows a reference rate. Each loan keeps its margin.
 type FloatingRate struct {
-	// In percent a year.
+	// In percent a year. It may be negative.
 	Reference Decimal `json:"reference"`
 
-	// The day from which the reference applies to the loans of earlier versions.
+	// The first day of this reference. It applies until the next date that any version of the product has stated.
 	From Date `json:"from"`
 
 	// The margin of a loan for which no rate is specified, in percentage points.
@@ -1348,6 +1364,9 @@ type GetWorkListRequest struct {
 
 	// The minimum outstanding principal.
 	AmountMin *Uint128 `json:"amount_min,omitempty"`
+
+	// Lists the written-off loans that are still owed instead.
+	WrittenOff *bool `json:"written_off,omitempty"`
 
 	// days (the default) or amount; the largest comes first.
 	Sort *string `json:"sort,omitempty"`
@@ -2087,6 +2106,123 @@ type LoansReport struct {
 
 	// The amount outstanding or written off on the bad loans.
 	Bad BigAmount `json:"bad"`
+}
+
+// The fields of `migrate_loan`. The debt at the start of `effective_on` is given by one of `paid`, `principal` and
+// `instalments`.
+type MigrateLoanRequest struct {
+	// The idempotency key: a retry with the same id is never applied twice.
+	ID Uint128 `json:"id"`
+
+	// The loan.
+	LoanID Uint128 `json:"loan_id"`
+
+	// The product.
+	ProductID Uint128 `json:"product_id"`
+
+	// The borrower's account.
+	AccountID Uint128 `json:"account_id"`
+
+	// The amount that was disbursed.
+	Amount Uint128 `json:"amount"`
+
+	// The date of the disbursement.
+	DisbursedOn Date `json:"disbursed_on"`
+
+	// The internal account that takes the other side of the opening balances.
+	MigrationAccountID Uint128 `json:"migration_account_id"`
+
+	// The interest accrued and not billed yet; calculated if omitted.
+	AccruedInterest *Uint128 `json:"accrued_interest,omitempty"`
+
+	Amortisation Amortisation `json:"amortisation,omitempty"`
+
+	// In percent per year; excludes `daily_rate`.
+	AnnualRate Decimal `json:"annual_rate,omitempty"`
+
+	// The bank's reference to the collateral.
+	Collateral *Uint128 `json:"collateral,omitempty"`
+
+	// In percent per day.
+	DailyRate Decimal `json:"daily_rate,omitempty"`
+
+	DayCount DayCount `json:"day_count,omitempty"`
+
+	// The credit decision on which the loan is granted.
+	Decision *Uint128 `json:"decision,omitempty"`
+
+	DownPaymentPercent Decimal `json:"down_payment_percent,omitempty"`
+
+	// The due dates, instead of `periods`.
+	DueDates []Date `json:"due_dates,omitempty"`
+
+	// Defaults to the business date.
+	EffectiveOn *Date `json:"effective_on,omitempty"`
+
+	FirstDueOn *Date `json:"first_due_on,omitempty"`
+
+	FirstTimeBorrower *bool `json:"first_time_borrower,omitempty"`
+
+	FlatBase FlatBase `json:"flat_base,omitempty"`
+
+	Grace *Grace `json:"grace,omitempty"`
+
+	// The instalments from the oldest unpaid one to the last.
+	Instalments []MigratedInstalment `json:"instalments,omitempty"`
+
+	Interest InterestMethod `json:"interest,omitempty"`
+
+	InterestAccrual InterestAccrual `json:"interest_accrual,omitempty"`
+
+	LaterDraws LaterDraws `json:"later_draws,omitempty"`
+
+	// The version of the credit model.
+	ModelVersion *int64 `json:"model_version,omitempty"`
+
+	Overdue *MigratedAmounts `json:"overdue,omitempty"`
+
+	// With `overdue`, the due date of the oldest unpaid instalment.
+	OverdueSince *Date `json:"overdue_since,omitempty"`
+
+	// The total of principal, interest and fees paid so far.
+	Paid *Uint128 `json:"paid,omitempty"`
+
+	Period *Period `json:"period,omitempty"`
+
+	// The number of instalments.
+	Periods *int32 `json:"periods,omitempty"`
+
+	// All outstanding principal, overdue or not.
+	Principal *Uint128 `json:"principal,omitempty"`
+
+	// The borrower's region.
+	Region *int64 `json:"region,omitempty"`
+
+	Rounding *Rounding `json:"rounding,omitempty"`
+
+	// The borrower's credit score.
+	Score *int64 `json:"score,omitempty"`
+}
+
+// Amounts of a migrated loan. An omitted component is zero.
+type MigratedAmounts struct {
+	Fees *Uint128 `json:"fees,omitempty"`
+
+	Interest *Uint128 `json:"interest,omitempty"`
+
+	Penalties *Uint128 `json:"penalties,omitempty"`
+
+	Principal *Uint128 `json:"principal,omitempty"`
+}
+
+// An instalment of a migrated loan.
+type MigratedInstalment struct {
+	// The due date.
+	DueOn Date `json:"due_on"`
+
+	Due MigratedAmounts `json:"due"`
+
+	Paid *MigratedAmounts `json:"paid,omitempty"`
 }
 
 // The balance below which no interest is earned.

@@ -431,6 +431,13 @@ func (client *Client) LookupLoan(ctx context.Context, id Uint128) (Loan, error) 
 	return read[Loan](ctx, client, route, args)
 }
 
+// MigrateLoan: Takes over a loan from another system, with its balances.
+func (client *Client) MigrateLoan(ctx context.Context, request MigrateLoanRequest, options ...WriteOption) (WriteResult[LoanOutcome], error) {
+	route := route{method: "POST", path: "/v1/loans/migrate_loan", result: "first", statuses: []string{"status"}, success: []string{"created", "exists"}}
+	args := invocation{request: request, options: options}
+	return write[LoanOutcome](ctx, client, route, args)
+}
+
 // OpenLine: Opens a credit line.
 func (client *Client) OpenLine(ctx context.Context, request OpenLineRequest, options ...WriteOption) (WriteResult[LoanOutcome], error) {
 	route := route{method: "POST", path: "/v1/loans/open_line", result: "first", statuses: []string{"status"}, success: []string{"created", "exists"}}
@@ -540,6 +547,13 @@ func (client *Client) LookupLoansToWatch(ctx context.Context) ([]LoanSummary, er
 // AddGuarantee: Adds a guarantor to a loan and places a hold on their savings.
 func (client *Client) AddGuarantee(ctx context.Context, request AddGuaranteeRequest, options ...WriteOption) (WriteResult[AgreementOutcome], error) {
 	route := route{method: "POST", path: "/v1/microfinance/add_guarantee", result: "first", statuses: []string{"status"}, success: []string{"created", "exists"}, isNotIdempotent: true}
+	args := invocation{request: request, options: options}
+	return write[AgreementOutcome](ctx, client, route, args)
+}
+
+// AllowNewLoans: Lets a borrower take new loans although this loan was written off or charged off and is still owed.
+func (client *Client) AllowNewLoans(ctx context.Context, request AllowNewLoansRequest, options ...WriteOption) (WriteResult[AgreementOutcome], error) {
+	route := route{method: "POST", path: "/v1/microfinance/allow_new_loans", result: "first", statuses: []string{"status"}, success: []string{"created", "exists"}, isNotIdempotent: true}
 	args := invocation{request: request, options: options}
 	return write[AgreementOutcome](ctx, client, route, args)
 }

@@ -3,6 +3,7 @@
 /** The commands of `fen exec` that are not idempotent, and therefore need a request id. */
 export const REQUEST_ID_COMMANDS: ReadonlySet<string> = new Set([
   "add_guarantee",
+  "allow_new_loans",
   "assign_loan",
   "close_deposit",
   "close_period",

@@ -72,6 +72,7 @@ export const AgreementStatus = {
   period_is_closed: "period_is_closed",
   period_is_not_over: "period_is_not_over",
   period_is_not_closed: "period_is_not_closed",
+  positions_need_valuation: "positions_need_valuation",
   effective_on_must_be_the_business_date: "effective_on_must_be_the_business_date",
   deposit_not_found: "deposit_not_found",
   transfer_not_found: "transfer_not_found",
@@ -94,6 +95,7 @@ export const AgreementStatus = {
   exceeds_hold: "exceeds_hold",
   not_for_this_party_to_release: "not_for_this_party_to_release",
   release_needs_a_name: "release_needs_a_name",
+  hold_is_a_guarantee: "hold_is_a_guarantee",
   customer_has_a_balance: "customer_has_a_balance",
   customer_has_a_reservation: "customer_has_a_reservation",
   customer_has_a_deposit: "customer_has_a_deposit",
@@ -300,6 +302,7 @@ export const AgreementStatus = {
   loan_has_different_account: "loan_has_different_account",
   account_has_different_ledger: "account_has_different_ledger",
   account_is_a_control_account: "account_is_a_control_account",
+  migration_account_must_be_internal: "migration_account_must_be_internal",
   event_must_not_precede_disbursement: "event_must_not_precede_disbursement",
   loan_closed: "loan_closed",
   loan_written_off: "loan_written_off",
@@ -322,9 +325,11 @@ export const AgreementStatus = {
   exceeds_written_off: "exceeds_written_off",
   only_full_settlement: "only_full_settlement",
   no_instalment_due_that_day: "no_instalment_due_that_day",
+  balances_do_not_fit_schedule: "balances_do_not_fit_schedule",
   due_dates_must_rise: "due_dates_must_rise",
   due_date_must_not_be_past: "due_date_must_not_be_past",
   due_date_out_of_range: "due_date_out_of_range",
+  raises_billed_instalments: "raises_billed_instalments",
   periods_must_exceed_past: "periods_must_exceed_past",
   period_must_be_known: "period_must_be_known",
   instalments_paid_in_advance: "instalments_paid_in_advance",
@@ -340,12 +345,15 @@ export const AgreementStatus = {
   exceeds_exposure: "exceeds_exposure",
   exceeds_exposure_per_borrower: "exceeds_exposure_per_borrower",
   customer_may_not_borrow: "customer_may_not_borrow",
+  borrower_has_a_write_off: "borrower_has_a_write_off",
+  exceeds_approved_limit: "exceeds_approved_limit",
   exceeds_line: "exceeds_line",
   exceeds_draws: "exceeds_draws",
   loan_in_non_accrual: "loan_in_non_accrual",
   overflows: "overflows",
   day_already_closed: "day_already_closed",
   day_must_follow_business_date: "day_must_follow_business_date",
+  standing_instructions_due: "standing_instructions_due",
   principal_must_not_be_zero: "principal_must_not_be_zero",
   principal_too_large: "principal_too_large",
   rate_too_large: "rate_too_large",
@@ -714,6 +722,7 @@ export const LoanStatus = {
   account_not_found: "account_not_found",
   account_has_different_ledger: "account_has_different_ledger",
   account_is_a_control_account: "account_is_a_control_account",
+  migration_account_must_be_internal: "migration_account_must_be_internal",
   account_already_closed: "account_already_closed",
   event_must_not_precede_disbursement: "event_must_not_precede_disbursement",
   loan_closed: "loan_closed",
@@ -737,9 +746,11 @@ export const LoanStatus = {
   exceeds_written_off: "exceeds_written_off",
   only_full_settlement: "only_full_settlement",
   no_instalment_due_that_day: "no_instalment_due_that_day",
+  balances_do_not_fit_schedule: "balances_do_not_fit_schedule",
   due_dates_must_rise: "due_dates_must_rise",
   due_date_must_not_be_past: "due_date_must_not_be_past",
   due_date_out_of_range: "due_date_out_of_range",
+  raises_billed_instalments: "raises_billed_instalments",
   periods_must_exceed_past: "periods_must_exceed_past",
   period_must_be_known: "period_must_be_known",
   nothing_owed: "nothing_owed",
@@ -757,7 +768,9 @@ export const LoanStatus = {
   exceeds_exposure: "exceeds_exposure",
   exceeds_exposure_per_borrower: "exceeds_exposure_per_borrower",
   customer_may_not_borrow: "customer_may_not_borrow",
+  borrower_has_a_write_off: "borrower_has_a_write_off",
   exceeds_customer_owed_max: "exceeds_customer_owed_max",
+  exceeds_approved_limit: "exceeds_approved_limit",
   exceeds_line: "exceeds_line",
   exceeds_draws: "exceeds_draws",
   loan_in_non_accrual: "loan_in_non_accrual",
@@ -766,6 +779,7 @@ export const LoanStatus = {
   overflows: "overflows",
   day_already_closed: "day_already_closed",
   day_must_follow_business_date: "day_must_follow_business_date",
+  standing_instructions_due: "standing_instructions_due",
   principal_must_not_be_zero: "principal_must_not_be_zero",
   principal_too_large: "principal_too_large",
   rate_too_large: "rate_too_large",
@@ -1279,6 +1293,16 @@ export interface Allocation {
   order?: AllocationTarget[];
 }
 
+/** The fields of `allow_new_loans`. */
+export interface AllowNewLoansRequest {
+  /** The account. */
+  account_id: bigint;
+  /** The loan that was written off or charged off. */
+  loan_id: bigint;
+  /** Defaults to the business date. */
+  effective_on?: IsoDate;
+}
+
 /** An approval. */
 export interface ApproveProposalRequest {
   /** The `hash` of the proposal that was reviewed. */
@@ -1517,7 +1541,7 @@ export interface CollectionCase {
   /** The due date of the oldest past-due instalment. */
   overdue_since: IsoDate | null;
   days_past_due: number;
-  /** The past-due amount, with fees and penalties. */
+  /** The past-due amount, with fees and penalties; after a write-off or charge-off, all that is still owed. */
   overdue: bigint;
   /** The outstanding principal. */
   principal: bigint;
@@ -1762,6 +1786,11 @@ export interface Deposit {
   next_posting_on: IsoDate | null;
   /** Whether the sweep moves no money, because a shard split has separated its two accounts. */
   sweep_suspended?: boolean;
+  /**
+   * For savings whose product has several versions, terms that give each period since the opening the rates of its version.
+   * Absent if those versions differ in more than their rates.
+   */
+  terms_since_opening?: Record<string, unknown>;
 }
 
 /** An account's charges. */
@@ -1962,9 +1991,9 @@ export interface FinancialStatements {
 
 /** A rate that follows a reference rate. Each loan keeps its margin. */
 export interface FloatingRate {
-  /** In percent a year. */
+  /** In percent a year. It may be negative. */
   reference: Decimal;
-  /** The day from which the reference applies to the loans of earlier versions. */
+  /** The first day of this reference. It applies until the next date that any version of the product has stated. */
   from: IsoDate;
   /** The margin of a loan for which no rate is specified, in percentage points. */
   margin?: Decimal;
@@ -2173,6 +2202,8 @@ export interface GetWorkListRequest {
   days_max?: number;
   /** The minimum outstanding principal. */
   amount_min?: bigint;
+  /** Lists the written-off loans that are still owed instead. */
+  written_off?: boolean;
   /** days (the default) or amount; the largest comes first. */
   sort?: string;
   /** Loans per page; defaults to 50. */
@@ -2685,6 +2716,86 @@ export interface LoansReport {
   bad_loans: number;
   /** The amount outstanding or written off on the bad loans. */
   bad: bigint;
+}
+
+/**
+ * The fields of `migrate_loan`. The debt at the start of `effective_on` is given by one of `paid`, `principal` and
+ * `instalments`.
+ */
+export interface MigrateLoanRequest {
+  /** The idempotency key: a retry with the same id is never applied twice. */
+  id: bigint;
+  /** The loan. */
+  loan_id: bigint;
+  /** The product. */
+  product_id: bigint;
+  /** The borrower's account. */
+  account_id: bigint;
+  /** The amount that was disbursed. */
+  amount: bigint;
+  /** The date of the disbursement. */
+  disbursed_on: IsoDate;
+  /** The internal account that takes the other side of the opening balances. */
+  migration_account_id: bigint;
+  /** The interest accrued and not billed yet; calculated if omitted. */
+  accrued_interest?: bigint;
+  amortisation?: Amortisation;
+  /** In percent per year; excludes `daily_rate`. */
+  annual_rate?: Decimal;
+  /** The bank's reference to the collateral. */
+  collateral?: bigint;
+  /** In percent per day. */
+  daily_rate?: Decimal;
+  day_count?: DayCount;
+  /** The credit decision on which the loan is granted. */
+  decision?: bigint;
+  down_payment_percent?: Decimal;
+  /** The due dates, instead of `periods`. */
+  due_dates?: IsoDate[];
+  /** Defaults to the business date. */
+  effective_on?: IsoDate;
+  first_due_on?: IsoDate;
+  first_time_borrower?: boolean;
+  flat_base?: FlatBase;
+  grace?: Grace;
+  /** The instalments from the oldest unpaid one to the last. */
+  instalments?: MigratedInstalment[];
+  interest?: InterestMethod;
+  interest_accrual?: InterestAccrual;
+  later_draws?: LaterDraws;
+  /** The version of the credit model. */
+  model_version?: number;
+  overdue?: MigratedAmounts;
+  /** With `overdue`, the due date of the oldest unpaid instalment. */
+  overdue_since?: IsoDate;
+  /** The total of principal, interest and fees paid so far. */
+  paid?: bigint;
+  period?: Period;
+  /** The number of instalments. */
+  periods?: number;
+  /** All outstanding principal, overdue or not. */
+  principal?: bigint;
+  /** The borrower's region. */
+  region?: number;
+  rounding?: Rounding;
+  /** The borrower's credit score. */
+  score?: number;
+}
+
+/** Amounts of a migrated loan. An omitted component is zero. */
+export interface MigratedAmounts {
+  fees?: bigint;
+  interest?: bigint;
+  penalties?: bigint;
+  principal?: bigint;
+}
+
+/** An instalment of a migrated loan. */
+export interface MigratedInstalment {
+  /** The due date. */
+  due_on: IsoDate;
+  due: MigratedAmounts;
+  paid?: MigratedAmounts;
 }
 
 /** The balance below which no interest is earned. */

@@ -501,6 +501,14 @@ export abstract class Operations {
     );
   }
 
+  /** Takes over a loan from another system, with its balances. */
+  migrateLoan(request: models.MigrateLoanRequest, options: WriteOptions = {}): Promise<WriteResult<models.LoanOutcome>> {
+    return this.#calls.write(
+      { method: "POST", path: "/v1/loans/migrate_loan", result: "first", request: "MigrateLoanRequest", response: "LoanOutcome", statuses: ["status"], success: ["created", "exists"] },
+      { request, options },
+    );
+  }
+
   /** Opens a credit line. */
   openLine(request: models.OpenLineRequest, options: WriteOptions = {}): Promise<WriteResult<models.LoanOutcome>> {
     return this.#calls.write(
@@ -625,6 +633,14 @@ export abstract class Operations {
   addGuarantee(request: models.AddGuaranteeRequest, options: WriteOptions = {}): Promise<WriteResult<models.AgreementOutcome>> {
     return this.#calls.write(
       { method: "POST", path: "/v1/microfinance/add_guarantee", result: "first", request: "AddGuaranteeRequest", response: "AgreementOutcome", statuses: ["status"], success: ["created", "exists"], isIdempotent: false },
+      { request, options },
+    );
+  }
+
+  /** Lets a borrower take new loans although this loan was written off or charged off and is still owed. */
+  allowNewLoans(request: models.AllowNewLoansRequest, options: WriteOptions = {}): Promise<WriteResult<models.AgreementOutcome>> {
+    return this.#calls.write(
+      { method: "POST", path: "/v1/microfinance/allow_new_loans", result: "first", request: "AllowNewLoansRequest", response: "AgreementOutcome", statuses: ["status"], success: ["created", "exists"], isIdempotent: false },
       { request, options },
     );
   }

@@ -3,6 +3,7 @@
 
 REQUEST_ID_COMMANDS = {
     "add_guarantee",
+    "allow_new_loans",
     "assign_loan",
     "close_deposit",
     "close_period",

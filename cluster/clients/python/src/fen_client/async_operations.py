@@ -470,6 +470,7 @@ class AsyncOperations(ABC):
         days_min: int | None = None,
         days_max: int | None = None,
         amount_min: Amount | None = None,
+        written_off: bool | None = None,
         sort: str | None = None,
         limit: int | None = None,
         after: str | None = None,
@@ -482,6 +483,7 @@ class AsyncOperations(ABC):
         days_min: The minimum days past due.
         days_max: The maximum days past due.
         amount_min: The minimum outstanding principal.
+        written_off: Lists the written-off loans that are still owed instead.
         sort: days (the default) or amount; the largest comes first.
         limit: Loans per page; defaults to 50.
         after: The `next` cursor of the previous page.
@@ -490,7 +492,7 @@ class AsyncOperations(ABC):
             Route("GET", "/v1/collections/work-list", "body"),
             request=models.GetWorkListRequest(
                 product_ids=product_ids, officer=officer, branch=branch, days_min=days_min, days_max=days_max,
-                amount_min=amount_min, sort=sort, limit=limit, after=after
+                amount_min=amount_min, written_off=written_off, sort=sort, limit=limit, after=after
             ),
         )
         return await self._read(invocation, models.WorkList)
@@ -1347,6 +1349,88 @@ class AsyncOperations(ABC):
         )
         return await self._read(invocation, models.Loan)
 
+    async def migrate_loan(
+        self,
+        *,
+        id: Id,
+        loan_id: Id,
+        product_id: Id,
+        account_id: Id,
+        amount: Amount,
+        disbursed_on: datetime.date,
+        migration_account_id: Id,
+        accrued_interest: Amount | None = None,
+        amortisation: models.Amortisation | None = None,
+        annual_rate: Decimal | None = None,
+        collateral: Id | None = None,
+        daily_rate: Decimal | None = None,
+        day_count: models.DayCount | None = None,
+        decision: Id | None = None,
+        down_payment_percent: Decimal | None = None,
+        due_dates: list[datetime.date] | None = None,
+        effective_on: datetime.date | None = None,
+        first_due_on: datetime.date | None = None,
+        first_time_borrower: bool | None = None,
+        flat_base: models.FlatBase | None = None,
+        grace: models.Grace | None = None,
+        instalments: list[models.MigratedInstalment] | None = None,
+        interest: models.InterestMethod | None = None,
+        interest_accrual: models.InterestAccrual | None = None,
+        later_draws: models.LaterDraws | None = None,
+        model_version: int | None = None,
+        overdue: models.MigratedAmounts | None = None,
+        overdue_since: datetime.date | None = None,
+        paid: Amount | None = None,
+        period: models.Period | None = None,
+        periods: int | None = None,
+        principal: Amount | None = None,
+        region: int | None = None,
+        rounding: models.Rounding | None = None,
+        score: int | None = None,
+        reason: str | None = None,
+    ) -> WriteResult[models.LoanOutcome]:
+        """Takes over a loan from another system, with its balances.
+
+        id: The idempotency key: a retry with the same id is never applied twice.
+        loan_id: The loan.
+        product_id: The product.
+        account_id: The borrower's account.
+        amount: The amount that was disbursed.
+        disbursed_on: The date of the disbursement.
+        migration_account_id: The internal account that takes the other side of the opening balances.
+        accrued_interest: The interest accrued and not billed yet; calculated if omitted.
+        annual_rate: In percent per year; excludes `daily_rate`.
+        collateral: The bank's reference to the collateral.
+        daily_rate: In percent per day.
+        decision: The credit decision on which the loan is granted.
+        due_dates: The due dates, instead of `periods`.
+        effective_on: Defaults to the business date.
+        instalments: The instalments from the oldest unpaid one to the last.
+        model_version: The version of the credit model.
+        overdue_since: With `overdue`, the due date of the oldest unpaid instalment.
+        paid: The total of principal, interest and fees paid so far.
+        periods: The number of instalments.
+        principal: All outstanding principal, overdue or not.
+        region: The borrower's region.
+        score: The borrower's credit score.
+        """
+        invocation = Invocation(
+            Route("POST", "/v1/loans/migrate_loan", "first", ("status",), ("created", "exists",)),
+            request=models.MigrateLoanRequest(
+                id=id, loan_id=loan_id, product_id=product_id, account_id=account_id, amount=amount,
+                disbursed_on=disbursed_on, migration_account_id=migration_account_id, accrued_interest=accrued_interest,
+                amortisation=amortisation, annual_rate=annual_rate, collateral=collateral, daily_rate=daily_rate,
+                day_count=day_count, decision=decision, down_payment_percent=down_payment_percent, due_dates=due_dates,
+                effective_on=effective_on, first_due_on=first_due_on, first_time_borrower=first_time_borrower,
+                flat_base=flat_base, grace=grace, instalments=instalments, interest=interest,
+                interest_accrual=interest_accrual, later_draws=later_draws, model_version=model_version, overdue=overdue,
+                overdue_since=overdue_since, paid=paid, period=period, periods=periods, principal=principal, region=region,
+                rounding=rounding, score=score
+            ),
+            reason=reason,
+        )
+        return await self._write(invocation, models.LoanOutcome)
+
     async def open_line(
         self,
         *,
@@ -1796,6 +1880,29 @@ class AsyncOperations(ABC):
             request=models.AddGuaranteeRequest(
                 account_id=account_id, loan_id=loan_id, guarantor_account_id=guarantor_account_id, amount=amount,
                 effective_on=effective_on
+            ),
+            reason=reason,
+        )
+        return await self._write(invocation, models.AgreementOutcome)
+
+    async def allow_new_loans(
+        self,
+        *,
+        account_id: Id,
+        loan_id: Id,
+        effective_on: datetime.date | None = None,
+        reason: str | None = None,
+    ) -> WriteResult[models.AgreementOutcome]:
+        """Lets a borrower take new loans although this loan was written off or charged off and is still owed.
+
+        account_id: The account.
+        loan_id: The loan that was written off or charged off.
+        effective_on: Defaults to the business date.
+        """
+        invocation = Invocation(
+            Route("POST", "/v1/microfinance/allow_new_loans", "first", ("status",), ("created", "exists",), is_idempotent=False),
+            request=models.AllowNewLoansRequest(
+                account_id=account_id, loan_id=loan_id, effective_on=effective_on
             ),
             reason=reason,
         )

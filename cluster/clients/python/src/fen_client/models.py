@@ -83,6 +83,7 @@ class AgreementStatus(OpenEnum):
     PERIOD_IS_CLOSED = "period_is_closed"
     PERIOD_IS_NOT_OVER = "period_is_not_over"
     PERIOD_IS_NOT_CLOSED = "period_is_not_closed"
+    POSITIONS_NEED_VALUATION = "positions_need_valuation"
     EFFECTIVE_ON_MUST_BE_THE_BUSINESS_DATE = "effective_on_must_be_the_business_date"
     DEPOSIT_NOT_FOUND = "deposit_not_found"
     TRANSFER_NOT_FOUND = "transfer_not_found"
@@ -105,6 +106,7 @@ class AgreementStatus(OpenEnum):
     EXCEEDS_HOLD = "exceeds_hold"
     NOT_FOR_THIS_PARTY_TO_RELEASE = "not_for_this_party_to_release"
     RELEASE_NEEDS_A_NAME = "release_needs_a_name"
+    HOLD_IS_A_GUARANTEE = "hold_is_a_guarantee"
     CUSTOMER_HAS_A_BALANCE = "customer_has_a_balance"
     CUSTOMER_HAS_A_RESERVATION = "customer_has_a_reservation"
     CUSTOMER_HAS_A_DEPOSIT = "customer_has_a_deposit"
@@ -311,6 +313,7 @@ class AgreementStatus(OpenEnum):
     LOAN_HAS_DIFFERENT_ACCOUNT = "loan_has_different_account"
     ACCOUNT_HAS_DIFFERENT_LEDGER = "account_has_different_ledger"
     ACCOUNT_IS_A_CONTROL_ACCOUNT = "account_is_a_control_account"
+    MIGRATION_ACCOUNT_MUST_BE_INTERNAL = "migration_account_must_be_internal"
     EVENT_MUST_NOT_PRECEDE_DISBURSEMENT = "event_must_not_precede_disbursement"
     LOAN_CLOSED = "loan_closed"
     LOAN_WRITTEN_OFF = "loan_written_off"
@@ -333,9 +336,11 @@ class AgreementStatus(OpenEnum):
     EXCEEDS_WRITTEN_OFF = "exceeds_written_off"
     ONLY_FULL_SETTLEMENT = "only_full_settlement"
     NO_INSTALMENT_DUE_THAT_DAY = "no_instalment_due_that_day"
+    BALANCES_DO_NOT_FIT_SCHEDULE = "balances_do_not_fit_schedule"
     DUE_DATES_MUST_RISE = "due_dates_must_rise"
     DUE_DATE_MUST_NOT_BE_PAST = "due_date_must_not_be_past"
     DUE_DATE_OUT_OF_RANGE = "due_date_out_of_range"
+    RAISES_BILLED_INSTALMENTS = "raises_billed_instalments"
     PERIODS_MUST_EXCEED_PAST = "periods_must_exceed_past"
     PERIOD_MUST_BE_KNOWN = "period_must_be_known"
     INSTALMENTS_PAID_IN_ADVANCE = "instalments_paid_in_advance"
@@ -351,12 +356,15 @@ class AgreementStatus(OpenEnum):
     EXCEEDS_EXPOSURE = "exceeds_exposure"
     EXCEEDS_EXPOSURE_PER_BORROWER = "exceeds_exposure_per_borrower"
     CUSTOMER_MAY_NOT_BORROW = "customer_may_not_borrow"
+    BORROWER_HAS_A_WRITE_OFF = "borrower_has_a_write_off"
+    EXCEEDS_APPROVED_LIMIT = "exceeds_approved_limit"
     EXCEEDS_LINE = "exceeds_line"
     EXCEEDS_DRAWS = "exceeds_draws"
     LOAN_IN_NON_ACCRUAL = "loan_in_non_accrual"
     OVERFLOWS = "overflows"
     DAY_ALREADY_CLOSED = "day_already_closed"
     DAY_MUST_FOLLOW_BUSINESS_DATE = "day_must_follow_business_date"
+    STANDING_INSTRUCTIONS_DUE = "standing_instructions_due"
     PRINCIPAL_MUST_NOT_BE_ZERO = "principal_must_not_be_zero"
     PRINCIPAL_TOO_LARGE = "principal_too_large"
     RATE_TOO_LARGE = "rate_too_large"
@@ -686,6 +694,7 @@ class LoanStatus(OpenEnum):
     ACCOUNT_NOT_FOUND = "account_not_found"
     ACCOUNT_HAS_DIFFERENT_LEDGER = "account_has_different_ledger"
     ACCOUNT_IS_A_CONTROL_ACCOUNT = "account_is_a_control_account"
+    MIGRATION_ACCOUNT_MUST_BE_INTERNAL = "migration_account_must_be_internal"
     ACCOUNT_ALREADY_CLOSED = "account_already_closed"
     EVENT_MUST_NOT_PRECEDE_DISBURSEMENT = "event_must_not_precede_disbursement"
     LOAN_CLOSED = "loan_closed"
@@ -709,9 +718,11 @@ class LoanStatus(OpenEnum):
     EXCEEDS_WRITTEN_OFF = "exceeds_written_off"
     ONLY_FULL_SETTLEMENT = "only_full_settlement"
     NO_INSTALMENT_DUE_THAT_DAY = "no_instalment_due_that_day"
+    BALANCES_DO_NOT_FIT_SCHEDULE = "balances_do_not_fit_schedule"
     DUE_DATES_MUST_RISE = "due_dates_must_rise"
     DUE_DATE_MUST_NOT_BE_PAST = "due_date_must_not_be_past"
     DUE_DATE_OUT_OF_RANGE = "due_date_out_of_range"
+    RAISES_BILLED_INSTALMENTS = "raises_billed_instalments"
     PERIODS_MUST_EXCEED_PAST = "periods_must_exceed_past"
     PERIOD_MUST_BE_KNOWN = "period_must_be_known"
     NOTHING_OWED = "nothing_owed"
@@ -729,7 +740,9 @@ class LoanStatus(OpenEnum):
     EXCEEDS_EXPOSURE = "exceeds_exposure"
     EXCEEDS_EXPOSURE_PER_BORROWER = "exceeds_exposure_per_borrower"
     CUSTOMER_MAY_NOT_BORROW = "customer_may_not_borrow"
+    BORROWER_HAS_A_WRITE_OFF = "borrower_has_a_write_off"
     EXCEEDS_CUSTOMER_OWED_MAX = "exceeds_customer_owed_max"
+    EXCEEDS_APPROVED_LIMIT = "exceeds_approved_limit"
     EXCEEDS_LINE = "exceeds_line"
     EXCEEDS_DRAWS = "exceeds_draws"
     LOAN_IN_NON_ACCRUAL = "loan_in_non_accrual"
@@ -738,6 +751,7 @@ class LoanStatus(OpenEnum):
     OVERFLOWS = "overflows"
     DAY_ALREADY_CLOSED = "day_already_closed"
     DAY_MUST_FOLLOW_BUSINESS_DATE = "day_must_follow_business_date"
+    STANDING_INSTRUCTIONS_DUE = "standing_instructions_due"
     PRINCIPAL_MUST_NOT_BE_ZERO = "principal_must_not_be_zero"
     PRINCIPAL_TOO_LARGE = "principal_too_large"
     RATE_TOO_LARGE = "rate_too_large"
@@ -1242,6 +1256,17 @@ class Allocation:
 
 
 @dataclass(kw_only=True)
+class AllowNewLoansRequest:
+    """The fields of `allow_new_loans`."""
+    account_id: Id
+    """The account."""
+    loan_id: Id
+    """The loan that was written off or charged off."""
+    effective_on: datetime.date | None = None
+    """Defaults to the business date."""
+
+
+@dataclass(kw_only=True)
 class ApproveProposalRequest:
     """An approval."""
     hash: str
@@ -1501,7 +1526,7 @@ class CollectionCase:
     """The due date of the oldest past-due instalment."""
     days_past_due: int
     overdue: Amount
-    """The past-due amount, with fees and penalties."""
+    """The past-due amount, with fees and penalties; after a write-off or charge-off, all that is still owed."""
     principal: Amount
     """The outstanding principal."""
     next_due_on: datetime.date | None
@@ -1762,6 +1787,10 @@ class Deposit:
     next_posting_on: datetime.date | None
     sweep_suspended: bool | None = None
     """Whether the sweep moves no money, because a shard split has separated its two accounts."""
+    terms_since_opening: dict[str, Any] | None = None
+    """For savings whose product has several versions, terms that give each period since the opening the rates of its version.
+    Absent if those versions differ in more than their rates.
+    """
 
 
 @dataclass(kw_only=True)
@@ -1979,9 +2008,9 @@ class FinancialStatements:
 class FloatingRate:
     """A rate that follows a reference rate. Each loan keeps its margin."""
     reference: Decimal
-    """In percent a year."""
+    """In percent a year. It may be negative."""
     from_: datetime.date
-    """The day from which the reference applies to the loans of earlier versions."""
+    """The first day of this reference. It applies until the next date that any version of the product has stated."""
     margin: Decimal | None = None
     """The margin of a loan for which no rate is specified, in percentage points."""
 
@@ -2208,6 +2237,8 @@ class GetWorkListRequest:
     """The maximum days past due."""
     amount_min: Amount | None = None
     """The minimum outstanding principal."""
+    written_off: bool | None = None
+    """Lists the written-off loans that are still owed instead."""
     sort: str | None = None
     """days (the default) or amount; the largest comes first."""
     limit: int | None = None
@@ -2756,6 +2787,88 @@ class LoansReport:
     """The number of loans that are non-performing or written off."""
     bad: Amount
     """The amount outstanding or written off on the bad loans."""
+
+
+@dataclass(kw_only=True)
+class MigrateLoanRequest:
+    """The fields of `migrate_loan`. The debt at the start of `effective_on` is given by one of `paid`, `principal` and
+    `instalments`.
+    """
+    id: Id
+    """The idempotency key: a retry with the same id is never applied twice."""
+    loan_id: Id
+    """The loan."""
+    product_id: Id
+    """The product."""
+    account_id: Id
+    """The borrower's account."""
+    amount: Amount
+    """The amount that was disbursed."""
+    disbursed_on: datetime.date
+    """The date of the disbursement."""
+    migration_account_id: Id
+    """The internal account that takes the other side of the opening balances."""
+    accrued_interest: Amount | None = None
+    """The interest accrued and not billed yet; calculated if omitted."""
+    amortisation: Amortisation | None = None
+    annual_rate: Decimal | None = None
+    """In percent per year; excludes `daily_rate`."""
+    collateral: Id | None = None
+    """The bank's reference to the collateral."""
+    daily_rate: Decimal | None = None
+    """In percent per day."""
+    day_count: DayCount | None = None
+    decision: Id | None = None
+    """The credit decision on which the loan is granted."""
+    down_payment_percent: Decimal | None = None
+    due_dates: list[datetime.date] | None = None
+    """The due dates, instead of `periods`."""
+    effective_on: datetime.date | None = None
+    """Defaults to the business date."""
+    first_due_on: datetime.date | None = None
+    first_time_borrower: bool | None = None
+    flat_base: FlatBase | None = None
+    grace: Grace | None = None
+    instalments: list[MigratedInstalment] | None = None
+    """The instalments from the oldest unpaid one to the last."""
+    interest: InterestMethod | None = None
+    interest_accrual: InterestAccrual | None = None
+    later_draws: LaterDraws | None = None
+    model_version: int | None = None
+    """The version of the credit model."""
+    overdue: MigratedAmounts | None = None
+    overdue_since: datetime.date | None = None
+    """With `overdue`, the due date of the oldest unpaid instalment."""
+    paid: Amount | None = None
+    """The total of principal, interest and fees paid so far."""
+    period: Period | None = None
+    periods: int | None = None
+    """The number of instalments."""
+    principal: Amount | None = None
+    """All outstanding principal, overdue or not."""
+    region: int | None = None
+    """The borrower's region."""
+    rounding: Rounding | None = None
+    score: int | None = None
+    """The borrower's credit score."""
+
+
+@dataclass(kw_only=True)
+class MigratedAmounts:
+    """Amounts of a migrated loan. An omitted component is zero."""
+    fees: Amount | None = None
+    interest: Amount | None = None
+    penalties: Amount | None = None
+    principal: Amount | None = None
+
+
+@dataclass(kw_only=True)
+class MigratedInstalment:
+    """An instalment of a migrated loan."""
+    due_on: datetime.date
+    """The due date."""
+    due: MigratedAmounts
+    paid: MigratedAmounts | None = None
 
 
 @dataclass(kw_only=True)

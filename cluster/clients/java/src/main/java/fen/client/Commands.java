@@ -7,6 +7,7 @@ final class Commands {
     /** The commands of {@code fen exec} that are not idempotent, and therefore need a request id. */
     static final Set<String> REQUEST_ID_COMMANDS = Set.of(
             "add_guarantee",
+            "allow_new_loans",
             "assign_loan",
             "close_deposit",
             "close_period",

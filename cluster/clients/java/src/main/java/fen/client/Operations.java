@@ -647,6 +647,18 @@ public abstract class Operations {
         return call.body(Loan.class);
     }
 
+    /** Takes over a loan from another system, with its balances. */
+    public WriteResult<LoanOutcome> migrateLoan(MigrateLoanRequest request) {
+        return migrateLoan(request, null);
+    }
+
+    /** Takes over a loan from another system, with its balances. The approver and the audit log see <code>reason</code>. */
+    public WriteResult<LoanOutcome> migrateLoan(MigrateLoanRequest request, String reason) {
+        Invocation call = new Invocation(transport, "POST", "/v1/loans/migrate_loan").request(request).reason(reason)
+                .statuses(List.of("status"), List.of("created", "exists"));
+        return Invocation.write(() -> call.first(LoanOutcome.class));
+    }
+
     /** Opens a credit line. */
     public WriteResult<LoanOutcome> openLine(OpenLineRequest request) {
         return openLine(request, null);
@@ -833,6 +845,21 @@ public abstract class Operations {
      */
     public WriteResult<AgreementOutcome> addGuarantee(AddGuaranteeRequest request, String reason) {
         Invocation call = new Invocation(transport, "POST", "/v1/microfinance/add_guarantee").request(request).reason(reason).notIdempotent()
+                .statuses(List.of("status"), List.of("created", "exists"));
+        return Invocation.write(() -> call.first(AgreementOutcome.class));
+    }
+
+    /** Lets a borrower take new loans although this loan was written off or charged off and is still owed. */
+    public WriteResult<AgreementOutcome> allowNewLoans(AllowNewLoansRequest request) {
+        return allowNewLoans(request, null);
+    }
+
+    /**
+     * Lets a borrower take new loans although this loan was written off or charged off and is still owed. The approver and
+     * the audit log see <code>reason</code>.
+     */
+    public WriteResult<AgreementOutcome> allowNewLoans(AllowNewLoansRequest request, String reason) {
+        Invocation call = new Invocation(transport, "POST", "/v1/microfinance/allow_new_loans").request(request).reason(reason).notIdempotent()
                 .statuses(List.of("status"), List.of("created", "exists"));
         return Invocation.write(() -> call.first(AgreementOutcome.class));
     }

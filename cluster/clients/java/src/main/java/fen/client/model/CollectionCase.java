@@ -11,7 +11,7 @@ import java.util.List;
  * @param officer The name, or empty if none is assigned to the loan.
  * @param branch The name, or empty if none is assigned to the loan.
  * @param overdueSince The due date of the oldest past-due instalment. May be null.
- * @param overdue The past-due amount, with fees and penalties.
+ * @param overdue The past-due amount, with fees and penalties; after a write-off or charge-off, all that is still owed.
  * @param principal The outstanding principal.
  * @param nextDueOn The date of the next instalment that is not past due. May be null.
  * @param nextDue The unpaid amount of that instalment.

@@ -20,6 +20,8 @@ import java.util.Map;
  * @param nextPostingOn May be null.
  * @param sweepSuspended Whether the sweep moves no money, because a shard split has separated its two accounts. May be
  *     null.
+ * @param termsSinceOpening For savings whose product has several versions, terms that give each period since the opening
+ *     the rates of its version. Absent if those versions differ in more than their rates. May be null.
  */
 public record Deposit(
         @Wire("account_id") BigInteger accountId,
@@ -38,5 +40,6 @@ public record Deposit(
         Map<String, Object> terms,
         @Wire("value_dates") List<ValueDate> valueDates,
         @Wire("next_posting_on") LocalDate nextPostingOn,
-        @Wire("sweep_suspended") Boolean sweepSuspended) {
+        @Wire("sweep_suspended") Boolean sweepSuspended,
+        @Wire("terms_since_opening") Map<String, Object> termsSinceOpening) {
 }

@@ -7,8 +7,8 @@ import java.util.Objects;
 
 /**
  * A rate that follows a reference rate. Each loan keeps its margin.
- * @param reference In percent a year.
- * @param from The day from which the reference applies to the loans of earlier versions.
+ * @param reference In percent a year. It may be negative.
+ * @param from The first day of this reference. It applies until the next date that any version of the product has stated.
  * @param margin The margin of a loan for which no rate is specified, in percentage points. May be null.
  */
 public record FloatingRate(
@@ -28,13 +28,16 @@ public record FloatingRate(
 
         private Builder() {}
 
-        /** In percent a year. Required. */
+        /** In percent a year. It may be negative. Required. */
         public Builder reference(BigDecimal value) {
             this.reference = value;
             return this;
         }
 
-        /** The day from which the reference applies to the loans of earlier versions. Required. */
+        /**
+         * The first day of this reference. It applies until the next date that any version of the product has stated.
+         * Required.
+         */
         public Builder from(LocalDate value) {
             this.from = value;
             return this;

@@ -12,6 +12,7 @@ import java.math.BigInteger;
  * @param daysMin The minimum days past due. May be null.
  * @param daysMax The maximum days past due. May be null.
  * @param amountMin The minimum outstanding principal. May be null.
+ * @param writtenOff Lists the written-off loans that are still owed instead. May be null.
  * @param sort days (the default) or amount; the largest comes first. May be null.
  * @param limit Loans per page; defaults to 50. May be null.
  * @param after The <code>next</code> cursor of the previous page. May be null.
@@ -23,6 +24,7 @@ public record GetWorkListRequest(
         @Wire("days_min") Long daysMin,
         @Wire("days_max") Long daysMax,
         @Wire("amount_min") BigInteger amountMin,
+        @Wire("written_off") Boolean writtenOff,
         String sort,
         Integer limit,
         String after) {
@@ -39,6 +41,7 @@ public record GetWorkListRequest(
         private Long daysMin;
         private Long daysMax;
         private BigInteger amountMin;
+        private Boolean writtenOff;
         private String sort;
         private Integer limit;
         private String after;
@@ -81,6 +84,12 @@ public record GetWorkListRequest(
             return this;
         }
 
+        /** Lists the written-off loans that are still owed instead. */
+        public Builder writtenOff(boolean value) {
+            this.writtenOff = value;
+            return this;
+        }
+
         /** days (the default) or amount; the largest comes first. */
         public Builder sort(String value) {
             this.sort = value;
@@ -101,7 +110,8 @@ public record GetWorkListRequest(
 
         /** Throws if a required field is not set. */
         public GetWorkListRequest build() {
-            return new GetWorkListRequest(productIds, officer, branch, daysMin, daysMax, amountMin, sort, limit, after);
+            return new GetWorkListRequest(productIds, officer, branch, daysMin, daysMax, amountMin, writtenOff, sort, limit,
+                    after);
         }
     }
 }
