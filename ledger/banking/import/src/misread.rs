@@ -149,6 +149,6 @@ mod tests {
             "the file starts after the account was opened"
         );
         let shuffled = detect_mapping_mismatch(&[(1, 10), (2, 30), (3, 60), (4, 100)]).unwrap();
-        assert_eq!(shuffled, "3 of 3 printed balances do not follow from the rows");
+        assert_eq!(shuffled, "3 of 3 printed balances do not follow from the rows; nothing was imported");
     }
 }
