@@ -63,7 +63,7 @@ async fn text_that_cannot_be_stored_is_rejected_before_the_write() {
 
 #[tokio::test]
 async fn picker_asks_about_a_name_fragment_and_a_chart_number() {
-    let (ledger, directory) = (bank(), tempfile::tempdir().unwrap());
+    let (ledger, directory) = (bank_with_arrears(), tempfile::tempdir().unwrap());
     let mut clerk = browser_with_files(ledger.clone(), directory.path());
     name_customer(&mut clerk, 1002, "Li Na").await;
     let account = clerk.open("/console/accounts/1001").await;
