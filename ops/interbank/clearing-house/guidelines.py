@@ -104,7 +104,9 @@ def broken_rules(root: Any, rules: dict[str, str]) -> list[str]:
 
 def check(scheme: Scheme, name: str, parts: list[Any]) -> list[str]:
     """Returns the rules that a message breaks. `parts` are its header, if it has one, and its document."""
-    root = parts[-1][0]
+    root = parts[-1].find("*")
+    if root is None:
+        return ["the document is empty"]
     broken = broken_rules(root, (FEDNOW if scheme.is_fednow else SEPA)[name[:8]])
     if scheme.is_fednow:
         return broken + check_fednow(scheme, name, parts[0], root)

@@ -97,12 +97,13 @@ def read(scheme: Scheme, data: bytes) -> list[Item]:
     )
     if not names or names[:-1] != [binding.HEADER] * scheme.is_fednow or names[-1] not in known:
         raise Unreadable(f"the scheme has no message {names}")
-    *headers, document = [binding.parse(name, element) for name, element in parts]
     name = names[-1]
-    if any(first(header, "MsgDefIdr") != name for header in headers):
-        raise Unreadable("the header names another message")
+    # Parsing empties the elements, so the rules are checked first.
     if broken := guidelines.check(scheme, name, [element for _, element in parts]):
         raise Unreadable(f"{name} breaks the scheme's rules: {broken}")
+    *headers, document = [binding.parse(name, element) for name, element in parts]
+    if any(first(header, "MsgDefIdr") != name for header in headers):
+        raise Unreadable("the header names another message")
     if name == REJECTION:
         return []
     root_name, path = TRANSACTIONS[name[:8]]
