@@ -23,7 +23,7 @@ if (pause) {
 function showStale(isStale, reason = "") {
   stale.hidden = !isStale;
   document.body.classList.toggle("stale", isStale);
-  stale.querySelector("b").textContent = updatedAt.toLocaleString(document.documentElement.lang);
+  stale.querySelector("b").textContent = `${updatedAt.toISOString().slice(0, 19).replace("T", " ")} UTC`;
   stale.querySelector("span").textContent = reason;
 }
 
