@@ -7,18 +7,32 @@ use super::lending::AllLoans;
 use super::register::{PromiseState, PromiseToPay};
 use crate::bank_ids::is_bank_generated_id;
 use crate::loan::register::LoanSlot;
-use core::ops::RangeInclusive;
 use fen_loans::event::{Event, EventKind};
 use fen_loans::money::Money;
 use fen_loans::performance::{LoanPerformance, LoanPortfolioStatus};
 use fen_loans::record::Loan;
 use fen_terms::Day;
 
-/// Returns a loan's performance after the events of a day.
-fn performance_through(loan: &Loan, day: Day) -> Option<LoanPerformance> {
-    let events: Vec<Event> =
-        loan.events.iter().filter(|event| event.takes_effect_on() <= day).cloned().collect();
+/// Returns a loan's performance on a day, with only some of its events.
+fn performance_with(loan: &Loan, day: Day, is_included: impl Fn(&Event) -> bool) -> Option<LoanPerformance> {
+    let events: Vec<Event> = loan
+        .events
+        .iter()
+        .filter(|event| event.takes_effect_on() <= day && is_included(event))
+        .cloned()
+        .collect();
     Some(loan.replay_events(&events, day).ok()?.performance(day, day, false))
+}
+
+/// Returns the sequence number of the last event on a promise's own day that preceded it, or zero. A promise has no
+/// time, but it records the total received before it.
+fn last_earlier_event(loan: &Loan, promise: &PromiseToPay) -> u64 {
+    let same_day = loan.events.iter().filter(|event| event.takes_effect_on() == promise.made_on);
+    let is_earlier = |sequence: &u64| {
+        performance_with(loan, promise.made_on, |event| event.sequence <= *sequence)
+            .is_some_and(|then| then.received() <= promise.total_paid_before_promise)
+    };
+    same_day.map(|event| event.sequence).filter(is_earlier).max().unwrap_or(0)
 }
 
 impl AllLoans<'_> {
@@ -36,13 +50,14 @@ impl AllLoans<'_> {
     fn evaluate_promise(self, loan: &Loan, promise: &mut PromiseToPay, next_made_on: Option<Day>) {
         let replaced_on = next_made_on.filter(|day| *day <= promise.due_on);
         let (first, last) = (promise.made_on, replaced_on.unwrap_or(promise.due_on).min(self.loans.today()));
-        let Some(after) = performance_through(loan, last) else { return };
-        let before = first.plus_days(-1).and_then(|day| performance_through(loan, day));
-        let (called, called_first) = (self.called(loan, first..=last), self.called(loan, first..=first));
-        // The recorded total has the payments that preceded the promise on its own day, which may include a call.
-        let earlier = (before.map_or(Money::ZERO, |before| before.received()) + called_first)
-            .max(promise.total_paid_before_promise);
-        promise.paid = (after.received() - earlier - (called - called_first)).clamp_to_non_negative();
+        let sequence = last_earlier_event(loan, promise);
+        let is_earlier = |event: &Event| (event.takes_effect_on(), event.sequence) <= (first, sequence);
+        let Some(after) = performance_with(loan, last, |_| true) else { return };
+        let before =
+            performance_with(loan, first, is_earlier).map_or(Money::ZERO, |before| before.received());
+        let since = loan.events.iter().filter(|event| !is_earlier(event) && event.effective_on <= last);
+        let called: Money = since.filter_map(|event| self.amount_called(event)).sum();
+        promise.paid = (after.received() - before - called).clamp_to_non_negative();
         let is_forgiven = loan.events.iter().any(|event| {
             matches!(event.kind, EventKind::Settle { .. } | EventKind::WaiveDebt { .. })
                 && (first..=last).contains(&event.effective_on)
@@ -57,19 +72,14 @@ impl AllLoans<'_> {
         };
     }
 
-    /// Returns what guarantors paid on some days. Of the bank's own collections, only a call names the paying account.
-    fn called(self, loan: &Loan, days: RangeInclusive<Day>) -> Money {
-        let events = loan.events.iter();
-        let by_bank =
-            events.filter(move |event| days.contains(&event.effective_on) && is_bank_generated_id(event.id));
-        let amount = |event: &Event| {
-            let (operation, _) = self.loans.applied_operation(event.id, self.accounts)?;
-            operation.act.account().filter(|account| !account.is_zero())?;
-            let (EventKind::Repay { amount, .. } | EventKind::Recover { amount }) = event.kind else {
-                return None;
-            };
-            Some(amount)
+    /// Returns the amount of an event that calls on a guarantor. Of the bank's own collections, only a call names the
+    /// paying account.
+    fn amount_called(self, event: &Event) -> Option<Money> {
+        let (EventKind::Repay { amount, .. } | EventKind::Recover { amount }) = event.kind else {
+            return None;
         };
-        by_bank.filter_map(amount).sum()
+        let (operation, _) = self.loans.applied_operation(event.id, self.accounts)?;
+        let names_payer = operation.act.account().is_some_and(|account| !account.is_zero());
+        (names_payer && is_bank_generated_id(event.id)).then_some(amount)
     }
 }
