@@ -12,7 +12,7 @@
 //! each of its dates. A day never starts before the previous day's file has been entered.
 
 use crate::file_store::{FileStore, FileStoreError, Submission};
-use crate::ids::FileIds;
+use crate::ids::{FileIds, INITIATING_PARTY};
 use crate::item::{AMOUNT_DUE_SENTINEL, FileElement, ItemOperation, PayerTexts, PaymentItem};
 use crate::ledger::PaymentLedger;
 use crate::normalize_id::normalize_id;
@@ -22,7 +22,7 @@ use crate::reason::{FileError, ItemError, Reason};
 use crate::rules::PaymentFileRules;
 use crate::run::RunError;
 pub use crate::texts::RegistrationSummary;
-use crate::texts::{INITIATING_PARTY, InstructionTextWriter, RemittanceStore};
+use crate::texts::{InstructionTextWriter, RemittanceStore};
 use crate::values::{currency_code, format_id, format_money};
 use fen_book::payment_files::{BatchFile, BatchOperation, BatchStatus, Instruction, InstructionFilter};
 use fen_book::{AccountId, Amount, BusinessDate, LedgerCode, LoanNumber};

@@ -26,7 +26,7 @@ mod store;
 
 pub use fen_connection::{RemittanceNodes, RemittanceUploadChunk};
 pub use instructions::RegistrationSummary;
-pub(crate) use instructions::{INITIATING_PARTY, InstructionTextWriter, is_instruction_key};
+pub(crate) use instructions::{InstructionTextWriter, is_instruction_key};
 pub use lookup::RemittanceStore;
 pub use nodes::erase_texts_on_nodes;
 pub(crate) use nodes::replicate_texts;

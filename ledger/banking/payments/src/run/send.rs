@@ -2,12 +2,12 @@
 
 use super::order::{CommandParties, ItemParties, PayerFunds};
 use super::{ChunkItem, InFlightCommand, InFlightItem, ItemAction, RunContext, RunError};
+use crate::ids::INITIATING_PARTY;
 use crate::item::{AMOUNT_DUE_SENTINEL, ItemOperation, PaymentItem};
 use crate::ledger::{ItemEventBatch, PaymentLedger, PendingOutcomes, known_accounts};
 use crate::outcome::{ItemOutcome, ItemStatus};
 use crate::plan::ItemCommandBuilder;
 use crate::suspense::suspense_account;
-use crate::texts::INITIATING_PARTY;
 use fen_book::TransferFlags;
 use fen_book::payment_files::{BatchAcceptanceMode, BatchNextStep};
 use std::time::Duration;

@@ -9,7 +9,7 @@
 
 use super::{FILE_NAMES, RecordWriter, build_text_index, upper_half};
 use crate::encrypted::{self, StorePartWriter};
-use crate::ids::FileIds;
+use crate::ids::{FileIds, INITIATING_PARTY};
 use crate::item::{FileElement, PaymentFileFormat};
 use data_encoding::HEXLOWER;
 use fen_book::payment_files::BatchAcceptanceMode;
@@ -18,9 +18,6 @@ use std::fs::{self, File};
 use std::io;
 use std::path::{Path, PathBuf};
 use tempfile::TempDir;
-
-/// The initiating party of the generated files.
-pub(crate) const INITIATING_PARTY: &str = "standing instructions";
 
 /// The result of registering a file of instructions.
 #[derive(Clone, Default, PartialEq, Eq, Debug)]
