@@ -16,7 +16,7 @@ use crate::LoanNumber;
 use crate::behaviour::Behaviour;
 use crate::cow::CowMap;
 use crate::quantity::{AccountId, Amount, BusinessDate, LedgerCode};
-use fen_terms::{Day, Period, PeriodUnit};
+use fen_terms::{Period, PeriodUnit};
 use std::ops::Bound;
 
 /// Maximum number of instructions in the register, including cancelled ones. At about 200 bytes each, that is
@@ -237,6 +237,7 @@ mod tests {
     use super::*;
     use crate::LoanNumber;
     use crate::quantity::Timestamp;
+    use fen_terms::Day;
 
     fn parse_business_date(text: &str) -> BusinessDate {
         BusinessDate::new(Day::parse(text).unwrap().number())
