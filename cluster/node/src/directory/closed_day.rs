@@ -7,7 +7,6 @@ use super::Directory;
 use fen_book::loan::day_end::DAYS_PER_DAY_END_MAX;
 use fen_book::loan::status::LoanStatus;
 use fen_book::{Behaviour, BusinessDate};
-use fen_terms::Day;
 
 /// Returns whether one day-end cannot get from `business_date` to the end of `through`.
 pub fn is_too_far_ahead(business_date: i32, through: i32) -> bool {

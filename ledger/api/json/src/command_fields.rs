@@ -3,7 +3,6 @@
 use crate::write::append;
 use crate::write_json_string;
 use fen_book::BusinessDate;
-use fen_terms::Day;
 use serde_json::{Map, Value};
 use std::fmt::{Display, Write as _};
 

@@ -34,7 +34,6 @@ use crate::schema::{DescribeType, Schemas, describe_responses};
 use fen_book::BusinessDate;
 use fen_ledger::Total;
 use fen_ledger::reports::{DayEndStatus, TrialBalanceLine};
-use fen_terms::Day;
 use schemars::SchemaGenerator;
 
 /// Returns the schemas of the responses that are declared as structs.
