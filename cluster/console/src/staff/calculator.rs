@@ -126,8 +126,8 @@ fn calculate(fields: &[Field], product: Option<Product>) -> Result<LoanWithCurre
         first_due_on: given("first_due_on").map(|_| day("first_due_on")).transpose()?,
         ..SpecifiedTerms::default()
     };
-    let loan = simulate_loan(product, terms, amount, day("disbursed_on")?).map_err(|status| {
-        let (field, message) = rejection_field_and_message(status);
+    let loan = simulate_loan(product, terms, amount, day("disbursed_on")?).map_err(|rejected| {
+        let (field, message) = rejection_field_and_message(rejected.status);
         FormError::for_field(field, message)
     })?;
     Ok(LoanWithCurrency { loan, ledger })

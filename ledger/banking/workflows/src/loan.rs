@@ -35,16 +35,24 @@ pub fn estimate_loan(terms: &Terms) -> Result<LoanEstimate, TermsStatus> {
     Ok(LoanEstimate { schedule, annual_cost })
 }
 
+/// The rejection of a simulated loan's product or disbursement.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, thiserror::Error)]
+#[error("rejected: {status}")]
+pub struct RejectedSimulation {
+    /// The name of the status.
+    pub status: &'static str,
+}
+
 /// Returns the loan that a new borrower would get under a product, by disbursing it in an empty book.
 ///
 /// # Errors
-/// Returns the name of the status with which the product or the disbursement is rejected.
+/// Returns an error if the book rejects the product or the disbursement.
 pub fn simulate_loan(
     product: Product,
     terms: SpecifiedTerms,
     amount: u128,
     on: Day,
-) -> Result<LoanResponse, &'static str> {
+) -> Result<LoanResponse, RejectedSimulation> {
     let borrower =
         Account { id: AccountId::new(1), ledger: product.ledger, code: Code::new(1), ..Account::default() };
     let opening = Opening {
@@ -58,7 +66,9 @@ pub fn simulate_loan(
     // These restrictions depend on the borrower and on the bank's other loans.
     let product = Product { limits: LendingLimits::default(), is_stopped: false, ..product };
     let put_product = LoanCommand::PutProduct(Box::new(product));
-    put_product.unencodable_product_status().map_or(Ok(()), |status| Err(status.name()))?;
+    put_product
+        .unencodable_product_status()
+        .map_or(Ok(()), |status| Err(RejectedSimulation { status: status.name() }))?;
     let disburse =
         LoanCommand::Orders(vec![LoanOperation { id: 1, loan_id, effective_on: business_date(on), act }]);
     let (accounts, put_product, disburse) = ([borrower], put_product.encode(), disburse.encode());
@@ -75,7 +85,7 @@ pub fn simulate_loan(
             status = outcomes[0].status.name();
         }
     }
-    LoanResponse::from_book(&book, loan_id).ok_or(status)
+    LoanResponse::from_book(&book, loan_id).ok_or(RejectedSimulation { status })
 }
 
 /// A part of what is paid on a loan.
