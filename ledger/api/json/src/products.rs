@@ -423,15 +423,19 @@ impl TryFrom<Watch> for ProbationPolicy {
 
 /// A percentage that can be negative.
 struct SignedPercentage(SignedPercent);
-text_field!(SignedPercentage, "decimal", "a string such as \"7.2\"", parse_reference_rate);
+text_field!(SignedPercentage, "decimal", "a string such as \"7.2\"", parse_signed_percent);
 
-/// Parses a reference rate in percent.
+/// Text that is not a reference rate.
+#[derive(Debug, thiserror::Error)]
+#[error("'{0}' is not a percentage; write it like \"3.1\" or \"-0.5\"")]
+pub struct NotSignedPercentage(String);
+
+/// Parses a percentage that can be negative.
 ///
 /// # Errors
-/// Returns the reason if the text is not a percentage.
-pub fn parse_reference_rate(text: &str) -> Result<SignedPercent, String> {
-    SignedPercent::parse(text)
-        .ok_or_else(|| format!("'{text}' is not a percentage; write it like \"3.1\" or \"-0.5\""))
+/// Returns an error if the text is not a percentage.
+pub fn parse_signed_percent(text: &str) -> Result<SignedPercent, NotSignedPercentage> {
+    SignedPercent::parse(text).ok_or_else(|| NotSignedPercentage(text.to_owned()))
 }
 
 /// A rate that follows a reference rate. Each loan keeps its margin.

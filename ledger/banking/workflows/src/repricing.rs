@@ -21,8 +21,8 @@ impl NewRate {
     /// # Errors
     /// Returns an error if the text is not a percentage.
     pub fn parse_reference(field: &str, text: &str) -> Result<Self, fen_json::FieldError> {
-        let reference = fen_json::products::parse_reference_rate(text);
-        reference.map(Self::Reference).map_err(|reason| crate::input::field_error(field, reason))
+        let reference = fen_json::products::parse_signed_percent(text);
+        reference.map(Self::Reference).map_err(|error| crate::input::field_error(field, error.to_string()))
     }
 }
 
