@@ -10,7 +10,7 @@ use fen_connection::{Connection, report_query};
 use fen_json::agreement_reply::{CustomerResponse, DepositResponse};
 use fen_json::responses::MinorUnits;
 use fen_ledger::search::SEARCH_LIMIT_MAX;
-use fen_ledger::{Account, AccountFlags, AccountId, AccountSearch, Period};
+use fen_ledger::{Account, AccountId, AccountSearch, Period};
 use fen_terms::Day;
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -140,13 +140,6 @@ impl ExportSelection {
         let mut sums: BTreeMap<(u128, u32, u16), CustomerTotals> = BTreeMap::new();
         let mut records: BTreeMap<u128, CustomerResponse> = BTreeMap::new();
         let mut written = self.for_each_customer_account_page(connection.as_ref(), &mut |accounts| {
-            // The bank's own accounts are those without a limit on debits.
-            let has_limit =
-                |account: &&Account| account.flags.contains(AccountFlags::DEBITS_MUST_NOT_EXCEED_CREDITS);
-            let accounts: Vec<&Account> = accounts.iter().filter(has_limit).collect();
-            if accounts.is_empty() {
-                return Ok(0);
-            }
             let agreements = connection
                 .run_report(report_query::Rules(accounts.iter().map(|account| account.id).collect()))?;
             for (account, agreement) in accounts.iter().zip(agreements) {

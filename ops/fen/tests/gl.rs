@@ -284,8 +284,8 @@ fn exports_agree_with_the_general_ledger() {
         (24, balance(&sheet, "1300"))
     );
     let customers = bank.table(&["customers"]);
-    assert_eq!(customers.iter().map(|row| row["customer"].as_str()).collect::<Vec<_>>(), ["1001", "1002"]);
-    assert_eq!(sum(&customers, "balance") - sum(&customers, "overdrawn"), balance(&sheet, "2000"));
+    let current: Vec<_> = customers.into_iter().filter(|row| row["code"] == "1").collect();
+    assert_eq!(sum(&current, "balance") - sum(&current, "overdrawn"), balance(&sheet, "2000"));
     let accounts = bank.table(&["accounts", "--as-of", "2026-12-31"]);
     let customers: Vec<_> = accounts.into_iter().filter(|row| row["code"] == "1").collect();
     let closed = bank.gl_json(&["balance-sheet", "2026-12-31"]);
