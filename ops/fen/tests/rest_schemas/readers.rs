@@ -134,8 +134,8 @@ pub(super) fn assert_same_types(description: &ApiDescription, operation: &Value)
             assert_eq!(rejects(list(length)), None, "{location}");
             assert!(rejects(list(length + 1)).is_some(), "{location}");
         }
-        // A deposit product needs one of several fields.
-        if place.pointer.is_empty() && op != "put_deposit_product" {
+        // A deposit product and a migration need one of several fields.
+        if place.pointer.is_empty() && !matches!(op, "put_deposit_product" | "migrate_loan") {
             let (mut minimal, required) =
                 (place.request.clone(), place.schema["required"].as_array().unwrap());
             minimal.as_object_mut().unwrap().retain(|name, _| required.contains(&json!(name)));

@@ -151,7 +151,7 @@ impl ControlAccounts {
         while let Some(line) = lines.next()? {
             let LoanExportLine::Command(ExportedCommand { command, .. }) = line else { continue };
             let product = if let NonMoneyCommand::Loans(LoanCommand::PutProduct(product)) = &command {
-                product.id.get()
+                product.id
             } else if let NonMoneyCommand::Agreements(AgreementCommand::PutProduct(product)) = &command {
                 product.id
             } else {
