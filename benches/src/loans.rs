@@ -93,7 +93,7 @@ impl LendingBank {
             ..SpecifiedTerms::default()
         };
         let product = Product {
-            id: ProductNumber(PRODUCT_ID),
+            id: PRODUCT_ID,
             ledger: CNY_LEDGER,
             terms,
             penalty_multiple,

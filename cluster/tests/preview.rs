@@ -12,7 +12,7 @@ use fen_ledger::lending::{
     ALL_AMOUNTS_DUE, Amortisation, Day, LoanAction, LoanNumber, LoanRequest, NewLoan, Percent, Period,
     PeriodUnit, Product, Rate, SpecifiedTerms,
 };
-use fen_ledger::{Amount, Body, Ledger, NewAccount, ProductNumber, TransferId};
+use fen_ledger::{Amount, Body, Ledger, NewAccount, TransferId};
 use fen_net::CertificateAuthority;
 use serde_json::{Value, json};
 use std::error::Error;
@@ -31,8 +31,7 @@ fn lend_and_collect(bank: &dyn Connection) -> Result<(Amount, Amount), Box<dyn E
         rate: Percent::parse("0.05").map(Rate::daily),
         ..SpecifiedTerms::default()
     };
-    let product =
-        bank.register_product(Product { id: ProductNumber(101), ledger: CNY, terms, ..Product::default() })?;
+    let product = bank.register_product(Product { id: 101, ledger: CNY, terms, ..Product::default() })?;
     let (request, day) =
         (|id| LoanRequest::new(TransferId::new(id), LoanNumber(5)), |text| Day::parse(text).unwrap());
     bank.disburse(

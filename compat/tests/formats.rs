@@ -59,7 +59,7 @@ fn create_loan(ledger: &Ledger) {
         amortisation: Some(fen_terms::Amortisation::EqualPrincipal),
         ..SpecifiedTerms::default()
     };
-    let product = Product { id: ProductNumber(7), ledger: CNY, terms, ..Product::default() };
+    let product = Product { id: 7, ledger: CNY, terms, ..Product::default() };
     ledger.loans(&LoanCommand::PutProduct(Box::new(product))).unwrap();
     let day = |text| BusinessDate::new(fen_terms::Day::parse(text).unwrap().number());
     let opening = Opening {

@@ -7,7 +7,7 @@ use fen_ledger::lending::{
     Amortisation, Day, LoanNumber, LoanRequest, NewLoan, Percent, Period, PeriodUnit, Product, Rate,
     SpecifiedTerms,
 };
-use fen_ledger::{Amount, Ledger, LedgerCode, NewAccount, ProductNumber, TransferId};
+use fen_ledger::{Amount, Ledger, LedgerCode, NewAccount, TransferId};
 use std::error::Error;
 
 const CNY: LedgerCode = LedgerCode::new(156);
@@ -24,7 +24,7 @@ fn main() -> Result<(), Box<dyn Error>> {
 
     // The terms shared by all loans of the product. Each loan specifies the remaining ones.
     let product = Product {
-        id: ProductNumber(101),
+        id: 101,
         ledger: CNY,
         terms: SpecifiedTerms {
             period: Some(Period { unit: PeriodUnit::Month, every: 1 }),

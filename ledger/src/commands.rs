@@ -211,7 +211,7 @@ macro_rules! typed_methods {
         impl $handle {
             /// Like [`Self::put_product`], but returns the product's id.
             pub $($async)? fn register_product(&self, product: Product) -> Result<ProductNumber, LendingError<$error>> {
-                let number = product.id;
+                let number = product.number();
                 let status = self.put_product(product)$(.$await)??.status;
                 let is_accepted = matches!(status, ProductStatus::Created | ProductStatus::Exists);
                 if is_accepted { Ok(number) } else { Err(LendingError::InvalidProduct(status)) }

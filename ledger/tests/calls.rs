@@ -8,7 +8,7 @@ use fen_ledger::lending::{Day, LoanCommand};
 use fen_ledger::past::HistorySource as _;
 use fen_ledger::{
     Account, AccountId, AllCreated as _, Amount, AsyncLedger, BusinessDate, Code, Ledger, LedgerCode,
-    LedgerError, ProductNumber, Remedy, Timestamp, Transfer, TransferId,
+    LedgerError, Remedy, Timestamp, Transfer, TransferId,
 };
 use std::collections::HashSet;
 use std::pin::pin;
@@ -160,9 +160,8 @@ fn typed_lending_methods_report_retries_and_rejections() {
         ..SpecifiedTerms::default()
     };
     assert!(matches!(ledger.register_product(Product::default()), Err(LendingError::InvalidProduct(_))));
-    let product = ledger
-        .register_product(Product { id: ProductNumber(101), ledger: cny, terms, ..Product::default() })
-        .unwrap();
+    let product =
+        ledger.register_product(Product { id: 101, ledger: cny, terms, ..Product::default() }).unwrap();
     let (day, request) = (|text| Day::parse(text).unwrap(), |id| LoanRequest::new(TransferId::new(id), loan));
     let officer = ledger.actor("person/li").unwrap();
     for status in [LoanStatus::Created, LoanStatus::Exists] {

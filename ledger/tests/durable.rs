@@ -122,7 +122,7 @@ fn day_ends_count_towards_a_checkpoint_by_their_work() {
         period: Some(Period { unit: PeriodUnit::Day, every: 1 }),
         ..SpecifiedTerms::default()
     };
-    let product = Product { id: ProductNumber(7), ledger: LedgerCode::new(156), terms, ..Product::default() };
+    let product = Product { id: 7, ledger: LedgerCode::new(156), terms, ..Product::default() };
     ledger.loans(&LoanCommand::PutProduct(Box::new(product))).unwrap();
     let lend = |id| {
         let opening = Opening {

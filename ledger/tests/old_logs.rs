@@ -9,7 +9,7 @@ use fen_book::{Behaviour, Command};
 use fen_ledger::past::HistorySource as _;
 use fen_ledger::{
     Account, AccountId, Amount, Body, Code, CreateTransferStatus, Ledger, LedgerCode, LedgerError,
-    LoanCommand, Options, ProductNumber, SystemClock, Timestamp, Transfer, TransferId,
+    LoanCommand, Options, SystemClock, Timestamp, Transfer, TransferId,
 };
 use fen_store::disk::{Disk, MemoryDisk};
 use fen_store::wal::{GroupId, LogIndex, SegmentNumber, Wal, WalEntry, WalOptions};
@@ -76,7 +76,7 @@ fn behaviour(ledger: &Ledger) -> Behaviour {
 fn ledger_with_an_undecodable_entry_opens_without_loss() {
     let disk = MemoryDisk::new();
     let too_many = Product {
-        id: ProductNumber(900),
+        id: 900,
         ledger: CNY,
         limits: LendingLimits { regions: (0..1_025).collect(), ..LendingLimits::default() },
         ..Product::default()
@@ -127,7 +127,7 @@ fn invalid_commands_are_rejected_before_the_log() {
     let large = Body::Loans(vec![0; 2 << 20]);
     assert!(matches!(ledger.submit(large), Err(LedgerError::TooLarge { .. })));
     let amount = Band { min: None, max: Some(Money::new(i128::MAX)) };
-    let product = Product { id: ProductNumber(900), ledger: CNY, amount, ..Product::default() };
+    let product = Product { id: 900, ledger: CNY, amount, ..Product::default() };
     let reply = ledger.loans(&LoanCommand::PutProduct(Box::new(product))).unwrap();
     let LoanReply::Product(reply) = reply else { panic!("expected a product reply") };
     assert_eq!(reply.status.name(), "amount_out_of_range");

@@ -144,7 +144,7 @@ fn day_end_quarantines_only_the_failing_loan() {
     let disk = MemoryDisk::new();
     let ledger = open_bank(&disk);
     let product = Product {
-        id: ProductNumber(7),
+        id: 7,
         ledger: CNY,
         terms: SpecifiedTerms {
             rate: Some(Rate::annual(Percent::parse("12").unwrap())),

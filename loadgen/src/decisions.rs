@@ -100,7 +100,7 @@ impl ApplicationGenerator {
             rounding: Some(Rounding { mode: RoundingMode::HalfUp, to: Money::new(1), instalment_to: None }),
             ..SpecifiedTerms::default()
         };
-        Product { id: PRODUCT_ID, ledger: CNY_LEDGER, terms, ..Product::default() }
+        Product { id: PRODUCT_ID.get(), ledger: CNY_LEDGER, terms, ..Product::default() }
     }
 
     /// Returns the id of loan application number `case`.

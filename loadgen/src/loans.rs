@@ -144,7 +144,7 @@ impl Borrowers {
             ..SpecifiedTerms::default()
         };
         Product {
-            id: PRODUCT_ID,
+            id: PRODUCT_ID.get(),
             ledger: CNY_LEDGER,
             terms,
             penalty_multiple: Percent::new(3, 2),

@@ -211,7 +211,7 @@ impl Gateway {
                 orders.iter().flat_map(|order| state.agreement_effects(order)).collect()
             }
             CommandContent::LoanProduct(product) => {
-                product_effects(self.lookup_products(&[product.id]).pop().flatten().as_ref(), product)
+                product_effects(self.lookup_products(&[product.number()]).pop().flatten().as_ref(), product)
             }
             // A deposit product is shown as a whole rather than by term.
             CommandContent::DepositProduct(product) => {

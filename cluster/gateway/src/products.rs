@@ -54,9 +54,9 @@ pub(super) fn current_deposit_product(directory: &Directory, id: u128) -> Option
 fn loan_product_status(directory: &Directory, product: &Product, has_control_account: bool) -> ProductStatus {
     let ids: BTreeSet<ProductNumber> =
         directory.products.iter().filter_map(|entry| entry.id.parse().ok()).collect();
-    let bits = product_bits_from_product_id(product.id);
+    let bits = product_bits_from_product_id(product.number());
     let catalog = LoanCatalog {
-        versions: &loan_product_versions(directory, product.id),
+        versions: &loan_product_versions(directory, product.number()),
         product_count: ids.len(),
         has_colliding_id: ids.iter().any(|id| product_bits_from_product_id(*id) == bits),
         has_control_account,
@@ -85,7 +85,8 @@ impl Gateway {
     ) -> Result<wire::Result, ServeError> {
         let (key, directory) = (product.id.to_string(), self.directory_for_product_change(call).await?);
         let mut status = loan_product_status(&directory, product, false);
-        let accounts: Vec<_> = Role::ALL.iter().map(|role| control_account(product.id, *role)).collect();
+        let accounts: Vec<_> =
+            Role::ALL.iter().map(|role| control_account(product.number(), *role)).collect();
         if status == ProductStatus::Created
             && self.is_account_taken(&directory, &key, &accounts, call).await?
         {
@@ -201,21 +202,15 @@ impl Gateway {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use fen_book::LedgerCode;
     use fen_book::loan::product::{Funder, SpecifiedTerms};
-    use fen_book::{LedgerCode, ProductNumber};
     use fen_terms::Percent;
 
     fn sample_product(ledger: u32, funders: &[u128], periods: u16) -> Product {
         let funder = |id: &u128| Funder { id: *id, share: Percent::new(10, 1).unwrap() };
         let terms = SpecifiedTerms { periods: Some(periods), ..SpecifiedTerms::default() };
         let funders = funders.iter().map(funder).collect();
-        Product {
-            id: ProductNumber(7),
-            ledger: LedgerCode::new(ledger),
-            terms,
-            funders,
-            ..Product::default()
-        }
+        Product { id: 7, ledger: LedgerCode::new(ledger), terms, funders, ..Product::default() }
     }
 
     #[test]

@@ -129,13 +129,8 @@ impl AgingBank {
             rate: Percent::new(4, 100).map(Rate::daily),
             ..SpecifiedTerms::default()
         };
-        let product = Product {
-            id: ProductNumber(PRODUCT_ID),
-            ledger: CNY_LEDGER,
-            terms,
-            collects: true,
-            ..Product::default()
-        };
+        let product =
+            Product { id: PRODUCT_ID, ledger: CNY_LEDGER, terms, collects: true, ..Product::default() };
         ledger.loans(&LoanCommand::PutProduct(Box::new(product)))?;
         Ok(())
     }

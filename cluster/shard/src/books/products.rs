@@ -64,7 +64,7 @@ impl ShardLedger {
             return current.map_or(0, |(version, _)| version);
         }
         let Ok(LoanCommand::PutProduct(product)) = LoanCommand::decode(command) else { return 0 };
-        book.loans().product_version(product.id).unwrap_or(0)
+        book.loans().product_version(product.number()).unwrap_or(0)
     }
 
     pub(super) fn apply_conditional_product(

@@ -378,7 +378,7 @@ impl<'a> CommandAuthoriser<'a> {
     pub fn authorise_product_activation(&self, product: &Product) -> Result<(), AccessDenial> {
         let touched = EventAttributes {
             ledger: product.ledger.get(),
-            product: product.id.get(),
+            product: product.id,
             ..EventAttributes::default()
         };
         self.authorise(Operation::PutProduct, std::iter::once(touched))

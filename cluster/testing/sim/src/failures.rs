@@ -235,7 +235,7 @@ async fn check_loan_panic_is_isolated(cluster: &TestCluster) -> Result<(), Strin
         period: Some(Period { unit: PeriodUnit::Month, every: 1 }),
         ..SpecifiedTerms::default()
     };
-    let product = Product { id: ProductNumber(7), ledger: CNY_LEDGER, terms, ..Product::default() };
+    let product = Product { id: 7, ledger: CNY_LEDGER, terms, ..Product::default() };
     cluster.submit_loans(&LoanCommand::PutProduct(Box::new(product))).await?;
     let disbursement = |(id, loan_id)| {
         let (account_id, amount) = (sample_account(2).id, Amount::new(10_000));

@@ -5,6 +5,7 @@ use crate::schema::string_type;
 use crate::terms::{LoanTerms, annual_or_daily_rate};
 use crate::values::{Choice, Date, Id, Named, Percentage, TermsMoney, text_field};
 use crate::{FieldError, IntegerError};
+use fen_book::LedgerCode;
 use fen_book::loan::allocation::{self, ALLOCATION_TARGET_COUNT, AllocationTarget, Direction, InAdvance};
 use fen_book::loan::classes::{Class, Classes, ProbationPolicy};
 use fen_book::loan::contract::{DownPaymentFrom, InterestOn, Prepayment, SettlementDay};
@@ -14,7 +15,6 @@ use fen_book::loan::money::{MONEY_MAX, Money};
 use fen_book::loan::pricing::{self, ProductPricingRules, SignedPercent};
 use fen_book::loan::product::{Band, Funder, LendingLimits, LineKind, Product};
 use fen_book::loan::subsidy;
-use fen_book::{LedgerCode, ProductNumber};
 use fen_terms::{Currency, Percent, RateBasis, Weekday};
 use schemars::JsonSchema;
 use serde::Deserialize;
@@ -88,7 +88,7 @@ pub(crate) fn read_loan_product(object: Object) -> Result<Product, FieldError> {
     object.units = Units::Minor(ledger.and_then(Currency::from_number));
     let And(identity, And(terms, rules)): PutProduct = object.read()?;
     Ok(Product {
-        id: ProductNumber(identity.id.unwrap_or_default().0),
+        id: identity.id.unwrap_or_default().0,
         ledger: LedgerCode::new(ledger.unwrap_or_default()),
         terms: terms.try_into()?,
         amount: Band { min: rules.amount_min.map(|min| min.0), max: rules.amount_max.map(|max| max.0) },

@@ -56,7 +56,7 @@ pub fn simulate_loan(
     let borrower =
         Account { id: AccountId::new(1), ledger: product.ledger, code: Code::new(1), ..Account::default() };
     let opening = Opening {
-        product_id: product.id,
+        product_id: product.number(),
         account_id: borrower.id,
         amount: Amount::new(amount),
         terms,

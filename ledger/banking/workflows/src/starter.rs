@@ -165,7 +165,7 @@ fn add_missing_products(books: &dyn Connection, ledger: u32) -> Result<(), Start
     let takings = json!({"id": TAKINGS_PRODUCT.to_string(), "ledger": ledger, "provisioning": provisioning});
     for terms in instalments.iter().chain([&takings]) {
         let product = read_product(terms).map_err(CommandError::from)?;
-        if books.products(vec![product.id])?.iter().all(Option::is_none) {
+        if books.products(vec![ProductNumber(product.id)])?.iter().all(Option::is_none) {
             require_success(books.put_product(product)?.status.name())?;
         }
     }

@@ -21,7 +21,7 @@ use proptest::prelude::*;
 use std::sync::Arc;
 
 fn product() -> Product {
-    Product { id: ProductNumber(900), ledger: LedgerCode::new(156), ..Product::default() }
+    Product { id: 900, ledger: LedgerCode::new(156), ..Product::default() }
 }
 
 fn days(count: usize) -> Vec<Day> {

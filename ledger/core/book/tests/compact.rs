@@ -94,7 +94,7 @@ fn product(id: u128, rng: &mut Rng) -> Product {
         instalment_to: if rng.one_in(4) { Some(Units::new(100)) } else { None },
     };
     let mut product = Product {
-        id: ProductNumber(id),
+        id,
         ledger: CNY,
         terms: SpecifiedTerms {
             rate: Some(rng.choose(&rates)),

@@ -122,8 +122,8 @@ pub struct Funder {
 /// A loan product.
 #[derive(Clone, Default, PartialEq, Eq, Debug)]
 pub struct Product {
-    /// The product id.
-    pub id: ProductNumber,
+    /// The product id, as its definition states it. Loans refer to it as a [`Product::number`].
+    pub id: u128,
     /// The product's currency, as an ISO 4217 numeric code.
     pub ledger: LedgerCode,
     /// The terms that the product specifies.
@@ -210,6 +210,11 @@ fn scaled_percent_exceeds((a, a_days): (Percent, u64), (b, b_days): (Percent, u6
 }
 
 impl Product {
+    /// Returns the typed id.
+    pub const fn number(&self) -> ProductNumber {
+        ProductNumber(self.id)
+    }
+
     /// Returns whether the product has a fixed or floating rate, so that its loans need not specify one.
     pub fn has_rate(&self) -> bool {
         self.terms.rate.is_some() || self.pricing.floating_rate.is_some()

@@ -5,7 +5,6 @@ use crate::holidays::{HOLIDAYS_MAX, WEEKDAYS};
 use crate::money::Money;
 use crate::product::{FUNDERS_MAX, Product, REGIONS_MAX, percent_exceeds};
 use fen_primitives::behaviour::Behaviour;
-use fen_primitives::quantity::ProductNumber;
 use fen_terms::{DayCount, Grace, PERIODS_MAX, Percent, Rate, RateBasis, named};
 
 named! {
@@ -85,8 +84,8 @@ impl Product {
             || due_dates.len() > usize::from(PERIODS_MAX)
             || self.terms.due_dates.as_ref().is_some_and(Vec::is_empty);
         [
-            (self.id.is_zero(), Status::IdMustNotBeZero),
-            (self.id == ProductNumber::MAX, Status::IdMustNotBeIntMax),
+            (self.id == 0, Status::IdMustNotBeZero),
+            (self.id == u128::MAX, Status::IdMustNotBeIntMax),
             (self.ledger.is_zero(), Status::LedgerMustNotBeZero),
             (
                 self.terms.periods.is_some() && self.terms.due_dates.is_some(),

@@ -26,7 +26,7 @@ impl Model {
 
     fn put_product(&mut self, product: &Product, timestamp: Timestamp) -> Status {
         assert_eq!(product.first_validation_error(), None, "the model is given only consistent products");
-        assert!(product.id.get() < 1 << 55, "the model is given products whose ids are not hashed");
+        assert!(product.id < 1 << 55, "the model is given products whose ids are not hashed");
         let before = self.products.iter().rev().find(|existing| existing.id == product.id);
         match before {
             Some(before) if before.ledger != product.ledger => return Status::LedgerMustNotChange,
@@ -67,7 +67,7 @@ impl Model {
 }
 
 fn control_accounts(product: &Product) -> impl Iterator<Item = AccountId> {
-    let product = product.id;
+    let product = product.number();
     (0..ROLES as u128)
         .map(move |role| AccountId::new(RESERVED_ID_UPPER_BITS << 64 | product.get() << 8 | role))
 }

@@ -138,8 +138,7 @@ impl Bank {
             rate: Percent::parse("0.05").map(Rate::daily),
             ..SpecifiedTerms::default()
         };
-        let product =
-            Product { id: ProductNumber(PRODUCT), ledger: CNY, terms, collects: true, ..Product::default() };
+        let product = Product { id: PRODUCT, ledger: CNY, terms, collects: true, ..Product::default() };
         bank.send(&LoanCommand::PutProduct(Box::new(product)));
         bank
     }

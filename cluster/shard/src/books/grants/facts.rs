@@ -86,7 +86,7 @@ impl AuthorisationFacts for LedgerFacts<'_> {
         // Collections also apply to takings loans, which are not in the loan register.
         let of_case = || self.ledger.storage.book().collections().case(loan_id).map(|case| case.product_id);
         let product_id =
-            loans.loan(loan_id, accounts).map(|loan| loans.product_of(&loan).id).or_else(of_case);
+            loans.loan(loan_id, accounts).map(|loan| loans.product_of(&loan).number()).or_else(of_case);
         product_id.filter(|id| loans.product(*id).is_some()).unwrap_or(ProductNumber::ZERO)
     }
 

@@ -68,7 +68,14 @@ fn product() -> Product {
         ..SpecifiedTerms::default()
     };
     let penalty_multiple = Percent::new(3, 2);
-    Product { id: PRODUCT, ledger: CNY_LEDGER, terms, penalty_multiple, collects: true, ..Product::default() }
+    Product {
+        id: PRODUCT.get(),
+        ledger: CNY_LEDGER,
+        terms,
+        penalty_multiple,
+        collects: true,
+        ..Product::default()
+    }
 }
 
 impl Lender {

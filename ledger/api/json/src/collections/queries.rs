@@ -175,7 +175,7 @@ impl WorkListQuery {
         let selected = self.filter.product_ids.as_ref();
         let products = book.loans().current_products();
         let mut ledgers = products
-            .filter(|product| selected.is_none_or(|ids| ids.contains(&product.id)))
+            .filter(|product| selected.is_none_or(|ids| ids.contains(&product.number())))
             .map(|product| product.ledger);
         let first = ledgers.next();
         if ledgers.all(|ledger| Some(ledger) == first) {

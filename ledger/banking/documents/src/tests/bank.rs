@@ -109,7 +109,7 @@ impl TestBank {
 
     /// Returns the debit balance of one of the product's control accounts.
     pub(super) fn control_balance(&self, role: Role) -> i128 {
-        -self.credit_balance(control_account(self.product().id, role))
+        -self.credit_balance(control_account(self.product().number(), role))
     }
 
     fn credit_balance(&self, id: AccountId) -> i128 {
@@ -192,7 +192,7 @@ impl TestBank {
         let rate = Rate { percent: Percent::parse(random_rate(rng, &view)).unwrap(), ..view.rate };
         let from = self.today().plus_days(rng.between(0, 20)).unwrap();
         self.scenario.announce_rate_change(Repricing { rate, from });
-        let product = self.scenario.book.loans().product(self.product().id).unwrap().clone();
+        let product = self.scenario.book.loans().product(self.product().number()).unwrap().clone();
         let status = self.connection().put_product(product).unwrap().status;
         self.command_log.push(format!("reprice {} from {from}: {status:?}", rate.percent));
     }

@@ -13,7 +13,7 @@ use fen_book::{
     Account, AccountFlags, AccountId, Amount, Balances, Book, BusinessDate, Code, Command, LedgerCode,
     Prefetch, Reply, Timestamp, TimestampedStatus, Transfer, TransferId,
 };
-use fen_ledger::{LoanNumber, ProductNumber, Statement, StatementLine};
+use fen_ledger::{LoanNumber, Statement, StatementLine};
 use fen_payments::file_store::{FileStore, Submission};
 use fen_payments::ledger::{
     BatchLimits, ItemEventBatch, ItemOutcomes, LedgerError, LoanCollectionState, PaymentLedger,
@@ -151,7 +151,7 @@ fn bank() -> InMemoryLedger {
         account(78, no_overdraft),
     ]));
     let product = Product {
-        id: ProductNumber(101),
+        id: 101,
         ledger: LedgerCode::new(156),
         terms: SpecifiedTerms {
             rate: Some(Rate::annual(Percent::new(72, 10).unwrap())),

@@ -417,8 +417,7 @@ bands = [ { below = 5000, points = 50 }, { points = 150 } ]
             amortisation: Some(Amortisation::EqualInstalment),
             ..SpecifiedTerms::default()
         };
-        let product =
-            Product { id: ProductNumber(102), ledger: LedgerCode::new(156), terms, ..Product::default() };
+        let product = Product { id: 102, ledger: LedgerCode::new(156), terms, ..Product::default() };
         ledger.loans(&LoanCommand::PutProduct(Box::new(product))).unwrap();
         let through = BusinessDate::new(Day::from_ymd(2026, 2, 28).unwrap().number());
         ledger.loans(&LoanCommand::DayEnd { through, loans_max: 0 }).unwrap();

@@ -52,8 +52,8 @@ impl Book {
         self.write_non_money_record(&NonMoneyRecord {
             code: Code::new(PRODUCT_CODE),
             ledger: product.ledger,
-            about: product.id.get(),
-            product_id: product.id,
+            about: product.id,
+            product_id: product.number(),
             day: BusinessDate::default(),
             stamp: timestamp,
             body: LoanCommand::PutProduct(Box::new(product.clone())).encode(),

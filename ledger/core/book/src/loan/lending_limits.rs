@@ -123,7 +123,8 @@ impl Book {
     /// Returns the principal that the customer of an account owes in a currency.
     pub(crate) fn customer_debt(&self, account: AccountId, ledger: LedgerCode, counts_takings: bool) -> i128 {
         let products = self.loans.current_products().filter(|product| product.ledger == ledger);
-        let lent = products.filter_map(|product| self.principal_owed_on(product.id, account, counts_takings));
+        let lent =
+            products.filter_map(|product| self.principal_owed_on(product.number(), account, counts_takings));
         lent.map(Money::get).fold(0, i128::saturating_add)
     }
 
@@ -139,7 +140,7 @@ impl Book {
                 let borrower_of = move |slot| register.borrower(slot, &self.accounts);
                 register
                     .open_loans_by_borrower
-                    .open_loan_slots(BorrowerKey { product_id: product.id, customer }, borrower_of)
+                    .open_loan_slots(BorrowerKey { product_id: product.number(), customer }, borrower_of)
             },
         )
     }

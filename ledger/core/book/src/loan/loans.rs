@@ -341,13 +341,13 @@ impl Loans {
 
     /// Checks whether a product can be registered, and returns the reason if not.
     pub(crate) fn check_product_registration(&self, product: &Product, accounts: &Accounts) -> ProductStatus {
-        let is_open = |role: &Role| accounts.slot_of(control_account(product.id, *role)).is_some();
+        let is_open = |role: &Role| accounts.slot_of(control_account(product.number(), *role)).is_some();
         let catalog = LoanCatalog {
-            versions: self.products.get(&product.id).map_or(&[], |entry| &entry.versions),
+            versions: self.products.get(&product.number()).map_or(&[], |entry| &entry.versions),
             product_count: self.products.len(),
             has_colliding_id: self
                 .control_account_product_bits
-                .contains(&product_bits_from_product_id(product.id)),
+                .contains(&product_bits_from_product_id(product.number())),
             has_control_account: Role::ALL.iter().any(is_open),
         };
         catalog.status_of(product)
@@ -357,10 +357,10 @@ impl Loans {
     pub(crate) fn register_product(&mut self, product: &Product, accounts: &Accounts) -> Option<()> {
         let mut control_account_slots = [AccountSlot::ZERO; ROLES];
         for (slot, role) in control_account_slots.iter_mut().zip(Role::ALL) {
-            *slot = accounts.slot_of(control_account(product.id, *role))?;
+            *slot = accounts.slot_of(control_account(product.number(), *role))?;
         }
-        self.control_account_product_bits.insert(product_bits_from_product_id(product.id));
-        let entry = self.products.entry(product.id).or_insert_with(|| ProductVersions {
+        self.control_account_product_bits.insert(product_bits_from_product_id(product.number()));
+        let entry = self.products.entry(product.number()).or_insert_with(|| ProductVersions {
             versions: Vec::new(),
             control_account_slots,
             posted_position: Position::default(),
@@ -378,9 +378,9 @@ impl Loans {
             || entry.versions.last().is_some_and(|last| last.classes.provision != product.classes.provision);
         entry.versions.push(product.clone());
         if product.limits.exposure.is_some() || product.limits.borrowers.is_some() {
-            self.limited_products.insert(product.id);
+            self.limited_products.insert(product.number());
         } else {
-            self.limited_products.remove(&product.id);
+            self.limited_products.remove(&product.number());
         }
         Some(())
     }

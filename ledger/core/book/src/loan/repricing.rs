@@ -352,7 +352,8 @@ impl Loans {
 
     /// Enters the loans that a new product version reprices in the day-end calendar. Scans the records in memory.
     pub(crate) fn schedule_repricing(&mut self, product: &Product, accounts: &Accounts) {
-        let Some(entry) = self.products.get_mut(&product.id).filter(|entry| entry.has_rate_changes) else {
+        let Some(entry) = self.products.get_mut(&product.number()).filter(|entry| entry.has_rate_changes)
+        else {
             return;
         };
         let is_dated = self.behaviour.dates_product_rates();
@@ -364,7 +365,7 @@ impl Loans {
         }
         let slots = self.register.active_slots();
         let slots: Vec<LoanSlot> =
-            slots.filter(|slot| self.register.agreement(*slot).product_id == product.id).collect();
+            slots.filter(|slot| self.register.agreement(*slot).product_id == product.number()).collect();
         for slot in slots {
             let before = *self.register.record(slot);
             self.move_processing_day_to_repricing(slot, accounts);

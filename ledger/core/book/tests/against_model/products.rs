@@ -4,7 +4,7 @@
 use super::random::Scenario;
 use fen_book::loan::command::LoanCommand;
 use fen_book::loan::product::{Band, Product};
-use fen_book::{Command, LedgerCode, ProductNumber};
+use fen_book::{Command, LedgerCode};
 
 /// The product used in the scenarios.
 const PRODUCT: u128 = 7;
@@ -30,7 +30,7 @@ impl Scenario {
     /// currency.
     pub(crate) fn put_product(&mut self) {
         let product = Product {
-            id: ProductNumber(PRODUCT),
+            id: PRODUCT,
             ledger: LedgerCode::new(if self.rng.once_in(8) { 840 } else { 156 }),
             periods: Band { min: None, max: self.rng.choose(&[None, Some(5), Some(6)]) },
             ..Product::default()

@@ -90,7 +90,7 @@ fn product(model_terms: &ModelTerms, funders: Vec<Funder>) -> Product {
     let direction =
         if model_terms.allocates_by_component { Direction::Vertical } else { Direction::Horizontal };
     Product {
-        id: ProductNumber(MICROLOAN),
+        id: MICROLOAN,
         ledger: CNY,
         terms: SpecifiedTerms {
             rate: Some(Rate::daily(

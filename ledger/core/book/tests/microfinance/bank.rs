@@ -49,7 +49,7 @@ pub(super) fn square_loans_example_terms() -> TakingsTerms {
 /// Returns a product that provisions 1, 5, 25, 50 and 100 % by class.
 pub(super) fn product() -> Product {
     let classes = Classes { provision: ["1", "5", "25", "50", "100"].map(percent), ..Classes::default() };
-    Product { id: ProductNumber(PRODUCT), ledger: LEDGER, classes, ..Product::default() }
+    Product { id: PRODUCT, ledger: LEDGER, classes, ..Product::default() }
 }
 
 pub(super) fn reversal(sale: &Transfer, rejected: u64) -> Transfer {

@@ -91,7 +91,7 @@ impl Bank {
         }
         let direction = self.rng.choose(&Direction::ALL);
         let product = Product {
-            id: ProductNumber(self.rng.choose(&PRODUCTS)),
+            id: self.rng.choose(&PRODUCTS),
             ledger: LedgerCode::new(156),
             terms: self.terms(),
             allocation: Allocation::new(&order, direction).unwrap(),

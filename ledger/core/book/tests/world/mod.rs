@@ -38,7 +38,7 @@ pub(crate) fn percent(text: &str) -> Percent {
 
 pub(crate) fn microloan() -> Product {
     Product {
-        id: ProductNumber(MICROLOAN),
+        id: MICROLOAN,
         ledger: CNY,
         terms: SpecifiedTerms {
             period: Some(Period { unit: PeriodUnit::Month, every: 1 }),

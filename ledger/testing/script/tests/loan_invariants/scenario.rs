@@ -166,7 +166,7 @@ impl LoanHarness {
             ..Account::default()
         }]));
         let reply = scenario.run(&LoanCommand::PutProduct(Box::new(scenario.product.clone())));
-        assert!(scenario.book.loans().product(scenario.product.id).is_some(), "{reply:?}: {setup:?}");
+        assert!(scenario.book.loans().product(scenario.product.number()).is_some(), "{reply:?}: {setup:?}");
         scenario
     }
 
@@ -256,7 +256,7 @@ impl LoanHarness {
             )
         };
         for role in Role::ALL {
-            control_balances[*role] = balance(control_account(self.product.id, *role)).unwrap();
+            control_balances[*role] = balance(control_account(self.product.number(), *role)).unwrap();
         }
         let sale_gain_or_loss = -balance(sale_result_account(self.product.ledger)).unwrap_or_default();
         let (loans, accounts) = (self.book.loans(), self.book.accounts());

@@ -66,16 +66,16 @@ impl Book {
     ) -> ProductStatus {
         let status = self.loans.check_product_registration(product, &self.accounts);
         if status == ProductStatus::ControlAccountExists {
-            self.loans.blocked_products.insert(product.id);
+            self.loans.blocked_products.insert(product.number());
         }
         if status != ProductStatus::Created {
             return status;
         }
-        if self.loans.product(product.id).is_none() {
+        if self.loans.product(product.number()).is_none() {
             let accounts: Vec<Account> = Role::ALL
                 .iter()
                 .map(|role| Account {
-                    id: control_account(product.id, *role),
+                    id: control_account(product.number(), *role),
                     ledger: product.ledger,
                     code: Code::new(CONTROL_CODE.saturating_add(u16::from(role.number()))),
                     ..Account::default()
@@ -86,7 +86,7 @@ impl Book {
         let registered = self.loans.register_product(product, &self.accounts);
         registered.expect("an activated product has its control accounts");
         self.loans.schedule_repricing(product, &self.accounts);
-        self.schedule_takings_provisions(product.id);
+        self.schedule_takings_provisions(product.number());
         self.record_loan_product(product, last);
         ProductStatus::Created
     }

@@ -113,8 +113,8 @@ impl LoanPlanner<'_> {
         let terms = self.loans.terms_of_new_loan(opening, opened_on);
         Ok(Loan {
             id: operation.loan_id,
-            product_id: product.id,
-            product_version: self.loans.product_version(product.id).unwrap_or(0),
+            product_id: product.number(),
+            product_version: self.loans.product_version(product.number()).unwrap_or(0),
             account_id: opening.account_id,
             provision_rates: product.classes.provision,
             contract: product.contract_for_behaviour(&terms, self.loans.behaviour)?,
@@ -148,10 +148,10 @@ impl LoanPlanner<'_> {
         (draw_date, today): (Day, Day),
     ) -> Result<Option<LoanPlan>, Status> {
         let register = &self.loans.register;
-        let version = self.loans.product_version(product.id).unwrap_or(0);
+        let version = self.loans.product_version(product.number()).unwrap_or(0);
         let terms = self.loans.terms_of_new_loan(opening, draw_date);
         let agreement_index =
-            register.agreements.find_number(product.id, version, &terms, self.loans.behaviour);
+            register.agreements.find_number(product.number(), version, &terms, self.loans.behaviour);
         let Some(agreement_index) = agreement_index else { return Ok(None) };
         let Some(compact_terms) = &register.agreements.get(agreement_index).compact_terms else {
             return Ok(None);
@@ -171,7 +171,7 @@ impl LoanPlanner<'_> {
             exceeds_credit_line: false,
             draw_count: 1,
         };
-        self.check_disbursement_limits(product.id, &draw)?;
+        self.check_disbursement_limits(product.number(), &draw)?;
         let unbilled = (UnbilledAccrual::default(), run.unbilled_accrual());
         let register_update = LoanRegisterUpdate::CompactState {
             target,
@@ -181,7 +181,7 @@ impl LoanPlanner<'_> {
         };
         let external_account_change = Some((account, -amount));
         Ok(Some(LoanPlan {
-            product_id: product.id,
+            product_id: product.number(),
             control_account_change: run.control_account_position(),
             unbilled_interest_increase: Money::ZERO,
             sale_gain: Money::ZERO,

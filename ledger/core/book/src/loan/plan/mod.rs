@@ -253,7 +253,8 @@ impl LoanPlanner<'_> {
         }
         // A guarantor on another shard pays through the clearing account.
         let is_called = || {
-            self.initiator == Originator::Bank && account.id == control_account(product.id, Role::Clearing)
+            self.initiator == Originator::Bank
+                && account.id == control_account(product.number(), Role::Clearing)
         };
         if self.loans.is_control_account(account.id) && !is_called() {
             return Err(Status::AccountIsAControlAccount);
@@ -281,7 +282,9 @@ impl LoanPlanner<'_> {
         let account = self.accounts.get(self.accounts.slot_including_unserved(payee)?);
         let accepts_any_credit = account.ledger == product.ledger
             && !account.flags.contains(AccountFlags::CREDITS_MUST_NOT_EXCEED_DEBITS);
-        self.accounts.slot_of(control_account(product.id, Role::Clearing)).filter(|_| accepts_any_credit)
+        self.accounts
+            .slot_of(control_account(product.number(), Role::Clearing))
+            .filter(|_| accepts_any_credit)
     }
 
     fn build_event(&self, operation: &LoanOperation, on: Day, kind: EventKind) -> Event {
@@ -395,7 +398,7 @@ impl LoanPlanner<'_> {
             let register_update =
                 LoanRegisterUpdate::CompactState { target, compact, next_processing_day, unbilled };
             return Ok(LoanPlan {
-                product_id: product.id,
+                product_id: product.number(),
                 control_account_change: control_account_change.to_position(),
                 unbilled_interest_increase: Money::ZERO,
                 sale_gain: Money::ZERO,

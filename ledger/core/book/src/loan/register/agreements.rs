@@ -38,7 +38,7 @@ pub(crate) struct LoanAgreement {
 impl LoanAgreement {
     fn new(product: &Product, product_version: u32, loan_terms: SpecifiedTerms, contract: Contract) -> Self {
         let compact_terms = CompactLoanTerms::from_contract(&contract, product);
-        let (product_id, provision_rates) = (product.id, product.classes.provision);
+        let (product_id, provision_rates) = (product.number(), product.classes.provision);
         Self { product_id, product_version, loan_terms, contract, provision_rates, compact_terms }
     }
 
@@ -121,14 +121,15 @@ impl InternedLoanAgreements {
         loan_terms: &SpecifiedTerms,
         behaviour: Behaviour,
     ) -> u32 {
-        let number = self.find_number(product.id, version, loan_terms, behaviour).unwrap_or_else(|| {
-            let contract = product
-                .contract_for_behaviour(loan_terms, behaviour)
-                .expect("the terms were validated during planning");
-            let bytes = encode_agreement(product.id, version, loan_terms, behaviour);
-            self.blobs.write(&bytes);
-            self.add(bytes, LoanAgreement::new(product, version, loan_terms.clone(), contract))
-        });
+        let number =
+            self.find_number(product.number(), version, loan_terms, behaviour).unwrap_or_else(|| {
+                let contract = product
+                    .contract_for_behaviour(loan_terms, behaviour)
+                    .expect("the terms were validated during planning");
+                let bytes = encode_agreement(product.number(), version, loan_terms, behaviour);
+                self.blobs.write(&bytes);
+                self.add(bytes, LoanAgreement::new(product, version, loan_terms.clone(), contract))
+            });
         if !self.recently_used.contains(&number) {
             if self.recently_used.len() == RECENT_AGREEMENTS_SCANNED_MAX {
                 self.recently_used.remove(0);

@@ -340,7 +340,7 @@ impl Loans {
             let mut id = None;
             for _ in 0..reader.u32()? {
                 let product: Product = reader.get()?;
-                id = Some(product.id);
+                id = Some(product.number());
                 loans.register_product(&product, accounts)?;
             }
             let mut posted = Position::default();

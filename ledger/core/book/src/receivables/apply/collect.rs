@@ -255,7 +255,7 @@ impl Book {
         // receivable that is older than the rule can have a product that never had one.
         let lacks_rate = self.behaviour().requires_stated_rate() && !product.has_rate();
         let rate = lacks_rate
-            .then(|| self.loans.last_stated_rate(product.id).unwrap_or(Rate::annual(Percent::ZERO)));
+            .then(|| self.loans.last_stated_rate(product.number()).unwrap_or(Rate::annual(Percent::ZERO)));
         let terms =
             SpecifiedTerms { rate, periods, first_due_on: on.plus_days(1), ..SpecifiedTerms::default() };
         let parts: Vec<ClaimPart> = self.receivables.parts_of(claim_index).copied().collect();
