@@ -45,9 +45,12 @@ impl ArchiveCheck {
         let Some(first) = last_backed_up.map(|last| last.saturating_add(1)) else {
             return Ok(Self { complete_before: reached.latest_log_time, ..Self::default() });
         };
-        let catalogue = LogArchiveCatalogue::list_from(disk, owner, first)?;
+        let catalogue = LogArchiveCatalogue::list_from(disk, owner, first - 1)?;
         let mut files = catalogue.contiguous_ranges_from(first);
-        let corrupt_file = scrub.find_corrupt(&files, |file| {
+        // A restore also reads the file that ends at the backup, if it exists, to verify the history.
+        let at_backup = catalogue.ranges().iter().rfind(|file| file.last_index == first - 1);
+        let read_by_restore: Vec<LogRange> = at_backup.into_iter().chain(&files).copied().collect();
+        let corrupt_file = scrub.find_corrupt(&read_by_restore, |file| {
             Some(read(disk, owner, file).ok()?.entries.iter().map(|entry| entry.body.len() as u64).sum())
         });
         files.retain(|file| corrupt_file.is_none_or(|corrupt| *file < corrupt));
