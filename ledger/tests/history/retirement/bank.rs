@@ -6,6 +6,7 @@ use fen_book::loan::command::{LoanCommand, LoanReply};
 use fen_book::loan::event::ChargeKind;
 use fen_book::loan::order::{LoanAction, LoanOperation, Opening, OriginationData};
 use fen_book::loan::product::{Product, SpecifiedTerms};
+use fen_book::microfinance::MicrofinanceAction;
 use fen_book::receivables::order::{
     LatePaymentTerms, ReceivableAction, ReceivableAssignment, ReceivableOperation,
 };
@@ -168,8 +169,25 @@ impl Bank {
         reply
     }
 
+    /// Lets the borrowers of all loans that were written off borrow again.
+    fn allow_new_loans(&mut self) {
+        let book = self.reference_replica.shard.book();
+        let allow = |order: &LoanOperation| {
+            let act =
+                AgreementAction::Microfinance(MicrofinanceAction::AllowNewLoans { loan_id: order.loan_id });
+            let account_id = book.borrower_of(order.loan_id)?;
+            Some(AgreementOperation { account_id, effective_on: BusinessDate::default(), act })
+        };
+        let write_offs = self.other_loan_operations.iter().filter(|order| order.act == LoanAction::WriteOff);
+        let orders: Vec<AgreementOperation> = write_offs.filter_map(allow).collect();
+        for batch in orders.chunks(32) {
+            self.apply(&Command::Agreements(&AgreementCommand::Orders(batch.to_vec()).encode()));
+        }
+    }
+
     /// Disburses loans after a decision on each. One in sixteen runs for years, and the others for a month or two.
     pub(super) fn lend(&mut self, count: usize) {
+        self.allow_new_loans();
         let (mut decisions, mut orders) = (Vec::new(), Vec::new());
         for _ in 0..count {
             let (id, loan_id) = (self.new_id(), self.new_id());
