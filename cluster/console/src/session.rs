@@ -134,6 +134,24 @@ impl Session {
             .map(CachedAggregate::downcast)
     }
 
+    /// Like [`Session::cached_aggregate`], for the bank-wide totals that a page is about. A user who may not read them waits
+    /// for the ledger's denial, so that it never depends on timing whether the page is an error.
+    ///
+    /// # Errors
+    /// Returns the error page if the query fails.
+    pub(crate) async fn cached_totals<T: Send + Sync + 'static>(
+        &self,
+        name: impl Into<String>,
+        validity: FreshnessPolicy,
+        query: impl Fn(&dyn Connection) -> Result<T, ConnectionError> + Send + Sync + 'static,
+    ) -> Result<CachedAggregate<T>, Error> {
+        if self.has_permission(Permission::ReadAggregates) {
+            return self.cached_aggregate(name, validity, query).await;
+        }
+        let value = Arc::new(self.query_ledger(query).await?);
+        Ok(CachedAggregate { value_with_age: Some((value, Duration::ZERO)), is_refreshing: false })
+    }
+
     /// Runs and caches a potentially slow history lookup for a single item. These results never evict cached
     /// totals. `started_at` is when the page started rendering; the timeout grows when the machine is busy.
     ///

@@ -36,12 +36,12 @@ pub(super) async fn portfolio_page(session: Session, query: PageQuery) -> PageRe
     let product = if selected.is_empty() { None } else { Some(show::parse_path_id(&selected)?) };
     let shows_loans = session.has_permission(Permission::ReadCustomers) && product.is_none();
     let portfolio = session
-        .cached_aggregate("portfolio", FreshnessPolicy::UntilChanged, |connection| connection.portfolio());
+        .cached_totals("portfolio", FreshnessPolicy::UntilChanged, |connection| connection.portfolio());
     let recent = async {
         if !shows_loans {
             return Ok(None);
         }
-        let found = session.cached_aggregate("lately", FreshnessPolicy::UntilChanged, |connection| {
+        let found = session.cached_totals("lately", FreshnessPolicy::UntilChanged, |connection| {
             customer::recent_disbursements(connection, RECENT_DISBURSEMENTS_MAX)
         });
         found.await.map(Some)
@@ -65,7 +65,7 @@ pub(super) async fn portfolio_page(session: Session, query: PageQuery) -> PageRe
 pub(super) async fn render_overdue_counts(session: &Session) -> Result<Markup, Error> {
     let strings = &session.messages().staff_pages;
     let sum = session
-        .cached_aggregate("portfolio", FreshnessPolicy::UntilChanged, |connection| connection.portfolio())
+        .cached_totals("portfolio", FreshnessPolicy::UntilChanged, |connection| connection.portfolio())
         .await?;
     Ok(show::render_cached_aggregate("late", &sum, |portfolio| {
         let ages = |totals: &LoanTotalsInCurrency| {

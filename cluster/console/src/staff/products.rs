@@ -128,7 +128,7 @@ fn build_product_choice(strings: &Staff, product: &Value) -> ProductChoice {
 pub(super) async fn products_page(session: Session) -> PageResult {
     let strings = &session.messages().staff_pages;
     let products =
-        session.cached_aggregate("products", FreshnessPolicy::UntilChanged, fetch_all_products).await?;
+        session.cached_totals("products", FreshnessPolicy::UntilChanged, fetch_all_products).await?;
     let row = |product: &Value| {
         let id = product_text_field(product, "id");
         [

@@ -98,7 +98,7 @@ async fn render(
     let (by, freshness) = (request.group_by, FreshnessPolicy::UntilChanged);
     Ok(match report {
         RiskReport::PortfolioQuality => {
-            let found = session.cached_aggregate(key, freshness, move |books| {
+            let found = session.cached_totals(key, freshness, move |books| {
                 let history = PortfolioQuery {
                     group_by: GroupBy::Total,
                     earlier_month_count: CHART_MONTHS,
@@ -114,13 +114,12 @@ async fn render(
             })
         }
         RiskReport::RollRates => {
-            let found = session.cached_aggregate(key, freshness, move |books| {
-                collections::roll_rates(books, request.clone())
-            });
+            let found = session
+                .cached_totals(key, freshness, move |books| collections::roll_rates(books, request.clone()));
             show::render_cached_aggregate("report", &found.await?, |rates| roll_rates::render(by, rates))
         }
         RiskReport::Vintages => {
-            let found = session.cached_aggregate(key, freshness, move |books| {
+            let found = session.cached_totals(key, freshness, move |books| {
                 collections::vintage_curves(books, request.clone())
             });
             show::render_cached_aggregate("report", &found.await?, |curves| vintages::render(by, curves))

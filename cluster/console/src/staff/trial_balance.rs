@@ -44,9 +44,7 @@ pub(super) async fn trial_balance_page(session: Session, requested: PageQuery) -
     }
     let name = format!("trial balance {as_of:?}");
     let sum = session
-        .cached_aggregate(name, FreshnessPolicy::UntilChanged, move |connection| {
-            connection.trial_balance(as_of)
-        })
+        .cached_totals(name, FreshnessPolicy::UntilChanged, move |connection| connection.trial_balance(as_of))
         .await?;
     let body = html! {
         form method="get" action="/console/trial-balance" {

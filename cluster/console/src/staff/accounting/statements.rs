@@ -37,7 +37,7 @@ async fn report_page<T: Send + Sync + 'static>(
     };
     // The result is cached with the chart that it refers to, because the file may change in the meantime.
     let key = format!("{} {dates:?}", session.request_path);
-    let found = session.cached_aggregate(key, FreshnessPolicy::UntilChanged, move |books| {
+    let found = session.cached_totals(key, FreshnessPolicy::UntilChanged, move |books| {
         Ok((chart.clone(), propagate_connection_error(load(books, &chart))?))
     });
     let found = found.await?;

@@ -56,7 +56,7 @@ fn load(books: &dyn Connection) -> Result<DashboardReports, ConnectionError> {
 
 pub(super) async fn dashboard_page(session: Session) -> PageResult {
     let (staff, strings) = (&session.messages().staff_pages, &session.messages().reports);
-    let found = session.cached_aggregate("dashboard", FreshnessPolicy::UntilChanged, load).await?;
+    let found = session.cached_totals("dashboard", FreshnessPolicy::UntilChanged, load).await?;
     let body = show::render_cached_aggregate("dashboard", &found, |dashboard| {
         html! {
             @if dashboard.monthly_quality_history.rows.is_empty() { p { (staff.no_loans) } }
