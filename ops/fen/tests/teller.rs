@@ -478,6 +478,6 @@ fn takings_loan_appears_wherever_loans_do() {
     }
     // Sales that cover the minimum take the loan off the list of dues.
     assert!(fixture.run_ok("collections due --days 40").contains("10.00 CNY"));
-    fixture.run_ok("pay 1 1002 100.00");
+    fixture.run_ok("pay 1001 1002 100.00");
     assert!(!fixture.run_ok("collections due --days 40").contains("400"));
 }
