@@ -96,8 +96,3 @@ cli-common-invalid-cursor = invalid cursor: { $reason }
 cli-common-disk-is-full = the disk is full: { $reason }; free up space and retry the same command
 cli-common-invalid-id = expected a non-negative integer, a UUID or an IBAN
 cli-common-day-is-after-today = { $through } is after today, { $today }, and a closed day cannot be reopened: check the date and the time zone. For tests and simulations, use `fen day-end run --allow-future` or FEN_ALLOW_FUTURE=1
-cli-preview-nothing-changed = Preview: nothing was changed.
-cli-preview-balance-afterwards = balance afterwards
-cli-preview-several-writes = this command writes in several steps, so it cannot be previewed; nothing was changed
-cli-preview-unsupported = this command has no --preview; a line of `fen exec` takes "preview": true
-cli-preview-file-is-due = the payment file { $file } is due and would run first, so this day-end cannot be previewed

@@ -96,8 +96,3 @@ cli-common-invalid-cursor = 游标无效：{ $reason }
 cli-common-disk-is-full = 磁盘已满：{ $reason }；请腾出空间后再次执行同一命令
 cli-common-invalid-id = 应为非负整数、UUID 或 IBAN
 cli-common-day-is-after-today = { $through } 晚于今天（{ $today }），而日结后不能重新打开：请核对日期和时区。测试和模拟可使用 `fen day-end run --allow-future` 或 FEN_ALLOW_FUTURE=1
-cli-preview-nothing-changed = 预览：未作任何更改。
-cli-preview-balance-afterwards = 入账后余额
-cli-preview-several-writes = 该命令分多步写入，无法预览；未作任何更改
-cli-preview-unsupported = 该命令不支持 --preview；`fen exec` 的输入行可加 "preview": true
-cli-preview-file-is-due = 批量文件 { $file } 已到期并将先行执行，无法预览本次日终
