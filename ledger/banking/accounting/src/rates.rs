@@ -2,7 +2,7 @@
 //!
 //! Each row gives a foreign currency and its price in the base currency: `USD,7.1054`. `per` is the number of
 //! units quoted, since many rates are published per hundred (`JPY,4.7120,100`). `date` allows one file to
-//! cover many days; the latest rate on or before a day applies, for up to a month. A table is rejected if an unknown column
+//! cover many days; the latest rate on or before a day applies, for up to a quarter. A table is rejected if an unknown column
 //! might give the number of units, or if it has two rates for the same day. Arithmetic is exact. A value is
 //! rounded once, half to even; an amount paid to a customer is rounded down.
 
@@ -24,8 +24,8 @@ use std::collections::HashMap;
 /// The number of decimal places in a stored rate.
 const RATE_DECIMALS: u8 = 9;
 
-/// The number of days after its date for which a rate applies, so that a monthly table suffices.
-const RATE_AGE_DAYS_MAX: i32 = 31;
+/// The number of days after its date for which a rate applies, so that a quarterly table suffices.
+const RATE_AGE_DAYS_MAX: i32 = 92;
 
 /// The denominator of a margin: margins are in parts per million.
 pub const PARTS_PER_MILLION: u128 = 1_000_000;
@@ -173,7 +173,7 @@ impl ExchangeRates {
     /// Returns the latest rate of a ledger on or before `day`.
     ///
     /// # Errors
-    /// Returns an error if there is no such rate, or if it is more than 31 days old.
+    /// Returns an error if there is no such rate, or if it is more than 92 days old.
     pub fn rate_on(&self, ledger: u32, day: Day) -> Result<ExchangeRate, AccountingError> {
         let is_in_force =
             |rate: &&ExchangeRate| rate.currency.number() == ledger && rate.date.is_none_or(|on| on <= day);
@@ -339,11 +339,11 @@ mod tests {
     }
 
     #[test]
-    fn rate_expires_after_31_days() {
+    fn rate_expires_after_a_quarter() {
         let rates =
             ExchangeRates::parse(Currency::from_code("CNY").unwrap(), SAMPLE_RATES_FILE.as_bytes()).unwrap();
-        assert_eq!(rates.to_base_currency(840, 100, parse_day("2027-01-31")).unwrap(), 720);
-        let day = parse_day("2027-02-01");
+        assert_eq!(rates.to_base_currency(840, 100, parse_day("2027-04-02")).unwrap(), 720);
+        let day = parse_day("2027-04-03");
         for result in
             [rates.to_base_currency(840, 100, day), rates.exchange_proceeds(720, (156, 840), 0, day)]
         {
