@@ -124,6 +124,10 @@ fn run_write_examples(api: &Api<'_>) {
         let name = operation["operationId"].as_str().unwrap();
         let (published, declared) = (api.example(name), serde_json::from_str(write.spec().example).unwrap());
         assert_eq!(readers::parse(write.name(), &published), readers::parse(write.name(), &declared));
+        if write.name() == "disburse_takings_loan" {
+            // The earlier examples have charged off this borrower's loan.
+            api.ok("administrator", "allowNewLoans", "", &json!({"account_id": "1", "loan_id": "100"}));
+        }
         assert_eq!(api.ok("administrator", name, "", &published)["op"], write.name());
     }
     // The first instalment of loan 17 becomes overdue.
