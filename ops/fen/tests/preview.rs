@@ -26,7 +26,10 @@ fn preview_shows_the_postings_of_the_write_and_changes_nothing() {
     output_of(&format!("product {}/../examples/products/consumer-loan.toml", env!("CARGO_MANIFEST_DIR")));
     output_of("day-end run --through 2026-03-01");
 
-    let postings = || output_of("search transfers --json").lines().count();
+    let postings = || {
+        let found: Value = serde_json::from_str(&output_of("search transfers --json")).unwrap();
+        found["transfers"].as_array().unwrap().len()
+    };
     let state = || (output_of("trial-balance --json"), output_of("day-end status --json"), postings());
     for (line, count) in [
         ("account open 1001 --currency CNY", Some(0)),
