@@ -2,6 +2,7 @@
 
 use crate::products::rate_period_name;
 use crate::responses::{MinorUnits, ToResponse as _, responses};
+use fen_book::loan::event::EventKind;
 use fen_book::loan::money::{Money, Parts};
 use fen_book::loan::row::ScheduleRow;
 use fen_book::loan::view::LoanView;
@@ -98,6 +99,8 @@ responses! {
         sale_gain: Option<MinorUnits> [skip_serializing_if = "Option::is_none"] = None,
         /// Whether day-end collects amounts due from the borrower's account.
         auto_debit: Option<bool> [skip_serializing_if = "Option::is_none"] = None,
+        /// The date on which the old system disbursed a migrated loan.
+        migrated_draw_on: Option<String> as date [skip_serializing_if = "Option::is_none"] = None,
     }
 
     /// A summary of a loan in a borrower's loan list. `lookup_loans` returns the details.
@@ -142,6 +145,10 @@ impl LoanResponse {
     pub fn from_book(book: &Book, id: LoanNumber) -> Option<Self> {
         let (loans, accounts) = (book.loans(), book.accounts());
         let (view, pricing) = (loans.view(id, accounts)?, loans.pricing(id, accounts)?);
+        let loan = loans.loan(id, accounts)?;
+        let migrated = loan.events.first().and_then(|event| {
+            if let EventKind::Migrate { balances, .. } = &event.kind { Some(balances) } else { None }
+        });
         Some(Self {
             rate_since: loans.current_rate_start_date(id, accounts).map(|day| day.to_string()),
             recoverable: loans.recoverable_amount(id, accounts).to_response(),
@@ -150,7 +157,8 @@ impl LoanResponse {
             unearned_fee: pricing.unearned_fee.to_response(),
             sale_price: pricing.sale_price.to_response(),
             sale_gain: pricing.sale_gain.to_response(),
-            auto_debit: loans.has_auto_debit(id, accounts),
+            auto_debit: Some(loans.product_of(&loan).collects),
+            migrated_draw_on: migrated.map(|balances| balances.disbursed_on.to_string()),
             ..Self::from(&view)
         })
     }

@@ -37,15 +37,22 @@ fn end_of_calendar_day(day: Day) -> Timestamp {
     Timestamp::new(days.saturating_mul(NANOSECONDS_PER_DAY).saturating_sub(1))
 }
 
+/// The `user_data_64` of a loan event's transfers that count in the month of their value date, not of their booking.
+pub const OWN_MONTH_MARKER: u64 = u64::from_be_bytes(*b"ownmonth");
+
+/// Returns whether a transfer is the part of a backdated loan event that counts in the month of its value date.
+pub fn counts_in_own_month(record: &Transfer) -> bool {
+    use fen_loans::codes::{DAY_END_CODE, EVENT_CODE};
+    record.user_data_64 == OWN_MONTH_MARKER && (EVENT_CODE..DAY_END_CODE).contains(&record.code.get())
+}
+
 /// Returns a transfer's explicit value date. Loan transfers, backdated entries and cross-shard payments of
 /// receivables and remainders have one. A plain transfer takes effect on its booking date.
 pub fn explicit_value_date(record: &Transfer) -> Option<Day> {
-    use fen_loans::codes::{DAY_END_CODE, EVENT_CODE};
-    let is_loan_transfer = (EVENT_CODE..=DAY_END_CODE).contains(&record.code.get());
     let is_late =
         record.code.get() == BACKDATED_ENTRY_CODE && record.user_data_128 == BACKDATED_ENTRY_USER_DATA_MARKER;
     let is_due = is_cross_shard_day_end_payment(record);
-    let is_explicit = (is_loan_transfer || is_late || is_due) && record.user_data_32 != 0;
+    let is_explicit = (record.is_loan_posting() || is_late || is_due) && record.user_data_32 != 0;
     if is_explicit { Day::from_number(record.user_data_32.cast_signed()) } else { None }
 }
 

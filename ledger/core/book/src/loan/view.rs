@@ -168,11 +168,6 @@ impl Loans {
         Some((state.owed_at_write_off - state.recovered).clamp_to_non_negative())
     }
 
-    /// Returns whether the loan's own product version makes day-end collect its arrears, if the loan exists.
-    pub fn has_auto_debit(&self, id: LoanNumber, accounts: &Accounts) -> Option<bool> {
-        Some(self.product_of(&*self.loan(id, accounts)?).collects)
-    }
-
     /// Returns the loan with this id as of the business date, if it exists.
     pub fn view(&self, id: LoanNumber, accounts: &Accounts) -> Option<LoanView> {
         self.loan(id, accounts).map(|loan| self.view_of(&loan))

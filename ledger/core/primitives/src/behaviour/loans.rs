@@ -205,4 +205,7 @@ rules! {
     /// their dates even in a closed period, and to loans of either rate basis. The product's current provision rates
     /// apply to all of its loans.
     dates_product_rates since V7;
+    /// A write-off, charge-off or waiver that is dated in an earlier, open month counts in that month's statements, and
+    /// so does its reversal.
+    books_losses_in_their_month since V7;
 }

@@ -270,6 +270,7 @@ impl Book {
             return;
         }
         self.collect_due_from_borrower(slot, precalculated, day, timestamp, context);
+        self.record_missed_instalment(slot, day, *timestamp);
         self.write_off_by_rule(slot, day, timestamp, context);
         let total = changes.entry(self.loans.register.agreement(slot).product_id).or_default();
         self.advance_loan_to_day(slot, precalculated, day, total);

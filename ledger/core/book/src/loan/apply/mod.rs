@@ -2,6 +2,7 @@
 
 mod day_end;
 mod look_ahead;
+mod own_month;
 mod payer;
 mod posting;
 mod precalculation;
@@ -173,6 +174,7 @@ impl Book {
                     let product_id = plan.product_id;
                     let has_posted = self.journal_tail.next_number() > records;
                     let refund = plan.remote_payee.zip(plan.external_account_change);
+                    let oldest_unpaid = self.oldest_unpaid_date_of(operation.loan_id);
                     self.record_event_in_loan_register(operation, plan, timestamp);
                     if let Some((payee, (_, change))) = refund {
                         self.queue_remote_refund(product_id, operation.loan_id, payee, -change);
@@ -181,6 +183,7 @@ impl Book {
                     if !has_posted || !operation.act.operation().spec().is_recorded_as_transfers {
                         self.record_loan_event(operation, product_id, timestamp);
                     }
+                    self.record_notice_of_event(operation, oldest_unpaid, timestamp);
                     TimestampedStatus { timestamp, status: LoanStatus::Created }
                 }
                 Err(status) => {
@@ -315,7 +318,10 @@ impl Book {
             extra_final_leg,
             shared_fields: &marks,
         };
-        self.post_loan_change(&posting, TimestampPlacement::EndingAt(timestamp), context)?;
+        match self.change_in_own_month(operation, plan) {
+            Some(own_month) => self.post_in_two_months(&posting, &own_month, timestamp, context)?,
+            None => self.post_loan_change(&posting, TimestampPlacement::EndingAt(timestamp), context)?,
+        };
         self.record_relief_reduction(plan.product_id, operation.loan_id, relief);
         Ok(())
     }

@@ -11,6 +11,7 @@ use crate::bank_ids::Originator;
 use crate::context::CommandContext;
 use crate::customer::spending_change::SpendingChange;
 use crate::home::customer_id_of;
+use crate::loan::bank_days::counts_in_own_month;
 use crate::loan::order::{LoanAction, LoanOperation, PaymentDirection};
 use crate::loan::plan::LoanPlan;
 use crate::payment::plan::{PaymentToCheck, PlanningView};
@@ -105,8 +106,10 @@ impl Book {
         let LoanAction::Reverse { event_id } = operation.act else { return };
         let view = PlanningView { book: self, context, planned_chain_changes: None };
         let Some(paid) = view.find_record(TransferId::new(event_id)).copied() else { return };
-        let Some(account_slot) =
-            self.accounts.slot_of(paid.debit_account_id).filter(|_| paid.user_data_64 > 0)
+        let Some(account_slot) = self
+            .accounts
+            .slot_of(paid.debit_account_id)
+            .filter(|_| paid.user_data_64 > 0 && !counts_in_own_month(&paid))
         else {
             return;
         };

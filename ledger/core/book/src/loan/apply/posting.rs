@@ -10,6 +10,7 @@
 use crate::account::{Account, AccountFlags};
 use crate::bank_ids::bank_generated_transfer_id;
 use crate::context::CommandContext;
+use crate::loan::bank_days::OWN_MONTH_MARKER;
 use crate::payment::batch::{InternalTransferBatch, plan_as_one_chain};
 use crate::payment::plan::{BalanceEffect, PlanningView, SpendingKind, TransferPlan};
 use crate::quantity::{AccountSlot, Amount, Code, LedgerCode, Timestamp, TransferId};
@@ -33,7 +34,8 @@ const FLAGS_EXCLUDING_FAST_PATH: AccountFlags = AccountFlags::DEBITS_MUST_NOT_EX
 pub(super) struct SharedTransferFields {
     /// The id of the first transfer, if the client chose it.
     pub(super) first_id: Option<u128>,
-    /// The payer's voluntary payment, recorded in the first transfer. See `payer.rs`.
+    /// The payer's voluntary payment, recorded in the first transfer (see `payer.rs`), or [`OWN_MONTH_MARKER`],
+    /// recorded in all.
     pub(super) counted_spending: u64,
     pub(super) loan_id: LoanNumber,
     pub(super) code: u16,
@@ -220,7 +222,11 @@ impl PostingTransferChain<'_> {
             credit_account_id: book.accounts.get(leg.credit).id,
             amount: leg.amount.to_amount(),
             user_data_128: shared_fields.loan_id.get(),
-            user_data_64: if index == 0 { shared_fields.counted_spending } else { 0 },
+            user_data_64: if index == 0 || shared_fields.counted_spending == OWN_MONTH_MARKER {
+                shared_fields.counted_spending
+            } else {
+                0
+            },
             user_data_32: shared_fields.day.cast_unsigned(),
             ledger,
             code: Code::new(shared_fields.code),
