@@ -3,7 +3,7 @@
 
     unit          the unit tests, against a mock node
     examples      the README's first example, that of release 0.4.0, and the lending app, on three nodes
-    suites        the end-to-end test, on the same nodes, while one of them is killed
+    suites        the end-to-end test, on the same nodes, while one of them is killed; and one on `fen dev --memory`
     conformance   the library guarantees (conformance/run.py)
 """
 
@@ -157,6 +157,9 @@ def check(options: argparse.Namespace, work: Path) -> list[bool]:
         return [step(one, partial(benchmark.cost, optimised(libraries.command(work, one, "suite")))) for one in languages]
     if "unit" in stages:
         passed += [step(f"{one} unit tests", partial(run_unit_tests, libraries.command(work, one, "unit"))) for one in languages]
+    if "suites" in stages and "python" in languages:
+        os.environ["FEN"] = str(options.fen)
+        passed.append(step("test server", partial(script, "python/tests/memory.py")))
     if {"examples", "suites"} & set(stages):
         passed.append(step("examples and suites", partial(on_three_nodes, options, work)))
     if "conformance" in stages:

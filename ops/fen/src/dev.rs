@@ -4,6 +4,8 @@
 //! afterwards. Everything is stored in one directory: a generated CA, certificates, configuration files and
 //! data.
 
+mod memory;
+
 use crate::connect::{ClusterArgs, block_on};
 use crate::exit::{Exit, Failure, print_stdout};
 use clap::Args;
@@ -33,6 +35,7 @@ const INITIAL_REBALANCE_TIMEOUT: Duration = Duration::from_mins(1);
   fen dev --data fen-dev
   fen dev --data fen-large --nodes 12 --shards 12
   fen cluster status --endpoint 127.0.0.1:7001 --certificates fen-dev
+  fen dev --memory --port 0
 
 Ctrl-C stops the cluster; the same command continues with its data. To try a failure, kill a node: it is restarted after two seconds.")]
 pub(crate) struct Arguments {
@@ -45,17 +48,31 @@ pub(crate) struct Arguments {
     /// How many shards. Their replicas and leaders are spread evenly over the nodes.
     #[arg(long, default_value_t = 1)]
     shards: u32,
-    /// The first node's client port; further nodes follow. Ports between nodes begin 100 higher.
+    /// The first node's client port; further nodes follow. Ports between nodes begin 100 higher. With 0, a new
+    /// cluster takes free ports.
     #[arg(long, default_value_t = 7001)]
     port: u16,
     /// Use no certificates. Only this machine can connect.
     #[arg(long)]
     plaintext: bool,
+    /// Run one plaintext node that keeps nothing, for an application's tests. It prints its address, and a control address
+    /// that takes `POST /advance/SECONDS` and `POST /reset`.
+    #[arg(long, conflicts_with_all = ["data", "nodes"])]
+    memory: bool,
 }
 
 /// Runs the command.
-pub(crate) fn run(arguments: &Arguments) -> Result<Exit, Failure> {
-    let &Arguments { nodes, port, plaintext: is_plaintext, .. } = arguments;
+pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
+    let port = match arguments.port {
+        0 => LocalClusterLayout::reserve_base_port(arguments.nodes)
+            .map_err(|error| Failure::unreachable(format!("cannot find a free port: {error}")))?,
+        port => port,
+    };
+    if arguments.memory { memory::run(port, arguments.shards, json) } else { run_processes(arguments, port) }
+}
+
+fn run_processes(arguments: &Arguments, port: u16) -> Result<Exit, Failure> {
+    let &Arguments { nodes, plaintext: is_plaintext, .. } = arguments;
     let is_new = !arguments.data.join("node-1.toml").exists();
     let files = LocalClusterLayout {
         node_count: nodes,

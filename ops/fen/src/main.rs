@@ -367,7 +367,7 @@ fn run(fen: &Cli) -> Result<Exit, Failure> {
         Command::Decision(arguments) => decision::run(arguments, fen.json),
         Command::Deposit(arguments) => deposit::run(arguments, fen.json),
         Command::Demo(arguments) => demo::run(arguments, fen.json),
-        Command::Dev(arguments) => dev::run(arguments),
+        Command::Dev(arguments) => dev::run(arguments, fen.json),
         Command::Exec(arguments) => exec::run(arguments),
         Command::Export(arguments) => export::run(arguments, fen.json),
         Command::Feed(arguments) => feed::run(arguments),
