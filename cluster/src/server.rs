@@ -434,6 +434,7 @@ fn build_node_context(
         files: NodeFiles::new(&builder.config, &builder.environment),
         payment_files_dir: builder.config.data_dir.join("batches"),
         replay_bytes_max: builder.config.limits.checkpoint_after_log_mb << 20,
+        registers_ids: !builder.config.ids_unique_per_shard,
         restart_requested: tokio::sync::Notify::new(),
         config_file: OnceLock::new(),
     });

@@ -8,6 +8,7 @@
 //! client_address = "10.0.0.1:7001"     # the listen address for gRPC and REST clients
 //! watch_address = "127.0.0.1:7201"     # optional: /metrics, /healthz and /readyz without certificates, on loopback
 //! zone = "rack-1"                      # optional: the failure domain; a shard's replicas are spread over zones
+//! ids_unique_per_shard = false         # optional; the same on all nodes: if true, ids are not registered on their home shards
 //!
 //! [security]                           # certificates in PEM; paths relative to this file
 //! authority = "authority.pem"
@@ -112,6 +113,9 @@ pub struct Config {
     /// The node's failure domain, such as a rack or an availability zone.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub zone: Option<String>,
+    /// Whether the node skips the registration of ids, so that payers on different shards can use the same one.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub ids_unique_per_shard: bool,
     /// Connection security settings.
     pub security: SecurityConfig,
     /// Memory and disk limits.

@@ -205,6 +205,7 @@ impl LocalClusterLayout {
             client_limits: ClientLimits::default(),
             archive: None,
             audit: AuditConfig::default(),
+            ids_unique_per_shard: false,
             zone: None,
             balancer: BalancerConfig::default(),
         })

@@ -122,6 +122,8 @@ pub struct NodeContext {
     pub payment_files_dir: PathBuf,
     /// The size of a shard's log between two checkpoints.
     pub replay_bytes_max: u64,
+    /// Whether the gateway registers the ids of events on their home shards.
+    pub registers_ids: bool,
     /// Notified when an operator requests a restart.
     pub restart_requested: tokio::sync::Notify,
     /// The configuration file that a restart would read.

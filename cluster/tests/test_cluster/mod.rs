@@ -137,6 +137,7 @@ impl TestCluster {
                 client_limits: ClientLimits::default(),
                 archive: None,
                 audit: AuditConfig::default(),
+                ids_unique_per_shard: false,
                 zone: None,
                 balancer: BalancerConfig::default(),
             });

@@ -348,6 +348,7 @@ impl SimCluster {
             client_limits: ClientLimits::default(),
             archive: self.log_archives.own_archive.as_ref().map(|_| archive),
             audit: AuditConfig::default(),
+            ids_unique_per_shard: false,
             zone: None,
             balancer: self.balancer_config.clone(),
         }

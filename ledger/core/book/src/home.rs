@@ -190,6 +190,25 @@ pub fn slot_route(transfer: &Transfer) -> SlotRoute {
     }
 }
 
+/// The bits of a transfer's id that choose its home slot.
+const ID_HOME_MASK: u128 = 0xfff;
+
+/// Returns the home slot of the id of a transfer, loan event or assignment: its lowest twelve bits, combined with a hash of
+/// the others. That slot's shard decides who may use the id. This function must never change.
+#[inline]
+pub fn transfer_id_home(id: u128) -> Slot {
+    let folded = (id >> 64) ^ (id & u128::from(u64::MAX) & !ID_HOME_MASK);
+    let hash = Slot::of_customer(u64::try_from(folded).expect("half of 128 bits is 64"));
+    Slot(hash.0 ^ u16::try_from(id & ID_HOME_MASK).expect("twelve bits fit in a u16"))
+}
+
+/// Replaces the lowest twelve bits of a new id so that its home is the slot of `payer`. An event of that customer then needs
+/// no other shard for its id. If the bank pays, pass the payee: the bank's own accounts have no slot, and change nothing.
+#[inline]
+pub fn id_at_home(id: u128, payer: AccountId) -> u128 {
+    home(payer).slot().map_or(id, |slot| id ^ u128::from(transfer_id_home(id).0 ^ slot.0))
+}
+
 /// Returns the customer of an account: the upper half of its id, or the entire id if that half is zero.
 #[inline]
 pub(crate) fn customer_id_of(account: AccountId) -> u128 {

@@ -132,6 +132,9 @@ named! {
         ExistsWithDifferentCode = 210, "exists_with_different_code";
         /// An identical transfer was already posted.
         Exists = 220, "exists";
+        /// On a sharded cluster, the id was submitted for another payer, reservation, loan or receivable. That event may or
+        /// may not have been applied.
+        IdUsedByAnotherPayer = 225, "id_used_by_another_payer";
         /// A transfer with this id was permanently rejected; a new attempt needs a new id.
         IdAlreadyFailed = 230, "id_already_failed";
         /// Two of the flags are mutually exclusive.
@@ -291,7 +294,7 @@ named! {
 impl CreateTransferStatus {
     /// Rejections that occur only in a cluster with several shards. A single book never returns them.
     pub const MULTI_SHARD_REJECTIONS: &'static [Self] =
-        &[Self::LinkedEventsCrossShards, Self::ImportedEventCrossesShards];
+        &[Self::LinkedEventsCrossShards, Self::ImportedEventCrossesShards, Self::IdUsedByAnotherPayer];
 
     /// Rejections caused by a spending rule or hold on the debit account, by a customer record, or by the
     /// rules for reversals.
@@ -370,6 +373,7 @@ impl CreateTransferStatus {
             | Self::IdMustNotBeZero
             | Self::IdMustNotBeIntMax
             | Self::IdMustNotBeTheBanksOwn
+            | Self::IdUsedByAnotherPayer
             | Self::ExistsWithDifferentFlags
             | Self::ExistsWithDifferentPendingId
             | Self::ExistsWithDifferentTimeout
