@@ -5,8 +5,7 @@
 //! [`Ledger::lookup_deposits`], [`Ledger::lookup_rules`], [`Ledger::lookup_receivables`] and [`Ledger::receivables_of`].
 //!
 //! ```
-//! use fen_ledger::agreements::{AgreementAction, AgreementCommand, AgreementOperation};
-//! use fen_ledger::{Account, AccountId, AllCreated, Amount, BusinessDate, Code, Ledger, LedgerCode, Timestamp};
+//! use fen_ledger::{Account, AccountId, AllCreated, Amount, Code, Ledger, LedgerCode, Timestamp};
 //!
 //! let ledger = Ledger::in_memory(Timestamp::new(1));
 //! let anna = AccountId::new(2);
@@ -14,12 +13,12 @@
 //!     .all_created()?;
 //!
 //! // A court order places a hold on 500.00 of Anna's balance.
-//! let act = AgreementAction::Hold { reference: 7, amount: Amount::new(500_00), released_by: Vec::new() };
-//! let order = AgreementOperation { account_id: anna, effective_on: BusinessDate::new(0), act };
-//! ledger.agreements(&AgreementCommand::Orders(vec![order]))?.all_created()?;
+//! ledger.hold(anna, 7, Amount::new(500_00))?.all_created()?;
 //!
 //! let rules = ledger.lookup_rules(&[anna])?.remove(0).expect("the account has a hold");
 //! assert_eq!(rules.standing.holds[&7].amount, Amount::new(500_00));
+//!
+//! ledger.release_hold(anna, 7)?.all_created()?;
 //! # Ok::<(), Box<dyn std::error::Error>>(())
 //! ```
 

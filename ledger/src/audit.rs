@@ -235,7 +235,8 @@ impl BalanceRecount {
                 | NonMoneyCommand::File(_)
                 | NonMoneyCommand::Caller(_)
                 | NonMoneyCommand::Grants(_),
-            ) => {}
+            )
+            | Err(fen_book::DecodeError::Notice) => {}
             Err(message) => self.record_error(format!("non-money record at {}: {message}", non_money.stamp)),
         }
     }

@@ -144,6 +144,44 @@ macro_rules! typed_methods {
                 Ok(self.agreements(&AgreementCommand::PutProduct(Box::new(product)))$(.$await)??[0])
             }
 
+            /// Applies any one operation to an account on the business date, and returns its one outcome. The following
+            /// methods are short forms of it.
+            pub $($async)? fn apply_to_account(
+                &self,
+                account_id: AccountId,
+                act: AgreementAction,
+            ) -> Result<Outcomes<AgreementStatus>, $error> {
+                let operation = AgreementOperation { account_id, effective_on: BusinessDate::default(), act };
+                self.agreements(&AgreementCommand::Orders(vec![operation]))$(.$await)?
+            }
+
+            /// Places a hold on an amount, or on the whole account with `Amount::MAX`. `reference` is its idempotency key.
+            pub $($async)? fn hold(
+                &self,
+                account: AccountId,
+                reference: u128,
+                amount: Amount,
+            ) -> Result<Outcomes<AgreementStatus>, $error> {
+                let action = AgreementAction::Hold { reference, amount, released_by: Vec::new() };
+                self.apply_to_account(account, action)$(.$await)?
+            }
+
+            /// Releases all of a hold.
+            pub $($async)? fn release_hold(&self, account: AccountId, reference: u128) -> Result<Outcomes<AgreementStatus>, $error> {
+                let action = AgreementAction::Release { reference, left: Amount::ZERO, by: None };
+                self.apply_to_account(account, action)$(.$await)?
+            }
+
+            /// Makes an account earn interest under a deposit product. A term deposit does not renew.
+            pub $($async)? fn open_deposit(&self, account: AccountId, product_id: u128) -> Result<Outcomes<AgreementStatus>, $error> {
+                self.apply_to_account(account, AgreementAction::OpenDeposit { product_id, renews: false })$(.$await)?
+            }
+
+            /// Ends an account's deposit, and posts the interest that is due.
+            pub $($async)? fn close_deposit(&self, account: AccountId) -> Result<Outcomes<AgreementStatus>, $error> {
+                self.apply_to_account(account, AgreementAction::CloseDeposit)$(.$await)?
+            }
+
             /// Applies an operation on a takings loan or on security, on the business date, and returns its one outcome.
             /// See [`MicrofinanceAction`] for the account that each operation belongs to.
             pub $($async)? fn apply_microfinance(
@@ -151,9 +189,7 @@ macro_rules! typed_methods {
                 account_id: AccountId,
                 action: MicrofinanceAction,
             ) -> Result<Outcomes<AgreementStatus>, $error> {
-                let act = AgreementAction::Microfinance(action);
-                let operation = AgreementOperation { account_id, effective_on: BusinessDate::default(), act };
-                self.agreements(&AgreementCommand::Orders(vec![operation]))$(.$await)?
+                self.apply_to_account(account_id, AgreementAction::Microfinance(action))$(.$await)?
             }
         }
 

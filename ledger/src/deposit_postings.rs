@@ -3,13 +3,14 @@
 
 use fen_book::deposit::product::DepositRole;
 use fen_book::deposit::{ACCRUED_CODE, CHARGES_CODE, INTEREST_CODE, PENALTY_CODE, SWEEP_CODE, TAX_CODE};
+use fen_book::loan::bank_days::explicit_value_date;
 use fen_book::loan::sale::is_sale_result_account;
 use fen_book::microfinance::{
     CROSS_SHARD_GUARANTEE_PAYMENT_CODE, CROSS_SHARD_REFUND_CODE, PROVISION_CODE, TAKINGS_DISBURSEMENT_CODE,
     TAKINGS_REFUND_CODE, TAKINGS_REPAYMENT_CODE, TAKINGS_SHARE_CODE, TAKINGS_WRITE_OFF_CODE,
 };
 use fen_book::receivables::{
-    CLAIM_DUE_PAYMENT_CODE, DISCOUNT_CODE, RECOURSE_CODE, SALE_CODE, is_discount_income_account,
+    CLAIM_DUE_PAYMENT_CODE, DISCOUNT_CODE, RECOURSE_CODE, is_discount_income_account,
 };
 use fen_book::restriction::RULE_REMAINDER_TRANSFER_CODE;
 use fen_book::{AccountId, Transfer};
@@ -41,14 +42,15 @@ pub fn deposit_posting(transfer: &Transfer) -> Option<&'static str> {
     found.map(|(_, name)| *name)
 }
 
-/// Returns the description of a payment for a receivable, whose id is in `user_data_128`, or `None` for any
+/// Returns the description of a due payment for a receivable, whose id is in `user_data_128`, or `None` for any
 /// other transfer.
 pub fn receivable_posting(transfer: &Transfer) -> Option<&'static str> {
+    // Across shards, the payment has an ordinary id and day-end's value date.
+    let is_by_day_end =
+        transfer.id.get() >> 64 == u128::from(u64::MAX) || explicit_value_date(transfer).is_some();
     match transfer.code.get() {
-        _ if transfer.user_data_128 == 0 => None,
-        CLAIM_DUE_PAYMENT_CODE => Some("paid"),
-        SALE_CODE => Some("sold"),
-        RECOURSE_CODE => Some("paid with recourse"),
+        CLAIM_DUE_PAYMENT_CODE if is_by_day_end => Some("paid"),
+        RECOURSE_CODE if is_by_day_end => Some("paid with recourse"),
         _ => None,
     }
 }

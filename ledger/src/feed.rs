@@ -3,7 +3,7 @@
 //! The feed contains newly opened accounts and the journal's records: transfers (plain, pending, post, void,
 //! and postings of loan events or day-end), expiries, markers for rejected ids, and non-money records
 //! (limits, products, loan events other than disbursements and repayments, business dates, payment file
-//! registry commands). The feed is pull-based: each request returns a page and the position of the next. A
+//! registry commands, notices about loans). The feed is pull-based: each request returns a page and the position of the next. A
 //! consumer that stores the position after processing the page gets at-least-once delivery under any failure.
 //!
 //! A position counts the accounts and records before it. The journal and the order of accounts are identical
@@ -172,7 +172,7 @@ fn is_control_account_of(product: ProductNumber, id: AccountId) -> bool {
 
 fn record_to_change(record: Transfer) -> Change {
     if record.flags.contains(TransferFlags::BURNED) {
-        Change::Burned(record)
+        Change::Burned(Transfer { user_data_64: 0, ..record })
     } else if record.flags.contains(TransferFlags::EXPIRY) {
         Change::Expired(record)
     } else {
@@ -301,7 +301,10 @@ impl FeedPageBuilder {
             return self.push_non_money_record_part(number, &record);
         }
         self.report_partial_record_as_gap();
-        if !self.push_accounts_opened_before(record.timestamp) || self.is_full() {
+        // The marker of a rejected id has the preceding transfer's timestamp, and the time of its command as user data.
+        let rejected_at = if record.flags.contains(TransferFlags::BURNED) { record.user_data_64 } else { 0 };
+        let after_record = Timestamp::new(rejected_at.max(record.timestamp.get()).saturating_add(1));
+        if !self.push_accounts_opened_before(after_record) || self.is_full() {
             return false;
         }
         let next = &mut self.output.next;

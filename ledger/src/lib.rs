@@ -47,15 +47,7 @@
 //! let anna = ledger.create_customer(NewAccount::new(1, cny))?.account_id;
 //!
 //! // 100.00 yuan from the bank's cash to Anna. The id is an idempotency key, so a retry posts nothing.
-//! let salary = Transfer {
-//!     id: TransferId::new(7001),
-//!     debit_account_id: cash.id,
-//!     credit_account_id: anna,
-//!     amount: Amount::new(100_00),
-//!     ledger: cny,
-//!     code: Code::new(10),
-//!     ..Transfer::default()
-//! };
+//! let salary = Transfer::payment(TransferId::new(7001), cash.id, anna, Amount::new(100_00), cny);
 //! assert_eq!(ledger.create_transfers(&[salary])?[0].status.name(), "created");
 //! assert_eq!(ledger.create_transfers(&[salary])?[0].status.name(), "exists");
 //!
@@ -93,7 +85,9 @@ pub mod customer_accounts;
 mod deposit_postings;
 mod digest;
 mod durable;
+mod entry_kind;
 mod error;
+mod event;
 pub mod export;
 pub mod feed;
 mod format;
@@ -152,7 +146,9 @@ pub use clock::{Clock, SystemClock};
 pub use cursor::{Cursor, Direction};
 pub use customer_accounts::{NewAccount, OpenedAccount};
 pub use durable::Options;
+pub use entry_kind::EntryKind;
 pub use error::{InvalidRequest, LedgerError, LedgerResult, Remedy};
+pub use event::{BusinessEvent, BusinessEventKind};
 pub use feed::{Change, FeedPage, FeedPosition, FeedRequest};
 pub use fen_book::loan::command::{LoanCommand, LoanReply};
 pub use fen_book::loan::view::LoanView;

@@ -14,15 +14,12 @@ use fen_book::{AccountId, QueryFilter, Timestamp, Transfer};
 /// Returns the name of the loan event or day-end that posted a transfer, or `None` if the transfer is
 /// unrelated to loans.
 pub fn loan_posting(transfer: &Transfer) -> Option<&'static str> {
-    let code = transfer.code.get();
+    let code = transfer.is_loan_posting().then_some(transfer.code.get())?;
     if code == DAY_END_CODE {
         return Some("day-end");
     }
-    let operation = code.checked_sub(EVENT_CODE).filter(|operation| *operation > 0 && code < DAY_END_CODE)?;
-    Some(
-        WriteOperation::from_loan_event_number(operation)
-            .map_or("loan event", |event| event.spec().posting_name),
-    )
+    let event = WriteOperation::from_loan_event_number(code - EVENT_CODE);
+    Some(event.map_or("loan event", |event| event.spec().posting_name))
 }
 
 /// Returns the number of a bank account that an import opened through its mapping, or `None` for any other

@@ -6,6 +6,7 @@
 #![allow(clippy::unwrap_used, reason = "tests report failures by panicking")]
 
 mod calls;
+mod events;
 mod export;
 mod faults;
 mod history;

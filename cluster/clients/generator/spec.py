@@ -129,6 +129,7 @@ class Api:
         operations = [self._operation(*route) for route in routes if "x-fen-kind" in route[2]]
         self._named("ErrorCode")
         self._named("ErrorCause")
+        self._named("BusinessEvent")
         self.operations = sorted(operations, key=lambda one: (one.area, one.name))
         self.models = [self._models[name] for name in sorted(self._models)]
         self.enums = [self._enums[name] for name in sorted(self._enums)]

@@ -115,6 +115,7 @@ fn commands_from_changes(ledger: &Ledger, changes: &[Change]) -> Result<Vec<NonM
         Change::Applied(to_record) => (!matches!(
             to_record.decode_command(),
             Ok(NonMoneyCommand::File(_) | NonMoneyCommand::Caller(_) | NonMoneyCommand::Grants(_))
+                | Err(fen_book::DecodeError::Notice)
         ))
         .then(|| to_record.clone()),
         Change::Transfer(_) | Change::Opened(_) | Change::Expired(_) | Change::Burned(_) => {

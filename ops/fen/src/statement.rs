@@ -14,15 +14,14 @@ use fen_connection::Connection;
 use fen_json::report;
 use fen_json::report::format_business_date;
 use fen_ledger::{
-    Account, AccountId, Balances, Direction, LedgerCode, LoanNumber, Period, Statement, StatementLine,
-    StatementQuery, Transfer, TransferFlags, TransferId,
+    Account, AccountId, Balances, Direction, EntryKind, LedgerCode, LoanNumber, Period, Statement,
+    StatementLine, StatementQuery, Transfer, TransferFlags, TransferId,
 };
 use fen_payments::texts::RemittanceStore;
 use fen_terms::Day;
 use fen_workflows::calendar;
 use fen_workflows::files::payment_narrative;
 use fen_workflows::formatting::{is_first_posting_of_loan_event, is_user_visible_id};
-use fen_workflows::interbank;
 use fen_workflows::loan::LoanComponent;
 
 /// Print the statement of an account or a loan.
@@ -110,7 +109,7 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
         eprintln!("fen: {error}");
     }
     print_stdout(&if json {
-        report::statement_with_requesters(&statement, next.as_deref(), &requester_names) + "\n"
+        report::StatementResponse::new(&statement, next, &requester_names).to_json() + "\n"
     } else {
         let more = next.map(|next| translate_paragraph!("cli-statement-more-after-next", next));
         format_statement(&statement, &requester_names, direction, &mut remittances)
@@ -160,81 +159,65 @@ fn format_net_balance(ledger: LedgerCode, balances: &Balances) -> String {
 /// Returns a short description of a transfer. For a loan posting, it includes the loan and the component that
 /// was paid.
 pub(crate) fn describe_transfer(transfer: &Transfer) -> String {
-    let flags = transfer.flags;
+    let has = |flag| transfer.flags.contains(flag);
     let term = |name: &str| fen_workflows::language::localize_term(i18n::output_language(), name);
-    let external =
-        interbank::describe_interbank_payment(transfer).map(|(name, id)| format!("{} {id}", term(name)));
-    let external = external.or_else(|| interbank::describe_card_payment(transfer).map(term));
-    if flags.contains(TransferFlags::PENDING) {
-        translate!("cli-common-reserved")
-    } else if let Some(external) = external.filter(|_| !flags.contains(TransferFlags::VOID_PENDING_TRANSFER))
-    {
-        external
-    } else if flags.contains(TransferFlags::POST_PENDING_TRANSFER) {
-        translate!(
-            "cli-statement-posts-reservation-reservation",
-            reservation = print::format_id(transfer.pending_id.get())
-        )
-    } else if flags.contains(TransferFlags::VOID_PENDING_TRANSFER) {
-        translate!(
-            "cli-statement-released-pending-id",
-            pending_id = print::format_id(transfer.pending_id.get())
-        )
-    } else {
-        let describe_loan_posting = |event: &str| {
-            let part = [transfer.debit_account_id, transfer.credit_account_id]
-                .into_iter()
-                .find_map(LoanComponent::of_account)
-                .map(print::loan_component_name);
-            let part =
-                part.map(|part| format!("{}{part}", text!("cli-common-list-separator"))).unwrap_or_default();
-            // A day-end posting for all loans of a product belongs to no single loan.
-            if transfer.user_data_128 == 0 {
-                return translate!(
-                    "cli-statement-loans-event-part",
-                    event = i18n::translate_name(event),
-                    part
-                );
-            }
-            translate!(
-                "cli-statement-loan-loan-event-part",
-                loan = print::format_id(transfer.user_data_128),
-                event = i18n::translate_name(event),
-                part
-            )
-        };
-        let other = || {
-            fen_ledger::deposit_posting(transfer)
-                .map_or_else(|| describe_payment(transfer), |name| i18n::translate_name(name).to_owned())
-        };
-        fen_ledger::loan_posting(transfer).map_or_else(other, describe_loan_posting)
+    let (reference, pending_id) =
+        (print::format_id(transfer.user_data_128), print::format_id(transfer.pending_id.get()));
+    match EntryKind::of(transfer) {
+        _ if has(TransferFlags::PENDING) => translate!("cli-common-reserved"),
+        _ if has(TransferFlags::VOID_PENDING_TRANSFER) => {
+            translate!("cli-statement-released-pending-id", pending_id)
+        }
+        EntryKind::Interbank(name) => format!("{} {reference}", term(name)),
+        EntryKind::Card(name) => term(name),
+        _ if has(TransferFlags::POST_PENDING_TRANSFER) => {
+            translate!("cli-statement-posts-reservation-reservation", reservation = pending_id)
+        }
+        EntryKind::Loan(event) => describe_loan_posting(transfer, i18n::translate_name(event)),
+        EntryKind::Automatic(name) => i18n::translate_name(name).to_owned(),
+        EntryKind::Reversal => translate!("cli-statement-reverses-reference", reference),
+        EntryKind::Receivable(event) => translate!(
+            "cli-statement-receivable-receivable-event",
+            receivable = reference,
+            event = i18n::translate_name(event)
+        ),
+        EntryKind::Accounting(name) => with_reference(i18n::translate_name(name).to_owned(), transfer),
+        EntryKind::Payment if transfer.code.get() == 1 => {
+            with_reference(translate!("cli-statement-payment"), transfer)
+        }
+        EntryKind::Payment => {
+            with_reference(translate!("cli-common-code-code", code = transfer.code), transfer)
+        }
     }
 }
 
-/// Describes a plain payment: its code, if informative, and the teller's reference or the payment that it
-/// reverses. Longer references are generated by programs for their own use and are omitted.
-fn describe_payment(transfer: &Transfer) -> String {
+fn describe_loan_posting(transfer: &Transfer, event: &str) -> String {
+    let part = [transfer.debit_account_id, transfer.credit_account_id]
+        .into_iter()
+        .find_map(LoanComponent::of_account)
+        .map(print::loan_component_name);
+    let part = part.map(|part| format!("{}{part}", text!("cli-common-list-separator"))).unwrap_or_default();
+    // A day-end posting for all loans of a product belongs to no single loan.
+    if transfer.user_data_128 == 0 {
+        return translate!("cli-statement-loans-event-part", event, part);
+    }
+    translate!(
+        "cli-statement-loan-loan-event-part",
+        loan = print::format_id(transfer.user_data_128),
+        event,
+        part
+    )
+}
+
+/// Appends the teller's reference to a description. Longer references are generated by programs for their own use and
+/// are omitted.
+fn with_reference(description: String, transfer: &Transfer) -> String {
     let reference = transfer.user_data_128;
-    if fen_payments::ids::is_reversal(transfer) {
-        return translate!("cli-statement-reverses-reference", reference = print::format_id(reference));
-    }
-    if let Some(event) = fen_ledger::receivable_posting(transfer) {
-        return translate!(
-            "cli-statement-receivable-receivable-event",
-            receivable = print::format_id(reference),
-            event = i18n::translate_name(event)
-        );
-    }
     let is_late = transfer.code.get() == fen_book::restriction::BACKDATED_ENTRY_CODE;
-    let is_short = reference != 0 && !is_late && u64::try_from(reference).is_ok();
-    let reference =
-        if is_short { translate!("cli-statement-reference-reference", reference) } else { String::new() };
-    let code = match (transfer.code.get(), fen_accounting::internal::transfer_name(transfer.code.get())) {
-        (1, _) => translate!("cli-statement-payment"),
-        (_, Some(name)) => i18n::translate_name(name).to_owned(),
-        (_, None) => translate!("cli-common-code-code", code = transfer.code),
-    };
-    code + &reference
+    if reference == 0 || is_late || u64::try_from(reference).is_err() {
+        return description;
+    }
+    description + &translate!("cli-statement-reference-reference", reference)
 }
 
 /// Returns the name of a transfer's other party. The counterparty of a loan posting is the bank.

@@ -1,7 +1,7 @@
 //! Converts ledger changes to `CloudEvents` 1.0 in JSON, as described by `ops/relay/events.schema.json`.
 //!
-//! **Invariants.** An event's id is derived from its position in its shard's history, so a redelivery has the
-//! same id no matter which relay sends it. Personal text and the names of callers are included only if the
+//! **Invariants.** An event depends only on its change and on that change's position in its shard's history, so a
+//! redelivery has the same id and body no matter which relay sends it. Personal text and the names of callers are included only if the
 //! target opts in.
 
 use crate::config::EventFilter;
@@ -10,7 +10,7 @@ use fen_api::wire;
 use fen_json::reply::JsonResponse as _;
 use fen_json::{parse_id, report, write_json_string};
 use fen_ledger::lookup::customer_of;
-use fen_ledger::{Account, AccountId, Change, Transfer, TransferFlags};
+use fen_ledger::{Account, AccountId, BusinessEvent, Change, Transfer, TransferFlags};
 use std::borrow::Cow;
 
 /// Command fields that contain user-written text or personal names. `encoded` holds the raw command, and
@@ -49,7 +49,6 @@ struct EventPosition<'a> {
     shard: u32,
     /// The shard's own position, such as `5.2.77`: record count, account count, timestamp.
     shard_position: &'a str,
-    all_shards_position: &'a str,
 }
 
 impl<'a> EventPosition<'a> {
@@ -59,7 +58,7 @@ impl<'a> EventPosition<'a> {
             .into_iter()
             .find(|(group, _)| group.parse() == Ok(shard))
             .map_or("0.0.0", |(_, shard_position)| shard_position);
-        Self { shard, shard_position, all_shards_position }
+        Self { shard, shard_position }
     }
 
     fn id(&self) -> String {
@@ -126,10 +125,27 @@ fn transfer_event_fields(kind: &'static str, record: &Transfer) -> EventFields {
     record.append_json(&mut data);
     EventFields {
         kind: kind.into(),
-        subject: format!("transfers/{}", record.id),
+        // An expiry has no id of its own.
+        subject: format!("transfers/{}", if record.id.is_zero() { record.pending_id } else { record.id }),
         timestamp_ns: record.timestamp.get(),
         accounts: vec![record.debit_account_id.get(), record.credit_account_id.get()],
         data,
+    }
+}
+
+/// Returns the fields of a business event, such as `fen.loan.overdue`. A payment's event also concerns its payee.
+fn business_event_fields(event: &BusinessEvent, change: &Change) -> EventFields {
+    let mut accounts = vec![event.account_id.get()];
+    if let Change::Transfer(record) | Change::Expired(record) = change {
+        accounts.push(record.credit_account_id.get());
+    }
+    let payment = || format!("transfers/{}", event.payment_id.unwrap_or_default());
+    EventFields {
+        kind: format!("fen.{}", event.kind.name().replacen('_', ".", 1)).into(),
+        subject: event.loan_id.map_or_else(payment, |loan| format!("loans/{}", loan.get())),
+        timestamp_ns: event.timestamp.get(),
+        accounts,
+        data: serde_json::json!(report::feed::BusinessEventResponse::from(event)).to_string(),
     }
 }
 
@@ -160,27 +176,34 @@ impl RelayEventBuilder {
         text
     }
 
-    /// Builds the event for a change, or returns `None` if the target's filter excludes it.
-    pub(crate) fn build_event(&self, shard: u32, position: &str, change: &Change) -> Option<RelayEvent> {
-        let parts = match change {
-            Change::Opened(account) => account_event_fields(account),
-            Change::Transfer(record) => transfer_event_fields(transfer_event_type(record), record),
-            Change::Expired(record) => transfer_event_fields("fen.transfer.expired", record),
-            Change::Burned(record) => transfer_event_fields(TRANSFER_REJECTED_EVENT_TYPE, record),
+    /// Builds the events of a change that the target's filter selects: the change itself, and its business event.
+    pub(crate) fn build_events(&self, shard: u32, position: &str, change: &Change) -> Vec<RelayEvent> {
+        let plain = match change {
+            Change::Opened(account) => Some(account_event_fields(account)),
+            Change::Transfer(record) => Some(transfer_event_fields(transfer_event_type(record), record)),
+            Change::Expired(record) => Some(transfer_event_fields("fen.transfer.expired", record)),
+            Change::Burned(record) => Some(transfer_event_fields(TRANSFER_REJECTED_EVENT_TYPE, record)),
+            Change::Applied(record) if record.loan_notice().is_some() => None,
             Change::Applied(record) => self
-                .command_event_fields(record.stamp.get(), report::feed::non_monetary_record_fields(record))?,
+                .command_event_fields(record.stamp.get(), report::feed::non_monetary_record_fields(record)),
         };
-        let is_selected = |account: &u128| self.selected_accounts.contains(account);
+        let business = BusinessEvent::of(change).map(|event| business_event_fields(&event, change));
+        let position = EventPosition::for_shard(shard, position);
+        let build = |(parts, id_suffix): (Option<EventFields>, &str)| {
+            let parts = parts.filter(|parts| self.is_selected(parts))?;
+            Some(self.finish(position.id() + id_suffix, &position, &parts))
+        };
+        [(plain, ""), (business, "-event")].into_iter().filter_map(build).collect()
+    }
+
+    fn is_selected(&self, parts: &EventFields) -> bool {
         // The ledger stores only the id of a rejected transfer, so a target that names this type gets all of them.
         let is_requested_rejection = parts.kind == TRANSFER_REJECTED_EVENT_TYPE
             && self.event_filter.types.iter().any(|kind| kind == TRANSFER_REJECTED_EVENT_TYPE);
         let is_match = self.selected_accounts.is_empty()
             || is_requested_rejection
-            || parts.accounts.iter().any(is_selected);
-        (is_match && self.event_filter.matches_type(&parts.kind)).then(|| {
-            let event_position = EventPosition::for_shard(shard, position);
-            self.finish(event_position.id(), &event_position, &parts)
-        })
+            || parts.accounts.iter().any(|account| self.selected_accounts.contains(account));
+        is_match && self.event_filter.matches_type(&parts.kind)
     }
 
     /// Extracts the event fields of a command, omitting personal text unless the target opted in.
@@ -268,6 +291,7 @@ impl RelayEventBuilder {
 
     fn finish(&self, id: String, event_position: &EventPosition<'_>, parts: &EventFields) -> RelayEvent {
         let EventFields { kind, subject, timestamp_ns, accounts, data } = parts;
+        let EventPosition { shard, shard_position } = *event_position;
         let time_field = (*timestamp_ns > 0)
             .then(|| jiff::Timestamp::from_nanosecond(i128::from(*timestamp_ns)).ok())
             .flatten();
@@ -275,22 +299,14 @@ impl RelayEventBuilder {
             time_field.map_or_else(String::new, |timestamp_ns| format!("\"time\":\"{timestamp_ns}\","));
         let body = format!(
             "{{\"specversion\":\"1.0\",\"id\":\"{id}\",\"source\":{},\"type\":\"{kind}\",\"subject\":\"{subject}\",{time_field}\
-             \"datacontenttype\":\"application/json\",\"dataschema\":\"urn:fen:events:1\",\"shard\":{},\
-             \"sequence\":\"{:020}\",\"position\":\"{}\",\"data\":{data}}}",
-            self.source_attribute_json(event_position.shard),
-            event_position.shard,
+             \"datacontenttype\":\"application/json\",\"dataschema\":\"urn:fen:events:1\",\"shard\":{shard},\
+             \"sequence\":\"{:020}\",\"position\":\"{shard}:{shard_position}\",\"data\":{data}}}",
+            self.source_attribute_json(shard),
             event_position.sequence_number(),
-            event_position.all_shards_position
         );
         let customer =
             accounts.iter().map(|account| customer_number_or_zero(*account)).find(|customer| *customer != 0);
-        RelayEvent {
-            id,
-            shard: event_position.shard,
-            customer: customer.unwrap_or(0),
-            timestamp_ns: *timestamp_ns,
-            body,
-        }
+        RelayEvent { id, shard, customer: customer.unwrap_or(0), timestamp_ns: *timestamp_ns, body }
     }
 }
 
@@ -320,7 +336,8 @@ mod tests {
     #[test]
     fn payment_is_a_valid_cloudevent() {
         let event = test_event_builder("")
-            .build_event(1, SAMPLE_FEED_POSITION, &Change::Transfer(sample_transfer()))
+            .build_events(1, SAMPLE_FEED_POSITION, &Change::Transfer(sample_transfer()))
+            .pop()
             .unwrap();
         let body: Value = serde_json::from_str(&event.body).unwrap();
         assert_eq!((event.id.as_str(), event.customer), ("1-5-2-1774951200000000001", 7));
@@ -331,7 +348,7 @@ mod tests {
             ("type", "fen.transfer.posted"),
             ("time", "2026-03-31T10:00:00.000000001Z"),
             ("sequence", "00000000000000000007"),
-            ("position", SAMPLE_FEED_POSITION),
+            ("position", "1:5.2.1774951200000000001"),
         ] {
             assert_eq!(body[name], value, "{name}");
         }
@@ -339,10 +356,27 @@ mod tests {
     }
 
     #[test]
+    fn expiry_has_a_business_event_whose_body_ignores_other_shards() {
+        let (id, pending_id) = (TransferId::ZERO, TransferId::new(9));
+        let record =
+            Transfer { id, pending_id, user_data_128: 78, flags: TransferFlags::EXPIRY, ..sample_transfer() };
+        let build = |position| {
+            test_event_builder("accounts = ['1002']").build_events(1, position, &Change::Expired(record))
+        };
+        let events = build("1:5.2.77,2:9.9.9");
+        assert_eq!(events, build("1:5.2.77,2:12.9.10"));
+        let [plain, business] =
+            [0, 1].map(|index| serde_json::from_str::<Value>(&events[index].body).unwrap());
+        assert_eq!([&plain["type"], &plain["subject"]], ["fen.transfer.expired", "transfers/9"]);
+        assert_eq!([&business["type"], &business["id"]], ["fen.payment.expired", "1-5-2-77-event"]);
+        assert_eq!([&business["data"]["payment_id"], &business["data"]["reference"]], ["9", "78"]);
+    }
+
+    #[test]
     fn filter_selects_events() {
         let payment = Change::Transfer(sample_transfer());
         let is_delivered = |event_filter: &str| {
-            test_event_builder(event_filter).build_event(1, SAMPLE_FEED_POSITION, &payment).is_some()
+            test_event_builder(event_filter).build_events(1, SAMPLE_FEED_POSITION, &payment).pop().is_some()
         };
         assert!(
             is_delivered("accounts = ['1002']")
@@ -357,7 +391,8 @@ mod tests {
         let rejection = Change::Burned(Transfer { id: TransferId::new(9), ..Transfer::default() });
         let is_delivered = |types: &str| {
             test_event_builder(&format!("accounts = ['1002']\ntypes = [{types}]"))
-                .build_event(1, SAMPLE_FEED_POSITION, &rejection)
+                .build_events(1, SAMPLE_FEED_POSITION, &rejection)
+                .pop()
                 .is_some()
         };
         assert!(is_delivered("'fen.transfer.*', 'fen.transfer.refused'"));
@@ -368,7 +403,8 @@ mod tests {
     fn source_attribute_can_include_the_shard() {
         let event = test_event_builder("")
             .with_source_per_shard(true)
-            .build_event(2, SAMPLE_FEED_POSITION, &Change::Transfer(sample_transfer()))
+            .build_events(2, SAMPLE_FEED_POSITION, &Change::Transfer(sample_transfer()))
+            .pop()
             .unwrap();
         assert_eq!(serde_json::from_str::<Value>(&event.body).unwrap()["source"], "/bank/shards/2");
     }

@@ -137,7 +137,7 @@ impl EventReader {
         for message in &page.changes {
             match fen_api::feed::decode_feed_change(message) {
                 Ok(Some(change)) => {
-                    events.extend(self.event_builder.build_event(message.shard, &message.position, &change));
+                    events.extend(self.event_builder.build_events(message.shard, &message.position, &change));
                     if let Change::Transfer(record) = &change {
                         self.check_thresholds(message, record, &mut events).await;
                     }

@@ -92,6 +92,10 @@ fn parse_event(body: &str) -> (String, Value) {
     (event["id"].as_str().unwrap().to_owned(), event)
 }
 
+fn is_business_event(body: &str) -> bool {
+    parse_event(body).0.ends_with("-event")
+}
+
 /// Whether `current` has every field of `recorded` with the same value. Added fields are allowed.
 fn has_all_recorded_fields(current: &Value, recorded: &Value) -> bool {
     match recorded.as_object() {
@@ -102,37 +106,11 @@ fn has_all_recorded_fields(current: &Value, recorded: &Value) -> bool {
     }
 }
 
-/// A feed position: each shard's part, by shard number.
-type FeedPositionByShard = BTreeMap<String, String>;
-
-fn parse_position(text: &str) -> FeedPositionByShard {
-    let parts = text.trim().split(',').map(|part| part.split_once(':').unwrap());
-    parts.map(|(shard, position)| (shard.to_owned(), position.to_owned())).collect()
-}
-
-fn take_position(event: &mut Value) -> FeedPositionByShard {
-    parse_position(event.as_object_mut().unwrap().remove("position").unwrap().as_str().unwrap())
-}
-
-/// Checks that the positions describe one path from `start`, on which each event advances only its own shard.
-/// The path itself varies between runs, because the feed interleaves shards in the order of their responses.
-fn assert_positions_form_a_sequence(
-    mut position: FeedPositionByShard,
-    mut events: Vec<(String, FeedPositionByShard)>,
-) {
-    while !events.is_empty() {
-        let follows = |(shard, next): &(String, FeedPositionByShard)| {
-            let is_unchanged = |(other, part): (&String, &String)| other == shard || next[other] == *part;
-            next.len() == position.len() && position.iter().all(is_unchanged)
-        };
-        let record_count = |(shard, next): &(String, FeedPositionByShard)| {
-            next[shard].split('.').next().unwrap().parse::<u64>().unwrap()
-        };
-        let candidates = (0..events.len()).filter(|index| follows(&events[*index]));
-        let next = candidates.min_by_key(|index| record_count(&events[*index]));
-        position =
-            events.swap_remove(next.unwrap_or_else(|| panic!("none follows {position:?}: {events:?}"))).1;
-    }
+/// Removes the parts of other shards from a recorded event's position, which only released relays include.
+fn keep_own_position(event: &mut Value) {
+    let prefix = format!("{}:", event["shard"]);
+    let own = event["position"].as_str().unwrap().split(',').find(|part| part.starts_with(&prefix));
+    event["position"] = Value::from(own.unwrap());
 }
 
 /// The configuration starts from the beginning of the feed, so a relay that ignored the stored position would
@@ -141,28 +119,27 @@ fn assert_resumes(release: &Path, directory: &Path, bodies: &Receiver<String>) {
     let recorded = std::fs::read_to_string(release.join("relay-resumed.jsonl")).unwrap();
     let mut expected: BTreeMap<String, Value> = recorded.lines().map(parse_event).collect();
     assert!(!expected.is_empty());
-    let stored = std::fs::read_to_string(directory.join("state/webhooks/shop/position")).unwrap();
-    let mut positions = Vec::new();
     let process = Process(relay(directory).spawn().unwrap());
     while !expected.is_empty() {
         let body = bodies.recv_timeout(TIMEOUT).unwrap_or_else(|_| panic!("not delivered: {expected:#?}"));
-        let (id, mut event) = parse_event(&body);
+        let (id, event) = parse_event(&body);
+        // Released relays send no business events.
+        if is_business_event(&body) {
+            continue;
+        }
         let mut recorded = expected.remove(&id).unwrap_or_else(|| panic!("delivered again: {event}"));
-        let (shard, position) = (recorded["shard"].to_string(), take_position(&mut event));
-        assert_eq!(position[&shard], take_position(&mut recorded)[&shard], "{id}");
+        keep_own_position(&mut recorded);
         assert!(has_all_recorded_fields(&event, &recorded), "{recorded} changed to {event}");
-        positions.push((shard, position));
     }
     drop(process);
-    assert_eq!(bodies.try_recv().ok(), None);
-    assert_positions_form_a_sequence(parse_position(&stored), positions);
+    assert_eq!(bodies.try_iter().find(|body| !is_business_event(body)), None);
 }
 
 fn assert_replays_once(release: &Path, directory: &Path, bodies: &Receiver<String>) {
     let replay = || {
         let output = relay(directory).args(["replay", "--webhook", "shop"]).output().unwrap();
         assert!(output.status.success(), "{output:?}");
-        bodies.try_iter().collect::<Vec<_>>()
+        bodies.try_iter().filter(|body| !is_business_event(body)).collect::<Vec<_>>()
     };
     let recorded = std::fs::read_to_string(release.join("relay-replayed.jsonl")).unwrap();
     assert_eq!(replay(), recorded.lines().collect::<Vec<_>>());

@@ -81,6 +81,17 @@ pub(super) const STATEMENT_PARAMETERS: &[RestQueryParameter] = &[
     LIMIT_PARAMETER,
     PAGE_CURSOR_PARAMETER,
     INCLUDE_SUBMITTER_PARAMETER,
+    optional_parameter(
+        "timestamp_max",
+        U64,
+        "Instead of dates: ends the period at this time, in nanoseconds since the Unix epoch",
+    ),
+    optional_parameter(
+        "details",
+        Boolean,
+        "Adds each entry's description and counterparty, and what has become of each reservation. It needs the right \
+         to read customers",
+    ),
 ];
 pub(super) const LOAN_STATEMENT_PARAMETERS: &[RestQueryParameter] =
     &[NEWEST_FIRST_PARAMETER, LIMIT_PARAMETER, INCLUDE_SUBMITTER_PARAMETER];

@@ -1,6 +1,8 @@
 //! REST endpoints for statements and reports. They parse the query string and return the same JSON as
 //! `fen ... --json`.
 
+mod details;
+
 use super::parameters::RestQueryParameter;
 use super::{
     JsonEndpointRequest, JsonEndpointResponse, Place, error_response, error_response_for_status,
@@ -14,13 +16,14 @@ use fen_base::error::ServeError;
 use fen_book::BusinessDate;
 use fen_json::schema::StringKind;
 use fen_json::{FieldError, Json, report};
-use fen_ledger::{LoanNumber, Period};
+use fen_ledger::{LoanNumber, Period, Timestamp};
 use fen_terms::Day;
 use percent_encoding::percent_decode_str;
 use schemars::JsonSchema;
 use serde::Serialize;
 use std::borrow::Cow;
 use std::fmt::Display;
+use std::num::NonZeroU64;
 
 /// The default number of lines in a statement.
 const STATEMENT_LINES_DEFAULT: u32 = 100;
@@ -95,8 +98,16 @@ impl<'a> ParsedQueryString<'a> {
             Some("value") => true,
             Some(_) => return Err(invalid_field("by", "must be booked or value")),
         };
-        if from.is_none() && to.is_none() {
-            return Ok(Period::All);
+        match self.parameter_text("timestamp_max").map(str::parse::<NonZeroU64>) {
+            None if from.is_none() && to.is_none() => return Ok(Period::All),
+            None => {}
+            Some(Ok(max)) if from.is_none() && to.is_none() && !is_by_value => {
+                return Ok(Period::Stamps { min: Timestamp::ZERO, max: Timestamp::new(max.get()) });
+            }
+            Some(_) => {
+                let reason = "must be a positive number of nanoseconds, without `from`, `to` or `by`";
+                return Err(invalid_field("timestamp_max", reason));
+            }
         }
         let first = from.unwrap_or(BusinessDate::new(Day::MIN.number()));
         let last = to.unwrap_or(BusinessDate::new(Day::MAX.number()));
@@ -167,7 +178,11 @@ pub(super) fn serve_account_statement(page: JsonEndpointRequest<'_>) -> JsonEndp
         };
         let ids = statement.lines.iter().map(|line| line.transfer.id.get()).collect();
         let submitted_by = look_up_submitters(gateway, query, ids, call_context).await?;
-        Ok(Some(report::statement_with_requesters(&statement, next.as_deref(), &submitted_by)))
+        let mut response = report::StatementResponse::new(&statement, next, &submitted_by);
+        if query.parse_boolean_parameter("details")? {
+            Box::pin(details::add_details(gateway, &statement, &mut response.lines, call_context)).await?;
+        }
+        Ok(Some(response.to_json()))
     })
 }
 
@@ -299,6 +314,8 @@ mod tests {
             ("from=2026-03-02&to=2026-03-01", "from: is later"),
             ("to=2026-03-01&by=age", "by: must be"),
             ("newest=yes", "newest: must be"),
+            ("timestamp_max=0", "timestamp_max: must be"),
+            ("timestamp_max=5&to=2026-03-01", "timestamp_max: must be"),
             ("limit=0", "limit: must be"),
             ("limit=9000", "limit: must be"),
         ] {

@@ -23,6 +23,7 @@ use fen_deposits::{
     Backdated, BalanceRule, Booked, ChangeRule, ChargedOverdraft, Compounding, DepositDayCount, EarlyWay,
     MaturedOn, MinimumBy, PostingEvery, RoundedEach, TierRule,
 };
+use fen_ledger::{BusinessEventKind, EntryKind};
 use fen_terms::{
     Accrual, Amortisation, DayCount, FlatBase, InterestMethod, LaterDraws, PeriodUnit, RoundingMode, Weekday,
 };
@@ -176,7 +177,7 @@ fn distinct_status_names(name_of: fn(u16) -> Option<&'static str>) -> Vec<&'stat
 
 /// Returns the enumerations that only responses have, other than statuses.
 pub fn response_enumerations() -> Vec<EnumNameAndValues> {
-    let mut choices = enumerations!["PaymentFileState" BatchState,];
+    let mut choices = enumerations!["BusinessEventKind" BusinessEventKind, "PaymentFileState" BatchState,];
     let loan_states = [
         LoanState::Approved,
         LoanState::Cancelled,
@@ -196,6 +197,9 @@ pub fn response_enumerations() -> Vec<EnumNameAndValues> {
         RowKind::Extra,
     ];
     choices.extend([
+        ("EntryKind", EntryKind::NAMES.to_vec()),
+        ("EntryState", vec!["posted", "reserved", "released"]),
+        ("ReservationState", vec!["open", "captured", "voided", "expired"]),
         ("InstalmentKind", row_kinds.map(RowKind::name).to_vec()),
         ("LoanState", loan_states.map(LoanState::name).to_vec()),
     ]);

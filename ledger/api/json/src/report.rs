@@ -22,10 +22,7 @@ pub use search::{
     AccountPageResponse, TransferPageResponse, TurnoversResponse, format_account_page, format_transfer_page,
     format_turnover,
 };
-pub use statement::{
-    LoanStatementResponse, StatementResponse, format_loan_postings, format_statement_page,
-    loan_postings_with_requesters, statement_with_requesters,
-};
+pub use statement::{LoanStatementResponse, StatementResponse, StatementRow, loan_postings_with_requesters};
 
 use crate::product_reply::LoanProduct;
 use crate::reply::{BalanceLineResponse, PositionResponse, outcomes, to_json};
@@ -43,6 +40,7 @@ pub fn response_schemas() -> Schemas {
         SchemaGenerator::subschema_for::<BalanceLineResponse>,
         SchemaGenerator::subschema_for::<StatementResponse>,
         SchemaGenerator::subschema_for::<LoanStatementResponse>,
+        SchemaGenerator::subschema_for::<feed::BusinessEventResponse>,
         SchemaGenerator::subschema_for::<DayEndResponse>,
         SchemaGenerator::subschema_for::<TrialBalanceResponse>,
         SchemaGenerator::subschema_for::<PortfolioResponse>,

@@ -6,7 +6,9 @@ use crate::postings::merge_loan_event_lines;
 use crate::source::{DocumentSource, format_account_number};
 use fen_book::{Account, AccountFlags, AccountId, Balances, Transfer, TransferFlags};
 use fen_customers::payment_purpose_key;
-use fen_ledger::{BusinessDate, Direction, Period, Statement, StatementLine, StatementQuery, Timestamp};
+use fen_ledger::{
+    BusinessDate, Direction, EntryKind, Period, Statement, StatementLine, StatementQuery, Timestamp,
+};
 use fen_messages::fill;
 use fen_messages::labels::DocumentLabels;
 use fen_messages::message;
@@ -14,7 +16,6 @@ use fen_terms::Day;
 use fen_terms::shown::{currency, money, unsigned_money};
 use fen_workflows::customer;
 use fen_workflows::files::{PaymentFiles, payment_narrative};
-use fen_workflows::interbank::{describe_card_payment, describe_interbank_payment};
 use fen_workflows::language::format_day;
 use fen_workflows::language::localize_term;
 use std::collections::{BTreeSet, HashMap};
@@ -242,17 +243,17 @@ impl DocumentSource<'_> {
 
     /// Describes a transfer's kind, unless it is an ordinary payment.
     fn describe_special_kind(&self, transfer: &Transfer) -> Option<String> {
-        let labels = DocumentLabels::of(self.language);
-        if let Some(event) = fen_ledger::loan_posting(transfer) {
-            let loan = fen_workflows::formatting::format_id(transfer.user_data_128);
-            return Some(fill!(labels.loan_of, loan, event = localize_term(self.language, event)));
+        let term = |name| localize_term(self.language, name);
+        let id = || fen_workflows::formatting::format_id(transfer.user_data_128);
+        match EntryKind::of(transfer) {
+            EntryKind::Loan(event) => {
+                Some(fill!(DocumentLabels::of(self.language).loan_of, loan = id(), event = term(event)))
+            }
+            EntryKind::Interbank(name) => Some(format!("{} {}", term(name), id())),
+            EntryKind::Automatic(name) | EntryKind::Card(name) => Some(term(name)),
+            EntryKind::Reversal => Some(term("reversed")),
+            EntryKind::Payment | EntryKind::Receivable(_) | EntryKind::Accounting(_) => None,
         }
-        if let Some((name, id)) = describe_interbank_payment(transfer) {
-            return Some(format!("{} {id}", localize_term(self.language, name)));
-        }
-        fen_ledger::deposit_posting(transfer)
-            .or_else(|| describe_card_payment(transfer))
-            .map(|name| localize_term(self.language, name))
     }
 }
 

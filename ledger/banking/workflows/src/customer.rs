@@ -372,7 +372,9 @@ pub fn recent_disbursements(
         ..TransferSearch::default()
     };
     let mut postings = connection.find_transfers(search, Period::All, None)?.0.transfers;
-    postings.retain(|transfer| fen_ledger::control_role(transfer.credit_account_id).is_none());
+    postings.retain(|transfer| {
+        transfer.is_loan_posting() && fen_ledger::control_role(transfer.credit_account_id).is_none()
+    });
     // A co-funded disbursement has one posting for each funder. Only its first has the event's id.
     let mut found: Vec<Transfer> = Vec::new();
     for posting in postings.into_iter().rev() {

@@ -29,6 +29,8 @@ pub enum DecodeError {
     UnsupportedBehaviourVersion { version: Behaviour },
     #[error("{bytes} bytes are not a valid limit change")]
     InvalidLimitChange { bytes: usize },
+    #[error("the record is a notice about a loan, not a command")]
+    Notice,
     #[error("{bytes} bytes are not valid UTF-8")]
     InvalidText { bytes: usize },
 }

@@ -1,7 +1,10 @@
 //! The transfer record: 128 bytes, with the same layout in a client's request, the log, the journal and a
 //! lookup result.
 
+use crate::bank_ids::is_bank_generated_id;
 use crate::quantity::{AccountId, Amount, Code, LedgerCode, TimeoutSeconds, Timestamp, TransferId};
+use fen_loans::codes::{DAY_END_CODE, EVENT_CODE};
+use fen_loans::control::product_bits_from_account_id;
 use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout};
 
 /// The code of a backdated entry: an accounting transfer that takes effect on the closed day in `user_data_32`. It
@@ -114,6 +117,69 @@ pub struct Transfer {
 const _: () = assert!(size_of::<Transfer>() == 128 && align_of::<Transfer>() == 16);
 
 impl Transfer {
+    /// Creates a payment of `amount` from `payer` to `payee`, with the code 1.
+    pub fn payment(
+        id: TransferId,
+        payer: AccountId,
+        payee: AccountId,
+        amount: Amount,
+        ledger: LedgerCode,
+    ) -> Self {
+        let code = Code::new(1);
+        Self {
+            id,
+            debit_account_id: payer,
+            credit_account_id: payee,
+            amount,
+            ledger,
+            code,
+            ..Self::default()
+        }
+    }
+
+    /// Turns a payment into a reservation that expires after `timeout`, or never if that is zero.
+    #[must_use]
+    pub fn reserved_for(self, timeout: TimeoutSeconds) -> Self {
+        Self { timeout, flags: self.flags.with(TransferFlags::PENDING), ..self }
+    }
+
+    /// Makes the transfer atomic with the next one of its request.
+    #[must_use]
+    pub fn linked(self) -> Self {
+        Self { flags: self.flags.with(TransferFlags::LINKED), ..self }
+    }
+
+    /// Creates the post that pays `amount` of a reservation and releases the rest. [`Amount::MAX`] pays all of it.
+    pub fn post(id: TransferId, reservation: TransferId, amount: Amount) -> Self {
+        Self {
+            id,
+            pending_id: reservation,
+            amount,
+            flags: TransferFlags::POST_PENDING_TRANSFER,
+            ..Self::default()
+        }
+    }
+
+    /// Creates the void that releases a reservation.
+    pub fn void(id: TransferId, reservation: TransferId) -> Self {
+        Self { id, pending_id: reservation, flags: TransferFlags::VOID_PENDING_TRANSFER, ..Self::default() }
+    }
+
+    /// Returns whether the code is that of a loan event or of day-end. A client may use it too.
+    pub fn has_loan_code(&self) -> bool {
+        self.code.get() > EVENT_CODE && self.code.get() <= DAY_END_CODE
+    }
+
+    /// Returns whether a loan event or day-end posted this record. Besides the code, it has an id that only the bank
+    /// can use, or a product's control account, on which a client cannot use that code.
+    pub fn is_loan_posting(&self) -> bool {
+        let is_control = |account| product_bits_from_account_id(account).is_some_and(|product| product != 0);
+        self.has_loan_code()
+            && (is_bank_generated_id(self.id.get())
+                || is_control(self.debit_account_id)
+                || is_control(self.credit_account_id))
+    }
+
     /// Returns whether this journal record is a transfer rather than a burned-id marker, an expiry or a
     /// non-money record.
     pub const fn is_money_transfer(&self) -> bool {

@@ -54,6 +54,8 @@ pub struct Model {
     products: Vec<Product>,
     /// The current behaviour version.
     behaviour_version: Behaviour,
+    /// The time of the last expiry, after which imported transfers must lie.
+    last_expiry: Timestamp,
 }
 
 impl Model {
@@ -100,6 +102,9 @@ impl Model {
         for pending in self.open_pendings() {
             if pending.expires_at().is_some_and(|end| end <= now) {
                 self.journal.push(ModelEntry::Expiry { pending: pending.transfer });
+                if self.behaviour_version.dates_expiries_and_rejections() {
+                    self.last_expiry = now;
+                }
             }
         }
     }

@@ -103,9 +103,10 @@ impl Model {
         Ok(timestamp)
     }
 
-    /// Returns whether an imported timestamp is later than every transfer's and differs from every account's.
+    /// Returns whether an imported timestamp is later than every transfer's and expiry's, and differs from every account's.
     fn may_import_transfer_at(&self, timestamp: Timestamp) -> bool {
         self.accepted_transfers().all(|transfer| transfer.timestamp < timestamp)
+            && self.last_expiry < timestamp
             && self.accounts.iter().all(|account| account.timestamp != timestamp)
     }
 

@@ -211,8 +211,9 @@ mod tests {
 
     #[test]
     fn only_the_caller_and_the_same_loan_may_precede_the_proved_record() {
+        let id = TransferId::new(u128::MAX << 64 | 1);
         let money =
-            |code, about| Transfer { code: Code::new(code), user_data_128: about, ..Transfer::default() };
+            |code, about| Transfer { id, code: Code::new(code), user_data_128: about, ..Transfer::default() };
         let header = |code, about| Transfer { flags: TransferFlags::NON_MONEY, ..money(code, about) };
         let (part, event) = (header(0, 99), EVENT_CODE + 12);
         for (records, expected) in [

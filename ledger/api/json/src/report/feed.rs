@@ -5,9 +5,10 @@
 //! that gRPC accepts for loan commands.
 
 use crate::command_fields::CommandFields;
-use crate::reply::JsonResponse as _;
+use crate::reply::{JsonResponse as _, to_json};
 use crate::requests::accounts::write_agreement_fields;
 use crate::requests::loans::write_loan_command;
+use crate::responses::{Id, MinorUnits, responses};
 use crate::write::append;
 use crate::write_json_string;
 use data_encoding::HEXLOWER;
@@ -15,9 +16,28 @@ use fen_book::agreement::command::AgreementCommand;
 use fen_book::loan::command::LoanCommand;
 use fen_book::non_money::{NonMoneyCommand, NonMoneyRecord};
 use fen_book::payment_files::{BatchOperation, BatchReservationDecision};
-use fen_ledger::Change;
+use fen_ledger::{BusinessEvent, Change, EntryKind};
 use serde_json::{Map, Value};
 use std::fmt::Write as _;
+
+responses! {
+    /// Something that happened to a payment or a loan: the `event` of a line of the change feed.
+    struct BusinessEventResponse of |event: &BusinessEvent| {
+        kind: String as BusinessEventKind,
+        /// Nanoseconds since the Unix epoch
+        timestamp: u64,
+        ledger: u32,
+        /// The payer's or the borrower's account
+        account_id: Id,
+        /// The amount that was captured or released, or that is past due
+        amount: Option<MinorUnits<u128>>,
+        /// The reservation
+        payment_id: Option<Id>,
+        /// The payment's `user_data_128`
+        reference: Option<Id>,
+        loan_id: Option<Id>,
+    }
+}
 
 /// Appends one line with a change and the feed position after it.
 pub fn write_change_feed_line(out: &mut String, position: &str, change: &Change) {
@@ -33,10 +53,15 @@ pub fn write_change_feed_line(out: &mut String, position: &str, change: &Change)
     append!(out, ",\"change\":\"{kind}\",\"{field}\":");
     match change {
         Change::Opened(account) => account.append_json(out),
-        Change::Transfer(record) | Change::Expired(record) | Change::Burned(record) => {
+        Change::Transfer(record) | Change::Expired(record) => {
             record.append_json(out);
+            append!(out, ",\"kind\":\"{}\"", EntryKind::of(record).name());
         }
+        Change::Burned(record) => record.append_json(out),
         Change::Applied(non_money) => write_non_monetary_record(out, non_money),
+    }
+    if let Some(event) = BusinessEvent::of(change) {
+        append!(out, ",\"event\":{}", to_json(&BusinessEventResponse::from(&event)));
     }
     out.push_str("}\n");
 }
@@ -92,7 +117,7 @@ fn write_applied_command(out: &mut CommandFields, non_money: &NonMoneyRecord) {
         Ok(NonMoneyCommand::File(order)) => write_payment_file_command(out, &order),
         Ok(NonMoneyCommand::Caller(name)) => _ = out.text("op", "caller").text("who", name),
         Ok(NonMoneyCommand::Grants(grants)) => _ = out.text("op", "grants").stored_json("grants", grants),
-        // A loan with its decision is reported as two separate changes. A command from a newer release
+        // A loan with its decision is reported as two separate changes. A notice, or a command from a newer release,
         // appears only as encoded bytes.
         Ok(NonMoneyCommand::Agreements(AgreementCommand::Lend(_))) | Err(_) => {}
     }

@@ -3,6 +3,7 @@
 
 pub mod callers;
 pub mod non_money;
+mod notice;
 mod recording;
 
 use crate::account_opening::LimitChange;

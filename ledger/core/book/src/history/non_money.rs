@@ -3,7 +3,7 @@
 //! These cover limit changes, product versions, loan events other than disbursements and repayments, new
 //! business dates, payment file registry commands and caller changes. Each is stored in full as a run of
 //! journal records, so it is sealed, covered by proofs and published in the change feed just like a transfer.
-//! Disbursements and repayments are represented by their transfers.
+//! Disbursements and repayments are represented by their transfers. A [`LoanNotice`] is stored in the same way.
 //!
 //! A non-money record consists of a header followed by its body in 32-byte parts. All of them have
 //! [`TransferFlags::NON_MONEY`](crate::TransferFlags::NON_MONEY), no id, no accounts, and the timestamp of
@@ -29,7 +29,7 @@ use crate::agreement::command::AgreementCommand;
 use crate::error::DecodeError;
 use crate::loan::command::LoanCommand;
 use crate::payment_files::BatchOperation;
-use crate::quantity::{Amount, BusinessDate, Code, LedgerCode, TimeoutSeconds, Timestamp};
+use crate::quantity::{AccountId, Amount, BusinessDate, Code, LedgerCode, TimeoutSeconds, Timestamp};
 use crate::transfer::{Transfer, TransferFlags};
 use zerocopy::FromBytes;
 
@@ -51,6 +51,35 @@ pub const GRANTS_CODE: u16 = 9_307;
 pub const DEPOSIT_PRODUCT_CODE: u16 = 9_305;
 /// The non-money record code for an agreement on an account.
 pub const AGREEMENT_CODE: u16 = 9_306;
+
+fen_terms::named! {
+    /// The kind of a [`LoanNotice`]. Its number is the code of its non-money record.
+    LoanNoticeKind: u16 {
+        /// A loan that had no arrears has some.
+        Overdue = 9_310, "overdue";
+        /// Day-end could not collect all that was due on an instalment's due date.
+        CollectionFailed = 9_311, "collection_failed";
+        /// Nothing is owed any more.
+        Settled = 9_312, "settled";
+    }
+}
+
+/// A change in a loan's standing, which no command states. The loan is the record's `about`.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub struct LoanNotice {
+    /// What happened.
+    pub kind: LoanNoticeKind,
+    /// The borrower's account.
+    pub account_id: AccountId,
+    /// The amount that is past due.
+    pub amount: Amount,
+}
+
+impl LoanNotice {
+    pub(crate) fn encode(&self) -> Vec<u8> {
+        [self.account_id.get().to_le_bytes(), self.amount.get().to_le_bytes()].concat()
+    }
+}
 
 /// Maximum body length.
 pub const BODY_MAX: usize = 1 << 17;
@@ -100,6 +129,14 @@ pub enum NonMoneyCommand {
 }
 
 impl NonMoneyRecord {
+    /// Returns the notice that the record holds in place of a command, if any.
+    pub fn loan_notice(&self) -> Option<LoanNotice> {
+        let kind = LoanNoticeKind::from_number(self.code.get())?;
+        let [account, amount] =
+            split_body_part(self.body.as_slice().try_into().ok()?).map(u128::from_le_bytes);
+        Some(LoanNotice { kind, account_id: AccountId::new(account), amount: Amount::new(amount) })
+    }
+
     /// Decodes the body.
     ///
     /// # Errors
@@ -121,6 +158,7 @@ impl NonMoneyRecord {
                 Ok(grants) => Ok(NonMoneyCommand::Grants(grants.to_owned())),
                 Err(_) => Err(DecodeError::InvalidText { bytes: self.body.len() }),
             },
+            _ if self.loan_notice().is_some() => Err(DecodeError::Notice),
             _ => LoanCommand::decode(&self.body).map(NonMoneyCommand::Loans),
         }
     }

@@ -70,6 +70,13 @@ rules! {
 
     /// The reference of a released hold stays used, so that a resent request does not freeze the funds again.
     remembers_released_holds since V7;
+    /// An expiry has the user data of its reservation and the time of its release, and the marker of a rejected id has
+    /// the time of the previous command. Their place in the change feed then does not depend on when it is read.
+    dates_expiries_and_rejections since V7;
+    /// History records that a loan became overdue, that a collection failed, and that a loan was settled.
+    records_loan_notices since V7;
+    /// A client's payment to or from a control account cannot have the code of a loan event.
+    reserves_loan_codes_on_control_accounts since V7;
 }
 
 rules! {

@@ -1,0 +1,126 @@
+//! Business events: what the changes of the feed mean to an application.
+//!
+//! **Invariant.** An event is a function of one change, so it is the same whenever that change is read.
+//! Tested in `ledger/tests/events.rs`.
+
+use crate::feed::Change;
+use crate::loan_postings::loan_posting;
+use fen_book::clearing::is_clearing;
+use fen_book::non_money::{LoanNoticeKind, NonMoneyRecord};
+use fen_book::{AccountId, Amount, LedgerCode, LoanNumber, Timestamp, Transfer, TransferFlags, TransferId};
+
+fen_terms::named! {
+    /// What a [`BusinessEvent`] reports.
+    BusinessEventKind {
+        /// A reservation was posted, in full or in part.
+        PaymentCaptured = 0, "payment_captured";
+        /// A reservation was voided.
+        PaymentVoided = 1, "payment_voided";
+        /// A reservation expired.
+        PaymentExpired = 2, "payment_expired";
+        /// A loan, or a further draw on one, was disbursed.
+        LoanDisbursed = 3, "loan_disbursed";
+        /// Day-end could not collect all that was due on an instalment's due date.
+        LoanCollectionFailed = 4, "loan_collection_failed";
+        /// A loan that had no arrears has some.
+        LoanOverdue = 5, "loan_overdue";
+        /// Nothing is owed on a loan any more.
+        LoanSettled = 6, "loan_settled";
+    }
+}
+
+/// Something that happened to a payment or a loan.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub struct BusinessEvent {
+    /// What happened.
+    pub kind: BusinessEventKind,
+    /// When it happened.
+    pub timestamp: Timestamp,
+    /// The currency.
+    pub ledger: LedgerCode,
+    /// The payer's or the borrower's account.
+    pub account_id: AccountId,
+    /// The amount that was captured or released, or that is past due. `None` for a disbursement, which can have several
+    /// postings, and for a settlement.
+    pub amount: Option<Amount>,
+    /// The reservation, for an event of a payment.
+    pub payment_id: Option<TransferId>,
+    /// The payment's `user_data_128`.
+    pub reference: Option<u128>,
+    /// The loan, for an event of a loan.
+    pub loan_id: Option<LoanNumber>,
+}
+
+impl BusinessEvent {
+    /// Returns the event that a change stands for, if any.
+    pub fn of(change: &Change) -> Option<Self> {
+        match change {
+            Change::Transfer(record) | Change::Expired(record) => {
+                Self::of_reservation_end(record).or_else(|| Self::of_disbursement(record))
+            }
+            Change::Applied(record) => Self::of_notice(record),
+            Change::Opened(_) | Change::Burned(_) => None,
+        }
+    }
+
+    const fn new(
+        kind: BusinessEventKind,
+        timestamp: Timestamp,
+        ledger: LedgerCode,
+        account_id: AccountId,
+    ) -> Self {
+        Self {
+            kind,
+            timestamp,
+            ledger,
+            account_id,
+            amount: None,
+            payment_id: None,
+            reference: None,
+            loan_id: None,
+        }
+    }
+
+    fn of_reservation_end(record: &Transfer) -> Option<Self> {
+        let kinds = [
+            (TransferFlags::POST_PENDING_TRANSFER, BusinessEventKind::PaymentCaptured),
+            (TransferFlags::VOID_PENDING_TRANSFER, BusinessEventKind::PaymentVoided),
+            (TransferFlags::EXPIRY, BusinessEventKind::PaymentExpired),
+        ];
+        let (_, kind) = kinds.into_iter().find(|(flag, _)| record.flags.contains(*flag))?;
+        // Across shards, the payee's side has a record too.
+        (!is_clearing(record.debit_account_id)).then(|| Self {
+            amount: Some(record.amount),
+            payment_id: Some(record.pending_id),
+            reference: Some(record.user_data_128),
+            ..Self::new(kind, record.timestamp, record.ledger, record.debit_account_id)
+        })
+    }
+
+    fn of_disbursement(record: &Transfer) -> Option<Self> {
+        // Only an event's first posting has the caller's id, and it credits the borrower.
+        let is_first = record.id.get() != u128::MAX << 64 | u128::from(record.timestamp.get());
+        (is_first && loan_posting(record) == Some("disbursed")).then(|| Self {
+            loan_id: Some(LoanNumber(record.user_data_128)),
+            ..Self::new(
+                BusinessEventKind::LoanDisbursed,
+                record.timestamp,
+                record.ledger,
+                record.credit_account_id,
+            )
+        })
+    }
+
+    fn of_notice(record: &NonMoneyRecord) -> Option<Self> {
+        let notice = record.loan_notice()?;
+        let (kind, amount) = match notice.kind {
+            LoanNoticeKind::Overdue => (BusinessEventKind::LoanOverdue, Some(notice.amount)),
+            LoanNoticeKind::CollectionFailed => {
+                (BusinessEventKind::LoanCollectionFailed, Some(notice.amount))
+            }
+            LoanNoticeKind::Settled => (BusinessEventKind::LoanSettled, None),
+        };
+        let loan_id = Some(LoanNumber(record.about));
+        Some(Self { amount, loan_id, ..Self::new(kind, record.stamp, record.ledger, notice.account_id) })
+    }
+}
