@@ -7,13 +7,15 @@
 use crate::client::{Client, call};
 use crate::error::ClientError;
 use crate::mapping::{MessageField as _, message_mappings};
+use crate::records::u128_from_wire;
 use crate::services::new_history_client;
 use crate::wire;
-use fen_book::{BusinessDate, Timestamp, TransferId};
-use fen_ledger::LedgerTotals;
-use fen_ledger::proof::HistoryHead;
+use fen_book::{BusinessDate, RecordNumber, Timestamp, TransferId};
+use fen_ledger::proof::{Excerpt, HistoryHead, RecordTree};
+use fen_ledger::{LedgerResult, LedgerTotals};
 use fen_proof::TreeHash;
 use fen_proof::tree::TreeHead;
+use zerocopy::IntoBytes as _;
 
 message_mappings! {
     LedgerTotals as LedgerTotals {
@@ -69,6 +71,71 @@ pub fn decode_merkle_path(hashes: &[Vec<u8>]) -> Option<Vec<TreeHash>> {
     hashes.iter().map(|bytes| decode_tree_hash(bytes)).collect()
 }
 
+fn encode_merkle_path(path: &[TreeHash]) -> Vec<Vec<u8>> {
+    path.iter().map(|hash| hash.bytes().to_vec()).collect()
+}
+
+fn encode_root(hash: Option<TreeHash>) -> Vec<u8> {
+    hash.map(|hash| hash.bytes().to_vec()).unwrap_or_default()
+}
+
+/// Proves that a transfer or an operation is among the first records of a tree. The reply has no record if the tree lacks it.
+///
+/// # Errors
+/// Returns an error if the history cannot be read.
+pub fn build_inclusion_reply(
+    tree: &mut RecordTree<'_>,
+    request: &wire::InclusionProofRequest,
+) -> LedgerResult<wire::InclusionProofReply> {
+    let (id, size) = (u128_from_wire(request.transfer_id), request.size);
+    let mut reply =
+        wire::InclusionProofReply { records: tree.size(), ..wire::InclusionProofReply::default() };
+    let (number, record, excerpt) = if request.is_order {
+        let Some(numbers) = tree.find_command_records(id)? else { return Ok(reply) };
+        let last = RecordNumber::new(numbers.end - 1);
+        let record = tree
+            .excerpt_of(numbers.clone(), reply.records)?
+            .and_then(|excerpt| excerpt.records.last().copied());
+        reply.is_covered = numbers.end <= size;
+        let excerpt =
+            if request.with_caller { tree.excerpt(last, size)? } else { tree.excerpt_of(numbers, size)? };
+        (last, record.unwrap_or_default(), excerpt)
+    } else {
+        let Some((number, record)) = tree.find(TransferId::new(id))? else { return Ok(reply) };
+        if let Some(path) = tree.inclusion(number, size)? {
+            (reply.is_covered, reply.path) = (true, encode_merkle_path(&path));
+        }
+        (number, record, if request.with_caller { tree.excerpt(number, size)? } else { None })
+    };
+    let excerpt = excerpt.map(|Excerpt { first, records, path }| wire::RecordRangeProof {
+        first: first.get(),
+        records: records.as_bytes().to_vec(),
+        path: encode_merkle_path(&path),
+    });
+    let root = encode_root(tree.root(size)?);
+    Ok(wire::InclusionProofReply {
+        record: record.as_bytes().to_vec(),
+        index: number.get(),
+        root,
+        excerpt,
+        ..reply
+    })
+}
+
+/// Proves that the first `newer` records of a tree begin with its first `older` records.
+///
+/// # Errors
+/// Returns an error if the history cannot be read.
+pub fn build_consistency_reply(
+    tree: &mut RecordTree<'_>,
+    older: u64,
+    newer: u64,
+) -> LedgerResult<wire::ConsistencyProofReply> {
+    let (older_root, newer_root) = (encode_root(tree.root(older)?), encode_root(tree.root(newer)?));
+    let path = encode_merkle_path(&tree.consistency(older, newer)?.unwrap_or_default());
+    Ok(wire::ConsistencyProofReply { records: tree.size(), older_root, newer_root, path })
+}
+
 const MALFORMED_PROOF_ERROR: ClientError =
     ClientError::Garbled("the proof has an invalid hash, total or record");
 
@@ -89,46 +156,16 @@ impl Client {
         transfer: TransferId,
         size: u64,
     ) -> Result<wire::InclusionProofReply, ClientError> {
-        self.prove_inclusion(shard, transfer.get(), size, wire::InclusionProofRequest::default()).await
+        let transfer_id = Some(transfer.get().into());
+        self.prove_inclusion(wire::InclusionProofRequest { shard, transfer_id, size, ..Default::default() })
+            .await
     }
 
-    /// Returns an inclusion proof together with the preceding records that identify the transfer's caller.
-    pub async fn inclusion_proof_with_caller(
+    /// Like [`Self::inclusion_proof`], and can also prove a non-monetary operation, or who requested either.
+    pub async fn prove_inclusion(
         &self,
-        shard: u32,
-        transfer: TransferId,
-        size: u64,
+        message: wire::InclusionProofRequest,
     ) -> Result<wire::InclusionProofReply, ClientError> {
-        let request =
-            wire::InclusionProofRequest { with_caller: true, ..wire::InclusionProofRequest::default() };
-        self.prove_inclusion(shard, transfer.get(), size, request).await
-    }
-
-    /// Returns an excerpt of history proving that an operation which moved no money is among the first `size` records
-    /// of a shard. With `with_caller`, includes the preceding records that identify the operation's caller.
-    pub async fn command_inclusion_proof(
-        &self,
-        shard: u32,
-        order: u128,
-        size: u64,
-        with_caller: bool,
-    ) -> Result<wire::InclusionProofReply, ClientError> {
-        let request = wire::InclusionProofRequest {
-            is_order: true,
-            with_caller,
-            ..wire::InclusionProofRequest::default()
-        };
-        self.prove_inclusion(shard, order, size, request).await
-    }
-
-    async fn prove_inclusion(
-        &self,
-        shard: u32,
-        id: u128,
-        size: u64,
-        request: wire::InclusionProofRequest,
-    ) -> Result<wire::InclusionProofReply, ClientError> {
-        let message = wire::InclusionProofRequest { shard, transfer_id: Some(id.into()), size, ..request };
         call!(self.call_with_retry, new_history_client.prove_inclusion(message)).await
     }
 

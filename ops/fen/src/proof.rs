@@ -21,9 +21,9 @@ mod stored;
 pub(crate) use shards::check_shard_digests;
 pub(crate) use stored::check_stored_digests;
 
-use crate::exit::{Exit, Failure, file_failure};
+use crate::exit::{Exit, Failure};
 use clap::{Args, Subcommand};
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
 /// Prove the ledger's contents to others: sign digests of the history, make proofs, check them.
 #[derive(Args, Debug)]
@@ -74,17 +74,4 @@ fn read(path: &Path) -> Result<String, Failure> {
         let line = text.split(|byte| *byte == b'\n').count();
         Failure::rejected(format!("{}: line {line}: invalid UTF-8", path.display()))
     })
-}
-
-/// Writes output to the given file, or to standard output.
-fn write(out: Option<&PathBuf>, text: &str) -> Result<(), Failure> {
-    match out {
-        None => crate::exit::print_stdout(text),
-        Some(path) => std::fs::write(path, text).map_err(file_failure(path)),
-    }
-}
-
-/// Prints a JSON object on one line.
-fn print_json(object: &serde_json::Value) -> Result<(), Failure> {
-    crate::exit::print_stdout(&format!("{object}\n"))
 }

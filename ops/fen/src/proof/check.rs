@@ -2,7 +2,7 @@
 
 use super::caller::HistoryExcerptReport;
 use super::fields::{decode_transfer, digest_json, transfer_json};
-use crate::exit::{Exit, Failure, print_stdout};
+use crate::exit::{Exit, Failure, print_result};
 use crate::print::{self, count};
 use clap::Args;
 use fen_proof::{Digest, Excerpt, PublicKey, VerifiedClaim, check};
@@ -38,12 +38,7 @@ pub(super) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
         arguments.require_digest(&key, &[&digest])?;
         let (history, report) =
             (describe_digest_coverage(&digest), HistoryExcerptReport::from_excerpt(&excerpt, digest));
-        if json {
-            super::print_json(&report.to_json())?;
-        } else {
-            print_stdout(&report.to_text(&history))?;
-        }
-        return Ok(Exit::Success);
+        return print_result(json, &report.to_json(), &report.to_text(&history));
     }
     let checked = check(&text, &key).map_err(|error| rejected_file_failure(&arguments.file, &error))?;
     match &checked {
@@ -52,12 +47,7 @@ pub(super) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
         }
         VerifiedClaim::Consistency { older, newer } => arguments.require_digest(&key, &[older, newer])?,
     }
-    if json {
-        super::print_json(&verified_proof_json(&checked))?;
-    } else {
-        print_stdout(&format_check_result(&checked))?;
-    }
-    Ok(Exit::Success)
+    print_result(json, &verified_proof_json(&checked), &format_check_result(&checked))
 }
 
 fn rejected_file_failure(path: &Path, reason: &dyn Display) -> Failure {

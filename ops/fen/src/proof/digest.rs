@@ -5,7 +5,7 @@ use super::signing::sign_history_head;
 use super::stored;
 use crate::books::{LedgerArguments, LedgerLocation};
 use crate::errors::{ledger_stopped_failure, open_existing};
-use crate::exit::{Exit, Failure, print_stdout};
+use crate::exit::{Exit, Failure, file_failure, print_result};
 use clap::Args;
 use fen_ledger::Ledger;
 use fen_ledger::proof::HistoryHeadContent;
@@ -49,16 +49,13 @@ pub(super) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
                 arguments.digests.as_deref().ok_or_else(|| Failure::usage("--digests is missing"))?;
             let shards = ShardProofClient::new(&connection)?;
             let signed_digests = shards.sign(digests_dir, &key, arguments.shard, arguments.books)?;
-            if json {
-                let digests = signed_digests.iter().map(|(_, digest)| super::fields::digest_json(digest));
-                super::print_json(&serde_json::json!({ "digests": digests.collect::<Vec<_>>() }))?;
-            } else {
-                let line = |(path, digest): &(PathBuf, Digest)| {
-                    format!("{}: {} records\n{}\n", digest.origin, digest.head.size, path.display())
-                };
-                print_stdout(&signed_digests.iter().map(line).collect::<String>())?;
-            }
-            Ok(Exit::Success)
+            let digests: Vec<_> =
+                signed_digests.iter().map(|(_, digest)| super::fields::digest_json(digest)).collect();
+            let line = |(path, digest): &(PathBuf, Digest)| {
+                format!("{}: {} records\n{}\n", digest.origin, digest.head.size, path.display())
+            };
+            let text: String = signed_digests.iter().map(line).collect();
+            print_result(json, &serde_json::json!({ "digests": digests }), &text)
         }
     }
 }
@@ -73,15 +70,10 @@ fn sign_local_ledger_digest(
     let content =
         if arguments.books { HistoryHeadContent::TotalsAndBooks } else { HistoryHeadContent::Totals };
     let (digest, note) = sign_and_store_digest(&ledger, data, key, arguments.shard, content)?;
-    if json {
-        if arguments.out.is_some() {
-            super::write(arguments.out.as_ref(), &note)?;
-        }
-        super::print_json(&super::fields::digest_json(&digest))?;
-    } else {
-        super::write(arguments.out.as_ref(), &note)?;
+    if let Some(path) = &arguments.out {
+        std::fs::write(path, &note).map_err(file_failure(path))?;
     }
-    Ok(Exit::Success)
+    print_result(json, &super::fields::digest_json(&digest), if arguments.out.is_some() { "" } else { &note })
 }
 
 pub(super) fn signing_key(path: &Path) -> Result<SigningKey, Failure> {

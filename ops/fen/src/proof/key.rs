@@ -1,6 +1,6 @@
 //! `fen proof key`: generates a new key pair.
 
-use crate::exit::{Exit, Failure, print_stdout};
+use crate::exit::{Exit, Failure, print_result};
 use clap::Args;
 use fen_proof::SigningKey;
 use std::fs::OpenOptions;
@@ -33,15 +33,10 @@ pub(super) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     let public = key.public().to_string();
     create(&public_path, &public, 0o644)?;
     create(&arguments.out, &key.to_secret_text(), 0o600)?;
-    if json {
-        let (signing, file) = (arguments.out.display().to_string(), public_path.display().to_string());
-        super::print_json(&serde_json::json!({
-            "signing_key_file": signing, "public_key_file": file, "public_key": public,
-        }))?;
-    } else {
-        print_stdout(&format!("{public}\n"))?;
-    }
-    Ok(Exit::Success)
+    let (signing, file) = (arguments.out.display().to_string(), public_path.display().to_string());
+    let output =
+        serde_json::json!({"signing_key_file": signing, "public_key_file": file, "public_key": public});
+    print_result(json, &output, &format!("{public}\n"))
 }
 
 fn create(path: &Path, text: &str, mode: u32) -> Result<(), Failure> {

@@ -1,21 +1,19 @@
 //! `fen proof make`: creates an inclusion proof for a transfer or a non-monetary operation, or a consistency
 //! proof between two digests.
 
-use super::caller::{self, LoanEventArguments};
+use super::caller::LoanEventArguments;
 use super::digest::{sign_and_store_digest, signing_key};
-use super::errors::{history_mismatch_failure, not_covered_by_digest_failure};
-use super::shards::{ProofRequest, ShardProofClient};
-use super::stored::{self, StoredDigest};
+use super::shards::{ProofRequest, ShardProofClient, build_consistency_proof, build_proof};
+use super::stored::{self, StoredDigest, read_digest};
 use crate::books::{LedgerArguments, LedgerLocation};
 use crate::errors::{ledger_stopped_failure, open_existing};
-use crate::exit::{Exit, Failure, print_stdout};
+use crate::exit::{Exit, Failure, file_failure, print_result};
 use clap::Args;
-use fen_book::RecordNumber;
-use fen_ledger::proof::{HistoryHeadContent, RecordTree};
-use fen_ledger::{Direction, Ledger, LoanNumber, Transfer, TransferId};
-use fen_proof::{Consistency, Digest, Inclusion, TreeHash};
+use fen_api::proofs::{build_consistency_reply, build_inclusion_reply};
+use fen_ledger::proof::HistoryHeadContent;
+use fen_ledger::{Direction, Ledger, LoanNumber, Transfer};
+use serde_json::json;
 use std::path::{Path, PathBuf};
-use zerocopy::IntoBytes as _;
 
 /// Prove that a transfer was booked, or who requested it, or that a digest continues an older one.
 #[derive(Args, Debug)]
@@ -83,23 +81,9 @@ pub(super) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
             prove_on_cluster(arguments, &ShardProofClient::new(&connection)?)?
         }
     };
-    if json {
-        let proof = serde_json::json!({ "proof": text });
-        if arguments.out.is_some() {
-            super::write(arguments.out.as_ref(), &text)?;
-        }
-        super::print_json(&proof)?;
-    } else {
-        super::write(arguments.out.as_ref(), &text)?;
-        if let Some(path) = &arguments.out {
-            print_stdout(&format!("{}: {} bytes\n", path.display(), text.len()))?;
-        }
-    }
-    Ok(Exit::Success)
-}
-
-fn missing_proof_subject_failure() -> Failure {
-    Failure::usage("specify a transfer, an order, a loan and its event, or two digests")
+    let Some(path) = &arguments.out else { return print_result(json, &json!({ "proof": text }), &text) };
+    std::fs::write(path, &text).map_err(file_failure(path))?;
+    print_result(json, &json!({ "proof": text }), &format!("{}: {} bytes\n", path.display(), text.len()))
 }
 
 /// Number of a loan's most recent postings that are searched for an event.
@@ -120,7 +104,11 @@ impl Arguments {
             (Some(loan), _, _) => (self.event.transfer(loan, &postings(loan.get())?)?.get(), false),
             (None, Some(id), _) => (id, false),
             (None, None, Some(id)) => (id, true),
-            (None, None, None) => return Err(missing_proof_subject_failure()),
+            (None, None, None) => {
+                return Err(Failure::usage(
+                    "specify a transfer, an order, a loan and its event, or two digests",
+                ));
+            }
         };
         Ok(ProofRequest {
             id,
@@ -134,7 +122,15 @@ impl Arguments {
 fn prove_on_local_ledger(arguments: &Arguments, data: &Path) -> Result<String, Failure> {
     let ledger = open_existing(data)?;
     if let (Some(from), Some(to)) = (&arguments.from, &arguments.to) {
-        return prove_consistency(&ledger, from, to);
+        let (older, newer) = read_digest_pair(from, to)?;
+        let (from_size, to_size) = (older.digest.head.size, newer.digest.head.size);
+        let reply =
+            ledger.record_tree().and_then(|mut tree| build_consistency_reply(&mut tree, from_size, to_size));
+        return build_consistency_proof(
+            older,
+            newer,
+            &reply.map_err(|error| ledger_stopped_failure(&error))?,
+        );
     }
     let request = arguments.proof_request(|loan| {
         let postings =
@@ -142,11 +138,13 @@ fn prove_on_local_ledger(arguments: &Arguments, data: &Path) -> Result<String, F
         postings.map_err(|error| ledger_stopped_failure(&error))
     })?;
     let stored = load_or_sign_digest(&ledger, data, arguments)?;
-    if request.is_non_monetary {
-        prove_non_monetary_operation(&ledger, stored, request)
-    } else {
-        prove_inclusion(&ledger, stored, request)
+    let message = request.to_wire(0, stored.digest.head.size);
+    let reply = ledger.record_tree().and_then(|mut tree| build_inclusion_reply(&mut tree, &message));
+    let reply = reply.map_err(|error| ledger_stopped_failure(&error))?;
+    if reply.record.is_empty() {
+        return Err(Failure::not_found(format!("{} does not exist in this ledger", request.name())));
     }
+    build_proof(stored, &reply, request)
 }
 
 fn prove_on_cluster(arguments: &Arguments, shards: &ShardProofClient) -> Result<String, Failure> {
@@ -168,13 +166,6 @@ fn prove_on_cluster(arguments: &Arguments, shards: &ShardProofClient) -> Result<
     shards.prove_inclusion_on_any_shard(digests, request)
 }
 
-fn read_digest(path: &Path) -> Result<StoredDigest, Failure> {
-    let signed_note = super::read(path)?;
-    let digest = Digest::read_unchecked(&signed_note)
-        .map_err(|error| Failure::rejected(format!("{}: {error}", path.display())))?;
-    Ok(StoredDigest { digest, signed_note })
-}
-
 fn load_or_sign_digest(ledger: &Ledger, data: &Path, arguments: &Arguments) -> Result<StoredDigest, Failure> {
     if let Some(path) = &arguments.digest {
         return read_digest(path);
@@ -193,75 +184,6 @@ fn load_or_sign_digest(ledger: &Ledger, data: &Path, arguments: &Arguments) -> R
     })
 }
 
-/// Checks that the ledger's root matches the digest's. A proof against a different root would be worthless.
-fn check_root_matches_digest(tree: &mut RecordTree<'_>, digest: &Digest) -> Result<(), Failure> {
-    let size = digest.head.size;
-    let root = tree.root(size).map_err(|error| ledger_stopped_failure(&error))?;
-    if root == Some(digest.head.root) {
-        Ok(())
-    } else {
-        Err(history_mismatch_failure(digest, root, tree.size()))
-    }
-}
-
-/// Creates the proof for a non-monetary operation, with all of its records.
-fn prove_non_monetary_operation(
-    ledger: &Ledger,
-    stored: StoredDigest,
-    request: ProofRequest,
-) -> Result<String, Failure> {
-    let mut tree = ledger.record_tree().map_err(|error| ledger_stopped_failure(&error))?;
-    let found = tree.find_command_records(request.id).map_err(|error| ledger_stopped_failure(&error))?;
-    let numbers = found
-        .ok_or_else(|| Failure::not_found(format!("{} does not exist in this ledger", request.name())))?;
-    check_root_matches_digest(&mut tree, &stored.digest)?;
-    let (size, last) = (stored.digest.head.size, numbers.end - 1);
-    if last >= size {
-        return Err(not_covered_by_digest_failure(&request.name(), last, size));
-    }
-    let found_excerpt = if request.includes_caller {
-        tree.excerpt(RecordNumber::new(last), size)
-    } else {
-        tree.excerpt_of(numbers, size)
-    };
-    let found_excerpt = found_excerpt
-        .map_err(|error| ledger_stopped_failure(&error))?
-        .ok_or_else(|| caller::no_caller_recorded_failure(&request.name()))?;
-    caller::build_history_excerpt_proof(
-        request.must_hide_other_records(),
-        found_excerpt.first.get(),
-        &found_excerpt.records,
-        found_excerpt.path,
-        stored,
-    )
-}
-
-fn prove_inclusion(ledger: &Ledger, stored: StoredDigest, request: ProofRequest) -> Result<String, Failure> {
-    let id = TransferId::new(request.id);
-    let mut tree = ledger.record_tree().map_err(|error| ledger_stopped_failure(&error))?;
-    let found = tree.find(id).map_err(|error| ledger_stopped_failure(&error))?;
-    let (number, record) =
-        found.ok_or_else(|| Failure::not_found(format!("transfer {id} does not exist in this ledger")))?;
-    check_root_matches_digest(&mut tree, &stored.digest)?;
-    let size = stored.digest.head.size;
-    let path = tree.inclusion(number, size).map_err(|error| ledger_stopped_failure(&error))?;
-    let path = path.ok_or_else(|| not_covered_by_digest_failure(&request.name(), number.get(), size))?;
-    if request.includes_caller {
-        let found_excerpt = tree.excerpt(number, size).map_err(|error| ledger_stopped_failure(&error))?;
-        let found_excerpt =
-            found_excerpt.ok_or_else(|| caller::no_caller_recorded_failure(&request.name()))?;
-        return caller::build_history_excerpt_proof(
-            request.must_hide_other_records(),
-            found_excerpt.first.get(),
-            &found_excerpt.records,
-            found_excerpt.path,
-            stored,
-        );
-    }
-    let record = record.as_bytes().try_into().map_err(|_| Failure::rejected("a record must be 128 bytes"))?;
-    Ok(Inclusion { record, index: number.get(), path, note: stored.signed_note }.to_text())
-}
-
 /// Reads the older and the newer digest.
 fn read_digest_pair(from: &Path, to: &Path) -> Result<(StoredDigest, StoredDigest), Failure> {
     let (older, newer) = (read_digest(from)?, read_digest(to)?);
@@ -272,18 +194,4 @@ fn read_digest_pair(from: &Path, to: &Path) -> Result<(StoredDigest, StoredDiges
         )));
     }
     Ok((older, newer))
-}
-
-fn prove_consistency(ledger: &Ledger, from: &Path, to: &Path) -> Result<String, Failure> {
-    let (older, newer) = read_digest_pair(from, to)?;
-    let (from_size, to_size) = (older.digest.head.size, newer.digest.head.size);
-    let mut tree = ledger.record_tree().map_err(|error| ledger_stopped_failure(&error))?;
-    for stored in [&older, &newer] {
-        check_root_matches_digest(&mut tree, &stored.digest)?;
-    }
-    let path: Option<Vec<TreeHash>> =
-        tree.consistency(from_size, to_size).map_err(|error| ledger_stopped_failure(&error))?;
-    let path =
-        path.ok_or_else(|| Failure::rejected("the ledger has fewer records than the digests cover"))?;
-    Ok(Consistency { path, older: older.signed_note, newer: newer.signed_note }.to_text())
 }

@@ -11,7 +11,7 @@ use super::stored::{self, StoredDigest};
 use crate::connect::{self, ClusterArgs};
 use crate::exit::Failure;
 use fen_api::{Client, ClientError, proofs, wire};
-use fen_ledger::{Direction, LoanNumber, Transfer, TransferId};
+use fen_ledger::{Direction, LoanNumber, Transfer};
 use fen_proof::{Consistency, Digest, Inclusion, RECORD_BYTES, SigningKey, TreeHash};
 use std::future::Future;
 use std::path::{Path, PathBuf};
@@ -35,6 +35,12 @@ pub(super) struct ProofRequest {
 }
 
 impl ProofRequest {
+    /// Returns the request for a proof against the first `size` records of a shard.
+    pub(super) fn to_wire(self, shard: u32, size: u64) -> wire::InclusionProofRequest {
+        let (transfer_id, is_order) = (Some(self.id.into()), self.is_non_monetary);
+        wire::InclusionProofRequest { shard, transfer_id, size, is_order, with_caller: self.includes_caller }
+    }
+
     /// Returns whether the proof reaches back to a caller record, but must not disclose the operations in between.
     pub(super) fn must_hide_other_records(self) -> bool {
         self.includes_caller && !self.is_for_auditor
@@ -105,13 +111,7 @@ impl ShardProofClient {
         request: ProofRequest,
         size: u64,
     ) -> Result<wire::InclusionProofReply, Failure> {
-        let ProofRequest { id, is_non_monetary, includes_caller, .. } = request;
-        let transfer = TransferId::new(id);
-        match (is_non_monetary, includes_caller) {
-            (true, _) => self.block_on(self.client.command_inclusion_proof(shard, id, size, includes_caller)),
-            (false, true) => self.block_on(self.client.inclusion_proof_with_caller(shard, transfer, size)),
-            (false, false) => self.block_on(self.client.inclusion_proof(shard, transfer, size)),
-        }
+        self.block_on(self.client.prove_inclusion(request.to_wire(shard, size)))
     }
 
     /// Creates an inclusion proof against one digest.
@@ -183,10 +183,7 @@ impl ShardProofClient {
         }
         let sizes = (older.digest.head.size, newer.digest.head.size);
         let reply = self.block_on(self.client.consistency_proof(shard, sizes.0, sizes.1))?;
-        check_root_matches_digest(&older.digest, &reply.older_root, reply.records)?;
-        check_root_matches_digest(&newer.digest, &reply.newer_root, reply.records)?;
-        let path = proofs::decode_merkle_path(&reply.path).ok_or_else(malformed_response)?;
-        Ok(Consistency { path, older: older.signed_note, newer: newer.signed_note }.to_text())
+        build_consistency_proof(older, newer, &reply)
     }
 }
 
@@ -241,7 +238,7 @@ fn check_root_matches_digest(digest: &Digest, root: &[u8], records: u64) -> Resu
     if root == Some(digest.head.root) { Ok(()) } else { Err(history_mismatch_failure(digest, root, records)) }
 }
 
-fn build_proof(
+pub(super) fn build_proof(
     stored: StoredDigest,
     reply: &wire::InclusionProofReply,
     request: ProofRequest,
@@ -271,4 +268,16 @@ fn build_proof(
     let record = reply.record[..].try_into().map_err(|_| malformed_response())?;
     let path = proofs::decode_merkle_path(&reply.path).ok_or_else(malformed_response)?;
     Ok(Inclusion { record, index: reply.index, path, note: stored.signed_note }.to_text())
+}
+
+/// Builds a consistency proof, if the history has the roots of both digests.
+pub(super) fn build_consistency_proof(
+    older: StoredDigest,
+    newer: StoredDigest,
+    reply: &wire::ConsistencyProofReply,
+) -> Result<String, Failure> {
+    check_root_matches_digest(&older.digest, &reply.older_root, reply.records)?;
+    check_root_matches_digest(&newer.digest, &reply.newer_root, reply.records)?;
+    let path = proofs::decode_merkle_path(&reply.path).ok_or_else(malformed_response)?;
+    Ok(Consistency { path, older: older.signed_note, newer: newer.signed_note }.to_text())
 }

@@ -63,11 +63,15 @@ fn list_digest_paths(dir: &Path) -> Result<Vec<PathBuf>, Failure> {
 
 /// Returns the newest stored digest.
 pub(super) fn read_newest_digest(dir: &Path) -> Result<Option<StoredDigest>, Failure> {
-    let Some(path) = list_digest_paths(dir)?.pop() else { return Ok(None) };
-    let signed_note = super::read(&path)?;
+    list_digest_paths(dir)?.pop().as_deref().map(read_digest).transpose()
+}
+
+/// Reads a digest without checking its signature.
+pub(super) fn read_digest(path: &Path) -> Result<StoredDigest, Failure> {
+    let signed_note = super::read(path)?;
     let digest = Digest::read_unchecked(&signed_note)
         .map_err(|error| Failure::rejected(format!("{}: {error}", path.display())))?;
-    Ok(Some(StoredDigest { digest, signed_note }))
+    Ok(StoredDigest { digest, signed_note })
 }
 
 /// Returns a description of each mismatch between the ledger and its stored digests.
@@ -91,12 +95,8 @@ pub(super) fn check_digests_in<E: Display>(
     let (paths, mut mismatches) = (list_digest_paths(dir)?, Vec::new());
     let count = paths.len();
     for path in paths {
-        let digest = match super::read(&path).map(|note| Digest::read_unchecked(&note)) {
-            Ok(Ok(digest)) => digest,
-            Ok(Err(error)) => {
-                mismatches.push(format!("{}: {error}", path.display()));
-                continue;
-            }
+        let digest = match read_digest(&path) {
+            Ok(stored) => stored.digest,
             Err(failure) => {
                 mismatches.push(failure.to_string());
                 continue;
