@@ -34,6 +34,7 @@ use crate::drive::{LoadConfig, drive_load, open_accounts};
 use crate::error::{LoadError, LoadResult};
 use crate::run_dir::RunDir;
 use crate::target::ClusterTarget;
+use crate::timing::ResponseGaps;
 use crate::workload::Workload;
 use faults::{ChaosRng, FaultInjector};
 use fen_cluster::local::{LocalCluster, LocalClusterLayout, NodeIpAssignment};
@@ -134,35 +135,13 @@ impl ChaosOutcome {
 }
 
 /// Counts responses and tracks the longest gap between them.
+#[derive(Default)]
 struct OutageMonitor {
-    start: Instant,
-    last_response_us: AtomicU64,
-    longest_gap_us: AtomicU64,
+    gaps: ResponseGaps,
     responses: AtomicU64,
 }
 
 impl OutageMonitor {
-    fn new() -> Self {
-        Self {
-            start: Instant::now(),
-            last_response_us: AtomicU64::new(0),
-            longest_gap_us: AtomicU64::new(0),
-            responses: AtomicU64::new(0),
-        }
-    }
-
-    fn reset_longest_gap(&self) {
-        self.longest_gap_us.store(0, Ordering::Relaxed);
-    }
-
-    fn longest_gap(&self) -> Duration {
-        Duration::from_micros(self.longest_gap_us.load(Ordering::Relaxed))
-    }
-
-    fn elapsed_us(&self) -> u64 {
-        u64::try_from(self.start.elapsed().as_micros()).unwrap_or(u64::MAX)
-    }
-
     fn wait_for_responses(&self, more: u64) -> LoadResult<()> {
         let (target, deadline) =
             (self.responses.load(Ordering::Relaxed) + more, Instant::now() + RECOVERY_TIMEOUT);
@@ -177,12 +156,8 @@ impl OutageMonitor {
 }
 
 impl ProgressObserver for OutageMonitor {
-    fn step(&self, _name: &'static str, _total: u64) {}
-    fn done(&self, _count: u64) {}
     fn batch_completed(&self, _batch: u64) {
-        let now = self.elapsed_us();
-        let gap = now.saturating_sub(self.last_response_us.swap(now, Ordering::Relaxed));
-        self.longest_gap_us.fetch_max(gap, Ordering::Relaxed);
+        self.gaps.record_response();
         self.responses.fetch_add(1, Ordering::Relaxed);
     }
 }
@@ -271,13 +246,13 @@ impl ChaosRunner {
             stop_flag: Some(&stop),
             ..LoadConfig::new(&workload, self.next_batch_number..u64::MAX / 2)
         };
-        let monitor = OutageMonitor::new();
+        let monitor = OutageMonitor::default();
         let load_result = std::thread::scope(|scope| {
             let load_thread = scope.spawn(|| drive_load(&cluster, &load, &monitor));
             let injected = monitor
                 .wait_for_responses(RESPONSES_AROUND_EACH_FAULT)
                 .and_then(|()| {
-                    monitor.reset_longest_gap();
+                    monitor.gaps.reset();
                     let shard = 1 + u32::try_from(self.rng.next_below(u64::from(self.shards))).unwrap_or(0);
                     let (node_processes, rng) = (&mut self.processes, &mut self.rng);
                     FaultInjector { node_processes, sandbox: self.sandbox.as_ref(), cluster: &cluster, rng }
@@ -296,7 +271,7 @@ impl ChaosRunner {
         }
         self.next_batch_number =
             load_result.sent_batches.iter().map(|sent| sent.end).max().unwrap_or(self.next_batch_number);
-        Ok(monitor.longest_gap())
+        Ok(monitor.gaps.longest())
     }
     /// Checks the ledger after a round and returns the problems found. Retries after bit rot, which is
     /// detected and repaired asynchronously.

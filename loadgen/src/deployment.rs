@@ -14,7 +14,7 @@ use crate::workload::account_id;
 use fen_api::Client;
 use fen_cluster::local::{LocalCluster, LocalClusterLayout, NodeIpAssignment};
 use fen_ledger::Ledger;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
@@ -24,7 +24,7 @@ pub type ClusterClientFactory<'a> = &'a (dyn Fn() -> LoadResult<Client> + Sync);
 /// The external resources of a benchmark run: the `fen` binary and, optionally, an existing cluster.
 #[derive(Clone, Copy)]
 pub struct RunEnvironment<'a> {
-    /// The `fen` binary, used to start nodes and client processes.
+    /// The `fen` binary, used to start nodes.
     pub fen_binary: &'a Path,
     /// The cluster to drive, if the run does not start its own.
     pub external_cluster: Option<ExternalCluster<'a>>,
@@ -35,8 +35,6 @@ pub struct RunEnvironment<'a> {
 pub struct ExternalCluster<'a> {
     /// The addresses of one or more of the cluster's nodes.
     pub addresses: &'a [String],
-    /// The directory with the client's certificates.
-    pub certificates: Option<&'a Path>,
     /// Creates clients for the cluster.
     pub client_factory: ClusterClientFactory<'a>,
 }
@@ -53,8 +51,6 @@ pub enum Deployment {
         cluster: ClusterTarget,
         /// The directory that holds the data of all nodes.
         data_dir: RunDir,
-        /// Whether the nodes use TLS, with the certificates in the data directory.
-        has_tls: bool,
     },
     /// A running cluster that the benchmark did not start.
     External {
@@ -62,8 +58,6 @@ pub enum Deployment {
         cluster: ClusterTarget,
         /// The addresses of one or more of the cluster's nodes.
         addresses: Vec<String>,
-        /// The directory with the client's certificates.
-        certificates: Option<PathBuf>,
     },
 }
 
@@ -94,26 +88,23 @@ impl Deployment {
                 plan.dedicated_connection_count(),
                 external.client_factory,
             )?;
-            let (addresses, certificates) = (external.addresses.to_vec(), external.certificates);
-            return Ok(Self::External {
-                cluster,
-                addresses,
-                certificates: certificates.map(Path::to_path_buf),
-            });
+            return Ok(Self::External { cluster, addresses: external.addresses.to_vec() });
         }
         let data_dir = RunDir::open(plan.data_dir.as_deref())?;
         if plan.is_embedded() {
             return Ok(Self::InProcess(Ledger::open(data_dir.path())?, data_dir));
         }
-        let has_tls = plan.hosting == LedgerHosting::TlsServers;
-        let layout = LocalClusterLayout { is_plaintext: !has_tls, ..loopback_layout(plan.replicas)? };
+        let layout = LocalClusterLayout {
+            is_plaintext: plan.hosting != LedgerHosting::TlsServers,
+            ..loopback_layout(plan.replicas)?
+        };
         let processes = LocalCluster::start(host.fen_binary, &layout.ensure_config_files(data_dir.path())?)?;
         let cluster =
             ClusterTarget::connect_with_dedicated_connections(plan.dedicated_connection_count(), &|| {
                 Ok(processes.client()?)
             })?;
         cluster.block_on(processes.bootstrap(plan.shards))?;
-        Ok(Self::LocalNodes { processes: Mutex::new(processes), cluster, data_dir, has_tls })
+        Ok(Self::LocalNodes { processes: Mutex::new(processes), cluster, data_dir })
     }
 
     /// Returns the ledger or cluster to which commands are sent.
@@ -124,20 +115,6 @@ impl Deployment {
         }
     }
 
-    /// Returns the addresses and certificate directory for client processes, or `None` if the ledger is in
-    /// this process.
-    pub fn connection_details(&self) -> Option<(Vec<String>, Option<&Path>)> {
-        match self {
-            Self::InProcess(..) => None,
-            Self::LocalNodes { processes, data_dir, has_tls, .. } => {
-                Some((lock_cluster(processes).endpoints(), has_tls.then(|| data_dir.path())))
-            }
-            Self::External { addresses, certificates, .. } => {
-                Some((addresses.clone(), certificates.as_deref()))
-            }
-        }
-    }
-
     /// Returns a report with the plan's parameters and a description of the deployment, but no measurements yet.
     ///
     /// # Errors
@@ -145,20 +122,19 @@ impl Deployment {
     pub fn initial_report(&self, plan: &BenchmarkPlan) -> LoadResult<RunReport> {
         let mut report = plan.initial_report(self.data_dir().unwrap_or(Path::new(".")));
         let connections = if plan.has_connection_per_client { plan.clients } else { SHARED_CONNECTION_COUNT };
-        report.connections =
-            (!matches!(self, Self::InProcess(..))).then_some(connections * plan.client_processes);
+        report.connections = (!matches!(self, Self::InProcess(..))).then_some(connections);
         report.setup_description = match self {
             Self::InProcess(..) => {
                 "client and ledger in one process; one node, durable before the response".to_owned()
             }
-            Self::LocalNodes { has_tls, .. } => format!(
+            Self::LocalNodes { .. } => format!(
                 "{} and the client on one machine, {} TLS; durable on a quorum before the response",
                 if plan.replicas == 1 {
                     "one server".to_owned()
                 } else {
                     format!("{} servers", plan.replicas)
                 },
-                if *has_tls { "with" } else { "without" }
+                if plan.hosting == LedgerHosting::TlsServers { "with" } else { "without" }
             ),
             Self::External { cluster, addresses, .. } => {
                 (report.shards, report.replicas) = cluster.shard_and_replica_counts()?;

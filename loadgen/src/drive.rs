@@ -15,12 +15,12 @@ use crate::error::{LoadError, LoadResult};
 use crate::measure::thread_cpu;
 use crate::rejections::{RejectionsByBatch, split_reply};
 use crate::stream::CommandStream;
-use crate::target::{PendingTargetReply, Target};
+use crate::target::Target;
 use crate::timing::ResponseTimings;
 use crate::workload::Workload;
 use crate::{NoProgress, ProgressObserver};
+use fen_connection::PendingReply;
 use fen_ledger::{Account, AccountFilter, Body, Reply};
-use serde::{Deserialize, Serialize};
 use std::collections::VecDeque;
 use std::ops::Range;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
@@ -44,8 +44,6 @@ pub struct LoadConfig<'a> {
     pub first_command_number: u64,
     /// The command number at which to stop (exclusive).
     pub end_command_number: u64,
-    /// The step between command numbers. Other processes send the numbers in between.
-    pub stride: u64,
     /// Commands per second, or `None` for as many as possible.
     pub commands_per_second: Option<u64>,
     /// The time limit after which no more commands are submitted.
@@ -65,7 +63,6 @@ impl<'a> LoadConfig<'a> {
             in_flight: 1,
             first_command_number: numbers.start,
             end_command_number: numbers.end,
-            stride: 1,
             commands_per_second: None,
             duration_max: None,
             stop_flag: None,
@@ -74,19 +71,8 @@ impl<'a> LoadConfig<'a> {
     }
 }
 
-/// A range of batches sent by one driver.
-#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
-pub struct SentBatches {
-    /// The first batch number.
-    pub first: u64,
-    /// The end of the range (exclusive).
-    pub end: u64,
-    /// The step between batch numbers.
-    pub stride: u64,
-}
-
 /// The batches that [`drive_load`] sent, with their rejections, latencies and the clients' CPU time.
-#[derive(Clone, Default, Debug, Serialize, Deserialize)]
+#[derive(Clone, Default, Debug)]
 pub struct DriveResult {
     /// The rejected events of each batch. All other events succeeded.
     pub rejections: RejectionsByBatch,
@@ -97,7 +83,7 @@ pub struct DriveResult {
     /// The time from the first batch to the last response.
     pub elapsed: Duration,
     /// The batches that were sent.
-    pub sent_batches: Vec<SentBatches>,
+    pub sent_batches: Vec<Range<u64>>,
     /// The number of accepted events: transfers, or the operations of a loan or agreement workload.
     pub created_transfer_count: u64,
     /// CPU time used by the client threads.
@@ -118,8 +104,7 @@ impl DriveResult {
 
     /// Returns the numbers of all batches sent.
     pub fn sent_batch_numbers(&self) -> impl Iterator<Item = u64> + '_ {
-        let step = |stride: u64| usize::try_from(stride).unwrap_or(usize::MAX);
-        self.sent_batches.iter().flat_map(move |sent| (sent.first..sent.end).step_by(step(sent.stride)))
+        self.sent_batches.iter().cloned().flatten()
     }
 }
 
@@ -156,7 +141,7 @@ pub(crate) fn send_setup_commands(
     commands: impl Iterator<Item = Body>,
     progress: &dyn ProgressObserver,
 ) -> LoadResult<()> {
-    let check = |pending: PendingTargetReply| {
+    let check = |pending: PendingReply| {
         let (accepted, rejected) = split_reply(&pending.wait()?)?;
         if let Some((_, status)) = rejected.first() {
             return Err(LoadError::AccountCreation(format!("an event was rejected with status {status}")));
@@ -166,7 +151,7 @@ pub(crate) fn send_setup_commands(
     };
     let mut in_flight = VecDeque::new();
     for command in commands {
-        in_flight.push_back(target.submit(command)?);
+        in_flight.push_back(target.connection().submit(command)?);
         if in_flight.len() > 4 {
             in_flight.drain(..1).try_for_each(check)?;
         }
@@ -184,8 +169,8 @@ pub fn drive_load(
     progress: &dyn ProgressObserver,
 ) -> LoadResult<DriveResult> {
     assert!(
-        config.clients > 0 && config.in_flight > 0 && config.stride > 0,
-        "the client count, the in-flight limit and the step between batch numbers must be positive"
+        config.clients > 0 && config.in_flight > 0,
+        "the client count and the in-flight limit must be positive"
     );
     let drive = &LoadDriver {
         target,
@@ -201,12 +186,8 @@ pub fn drive_load(
         drive.run_clients(&clients)
     })?;
     total.elapsed = drive.start.elapsed();
-    let end = drive
-        .next_command_number
-        .load(Ordering::Relaxed)
-        .min(config.end_command_number)
-        .max(config.first_command_number);
-    total.sent_batches = vec![SentBatches { first: config.first_command_number, end, stride: config.stride }];
+    let end = drive.next_command_number.load(Ordering::Relaxed).min(config.end_command_number);
+    total.sent_batches.push(config.first_command_number..end.max(config.first_command_number));
     Ok(total)
 }
 
@@ -261,7 +242,7 @@ struct PendingBatch {
     batch_number: u64,
     /// The submission time or, at a fixed rate, the scheduled time.
     started: Instant,
-    pending_reply: PendingTargetReply,
+    pending_reply: PendingReply,
 }
 
 impl LoadDriver<'_> {
@@ -272,7 +253,7 @@ impl LoadDriver<'_> {
         if is_past_deadline || self.config.stop_flag.is_some_and(|stop| stop.load(Ordering::Relaxed)) {
             return None;
         }
-        let batch = self.next_command_number.fetch_add(self.config.stride, Ordering::Relaxed);
+        let batch = self.next_command_number.fetch_add(1, Ordering::Relaxed);
         (batch < self.config.end_command_number).then_some(batch)
     }
 
@@ -313,11 +294,8 @@ impl LoadDriver<'_> {
         let mut in_flight: VecDeque<PendingBatch> = VecDeque::new();
         for &client in clients.iter().cycle() {
             let Some(batch_number) = self.claim_next_batch_number() else { break };
-            let started = self.start
-                + scheduled_send_offset(
-                    (batch_number - self.config.first_command_number) / self.config.stride,
-                    rate,
-                );
+            let started =
+                self.start + scheduled_send_offset(batch_number - self.config.first_command_number, rate);
             while let Some(first) = in_flight.front()
                 && let Some(reply) = first.pending_reply.wait_until(started)?
             {

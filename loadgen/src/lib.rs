@@ -9,9 +9,6 @@
 //! stored in a few bytes and its expected effects are calculated after the measurement ends. A run that fails
 //! verification reports no rate. Every write is durable before it is acknowledged, and nothing is disabled
 //! for a measurement.
-//!
-//! Not implemented, by design: client processes ([`clients`]) for the embedded ledger, which has no remote
-//! clients.
 
 pub mod aging;
 pub mod capacity;
@@ -20,7 +17,6 @@ pub mod chaos;
 pub mod charts;
 pub mod check;
 mod child;
-pub mod clients;
 pub mod compare;
 pub mod cost;
 pub mod decisions;
@@ -82,23 +78,23 @@ pub fn commit() -> &'static str {
 
 /// Receives the progress of a run: a progress bar, or a pipe to the supervising process.
 pub trait ProgressObserver: Sync {
-    /// Reports the start of a named stage of the run, such as warm-up, that has `total` items to process.
-    fn step(&self, name: &'static str, total: u64);
+    /// Reports the start of a named stage of the run, such as warm-up, that has a total number of items to process.
+    fn step(&self, _name: &'static str, _total: u64) {}
 
-    /// Reports that `count` more items of the current stage are complete.
-    fn done(&self, count: u64);
+    /// Reports that some more items of the current stage are complete.
+    fn done(&self, _count: u64) {}
 
     /// Reports that a batch of transfers has received its response.
-    fn batch_completed(&self, batch: u64) {
-        let _ = batch;
-    }
+    fn batch_completed(&self, _batch: u64) {}
 }
 
 /// Discards all progress reports.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct NoProgress;
 
-impl ProgressObserver for NoProgress {
-    fn step(&self, _name: &'static str, _total: u64) {}
-    fn done(&self, _count: u64) {}
+impl ProgressObserver for NoProgress {}
+
+/// Returns the name that an option's value has on the command line and in reports.
+pub(crate) fn value_name(value: &impl clap::ValueEnum) -> String {
+    value.to_possible_value().map(|value| value.get_name().to_owned()).unwrap_or_default()
 }

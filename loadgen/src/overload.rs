@@ -292,10 +292,7 @@ pub fn run_overload_benchmark(
     admin.block_on(
         admin.next_client().create_accounts(&(0..ACCOUNT_COUNT).map(build_account).collect::<Vec<_>>()),
     )?;
-    let leader = admin.wait_for_leader(1)?;
-    let node =
-        (0..processes.node_count()).map(|index| processes.node_details(index)).find(|node| node.0 == leader);
-    let (_, process, _, address) = node.ok_or_else(|| LoadError::ChildProcess("no leader".to_owned()))?;
+    let (_, process, _, address) = processes.node_details(admin.wait_for_local_leader(&processes, 1)?);
     let mut send =
         admin.block_on(connect_to_leader_without_retries(&address.to_string(), plan.batch_size))?;
     let peak_memory = || ProcessUsage::read_for_processes(process.as_slice()).resident_peak_bytes;
@@ -305,9 +302,7 @@ pub fn run_overload_benchmark(
     let rate =
         |commands: u64, time: Duration| to_f64(commands) * f64::from(plan.batch_size) / time.as_secs_f64();
 
-    let nodes: Vec<u32> =
-        (0..processes.node_count()).filter_map(|index| processes.node_details(index).1).collect();
-    let separate_cpus = CpuAffinityGuard::divide_cpus_with_nodes(&nodes);
+    let separate_cpus = CpuAffinityGuard::divide_cpus_with_nodes(&processes.process_ids());
     let (mut closed, mut open) = (OutcomeCounts::default(), OutcomeCounts::default());
     let (mut memory_before, mut terms_before) = (0, 0);
     for round in 0..ROUNDS_PER_LOAD_MODE {

@@ -38,18 +38,6 @@ pub enum GeneratedPaymentFileKind {
     CollectionPain008,
 }
 
-impl GeneratedPaymentFileKind {
-    /// Returns the name of the file type.
-    pub const fn name(self) -> &'static str {
-        match self {
-            Self::DisbursementCsv => "csv",
-            Self::DisbursementPain001 => "pain.001",
-            Self::CollectionCsv => "collection",
-            Self::CollectionPain008 => "pain.008",
-        }
-    }
-}
-
 /// A benchmark scenario.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub enum Scenario {
@@ -165,10 +153,8 @@ pub struct BenchmarkPlan {
     pub transfers: u64,
     /// The number of transfers per command.
     pub batch_size: u32,
-    /// The number of clients per client process.
+    /// The number of clients.
     pub clients: u32,
-    /// The number of client processes. With one, the client threads run in the supervising process.
-    pub client_processes: u32,
     /// The number of commands that each client keeps in flight.
     pub in_flight: u32,
     /// Whether transfer ids are time-ordered or random.
@@ -229,7 +215,6 @@ impl BenchmarkPlan {
             transfers,
             batch_size,
             clients,
-            client_processes: 1,
             in_flight,
             id_scheme: IdScheme::Time,
             account_distribution: AccountDistribution::Uniform,
@@ -258,7 +243,7 @@ impl BenchmarkPlan {
         self.replicas == 1 && self.hosting == LedgerHosting::Embedded
     }
 
-    /// Returns the number of dedicated connections in each client process: one per client, or 0 if they share.
+    /// Returns the number of dedicated connections: one per client, or 0 if they share.
     pub(crate) fn dedicated_connection_count(&self) -> u32 {
         if self.has_connection_per_client { self.clients } else { 0 }
     }
@@ -403,9 +388,6 @@ impl BenchmarkPlan {
         if self.cross_shard_percent.is_some_and(|percent| percent > 0) && self.shards < 2 {
             return invalid("--cross-shard requires at least two shards: pass --replicas 3 --shards 2");
         }
-        if !(1..=64).contains(&self.client_processes) {
-            return invalid("--processes must be 1 to 64");
-        }
         Ok(())
     }
 
@@ -423,14 +405,13 @@ impl BenchmarkPlan {
             accounts: self.accounts,
             loans: self.loans,
             clients: self.clients,
-            client_processes: self.client_processes,
             cross_shard_percent: self.cross_shard_percent,
             rejected_percent: self.rejected_percent,
             batch_size: self.batch_size,
             in_flight_per_client: self.in_flight,
             commands_per_second: self.commands_per_second,
             id_scheme: self.id_scheme.name().to_owned(),
-            account_distribution: self.account_distribution.name().to_owned(),
+            account_distribution: crate::value_name(&self.account_distribution),
             has_random_user_data: self.record_fields == RecordFields::Filled,
             all_loans_due_same_day: self.all_loans_due_same_day,
             machine: Machine::detect(data_dir),

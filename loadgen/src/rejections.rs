@@ -5,50 +5,48 @@ use fen_book::agreement::status::AgreementStatus;
 use fen_book::loan::status::LoanStatus;
 use fen_book::receivables::status::ReceivableStatus;
 use fen_ledger::{CreateAccountStatus, CreateTransferStatus, LoanReply, Reply, TimestampedStatus};
-use serde::{Deserialize, Serialize};
-use std::borrow::Cow;
 use std::collections::BTreeMap;
 
 /// An event's index in its command, and its rejection status.
-pub type RejectedEvent = (u32, Cow<'static, str>);
+pub type RejectedEvent = (u32, &'static str);
 
-/// Returns the number of accepted events in a reply, and the rejected events.
+/// Returns the number of accepted events in a reply, and the rejected events. `exists` is a success: it answers a client's retry.
 ///
 /// # Errors
 /// Returns an error if the reply is to a kind of command that no workload sends.
 pub fn split_reply(reply: &Reply) -> LoadResult<(u64, Vec<RejectedEvent>)> {
-    fn split<S>(
+    fn split<S: Copy + PartialEq>(
         outcomes: &[TimestampedStatus<S>],
-        rejection: impl Fn(&S) -> Option<&'static str>,
+        successes: &[S],
+        name: fn(S) -> &'static str,
     ) -> (u64, Vec<RejectedEvent>) {
-        let events = (0..).zip(outcomes);
-        let rejected: Vec<_> =
-            events.filter_map(|(index, outcome)| Some((index, rejection(&outcome.status)?.into()))).collect();
+        let failures = (0..).zip(outcomes).filter(|(_, outcome)| !successes.contains(&outcome.status));
+        let rejected: Vec<_> = failures.map(|(index, outcome)| (index, name(outcome.status))).collect();
         ((outcomes.len() - rejected.len()) as u64, rejected)
     }
+    const OPENED: [CreateAccountStatus; 2] = [CreateAccountStatus::Created, CreateAccountStatus::Exists];
     Ok(match reply {
-        Reply::Transfers(outcomes) => {
-            split(outcomes, |status| (*status != CreateTransferStatus::Created).then(|| status.name()))
+        Reply::Transfers(outcomes) => split(
+            outcomes,
+            &[CreateTransferStatus::Created, CreateTransferStatus::Exists],
+            CreateTransferStatus::name,
+        ),
+        Reply::Accounts(outcomes) => split(outcomes, &OPENED, CreateAccountStatus::name),
+        Reply::Openings(outcomes) => {
+            let accounts = outcomes.iter().map(|outcome| TimestampedStatus {
+                timestamp: outcome.timestamp,
+                status: outcome.status.account,
+            });
+            split(&accounts.collect::<Vec<_>>(), &OPENED, CreateAccountStatus::name)
         }
-        Reply::Accounts(outcomes) => {
-            split(outcomes, |status| (*status != CreateAccountStatus::Created).then(|| status.name()))
-        }
-        // An account exists already if the client retried the command.
-        Reply::Openings(outcomes) => split(outcomes, |status| {
-            let is_open =
-                matches!(status.account, CreateAccountStatus::Created | CreateAccountStatus::Exists);
-            (!is_open).then(|| status.account.name())
-        }),
         Reply::Loans(LoanReply::Orders(outcomes)) => {
-            split(outcomes, |status| (*status != LoanStatus::Created).then(|| status.name()))
+            split(outcomes, &[LoanStatus::Created, LoanStatus::Exists], LoanStatus::name)
         }
-        Reply::Agreements(outcomes) => split(outcomes, |status| {
-            let is_created = matches!(
-                status,
-                AgreementStatus::Created | AgreementStatus::Receivable(ReceivableStatus::Created)
-            );
-            (!is_created).then(|| status.name())
-        }),
+        Reply::Agreements(outcomes) => {
+            let [created, exists] =
+                [ReceivableStatus::Created, ReceivableStatus::Exists].map(AgreementStatus::Receivable);
+            split(outcomes, &[AgreementStatus::Created, created, exists], AgreementStatus::name)
+        }
         Reply::Loans(LoanReply::Product(_) | LoanReply::DayEnd(_))
         | Reply::Receipts(_)
         | Reply::Limits(_)
@@ -61,7 +59,7 @@ pub fn split_reply(reply: &Reply) -> LoadResult<(u64, Vec<RejectedEvent>)> {
 }
 
 /// The index and status of each rejected event of a run, by batch number. All other events succeeded.
-#[derive(Clone, Default, Debug, Serialize, Deserialize)]
+#[derive(Clone, Default, Debug)]
 pub struct RejectionsByBatch {
     rejections: BTreeMap<u64, Vec<RejectedEvent>>,
 }
@@ -83,7 +81,7 @@ impl RejectionsByBatch {
     pub fn counts_by_status(&self) -> BTreeMap<String, u64> {
         let mut counts = BTreeMap::new();
         for (_, status) in self.rejections.values().flatten() {
-            *counts.entry(status.to_string()).or_insert(0) += 1;
+            *counts.entry((*status).to_owned()).or_insert(0) += 1;
         }
         counts
     }

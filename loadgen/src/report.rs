@@ -33,11 +33,8 @@ pub struct RunReport {
     pub accounts: u64,
     /// The number of loans, in loan scenarios.
     pub loans: u64,
-    /// The number of clients per client process.
+    /// The number of clients.
     pub clients: u32,
-    /// The number of client processes.
-    #[serde(rename = "processes")]
-    pub client_processes: u32,
     /// The percentage of cross-shard transfers, if configured.
     #[serde(rename = "crossing_percent")]
     pub cross_shard_percent: Option<u8>,
@@ -288,14 +285,9 @@ pub(crate) fn report_summary_rows(report: &RunReport) -> Vec<(&'static str, Stri
         (
             "parameters",
             format!(
-                "{}, batch {}, {}{} clients with {} in flight{}, ids by {}, {} fields, seed {}",
+                "{}, batch {}, {} clients with {} in flight{}, ids by {}, {} fields, seed {}",
                 describe_accounts(report),
                 format_thousands(u64::from(report.batch_size)),
-                if report.client_processes > 1 {
-                    format!("{} processes of ", report.client_processes)
-                } else {
-                    String::new()
-                },
                 report.clients,
                 report.in_flight_per_client,
                 report

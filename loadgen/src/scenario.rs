@@ -56,7 +56,7 @@ pub fn run_scenario(
         | Scenario::SingleTransfers
         | Scenario::Mixed
         | Scenario::Restart
-        | Scenario::Failover => posting::measure(run, host.fen_binary, &mut report),
+        | Scenario::Failover => posting::measure(run, &mut report),
         Scenario::Disburse => lending::measure(run, &mut report, LendingRun::measure_disbursements),
         Scenario::Repay => lending::measure(run, &mut report, LendingRun::measure_repayments),
         Scenario::DayEnd => lending::measure(run, &mut report, LendingRun::measure_day_ends),

@@ -6,15 +6,9 @@
 
 use crate::error::{LoadError, LoadResult};
 use fen_api::{Client, ClusterConnection, wire};
-use fen_book::agreement::status::AgreementStatus;
-use fen_book::loan::status::LoanStatus;
-use fen_book::receivables::status::ReceivableStatus;
 use fen_cluster::local::LocalCluster;
-use fen_connection::Connection;
-use fen_ledger::{
-    Account, AccountId, Body, CreateAccountStatus, CreateTransferStatus, Ledger, LoanCommand, LoanReply,
-    Reply, TimestampedStatus, Transfer, TransferId,
-};
+use fen_connection::{Connection, PendingReply};
+use fen_ledger::{Account, AccountId, Body, Ledger};
 use std::time::{Duration, Instant};
 use tokio::runtime::Handle;
 
@@ -24,75 +18,6 @@ pub(crate) const SHARED_CONNECTION_COUNT: u32 = 4;
 /// How long a cluster's replicas may take to converge on one log position, and how often they are polled.
 const CONVERGENCE_TIMEOUT: Duration = Duration::from_mins(1);
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
-
-/// A response that has not arrived yet.
-pub struct PendingTargetReply(fen_connection::PendingReply);
-
-impl PendingTargetReply {
-    /// Waits for the response.
-    ///
-    /// # Errors
-    /// Returns an error if the ledger or the cluster fails.
-    pub fn wait(self) -> LoadResult<Reply> {
-        let may_have_been_resent = self.may_have_been_resent();
-        let reply = self.0.wait()?;
-        Ok(if may_have_been_resent { map_exists_to_created(reply) } else { reply })
-    }
-
-    /// Returns the response if it arrives before `deadline`. It is delivered only once: do not call this
-    /// again afterwards.
-    ///
-    /// # Errors
-    /// Same as [`PendingTargetReply::wait`].
-    pub fn wait_until(&self, deadline: Instant) -> LoadResult<Option<Reply>> {
-        let reply = self.0.wait_until(deadline)?;
-        Ok(if self.may_have_been_resent() { reply.map(map_exists_to_created) } else { reply })
-    }
-
-    /// Returns whether the command may have been sent more than once.
-    fn may_have_been_resent(&self) -> bool {
-        matches!(self.0, fen_connection::PendingReply::Remote(_))
-    }
-}
-
-/// Maps `Exists` to `Created`, because an earlier attempt created the record.
-fn map_exists_to_created(reply: Reply) -> Reply {
-    fn map_statuses<S: PartialEq + Copy>(
-        mut outcomes: Vec<TimestampedStatus<S>>,
-        exists: S,
-        created: S,
-    ) -> Vec<TimestampedStatus<S>> {
-        for outcome in outcomes.iter_mut().filter(|outcome| outcome.status == exists) {
-            outcome.status = created;
-        }
-        outcomes
-    }
-    match reply {
-        Reply::Transfers(outcomes) => Reply::Transfers(map_statuses(
-            outcomes,
-            CreateTransferStatus::Exists,
-            CreateTransferStatus::Created,
-        )),
-        Reply::Accounts(outcomes) => {
-            Reply::Accounts(map_statuses(outcomes, CreateAccountStatus::Exists, CreateAccountStatus::Created))
-        }
-        Reply::Loans(LoanReply::Orders(outcomes)) => {
-            Reply::Loans(LoanReply::Orders(map_statuses(outcomes, LoanStatus::Exists, LoanStatus::Created)))
-        }
-        Reply::Agreements(outcomes) => {
-            let [exists, created] =
-                [ReceivableStatus::Exists, ReceivableStatus::Created].map(AgreementStatus::Receivable);
-            Reply::Agreements(map_statuses(outcomes, exists, created))
-        }
-        Reply::Loans(LoanReply::Product(_) | LoanReply::DayEnd(_))
-        | Reply::Receipts(_)
-        | Reply::Openings(_)
-        | Reply::Limits(_)
-        | Reply::ChainEnds(_)
-        | Reply::Batch(_)
-        | Reply::Done => reply,
-    }
-}
 
 /// A ledger or cluster that load is sent to.
 pub trait Target: Sync {
@@ -106,41 +31,12 @@ pub trait Target: Sync {
     /// Returns an error if the ledger or the cluster fails.
     fn audit(&self, findings: &mut Vec<String>) -> LoadResult<Option<u64>>;
 
-    /// Submits a command without waiting for the response.
+    /// Submits a command without waiting for the response. A client with its own connection uses that.
     ///
     /// # Errors
     /// Returns an error if the ledger or the cluster fails.
-    fn submit(&self, body: Body) -> LoadResult<PendingTargetReply> {
-        Ok(PendingTargetReply(self.connection().submit(body)?))
-    }
-
-    /// Like [`Target::submit`], but uses the connection of the client with this number, if it has its own.
-    ///
-    /// # Errors
-    /// Returns an error if the ledger or the cluster fails.
-    fn submit_for_client(&self, _client: u32, body: Body) -> LoadResult<PendingTargetReply> {
-        self.submit(body)
-    }
-
-    /// Executes a loan command and waits for the reply.
-    ///
-    /// # Errors
-    /// Returns an error if the ledger or the cluster fails.
-    fn execute_loan_command(&self, command: &LoanCommand) -> LoadResult<LoanReply> {
-        match self.submit(Body::Loans(command.encode()))?.wait()? {
-            Reply::Loans(reply) => Ok(reply),
-            Reply::Accounts(_)
-            | Reply::Transfers(_)
-            | Reply::Receipts(_)
-            | Reply::Openings(_)
-            | Reply::Limits(_)
-            | Reply::ChainEnds(_)
-            | Reply::Agreements(_)
-            | Reply::Batch(_)
-            | Reply::Done => {
-                Err(LoadError::ChildProcess("unexpected reply type for a loan command".to_owned()))
-            }
-        }
+    fn submit_for_client(&self, _client: u32, body: Body) -> LoadResult<PendingReply> {
+        Ok(self.connection().submit(body)?)
     }
 
     /// Looks up accounts by id.
@@ -149,14 +45,6 @@ pub trait Target: Sync {
     /// Returns an error if the ledger or the cluster fails.
     fn accounts(&self, ids: &[AccountId]) -> LoadResult<Vec<Option<Account>>> {
         Ok(self.connection().accounts(ids.to_vec())?)
-    }
-
-    /// Looks up transfers by id.
-    ///
-    /// # Errors
-    /// Returns an error if the ledger or the cluster fails.
-    fn transfers(&self, ids: &[TransferId]) -> LoadResult<Vec<Option<Transfer>>> {
-        Ok(self.connection().transfers(ids.to_vec())?)
     }
 }
 
@@ -254,6 +142,15 @@ impl ClusterTarget {
         }
     }
 
+    /// Like [`Self::wait_for_leader`], but returns the index of the leader's process.
+    pub(crate) fn wait_for_local_leader(&self, processes: &LocalCluster, group: u32) -> LoadResult<usize> {
+        let leader = self.wait_for_leader(group)?;
+        let index = (0..processes.node_count()).find(|index| processes.node_details(*index).0 == leader);
+        index.ok_or_else(|| {
+            LoadError::ChildProcess(format!("leader node {leader} was not started by this run"))
+        })
+    }
+
     /// Returns the number of shards and the number of replicas per shard.
     ///
     /// # Errors
@@ -298,13 +195,9 @@ impl Target for ClusterTarget {
         &self.shared_connections
     }
 
-    fn submit_for_client(&self, client: u32, body: Body) -> LoadResult<PendingTargetReply> {
-        Ok(PendingTargetReply(
-            self.per_client_connections
-                .get(client as usize)
-                .unwrap_or(&self.shared_connections)
-                .submit(body)?,
-        ))
+    fn submit_for_client(&self, client: u32, body: Body) -> LoadResult<PendingReply> {
+        let connection = self.per_client_connections.get(client as usize).unwrap_or(&self.shared_connections);
+        Ok(connection.submit(body)?)
     }
 
     /// With several shards, a cross-shard transfer is stored in parts, so the number of transfers is not

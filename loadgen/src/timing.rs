@@ -2,7 +2,8 @@
 
 use hdrhistogram::Histogram;
 use serde::{Deserialize, Serialize};
-use std::time::Duration;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::{Duration, Instant};
 
 /// The interval that each point of the time series covers.
 pub const TIME_SERIES_INTERVAL: Duration = Duration::from_millis(100);
@@ -11,7 +12,7 @@ pub const TIME_SERIES_INTERVAL: Duration = Duration::from_millis(100);
 const LATENCY_US_MAX: u64 = 3_600_000_000;
 
 /// The metrics of one interval of the time series.
-#[derive(Clone, Copy, PartialEq, Eq, Default, Debug, Serialize, Deserialize)]
+#[derive(Clone, Copy, PartialEq, Eq, Default, Debug)]
 pub struct TimeSeriesPoint {
     /// The number of completed transfers.
     pub completed_transfers: u64,
@@ -20,37 +21,10 @@ pub struct TimeSeriesPoint {
 }
 
 /// The latencies and throughput of many responses.
-#[derive(Clone, Debug, Serialize, Deserialize)]
-#[serde(from = "TimingSnapshot", into = "TimingSnapshot")]
+#[derive(Clone, Debug)]
 pub struct ResponseTimings {
     histogram: Histogram<u64>,
     time_series: Vec<TimeSeriesPoint>,
-}
-
-/// The serialised form of the timing data, exchanged between processes.
-#[derive(Serialize, Deserialize)]
-struct TimingSnapshot {
-    /// Pairs of a latency in microseconds and the number of responses with it.
-    counts_by_latency_us: Vec<(u64, u64)>,
-    time_series: Vec<TimeSeriesPoint>,
-}
-
-impl From<ResponseTimings> for TimingSnapshot {
-    fn from(ResponseTimings { histogram, time_series }: ResponseTimings) -> Self {
-        let counts =
-            histogram.iter_recorded().map(|value| (value.value_iterated_to(), value.count_at_value()));
-        Self { counts_by_latency_us: counts.collect(), time_series }
-    }
-}
-
-impl From<TimingSnapshot> for ResponseTimings {
-    fn from(TimingSnapshot { counts_by_latency_us, time_series }: TimingSnapshot) -> Self {
-        let mut timing = Self { time_series, ..Self::default() };
-        for (value, count) in counts_by_latency_us {
-            timing.histogram.saturating_record_n(value, count);
-        }
-        timing
-    }
 }
 
 impl Default for ResponseTimings {
@@ -127,6 +101,38 @@ impl ResponseTimings {
     }
 }
 
+/// Tracks the longest gap between the responses to any threads.
+pub(crate) struct ResponseGaps {
+    start: Instant,
+    /// The time of the last response, in microseconds since the start.
+    last_response_us: AtomicU64,
+    longest_gap_us: AtomicU64,
+}
+
+impl Default for ResponseGaps {
+    fn default() -> Self {
+        Self { start: Instant::now(), last_response_us: AtomicU64::new(0), longest_gap_us: AtomicU64::new(0) }
+    }
+}
+
+impl ResponseGaps {
+    pub(crate) fn record_response(&self) {
+        let now = u64::try_from(self.start.elapsed().as_micros()).unwrap_or(u64::MAX);
+        let gap = now.saturating_sub(self.last_response_us.swap(now, Ordering::Relaxed));
+        self.longest_gap_us.fetch_max(gap, Ordering::Relaxed);
+    }
+
+    /// Resets the longest gap between responses to zero.
+    pub(crate) fn reset(&self) {
+        self.longest_gap_us.store(0, Ordering::Relaxed);
+    }
+
+    /// Returns the longest gap between responses since the last reset.
+    pub(crate) fn longest(&self) -> Duration {
+        Duration::from_micros(self.longest_gap_us.load(Ordering::Relaxed))
+    }
+}
+
 /// Converts microseconds to fractional milliseconds.
 pub fn micros_to_millis(microseconds: u64) -> f64 {
     Duration::from_micros(microseconds).as_secs_f64() * 1_000.0
@@ -159,7 +165,6 @@ mod tests {
         other.record_response(Duration::from_millis(1_950), Duration::from_millis(8), 5);
         other.record_response(Duration::from_millis(60), Duration::from_millis(1), 1);
         one.merge(&other);
-        let one = serde_json::from_str::<ResponseTimings>(&serde_json::to_string(&one).unwrap()).unwrap();
         assert_eq!((one.per_second(), one.response_count()), (vec![11, 5], 3));
         assert_eq!(
             one.time_series_points()[0],

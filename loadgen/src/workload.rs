@@ -85,14 +85,6 @@ pub enum AccountDistribution {
 }
 
 impl AccountDistribution {
-    /// Returns the distribution's name on the command line and in reports.
-    pub const fn name(self) -> &'static str {
-        match self {
-            Self::Uniform => "uniform",
-            Self::Zipf => "zipf",
-        }
-    }
-
     fn sample_account_number(self, random: &mut WorkloadRng, accounts: u64) -> u64 {
         match self {
             Self::Uniform => random.next_below(accounts),
@@ -144,7 +136,7 @@ pub(crate) fn transfer_with_random_user_data_and_code(
 }
 
 /// The mix of transfer kinds in a batch.
-#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum TransferMix {
     /// Transfers that post immediately.
     Plain,
@@ -252,7 +244,7 @@ pub(crate) fn shard_index_in_new_cluster(account: AccountId, shards: u32) -> u32
 }
 
 /// The percentage of generated transfers that must cross shards, and the shard count needed to choose their accounts.
-#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct CrossShardMix {
     /// The number of shards, at least two.
     pub shards: u32,
@@ -288,7 +280,7 @@ impl CrossShardMix {
 
 /// The parameters of a generated transfer workload. They determine its accounts and an unbounded sequence of
 /// numbered batches.
-#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Workload {
     /// The random seed. Must not be zero.
     pub seed: u64,

@@ -2,19 +2,20 @@
 //! a hundred is written off after its first instalment. Every operation is a function of its loan's number.
 
 use super::AgingPlan;
-use crate::error::{LoadError, LoadResult};
+use crate::NoProgress;
+use crate::drive::{open_account_batches, send_setup_commands};
+use crate::error::LoadResult;
+use crate::scenario::lending::{close_days, create_product};
+use crate::workload::{CNY_LEDGER, batches_of, build_account};
 use fen_book::agreement::command::{AgreementAction, AgreementCommand, AgreementOperation};
-use fen_book::loan::command::{LoanCommand, LoanReply};
 use fen_book::loan::order::{LoanAction, LoanOperation, Opening};
 use fen_book::loan::portfolio::Portfolio;
 use fen_book::loan::product::{Product, SpecifiedTerms};
 use fen_book::loan::status::LoanStatus;
 use fen_book::microfinance::MicrofinanceAction;
 use fen_book::slots::hash_of;
-use fen_book::{
-    Account, AccountFlags, AccountId, Amount, BusinessDate, Code, LedgerCode, Transfer, TransferId,
-};
-use fen_ledger::{AllCreated, Ledger, LoanNumber, ProductNumber};
+use fen_book::{Account, AccountFlags, AccountId, Amount, BusinessDate, Transfer, TransferId};
+use fen_ledger::{Body, Ledger, LoanNumber, ProductNumber};
 use fen_terms::{Amortisation, Percent, Period, PeriodUnit, Rate};
 
 pub(super) const DAYS_PER_YEAR: u64 = 365;
@@ -32,8 +33,6 @@ const FIRST_BUSINESS_DATE: i32 = 20_458;
 const BATCH_SIZE: usize = 1_024;
 const OVERRIDES_PER_BATCH: usize = 32;
 const PRODUCT_ID: u128 = 101;
-const CNY_LEDGER: LedgerCode = LedgerCode::new(156);
-const ACCOUNT_AND_TRANSFER_CODE: Code = Code::new(1);
 const CASH_ACCOUNT_ID: AccountId = AccountId::new(1);
 
 /// The kind of record that a generated id identifies. It is encoded in the id, so that ids of different kinds
@@ -96,33 +95,23 @@ impl AgingBank {
     }
 
     /// Registers the product, and opens the borrowers' accounts with enough money for all interest.
-    pub(super) fn open_accounts(&mut self, ledger: &Ledger) -> LoadResult<()> {
-        let failed = |error: &dyn std::fmt::Display| LoadError::AccountCreation(error.to_string());
-        let cash = Account {
-            id: CASH_ACCOUNT_ID,
-            ledger: CNY_LEDGER,
-            code: ACCOUNT_AND_TRANSFER_CODE,
-            ..Account::default()
+    pub(super) fn open_accounts(&self, ledger: &Ledger) -> LoadResult<()> {
+        let cash = Account { id: CASH_ACCOUNT_ID, ..build_account(0) };
+        let flags = AccountFlags::DEBITS_MUST_NOT_EXCEED_CREDITS;
+        let account = |number| Account { id: self.borrower_account_id(number), flags, ..cash };
+        let accounts = batches_of(self.borrowers, BATCH_SIZE).map(|numbers| numbers.map(account).collect());
+        open_account_batches(ledger, std::iter::once(vec![cash]).chain(accounts), &NoProgress)?;
+        let deposit = |number: u64| Transfer {
+            id: TransferId::new(u128::from(number) + 1),
+            debit_account_id: CASH_ACCOUNT_ID,
+            credit_account_id: self.borrower_account_id(number),
+            amount: Amount::new(1_000_000_000),
+            ledger: cash.ledger,
+            code: cash.code,
+            ..Transfer::default()
         };
-        ledger.create_accounts(&[cash])?.all_created().map_err(|error| failed(&error))?;
-        for first in (0..self.borrowers).step_by(BATCH_SIZE) {
-            let (mut accounts, mut deposits) = (Vec::new(), Vec::new());
-            for number in (first..self.borrowers).take(BATCH_SIZE) {
-                let id = self.borrower_account_id(number);
-                accounts.push(Account { id, flags: AccountFlags::DEBITS_MUST_NOT_EXCEED_CREDITS, ..cash });
-                deposits.push(Transfer {
-                    id: TransferId::new(u128::from(number) + 1),
-                    debit_account_id: CASH_ACCOUNT_ID,
-                    credit_account_id: id,
-                    amount: Amount::new(1_000_000_000),
-                    ledger: CNY_LEDGER,
-                    code: ACCOUNT_AND_TRANSFER_CODE,
-                    ..Transfer::default()
-                });
-            }
-            ledger.create_accounts(&accounts)?.all_created().map_err(|error| failed(&error))?;
-            ledger.create_transfers(&deposits)?.all_created().map_err(|error| failed(&error))?;
-        }
+        let deposits = batches_of(self.borrowers, BATCH_SIZE).map(|numbers| numbers.map(deposit).collect());
+        send_setup_commands(ledger, deposits.map(Body::Transfers), &NoProgress)?;
         let terms = SpecifiedTerms {
             period: Some(Period { unit: PeriodUnit::Month, every: 1 }),
             amortisation: Some(Amortisation::EqualPrincipal),
@@ -131,8 +120,7 @@ impl AgingBank {
         };
         let product =
             Product { id: PRODUCT_ID, ledger: CNY_LEDGER, terms, collects: true, ..Product::default() };
-        ledger.loans(&LoanCommand::PutProduct(Box::new(product)))?;
-        Ok(())
+        create_product(ledger, product)
     }
 
     fn build_disbursement(&self, day: u64, number: u64) -> LoanOperation {
@@ -163,8 +151,7 @@ impl AgingBank {
         expected: LoanStatus,
     ) -> LoadResult<()> {
         for batch in orders.chunks(BATCH_SIZE) {
-            let reply = ledger.loans(&LoanCommand::Orders(batch.to_vec()))?;
-            let outcomes = if let LoanReply::Orders(outcomes) = reply { outcomes } else { Vec::new() };
+            let outcomes = ledger.apply_loan_events(batch)?;
             let other = outcomes.iter().map(|outcome| outcome.status).find(|status| *status != expected);
             let is_met = outcomes.len() == batch.len() && other.is_none();
             self.record_problem_unless(is_met, || {
@@ -212,19 +199,7 @@ impl AgingBank {
             ledger.agreements(&AgreementCommand::Orders(batch.to_vec()))?;
         }
         self.closed_day_count += 1;
-        while let LoanReply::DayEnd(reply) =
-            ledger.loans(&LoanCommand::DayEnd { through: business_date_of_day(day), loans_max: 0 })?
-        {
-            let status = reply.outcome.status;
-            self.record_problem_unless(status == LoanStatus::Created, || {
-                format!("day-end returned {status:?}")
-            });
-            operations += u64::from(reply.loans);
-            if reply.is_done {
-                break;
-            }
-        }
-        Ok(operations)
+        Ok(operations + close_days(ledger, business_date_of_day(day))?.loans_changed)
     }
 
     /// Checks the ledger against what was sent, and returns its portfolio.

@@ -182,11 +182,7 @@ impl FaultInjector<'_> {
     /// Returns an error if the fault cannot be injected or recovery times out.
     pub(super) fn inject_and_heal(&mut self, fault_kind: ChaosFault, shard: u32) -> LoadResult<()> {
         let size = self.node_processes.node_count();
-        let leader = self.cluster.wait_for_leader(shard)?;
-        let index = (0..size).find(|index| self.node_processes.node_details(*index).0 == leader);
-        let leader_index = index.ok_or_else(|| {
-            LoadError::ChildProcess(format!("leader node {leader} is not part of the local cluster"))
-        })?;
+        let leader_index = self.cluster.wait_for_local_leader(self.node_processes, shard)?;
         let follower_index = (leader_index + 1 + self.rng.random_index(size - 1)) % size;
         let targets = FaultTargets {
             members: (0..size).collect(),

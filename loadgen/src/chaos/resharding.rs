@@ -125,7 +125,7 @@ impl ReshardingRunner<'_> {
     fn run_round(&mut self, action: OperatorAction, fault_kind: ChaosFault) -> LoadResult<RoundStats> {
         let cluster = &self.connect()?;
         let snapshot_client = &cluster.block_on(async { self.new_client() })?.with_snapshot_reads();
-        let (payments, monitor, stop) = (&self.payments, &OutageMonitor::new(), &AtomicBool::new(false));
+        let (payments, monitor, stop) = (&self.payments, &OutageMonitor::default(), &AtomicBool::new(false));
         let injector = FaultInjector {
             node_processes: &mut self.processes,
             sandbox: self.sandbox,
@@ -140,7 +140,7 @@ impl ReshardingRunner<'_> {
             let reader =
                 scope.spawn(move || payments.check_snapshots_until_stopped(cluster, snapshot_client, stop));
             let action_result = monitor.wait_for_responses(RESPONSES_AROUND_EACH_FAULT).and_then(|()| {
-                monitor.reset_longest_gap();
+                monitor.gaps.reset();
                 let was_interrupted = operator.run_action_with_fault(action, fault_kind)?;
                 monitor.wait_for_responses(RESPONSES_AROUND_EACH_FAULT).map(|()| was_interrupted)
             });
@@ -148,7 +148,7 @@ impl ReshardingRunner<'_> {
             let was_action_interrupted = action_result?;
             clients.into_iter().try_for_each(join_client)?;
             let snapshot_reads = join_client(reader)?;
-            Ok(RoundStats { longest_outage: monitor.longest_gap(), snapshot_reads, was_action_interrupted })
+            Ok(RoundStats { longest_outage: monitor.gaps.longest(), snapshot_reads, was_action_interrupted })
         })
     }
 

@@ -43,9 +43,8 @@ struct UsagePerSecondAtRate {
 }
 
 /// The nodes' resource usage, summed over the measurement windows of one workload at one command rate.
+#[derive(Default)]
 struct UsageTotalsAtRate {
-    workload: ScaleWorkload,
-    rate: f64,
     window_count: u32,
     seconds: f64,
     operations: u64,
@@ -94,7 +93,7 @@ fn measure_alternating_load_windows<const LOADS: usize>(
     send: &SendWorkloadFn<'_>,
 ) -> LoadResult<([UsagePerSecondAtRate; LOADS], SealingUsage)> {
     let cluster = load.cluster;
-    let mut totals = loads.map(|(workload, rate)| UsageTotalsAtRate::new(workload, rate, cluster.size()));
+    let mut totals = loads.map(|_| UsageTotalsAtRate::default());
     let (rounds, mut sealing) = (windows_per_rate(plan), SealingUsage::default());
     let duration = plan.duration / rounds;
     for round in 0..rounds {
@@ -105,7 +104,7 @@ fn measure_alternating_load_windows<const LOADS: usize>(
         for step in 0..totals.len() {
             // Every other round is in reverse order, which cancels a steady drift.
             let index = if round % 2 == 0 { step } else { totals.len() - 1 - step };
-            let (workload, rate) = (totals[index].workload, totals[index].rate);
+            let (workload, rate) = loads[index];
             let schedule = (rate > 0.0).then(|| SendSchedule::at_rate(rate, duration, WINDOW_LATENCY_MAX));
             if let Some(schedule) = schedule.filter(|_| plan.workload == ScaleWorkload::CrossShard)
                 && sealing.ensure_segment_space(load, window_records_max(plan, workload, schedule))?
@@ -157,25 +156,9 @@ fn windows_per_rate(plan: &ScalePlan) -> u32 {
 }
 
 impl UsageTotalsAtRate {
-    fn new(workload: ScaleWorkload, rate: f64, node_count: u16) -> Self {
-        let (window_count, seconds, operations, timing, is_overloaded, generator_cpu_seconds) =
-            Default::default();
-        let usage_by_node = vec![[0.0; 4]; usize::from(node_count)];
-        Self {
-            workload,
-            rate,
-            window_count,
-            seconds,
-            operations,
-            timing,
-            is_overloaded,
-            generator_cpu_seconds,
-            usage_by_node,
-        }
-    }
-
     /// Adds a window, given the nodes' counters before and after it.
     fn add_window(&mut self, window: &MeteredWindow, before: &[[f64; 3]], after: &[[f64; 3]]) {
+        self.usage_by_node.resize(after.len(), [0.0; 4]);
         self.window_count += 1;
         self.seconds += window.seconds;
         self.operations += window.result.operations;

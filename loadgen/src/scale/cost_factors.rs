@@ -22,7 +22,7 @@ impl ScaleReport {
     /// Returns an error unless the report has verified accounting results for local or cross-shard transfers from
     /// a release build.
     pub fn set_cpu_factors(&self, usage: &mut Usage) -> LoadResult<()> {
-        let is_local = self.workload == ScaleWorkload::Transfers.name();
+        let is_local = self.workload == crate::value_name(&ScaleWorkload::Transfers);
         let local_cpu = |run: &ScaleRun| {
             let cost = if is_local { &run.cost_per_operation } else { &run.cost_per_local_transfer };
             cost.as_ref().map(NodeCost::cpu_us_unless_overloaded).filter(|cpu| *cpu > 0.0)

@@ -26,18 +26,6 @@ pub enum ScaleWorkload {
     HotMerchant,
 }
 
-impl ScaleWorkload {
-    /// Returns the name used on the command line and in reports.
-    pub const fn name(self) -> &'static str {
-        match self {
-            Self::Transfers => "transfers",
-            Self::CrossShard => "cross-shard",
-            Self::Loans => "loans",
-            Self::HotMerchant => "hot-merchant",
-        }
-    }
-}
-
 /// Whether to measure resource usage per operation, the highest rate under a CPU quota, or both.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, ValueEnum)]
 pub enum ScaleMeasurementMethod {

@@ -176,7 +176,7 @@ impl ScaleReport {
             ),
         ];
         Self {
-            workload: plan.workload.name().to_owned(),
+            workload: crate::value_name(&plan.workload),
             single_machine_caveats,
             accounts_per_shard: plan.accounts_per_shard,
             batch_size: plan.batch_size,

@@ -7,7 +7,7 @@
 use super::lending::{close_days, create_product};
 use super::{BenchmarkPlan, CpuMeter, ScenarioRun, record_measured_load};
 use crate::decisions::ApplicationGenerator;
-use crate::drive::{DriveResult, SentBatches, drive_on_threads, open_accounts, scheduled_send_offset};
+use crate::drive::{DriveResult, drive_on_threads, open_accounts, scheduled_send_offset};
 use crate::error::{LoadError, LoadResult};
 use crate::measure::thread_cpu;
 use crate::report::RunReport;
@@ -77,13 +77,13 @@ impl DecisionDriver<'_> {
             let is_disbursed = outcome.disbursement.is_some_and(|loan| loan.is_disbursed());
             results.timing.record_response(self.start.elapsed(), sent_at.elapsed(), u64::from(is_disbursed));
             self.progress.done(1);
-            results.sent_batches.push(SentBatches { first: case, end: case + 1, stride: 1 });
+            results.sent_batches.push(case..case + 1);
             if is_disbursed {
                 results.created_transfer_count += 1;
             } else {
                 let loan = outcome.disbursement.map(|loan| loan.status.name());
                 let status = loan.or(outcome.recording_status.map(AgreementStatus::name)).unwrap_or_default();
-                results.rejections.record_batch(case, vec![(0, status.into())]);
+                results.rejections.record_batch(case, vec![(0, status)]);
             }
         }
     }

@@ -34,19 +34,13 @@ use std::fs::File;
 use std::io::{self, BufWriter, Write};
 use std::ops::Range;
 use std::path::{Path, PathBuf};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 /// Size of the file that runs alongside online traffic, as a percentage of the timed file.
 const CONCURRENT_FILE_SIZE_PERCENT: u64 = 25;
 
 /// Default duration of the baseline latency measurement, in which single transfers run without a payment file.
 const BASELINE_DURATION: Duration = Duration::from_secs(5);
-
-/// The ledger counts as idle once it writes fewer than this many bytes per interval. The wait is bounded,
-/// because a cluster always writes something.
-const IDLE_WRITTEN_BYTES_MAX: u64 = 1 << 20;
-const IDLE_INTERVAL: Duration = Duration::from_secs(1);
-const IDLE_TIMEOUT: Duration = Duration::from_secs(30);
 
 impl GeneratedPaymentFileKind {
     const fn borrower_action(self) -> BorrowerAction {
@@ -112,7 +106,7 @@ impl PaymentFileBenchmark<'_> {
         let workload = background_workload(plan);
         let rate = plan.commands_per_second.unwrap_or(BACKGROUND_TRANSFERS_PER_SECOND);
 
-        self.wait_until_idle();
+        site.wait_for_background_work(plan);
         progress.step("online only", BASELINE_DURATION.as_secs());
         let duration_max = Some(plan.duration_max.unwrap_or(BASELINE_DURATION));
         let baseline_load = LoadConfig { duration_max, ..background_load(&workload, 0, rate) };
@@ -131,14 +125,14 @@ impl PaymentFileBenchmark<'_> {
         }
         record_throughput(report, timed_result.progress.taken, timed_result.total_time);
 
-        self.wait_until_idle();
+        site.wait_for_background_work(plan);
         progress.step("file and online", self.borrowers.count - plan.loans);
         let load = background_load(&workload, baseline.sent_batch_numbers().count() as u64, rate);
         let (second, concurrent) = with_background_load(site.target(), load, || self.process_file(&extra))?;
         report.latency_ms = Some(concurrent.timing.latency_percentiles());
         report.rejections_by_status = concurrent.rejections.counts_by_status();
         report.payment_file = Some(PaymentFileSummary {
-            kind: plan.payment_file_kind.name().to_owned(),
+            kind: crate::value_name(&plan.payment_file_kind),
             bytes: timed.size_bytes,
             validation_seconds: timed_result.validation_time.as_secs_f64(),
             memory_bytes: client_memory.peak.saturating_sub(client_memory_before),
@@ -206,20 +200,6 @@ impl PaymentFileBenchmark<'_> {
         let size_bytes = write_payment_file(kind, &path, self.borrowers, numbers, day_offset)
             .map_err(|error| file_error(&path, error))?;
         Ok(GeneratedFile { kind, name, path, size_bytes, day_offset })
-    }
-
-    /// Waits for the ledger to flush earlier writes.
-    fn wait_until_idle(&self) {
-        self.run.progress.step("quiet", IDLE_TIMEOUT.as_secs());
-        let (started, mut written) = (Instant::now(), self.run.site.resource_usage().bytes_written);
-        while started.elapsed() < IDLE_TIMEOUT {
-            std::thread::sleep(IDLE_INTERVAL);
-            let before = std::mem::replace(&mut written, self.run.site.resource_usage().bytes_written);
-            if written.saturating_sub(before) < IDLE_WRITTEN_BYTES_MAX {
-                return;
-            }
-            self.run.progress.done(IDLE_INTERVAL.as_secs());
-        }
     }
 
     /// Validates and executes a payment file at low scheduling priority.

@@ -296,11 +296,7 @@ impl<'a> LendingRun<'a> {
 
 /// Creates a loan product, unless it exists.
 pub(crate) fn create_product(target: &dyn Target, product: Product) -> LoadResult<()> {
-    let LoanReply::Product(outcome) =
-        target.execute_loan_command(&LoanCommand::PutProduct(Box::new(product)))?
-    else {
-        return Err(LoadError::ChildProcess("unexpected response to a product command".to_owned()));
-    };
+    let outcome = target.connection().put_product(product)?;
     if !matches!(outcome.status, ProductStatus::Created | ProductStatus::Exists) {
         return Err(LoadError::ChildProcess(format!(
             "creating the product returned status {}",
@@ -317,7 +313,7 @@ pub(crate) fn close_days(target: &dyn Target, through: BusinessDate) -> LoadResu
     let (started, mut closed) = (Instant::now(), DayEndStats::default());
     loop {
         let LoanReply::DayEnd(DayEndReply { outcome, is_done, loans, .. }) =
-            target.execute_loan_command(&command)?
+            target.connection().loans(&command)?
         else {
             return Err(LoadError::ChildProcess("unexpected response to a day-end command".to_owned()));
         };
@@ -347,7 +343,7 @@ pub(crate) fn business_date(march_day: u64) -> BusinessDate {
 #[derive(Clone, Copy, Default, Debug)]
 pub(crate) struct DayEndStats {
     pub(super) elapsed: Duration,
-    pub(super) loans_changed: u64,
+    pub(crate) loans_changed: u64,
     pub(super) command_count: u64,
 }
 

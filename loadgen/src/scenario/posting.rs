@@ -2,7 +2,6 @@
 
 use super::{CpuMeter, Scenario, ScenarioRun, bytes_per_record, kill, record_measured_load};
 use crate::check::ExpectedLedger;
-use crate::clients;
 use crate::deployment::{Deployment, lock_cluster};
 use crate::drive::{LoadConfig, drive_load, open_accounts};
 use crate::error::LoadResult;
@@ -13,7 +12,7 @@ use crate::report::RunReport;
 use std::path::Path;
 
 /// Runs a transfer scenario, and returns the number of transfers in the ledger.
-pub(super) fn measure(run: ScenarioRun<'_>, fen_binary: &Path, report: &mut RunReport) -> LoadResult<u64> {
+pub(super) fn measure(run: ScenarioRun<'_>, report: &mut RunReport) -> LoadResult<u64> {
     let ScenarioRun { plan, site, progress } = run;
     let workload = plan.workload();
     if plan.balance_rule == BalanceRule::OverdraftLimit {
@@ -54,17 +53,10 @@ pub(super) fn measure(run: ScenarioRun<'_>, fen_binary: &Path, report: &mut RunR
                 progress,
             )?
         }
-        _ if plan.client_processes > 1 => {
-            clients::drive_with_client_processes(fen_binary, site, plan, &load, progress)?
-        }
         _ => drive_load(site.target(), &load, progress)?,
     };
     meter.stop(report, result.client_cpu);
     if site.is_client_a_separate_process() {
-        if plan.client_processes > 1 {
-            report.cpu_client_seconds += result.client_cpu.as_secs_f64();
-            report.cpu_seconds += result.client_cpu.as_secs_f64();
-        }
         let sent = loopback_bytes_sent().zip(sent_before).map(|(after, before)| after.saturating_sub(before));
         report.network_bytes_per_record =
             sent.map(|sent| bytes_per_record(sent, result.created_transfer_count));

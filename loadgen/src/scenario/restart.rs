@@ -57,9 +57,6 @@ pub fn run_child_process() -> LoadResult<()> {
 struct StdoutAckWriter;
 
 impl ProgressObserver for StdoutAckWriter {
-    fn step(&self, _name: &'static str, _total: u64) {}
-    fn done(&self, _count: u64) {}
-
     /// If the pipe has no reader, the batch is simply not counted as acknowledged.
     fn batch_completed(&self, batch: u64) {
         let _ignored = writeln!(std::io::stdout(), "{batch}");

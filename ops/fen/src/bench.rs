@@ -14,7 +14,6 @@ use crate::progress;
 use clap::{Args, Subcommand};
 use fen_api::Client;
 use fen_loadgen::aging::{self, AgingPlan};
-use fen_loadgen::clients::ClientTask;
 use fen_loadgen::deployment::{ExternalCluster, RunEnvironment};
 use fen_loadgen::overload::{self, OverloadPlan};
 use fen_loadgen::scale::online::run_online_benchmark;
@@ -42,7 +41,7 @@ use std::time::Duration;
   fen bench scale --nodes 3,6,12,24 --workload loans --report scale.html
   fen bench singles --clients 32 --replicas 3
   fen bench restart --transfers 10000000 --json
-  fen bench transfers --replicas 3 --shards 4 --cross-shard 10 --processes 2
+  fen bench transfers --replicas 3 --shards 4 --cross-shard 10
   fen bench day-end --loans 1000000
   fen bench aging --years 5 --loans 200000
   fen bench interest --accounts 1000000
@@ -117,9 +116,6 @@ enum BenchCommand {
         #[arg(long, value_name = "FILE.html")]
         report: Option<PathBuf>,
     },
-    /// Send a share of the load of a run with --processes.
-    #[command(hide = true)]
-    ClientProcess,
     /// Hold the ledger that `restart` kills or reopens.
     #[command(hide = true)]
     RestartProcess,
@@ -208,10 +204,6 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
         BenchCommand::Aging(options) => options.run(json),
         BenchCommand::Overload(options) => options.run(json),
         BenchCommand::Compare { first, second, report } => compare_reports(first, second, report.as_deref()),
-        BenchCommand::ClientProcess => {
-            let client = |task: &ClientTask| connect(&task.addresses, task.certificates.as_deref());
-            Ok(clients::run_client_process(&client).map(|()| Exit::Success)?)
-        }
         BenchCommand::RestartProcess => Ok(restart::run_child_process().map(|()| Exit::Success)?),
     }
 }
@@ -224,7 +216,7 @@ impl<O: PlanOptions> RunArguments<O> {
         let addresses = self.options.endpoint().map_or(&[][..], |options| &options.endpoint[..]);
         let certificates = self.options.endpoint().and_then(|options| options.certificates.as_deref());
         let (client, program) = (|| connect(addresses, certificates), current_program()?);
-        let cluster = ExternalCluster { addresses, certificates, client_factory: &client };
+        let cluster = ExternalCluster { addresses, client_factory: &client };
         let environment = RunEnvironment {
             fen_binary: &program,
             external_cluster: (!addresses.is_empty()).then_some(cluster),

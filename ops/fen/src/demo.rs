@@ -14,7 +14,7 @@ mod sample_bank;
 use crate::connect::block_on;
 use crate::dev::{console_link, run_until_stop_signal, supervise_nodes};
 use crate::errors::{ledger_stopped_failure, open};
-use crate::exit::{Exit, Failure, print_result, print_stdout};
+use crate::exit::{Exit, Failure, print_json, print_result, print_stdout};
 use crate::print;
 use crate::verify::VerifyReport;
 use clap::Args;
@@ -95,27 +95,18 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     narrate(&cluster_run.to_text())?;
     let tour = print_conclusion(&ledger, &crash, &load, &cluster_run, started, narrate)?;
     if json {
-        let text = serde_json::to_string(&tour);
-        print_stdout(
-            &(text.map_err(|error| {
-                Failure::rejected(format!("cannot serialize the tour's results as JSON: {error}"))
-            })? + "\n"),
-        )?;
+        print_json(&tour)?;
     }
     if arguments.keep {
         narrate("\nSimulating a year of a small lender on three new nodes.\n")?;
         let bank_dir = directory.path().join("bank");
         block_on(keep_nodes_running(sample_bank::start(&bank_dir)?, &bank_dir, json))?;
     }
-    let passed = tour.verified
-        && [
-            tour.lost_transfers,
-            tour.duplicated_transfers,
-            tour.cluster_lost_transfers,
-            tour.cluster_duplicate_transfers,
-        ]
-        .iter()
-        .all(|count| *count == 0);
+    let errors = crash.lost_transfers
+        + crash.duplicated_transfers
+        + cluster_run.lost_transfers
+        + cluster_run.duplicated_transfers;
+    let passed = tour.verified && errors == 0;
     Ok(if passed { Exit::Success } else { Exit::Rejected })
 }
 
@@ -201,9 +192,4 @@ fn next_steps(started: Instant) -> String {
         format_heading("Next steps"),
         started.elapsed().as_secs_f64()
     )
-}
-
-/// Converts a path to a string argument for the child process.
-fn path_text(path: &Path) -> Result<&str, Failure> {
-    path.to_str().ok_or_else(|| Failure::unreachable(format!("{}: the path is not UTF-8", path.display())))
 }

@@ -99,12 +99,12 @@ fn failover_run_is_verified_and_compared() {
 }
 
 #[test]
-fn several_client_processes_pay_between_shards_and_are_verified() {
+fn several_clients_pay_between_shards_and_are_verified() {
     let directory = temp_dir();
     let data = directory.path().join("books");
-    let arguments = ["bench", "singles", "--replicas", "3", "--shards", "2", "--clients", "4", "--processes"];
+    let arguments = ["bench", "singles", "--replicas", "3", "--shards", "2", "--clients", "8"];
     let more =
-        ["2", "--accounts", "100", "--transfers", "600", "--cross-shard", "20", "--rejected", "5", "--json"];
+        ["--accounts", "100", "--transfers", "600", "--cross-shard", "20", "--rejected", "5", "--json"];
     let output = run(&[&arguments[..], &more, &["--data", text(&data)]].concat(), b"");
     assert_eq!(code(&output), 0, "{}{}", stdout_text(&output), stderr_text(&output));
     let report = last_line(&output);
@@ -113,7 +113,7 @@ fn several_client_processes_pay_between_shards_and_are_verified() {
     let rejected: u64 = rejected.values().filter_map(Value::as_u64).sum();
     assert!(rejected > 0, "some transfers are rejected");
     assert_eq!(report["done"].as_u64().expect("a count") + rejected, 600);
-    assert_eq!((&report["verified"], &report["processes"]), (&Value::from(true), &Value::from(2)));
+    assert_eq!(report["verified"], true);
 }
 
 #[test]
@@ -260,7 +260,7 @@ fn usage_errors_are_reported() {
         (&["bench", "failover", "--endpoint", "127.0.0.1:1"], "--endpoint"),
         (&["bench", "shenzhen", "--loans", "29"], "30 due days"),
         (&["bench", "transfers", "--replicas", "3", "--cross-shard", "5"], "--shards 2"),
-        (&["bench", "repay", "--replicas", "3", "--processes", "2"], "--processes"),
+        (&["bench", "repay", "--replicas", "3", "--duration", "2"], "--duration"),
         (&["bench", "transfers", "--rejected", "101"], "0 to 100"),
         (&["bench", "transfers", "--replicas", "2"], "--replicas"),
         (&["bench", "transfers", "--shards", "2"], "--replicas 3"),

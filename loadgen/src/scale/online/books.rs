@@ -141,7 +141,7 @@ mod tests {
         for loan in [1, 2] {
             let disbursement = CUSTOMERS.first_loan_terms(0).disbursement_to(CUSTOMERS.account_id(0));
             let command = loan_event(10 + loan, LoanNumber(loan), disbursement);
-            ledger.execute_loan_command(&command).unwrap();
+            ledger.loans(&command).unwrap();
             books.record(&ShardCommand::Loans(command));
         }
         assert_eq!(books.find_mismatches(&ledger).unwrap(), Vec::<String>::new());
@@ -179,7 +179,7 @@ mod tests {
             amount: Amount::new(500),
             in_advance: None,
         };
-        ledger.execute_loan_command(&loan_event(20, LoanNumber(1), repay.clone())).unwrap();
+        ledger.loans(&loan_event(20, LoanNumber(1), repay.clone())).unwrap();
         books.record(&ShardCommand::Loans(loan_event(20, LoanNumber(2), repay)));
         assert_eq!(count_mismatches(&books, &ledger, "loan "), (2, 2));
     }

@@ -46,7 +46,7 @@ pub(super) struct CommonOptions {
     /// Transfers per command [default: 8189; singles and decisions 1, loans and receivables 1024].
     #[arg(long)]
     batch: Option<u32>,
-    /// Clients per client process [default: 4; singles 32, decisions 8, mixed 2].
+    /// Concurrent clients [default: 4; singles 32, decisions 8, mixed 2].
     #[arg(long)]
     clients: Option<u32>,
     /// Commands that each client has in flight [default: 4; singles and decisions 1, mixed 2].
@@ -179,7 +179,7 @@ impl PlanOptions for TransferOptions {
         plan.record_fields = self.fields;
         plan.has_connection_per_client = match self.connections {
             Some(sharing) => sharing == ConnectionSharing::Own,
-            None => plan.clients.saturating_mul(plan.client_processes) <= DEDICATED_CONNECTIONS_MAX,
+            None => plan.clients <= DEDICATED_CONNECTIONS_MAX,
         };
     }
 }
@@ -195,16 +195,12 @@ pub(super) struct ThroughputOptions {
     /// Give every account an overdraft limit, against which each debit is checked.
     #[arg(long)]
     balance_limits: bool,
-    /// Client processes. With one, clients are threads of this process.
-    #[arg(long, default_value_t = 1)]
-    processes: u32,
     #[command(flatten)]
     endpoint: EndpointOptions,
 }
 
 impl PlanOptions for ThroughputOptions {
     fn apply_to(&self, plan: &mut BenchmarkPlan) {
-        plan.client_processes = self.processes;
         self.load.apply_to(plan);
         if self.balance_limits {
             plan.balance_rule = BalanceRule::OverdraftLimit;

@@ -9,10 +9,9 @@ use crate::print::{self, count};
 use crate::verify::found_in_cluster;
 use fen_api::{Client, ClusterConnection};
 use fen_book::loan::order::LoanOperation;
-use fen_book::{AccountFlags, AccountId, CreateTransferStatus, LoanNumber, TransferId};
+use fen_book::{AccountFlags, AccountId, BusinessDate, CreateTransferStatus, LoanNumber, TransferId};
 use fen_cluster::local::{LocalCluster, LocalClusterLayout, NodeIpAssignment, enable_browser_consoles};
 use fen_connection::{Connection, report_query};
-use fen_json::loans::business_date;
 use fen_json::product_values::read_product;
 use fen_workflows::input;
 use std::path::Path;
@@ -233,7 +232,7 @@ fn disburse_and_collect_loans(cluster: &dyn Connection) -> Result<LoanPortfolioS
     expect_created_or_duplicate(
         cluster.create_accounts(&accounts)?.iter().map(|outcome| outcome.status.name()),
     )?;
-    let effective_on = business_date(input::parse_date("effective_on", "2026-03-02")?);
+    let effective_on = BusinessDate::from(input::parse_date("effective_on", "2026-03-02")?);
     let disburse = |number: u128| LoanOperation {
         id: 1 << 100 | number,
         loan_id: LoanNumber(7_000_000 + number),
@@ -252,7 +251,7 @@ fn disburse_and_collect_loans(cluster: &dyn Connection) -> Result<LoanPortfolioS
     )?;
     for day in DAY_END_DATES {
         expect_created_or_duplicate([cluster
-            .run_day_end(business_date(input::parse_date("through", day)?))?
+            .run_day_end(BusinessDate::from(input::parse_date("through", day)?))?
             .outcome
             .status
             .name()])?;

@@ -2,13 +2,12 @@
 //! transfer against it.
 
 use super::bank_day::{CASH_ACCOUNT, CNY_LEDGER, sample_account};
-use super::{format_heading, path_text};
+use super::format_heading;
 use crate::errors::{ledger_stopped_failure, open};
 use crate::exit::Failure;
 use crate::print::count;
 use fen_book::{AccountFlags, AccountId, TransferId};
 use fen_ledger::Ledger;
-use std::collections::BTreeMap;
 use std::fmt::Write as _;
 use std::io::{BufRead as _, BufReader, Write as _};
 use std::path::Path;
@@ -62,7 +61,8 @@ fn start(ledger_dir: &Path) -> Result<Child, Failure> {
         |error: std::io::Error| Failure::unreachable(format!("cannot start a second process: {error}"));
     let program = std::env::current_exe().map_err(spawn_error)?;
     Command::new(program)
-        .args(["exec", "--data", path_text(ledger_dir)?])
+        .args(["exec", "--data"])
+        .arg(ledger_dir)
         .stdin(Stdio::piped())
         .stdout(Stdio::piped())
         .spawn()
@@ -115,18 +115,13 @@ fn verify(
     acknowledged_transfers: u64,
     reopen_duration_ms: f64,
 ) -> Result<CrashReport, Failure> {
-    let mut found_counts: BTreeMap<bool, u64> = BTreeMap::new();
-    let mut unacknowledged_found = 0;
-    for batch in 0..=ACKNOWLEDGED_BATCHES {
+    let count_found = |batch| -> Result<u64, Failure> {
         let ids: Vec<TransferId> = batch_transfer_ids(batch).map(TransferId::new).collect();
         let found = ledger.lookup_transfers(&ids).map_err(|error| ledger_stopped_failure(&error))?;
-        let found = found.iter().flatten().count() as u64;
-        *found_counts.entry(batch < ACKNOWLEDGED_BATCHES).or_default() += found;
-        if batch == ACKNOWLEDGED_BATCHES {
-            unacknowledged_found = found;
-        }
-    }
-    let acknowledged_found = found_counts.get(&true).copied().unwrap_or_default();
+        Ok(found.iter().flatten().count() as u64)
+    };
+    let acknowledged_found = (0..ACKNOWLEDGED_BATCHES).map(count_found).sum::<Result<u64, _>>()?;
+    let unacknowledged_found = count_found(ACKNOWLEDGED_BATCHES)?;
     let payee = ledger.lookup_accounts(&[PAYEE_ACCOUNT]).map_err(|error| ledger_stopped_failure(&error))?;
     let paid = payee.into_iter().flatten().next().map_or(0, |account| account.credits_posted.get());
     let paid = u64::try_from(paid).unwrap_or(u64::MAX);

@@ -11,9 +11,8 @@ use crate::receivable::build_receivable_action;
 use fen_book::agreement::command::AgreementAction;
 use fen_book::receivables::order::{LatePaymentTerms, ReceivableAction, ReceivableAssignment};
 use fen_book::restriction::rule::SpendingRule;
-use fen_book::{AccountFlags, AccountId, Amount};
+use fen_book::{AccountFlags, AccountId, Amount, BusinessDate};
 use fen_connection::{Connection, report_query};
-use fen_json::loans::business_date;
 use fen_terms::Day;
 use fen_workflows::{input, order};
 use std::path::Path;
@@ -71,7 +70,7 @@ fn post_payment(
 }
 
 fn run_day_end_through(connection: &dyn Connection, through: Day) -> Result<(), Failure> {
-    let reply = connection.run_day_end(business_date(through))?;
+    let reply = connection.run_day_end(BusinessDate::from(through))?;
     require_success(CommandOutcome::from(&reply.outcome)).map(drop)
 }
 

@@ -3,22 +3,20 @@
 //! This is an illustration for the tour, not a benchmark: the run is short, and the output states that. Use
 //! `fen bench` for measurements.
 
-use super::bank_day::{sample_account, sample_transfer};
 use super::format_heading;
-use crate::errors::ledger_stopped_failure;
 use crate::exit::Failure;
 use crate::print::count;
-use fen_book::{AccountFlags, AccountId, EVENTS_MAX};
-use fen_ledger::{Body, Ledger};
-use std::collections::VecDeque;
-use std::time::Instant;
+use fen_book::EVENTS_MAX;
+use fen_ledger::Ledger;
+use fen_loadgen::NoProgress;
+use fen_loadgen::drive::{LoadConfig, drive_load, open_accounts};
+use fen_loadgen::workload::Workload;
 
-const ACCOUNT_COUNT: u128 = 100_000;
+const ACCOUNT_COUNT: u64 = 100_000;
 /// Number of batches. Smaller in an unoptimised build, so that the tour does not take minutes.
-const BATCH_COUNT: u128 = if cfg!(debug_assertions) { 10 } else { 120 };
+const BATCH_COUNT: u64 = if cfg!(debug_assertions) { 10 } else { 120 };
 /// Maximum number of batches in flight, so that both the disk and the book stay busy.
-const IN_FLIGHT_MAX: usize = 8;
-const FIRST_ID: u128 = 1 << 64;
+const IN_FLIGHT_MAX: u32 = 8;
 
 /// The result of the load.
 pub(super) struct LoadReport {
@@ -29,55 +27,12 @@ pub(super) struct LoadReport {
 
 /// Opens the accounts and posts payments between them.
 pub(super) fn run(ledger: &Ledger) -> Result<LoadReport, Failure> {
-    let ids: Vec<u128> = (0..ACCOUNT_COUNT).collect();
-    for ids in ids.chunks(EVENTS_MAX) {
-        let accounts: Vec<_> =
-            ids.iter().map(|index| sample_account(customer_account_id(*index), AccountFlags::NONE)).collect();
-        ledger.create_accounts(&accounts).map_err(|error| ledger_stopped_failure(&error))?;
-    }
-    let batches: Vec<Body> = (0..BATCH_COUNT).map(build_payment_batch).collect();
-    let started = Instant::now();
-    let mut in_flight = VecDeque::new();
-    let mut transfers = 0_u64;
-    let mut await_batch = |ticket: fen_ledger::Ticket| -> Result<(), Failure> {
-        let reply = ticket.wait().map_err(|error| ledger_stopped_failure(&error))?;
-        let fen_ledger::Reply::Transfers(outcomes) = reply else {
-            return Err(Failure::rejected("unexpected reply type from the ledger"));
-        };
-        let created =
-            |status: fen_book::CreateTransferStatus| status == fen_book::CreateTransferStatus::Created;
-        transfers += outcomes.iter().filter(|outcome| created(outcome.status)).count() as u64;
-        Ok(())
-    };
-    for body in batches {
-        if in_flight.len() == IN_FLIGHT_MAX {
-            in_flight.pop_front().map_or(Ok(()), &mut await_batch)?;
-        }
-        in_flight.push_back(ledger.submit(body).map_err(|error| ledger_stopped_failure(&error))?);
-    }
-    in_flight.into_iter().try_for_each(await_batch)?;
-    Ok(LoadReport { transfers, seconds: started.elapsed().as_secs_f64() })
-}
-
-fn customer_account_id(index: u128) -> AccountId {
-    AccountId::new((1_000 + index) << 64 | 1)
-}
-
-/// Builds a batch of payments derived from its number, so that every tour posts the same ones.
-fn build_payment_batch(number: u128) -> Body {
-    let events = EVENTS_MAX as u128;
-    let first = number * events;
-    let payments = (first..first + events).map(|index| {
-        let from = index.wrapping_mul(2_654_435_761) % ACCOUNT_COUNT;
-        let to = (from + 1 + index % (ACCOUNT_COUNT - 1)) % ACCOUNT_COUNT;
-        sample_transfer(
-            FIRST_ID + index,
-            customer_account_id(from),
-            customer_account_id(to),
-            1 + index % 10_000,
-        )
-    });
-    Body::Transfers(payments.collect())
+    // The seed is fixed, so that every tour posts the same payments.
+    let workload = Workload::plain(1, ACCOUNT_COUNT, u32::try_from(EVENTS_MAX).unwrap_or(u32::MAX));
+    open_accounts(ledger, &workload, &NoProgress)?;
+    let load = LoadConfig { in_flight: IN_FLIGHT_MAX, ..LoadConfig::new(&workload, 0..BATCH_COUNT) };
+    let result = drive_load(ledger, &load, &NoProgress)?;
+    Ok(LoadReport { transfers: result.created_transfer_count, seconds: result.elapsed.as_secs_f64() })
 }
 
 impl LoadReport {

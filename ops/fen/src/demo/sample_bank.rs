@@ -22,7 +22,6 @@ use fen_cluster::local::LocalCluster;
 use fen_connection::Connection;
 use fen_customers::{ContactNote, CustomerDetails, CustomerFile, DetailField};
 use fen_json::collections::WorkListQuery;
-use fen_json::loans::business_date;
 use fen_payments::rules::PaymentFileRules;
 use fen_terms::{Currency, Day, Percent};
 use fen_workflows::order::{CommandError, CommandOutcome, submit_loan_event};
@@ -105,7 +104,7 @@ fn simulate_year(
         last_id: 1 << 100,
     };
     let yuan = Currency::from_number(CNY_LEDGER).expect("the ledger is a currency");
-    set_up_bank(ledger, yuan, business_date(first), settings)?;
+    set_up_bank(ledger, yuan, BusinessDate::from(first), settings)?;
     bank.open()?;
     while bank.business_date < today {
         bank.disburse_weekly_loans()?;
@@ -159,7 +158,7 @@ impl BankSimulation<'_> {
     /// Closes all days before a day, which becomes the business date.
     fn advance_business_date(&mut self, day: Day) -> Result<(), Failure> {
         self.business_date = day;
-        let closed = self.ledger.run_day_end(business_date(day.plus_days(-1).unwrap_or(day)))?;
+        let closed = self.ledger.run_day_end(BusinessDate::from(day.plus_days(-1).unwrap_or(day)))?;
         expect_created_or_duplicate([closed.outcome.status.name()])
     }
 
@@ -257,7 +256,7 @@ impl BankSimulation<'_> {
                 None,
                 None,
             );
-            let effective_on = business_date(self.business_date);
+            let effective_on = BusinessDate::from(self.business_date);
             disbursements.push(LoanOperation {
                 id: self.new_id(),
                 loan_id: LoanNumber(customer.loan_id()),
