@@ -79,14 +79,6 @@ fn json_response(status: u16, value: &Value) -> Response {
     build_response(status, "application/json", serde_json::to_vec(value).unwrap_or_default())
 }
 
-fn error_json(error: &InterbankError) -> Value {
-    json!({"error": {"code": error.http_status_and_code().1, "message": error.to_string()}})
-}
-
-fn route_not_found_error() -> InterbankError {
-    InterbankError::NotFound("there is no such route".to_owned())
-}
-
 fn authorization_header(parts: &Parts) -> &str {
     parts.headers.get(header::AUTHORIZATION).and_then(|value| value.to_str().ok()).unwrap_or_default()
 }
@@ -109,7 +101,7 @@ impl InterbankApi {
             _ => Ok(Box::pin(pages::handle_page_request(self, &parts, body)).await),
         };
         let mut response =
-            result.unwrap_or_else(|error| json_response(error.http_status_and_code().0, &error_json(&error)));
+            result.unwrap_or_else(|error| json_response(error.http_status_and_code().0, &error.to_json()));
         for (name, value) in SECURITY_HEADERS {
             response.headers_mut().insert(name, HeaderValue::from_static(value));
         }

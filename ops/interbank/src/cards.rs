@@ -29,8 +29,9 @@ mod transaction;
 
 pub(crate) use config::CardsConfig;
 
+use crate::error::InterbankError;
 use crate::record_log::RecordLogLedger;
-use crate::request::{ApiError, ApiRequest, check_identifier};
+use crate::request::{ApiRequest, check_identifier, to_response};
 use arguments::CardCommand;
 use config::ProgrammeId;
 use fen_book::AccountId;
@@ -61,12 +62,12 @@ struct IssueCardRequest {
 }
 
 /// Parses a body. A parser's error quotes the offending value, so it is withheld if that may be a card number.
-fn parse_body<T: serde::de::DeserializeOwned>(request: &ApiRequest<'_>) -> Result<T, ApiError> {
+fn parse_body<T: serde::de::DeserializeOwned>(request: &ApiRequest<'_>) -> Result<T, InterbankError> {
     request.parse_json_body().map_err(|error| {
         // The second test does not depend on how the parser quotes a value.
         let message = error.to_string();
         if message.split(['`', '"']).any(looks_like_card_number) || looks_like_card_number(&message) {
-            ApiError::CardNumber
+            InterbankError::CardNumber
         } else {
             error
         }
@@ -107,12 +108,13 @@ impl CardService {
 
     /// Serves a request for a path under `/v1/cards`, and returns the HTTP status and body.
     pub(crate) fn handle_request(&self, request: &ApiRequest<'_>) -> (u16, Value) {
-        self.route_request(request).map_or_else(|error| error.to_response(), |body| (200, body))
+        to_response(self.route_request(request))
     }
 
-    fn route_request(&self, request: &ApiRequest<'_>) -> Result<Value, ApiError> {
+    fn route_request(&self, request: &ApiRequest<'_>) -> Result<Value, InterbankError> {
         let segments = request.path_segments();
-        let route = segments.strip_prefix(&["v1", "cards"]).ok_or(ApiError::NotFound("route"))?;
+        let route =
+            segments.strip_prefix(&["v1", "cards"]).ok_or_else(|| InterbankError::not_found("route"))?;
         let card = match (request.method, route) {
             ("POST", ["messages"]) => return self.execute(&parse_body(request)?),
             ("GET", [card, "transactions", id]) => {
@@ -122,7 +124,7 @@ impl CardService {
             ("GET", [card]) => self.registry.load(CardToken::parse(card)?)?,
             ("POST", [card, "block"]) => self.registry.set_blocked(CardToken::parse(card)?, true)?,
             ("POST", [card, "unblock"]) => self.registry.set_blocked(CardToken::parse(card)?, false)?,
-            _ => return Err(ApiError::NotFound("route")),
+            _ => return Err(InterbankError::not_found("route")),
         };
         let accounts = BankCardAccounts::for_currency(card.currency);
         let programme = (card.programme != ProgrammeId::default())
@@ -137,20 +139,20 @@ impl CardService {
         }))
     }
 
-    fn issue_card(&self, request: &IssueCardRequest) -> Result<CardState, ApiError> {
+    fn issue_card(&self, request: &IssueCardRequest) -> Result<CardState, InterbankError> {
         let token = CardToken::parse(&request.card)?;
         let account: AccountId = request
             .account
             .parse()
-            .map_err(|_| ApiError::InvalidField { field: "account", rule: "must be an account id" })?;
+            .map_err(|_| InterbankError::InvalidField { field: "account", rule: "must be an account id" })?;
         let programme = request.programme.as_deref().map(ProgrammeId::from_name);
         if programme.is_some_and(|programme| self.config.programme_name(programme).is_none()) {
-            return Err(ApiError::InvalidField { field: "programme", rule: "is not configured" });
+            return Err(InterbankError::InvalidField { field: "programme", rule: "is not configured" });
         }
         self.registry.register_card(token, account, programme.unwrap_or_default())
     }
 
-    fn execute(&self, request: &CardMessageRequest) -> Result<Value, ApiError> {
+    fn execute(&self, request: &CardMessageRequest) -> Result<Value, InterbankError> {
         let card = self.registry.load(CardToken::parse(&request.card)?)?;
         let message = request.validate(card.currency)?;
         let mut history = CardTransactionHistory::load(&*self.registry.ledger, card, &request.transaction)?;
@@ -161,11 +163,11 @@ impl CardService {
         Ok(response)
     }
 
-    fn card_transaction_json(&self, token: CardToken, id: &str) -> Result<Value, ApiError> {
+    fn card_transaction_json(&self, token: CardToken, id: &str) -> Result<Value, InterbankError> {
         let card = self.registry.load(token)?;
         let history = CardTransactionHistory::load(&*self.registry.ledger, card, id)?;
         if history.entries.is_empty() {
-            return Err(ApiError::NotFound("transaction"));
+            return Err(InterbankError::not_found("transaction"));
         }
         let mut state = history.current_state();
         if state.reserved_amount > 0 {
@@ -188,7 +190,7 @@ impl CardService {
 /// Returns the method, path and body of the request for a command. A card number is rejected before it is sent.
 pub(crate) fn http_request_for_card_command(
     command: &CardCommand,
-) -> Result<(&'static str, String, Vec<u8>), ApiError> {
+) -> Result<(&'static str, String, Vec<u8>), InterbankError> {
     let (CardCommand::Issue { card, .. }
     | CardCommand::Block { card }
     | CardCommand::Unblock { card }

@@ -9,6 +9,7 @@ use crate::http::{self, RESPONSE_BYTES_MAX};
 use crate::{cards, ids, private_files, screening, service};
 use bytes::Bytes;
 use clap::Parser;
+use data_encoding::HEXLOWER;
 use http_body_util::Full;
 use hyper::Request;
 use ring::rand::{SecureRandom as _, SystemRandom};
@@ -110,7 +111,7 @@ fn create_user(name: &str, roles: &[String], file: &Path, as_json: bool) -> Resu
     SystemRandom::new()
         .fill(&mut secret)
         .map_err(|error| InterbankError::unavailable("random numbers", error))?;
-    let token = ids::encode_hex(&secret);
+    let token = HEXLOWER.encode(&secret);
     let written = OpenOptions::new().write(true).create_new(true).open(file);
     written
         .and_then(|mut out| writeln!(out, "{token}"))

@@ -2,6 +2,7 @@
 //! house sent, so a restart or a second instance derives the same one. **These derivations must never change.**
 
 use crate::machine::PaymentPosting;
+use data_encoding::HEXLOWER;
 use fen_book::TransferId;
 use serde::{Deserialize, Serialize};
 use sha2::{Digest as _, Sha256};
@@ -198,12 +199,5 @@ pub(crate) fn fresh_message_id() -> String {
 /// Returns the SHA-256 hash in hexadecimal.
 pub(crate) fn sha256_hex(bytes: &[u8]) -> String {
     // Without SHA instructions, `ring` is about twice as fast as `sha2`.
-    encode_hex(ring::digest::digest(&ring::digest::SHA256, bytes).as_ref())
-}
-
-pub(crate) fn encode_hex(bytes: &[u8]) -> String {
-    let digit = |nibble: u8| char::from(b"0123456789abcdef"[usize::from(nibble)]);
-    let mut text = String::with_capacity(bytes.len() * 2);
-    text.extend(bytes.iter().flat_map(|byte| [digit(byte >> 4), digit(byte & 15)]));
-    text
+    HEXLOWER.encode(ring::digest::digest(&ring::digest::SHA256, bytes).as_ref())
 }

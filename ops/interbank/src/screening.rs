@@ -24,8 +24,8 @@ mod tests;
 pub(crate) use routes::build_screening_request;
 
 use crate::cipher::StateCipher;
+use crate::error::InterbankError;
 use crate::record_log::account_customer_number;
-use crate::request::ApiError;
 use crate::store::lock_ignoring_poison;
 use alerts::{AlertSubject, CustomerAlerts, alert_unless_clear, screen_customers};
 use cases::{Alert, CaseStore, ScreeningCase};
@@ -130,7 +130,7 @@ struct CompletedRescreening {
 
 struct ScreeningState {
     /// The lists in force, or the reason why there are none.
-    sanctions_lists: Result<Arc<LoadedSanctionsLists>, Arc<ApiError>>,
+    sanctions_lists: Result<Arc<LoadedSanctionsLists>, Arc<InterbankError>>,
     last_rescreening: Option<CompletedRescreening>,
     is_rescreening_requested: bool,
     rescreening_error: Option<String>,
@@ -162,8 +162,8 @@ fn now_rfc3339() -> String {
     format!("{:.0}", Timestamp::now())
 }
 
-fn storage_error(path: &Path, source: std::io::Error) -> ApiError {
-    ApiError::File { path: path.to_owned(), source }
+fn storage_error(path: &Path, source: std::io::Error) -> InterbankError {
+    InterbankError::File { path: path.to_owned(), source }
 }
 
 /// Returns whether an alert repeats a case on the customer's own name.
@@ -180,7 +180,7 @@ impl ScreeningService {
         directory: &Path,
         cipher: Arc<StateCipher>,
         bank: ScreenedBank,
-    ) -> Result<Self, ApiError> {
+    ) -> Result<Self, InterbankError> {
         let registry = SanctionsListRegistry::open(directory.join("lists"))?;
         let cases = Mutex::new(CaseStore::open(directory.join("cases"), cipher)?);
         let sanctions_lists = registry.load(&bank).map(Arc::new).map_err(Arc::new);
@@ -205,25 +205,28 @@ impl ScreeningService {
         &self,
         state: &ScreeningState,
         now: Timestamp,
-    ) -> Result<Arc<LoadedSanctionsLists>, ApiError> {
-        let lists = state.sanctions_lists.clone().map_err(ApiError::ListsNotLoaded)?;
+    ) -> Result<Arc<LoadedSanctionsLists>, InterbankError> {
+        let lists = state.sanctions_lists.clone().map_err(InterbankError::ListsNotLoaded)?;
         let registered = &lists.manifest.lists;
         if let Some(name) = self.config.required_lists.iter().find(|name| !registered.contains_key(*name)) {
-            return Err(ApiError::ListMissing(name.clone()));
+            return Err(InterbankError::ListMissing(name.clone()));
         }
         let days = self.config.list_age_days_max.unwrap_or(LIST_AGE_DAYS_MAX_DEFAULT);
         let is_recent = |at: Timestamp| now.as_second() - at.as_second() <= i64::from(days) * DAY_SECONDS;
         if let Some((name, _)) =
             registered.iter().find(|(_, list)| !list.registered_at.parse().is_ok_and(is_recent))
         {
-            return Err(ApiError::ListExpired { name: name.clone(), days });
+            return Err(InterbankError::ListExpired { name: name.clone(), days });
         }
         Ok(lists)
     }
 
     /// Screens a payment, and opens a case for each name that is not clear. It can be called again to learn whether the
     /// cases have been decided.
-    pub(crate) fn screen_payment(&self, parties: &PaymentParties<'_>) -> Result<ScreeningVerdict, ApiError> {
+    pub(crate) fn screen_payment(
+        &self,
+        parties: &PaymentParties<'_>,
+    ) -> Result<ScreeningVerdict, InterbankError> {
         self.screen_payment_at(parties, Timestamp::now())
     }
 
@@ -231,7 +234,7 @@ impl ScreeningService {
         &self,
         parties: &PaymentParties<'_>,
         now: Timestamp,
-    ) -> Result<ScreeningVerdict, ApiError> {
+    ) -> Result<ScreeningVerdict, InterbankError> {
         let customer = parties.customer_account.map(|account| account_customer_number(account.get()));
         let state = lock_ignoring_poison(&self.state);
         let Ok(lists) = self.valid_sanctions_lists(&state, now) else {
@@ -276,7 +279,7 @@ impl ScreeningService {
         list_name: &str,
         file_contents: Option<&[u8]>,
         caller: &str,
-    ) -> Result<(), ApiError> {
+    ) -> Result<(), InterbankError> {
         let registry = lock_ignoring_poison(&self.sanctions_list_registry);
         let may_reset_manifest = !self.config.required_lists.is_empty();
         let changed = registry.apply_list_change(
@@ -286,7 +289,9 @@ impl ScreeningService {
         // After any other error, the ledger may still have recorded the change, so reload the lists.
         if !matches!(
             changed,
-            Err(ApiError::InvalidList(_) | ApiError::NotFound(_) | ApiError::ManifestLost(_))
+            Err(InterbankError::InvalidList(_)
+                | InterbankError::NotFound(_)
+                | InterbankError::ManifestLost(_))
         ) {
             self.reload_lists(&registry);
         }
@@ -303,11 +308,11 @@ impl ScreeningService {
 
     /// Does the background work: rescreens all customers after a start, after a change of the lists, and daily. Call it
     /// about once a second from one thread. It blocks while it rescreens.
-    pub(crate) fn rescreen_if_due(&self) -> Result<(), ApiError> {
+    pub(crate) fn rescreen_if_due(&self) -> Result<(), InterbankError> {
         self.rescreen_if_due_at(Timestamp::now())
     }
 
-    fn rescreen_if_due_at(&self, now: Timestamp) -> Result<(), ApiError> {
+    fn rescreen_if_due_at(&self, now: Timestamp) -> Result<(), InterbankError> {
         let mut state = lock_ignoring_poison(&self.state);
         let is_due = state.recent_rescreening(1, now).is_none() && now.as_second() >= state.retry_at_seconds;
         if !std::mem::take(&mut state.is_rescreening_requested) && !is_due {

@@ -8,7 +8,7 @@ use super::auth::ApiCaller;
 use super::payments::parse_work_list_name;
 use super::{
     FormFields, InterbankApi, authorization_header, build_response, decode_path_segment, parse_form_fields,
-    read_body, route_not_found_error,
+    read_body,
 };
 use crate::config::ApiRole;
 use crate::engine::{OperationRequest, PaymentEngine};
@@ -113,7 +113,7 @@ async fn route_page_request(
             render_page(200, &views::payment_title(&payment), &content)
         }
         ["messages", hash] => build_response(200, "text/plain; charset=utf-8", engine.load_message(hash)?),
-        _ => return Err(route_not_found_error()),
+        _ => return Err(InterbankError::not_found("route")),
     })
 }
 
@@ -140,6 +140,6 @@ async fn submit(
             engine.perform_operation(id, operation, &request, caller.name()).await?;
             Ok(redirect_to_payment(id))
         }
-        _ => Err(route_not_found_error()),
+        _ => Err(InterbankError::not_found("route")),
     }
 }

@@ -1,8 +1,6 @@
 //! The API's routes for payments, messages and reconciliations.
 
-use super::{
-    build_response, decode_path_segment, error_json, json_response, parse_form_fields, route_not_found_error,
-};
+use super::{build_response, decode_path_segment, json_response, parse_form_fields};
 use crate::engine::{OperationRequest, OrderRequest, PaymentEngine, run_concurrently};
 use crate::error::InterbankError;
 use crate::ids::PaymentId;
@@ -93,7 +91,7 @@ pub(super) async fn handle_payments_request(
         ("GET", ["reconciliations"]) => {
             json!({"reconciliations": engine.newest_records(StoreTable::Reconciliations, limit)?})
         }
-        _ => return Err(route_not_found_error()),
+        _ => return Err(InterbankError::not_found("route")),
     };
     Ok(json_response(200, &value))
 }
@@ -103,6 +101,6 @@ async fn submit_orders(engine: &PaymentEngine, orders: Vec<OrderRequest>, user: 
     let work = orders.into_iter().map(|order| engine.submit_order(order, user)).collect();
     let results = run_concurrently(work).await.into_iter();
     results
-        .map(|result| result.map_or_else(|error| error_json(&error), |payment| payment.summary_json()))
+        .map(|result| result.map_or_else(|error| error.to_json(), |payment| payment.summary_json()))
         .collect()
 }

@@ -14,10 +14,11 @@ use super::config::CardsConfig;
 use super::message::{CardMessage, CardMessageKind};
 use super::registry::{BankCardAccounts, CardState, WRITE_CONFLICT_ATTEMPTS_MAX};
 use super::transaction::{CardPostingPlan, CardStep, CardTransaction, DeclineReason};
+use crate::error::InterbankError;
 use crate::record_log::{
     AppendOutcome, RecordLog, RecordLogLedger, account_customer_number, hash_fields, split_high_low,
 };
-use crate::request::{ApiError, check_identifier};
+use crate::request::check_identifier;
 use fen_book::{Amount, CreateTransferStatus as Status, TimeoutSeconds, Transfer, TransferFlags, TransferId};
 
 const CARD_STEP_RECORD_CODE: u16 = 9_701;
@@ -96,7 +97,7 @@ impl<'a> CardTransactionHistory<'a> {
         ledger: &'a dyn RecordLogLedger,
         card: CardState,
         transaction: &str,
-    ) -> Result<Self, ApiError> {
+    ) -> Result<Self, InterbankError> {
         check_identifier("transaction", transaction)?;
         let transaction_hash =
             hash_fields(&[b"transaction", &card.token.0.to_be_bytes(), transaction.as_bytes()]);
@@ -117,9 +118,9 @@ impl<'a> CardTransactionHistory<'a> {
         self.entries.last().map(|(_, state)| *state).unwrap_or_default()
     }
 
-    fn read_new_records(&mut self) -> Result<(), ApiError> {
+    fn read_new_records(&mut self) -> Result<(), InterbankError> {
         for record in self.log.read_from_single_shard(self.ledger)? {
-            self.push(decode(&record).ok_or(ApiError::UnreadableRecord(record.id))?);
+            self.push(decode(&record).ok_or(InterbankError::UnreadableRecord(record.id))?);
         }
         Ok(())
     }
@@ -189,7 +190,7 @@ impl<'a> CardTransactionHistory<'a> {
         transfers
     }
 
-    fn append(&mut self, step: CardStep, transfers: &[Transfer]) -> Result<AppendOutcome, ApiError> {
+    fn append(&mut self, step: CardStep, transfers: &[Transfer]) -> Result<AppendOutcome, InterbankError> {
         let appended = self.log.append(self.ledger, &encode(&self.card, &step), transfers)?;
         match appended {
             AppendOutcome::Appended(_) => self.push(step),
@@ -200,7 +201,11 @@ impl<'a> CardTransactionHistory<'a> {
     }
 
     /// Tries to add a step for a message. Returns `false` if another step was added instead.
-    fn try_append_step(&mut self, message: CardMessage, config: &CardsConfig) -> Result<bool, ApiError> {
+    fn try_append_step(
+        &mut self,
+        message: CardMessage,
+        config: &CardsConfig,
+    ) -> Result<bool, InterbankError> {
         let state = self.current_state();
         let terms = config
             .terms_for_category(self.card.programme, message.merchant_category.or(state.merchant_category));
@@ -226,7 +231,7 @@ impl<'a> CardTransactionHistory<'a> {
             }
             return Ok(appended != AppendOutcome::PositionTaken);
         }
-        Err(ApiError::Unbookable)
+        Err(InterbankError::Unbookable)
     }
 
     /// Executes a message unless a step for it is already recorded. Returns the step with the resulting state, and
@@ -235,7 +240,7 @@ impl<'a> CardTransactionHistory<'a> {
         &mut self,
         message: CardMessage,
         config: &CardsConfig,
-    ) -> Result<(CardStepAndState, bool), ApiError> {
+    ) -> Result<(CardStepAndState, bool), InterbankError> {
         let mut is_new = false;
         for _ in 0..WRITE_CONFLICT_ATTEMPTS_MAX {
             // An adjustment precedes any response and any other step, even if its message came before a crash.
@@ -252,13 +257,13 @@ impl<'a> CardTransactionHistory<'a> {
                     let adjusted = entries.take_while(|(step, _)| step.message.is_adjustment()).last();
                     return Ok(((*step, adjusted.map_or(*state, |(_, state)| *state)), !is_new));
                 }
-                Some(_) => return Err(ApiError::MessageIdTaken),
+                Some(_) => return Err(InterbankError::MessageIdTaken),
                 None if self.current_state().is_ambiguous_reversal(message) => {
-                    return Err(ApiError::NothingToRelease);
+                    return Err(InterbankError::NothingToRelease);
                 }
                 None => is_new = self.try_append_step(message, config)?,
             }
         }
-        Err(ApiError::Contention)
+        Err(InterbankError::Contention)
     }
 }

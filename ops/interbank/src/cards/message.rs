@@ -1,8 +1,9 @@
 //! The messages of a card processor, and their validation.
 
 use super::config::parse_merchant_category;
+use crate::error::InterbankError;
 use crate::record_log::{hash_fields, split_high_low};
-use crate::request::{ApiError, check_identifier};
+use crate::request::check_identifier;
 use fen_terms::Currency;
 use serde::{Deserialize, Serialize};
 
@@ -120,12 +121,12 @@ fn parse_amount(text: &str, currency: Currency) -> Option<u128> {
 
 impl CardMessageRequest {
     /// Validates the message for a card in `currency`.
-    pub(super) fn validate(&self, currency: Currency) -> Result<CardMessage, ApiError> {
-        let invalid = |field, rule| ApiError::InvalidField { field, rule };
+    pub(super) fn validate(&self, currency: Currency) -> Result<CardMessage, InterbankError> {
+        let invalid = |field, rule| InterbankError::InvalidField { field, rule };
         check_identifier("id", &self.id)?;
         let kind = self.kind;
         if self.currency.as_deref().map_or(self.amount.is_some(), |code| code != currency.code()) {
-            return Err(ApiError::OtherCurrency(currency));
+            return Err(InterbankError::OtherCurrency(currency));
         }
         let amount = match (&self.amount, kind) {
             (None, CardMessageKind::Reverse | CardMessageKind::Expire) => 0,
@@ -135,7 +136,7 @@ impl CardMessageRequest {
             }
             (Some(text), _) => parse_amount(text, currency)
                 .filter(|amount| *amount > 0 || kind == CardMessageKind::Authorise)
-                .ok_or(ApiError::InvalidAmount(currency))?,
+                .ok_or(InterbankError::InvalidAmount(currency))?,
         };
         let merchant_category = match &self.mcc {
             Some(text) => {

@@ -7,10 +7,10 @@
 use super::config::ProgrammeId;
 use super::token::CardToken;
 use crate::customer_account::is_customer_account;
+use crate::error::InterbankError;
 use crate::record_log::{
     AppendOutcome, RecordLog, RecordLogLedger, account_customer_number, hash_fields, split_high_low,
 };
-use crate::request::ApiError;
 use crate::store::lock_ignoring_poison;
 use fen_book::{Account, AccountId, Code, CreateAccountStatus, LedgerCode, Transfer};
 use fen_connection::Connection;
@@ -47,7 +47,7 @@ impl BankCardAccounts {
     }
 
     /// Opens the accounts unless they exist. Looks them up first, because opening needs more permissions than a lookup.
-    fn open(ledger: &dyn Connection, currency: Currency) -> Result<(), ApiError> {
+    fn open(ledger: &dyn Connection, currency: Currency) -> Result<(), InterbankError> {
         let Self { settlement, suspense } = Self::for_currency(currency);
         for (id, code) in [(settlement, SETTLEMENT_ACCOUNT_CODE), (suspense, SUSPENSE_ACCOUNT_CODE)] {
             if ledger.account(id)?.is_some() {
@@ -61,7 +61,7 @@ impl BankCardAccounts {
             };
             for outcome in ledger.create_accounts(&[account])? {
                 if !matches!(outcome.status, CreateAccountStatus::Created | CreateAccountStatus::Exists) {
-                    return Err(ApiError::AccountNotOpened(id, outcome.status));
+                    return Err(InterbankError::AccountNotOpened(id, outcome.status));
                 }
             }
         }
@@ -126,7 +126,7 @@ impl CardRegistry {
     }
 
     /// Returns a card as it was registered.
-    fn find_registration(&self, token: CardToken) -> Result<Option<CardState>, ApiError> {
+    fn find_registration(&self, token: CardToken) -> Result<Option<CardState>, InterbankError> {
         if let Some(card) = lock_ignoring_poison(&self.registrations).get(&token.0) {
             return Ok(Some(*card));
         }
@@ -141,15 +141,15 @@ impl CardRegistry {
     }
 
     /// Returns a card, and the end of its status log.
-    fn read(&self, token: CardToken) -> Result<(CardState, RecordLog), ApiError> {
-        let card = self.find_registration(token)?.ok_or(ApiError::NotFound("card"))?;
+    fn read(&self, token: CardToken) -> Result<(CardState, RecordLog), InterbankError> {
+        let card = self.find_registration(token)?.ok_or_else(|| InterbankError::not_found("card"))?;
         let mut log = card.card_status_log();
         let is_blocked =
             log.read_from_single_shard(&*self.ledger)?.last().is_some_and(|record| record.user_data_32 != 0);
         Ok((CardState { is_blocked, ..card }, log))
     }
 
-    pub(super) fn load(&self, token: CardToken) -> Result<CardState, ApiError> {
+    pub(super) fn load(&self, token: CardToken) -> Result<CardState, InterbankError> {
         Ok(self.read(token)?.0)
     }
 
@@ -159,12 +159,12 @@ impl CardRegistry {
         token: CardToken,
         account: AccountId,
         programme: ProgrammeId,
-    ) -> Result<CardState, ApiError> {
+    ) -> Result<CardState, InterbankError> {
         let ledger: &dyn Connection = &*self.ledger;
         let rule = "must be a customer's, in an ISO 4217 currency, with a balance limit";
         let found = ledger.account(account)?.filter(is_customer_account);
         let currency = found.and_then(|found| Currency::from_number(found.ledger.get()));
-        let currency = currency.ok_or(ApiError::InvalidField { field: "account", rule })?;
+        let currency = currency.ok_or(InterbankError::InvalidField { field: "account", rule })?;
         BankCardAccounts::open(ledger, currency)?;
         let record = Transfer {
             user_data_128: account.get(),
@@ -175,10 +175,15 @@ impl CardRegistry {
         // If the token is registered, this conflicts and changes nothing.
         Self::registration_log(token).append(ledger, &record, &[])?;
         let card = Some(self.load(token)?);
-        card.filter(|card| (card.account, card.programme) == (account, programme)).ok_or(ApiError::CardTaken)
+        card.filter(|card| (card.account, card.programme) == (account, programme))
+            .ok_or(InterbankError::CardTaken)
     }
 
-    pub(super) fn set_blocked(&self, token: CardToken, is_blocked: bool) -> Result<CardState, ApiError> {
+    pub(super) fn set_blocked(
+        &self,
+        token: CardToken,
+        is_blocked: bool,
+    ) -> Result<CardState, InterbankError> {
         for _ in 0..WRITE_CONFLICT_ATTEMPTS_MAX {
             let (card, mut log) = self.read(token)?;
             let record =
@@ -189,6 +194,6 @@ impl CardRegistry {
                 return Ok(CardState { is_blocked, ..card });
             }
         }
-        Err(ApiError::Contention)
+        Err(InterbankError::Contention)
     }
 }

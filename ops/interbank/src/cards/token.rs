@@ -1,7 +1,8 @@
 //! Card tokens. A token is an opaque string from the processor, and only its hash reaches the ledger.
 
+use crate::error::InterbankError;
 use crate::record_log::hash_fields;
-use crate::request::{ApiError, check_identifier};
+use crate::request::check_identifier;
 
 /// The hash of a valid token.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -36,9 +37,9 @@ pub(super) fn looks_like_card_number(text: &str) -> bool {
 }
 
 impl CardToken {
-    pub(super) fn parse(text: &str) -> Result<Self, ApiError> {
+    pub(super) fn parse(text: &str) -> Result<Self, InterbankError> {
         if looks_like_card_number(text) {
-            return Err(ApiError::CardNumber);
+            return Err(InterbankError::CardNumber);
         }
         check_identifier("card", text)?;
         Ok(Self(hash_fields(&[b"card", text.as_bytes()])))

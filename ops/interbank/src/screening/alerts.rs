@@ -3,8 +3,8 @@
 use super::cases::Alert;
 use super::lists::LoadedSanctionsLists;
 use super::now_rfc3339;
+use crate::error::InterbankError;
 use crate::record_log::hash_fields;
-use crate::request::ApiError;
 use fen_customers::{CustomerFile, DetailField};
 use fen_screening::{ScreeningOutcome, ScreeningResult};
 use serde_json::json;
@@ -77,7 +77,7 @@ pub(super) struct CustomerAlerts {
 pub(super) fn screen_customers(
     lists: &LoadedSanctionsLists,
     file: &dyn CustomerFile,
-) -> Result<CustomerAlerts, ApiError> {
+) -> Result<CustomerAlerts, InterbankError> {
     let mut names = Vec::new();
     file.for_each_customer(&mut |customer, details| {
         let texts = [DetailField::Name, DetailField::OtherName].map(|field| details.get(field));
@@ -109,7 +109,7 @@ pub(super) fn screen_customers(
         let workers: Vec<_> = chunks.map(|chunk| scope.spawn(|| screen(chunk))).collect();
         workers.into_iter().map(std::thread::ScopedJoinHandle::join).collect()
     });
-    let parts = parts.map_err(|_| ApiError::RescreeningPanicked)?;
+    let parts = parts.map_err(|_| InterbankError::RescreeningPanicked)?;
     let mut screened_customers: Vec<u64> = names.iter().map(|(customer, _)| *customer).collect();
     screened_customers.dedup();
     Ok(CustomerAlerts { screened_customers, alerts: parts.into_iter().flatten().collect() })

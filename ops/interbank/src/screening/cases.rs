@@ -6,7 +6,7 @@
 
 use super::{ScreeningVerdict, now_rfc3339, storage_error};
 use crate::cipher::StateCipher;
-use crate::request::ApiError;
+use crate::error::InterbankError;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use serde::{Deserialize, Serialize};
@@ -112,7 +112,7 @@ pub(super) struct CaseStore {
 }
 
 impl CaseStore {
-    pub(super) fn open(path: PathBuf, cipher: Arc<StateCipher>) -> Result<Self, ApiError> {
+    pub(super) fn open(path: PathBuf, cipher: Arc<StateCipher>) -> Result<Self, InterbankError> {
         let mut content = Vec::new();
         let mut open = || {
             let mut file = File::options().read(true).write(true).create(true).truncate(false).open(&path)?;
@@ -131,7 +131,7 @@ impl CaseStore {
         };
         for line in content.split_inclusive(|byte| *byte == b'\n').filter(|line| line.ends_with(b"\n")) {
             let offset = cases.valid_length_bytes;
-            let corrupt = |source| ApiError::CorruptCases { path: cases.path.clone(), offset, source };
+            let corrupt = |source| InterbankError::CorruptCases { path: cases.path.clone(), offset, source };
             let event = cases.decode(line).map_err(corrupt)?;
             cases.apply(event);
             cases.valid_length_bytes += line.len() as u64;
@@ -167,7 +167,7 @@ impl CaseStore {
         }
     }
 
-    fn record_event(&mut self, event: CaseEvent) -> Result<(), ApiError> {
+    fn record_event(&mut self, event: CaseEvent) -> Result<(), InterbankError> {
         let record = serde_json::to_vec(&event).map_err(Into::into);
         let record = record.and_then(|json| self.cipher.encrypt(EVENT_ENCRYPTION_LABEL, &json));
         let line = STANDARD.encode(record.map_err(|error| storage_error(&self.path, error))?) + "\n";
@@ -181,8 +181,8 @@ impl CaseStore {
         Ok(())
     }
 
-    pub(super) fn get(&self, id: &str) -> Result<&ScreeningCase, ApiError> {
-        self.cases_by_id.get(id).ok_or(ApiError::NotFound("case"))
+    pub(super) fn get(&self, id: &str) -> Result<&ScreeningCase, InterbankError> {
+        self.cases_by_id.get(id).ok_or_else(|| InterbankError::not_found("case"))
     }
 
     /// Returns all cases in the order of their ids.
@@ -200,13 +200,16 @@ impl CaseStore {
     }
 
     /// Opens a case for each alert that has none.
-    pub(super) fn open_cases_for_alerts(&mut self, mut alerts: Vec<Alert>) -> Result<(), ApiError> {
+    pub(super) fn open_cases_for_alerts(&mut self, mut alerts: Vec<Alert>) -> Result<(), InterbankError> {
         alerts.retain(|alert| !self.cases_by_id.contains_key(&alert.id));
         if alerts.is_empty() { Ok(()) } else { self.record_event(CaseEvent::Opened(alerts)) }
     }
 
     /// Records the result of screening all customers.
-    pub(super) fn replace_customer_alerts(&mut self, alerts: Vec<(u64, Alert)>) -> Result<(), ApiError> {
+    pub(super) fn replace_customer_alerts(
+        &mut self,
+        alerts: Vec<(u64, Alert)>,
+    ) -> Result<(), InterbankError> {
         let mut standing = BTreeMap::<u64, Vec<String>>::new();
         for (customer, alert) in &alerts {
             standing.entry(*customer).or_default().push(alert.id.clone());
@@ -226,10 +229,10 @@ impl CaseStore {
         decision: CaseDecision,
         reason: &str,
         by: &str,
-    ) -> Result<(), ApiError> {
+    ) -> Result<(), InterbankError> {
         self.get(id)?;
         if reason.trim().is_empty() || reason.len() > REASON_BYTES_MAX {
-            return Err(ApiError::InvalidField { field: "reason", rule: "must be 1 to 2,000 bytes" });
+            return Err(InterbankError::InvalidField { field: "reason", rule: "must be 1 to 2,000 bytes" });
         }
         let proposal = CaseProposal {
             decision,
@@ -246,20 +249,20 @@ impl CaseStore {
         id: &str,
         decision: CaseDecision,
         by: &str,
-    ) -> Result<(), ApiError> {
+    ) -> Result<(), InterbankError> {
         let case = self.get(id)?;
         let is_retry = |(last, approver, _): &(CaseProposal, String, String)| {
             last.decision == decision && approver == by
         };
         match &case.proposal {
             None if case.decisions.last().is_some_and(is_retry) => Ok(()),
-            Some(proposal) if proposal.proposed_by == by => Err(ApiError::OwnProposal),
+            Some(proposal) if proposal.proposed_by == by => Err(InterbankError::OwnProposal),
             Some(proposal) if proposal.decision == decision => self.record_event(CaseEvent::Approved {
                 case: id.to_owned(),
                 by: by.to_owned(),
                 at: now_rfc3339(),
             }),
-            Some(_) | None => Err(ApiError::NoProposal),
+            Some(_) | None => Err(InterbankError::NoProposal),
         }
     }
 

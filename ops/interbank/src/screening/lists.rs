@@ -6,8 +6,8 @@
 //! record that refers to them, and are never deleted.
 
 use super::{ScreenedBank, now_rfc3339, storage_error};
+use crate::error::InterbankError;
 use crate::record_log::{AppendOutcome, RecordLog, hash_fields};
-use crate::request::ApiError;
 use fen_book::{Code, Transfer};
 use fen_screening::{SanctionsList, Screener};
 use serde::{Deserialize, Serialize};
@@ -73,43 +73,43 @@ fn sanctions_list_history_log(bank: &ScreenedBank) -> RecordLog {
 }
 
 impl SanctionsListRegistry {
-    pub(super) fn open(directory: PathBuf) -> Result<Self, ApiError> {
+    pub(super) fn open(directory: PathBuf) -> Result<Self, InterbankError> {
         fs::create_dir_all(&directory).map_err(|error| storage_error(&directory, error))?;
         Ok(Self { directory })
     }
 
-    fn read(&self, name: &str) -> Result<Vec<u8>, ApiError> {
+    fn read(&self, name: &str) -> Result<Vec<u8>, InterbankError> {
         let path = self.directory.join(name);
         fs::read(&path).map_err(|error| storage_error(&path, error))
     }
 
-    fn read_manifest(&self, record: &Transfer) -> Result<SanctionsListManifest, ApiError> {
+    fn read_manifest(&self, record: &Transfer) -> Result<SanctionsListManifest, InterbankError> {
         let name = manifest_file_name(record.user_data_128);
         let file = self.read(&name)?;
         let is_intact = hash_fields(&[&file]) == record.user_data_128;
         serde_json::from_slice(&file)
             .ok()
             .filter(|_| is_intact)
-            .ok_or_else(|| ApiError::HashMismatch(self.directory.join(&name)))
+            .ok_or_else(|| InterbankError::HashMismatch(self.directory.join(&name)))
     }
 
     /// Reads and indexes the lists in force.
-    pub(super) fn load(&self, bank: &ScreenedBank) -> Result<LoadedSanctionsLists, ApiError> {
+    pub(super) fn load(&self, bank: &ScreenedBank) -> Result<LoadedSanctionsLists, InterbankError> {
         let records = sanctions_list_history_log(bank).read(&*bank.ledger)?;
         let manifest =
             records.last().map(|record| self.read_manifest(record)).transpose()?.unwrap_or_default();
         let read = |RegisteredSanctionsList { hash, .. }: &RegisteredSanctionsList| {
             let list = SanctionsList::parse_stored(&self.read(hash)?).ok();
             list.filter(|list| list.hash == *hash)
-                .ok_or_else(|| ApiError::HashMismatch(self.directory.join(hash)))
+                .ok_or_else(|| InterbankError::HashMismatch(self.directory.join(hash)))
         };
         let lists = manifest.lists.values().map(read).collect::<Result<_, _>>()?;
-        let screener = Screener::new(lists).map_err(|_| ApiError::NoList)?;
+        let screener = Screener::new(lists).map_err(|_| InterbankError::NoList)?;
         Ok(LoadedSanctionsLists { manifest, screener })
     }
 
     /// Returns every manifest, oldest first, with the ledger's record of it.
-    pub(super) fn manifest_history(&self, bank: &ScreenedBank) -> Result<Value, ApiError> {
+    pub(super) fn manifest_history(&self, bank: &ScreenedBank) -> Result<Value, InterbankError> {
         let describe = |record: &Transfer| {
             let mut entry = self
                 .read_manifest(record)
@@ -126,12 +126,12 @@ impl SanctionsListRegistry {
         &self,
         bank: &ScreenedBank,
         change: &SanctionsListChange<'_>,
-    ) -> Result<(), ApiError> {
+    ) -> Result<(), InterbankError> {
         let mut log = sanctions_list_history_log(bank);
         let mut manifest = match log.read(&*bank.ledger)?.last().map(|record| self.read_manifest(record)) {
             Some(Ok(manifest)) => manifest,
             Some(Err(error)) if !change.may_reset_manifest => {
-                return Err(ApiError::ManifestLost(error.into()));
+                return Err(InterbankError::ManifestLost(error.into()));
             }
             Some(Err(_)) | None => SanctionsListManifest::default(),
         };
@@ -152,7 +152,7 @@ impl SanctionsListRegistry {
             };
             manifest.lists.insert(change.list_name.to_owned(), registration);
         } else if manifest.lists.remove(change.list_name).is_none() {
-            return Err(ApiError::NotFound("list"));
+            return Err(InterbankError::not_found("list"));
         }
         let file = json!(manifest).to_string().into_bytes();
         let hash = hash_fields(&[&file]);
@@ -163,14 +163,14 @@ impl SanctionsListRegistry {
             debit_account_id,
             credit_account_id,
             user_data_128: hash,
-            ledger: account.ok_or(ApiError::MissingAccount(debit_account_id))?.ledger,
+            ledger: account.ok_or(InterbankError::MissingAccount(debit_account_id))?.ledger,
             code: Code::new(MANIFEST_RECORD_CODE),
             ..Transfer::default()
         };
         // After a lost response, the client's own retry conflicts with the record that it wrote.
         let is_registered = matches!(log.append(&*bank.ledger, &record, &[])?, AppendOutcome::Appended(_))
             || log.read(&*bank.ledger)?.first().is_some_and(|found| found.user_data_128 == hash);
-        is_registered.then_some(()).ok_or(ApiError::Contention)
+        is_registered.then_some(()).ok_or(InterbankError::Contention)
     }
 }
 

@@ -4,8 +4,9 @@ use super::arguments::ScreeningAction;
 use super::cases::CaseDecision;
 use super::{ScreeningService, storage_error};
 use crate::customer_account::is_customer_account;
+use crate::error::InterbankError;
 use crate::record_log::account_customer_number;
-use crate::request::{ApiError, ApiRequest, check_identifier};
+use crate::request::{ApiRequest, check_identifier, to_response};
 use crate::store::lock_ignoring_poison;
 use fen_book::AccountFlags;
 use fen_customers::DetailField;
@@ -43,12 +44,12 @@ impl ScreeningService {
             ["v1", "payee-verifications"] if request.method == "POST" => {
                 request.parse_json_body().and_then(|body| self.verify_payee(&body))
             }
-            _ => Err(ApiError::NotFound("route")),
+            _ => Err(InterbankError::not_found("route")),
         };
-        result.map_or_else(|error| error.to_response(), |body| (200, body))
+        to_response(result)
     }
 
-    fn route_request(&self, request: &ApiRequest<'_>, route: &[&str]) -> Result<Value, ApiError> {
+    fn route_request(&self, request: &ApiRequest<'_>, route: &[&str]) -> Result<Value, InterbankError> {
         match (request.method, route) {
             ("GET", ["lists"]) => {}
             ("GET", ["history"]) => {
@@ -64,17 +65,17 @@ impl ScreeningService {
             ("POST", ["rescreen"]) => lock_ignoring_poison(&self.state).is_rescreening_requested = true,
             ("GET", ["cases"]) => return self.list_cases(request),
             (_, ["cases", id, action @ ..]) => return self.handle_case_request(request, id, action),
-            _ => return Err(ApiError::NotFound("route")),
+            _ => return Err(InterbankError::not_found("route")),
         }
         Ok(self.status_json())
     }
 
-    fn list_cases(&self, request: &ApiRequest<'_>) -> Result<Value, ApiError> {
+    fn list_cases(&self, request: &ApiRequest<'_>) -> Result<Value, InterbankError> {
         let wanted = request.query_parameter("status");
         if wanted.is_some_and(|status| !["open", "proposed", "closed", "superseded", "all"].contains(&status))
         {
             let rule = "must be open, proposed, closed, superseded or all";
-            return Err(ApiError::InvalidField { field: "status", rule });
+            return Err(InterbankError::InvalidField { field: "status", rule });
         }
         let is_wanted = |status: &str| {
             wanted.map_or(matches!(status, "open" | "proposed"), |wanted| wanted == "all" || wanted == status)
@@ -94,7 +95,7 @@ impl ScreeningService {
         request: &ApiRequest<'_>,
         id: &str,
         action: &[&str],
-    ) -> Result<Value, ApiError> {
+    ) -> Result<Value, InterbankError> {
         let mut cases = lock_ignoring_poison(&self.cases);
         match (request.method, action) {
             ("GET", []) => {}
@@ -106,16 +107,19 @@ impl ScreeningService {
                 let ApproveCaseDecisionRequest { decision } = request.parse_json_body()?;
                 cases.approve_decision(id, decision, request.caller)?;
             }
-            _ => return Err(ApiError::NotFound("route")),
+            _ => return Err(InterbankError::not_found("route")),
         }
         Ok(cases.case_json(cases.get(id)?))
     }
 
     /// Compares a name with those of an account's holder. Only a close match discloses the holder's name.
-    fn verify_payee(&self, request: &VerifyPayeeRequest) -> Result<Value, ApiError> {
+    fn verify_payee(&self, request: &VerifyPayeeRequest) -> Result<Value, InterbankError> {
         let entered = PreparedName::new(&request.name);
         if entered.is_empty() {
-            return Err(ApiError::InvalidField { field: "name", rule: "must contain letters or digits" });
+            return Err(InterbankError::InvalidField {
+                field: "name",
+                rule: "must contain letters or digits",
+            });
         }
         let account = (self.bank.account_resolver)(&request.account)
             .map(|id| self.bank.ledger.account(id))
@@ -147,7 +151,7 @@ impl ScreeningService {
 /// Returns the method, path and body of the request for a command.
 pub(crate) fn build_screening_request(
     command: &ScreeningAction,
-) -> Result<(&'static str, String, Vec<u8>), ApiError> {
+) -> Result<(&'static str, String, Vec<u8>), InterbankError> {
     let get = |route: &str| ("GET", format!("/v1/screening/{route}"), Vec::new());
     let post = |route: &str, body: Vec<u8>| ("POST", format!("/v1/screening/{route}"), body);
     let bytes = |body: Value| body.to_string().into_bytes();

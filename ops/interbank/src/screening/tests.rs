@@ -2,7 +2,8 @@
 
 use super::{DAY_SECONDS, PaymentParties, ScreenedBank, ScreeningService, ScreeningVerdict};
 use crate::cipher::StateCipher;
-use crate::request::{ApiError, ApiRequest};
+use crate::error::InterbankError;
+use crate::request::ApiRequest;
 use fen_book::{Account, AccountFlags, AccountId, Code, LedgerCode, Timestamp};
 use fen_customers::{CustomerDetails, CustomerFile, CustomerStore, DetailField};
 use fen_ledger::Ledger;
@@ -48,7 +49,7 @@ impl ScreeningFixture {
         self.directory.path().join("screening").join(name)
     }
 
-    fn try_start(&self, config: &str) -> Result<ScreeningService, ApiError> {
+    fn try_start(&self, config: &str) -> Result<ScreeningService, InterbankError> {
         let bank = ScreenedBank {
             ledger: self.ledger.clone(),
             customers: self.customers.clone(),
