@@ -29,7 +29,7 @@ const DISTINCT_ITEM_DATES_MAX: usize = 4_096;
 pub const FILE_ITEMS_MAX: u64 = 1 << 30;
 
 /// A summary of a validated file.
-#[derive(Clone, Debug)]
+#[derive(Clone, Default, Debug)]
 pub struct CheckedFile {
     /// The file's header.
     pub header: FileHeader,
@@ -94,14 +94,14 @@ pub fn validate_file(
     let mut validator = FileValidator::default();
     while let Some(record) = source.next_element()? {
         match record {
-            FileElement::Header(head) => validator.header = *head,
+            FileElement::Header(head) => validator.file.header = *head,
             FileElement::Block(block) => {
                 validator.verify_block_totals()?;
                 validator.block = *block;
             }
             FileElement::Item(item) => {
                 validator.validate_item(&item)?;
-                on_progress(validator.item_count);
+                on_progress(validator.file.item_count);
             }
         }
     }
@@ -111,33 +111,23 @@ pub fn validate_file(
 
 #[derive(Default)]
 struct FileValidator {
-    header: FileHeader,
+    /// The summary of the items so far. [`Self::finish`] completes it.
+    file: CheckedFile,
     block: PaymentBlock,
     block_item_count: u64,
     block_sum: ControlSum,
-    item_count: u64,
-    control_sum: ControlSum,
-    total_minor_units: u128,
-    currency_sums: BTreeMap<u32, u128>,
     ledger: Option<u32>,
-    first_execution_date: Option<Day>,
     has_immediate_items: bool,
     last_execution_date: Option<Day>,
-    item_counts_by_date: BTreeMap<Day, [u64; 2]>,
-    instant_counts_by_date: BTreeMap<Day, u64>,
-    action_counts: [u64; 3],
-    requests_amount_due: bool,
-    invalid_item_count: u64,
-    error_samples: Vec<(u64, String, ItemError)>,
     id_hashes: DuplicateDetector,
     full_key_hashes: DuplicateDetector,
 }
 
 impl FileValidator {
     fn validate_item(&mut self, item: &PaymentItem) -> Result<(), FileError> {
-        self.item_count += 1;
+        self.file.item_count += 1;
         self.block_item_count += 1;
-        if self.item_count > FILE_ITEMS_MAX {
+        if self.file.item_count > FILE_ITEMS_MAX {
             return Err(FileError::malformed("", format!("more than {FILE_ITEMS_MAX} items"))
                 .with_help("split the file"));
         }
@@ -155,33 +145,34 @@ impl FileValidator {
             ItemOperation::Disburse => 1,
             ItemOperation::Repay => 2,
         };
-        self.action_counts[index] += 1;
-        self.requests_amount_due |= item.amount == AMOUNT_DUE_SENTINEL;
+        self.file.action_counts[index] += 1;
+        self.file.requests_amount_due |= item.amount == AMOUNT_DUE_SENTINEL;
         let sum = item.control_sum();
         let overflow =
             || FileError::with_reason(Reason::AmountInvalid, "", "the sum of the items is too large");
-        self.control_sum = self.control_sum.checked_add(sum).ok_or_else(overflow)?;
+        self.file.control_sum = self.file.control_sum.checked_add(sum).ok_or_else(overflow)?;
         self.block_sum = self.block_sum.checked_add(sum).ok_or_else(overflow)?;
-        self.total_minor_units =
-            self.total_minor_units.checked_add(item.specified_amount()).ok_or_else(overflow)?;
+        self.file.total_minor_units =
+            self.file.total_minor_units.checked_add(item.specified_amount()).ok_or_else(overflow)?;
         if item.amount != 0 {
             // This cannot overflow, because the sum over all currencies did not.
-            *self.currency_sums.entry(item.ledger).or_default() += item.specified_amount();
+            *self.file.currency_sums.entry(item.ledger).or_default() += item.specified_amount();
         }
         if item.amount != 0 && *self.ledger.get_or_insert(item.ledger) != item.ledger {
             self.ledger = Some(0);
         }
         match item.execution_date {
             Some(on) => {
-                self.first_execution_date = Some(self.first_execution_date.map_or(on, |first| first.min(on)));
+                self.file.first_execution_date =
+                    Some(self.file.first_execution_date.map_or(on, |first| first.min(on)));
                 self.last_execution_date = self.last_execution_date.max(Some(on));
-                if self.item_counts_by_date.len() < DISTINCT_ITEM_DATES_MAX
-                    || self.item_counts_by_date.contains_key(&on)
+                if self.file.item_counts_by_date.len() < DISTINCT_ITEM_DATES_MAX
+                    || self.file.item_counts_by_date.contains_key(&on)
                 {
-                    self.item_counts_by_date.entry(on).or_default()
+                    self.file.item_counts_by_date.entry(on).or_default()
                         [usize::from(item.operation != ItemOperation::Transfer)] += 1;
                     if item.is_instant {
-                        *self.instant_counts_by_date.entry(on).or_default() += 1;
+                        *self.file.instant_counts_by_date.entry(on).or_default() += 1;
                     }
                 }
             }
@@ -191,9 +182,9 @@ impl FileValidator {
     }
 
     fn record_item_error(&mut self, id: &str, error: ItemError) {
-        self.invalid_item_count += 1;
-        if self.error_samples.len() < LISTED_ERRORS_MAX {
-            self.error_samples.push((self.item_count, id.to_owned(), error));
+        self.file.invalid_item_count += 1;
+        if self.file.error_samples.len() < LISTED_ERRORS_MAX {
+            self.file.error_samples.push((self.file.item_count, id.to_owned(), error));
         }
     }
 
@@ -211,7 +202,7 @@ impl FileValidator {
 
     /// Adds the likely cause to a control sum mismatch, which is usually an amount that cannot be parsed.
     fn with_likely_cause(&self, error: FileError) -> FileError {
-        let invalid_amount = self.error_samples.iter().find(|(_, _, error)| {
+        let invalid_amount = self.file.error_samples.iter().find(|(_, _, error)| {
             [Reason::AmountInvalid, Reason::AmountZero, Reason::AmountNotAllowed].contains(&error.reason)
         });
         match invalid_amount {
@@ -230,13 +221,13 @@ impl FileValidator {
     }
 
     fn finish(self, format: PaymentFileFormat) -> Result<CheckedFile, FileError> {
-        if self.item_count == 0 {
+        if self.file.item_count == 0 {
             return Err(FileError::malformed("", message!("error-file-has-no-items")));
         }
         let verified = verify_totals(
             "group header",
-            (self.header.declared_item_count, self.item_count),
-            (self.header.declared_control_sum, self.control_sum),
+            (self.file.header.declared_item_count, self.file.item_count),
+            (self.file.header.declared_control_sum, self.file.control_sum),
         );
         verified.map_err(|error| self.with_likely_cause(error))?;
         let repeated_id_hashes =
@@ -249,24 +240,15 @@ impl FileValidator {
         let duplicate_hashes = duplicate_hashes.map_err(|error| external_sort_error(&error))?;
         let ledger = self.ledger.unwrap_or(0);
         Ok(CheckedFile {
-            header: self.header,
             format,
-            item_count: self.item_count,
-            control_sum: self.control_sum,
-            total_minor_units: if ledger == 0 { 0 } else { self.total_minor_units },
-            currency_sums: self.currency_sums,
+            total_minor_units: if ledger == 0 { 0 } else { self.file.total_minor_units },
             ledger,
-            first_execution_date: self.first_execution_date.filter(|_| !self.has_immediate_items),
-            has_single_execution_date: self.first_execution_date == self.last_execution_date
-                && !(self.has_immediate_items && self.first_execution_date.is_some()),
-            item_counts_by_date: self.item_counts_by_date,
-            instant_counts_by_date: self.instant_counts_by_date,
-            action_counts: self.action_counts,
-            requests_amount_due: self.requests_amount_due,
-            invalid_item_count: self.invalid_item_count,
-            error_samples: self.error_samples,
+            first_execution_date: self.file.first_execution_date.filter(|_| !self.has_immediate_items),
+            has_single_execution_date: self.file.first_execution_date == self.last_execution_date
+                && !(self.has_immediate_items && self.file.first_execution_date.is_some()),
             duplicate_hashes,
             repeated_id_hashes,
+            ..self.file
         })
     }
 }

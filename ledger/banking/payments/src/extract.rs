@@ -98,18 +98,9 @@ impl<'a, R: Read> ParseCacheReader<'a, R> {
         reader: R,
         open_original: impl Fn() -> Result<Box<dyn ItemSource + 'a>, FileError> + 'a,
     ) -> Self {
+        let (frame, offset, format, has_started, records_read, fallback_source) = Default::default();
         let open_original = Box::new(open_original);
-        let (frame, format) = (Vec::new(), PaymentFileFormat::Csv);
-        Self {
-            reader,
-            frame,
-            offset: 0,
-            format,
-            has_started: false,
-            records_read: 0,
-            open_original,
-            fallback_source: None,
-        }
+        Self { reader, frame, offset, format, has_started, records_read, open_original, fallback_source }
     }
 
     /// Returns the next record, `Some(None)` at the end, or `None` if the cache is invalid.

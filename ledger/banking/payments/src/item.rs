@@ -10,13 +10,14 @@ use fen_terms::{Currency, Day};
 use std::fmt;
 
 /// Supported file formats.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+#[derive(Clone, Copy, PartialEq, Eq, Default, Debug)]
 pub enum PaymentFileFormat {
     /// ISO 20022 customer credit transfer initiation, version 3, 9 or 11.
     CreditTransfer(u8),
     /// ISO 20022 customer direct debit initiation, version 2, 8 or 10.
     DirectDebit(u8),
     /// Comma-separated values.
+    #[default]
     Csv,
     /// One JSON object per line.
     Ndjson,
