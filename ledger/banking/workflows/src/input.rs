@@ -10,7 +10,6 @@ use fen_book::loan::product::SpecifiedTerms;
 use fen_book::restriction::register::PARTIES_MAX;
 use fen_book::restriction::rule::PAYEES_MAX;
 use fen_book::{AccountId, Amount, BusinessDate, ProductNumber};
-use fen_json::loans::business_date;
 use fen_json::{FieldError, FieldPath, Json, terms};
 use fen_terms::{Day, Percent, Rate};
 
@@ -66,7 +65,7 @@ pub fn to_effective_date(on: Option<Day>) -> Result<BusinessDate, FieldError> {
         Some(day) if day.number() <= 0 => {
             Err(field_error("effective_on", format!("{day} is before 1970-01-02: check the year")))
         }
-        Some(day) => Ok(business_date(day)),
+        Some(day) => Ok(BusinessDate::from(day)),
         None => Ok(BusinessDate::default()),
     }
 }
@@ -104,7 +103,7 @@ pub fn build_charge_action(
     LoanAction::Charge {
         kind,
         amount,
-        due_on: due_on.or(default_due_on).map(business_date).unwrap_or_default(),
+        due_on: due_on.or(default_due_on).map(BusinessDate::from).unwrap_or_default(),
     }
 }
 
@@ -117,7 +116,7 @@ pub fn due_date_shift(
     to: Option<Day>,
 ) -> Result<Option<(BusinessDate, BusinessDate)>, FieldError> {
     match (from, to) {
-        (Some(from), Some(to)) => Ok(Some((business_date(from), business_date(to)))),
+        (Some(from), Some(to)) => Ok(Some((BusinessDate::from(from), BusinessDate::from(to)))),
         (None, None) => Ok(None),
         (Some(_), None) => Err(field_error("to", "is missing")),
         (None, Some(_)) => Err(field_error("from", "is missing")),

@@ -7,9 +7,9 @@ use fen_book::loan::command::{LoanCommand, LoanReply};
 use fen_book::loan::order::{LoanAction, LoanOperation, Opening};
 use fen_book::loan::product::{LendingLimits, Product, SpecifiedTerms};
 use fen_book::{
-    Account, AccountId, Amount, Behaviour, Book, Code, Command, LoanNumber, Prefetch, Reply, Timestamp,
+    Account, AccountId, Amount, Behaviour, Book, BusinessDate, Code, Command, LoanNumber, Prefetch, Reply,
+    Timestamp,
 };
-use fen_json::loans::business_date;
 use fen_terms::{AnnualCost, Day, Draw, Money, Schedule, Terms, TermsStatus, schedule};
 
 /// The schedule and the cost of a loan that is not disbursed.
@@ -69,8 +69,12 @@ pub fn simulate_loan(
     put_product
         .unencodable_product_status()
         .map_or(Ok(()), |status| Err(RejectedSimulation { status: status.name() }))?;
-    let disburse =
-        LoanCommand::Orders(vec![LoanOperation { id: 1, loan_id, effective_on: business_date(on), act }]);
+    let disburse = LoanCommand::Orders(vec![LoanOperation {
+        id: 1,
+        loan_id,
+        effective_on: BusinessDate::from(on),
+        act,
+    }]);
     let (accounts, put_product, disburse) = ([borrower], put_product.encode(), disburse.encode());
     let mut book = Book::new();
     book.set_behaviour_version(Behaviour::NEWEST);

@@ -5,10 +5,9 @@
 
 use crate::input::{field_error, payer_account_id};
 use crate::order::{CommandError, CommandOutcome, submit_loan_event};
-use fen_book::Amount;
 use fen_book::loan::order::{ALL_AMOUNTS_DUE, LoanAction, LoanOperation};
+use fen_book::{Amount, BusinessDate};
 use fen_connection::{Connection, ConnectionError, ErrorCause, ErrorCode};
-use fen_json::loans::business_date;
 use fen_ledger::statement::LINES_MAX;
 use fen_ledger::{Direction, LoanNumber};
 use fen_terms::Day;
@@ -72,7 +71,7 @@ impl Repayment {
 
     /// Returns the settlement amount on the value date. For a past date, that is today's less what it would overpay.
     fn payoff_on_value_date(&self, books: &dyn Connection, payoff: u128) -> Result<u128, CommandError> {
-        let Some(effective_on) = self.value_date.map(business_date) else { return Ok(payoff) };
+        let Some(effective_on) = self.value_date.map(BusinessDate::from) else { return Ok(payoff) };
         if books.day_end_status()?.business_date.is_none_or(|today| effective_on >= today) {
             return Ok(payoff);
         }

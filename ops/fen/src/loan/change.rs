@@ -11,10 +11,9 @@ use crate::print;
 use clap::{Args, ValueEnum};
 use fen_book::loan::event::{ChargeKind, WaivedDebtKind};
 use fen_book::loan::order::{self, LoanAction};
-use fen_book::{Amount, LoanNumber};
+use fen_book::{Amount, BusinessDate, LoanNumber};
 use fen_connection::report_query;
 use fen_json::loan_queries::ReschedulePreviewRequest;
-use fen_json::loans::business_date;
 use fen_terms::Day;
 use fen_workflows::input;
 
@@ -256,7 +255,7 @@ pub(crate) fn reschedule_loan(arguments: &RescheduleLoanArguments, json: bool) -
         shift: input::due_date_shift(arguments.due, arguments.to)?,
         rate: arguments.rate.as_deref().map(|rate| input::parse_percent_field("rate", rate)).transpose()?,
         periods: arguments.periods,
-        first_due_on: arguments.first_due_on.map(business_date),
+        first_due_on: arguments.first_due_on.map(BusinessDate::from),
         period: None,
         is_reamortisation: arguments.spread_overdue,
     };
