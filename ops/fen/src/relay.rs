@@ -14,26 +14,30 @@ use std::os::unix::process::CommandExt as _;
 use std::path::PathBuf;
 use std::process::Command;
 
-const RELAY_PROGRAM: &str = "fen-relay";
-
 /// Replaces this process with the relay, passing the same arguments. Returns only if it could not be started.
 pub(crate) fn run() -> Result<Exit, Failure> {
-    let sibling = std::env::current_exe().map(|current_exe| current_exe.with_file_name(RELAY_PROGRAM)).ok();
-    let program = sibling.filter(|file| file.is_file()).unwrap_or_else(|| PathBuf::from(RELAY_PROGRAM));
+    let not_found = Failure::unreachable(
+        "the relay is a separate program, fen-relay, which was found neither next to fen nor on the PATH",
+    )
+    .with_help(
+        "build it with `cargo build --release -p fen-relay` (add `--features kafka` for Apache \
+         Kafka), and install it next to fen",
+    );
+    Err(exec_separate_program("relay", not_found))
+}
+
+/// Replaces this process with the program behind `fen COMMAND`. Returns why it could not be started.
+pub(crate) fn exec_separate_program(command: &str, not_found: Failure) -> Failure {
+    let name = format!("fen-{command}");
+    let sibling = std::env::current_exe().map(|current_exe| current_exe.with_file_name(&name)).ok();
+    let program = sibling.filter(|file| file.is_file()).unwrap_or_else(|| PathBuf::from(name));
     let mut arguments: Vec<OsString> = std::env::args_os().skip(1).collect();
-    if let Some(index) = arguments.iter().position(|argument| argument == "relay") {
+    if let Some(index) = arguments.iter().position(|argument| argument == command) {
         arguments.remove(index);
     }
     let error = Command::new(&program).args(arguments).exec();
-    Err(if error.kind() == io::ErrorKind::NotFound {
-        Failure::unreachable(
-            "the relay is a separate program, fen-relay, which was found neither next to fen nor on the PATH",
-        )
-        .with_help(
-            "build it with `cargo build --release -p fen-relay` (add `--features kafka` for Apache \
-             Kafka), and install it next to fen",
-        )
-    } else {
-        Failure::unreachable(format!("{}: {error}", program.display()))
-    })
+    if error.kind() == io::ErrorKind::NotFound {
+        return not_found;
+    }
+    Failure::unreachable(format!("{}: {error}", program.display()))
 }
