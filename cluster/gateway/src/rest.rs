@@ -15,6 +15,7 @@ mod access;
 pub(super) mod body;
 mod commands;
 mod customers;
+mod decisions;
 mod described;
 mod feed;
 mod general_ledger;
@@ -167,6 +168,7 @@ fn bank_routes() -> Router<Gateway> {
         .route("/v1/customers/{id}", customer)
         .route("/v1/customers/{id}/erase", workflow_post_route(&[], workflows::erase_customer))
         .route("/v1/customers/{id}/contact-notes", notes)
+        .route("/v1/credit-applications", workflow_post_route(&[], decisions::decide))
         .route("/v1/vouchers", vouchers)
         .route("/v1/vouchers/{id}/reverse", workflow_post_route(&[], general_ledger::reverse_voucher))
         .route(

@@ -4,7 +4,6 @@
 //! The rules are in `fen-credit`; this module is only the command-line interface. Tested by
 //! `ops/fen/tests/decisions.rs`.
 
-mod disburse;
 pub(crate) mod line;
 mod output;
 
@@ -15,19 +14,18 @@ use crate::lines::{LINE_SIZE_MAX, ReadLineOutcome, next_line};
 use crate::model::{ErrorJson, file_failure};
 use clap::Args;
 use fen_connection::{Connection, ConnectionError};
-use fen_credit::{FeatureReader, ScorerScratch, open_policy};
+use fen_credit::{FeatureReader, ScorerScratch};
 use fen_export::LedgerAddress;
 use fen_ledger::ProductNumber;
 use fen_tabular::TextReader;
 use fen_workflows::credit;
-use fen_workflows::credit::case::{self, ApplicationLineErrors, CreditApplication, ParseContext};
+use fen_workflows::credit::case::{self, ApplicationLineErrors, CreditApplication};
+use fen_workflows::credit::output::DecisionJson;
 use fen_workflows::credit::record::DecisionRecorder;
 use fen_workflows::order::CommandError;
-use output::DecisionJson;
 use std::io::{BufReader, Write as _};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
-use std::time::{SystemTime, UNIX_EPOCH};
 
 /// Decide loan applications: read one case per line as JSON, print a decision for each.
 #[derive(Args, Debug)]
@@ -63,13 +61,10 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     let books = open_decision_ledger(arguments)?;
     let line_decider =
         CreditApplicationDecider::open(&arguments.policy, books.as_deref(), arguments.disburse, json)?;
-    line_decider.check_disbursable()?;
+    line_decider.decision_service.check_product()?;
     let mut reader = FeatureReader::new(line_decider.decision_service.decider().schema());
     let mut scratch = ScorerScratch::default();
-    let case_context = ParseContext {
-        policy: line_decider.decision_service.decider().policy(),
-        decided_at: &|_| now_unix_seconds(),
-    };
+    let case_context = line_decider.decision_service.parse_context();
     for_each_line(&mut |line, number| {
         let case = line.and_then(|line| case::parse_application(line, number, &mut reader, &case_context));
         let case = case.and_then(|case| match line_decider.decision_service.missing_field(&case) {
@@ -96,10 +91,7 @@ pub(crate) fn decide_one_application(
 ) -> Result<String, Failure> {
     let line_decider = CreditApplicationDecider::open(policy, Some(books), None, false)?;
     let mut reader = FeatureReader::new(line_decider.decision_service.decider().schema());
-    let case_context = ParseContext {
-        policy: line_decider.decision_service.decider().policy(),
-        decided_at: &|_| now_unix_seconds(),
-    };
+    let case_context = line_decider.decision_service.parse_context();
     let case = case::parse_application(line.as_bytes(), 1, &mut reader, &case_context);
     let case = case.map_err(|errors| Failure::rejected(errors.to_message()))?;
     let output_text = line_decider.decide_application(&case, 1, &mut ScorerScratch::default())?;
@@ -116,10 +108,6 @@ fn open_decision_ledger(arguments: &Arguments) -> Result<Option<Arc<dyn Connecti
         (false, Some(_)) => Ok(Some(at.open()?)),
         (false, None) => Ok(Some(at.open_or_create()?)),
     }
-}
-
-fn now_unix_seconds() -> u64 {
-    SystemTime::now().duration_since(UNIX_EPOCH).map_or(0, |since| since.as_secs())
 }
 
 /// A handler for one input line or its parse error. Returns the output text and whether the line fully
@@ -170,25 +158,15 @@ impl<'b> CreditApplicationDecider<'b> {
         disburse: Option<u128>,
         is_json_output: bool,
     ) -> Result<Self, Failure> {
-        let decider = open_policy(policy).map_err(|error| file_failure(policy, &error))?;
-        if books.is_none() && decider.policy().trial_limits.is_some() {
+        let recorder =
+            books.map(|books| DecisionRecorder { connection: books, product: disburse.map(ProductNumber) });
+        let decision_service =
+            credit::DecisionService::open(policy, recorder).map_err(|error| file_failure(policy, &error))?;
+        if books.is_none() && decision_service.decider().policy().trial_limits.is_some() {
             let reason = "the policy has a sandbox, whose usage the ledger tracks: --data or --endpoint";
             return Err(Failure::usage(reason));
         }
-        let recorder =
-            books.map(|books| DecisionRecorder { connection: books, product: disburse.map(ProductNumber) });
-        let dir = policy.parent().unwrap_or(Path::new(""));
-        Ok(Self { decision_service: credit::DecisionService::new(decider, dir, recorder), is_json_output })
-    }
-
-    /// Rejects a product under which no loan could be disbursed.
-    fn check_disbursable(&self) -> Result<(), Failure> {
-        let Some(DecisionRecorder { connection: books, product: Some(product) }) =
-            self.decision_service.recorder()
-        else {
-            return Ok(());
-        };
-        disburse::check_disbursement_product(books, product, self.decision_service.decider())
+        Ok(Self { decision_service, is_json_output })
     }
 
     /// Returns the output for a case and whether its decision was fully carried out, or the reason why the

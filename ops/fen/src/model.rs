@@ -7,7 +7,6 @@ mod features;
 mod score;
 
 pub(crate) use features::ErrorJson;
-pub(crate) use score::ReasonJson;
 
 use crate::exit::{Exit, Failure, print_stdout};
 use crate::print::{Table, count};

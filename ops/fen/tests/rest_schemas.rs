@@ -257,6 +257,23 @@ fn run_financial_statements(api: &Api<'_>) {
     assert_ne!(api.get("administrator", "getJournal", "?date=2026-04-03")["lines"][0]["name"], Value::Null);
 }
 
+fn run_decisions(api: &Api<'_>) {
+    api.bank
+        .write("node-1/batches/policies/policy.toml", include_str!("../../examples/decisions/policy.toml"));
+    api.bank.write(
+        "node-1/batches/policies/scorecard.toml",
+        include_str!("../../examples/decisions/scorecard.toml"),
+    );
+    let mut application = api.example("decide");
+    assert_eq!(api.error_code("auditor", "decide", "", &application), "permission_denied");
+    for status in ["created", "exists"] {
+        let result = &api.ok("lender-1", "decide", "", &application)["results"][0];
+        assert_eq!([&result["decision"], &result["score"], &result["recorded"]], ["approve", "440", status]);
+    }
+    application["policy"] = json!("../policies/policy");
+    assert_eq!(api.error_code("lender-1", "decide", "", &application), "invalid_request");
+}
+
 fn run_vouchers(api: &Api<'_>) {
     let voucher = api.example("postVoucher");
     let listed =
@@ -341,6 +358,7 @@ async fn openapi_spec_matches_what_the_node_accepts_and_returns() {
     bank.enforce_grants("officer-1").await;
     run_customers(&api);
     run_payment_files(&api);
+    run_decisions(&api);
     run_vouchers(&api);
     run_approvals(&api);
 

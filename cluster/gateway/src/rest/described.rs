@@ -17,6 +17,26 @@ pub(super) struct Command {
     op: String,
 }
 
+/// A credit application, as `fen decide` reads it.
+#[derive(JsonSchema)]
+pub(super) struct DecideRequest {
+    /// The name of a file `policies/NAME.toml` in the node's files directory
+    policy: String,
+    /// The product under which an approved loan is disbursed
+    disburse: Option<Id>,
+    /// The lender's id of the application, and the idempotency key
+    id: String,
+    customer: Option<String>,
+    account: Option<Id>,
+    amount: Option<MinorUnits>,
+    first_time_borrower: Option<bool>,
+    /// Signed records that supply features
+    shared: Option<Vec<String>>,
+    /// The value of each feature; null if it is unknown
+    #[schemars(extend("additionalProperties" = {}))]
+    features: serde_json::Map<String, Value>,
+}
+
 /// The response of `fen exec`.
 #[derive(JsonSchema)]
 pub(super) struct Reply {

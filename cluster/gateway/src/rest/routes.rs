@@ -228,6 +228,8 @@ pub(crate) const ROUTES: &[RestRoute] = &[
         .summary("Lists the collectors' notes about a customer, newest first"),
     http_post_route("/v1/customers/{id}/contact-notes", "addContactNote", Object("CustomerChange"))
         .summary("Stores a collector's note; erasing the customer also erases it").body(RouteBody::Json("AddContactNoteRequest", r#"{"id":"1","on":"2026-04-03","loan_id":"100","author":"anna","text":"Will pay on market day"}"#)),
+    http_post_route("/v1/credit-applications", "decide", Object("Reply"))
+        .summary("Decides a credit application under one of the node's policies, records the decision, and disburses an approved loan").body(RouteBody::Json("DecideRequest", r#"{"policy":"policy","id":"A-17","account":"1","amount":"50000","features":{"months_employed":30,"home":"rent","instalments_to_income":0.15,"late_payments":0}}"#)).usage(GeneratedClientUsage::NoTypedMethod),
     http_get_route("/v1/vouchers", "listVouchers", Object("VoucherList"))
         .summary("Lists the manual journal vouchers booked in a period").query(parameters::DATE_RANGE_PARAMETERS),
     http_post_route("/v1/vouchers", "postVoucher", Object("VoucherOutcome"))

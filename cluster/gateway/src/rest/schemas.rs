@@ -18,6 +18,7 @@ use serde_json::{Value, json};
 /// The request bodies that are not ledger commands.
 const REQUESTS: &[DescribeType] = &[
     SchemaGenerator::subschema_for::<described::Command>,
+    SchemaGenerator::subschema_for::<described::DecideRequest>,
     SchemaGenerator::subschema_for::<access::ApproveProposalRequest>,
     SchemaGenerator::subschema_for::<access::GrantRoleRequest>,
     SchemaGenerator::subschema_for::<access::RevokeRoleRequest>,

@@ -9,13 +9,18 @@
 //! records and disburses an approval, so the caller waits for the log only once.
 
 pub mod case;
+pub mod output;
 pub mod record;
+pub mod request;
 
+use crate::formatting::format_id;
 use crate::order::CommandError;
-use case::CreditApplication;
-use fen_credit::{Decider, Decision, DecisionRequest, ScorerScratch};
+use case::{CreditApplication, ParseContext};
+use fen_connection::ConnectionError;
+use fen_credit::{Decider, Decision, DecisionRequest, FileError, ScorerScratch, open_policy};
 use record::{DecisionRecorder, RecordedDecision};
 use std::path::{Path, PathBuf};
+use std::time::{SystemTime, UNIX_EPOCH};
 
 /// A service that decides credit applications.
 pub struct DecisionService<'b> {
@@ -37,9 +42,41 @@ impl<'b> DecisionService<'b> {
         &self.decider
     }
 
-    /// Returns the recorder for decisions, if any.
-    pub fn recorder(&self) -> Option<DecisionRecorder<'b>> {
-        self.recorder
+    /// Creates a service from a policy file.
+    ///
+    /// # Errors
+    /// Returns an error if the policy or one of its models cannot be read.
+    pub fn open(policy: &Path, recorder: Option<DecisionRecorder<'b>>) -> Result<Self, FileError> {
+        Ok(Self::new(open_policy(policy)?, policy.parent().unwrap_or(Path::new("")), recorder))
+    }
+
+    /// Returns the context in which to parse an application that is decided now.
+    pub fn parse_context(&self) -> ParseContext<'_> {
+        let decided_at = &|_: Option<&str>| {
+            SystemTime::now().duration_since(UNIX_EPOCH).map_or(0, |since| since.as_secs())
+        };
+        ParseContext { policy: self.decider.policy(), decided_at }
+    }
+
+    /// Checks that approved loans can be disbursed, if they are to be.
+    ///
+    /// # Errors
+    /// Rejects a product that does not exist or has a different currency, and a ledger without a business date.
+    pub fn check_product(&self) -> Result<(), ConnectionError> {
+        let Some(DecisionRecorder { connection, product: Some(product) }) = self.recorder else {
+            return Ok(());
+        };
+        let found = connection.products(vec![product])?.pop().flatten();
+        let (product, currency) = (format_id(product.get()), self.decider.policy().currency);
+        let reason = match found.and_then(|found| found.version_and_terms_json["ledger"].as_u64()) {
+            None => format!("product {product} does not exist"),
+            Some(ledger) if ledger != u64::from(currency.number()) => {
+                format!("the policy is in {currency}, but product {product} is in a different currency")
+            }
+            Some(_) if connection.day_end_status()?.business_date.is_some() => return Ok(()),
+            Some(_) => "the ledger has no business date yet: disburse a first loan with `fen loan disburse --on DATE`".to_owned(),
+        };
+        Err(ConnectionError::invalid_request(reason))
     }
 
     /// Returns the name and error message of a missing field that is required to decide the application.

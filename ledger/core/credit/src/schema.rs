@@ -319,30 +319,14 @@ const ERRORS_MAX: usize = 20;
 impl<'s> FeatureReader<'s> {
     /// Creates a reader for a schema.
     pub fn new(schema: &'s FeatureSchema) -> FeatureReader<'s> {
-        Self::with_input_order(schema, Vec::new())
-    }
-
-    /// Creates a reader that starts from the input [order](FeatureReader::into_input_order) of an earlier reader.
-    pub fn with_input_order(
-        schema: &'s FeatureSchema,
-        mut previous_input_order: Vec<usize>,
-    ) -> FeatureReader<'s> {
         let count = schema.features.len();
-        if previous_input_order.len() != count || previous_input_order.iter().any(|index| *index >= count) {
-            previous_input_order = (0..count).collect();
-        }
         FeatureReader {
             schema,
-            previous_input_order,
+            previous_input_order: (0..count).collect(),
             provided_count: 0,
             values: vec![None; count],
             errors: Vec::new(),
         }
-    }
-
-    /// Returns the last input order, for callers that cannot keep the reader.
-    pub fn into_input_order(self) -> Vec<usize> {
-        self.previous_input_order
     }
 
     /// Returns the reader's schema.

@@ -4,9 +4,10 @@ use super::features::{ErrorJson, FeatureRow, FeatureRowReader, NonFeatureColumns
 use crate::encoding::parse_encoding;
 use crate::exit::{Exit, Failure, print_stdout, to_json_line};
 use clap::Args;
-use fen_credit::{Contribution, FeatureSchema, FeatureValues, FileError, Scorer, ScorerScratch};
+use fen_credit::{FeatureSchema, FileError, Scorer, ScorerScratch};
 use fen_tabular::TextEncoding;
 use fen_workflows::credit::case::ApplicationLineErrors;
+use fen_workflows::credit::output::ReasonJson;
 use serde::Serialize;
 use std::io::Write as _;
 use std::path::PathBuf;
@@ -39,39 +40,6 @@ pub(super) struct Arguments {
     /// Show this many reasons for each score.
     #[arg(long, value_name = "COUNT", default_value_t = 3, value_parser = clap::value_parser!(u8).range(0..=100))]
     reasons: u8,
-}
-
-/// One feature's contribution to a score.
-#[derive(Serialize, Debug)]
-pub(crate) struct ReasonJson<'a> {
-    pub(crate) feature: &'a str,
-    pub(crate) value: String,
-    pub(crate) points: String,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    #[serde(rename = "words")]
-    pub(crate) explanation: Option<&'a str>,
-}
-
-impl<'a> ReasonJson<'a> {
-    fn new(schema: &'a FeatureSchema, features: &FeatureValues, contribution: &Contribution) -> Self {
-        let feature = &schema.features()[contribution.feature].name;
-        Self {
-            feature,
-            value: schema.format_value(features, contribution.feature),
-            points: contribution.points.to_string(),
-            explanation: None,
-        }
-    }
-
-    /// Formats the reason like `income 1200 (-0.31)`.
-    pub(crate) fn to_text(&self) -> String {
-        let sign = if self.points.starts_with('-') { "" } else { "+" };
-        // Three decimals are enough for display.
-        let end = self.points.find('.').map_or(self.points.len(), |point| point + 4);
-        let points = self.points.get(..end).unwrap_or(&self.points);
-        let name = self.explanation.unwrap_or(self.feature);
-        format!("{name} {} ({sign}{points})", self.value)
-    }
 }
 
 #[derive(Serialize, Debug)]
