@@ -2,7 +2,8 @@
 //!
 //! A deposit row is one interest-bearing account. A customer row is the total of a customer's accounts with
 //! one code and currency, together with their limits. The rows of a code therefore add up to its line in the
-//! trial balance and in the general ledger.
+//! trial balance and in the general ledger. An account without a balance limit, a customer record and a deposit is
+//! one of the bank's own, and is omitted.
 
 use crate::lending::{ColumnKind, RowVisitor, TableCell, write_table};
 use crate::{ExportError, ExportSelection, ExportSummary};
@@ -10,7 +11,7 @@ use fen_connection::{Connection, report_query};
 use fen_json::agreement_reply::{CustomerResponse, DepositResponse};
 use fen_json::responses::MinorUnits;
 use fen_ledger::search::SEARCH_LIMIT_MAX;
-use fen_ledger::{Account, AccountId, AccountSearch, Period};
+use fen_ledger::{Account, AccountFlags, AccountId, AccountSearch, Period};
 use fen_terms::Day;
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -142,14 +143,21 @@ impl ExportSelection {
         let mut written = self.for_each_customer_account_page(connection.as_ref(), &mut |accounts| {
             let agreements = connection
                 .run_report(report_query::Rules(accounts.iter().map(|account| account.id).collect()))?;
-            for (account, agreement) in accounts.iter().zip(agreements) {
+            let deposits = connection
+                .run_report(report_query::Deposits(accounts.iter().map(|account| account.id).collect()))?;
+            for ((account, agreement), deposit) in accounts.iter().zip(agreements).zip(deposits) {
+                let record = agreement.and_then(|agreement| agreement.customer);
+                let is_limited = account.flags.contains(AccountFlags::DEBITS_MUST_NOT_EXCEED_CREDITS);
+                if !is_limited && record.is_none() && deposit.is_none() {
+                    continue;
+                }
                 let id = account.id.get();
                 let customer = if id >> 64 == 0 { id } else { id >> 64 };
                 let sum = sums.entry((customer, account.ledger.get(), account.code.get())).or_default();
                 sum.account_count += 1;
                 sum.balance = sum.balance.saturating_add(credits_minus_debits(account));
                 sum.reserved_amount = sum.reserved_amount.saturating_add(account.debits_pending.get());
-                if let Some(record) = agreement.and_then(|agreement| agreement.customer) {
+                if let Some(record) = record {
                     records.insert(customer, record);
                 }
             }

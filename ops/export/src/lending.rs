@@ -8,23 +8,29 @@
 //! control accounts, less the funders' share. The outstanding amounts of instalments billed so far equal the
 //! balances of interest, fees and penalties receivable. Tested by `ops/fen/tests/gl.rs`.
 //!
-//! Loans are found through their disbursements, which works the same for an embedded ledger and a cluster.
+//! Loans are found through their disbursements and migrations, which works the same for an embedded ledger and a cluster.
 //! Their ids are held in memory.
 
 use crate::text::write;
 use crate::{ExportError, ExportSelection, ExportSummary};
+use fen_book::Book;
 use fen_book::loan::bank_days::explicit_value_date;
 use fen_book::loan::codes::EVENT_CODE;
-use fen_connection::{Connection, report_query};
+use fen_book::operations::WriteOperation;
+use fen_connection::{Connection, ConnectionError, report_query};
+use fen_ledger::past::HistorySource as _;
 use fen_ledger::search::{Bounds, SEARCH_LIMIT_MAX};
 use fen_ledger::{AccountId, Code, LoanNumber, Period, Transfer, TransferSearch};
 use fen_terms::Day;
 use fen_workflows::loan::{ComponentAmounts, InstalmentView, LoanResponse, MinorUnits};
 use std::collections::HashSet;
+use std::fmt::Write as _;
 use std::path::Path;
+use std::sync::mpsc::sync_channel;
+use std::thread;
 
-/// The code of a disbursement posting: the base event code plus the number of the operation.
-const DISBURSEMENT_CODE: u16 = EVENT_CODE + 2;
+/// The maximum number of threads that calculate loans.
+const THREADS_MAX: usize = 8;
 
 /// The number of loans per lookup.
 const LOANS_PER_LOOKUP: usize = 256;
@@ -181,7 +187,7 @@ fn loan_row(loan: &LoanResponse, first_draw: FirstDisbursement) -> Result<Vec<Ta
         TableCell::Integer(loan.product_version),
         TableCell::Integer(first_draw.ledger),
         parse_day_cell(&loan.as_of)?,
-        TableCell::Date(first_draw.date),
+        loan.migrated_draw_on.as_deref().map_or(Ok(TableCell::Date(first_draw.date)), parse_day_cell)?,
         last.map_or(Ok(TableCell::Date(first_draw.date)), |last| parse_day_cell(last))?,
         text(&loan.state),
         amount_cell(loan.drawn)?,
@@ -233,19 +239,19 @@ fn instalment_row(
     Ok(cells)
 }
 
+/// Converts a loan to its rows in a table.
+type LoanRows = fn(&LoanResponse, FirstDisbursement) -> Result<Vec<Vec<TableCell>>, ExportError>;
+
 /// A callback that receives each row.
 pub type RowVisitor<'a> = &'a mut dyn FnMut(Vec<TableCell>) -> Result<(), ExportError>;
 
 impl ExportSelection {
-    /// Passes every selected loan to the callback, in order of first draw.
+    /// Passes every selected loan to the callback, the migrated ones first, in order of booking.
     ///
     /// # Errors
     /// Returns any [`ExportError`].
     pub fn for_each_loan(&self, visit: RowVisitor<'_>) -> Result<ExportSummary, ExportError> {
-        self.visit_loans(&mut |loan, first_draw| {
-            visit(loan_row(loan, first_draw)?)?;
-            Ok(1)
-        })
+        self.visit_loans(|loan, first_draw| Ok(vec![loan_row(loan, first_draw)?]), visit)
     }
 
     /// Passes every instalment of the selected loans to the callback.
@@ -253,49 +259,72 @@ impl ExportSelection {
     /// # Errors
     /// Returns any [`ExportError`].
     pub fn for_each_instalment(&self, visit: RowVisitor<'_>) -> Result<ExportSummary, ExportError> {
-        self.visit_loans(&mut |loan, first_draw| {
-            for instalment in &loan.instalments {
-                visit(instalment_row(loan, first_draw, instalment)?)?;
-            }
-            Ok(loan.instalments.len())
-        })
+        let rows_of: LoanRows = |loan, first_draw| {
+            loan.instalments.iter().map(|row| instalment_row(loan, first_draw, row)).collect()
+        };
+        self.visit_loans(rows_of, visit)
     }
 
-    fn visit_loans(
-        &self,
-        visit: &mut dyn FnMut(&LoanResponse, FirstDisbursement) -> Result<usize, ExportError>,
-    ) -> Result<ExportSummary, ExportError> {
+    fn visit_loans(&self, rows_of: LoanRows, visit: RowVisitor<'_>) -> Result<ExportSummary, ExportError> {
         if self.from.is_some() || self.to.is_some() {
             let words = "loans are exported as of the business date: omit --from and --to";
             return Err(ExportError::Usage(words.to_owned()));
         }
-        let connection = self.open_connection()?;
+        // An embedded ledger answers on one thread, whereas any number can read a copy-on-write clone of its book.
+        let (book, connection): (_, Box<dyn Connection>) = match self.open_embedded_ledger()? {
+            Some(ledger) => {
+                (Some(ledger.look(Book::clone).map_err(ConnectionError::from)?), Box::new(ledger))
+            }
+            None => (None, self.open_connection()?),
+        };
         self.check_as_of_is_business_date(connection.as_ref())?;
         let mut written = ExportSummary::default();
-        let first_draw = fetch_first_disbursements(connection.as_ref(), &self.ledger, &mut written)?;
-        for loans in first_draw.chunks(LOANS_PER_LOOKUP) {
-            let details = connection
-                .run_report(report_query::Loans(loans.iter().map(|first_draw| first_draw.loan).collect()))?;
-            let details =
-                details.into_iter().zip(loans).filter_map(|(loan, first_draw)| Some((loan?, first_draw)));
-            let details: Vec<(LoanResponse, &FirstDisbursement)> = details.collect();
-            let borrowers = details
-                .iter()
-                .map(|(details, _)| AccountId::new(details.account_id.parse().unwrap_or_default()));
-            let is_exportable =
-                self.exportable_accounts(connection.as_ref(), &borrowers.collect::<Vec<_>>())?;
-            for ((details, first_draw), _) in
-                details.iter().zip(is_exportable).filter(|(_, is_exportable)| *is_exportable)
-            {
-                let is_selected = self.account.is_empty()
-                    || self.account.iter().any(|account| account.to_string() == details.account_id);
-                if is_selected {
-                    written.records_written +=
-                        u64::try_from(visit(details, **first_draw)?).unwrap_or(u64::MAX);
+        let first_draws = fetch_first_disbursements(connection.as_ref(), &self.ledger, &mut written)?;
+        let read = |loans| self.read_rows((connection.as_ref(), book.as_ref()), loans, rows_of);
+        let thread_count = thread::available_parallelism().map_or(1, usize::from).min(THREADS_MAX);
+        thread::scope(|scope| {
+            let start = |first| {
+                let (sender, receiver) = sync_channel(1);
+                let mut chunks = first_draws.chunks(LOANS_PER_LOOKUP).skip(first).step_by(thread_count);
+                scope.spawn(move || chunks.try_for_each(|loans| sender.send(read(loans)).ok()));
+                receiver
+            };
+            let receivers: Vec<_> = (0..thread_count).map(start).collect();
+            for rows in receivers.iter().cycle().map_while(|receiver| receiver.recv().ok()) {
+                for row in rows? {
+                    visit(row)?;
+                    written.records_written += 1;
                 }
             }
+            Ok(written)
+        })
+    }
+
+    /// Returns the rows of those loans that are selected.
+    fn read_rows(
+        &self,
+        (connection, book): (&dyn Connection, Option<&Book>),
+        first_draws: &[FirstDisbursement],
+        rows_of: LoanRows,
+    ) -> Result<Vec<Vec<TableCell>>, ExportError> {
+        let ids = first_draws.iter().map(|first_draw| first_draw.loan);
+        let loans = match book {
+            Some(book) => ids.map(|id| LoanResponse::from_book(book, id)).collect(),
+            None => connection.run_report(report_query::Loans(ids.collect()))?,
+        };
+        let borrower = |loan: &Option<LoanResponse>| {
+            AccountId::new(loan.as_ref().and_then(|loan| loan.account_id.parse().ok()).unwrap_or_default())
+        };
+        let borrowers: Vec<AccountId> = loans.iter().map(borrower).collect();
+        let is_exportable = self.exportable_accounts(connection, &borrowers)?;
+        let mut rows = Vec::new();
+        for (index, loan) in loans.iter().enumerate().filter(|(index, _)| is_exportable[*index]) {
+            let is_selected = self.account.is_empty() || self.account.contains(&borrowers[index].get());
+            if let Some(loan) = loan.as_ref().filter(|_| is_selected) {
+                rows.extend(rows_of(loan, first_draws[index])?);
+            }
         }
-        Ok(written)
+        Ok(rows)
     }
 
     /// Checks that `--as-of` is the current business date, the only date for which the ledger reports loans.
@@ -316,34 +345,40 @@ impl ExportSelection {
     }
 }
 
-/// Returns the first draw of every loan, oldest first.
+/// Returns the first draw of every loan: the migrated loans, then the others, oldest first.
 fn fetch_first_disbursements(
     connection: &dyn Connection,
     ledgers: &[u32],
     written: &mut ExportSummary,
 ) -> Result<Vec<FirstDisbursement>, ExportError> {
-    let search = TransferSearch {
-        code: Bounds::only(Code::new(DISBURSEMENT_CODE)),
-        limit: SEARCH_LIMIT_MAX,
-        ..TransferSearch::default()
-    };
-    let (mut seen, mut all, mut after) = (HashSet::new(), Vec::new(), None);
-    loop {
-        let (found, next) = connection.find_transfers(search.clone(), Period::All, after)?;
-        found.faults.iter().for_each(|error| written.report_corruption(error));
-        for transfer in &found.transfers {
-            let Transfer { user_data_128: loan, ledger, .. } = *transfer;
-            let is_selected = ledgers.is_empty() || ledgers.contains(&ledger.get());
-            if is_selected && seen.insert(loan) {
-                let date = explicit_value_date(transfer).unwrap_or(Day::MIN);
-                all.push(FirstDisbursement { loan: LoanNumber(loan), ledger: ledger.get(), date });
+    let (mut seen, mut all) = (HashSet::new(), Vec::new());
+    // A migration comes before any further draw on its loan.
+    for action in [WriteOperation::MigrateLoan, WriteOperation::Disburse] {
+        let number = (1..)
+            .zip(WriteOperation::ALL)
+            .find(|(_, listed)| **listed == action)
+            .map_or(0, |(number, _)| number);
+        let code = Bounds::only(Code::new(EVENT_CODE + number));
+        let (search, mut after) =
+            (TransferSearch { code, limit: SEARCH_LIMIT_MAX, ..TransferSearch::default() }, None);
+        loop {
+            let (found, next) = connection.find_transfers(search.clone(), Period::All, after)?;
+            found.faults.iter().for_each(|error| written.report_corruption(error));
+            for transfer in &found.transfers {
+                let Transfer { user_data_128: loan, ledger, .. } = *transfer;
+                let is_selected = ledgers.is_empty() || ledgers.contains(&ledger.get());
+                if is_selected && transfer.is_loan_posting() && seen.insert(loan) {
+                    let date = explicit_value_date(transfer).unwrap_or(Day::MIN);
+                    all.push(FirstDisbursement { loan: LoanNumber(loan), ledger: ledger.get(), date });
+                }
+            }
+            after = next;
+            if after.is_none() {
+                break;
             }
         }
-        after = next;
-        if after.is_none() {
-            return Ok(all);
-        }
     }
+    Ok(all)
 }
 
 /// Writes loans as a table to a file or to standard output.
@@ -375,6 +410,13 @@ pub(crate) fn write_table(
 ) -> Result<ExportSummary, ExportError> {
     let header: Vec<&str> = columns.iter().map(|(name, _)| *name).collect();
     write(path, "", &header, &mut |write_row| {
-        rows(&mut |cells| write_row(&cells.iter().map(ToString::to_string).collect::<Vec<_>>()))
+        let mut texts = vec![String::new(); columns.len()];
+        rows(&mut |cells| {
+            for (text, cell) in texts.iter_mut().zip(&cells) {
+                text.clear();
+                write!(text, "{cell}").expect("writing to a string cannot fail");
+            }
+            write_row(&texts)
+        })
     })
 }

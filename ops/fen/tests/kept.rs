@@ -98,6 +98,12 @@ fn replay_queries(release: &Path, name: &str, directory: &Path, location: &[&str
             continue;
         }
         let (input, expected): (Vec<&str>, Vec<&str>) = lines.partition(|line| line.starts_with("> "));
+        // Earlier releases listed the bank's own accounts as customers. The fixtures' customers have the code 2001.
+        let is_own_account = |line: &&str| {
+            query.contains("--what customers")
+                && !matches!(line.split(',').nth(2), Some("code" | "2001") | None)
+        };
+        let expected: Vec<&str> = expected.into_iter().filter(|line| !is_own_account(line)).collect();
         let upgraded: Vec<String> = expected
             .iter()
             .map(|line| line.replace(RECORDED_CLUSTER_DIGEST, UPGRADED_CLUSTER_DIGEST))

@@ -27,6 +27,9 @@ const DISCOUNT_FACTOR_MIN: u128 = FIXED_POINT_ONE / 10_000 * 9_627;
 /// The interval width at which the bisection stops.
 const BISECTION_TOLERANCE: u128 = 1 << 10;
 
+/// The interval width below which both bounds are likely to round to the same cost.
+const ROUNDING_WIDTH: u128 = FIXED_POINT_ONE >> 24;
+
 const DAYS_PER_YEAR: u32 = 365;
 
 /// An annual cost in hundredths of a per cent, rounded half up: 12.68 % is 1268.
@@ -64,7 +67,10 @@ impl AnnualCost {
         if present_value(&payments, low) >= 0 {
             return None;
         }
-        while high - low > BISECTION_TOLERANCE {
+        // The cost falls as the factor rises, so it is known once both bounds round to it.
+        while high - low > BISECTION_TOLERANCE
+            && (high - low > ROUNDING_WIDTH || cost_in_hundredths(high) != cost_in_hundredths(low))
+        {
             let middle = low.midpoint(high);
             if present_value(&payments, middle) >= 0 {
                 high = middle;
@@ -72,10 +78,7 @@ impl AnnualCost {
                 low = middle;
             }
         }
-        // `annual_discount` is the annual discount factor, and its reciprocal is the annual growth factor.
-        let annual_discount = fixed_point_power(high, DAYS_PER_YEAR);
-        let growth = (FIXED_POINT_ONE * FIXED_POINT_ONE / annual_discount).saturating_sub(FIXED_POINT_ONE);
-        u64::try_from((growth * 10_000 + FIXED_POINT_ONE / 2) / FIXED_POINT_ONE).ok().map(Self)
+        u64::try_from(cost_in_hundredths(high)).ok().map(Self)
     }
 }
 
@@ -84,6 +87,14 @@ impl fmt::Display for AnnualCost {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{}.{:02}", self.0 / 100, self.0 % 100)
     }
+}
+
+/// Converts a daily discount factor to an annual cost in hundredths of a per cent.
+fn cost_in_hundredths(daily_discount: u128) -> u128 {
+    // The reciprocal of the annual discount factor is the annual growth factor.
+    let annual_discount = fixed_point_power(daily_discount, DAYS_PER_YEAR);
+    let growth = (FIXED_POINT_ONE * FIXED_POINT_ONE / annual_discount).saturating_sub(FIXED_POINT_ONE);
+    (growth * 10_000 + FIXED_POINT_ONE / 2) / FIXED_POINT_ONE
 }
 
 /// Scales an amount to the finest unit in which the sum of all amounts still fits.
@@ -100,10 +111,16 @@ fn scale_amount(amount: i128, turnover: u128) -> i128 {
 fn present_value(payments: &[(Day, i128)], daily_discount: u128) -> i128 {
     let mut sum = 0_i128;
     let mut later: Option<Day> = None;
+    // The discounts for recent period lengths. Months have only four.
+    let mut discounts = [(0, FIXED_POINT_ONE); 4];
     for (on, amount) in payments.iter().rev() {
         if let Some(later) = later {
             let days = u32::try_from(on.days_until(later)).unwrap_or(0);
-            sum = (sum * fixed_point_power(daily_discount, days).cast_signed()) >> FRACTION_BITS;
+            let known = &mut discounts[usize::try_from(days % 4).unwrap_or(0)];
+            if known.0 != days {
+                *known = (days, fixed_point_power(daily_discount, days));
+            }
+            sum = (sum * known.1.cast_signed()) >> FRACTION_BITS;
         }
         sum += amount;
         later = Some(*on);
