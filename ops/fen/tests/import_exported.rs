@@ -290,6 +290,41 @@ fn full_bank_export_round_trips() {
 }
 
 #[test]
+fn export_that_lends_after_a_write_off_is_replayed_with_or_without_its_override() {
+    let directory = tempfile::tempdir().unwrap();
+    let path = |name: &str| directory.path().join(name);
+    let old = path("old");
+    let disburse = |loan: u32| {
+        json!({"op": "disburse", "id": loan + 100, "loan_id": loan, "product_id": "7", "account_id": "2",
+            "amount": "90000", "effective_on": "2026-03-02", "periods": 5, "annual_rate": "12"})
+    };
+    exec(
+        &old,
+        &[
+            json!({"op": "create_accounts", "events": [{"id": "2", "ledger": 156, "code": 2}]}),
+            json!({"op": "put_product", "id": "7", "ledger": 156, "period": {"unit": "month", "every": 1}}),
+            disburse(5),
+            json!({"op": "write_off", "id": "200", "loan_id": "5"}),
+            json!({"op": "allow_new_loans", "account_id": "2", "loan_id": "5"}),
+            disburse(6),
+        ],
+    );
+    let files = ["accounts", "transfers", "loans"].map(|kind| {
+        query_json(&old, &["export", "--what", kind, "--out", text(&path(kind))]);
+        path(kind)
+    });
+    assert_imports(&files, &path("new"));
+    // An earlier release needed no override.
+    let exported = fs::read_to_string(&files[2]).unwrap();
+    let line = exported.lines().find(|line| line.contains("allow_new_loans")).unwrap();
+    fs::write(&files[2], exported.replace(&format!("{line}\n"), "")).unwrap();
+    assert_imports(&files, &path("earlier"));
+    for copy in ["new", "earlier"] {
+        assert_eq!(query_json(&path(copy), &["loan", "6"]), query_json(&old, &["loan", "6"]));
+    }
+}
+
+#[test]
 fn exported_loan_that_was_opened_without_a_rate_stays_free_of_interest() {
     let directory = tempfile::tempdir().unwrap();
     let path = |name: &str| directory.path().join(name);

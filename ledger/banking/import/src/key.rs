@@ -36,7 +36,7 @@ pub(crate) struct RowKey {
     /// The raw text in the file, if it differs.
     pub(crate) raw: Option<Box<str>>,
     /// Alternative keys, joined by a separator: that of release 0.2.0, and variants with different trailing
-    /// decimal zeros or with ASCII digits.
+    /// decimal zeros, with ASCII digits or with the digits as written.
     pub(crate) alternatives: Box<str>,
 }
 
@@ -72,8 +72,8 @@ impl RowKey {
         variants
     }
 
-    /// Returns the keys that the row has if any of its cells were typed with full-width digits. A key keeps its digits
-    /// as written, so that the ids of posted rows stay the same.
+    /// Returns the keys that the row has if any of its cells were typed with full-width digits. A cell with only such
+    /// digits keeps them, so that the ids of posted rows stay the same.
     pub(crate) fn full_width_variants(&self) -> Vec<String> {
         let widen = |character: char| {
             character
@@ -297,11 +297,13 @@ impl KeyFormat {
             .map(|column| self.normalize_key_cell(*column, row.cell(*column), row_date))
             .collect();
         let normalized: Vec<&str> = cells.iter().map(|cell| &*cell.normalized).collect();
-        let text = normalized.join(&KEY_SEPARATOR.to_string());
+        let written = normalized.join(&KEY_SEPARATOR.to_string());
+        let text = with_mixed_digits_narrowed(&written).unwrap_or_else(|| written.clone());
         let others = [
             build_key_variant(&cells, KeyCell::legacy),
             build_key_variant(&cells, KeyCell::with_trailing_zeros_toggled),
             with_ascii_digits(&text),
+            (written != text).then(|| written.into()),
         ];
         let others: Vec<Box<str>> = others.into_iter().flatten().collect();
         RowKey {
@@ -359,6 +361,17 @@ pub(crate) fn with_ascii_digits(text: &str) -> Option<Box<str>> {
         |character: char| char::from_digit(u32::from(character).checked_sub(u32::from('０'))?, 10);
     text.chars().find_map(ascii_digit)?;
     Some(text.chars().map(|character| ascii_digit(character).unwrap_or(character)).collect())
+}
+
+/// Makes all digits ASCII in the cells that have both kinds, because a lookup cannot try every mixture. Returns `None`
+/// if the key has no full-width digits.
+fn with_mixed_digits_narrowed(key: &str) -> Option<String> {
+    with_ascii_digits(key)?;
+    let narrow = |cell: &str| {
+        let is_mixed = cell.contains(|character: char| character.is_ascii_digit());
+        with_ascii_digits(cell).filter(|_| is_mixed).unwrap_or_else(|| cell.into())
+    };
+    Some(key.split(KEY_SEPARATOR).map(narrow).collect::<Vec<_>>().join(&KEY_SEPARATOR.to_string()))
 }
 
 /// A cell of a key.
@@ -454,6 +467,14 @@ mod tests {
         assert!(keys[1].spreadsheet_key_variants().contains(&keys[0].text.to_string()));
         assert!(keys[0].full_width_variants().contains(&keys[1].text.to_string()));
         assert_eq!(keys[0].as_saved_by_spreadsheet(true), keys[1].as_saved_by_spreadsheet(true));
+    }
+
+    #[test]
+    fn mixed_digits_have_the_ascii_key_and_are_looked_up_as_written() {
+        let keys =
+            parse_row_keys("Datum;Text;Betrag;Nr\n01.03.2025;a;-1,50;7001\n01.03.2025;a;-1,50;７0０1\n");
+        assert_eq!(keys[1].text, keys[0].text);
+        assert!(keys[1].spreadsheet_key_variants().iter().any(|key| key.ends_with("７0０1")));
     }
 
     #[test]

@@ -27,10 +27,9 @@ use fen_book::agreement::command::{AGREEMENT_OPERATIONS_MAX, AgreementCommand, A
 use fen_book::loan::order::{LoanAction, LoanOperation};
 use fen_book::loan::product::Product;
 use fen_book::loan::status::LoanStatus;
-use fen_book::{Account, AccountFlags, Code, LedgerCode, ProductNumber, TransferId};
+use fen_book::{Account, AccountFlags, BusinessDate, Code, LedgerCode, ProductNumber, TransferId};
 use fen_connection::report_query;
 use fen_json::loan_reply::LoanResponse;
-use fen_json::loans::business_date;
 use fen_ledger::{Clock as _, Ledger, SystemClock};
 use fen_terms::Day;
 pub use mapping::is_loan_mapping;
@@ -39,6 +38,8 @@ use sheet::WrongTotal;
 use source::{SourceLoan, read_batches};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
+use std::sync::mpsc::sync_channel;
+use std::thread;
 
 /// Maximum number of rejections listed individually. The rest are only counted.
 const LISTED_REJECTIONS_MAX: usize = 20;
@@ -197,7 +198,7 @@ impl Run<'_> {
         })?;
         let today = self.target.business_date()?;
         if !is_dry_run && today.is_none() {
-            self.target.run_day_end(business_date(as_of))?;
+            self.target.run_day_end(BusinessDate::from(as_of))?;
         } else if !is_dry_run && today <= Some(as_of) {
             return Err(ImportError::new(InputError::BusinessDate(today, as_of)).with_help(format!(
                 "close the days up to {as_of} first: fen day-end run --through {as_of}"
@@ -205,28 +206,39 @@ impl Run<'_> {
         }
         let has_figures =
             self.mapping.columns.keys().any(|key| *key > Column::Paid || *key == Column::OverdueSince);
-        let batches = read_batches(files, self.mapping, |mut loans| {
-            if is_dry_run || has_figures {
-                loans = self.try_out(loans, &product)?;
+        let (mapping, product) = (self.mapping, (is_dry_run || has_figures).then_some(&product));
+        // The next batches are read and tried out while the real ledger writes one.
+        thread::scope(|scope| {
+            let (sender, batches) = sync_channel(2);
+            let reader = scope.spawn(move || {
+                read_batches(files, mapping, |loans| {
+                    let trial = product.map(|product| try_out(mapping, &loans, product)).transpose()?;
+                    // The receiver is gone only after an error, which is the one that is reported.
+                    sender.send((loans, trial)).map_err(|_| ImportError::new(InputError::Empty))
+                })
+            });
+            for (mut loans, trial) in batches {
+                if let Some(trial) = trial {
+                    loans = self.keep_agreeing(loans, trial)?;
+                }
+                if is_dry_run {
+                    self.summary.created_count += loans.len() as u64;
+                } else {
+                    self.post(&loans, today > as_of.plus_days(1))?;
+                }
             }
-            if is_dry_run {
-                self.summary.created_count += loans.len() as u64;
-                return Ok(());
-            }
-            self.post(&loans, today > as_of.plus_days(1))
-        });
-        batches.map(drop)
+            reader.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic)).map(drop)
+        })
     }
 
-    /// Migrates loans into a temporary ledger at the cut-over, and returns those that agree with the old system.
-    fn try_out(&mut self, loans: Vec<SourceLoan>, product: &Product) -> Result<Vec<SourceLoan>, ImportError> {
-        let trial = ImportTarget(Arc::new(Ledger::in_memory(SystemClock.now())));
-        trial.run_day_end(business_date(self.mapping.as_of))?;
-        trial.put_product(product.clone())?;
-        let statuses = self.send(&trial, &loans, |_| "migrated".to_owned())?;
-        let found = look_up(&trial, &loans)?;
+    /// Returns the loans that agreed with the old system in their trial.
+    fn keep_agreeing(
+        &mut self,
+        loans: Vec<SourceLoan>,
+        trial: Trial,
+    ) -> Result<Vec<SourceLoan>, ImportError> {
         let mut agreeing = Vec::with_capacity(loans.len());
-        for ((loan, status), found) in loans.into_iter().zip(statuses).zip(found) {
+        for (loan, (status, found)) in loans.into_iter().zip(trial) {
             // The accrued interest is taken over as it is, and balances say nothing about how much was paid.
             let ignored = [Column::Paid, Column::AccruedInterest];
             if status != LoanStatus::Created {
@@ -240,45 +252,6 @@ impl Run<'_> {
         Ok(agreeing)
     }
 
-    /// Opens the missing accounts and migrates the loans. `event_name` names the event of the loan at an index.
-    fn send(
-        &self,
-        ledger: &ImportTarget,
-        loans: &[SourceLoan],
-        event_name: impl Fn(usize) -> String,
-    ) -> Result<Vec<LoanStatus>, ImportError> {
-        let mapping = self.mapping;
-        let account = |id, code, flags| Account {
-            id,
-            ledger: LedgerCode::new(mapping.ledger),
-            code: Code::new(code),
-            flags,
-            ..Account::default()
-        };
-        let (mut accounts, mut events) = (Vec::new(), Vec::new());
-        for (index, loan) in loans.iter().enumerate() {
-            let migration = loan.migration(mapping);
-            if index == 0 {
-                accounts.push(account(
-                    migration.migration_account_id,
-                    mapping.contra.code,
-                    AccountFlags::NONE,
-                ));
-            }
-            let no_overdraft = AccountFlags::DEBITS_MUST_NOT_EXCEED_CREDITS;
-            accounts.push(account(migration.opening.account_id, mapping.account_code, no_overdraft));
-            events.push(LoanOperation {
-                id: mapping.event_id(loan.row.id(), &event_name(index)),
-                loan_id: loan.row.loan(),
-                effective_on: business_date(mapping.as_of.plus_days(1).unwrap_or(mapping.as_of)),
-                act: LoanAction::Migrate(Box::new(migration)),
-            });
-        }
-        // An account that exists stays as it is. One that cannot be opened makes the ledger reject its loan.
-        ledger.create_accounts(&accounts)?;
-        Ok(ledger.apply_loan_events(&events)?.iter().map(|outcome| outcome.status).collect())
-    }
-
     /// Migrates loans into the real ledger, with their security. `is_late` says that days have passed since the cut-over.
     fn post(&mut self, loans: &[SourceLoan], is_late: bool) -> Result<(), ImportError> {
         if loans.is_empty() {
@@ -290,7 +263,7 @@ impl Run<'_> {
         let name = |index: usize| {
             if existing[index].is_some() { format!("corrected {now}") } else { "migrated".to_owned() }
         };
-        let statuses = self.send(self.target, loans, name)?;
+        let statuses = send(self.mapping, self.target, loans, name)?;
         let (mut items, mut links) = (Vec::new(), Vec::new());
         for ((loan, status), existing) in loans.iter().zip(statuses).zip(&existing) {
             match (status, existing) {
@@ -344,6 +317,52 @@ impl Run<'_> {
             self.summary.rejected.push(RejectedLoan { subject, status });
         }
     }
+}
+
+/// The status of each loan's migration into a temporary ledger, and the resulting loan.
+type Trial = Vec<(LoanStatus, Option<LoanResponse>)>;
+
+/// Migrates loans into a temporary ledger at the cut-over.
+fn try_out(mapping: &LoanMapping, loans: &[SourceLoan], product: &Product) -> Result<Trial, ImportError> {
+    let trial = ImportTarget(Arc::new(Ledger::in_memory(SystemClock.now())));
+    trial.run_day_end(BusinessDate::from(mapping.as_of))?;
+    trial.put_product(product.clone())?;
+    let statuses = send(mapping, &trial, loans, |_| "migrated".to_owned())?;
+    Ok(statuses.into_iter().zip(look_up(&trial, loans)?).collect())
+}
+
+/// Opens the missing accounts and migrates the loans. `event_name` names the event of the loan at an index.
+fn send(
+    mapping: &LoanMapping,
+    ledger: &ImportTarget,
+    loans: &[SourceLoan],
+    event_name: impl Fn(usize) -> String,
+) -> Result<Vec<LoanStatus>, ImportError> {
+    let account = |id, code, flags| Account {
+        id,
+        ledger: LedgerCode::new(mapping.ledger),
+        code: Code::new(code),
+        flags,
+        ..Account::default()
+    };
+    let (mut accounts, mut events) = (Vec::new(), Vec::new());
+    for (index, loan) in loans.iter().enumerate() {
+        let migration = loan.migration(mapping);
+        if index == 0 {
+            accounts.push(account(migration.migration_account_id, mapping.contra.code, AccountFlags::NONE));
+        }
+        let no_overdraft = AccountFlags::DEBITS_MUST_NOT_EXCEED_CREDITS;
+        accounts.push(account(migration.opening.account_id, mapping.account_code, no_overdraft));
+        events.push(LoanOperation {
+            id: mapping.event_id(loan.row.id(), &event_name(index)),
+            loan_id: loan.row.loan(),
+            effective_on: BusinessDate::from(mapping.as_of.plus_days(1).unwrap_or(mapping.as_of)),
+            act: LoanAction::Migrate(Box::new(migration)),
+        });
+    }
+    // An account that exists stays as it is. One that cannot be opened makes the ledger reject its loan.
+    ledger.create_accounts(&accounts)?;
+    Ok(ledger.apply_loan_events(&events)?.iter().map(|outcome| outcome.status).collect())
 }
 
 fn look_up(ledger: &ImportTarget, loans: &[SourceLoan]) -> Result<Vec<Option<LoanResponse>>, ImportError> {

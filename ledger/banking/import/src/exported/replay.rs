@@ -16,11 +16,12 @@ use super::{ExportKind, ImportSummary, ReplayClock};
 use crate::error::{ImportError, UsageError};
 use crate::posting::exists_in_same_ledger;
 use crate::target::ImportTarget;
-use fen_book::agreement::command::AgreementCommand;
+use fen_book::agreement::command::{AgreementAction, AgreementCommand, AgreementOperation};
 use fen_book::clearing::NO_TRANSFER;
 use fen_book::loan::command::{LoanCommand, LoanReply};
 use fen_book::loan::order::LoanAction;
 use fen_book::loan::status::LoanStatus;
+use fen_book::microfinance::MicrofinanceAction;
 use fen_book::non_money::NonMoneyCommand;
 use fen_book::receivables;
 use fen_book::reversal::{earlier_attempt_ids, reversed_payment_id};
@@ -30,6 +31,9 @@ use fen_book::{
     TransferFlags, TransferId,
 };
 use fen_connection::report_query;
+use fen_ledger::lookup::customer_of;
+use fen_ledger::search::SEARCH_LIMIT_MAX;
+use fen_ledger::{AccountSearch, Period};
 use fen_terms::{Percent, Rate};
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, HashMap, VecDeque};
@@ -396,7 +400,9 @@ impl<'a> Replay<'a> {
                 Ok(())
             }
             // Imported sales have no spare timestamps for repayments, so the result would differ silently.
-            NonMoneyCommand::Agreements(command) if AgreementCommand::has_microfinance(&command.encode()) => {
+            NonMoneyCommand::Agreements(command)
+                if AgreementCommand::has_microfinance(&command.encode()) && !is_override(&command) =>
+            {
                 self.summary.record_rejection(line, "takings_loans_and_security_are_not_imported");
                 Ok(())
             }
@@ -423,7 +429,42 @@ impl<'a> Replay<'a> {
             opening.terms.rate = Some(Rate::annual(Percent::ZERO));
             return Ok(self.target.execute_loan_command(&command)?);
         }
+        // Likewise, a loan that is now barred by a write-off was made when that needed no override.
+        if let (LoanCommand::Orders(events), LoanReply::Orders(outcomes)) = (&command, &reply)
+            && let ([event], [outcome]) = (events.as_slice(), outcomes.as_slice())
+            && outcome.status == LoanStatus::BorrowerHasAWriteOff
+            && let Some(opening) = event.act.opening()
+        {
+            // A further draw need not name its account.
+            let loan = self.target.loan(event.loan_id)?;
+            self.override_write_offs(
+                loan.and_then(|loan| loan.account_id.parse().ok()).map_or(opening.account_id, AccountId::new),
+            )?;
+            return Ok(self.target.execute_loan_command(&command)?);
+        }
         Ok(reply)
+    }
+
+    /// Allows new loans to the customer of an account, in spite of each of their write-offs.
+    fn override_write_offs(&self, borrower: AccountId) -> Result<(), ImportError> {
+        let search = AccountSearch {
+            customer: customer_of(borrower),
+            limit: SEARCH_LIMIT_MAX,
+            ..AccountSearch::default()
+        };
+        for Account { id: account_id, .. } in self.target.find_accounts(search, Period::All, None)?.0 {
+            let loans = self.target.run_report(report_query::AccountLoans(account_id))?;
+            let lost = loans
+                .iter()
+                .flatten()
+                .filter(|loan| ["written_off", "charged_off"].contains(&loan.state.as_str()));
+            for loan_id in lost.filter_map(|loan| loan.id.parse().ok()) {
+                let act = AgreementAction::Microfinance(MicrofinanceAction::AllowNewLoans { loan_id });
+                let operation = AgreementOperation { account_id, effective_on: BusinessDate::default(), act };
+                self.target.submit_agreement_command(&AgreementCommand::Orders(vec![operation]))?;
+            }
+        }
+        Ok(())
     }
 
     fn count_command_statuses(&mut self, line: u64, statuses: &[&str]) {
@@ -521,6 +562,13 @@ impl<'a> Replay<'a> {
             }
         }
     }
+}
+
+/// Returns whether a command only overrides write-offs.
+fn is_override(command: &AgreementCommand) -> bool {
+    let AgreementCommand::Orders(operations) = command else { return false };
+    let mut actions = operations.iter().map(|operation| &operation.act);
+    actions.all(|act| matches!(act, AgreementAction::Microfinance(MicrofinanceAction::AllowNewLoans { .. })))
 }
 
 fn first_field_difference(exported: &Value, actual: &Value) -> Option<String> {

@@ -114,6 +114,10 @@ impl<'t> AmountParts<'t> {
         if affixes.number.is_empty() {
             return Err(AmountErrorKind::Empty);
         }
+        // Most amounts are plain, and need not be compared with every currency symbol.
+        if affixes.number.bytes().all(|byte| byte.is_ascii_digit() || b".,".contains(&byte)) {
+            return Ok(affixes);
+        }
         while affixes.take_sign()
             || affixes.take_parentheses()
             || affixes.take_credit_debit_suffix()
