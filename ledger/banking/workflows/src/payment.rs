@@ -20,6 +20,7 @@ use fen_book::{
 use fen_connection::{Connection, ConnectionError, report_query};
 use fen_ledger::{LoanNumber, Period, TransferSearch};
 use fen_payments::ids::{FileIds, derive_reversal_id};
+use fen_payments::suspense::{resolution_id, suspense_account};
 
 /// The transfer code of an ordinary payment.
 pub const DEFAULT_PAYMENT_CODE: u16 = 1;
@@ -165,6 +166,14 @@ fn try_reverse_payment(
 ) -> Result<(u128, CommandOutcome), CommandError> {
     if let Some(reason) = irreversible_reason(payment) {
         return Err(ConnectionError::invalid_request(reason).into());
+    }
+    let is_receipt = payment.credit_account_id == suspense_account(payment.ledger.get()).id;
+    if is_receipt && books.transfer(resolution_id(payment))?.is_some() {
+        return Err(ConnectionError::invalid_request(
+            "this receipt was already assigned or returned: reverse its repayment, which puts the money back on the \
+             list of `fen suspense`, and return it from there",
+        )
+        .into());
     }
     if let Some(legs) =
         exchange::reversal_chain(books, payment, rejected_attempts).map_err(to_connection_error)?

@@ -223,6 +223,10 @@ fn receive_money(lender: &Lender) {
     assert_eq!(row("T5").unwrap()["suggestions"], json!([{"loan_id": "1", "by": "number"}]), "{list}");
     lender.all(&["suspense assign T4 --loan 2", "suspense return T5"]);
     lender.exits(1, "suspense assign T5 --loan 1");
+    for resolved in ["T4", "T5"] {
+        let id = row(resolved).unwrap()["id"].as_str().unwrap().to_owned();
+        assert!(lender.exits(1, &format!("reverse {id}")).contains("already assigned or returned"));
+    }
     let first = &lender.json("loan 2")["instalments"][0];
     assert_eq!([&first["paid"]["principal"], &first["paid_late"]["principal"]], ["10000", "0"], "{first}");
     assert_eq!((lender.json("suspense"), lender.balance(10)), (json!({"receipts": []}), -20_000));

@@ -9,11 +9,11 @@ use crate::loan::LoanResponse;
 use crate::order::CommandOutcome;
 use fen_book::loan::order::{LoanAction, LoanOperation};
 use fen_book::reversal::reversal_id;
-use fen_book::{Account, AccountId, BusinessDate, Code, LoanNumber, Transfer, TransferFlags, TransferId};
+use fen_book::{Account, AccountId, BusinessDate, Code, LoanNumber, Transfer, TransferFlags};
 use fen_connection::ConnectionError;
 use fen_ledger::StatementLine;
-use fen_payments::ids::{FileIds, is_reversal};
-use fen_payments::suspense::suspense_account;
+use fen_payments::ids::is_reversal;
+use fen_payments::suspense::{resolution_id, suspense_account};
 use fen_payments::texts::RemittanceInfo;
 use fen_payments::values::parse_id;
 use fen_terms::Day;
@@ -61,11 +61,6 @@ impl Clue {
             Self::Name => "name",
         }
     }
-}
-
-/// Returns the id under which a receipt is assigned or returned.
-fn resolution_id(receipt: &Transfer) -> TransferId {
-    TransferId::new(FileIds::derive_id(receipt.id.get(), "suspense"))
 }
 
 fn value_date(line: &StatementLine) -> Day {
