@@ -8,6 +8,7 @@ mod chart;
 mod close;
 mod day;
 mod exchange;
+mod funder;
 mod period;
 mod reconcile;
 mod statements;
@@ -50,6 +51,7 @@ enum GeneralLedgerCommand {
     Adjust(adjust::AdjustArguments),
     Post(voucher::PostVoucherArguments),
     Vouchers(voucher::ListVouchersArguments),
+    Funder(funder::Arguments),
     Reopen(period::ReopenPeriodArguments),
     Positions(exchange::PositionsArguments),
     Revalue(exchange::RevalueArguments),
@@ -175,6 +177,7 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
         GeneralLedgerCommand::Adjust(arguments) => adjust::post_adjustment(arguments, json),
         GeneralLedgerCommand::Post(arguments) => voucher::post_voucher(arguments, json),
         GeneralLedgerCommand::Vouchers(arguments) => voucher::list_vouchers(arguments, json),
+        GeneralLedgerCommand::Funder(arguments) => funder::run(arguments, json),
         GeneralLedgerCommand::Reopen(arguments) => period::reopen_period(arguments, json),
         GeneralLedgerCommand::Positions(arguments) => exchange::show_currency_positions(arguments, json),
         GeneralLedgerCommand::Revalue(arguments) => exchange::revalue_positions(arguments, json),

@@ -181,6 +181,20 @@ fn documented_commands_run() {
     );
 }
 
+/// The lender's guide gives the same results on three shards, also if its migrated loans change shards on the way.
+#[test]
+fn lenders_guide_runs_on_three_shards() {
+    let mut nodes = crate::nodes::Nodes::new();
+    nodes.add(1);
+    nodes.run_ok(&["cluster", "init", "--shards", "1", "node-1.toml"]);
+    let location = format!("--endpoint {}", nodes.endpoints(&[1])[0]);
+    let mut page = Page::read(&root().join("docs/tutorial/lender.md"));
+    let split = format!("fen cluster add-shard --nodes 1 {location}\n");
+    page.text = page.text.replace("--data lender", &location);
+    page.text = page.text.replace("## Collect", &format!("```sh\n{split}{split}```\n"));
+    assert_no_problems(&run(&page));
+}
+
 /// The examples of a released manual keep working; see `compat/README.md`.
 #[test]
 fn commands_of_released_manuals_run() {

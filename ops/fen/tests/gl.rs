@@ -48,6 +48,30 @@ impl Bank {
         bank
     }
 
+    /// Creates a bank on 1 November 2026 whose product 2 has these further terms. It has just lent 1,200.00 at 12 %.
+    fn with_product(terms: &str) -> Self {
+        let bank = Self { directory: tempfile::tempdir().unwrap() };
+        let product = bank.directory.path().join("product.toml");
+        let common = "id = \"2\"\nledger = 156\nperiod = { unit = \"month\" }\namortisation = \"equal_principal\"\n\
+                      interest_accrual = \"per_period\"\nday_count = \"30/360\"\n";
+        std::fs::write(&product, format!("{common}{terms}")).unwrap();
+        bank.run_ok(&["product", text(&product)]);
+        bank.lines(&[
+            "day-end run --through 2026-10-31",
+            "account open 10 --currency CNY --bank --code 1001",
+            "account open 41 --currency CNY --bank --code 4101",
+            "account open 1001 --currency CNY",
+            "loan disburse 1001 1200.00 --product 2 --loan 1 --annual-rate 12 --periods 12",
+        ]);
+        bank
+    }
+
+    fn lines(&self, lines: &[&str]) {
+        for line in lines {
+            self.run_ok(&line.split(' ').collect::<Vec<_>>());
+        }
+    }
+
     fn try_run(&self, command: &[&str]) -> (i32, String, String) {
         let data = self.directory.path().join("books");
         let output = run(&[command, &["--data", text(&data)]].concat(), b"");
@@ -253,6 +277,91 @@ fn claim_on_a_funder_is_an_asset_and_a_debt_to_it_a_liability() {
     assert_eq!(lines(), ["liability 50000"]);
 }
 
+/// A funder provides half of two loans of 1,200.00 at 12 %. A third is disbursed and reversed.
+#[test]
+fn funder_has_a_statement_by_loan_and_pays_a_servicing_fee() {
+    let bank = Bank::with_product("funders = [{ id = \"8\", share = \"50\" }]");
+    bank.lines(&[
+        "loan disburse 1001 1200.00 --product 2 --loan 2 --annual-rate 12 --periods 12",
+        "loan disburse 1001 1200.00 --product 2 --loan 3 --annual-rate 12 --periods 12 --id 33",
+        "reverse 33",
+        "pay 10 ffffffff-ffff-ffff-0000-000000000210 700.00",
+        "day-end run --through 2026-11-30",
+        "loan repay 1 112.00",
+        "day-end run --through 2027-01-02",
+        "gl close 2026-12",
+    ]);
+    let charge =
+        |rate: &str| bank.try_run(&["gl", "funder", "2", "8", "2026-12", "--fee", rate, "--income", "41"]);
+    assert!(charge("2").2.contains("period is closed"));
+    bank.lines(&["gl reopen 2026-12"]);
+    assert_eq!(["2", "2", "3"].map(|rate| charge(rate).0), [0, 0, 1]);
+    let statement = |month: &str| -> Vec<String> {
+        let printed: Value =
+            serde_json::from_str(&bank.run_ok(&["gl", "funder", "2", "8", month, "--json"])).unwrap();
+        let line =
+            |line: &Value| format!("{} {} {} {}", line["line"], line["loan_id"], line["claim"], line["debt"]);
+        printed["lines"].as_array().unwrap().iter().map(|one| line(one).replace('"', "")).collect()
+    };
+    let november = [
+        "opening null 0 0",
+        "loan 1 60000 0",
+        "loan 2 60000 0",
+        "loan 3 0 0",
+        "payments null -70000 0",
+        "closing null 50000 0",
+    ];
+    assert_eq!(statement("2026-11"), november);
+    // Half of the instalment of 112.00 is the funder's, and the fee is 2 % of that.
+    let december =
+        ["opening null 50000 0", "loan 1 0 5600", "servicing_fee null 0 -112", "closing null 50000 5488"];
+    assert_eq!(statement("2026-12"), december);
+    assert_eq!(statement("2027-01"), ["opening null 50000 5488", "closing null 50000 5488"]);
+    let sheet = bank.gl_json(&["balance-sheet", "2026-12-31"]);
+    let figures =
+        sheet["sheets"][0]["figures"].as_array().unwrap().iter().filter(|line| line["account"] == "2200");
+    let mut sides: Vec<String> =
+        figures.map(|line| format!("{} {}", line["kind"], line["balance"]).replace('"', "")).collect();
+    sides.sort();
+    assert_eq!(
+        (sides, balance(&sheet, "4100")),
+        (vec!["asset 50000".to_owned(), "liability 5488".to_owned()], 112)
+    );
+    let detail = bank.gl_json(&["balance-sheet", "2026-12-31", "--detail", "2200"]);
+    assert_eq!(detail["accounts"].as_array().unwrap().len(), 2, "{detail}");
+}
+
+#[test]
+fn write_off_dated_in_an_open_month_counts_there_as_if_it_were_booked_on_time() {
+    let statements = |bank: &Bank| {
+        let sheet = bank.gl_json(&["balance-sheet", "2026-12-31"]);
+        let january = bank.gl_json(&["income", "2027-01-01", "2027-01-06"]);
+        let balances = ["1300", "1310", "1390", "4000", "5100"].map(|account| balance(&sheet, account));
+        (
+            balances,
+            sheet["sheets"][0]["result_not_closed"].clone(),
+            january["statements"][0]["figures"].clone(),
+        )
+    };
+    let [punctual, late] = [(), ()].map(|()| Bank::with_product(""));
+    punctual.lines(&[
+        "day-end run --through 2026-12-30",
+        "loan write-off 1",
+        "day-end run --through 2027-01-05",
+    ]);
+    late.lines(&["day-end run --through 2027-01-05"]);
+    let before = statements(&late).0;
+    late.lines(&["loan write-off 1 --on 2026-12-31 --id 70"]);
+    assert_eq!((before[0], statements(&late).0[0]), (120_000, 0));
+    assert_eq!(statements(&late), statements(&punctual));
+    late.lines(&["reverse 70"]);
+    assert_eq!(statements(&late).0, before);
+    late.lines(&["loan write-off 1 --on 2026-12-31", "day-end run", "verify"]);
+    assert_eq!(statements(&late), statements(&punctual));
+    assert!(late.gl(&["day", "2027-01-06"]).contains("\n2026-12-31,"));
+    assert_eq!(late.gl_json(&["close", "2026"])["lines"], punctual.gl_json(&["close", "2026"])["lines"]);
+}
+
 #[test]
 fn overdrafts_are_not_netted_against_deposits() {
     let bank = Bank::new();
@@ -284,8 +393,8 @@ fn exports_agree_with_the_general_ledger() {
         (24, balance(&sheet, "1300"))
     );
     let customers = bank.table(&["customers"]);
-    let current: Vec<_> = customers.into_iter().filter(|row| row["code"] == "1").collect();
-    assert_eq!(sum(&current, "balance") - sum(&current, "overdrawn"), balance(&sheet, "2000"));
+    assert_eq!(customers.iter().map(|row| row["customer"].as_str()).collect::<Vec<_>>(), ["1001", "1002"]);
+    assert_eq!(sum(&customers, "balance") - sum(&customers, "overdrawn"), balance(&sheet, "2000"));
     let accounts = bank.table(&["accounts", "--as-of", "2026-12-31"]);
     let customers: Vec<_> = accounts.into_iter().filter(|row| row["code"] == "1").collect();
     let closed = bank.gl_json(&["balance-sheet", "2026-12-31"]);

@@ -6,14 +6,15 @@
 
 use crate::error::AccountingError;
 use crate::internal;
-use crate::sum::{DebitsAndCredits, PostingSide};
+use crate::sum::DebitsAndCredits;
 use fen_book::loan::codes::CONTROL_CODE;
 use fen_book::loan::control::Role;
 use fen_book::{Account, AccountId, Balances, BusinessDate, Code, LedgerCode, Transfer, TransferFlags};
 use fen_connection::Connection;
 use fen_ledger::search::{Bounds, SEARCH_LIMIT_MAX};
-use fen_ledger::{AccountSearch, Direction, Period, StatementQuery};
+use fen_ledger::{AccountSearch, Direction, Period, StatementQuery, TransferSearch};
 use fen_terms::Day;
+use std::collections::BTreeMap;
 
 /// The account code of the clearing accounts between shards.
 pub(crate) const CLEARING_ACCOUNT_CODE: u16 = 1;
@@ -52,6 +53,11 @@ impl ChartMappingKey {
         is_internal.then_some(Self::LoanControlAccount { role: *role, product: Some(product) })
     }
 
+    /// Returns whether the key is that of a funder's control accounts.
+    pub(crate) fn is_funder(self) -> bool {
+        matches!(self, Self::LoanControlAccount { role, .. } if is_funder(role))
+    }
+
     /// Returns the role of control accounts with this code.
     pub fn control_role_for_code(code: u16) -> Option<Role> {
         let number = code.checked_sub(CONTROL_CODE)?;
@@ -61,7 +67,12 @@ impl ChartMappingKey {
 
 /// Returns whether the counterparty of a control account can both owe and be owed: a funder, or the buyers of loans.
 pub(crate) fn is_two_sided(role: Role) -> bool {
-    role == Role::Sold || role.name().starts_with("funder_payable")
+    role == Role::Sold || is_funder(role)
+}
+
+/// Returns whether a control account is a funder's.
+pub(crate) fn is_funder(role: Role) -> bool {
+    role.name().starts_with("funder_payable")
 }
 
 /// The totals of the accounts that share a mapping key.
@@ -73,6 +84,8 @@ pub struct MappingKeyBalance {
     pub mapping_key: ChartMappingKey,
     /// The number of accounts.
     pub account_count: u64,
+    /// The account, if it was read individually.
+    pub account: Option<AccountId>,
     /// Total debits and credits.
     pub turnover: DebitsAndCredits,
     /// The sum of all net debit balances and the sum of all net credit balances.
@@ -103,41 +116,31 @@ pub fn balances_by_mapping_key(
                 ledger: line.ledger,
                 mapping_key,
                 account_count: line.accounts,
+                account: None,
                 turnover,
                 net_balances,
             });
             continue;
         }
         for account in accounts_with_code(books, line.ledger, line.code)? {
-            let balances = match as_of {
-                Some(date) => opening_and_closing_balances(books, account.id, None, date)?.1,
-                None => account_balances(&account),
+            let turnover = match as_of {
+                Some(date) => {
+                    posted_debits_and_credits(&opening_and_closing_balances(books, account.id, None, date)?.1)
+                }
+                None => DebitsAndCredits::from_amounts(account.debits_posted, account.credits_posted),
             };
             let mapping_key = ChartMappingKey::from_account(&account);
-            let turnover = posted_debits_and_credits(&balances);
-            let net_balances = match turnover.net_balance() {
-                (PostingSide::Debit, debits) => DebitsAndCredits { debits, ..DebitsAndCredits::default() },
-                (PostingSide::Credit, credits) => DebitsAndCredits { credits, ..DebitsAndCredits::default() },
-            };
             all.push(MappingKeyBalance {
                 ledger: line.ledger,
                 mapping_key,
                 account_count: 1,
+                account: Some(account.id),
                 turnover,
-                net_balances,
+                net_balances: turnover.netted(),
             });
         }
     }
     Ok(all)
-}
-
-fn account_balances(account: &Account) -> Balances {
-    Balances {
-        debits_pending: account.debits_pending,
-        debits_posted: account.debits_posted,
-        credits_pending: account.credits_pending,
-        credits_posted: account.credits_posted,
-    }
 }
 
 /// Returns the posted debits and credits of an account.
@@ -206,11 +209,36 @@ pub fn opening_and_closing_balances(
     let Some((statement, _)) = books.statement(request, None)? else {
         return Ok((Balances::default(), Balances::default()));
     };
-    let corruption_error = || {
-        let errors: Vec<&str> = statement.faults.iter().map(AsRef::as_ref).collect();
-        AccountingError::Corrupt(errors.join("; "))
-    };
+    let corruption_error = || AccountingError::Corrupt(statement.faults.join("; "));
     Ok((statement.opening.ok_or_else(corruption_error)?, statement.closing.ok_or_else(corruption_error)?))
+}
+
+/// Visits the transfers that match a search and change posted balances.
+pub(crate) fn for_each_posting(
+    books: &dyn Connection,
+    search: &TransferSearch,
+    (first, last): (Day, Day),
+    visit: &mut dyn FnMut(&Transfer),
+) -> Result<(), AccountingError> {
+    let search = TransferSearch { limit: SEARCH_LIMIT_MAX, ..search.clone() };
+    let (period, mut after) = (Period::Booked { first: first.into(), last: last.into() }, None);
+    loop {
+        let (found, next) = books.find_transfers(search.clone(), period, after)?;
+        if !found.faults.is_empty() {
+            return Err(AccountingError::Corrupt(found.faults.join("; ")));
+        }
+        found.transfers.iter().filter(|transfer| changes_posted_balances(transfer)).for_each(&mut *visit);
+        after = next;
+        if after.is_none() {
+            return Ok(());
+        }
+    }
+}
+
+/// Adds a transfer to the totals of both its accounts.
+pub(crate) fn add_to_account_totals(totals: &mut BTreeMap<AccountId, DebitsAndCredits>, transfer: &Transfer) {
+    totals.entry(transfer.debit_account_id).or_default().debits.add(transfer.amount);
+    totals.entry(transfer.credit_account_id).or_default().credits.add(transfer.amount);
 }
 
 /// Returns whether a transfer record changes posted balances.

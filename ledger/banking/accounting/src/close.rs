@@ -3,7 +3,7 @@
 //! Each income and expense account is reset to its balance at the start of the year by one ordinary transfer
 //! with code [`internal::YEAR_END_CLOSING_CODE`]. The transfer id is derived from the year and the account, so an
 //! interrupted close resumes and a completed close is not repeated. Entries backdated into a closed year
-//! ([`late`]) are picked up by closing the year again, which posts a separate transfer. Only the
+//! ([`crate::late`]) are picked up by closing the year again, which posts a separate transfer. Only the
 //! book itself may post to loan and deposit control accounts, so each gets a contra account that maps to the
 //! same chart account and takes the offsetting entry.
 //!
@@ -14,21 +14,19 @@
 //! requires the year's last day to be closed. It does not change the year's income statement. A year starts
 //! on the first day of any month and has the length that it specifies.
 
-use crate::balances::{
-    ChartMappingKey, accounts_with_code, opening_and_closing_balances, posted_debits_and_credits,
-};
+use crate::balances::{ChartMappingKey, accounts_with_code};
 use crate::business_year::BusinessYear;
 use crate::chart::Chart;
-use crate::days::{ensure_day_closed, to_business_date};
+use crate::days::ensure_day_closed;
 use crate::error::AccountingError;
 use crate::foreign_currency;
 use crate::internal;
-use crate::late;
 use crate::rates::ExchangeRates;
-use crate::statements::{chart_index, closing_transfer_totals};
+use crate::statements::{EffectivePeriod, chart_index};
 use crate::sum::{DebitsAndCredits, PostingSide};
 use fen_book::{
-    Account, AccountId, Amount, Code, CreateTransferStatus, EVENTS_MAX, LedgerCode, Transfer, TransferId,
+    Account, AccountId, Amount, BusinessDate, Code, CreateTransferStatus, EVENTS_MAX, LedgerCode, Transfer,
+    TransferId,
 };
 use fen_connection::Connection;
 use fen_messages::message;
@@ -119,20 +117,9 @@ fn year_activity(
     retained: &Account,
 ) -> Result<Vec<AccountYearActivity>, AccountingError> {
     let BusinessYear { first_day, last_day } = year;
-    let earlier: BTreeMap<AccountId, DebitsAndCredits> = closing_transfer_totals(books, first_day, last_day)?
-        .into_iter()
-        .map(|(account, sum)| (account.id, sum))
-        .collect();
-    let late = late::backdated_entry_totals(books, last_day)?;
-    let late_before = first_day
-        .plus_days(-1)
-        .map(|day_before| late::backdated_entry_totals(books, day_before))
-        .transpose()?
-        .unwrap_or_default();
+    let period = EffectivePeriod::read(books, Some(first_day), last_day)?;
     // An account for backdated entries may have been created after the year ended.
-    let as_of = if late.is_empty() { Some(to_business_date(last_day)) } else { None };
-    let late_sum =
-        |late: &late::BackdatedEntryTotals, id: AccountId| late.get(&id).copied().unwrap_or_default();
+    let as_of = if period.backdated[1].is_empty() { Some(BusinessDate::from(last_day)) } else { None };
     let mut all = Vec::new();
     for kind in books.trial_balance(as_of)? {
         if kind.code == internal::YEAR_END_CLOSING_CODE
@@ -146,16 +133,7 @@ fn year_activity(
             if !is_profit_and_loss_key(chart, source)? {
                 continue;
             }
-            let (opening, end) =
-                opening_and_closing_balances(books, account.id, Some(first_day), to_business_date(last_day))?;
-            let (mut opening, mut end) =
-                (posted_debits_and_credits(&opening), posted_debits_and_credits(&end));
-            opening.add_totals(&late_sum(&late_before, account.id));
-            end.add_totals(&late_sum(&late, account.id));
-            let mut turnover = end.movement_since(&opening).unwrap_or_default();
-            if let Some(earlier) = earlier.get(&account.id) {
-                turnover.add_totals(&earlier.reversed());
-            }
+            let turnover = period.turnover(books, account.id)?;
             let counterpart = if kind.ledger == chart.currency.number() {
                 *retained
             } else {
@@ -214,7 +192,7 @@ fn previously_closed_balance(prior_transfers: &[Transfer], from: AccountId) -> D
     let mut sum = DebitsAndCredits::default();
     for transfer in prior_transfers {
         let side = if transfer.debit_account_id == from { PostingSide::Credit } else { PostingSide::Debit };
-        sum.add_totals(&one_sided_totals(side, transfer.amount.get()));
+        sum.add_totals(&DebitsAndCredits::on_side(side, transfer.amount.get()));
     }
     sum
 }
@@ -267,7 +245,7 @@ impl YearEndClosePlan {
             self.profit_or_loss_by_ledger
                 .entry(ledger)
                 .or_default()
-                .add_totals(&one_sided_totals(side, amount));
+                .add_totals(&DebitsAndCredits::on_side(side, amount));
             self.transfers.push(transfer);
         };
         for transfer in prior_transfers {
@@ -421,14 +399,6 @@ pub fn open(books: &dyn Connection, accounts: &[Account]) -> Result<(), Accounti
         }
     }
     Ok(())
-}
-
-fn one_sided_totals(side: PostingSide, amount: u128) -> DebitsAndCredits {
-    let amount = Amount::new(amount);
-    match side {
-        PostingSide::Debit => DebitsAndCredits::from_amounts(amount, Amount::ZERO),
-        PostingSide::Credit => DebitsAndCredits::from_amounts(Amount::ZERO, amount),
-    }
 }
 
 /// Builds a transfer that moves a balance on `side` from one account to another.

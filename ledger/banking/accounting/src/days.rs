@@ -6,11 +6,6 @@ use fen_connection::Connection;
 use fen_messages::message;
 use fen_terms::Day;
 
-/// Converts a day to the ledger's business date type.
-pub fn to_business_date(day: Day) -> BusinessDate {
-    BusinessDate::from(day)
-}
-
 /// Returns the current business date, or `None` if no day has been closed yet.
 ///
 /// # Errors

@@ -18,7 +18,7 @@
 use crate::balances::{balances_by_mapping_key, opening_and_closing_balances, posted_debits_and_credits};
 use crate::chart::Chart;
 use crate::close::open;
-use crate::days::{current_business_date, to_business_date};
+use crate::days::current_business_date;
 use crate::error::AccountingError;
 use crate::foreign_currency::unclosed_income;
 use crate::internal::{self, account_in_slot_of, customer_account};
@@ -29,8 +29,8 @@ use crate::sum::{DebitsAndCredits, PostingSide};
 use fen_book::home::{Home, home, is_between_bank_accounts};
 use fen_book::reversal::reversal_id_after_rejections;
 use fen_book::{
-    Account, AccountId, Amount, Code, CreateTransferStatus, LedgerCode, Transfer, TransferFlags, TransferId,
-    first_difference,
+    Account, AccountId, Amount, BusinessDate, Code, CreateTransferStatus, LedgerCode, Transfer,
+    TransferFlags, TransferId, first_difference,
 };
 use fen_connection::Connection;
 use fen_messages::message;
@@ -189,7 +189,7 @@ pub fn plan_revaluation(
     let read = |account: Option<&Account>| {
         let Some(account) = account.filter(|_| is_closed) else { return Ok(posted_totals(account)) };
         let mut balance = posted_debits_and_credits(
-            &opening_and_closing_balances(books, account.id, None, to_business_date(day))?.1,
+            &opening_and_closing_balances(books, account.id, None, BusinessDate::from(day))?.1,
         );
         balance.add_totals(&late.get(&account.id).copied().unwrap_or_default());
         Ok(balance)

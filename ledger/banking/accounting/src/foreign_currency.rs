@@ -13,8 +13,7 @@ use crate::rates::ExchangeRates;
 use crate::statements::{
     ChartTotals, balance_sheet_totals, chart_totals, in_base_currency, income_statement_totals,
 };
-use crate::sum::{DebitsAndCredits, PostingSide};
-use fen_book::Amount;
+use crate::sum::DebitsAndCredits;
 use fen_connection::Connection;
 use fen_messages::message;
 use fen_terms::Day;
@@ -178,9 +177,5 @@ pub(crate) fn translate_net_amount(
         )
     })?;
     let day = rates.first_rate_date(ledger).map_or(day, |first| first.max(day));
-    let value = Amount::new(rates.to_base_currency(ledger, amount, day)?);
-    Ok(match side {
-        PostingSide::Debit => DebitsAndCredits::from_amounts(value, Amount::ZERO),
-        PostingSide::Credit => DebitsAndCredits::from_amounts(Amount::ZERO, value),
-    })
+    Ok(DebitsAndCredits::on_side(side, rates.to_base_currency(ledger, amount, day)?))
 }

@@ -18,7 +18,6 @@
 
 use fen_book::home::{Home, home};
 use fen_book::loan::codes::CONTROL_CODE;
-use fen_book::restriction::BACKDATED_ENTRY_CODE;
 use fen_book::{Account, AccountId, Code, LedgerCode, Transfer, TransferId};
 use fen_terms::Currency;
 use sha2::{Digest, Sha256};
@@ -176,18 +175,6 @@ pub fn classify_account(id: AccountId) -> Option<(AccountKind, Option<u32>)> {
         purpose::FX_MARGIN_ACCOUNT => Some((AccountKind::ExchangeMargin, None)),
         purpose::RETAINED_EARNINGS_ACCOUNT => Some((AccountKind::RetainedEarnings, None)),
         purpose::YEAR_END_CLOSING_ACCOUNT => Some((AccountKind::YearEndClosingOffset, None)),
-        _ => None,
-    }
-}
-
-/// Returns the purpose of an internal general ledger transfer, or `None` for any other code.
-pub const fn transfer_name(code: u16) -> Option<&'static str> {
-    match code {
-        YEAR_END_CLOSING_CODE => Some("year-end close"),
-        REVALUATION_TRANSFER_CODE => Some("revaluation"),
-        EXCHANGE_TRANSFER_CODE => Some("exchange"),
-        BACKDATED_ENTRY_CODE => Some("late entry"),
-        fen_book::voucher::VOUCHER_CODE => Some("journal voucher"),
         _ => None,
     }
 }

@@ -12,14 +12,14 @@ mod cross_shard;
 
 use crate::balances::{CLEARING_ACCOUNT_CODE, ChartMappingKey, accounts_with_code, changes_posted_balances};
 use crate::chart::Chart;
-use crate::days::{ensure_day_closed, to_business_date};
+use crate::days::ensure_day_closed;
 use crate::error::AccountingError;
 use crate::late;
 use crate::statements::chart_index;
 use crate::sum::DebitsAndCredits;
 use cross_shard::UnpairedLegs;
-use fen_book::AccountId;
 use fen_book::clearing::is_clearing;
+use fen_book::{AccountId, BusinessDate};
 use fen_connection::Connection;
 use fen_ledger::export::ExportRequest;
 use fen_ledger::{Period, Total, Transfer};
@@ -188,7 +188,7 @@ fn sum_day_postings(
     day: Day,
     pairs_legs: bool,
 ) -> Result<(JournalTotals, bool), AccountingError> {
-    let period = Period::Booked { first: to_business_date(day), last: to_business_date(day) };
+    let period = Period::Booked { first: BusinessDate::from(day), last: BusinessDate::from(day) };
     let request = ExportRequest { period, ..ExportRequest::default() };
     let (mut tally, mut legs, mut after) = (JournalTotals::default(), UnpairedLegs::default(), None);
     loop {
@@ -213,7 +213,7 @@ fn sum_day_postings(
 
 /// Returns the totals of the trial balance at the end of a day.
 fn trial_balance_totals(books: &dyn Connection, day: Day) -> Result<TotalsByAccountCode, AccountingError> {
-    let lines = books.trial_balance(Some(to_business_date(day)))?;
+    let lines = books.trial_balance(Some(BusinessDate::from(day)))?;
     let sum = |line: &fen_ledger::reports::TrialBalanceLine| DebitsAndCredits {
         debits: line.debits,
         credits: line.credits,

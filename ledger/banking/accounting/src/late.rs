@@ -6,16 +6,19 @@
 //! dates; reopening a month requires maker-checker approval. Financial statements and the year-end close
 //! include it in the period of its effective date and in no later period. The daily journal is by booking
 //! date: a backdated entry appears in the journal of the day it was booked, with its effective date.
+//!
+//! The postings by which a loan's backdated loss counts in its own month are backdated entries too.
 
-use crate::balances::changes_posted_balances;
-use crate::days::{current_business_date, to_business_date};
+use crate::balances::{add_to_account_totals, for_each_posting};
+use crate::days::current_business_date;
 use crate::error::AccountingError;
 use crate::sum::DebitsAndCredits;
+use fen_book::loan::bank_days::{OWN_MONTH_MARKER, counts_in_own_month};
 use fen_book::restriction::{BACKDATED_ENTRY_CODE, BACKDATED_ENTRY_USER_DATA_MARKER};
 use fen_book::{AccountId, Amount, Code, LedgerCode, Transfer, TransferId};
 use fen_connection::Connection;
-use fen_ledger::search::{Bounds, SEARCH_LIMIT_MAX};
-use fen_ledger::{Period, TransferSearch};
+use fen_ledger::TransferSearch;
+use fen_ledger::search::Bounds;
 use fen_terms::Day;
 use std::collections::BTreeMap;
 
@@ -48,7 +51,7 @@ pub fn build_backdated_entry(
 /// Returns the effective date of a backdated entry, or `None` for any other transfer.
 pub fn effective_date(entry: &Transfer) -> Option<Day> {
     let is_late = entry.code.get() == BACKDATED_ENTRY_CODE && entry.user_data_128 == REFERENCE;
-    Day::from_number(entry.user_data_32.cast_signed()).filter(|_| is_late)
+    Day::from_number(entry.user_data_32.cast_signed()).filter(|_| is_late || counts_in_own_month(entry))
 }
 
 /// Sums the backdated entries that were booked after `day` and take effect on or before it.
@@ -60,36 +63,27 @@ pub fn backdated_entry_totals(
     day: Day,
 ) -> Result<BackdatedEntryTotals, AccountingError> {
     let mut sums = BackdatedEntryTotals::new();
-    let (Some(next), Some(today)) = (day.plus_days(1), current_business_date(books)?) else {
-        return Ok(sums);
-    };
-    if next > today {
-        return Ok(sums);
+    for_each_backdated_entry(books, day, &mut |entry| add_to_account_totals(&mut sums, entry))?;
+    Ok(sums)
+}
+
+/// Visits the backdated entries that were booked after `day` and take effect on or before it.
+pub(crate) fn for_each_backdated_entry(
+    books: &dyn Connection,
+    day: Day,
+    visit: &mut dyn FnMut(&Transfer),
+) -> Result<(), AccountingError> {
+    let later_days =
+        day.plus_days(1).zip(current_business_date(books)?).filter(|(next, today)| next <= today);
+    let Some(later_days) = later_days else { return Ok(()) };
+    let adjustments = TransferSearch { user_data_128: Bounds::only(REFERENCE), ..TransferSearch::default() };
+    let losses = TransferSearch { user_data_64: Bounds::only(OWN_MONTH_MARKER), ..TransferSearch::default() };
+    for search in [adjustments, losses] {
+        for_each_posting(books, &search, later_days, &mut |entry| {
+            if effective_date(entry).is_some_and(|effective| effective <= day) {
+                visit(entry);
+            }
+        })?;
     }
-    let search = TransferSearch {
-        code: Bounds::only(Code::new(BACKDATED_ENTRY_CODE)),
-        user_data_128: Bounds::only(REFERENCE),
-        limit: SEARCH_LIMIT_MAX,
-        ..TransferSearch::default()
-    };
-    let period = Period::Booked { first: to_business_date(next), last: to_business_date(today) };
-    let mut cursor = None;
-    loop {
-        let (found, next) = books.find_transfers(search.clone(), period, cursor)?;
-        if !found.faults.is_empty() {
-            let errors: Vec<&str> = found.faults.iter().map(AsRef::as_ref).collect();
-            return Err(AccountingError::Corrupt(errors.join("; ")));
-        }
-        let is_effective = |entry: &&Transfer| entry.user_data_32.cast_signed() <= day.number();
-        for entry in
-            found.transfers.iter().filter(|entry| changes_posted_balances(entry)).filter(is_effective)
-        {
-            sums.entry(entry.debit_account_id).or_default().debits.add(entry.amount);
-            sums.entry(entry.credit_account_id).or_default().credits.add(entry.amount);
-        }
-        cursor = next;
-        if cursor.is_none() {
-            return Ok(sums);
-        }
-    }
+    Ok(())
 }

@@ -11,6 +11,7 @@
 //! | balance sheet, income statement, and drill-down into an amount | [`statements`] |
 //! | year-end close | [`close`] |
 //! | those statements with the chart's account names | [`named`] |
+//! | claims on funders and debts to them, their statements and servicing fees | [`funders`] |
 //! | manual journal vouchers | [`voucher`] |
 //! | backdated entries for a closed day | [`late`] |
 //! | foreign-currency income at transaction-date rates | [`foreign_currency`] |
@@ -34,6 +35,7 @@ pub mod days;
 mod error;
 pub mod exchange;
 pub mod foreign_currency;
+pub mod funders;
 pub mod internal;
 pub mod journal;
 pub mod late;

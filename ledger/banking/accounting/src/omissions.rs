@@ -3,13 +3,14 @@
 
 use crate::balances::ChartMappingKey;
 use crate::chart::{AccountKind, Chart};
-use crate::days::{current_business_date, to_business_date};
+use crate::days::current_business_date;
 use crate::error::AccountingError;
 use crate::exchange::plan_revaluation;
 use crate::internal;
 use crate::rates::ExchangeRates;
 use crate::statements::balance_sheet_totals;
 use crate::sum::PostingSide;
+use fen_book::BusinessDate;
 use fen_book::loan::control::Role;
 use fen_connection::Connection;
 use fen_terms::{Day, shown};
@@ -117,7 +118,7 @@ pub fn find_open_positions(
     let mut lines = books.trial_balance(None)?;
     let is_position = |code: u16| code == internal::POSITION_ACCOUNT_CODE;
     if lines.iter().any(|line| is_position(line.code)) && current_business_date(books)? > Some(day) {
-        lines = books.trial_balance(Some(to_business_date(day)))?;
+        lines = books.trial_balance(Some(BusinessDate::from(day)))?;
     }
     let open = lines.iter().filter(|line| is_position(line.code) && line.debits != line.credits);
     let ledgers: Vec<u32> = open.map(|line| line.ledger).collect();

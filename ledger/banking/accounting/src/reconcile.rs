@@ -13,10 +13,9 @@
 
 use crate::balances::{changes_posted_balances, opening_and_closing_balances, posted_debits_and_credits};
 use crate::bank_statement::{BankStatement, BankStatementEntry, last_balance};
-use crate::days::to_business_date;
 use crate::error::AccountingError;
 use crate::sum::{DebitsAndCredits, PostingSide};
-use fen_book::{AccountId, Transfer};
+use fen_book::{AccountId, BusinessDate, Transfer};
 use fen_connection::Connection;
 use fen_ledger::statement::LINES_MAX;
 use fen_ledger::{Direction, Period, StatementQuery};
@@ -131,7 +130,7 @@ pub fn reconcile(
         only_in_ledger,
         amount_booked_after_period,
         our_balance: signed_net_balance(posted_debits_and_credits(
-            &opening_and_closing_balances(books, account, None, to_business_date(last))?.1,
+            &opening_and_closing_balances(books, account, None, BusinessDate::from(last))?.1,
         ))?,
         their_balance: closing.map(|(_, balance)| balance),
     })
@@ -154,7 +153,7 @@ fn read_ledger_entries(
 ) -> Result<Vec<LedgerEntry>, AccountingError> {
     let request = StatementQuery {
         account_id: account,
-        period: Period::Booked { first: to_business_date(first), last: to_business_date(last) },
+        period: Period::Booked { first: BusinessDate::from(first), last: BusinessDate::from(last) },
         direction: Direction::OldestFirst,
         after: None,
         limit: LINES_MAX,

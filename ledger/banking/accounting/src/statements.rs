@@ -6,21 +6,22 @@
 //! excluding year-end closing transfers, so closing a year does not change its statement.
 
 use crate::balances::{
-    ChartMappingKey, MappingKeyBalance, accounts_page, balances_by_mapping_key, changes_posted_balances,
-    is_two_sided, opening_and_closing_balances, posted_debits_and_credits,
+    ChartMappingKey, MappingKeyBalance, accounts_page, add_to_account_totals, balances_by_mapping_key,
+    for_each_posting, is_two_sided, opening_and_closing_balances, posted_debits_and_credits,
 };
 use crate::chart::Chart;
-use crate::days::{ensure_not_future, to_business_date};
+use crate::days::ensure_not_future;
 use crate::error::AccountingError;
+use crate::funders;
 use crate::internal;
 use crate::late;
 use crate::rates::ExchangeRates;
 use crate::sum::{DebitsAndCredits, PostingSide};
 use fen_book::loan::control::Role;
-use fen_book::{Account, AccountId, Amount, Code};
+use fen_book::{Account, AccountId, BusinessDate, Code};
 use fen_connection::Connection;
-use fen_ledger::search::{Bounds, SEARCH_LIMIT_MAX};
-use fen_ledger::{Period, TransferSearch};
+use fen_ledger::TransferSearch;
+use fen_ledger::search::Bounds;
 use fen_messages::message;
 use fen_terms::Day;
 use std::collections::BTreeMap;
@@ -68,8 +69,9 @@ fn chart_totals_with_balances(
     as_of: Day,
 ) -> Result<(ChartTotals, Vec<MappingKeyBalance>), AccountingError> {
     ensure_not_future(books, as_of)?;
-    let sources =
-        balances_by_mapping_key(books, Some(to_business_date(as_of)), &|role| chart.splits_by_product(role))?;
+    let sources = balances_by_mapping_key(books, Some(BusinessDate::from(as_of)), &|role| {
+        chart.splits_by_product(role)
+    })?;
     let mut totals = ChartTotals::new();
     for sources in &sources {
         let index = chart_index(chart, sources.mapping_key)?;
@@ -109,12 +111,18 @@ pub fn balance_sheet_totals(
         Role::ALL.iter().copied().filter(|role| is_two_sided(*role) && is_used(*role)).collect();
     if !used.is_empty() {
         let splits = |role| chart.splits_by_product(role) || used.contains(&role);
-        sources = balances_by_mapping_key(books, Some(to_business_date(as_of)), &splits)?;
+        sources = balances_by_mapping_key(books, Some(BusinessDate::from(as_of)), &splits)?;
     }
     let zero = fen_ledger::Total::default();
     for sources in &sources {
         let default_index = chart_index(chart, sources.mapping_key)?;
-        let DebitsAndCredits { debits, credits } = sources.net_balances;
+        let mut balances = sources.net_balances;
+        if let Some(account) = sources.account.filter(|_| sources.mapping_key.is_funder()) {
+            let [claim, debt] = funders::claim_and_debt(books, account, as_of)?;
+            balances = claim.netted();
+            balances.add_totals(&debt.netted());
+        }
+        let DebitsAndCredits { debits, credits } = balances;
         let sides = [
             (PostingSide::Debit, DebitsAndCredits { debits, credits: zero }),
             (PostingSide::Credit, DebitsAndCredits { debits: zero, credits }),
@@ -199,42 +207,66 @@ pub fn income_statement_totals(
 }
 
 /// Returns the totals of the year-end closing transfers between two days, by account.
-///
-/// # Errors
-/// May return any [`AccountingError`].
-pub fn closing_transfer_totals(
+fn closing_transfer_totals(
     books: &dyn Connection,
     first: Day,
     last: Day,
 ) -> Result<Vec<(Account, DebitsAndCredits)>, AccountingError> {
-    let search = TransferSearch {
-        code: Bounds::only(Code::new(internal::YEAR_END_CLOSING_CODE)),
-        limit: SEARCH_LIMIT_MAX,
-        ..Default::default()
-    };
-    let period = Period::Booked { first: to_business_date(first), last: to_business_date(last) };
-    let (mut sums, mut after): (BTreeMap<AccountId, DebitsAndCredits>, _) = (BTreeMap::new(), None);
-    loop {
-        let (found, next) = books.find_transfers(search.clone(), period, after)?;
-        if !found.faults.is_empty() {
-            let errors: Vec<&str> = found.faults.iter().map(AsRef::as_ref).collect();
-            return Err(AccountingError::Corrupt(errors.join("; ")));
-        }
-        for transfer in found.transfers.iter().filter(|transfer| changes_posted_balances(transfer)) {
-            sums.entry(transfer.debit_account_id).or_default().debits.add(transfer.amount);
-            sums.entry(transfer.credit_account_id).or_default().credits.add(transfer.amount);
-        }
-        after = next;
-        if after.is_none() {
-            break;
-        }
-    }
+    let code = Bounds::only(Code::new(internal::YEAR_END_CLOSING_CODE));
+    let (search, mut sums) = (TransferSearch { code, ..TransferSearch::default() }, BTreeMap::new());
+    for_each_posting(books, &search, (first, last), &mut |transfer| {
+        add_to_account_totals(&mut sums, transfer)
+    })?;
     let accounts = books.accounts_per_shard(&sums.keys().copied().collect::<Vec<_>>())?;
     Ok(accounts
         .into_iter()
         .zip(sums.into_values())
         .filter_map(|(account, sum)| Some((account?, sum)))
         .collect())
+}
+
+/// A period, with the entries that make an account's turnover in it differ from what was booked in it.
+pub(crate) struct EffectivePeriod {
+    /// The first day, or `None` for all history.
+    first: Option<Day>,
+    last: Day,
+    /// The backdated entries that count before the period, and up to its end, although they were booked later.
+    pub(crate) backdated: [late::BackdatedEntryTotals; 2],
+    year_end: BTreeMap<AccountId, DebitsAndCredits>,
+}
+
+impl EffectivePeriod {
+    pub(crate) fn read(
+        books: &dyn Connection,
+        first: Option<Day>,
+        last: Day,
+    ) -> Result<Self, AccountingError> {
+        let before = first.and_then(|first| first.plus_days(-1));
+        let before = before.map(|day| late::backdated_entry_totals(books, day)).transpose()?;
+        let backdated = [before.unwrap_or_default(), late::backdated_entry_totals(books, last)?];
+        let year_end = first.map(|first| closing_transfer_totals(books, first, last)).transpose()?;
+        let year_end = year_end.into_iter().flatten().map(|(account, sum)| (account.id, sum)).collect();
+        Ok(Self { first, last, backdated, year_end })
+    }
+
+    /// Returns the totals of an account's entries that take effect in the period, without year-end closing transfers.
+    pub(crate) fn turnover(
+        &self,
+        books: &dyn Connection,
+        id: AccountId,
+    ) -> Result<DebitsAndCredits, AccountingError> {
+        let (opening, closing) =
+            opening_and_closing_balances(books, id, self.first, BusinessDate::from(self.last))?;
+        let of_account =
+            |totals: &BTreeMap<AccountId, DebitsAndCredits>| totals.get(&id).copied().unwrap_or_default();
+        let [mut excluded, mut total] = self.backdated.each_ref().map(of_account);
+        total.add_totals(&posted_debits_and_credits(&closing));
+        if self.first.is_some() {
+            excluded.add_totals(&posted_debits_and_credits(&opening));
+            excluded.add_totals(&of_account(&self.year_end));
+        }
+        Ok(total.movement_since(&excluded).unwrap_or_default())
+    }
 }
 
 /// A ledger account that contributes to a reported amount.
@@ -277,19 +309,9 @@ pub fn drill_down(
         has_number(chart.index_of(source))
             || [PostingSide::Debit, PostingSide::Credit].iter().any(|side| is_shown_on(source, *side))
     };
-    let late_as_of = |day: Option<Day>| day.map(|day| late::backdated_entry_totals(books, day)).transpose();
-    let late_before = late_as_of(first.and_then(|first| first.plus_days(-1)))?.unwrap_or_default();
-    let late = late_as_of(Some(last))?.unwrap_or_default();
-    let with_late = |mut sum: DebitsAndCredits, late: &late::BackdatedEntryTotals, id: AccountId| {
-        sum.add_totals(&late.get(&id).copied().unwrap_or_default());
-        sum
-    };
-    let closing_transfer_totals =
-        first.map(|first| closing_transfer_totals(books, first, last)).transpose()?.unwrap_or_default();
-    let closing_transfer_totals: BTreeMap<AccountId, DebitsAndCredits> =
-        closing_transfer_totals.iter().map(|(account, sum)| (account.id, *sum)).collect();
+    let period = EffectivePeriod::read(books, first, last)?;
     let mut found = Vec::new();
-    for line in books.trial_balance(Some(to_business_date(last)))? {
+    for line in books.trial_balance(Some(BusinessDate::from(last)))? {
         let is_candidate = line.role.is_some()
             || line.code == internal::YEAR_END_CLOSING_CODE
             || is_selected(ChartMappingKey::AccountCode(line.code));
@@ -302,43 +324,36 @@ pub fn drill_down(
             for account in
                 page.into_iter().filter(|account| is_selected(ChartMappingKey::from_account(account)))
             {
-                let (opening, closing) =
-                    opening_and_closing_balances(books, account.id, first, to_business_date(last))?;
-                let before = if first.is_some() {
-                    with_late(posted_debits_and_credits(&opening), &late_before, account.id)
-                } else {
-                    DebitsAndCredits::default()
-                };
-                let Some(movement) =
-                    with_late(posted_debits_and_credits(&closing), &late, account.id).movement_since(&before)
-                else {
-                    continue;
-                };
-                let closing_totals = closing_transfer_totals.get(&account.id).copied().unwrap_or_default();
-                let Some(sum) = movement
-                    .movement_since(&closing_totals)
-                    .filter(|sum| *sum != DebitsAndCredits::default())
-                else {
-                    continue;
-                };
-                // The balance sheet shows an overdrawn account separately from the other accounts with its
-                // code.
                 let source = ChartMappingKey::from_account(&account);
-                let is_included = if sum.debits == sum.credits {
-                    has_number(chart.index_of(source))
+                let sums = if first.is_none() && source.is_funder() {
+                    funders::claim_and_debt(books, account.id, last)?.to_vec()
                 } else {
-                    is_shown_on(source, sum.net_balance().0)
+                    vec![period.turnover(books, account.id)?]
                 };
-                if first.is_none() && !is_included {
-                    continue;
+                for sum in sums.into_iter().filter(|sum| *sum != DebitsAndCredits::default()) {
+                    // The balance sheet shows an overdrawn account separately from the other accounts with its
+                    // code.
+                    let is_included = if sum.is_balanced() {
+                        has_number(chart.index_of(source))
+                    } else {
+                        is_shown_on(source, sum.net_balance().0)
+                    };
+                    if first.is_none() && !is_included {
+                        continue;
+                    }
+                    if found.len() == limit {
+                        return Ok((found, true));
+                    }
+                    let has_year_end_postings = period.year_end.contains_key(&account.id);
+                    let has_backdated_entries =
+                        period.backdated.iter().any(|totals| totals.contains_key(&account.id));
+                    found.push(DrillDownAccount {
+                        account,
+                        sum,
+                        has_year_end_postings,
+                        has_backdated_entries,
+                    });
                 }
-                if found.len() == limit {
-                    return Ok((found, true));
-                }
-                let has_year_end_postings = closing_totals != DebitsAndCredits::default();
-                let has_backdated_entries =
-                    late.contains_key(&account.id) || late_before.contains_key(&account.id);
-                found.push(DrillDownAccount { account, sum, has_year_end_postings, has_backdated_entries });
             }
             after = next;
             if after.is_none() {
@@ -368,12 +383,7 @@ pub fn in_base_currency(
                 "omit --rates to report each currency separately",
             )
         })?;
-        let value = Amount::new(rates.to_base_currency(*ledger, amount, day)?);
-        let value = if side == PostingSide::Debit {
-            DebitsAndCredits::from_amounts(value, Amount::ZERO)
-        } else {
-            DebitsAndCredits::from_amounts(Amount::ZERO, value)
-        };
+        let value = DebitsAndCredits::on_side(side, rates.to_base_currency(*ledger, amount, day)?);
         consolidated.entry((rates.base_currency().number(), *index)).or_default().add_totals(&value);
     }
     Ok(consolidated)

@@ -30,6 +30,19 @@ impl DebitsAndCredits {
         sum
     }
 
+    /// Creates totals with an amount on one side.
+    pub(crate) fn on_side(side: PostingSide, amount: u128) -> Self {
+        let debit = Self::from_amounts(Amount::new(amount), Amount::ZERO);
+        if side == PostingSide::Debit { debit } else { debit.reversed() }
+    }
+
+    /// Returns the net balance on its side, and zero on the other.
+    pub(crate) fn netted(&self) -> Self {
+        let (side, debits) = self.net_balance();
+        let debit = Self { debits, ..Self::default() };
+        if side == PostingSide::Debit { debit } else { debit.reversed() }
+    }
+
     /// Adds `other` to these totals.
     pub fn add_totals(&mut self, other: &Self) {
         self.debits.include(other.debits);

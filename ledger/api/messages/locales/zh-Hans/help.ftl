@@ -1054,6 +1054,22 @@ help-fen-gl-vouchers = 列出一段期间的手工记账凭证
     .arg-endpoint = { -account-endpoint }
     .arg-certificates = { -account-certificates }
 
+help-fen-gl-funder = 逐笔贷款列出出资方的月度对账单，并收取贷款服务费
+    .after-help =
+        示例：
+          fen gl funder 105 900001 2026-11 --data ./books
+          fen gl funder 105 900001 2026-11 --fee 1.5 --income 41 --data ./books
+
+        请在当月最后一次日终之后、`fen gl close` 之前收取服务费。每月只收一次，可以安全地重复执行。
+    .arg-PRODUCT = 贷款产品
+    .arg-FUNDER = 出资方在产品中的编号
+    .arg-MONTH = 月份，如 2026-11
+    .arg-fee = 按当月为出资方收回金额的此百分比收费
+    .arg-income = 贷记服务费的本行账户
+    .arg-data = { -data }
+    .arg-endpoint = { -account-endpoint }
+    .arg-certificates = { -account-certificates }
+
 help-fen-gl-adjust = 补记计入已日结日子的分录，如审计调整
     .after-help =
         示例：
