@@ -9,7 +9,7 @@
 
 use crate::error::{LedgerError, LedgerResult};
 use crate::past::HistorySource;
-use crate::statement::{PeriodBound, bound_at_timestamp};
+use crate::statement::{PeriodBound, bound_at_timestamp, next_timestamp};
 use fen_book::accounts::account_without_internal_fields;
 use fen_book::{Account, AccountSlot, Book, BusinessDate, RecordNumber, Timestamp};
 use fen_store::journal::PastBalances;
@@ -54,10 +54,6 @@ impl AsOf<'_> {
 fn last_timestamp_of_day(book: &Book, date: BusinessDate) -> Timestamp {
     let day = date.day().unwrap_or(Day::MAX);
     book.loans().days().closing_timestamp(day, book.clock()).unwrap_or(Timestamp::MAX)
-}
-
-fn next_timestamp(close: Timestamp) -> Timestamp {
-    Timestamp::new(close.get().saturating_add(1))
 }
 
 /// The result of one attempt to read the book.

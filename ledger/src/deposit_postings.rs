@@ -36,7 +36,7 @@ const POSTING_DESCRIPTIONS: [(u16, &str); 16] = [
 ];
 
 /// Returns the description of a bank posting to a deposit, or `None` for a client's transfer.
-pub fn deposit_posting(transfer: &Transfer) -> Option<&'static str> {
+pub(crate) fn deposit_posting(transfer: &Transfer) -> Option<&'static str> {
     let is_bank_posting = transfer.id.get() >> 64 == u128::from(u64::MAX);
     let found = POSTING_DESCRIPTIONS.iter().find(|(code, _)| *code == transfer.code.get() && is_bank_posting);
     found.map(|(_, name)| *name)
@@ -44,7 +44,7 @@ pub fn deposit_posting(transfer: &Transfer) -> Option<&'static str> {
 
 /// Returns the description of a due payment for a receivable, whose id is in `user_data_128`, or `None` for any
 /// other transfer.
-pub fn receivable_posting(transfer: &Transfer) -> Option<&'static str> {
+pub(crate) fn receivable_posting(transfer: &Transfer) -> Option<&'static str> {
     // Across shards, the payment has an ordinary id and day-end's value date.
     let is_by_day_end =
         transfer.id.get() >> 64 == u128::from(u64::MAX) || explicit_value_date(transfer).is_some();

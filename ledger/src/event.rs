@@ -55,9 +55,14 @@ impl BusinessEvent {
     /// Returns the event that a change stands for, if any.
     pub fn of(change: &Change) -> Option<Self> {
         match change {
-            Change::Transfer(record) | Change::Expired(record) => {
-                Self::of_reservation_end(record).or_else(|| Self::of_disbursement(record))
+            Change::Transfer(record) if record.flags.contains(TransferFlags::POST_PENDING_TRANSFER) => {
+                Self::of_payment(BusinessEventKind::PaymentCaptured, record)
             }
+            Change::Transfer(record) if record.flags.contains(TransferFlags::VOID_PENDING_TRANSFER) => {
+                Self::of_payment(BusinessEventKind::PaymentVoided, record)
+            }
+            Change::Transfer(record) => Self::of_disbursement(record),
+            Change::Expired(record) => Self::of_payment(BusinessEventKind::PaymentExpired, record),
             Change::Applied(record) => Self::of_notice(record),
             Change::Opened(_) | Change::Burned(_) => None,
         }
@@ -81,13 +86,7 @@ impl BusinessEvent {
         }
     }
 
-    fn of_reservation_end(record: &Transfer) -> Option<Self> {
-        let kinds = [
-            (TransferFlags::POST_PENDING_TRANSFER, BusinessEventKind::PaymentCaptured),
-            (TransferFlags::VOID_PENDING_TRANSFER, BusinessEventKind::PaymentVoided),
-            (TransferFlags::EXPIRY, BusinessEventKind::PaymentExpired),
-        ];
-        let (_, kind) = kinds.into_iter().find(|(flag, _)| record.flags.contains(*flag))?;
+    fn of_payment(kind: BusinessEventKind, record: &Transfer) -> Option<Self> {
         // Across shards, the payee's side has a record too.
         (!is_clearing(record.debit_account_id)).then(|| Self {
             amount: Some(record.amount),

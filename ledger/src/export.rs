@@ -142,8 +142,8 @@ pub fn page(
     page_request: ExportPageRequest,
 ) -> LedgerResult<ExportPage> {
     let period = request.period;
-    let (start, size) =
-        history.look(move |book| (ExportStart::for_period(book, &period), record_count(book)))?;
+    let (start, size) = history
+        .look(move |book| (ExportStart::for_period(book, &period), book.journal_tail().next_number()))?;
     let below = page_request.below.unwrap_or(size).min(size);
     let from =
         if page_request.from.is_zero() { start.first_record(history.journal()) } else { page_request.from };
@@ -185,14 +185,6 @@ fn tail_records_in(book: &Book, numbers: Range<RecordNumber>) -> Vec<(RecordNumb
         found.extend(numbered.zip(chunk.records.get(indices).unwrap_or_default().iter().copied()));
     }
     found
-}
-
-/// Returns the total number of records.
-fn record_count(book: &Book) -> RecordNumber {
-    let open = book.journal_tail().open_chunk();
-    RecordNumber::new(
-        open.first_record_number().get() + u64::try_from(open.records.len()).unwrap_or(u64::MAX),
-    )
 }
 
 /// The state captured from the book at the start of an export.
@@ -237,11 +229,7 @@ type RecordIter<'a> = Box<dyn Iterator<Item = LedgerResult<(RecordNumber, Transf
 /// An iterator over exported records. See the module documentation.
 pub struct Export<'a> {
     request: ExportRequest,
-    start_timestamp: Timestamp,
-    end_timestamp: Option<Timestamp>,
-    business_days: BankDays,
-    /// The value dates that were set explicitly, by transfer.
-    explicit_value_dates: BTreeMap<TransferId, BusinessDate>,
+    start: ExportStart,
     records: RecordIter<'a>,
     /// Whether all remaining records are past the requested range.
     is_finished: bool,
@@ -256,13 +244,12 @@ impl<'a> Export<'a> {
         tail: impl Iterator<Item = (RecordNumber, Transfer)> + 'a,
         request: ExportRequest,
     ) -> Self {
-        let ExportStart { start_timestamp, end_timestamp, business_days, explicit_value_dates, tail_start } =
-            start;
         let tail = tail.map(Ok);
         let records: RecordIter<'a> = match journal {
             None => Box::new(tail),
             Some(journal) => {
-                let sealed = journal.records_from(numbers.start).ending_before(numbers.end.min(tail_start));
+                let sealed =
+                    journal.records_from(numbers.start).ending_before(numbers.end.min(start.tail_start));
                 let sealed = sealed.map(|found| match found {
                     Ok(found) => Ok((found.number, found.record)),
                     Err(error) => Err(LedgerError::corrupt_history(error)),
@@ -270,15 +257,7 @@ impl<'a> Export<'a> {
                 Box::new(sealed.chain(tail))
             }
         };
-        Self {
-            request,
-            start_timestamp,
-            end_timestamp,
-            business_days,
-            explicit_value_dates,
-            records,
-            is_finished: false,
-        }
+        Self { request, start, records, is_finished: false }
     }
 
     fn matches_filter(&self, line: &ExportLine) -> bool {
@@ -290,7 +269,7 @@ impl<'a> Export<'a> {
         };
         is_valued
             && !record.flags.intersects(TransferFlags::BURNED.with(TransferFlags::NON_MONEY))
-            && record.timestamp >= self.start_timestamp
+            && record.timestamp >= self.start.start_timestamp
             && (ledgers.is_empty() || ledgers.contains(&record.ledger))
             && (accounts.is_empty()
                 || accounts.contains(&record.debit_account_id)
@@ -308,13 +287,14 @@ impl Iterator for Export<'_> {
                 Err(error) => return Some(Err(error)),
             };
             // Timestamps never decrease along the journal.
-            if self.end_timestamp.is_some_and(|end| record.timestamp >= end) {
+            if self.start.end_timestamp.is_some_and(|end| record.timestamp >= end) {
                 self.is_finished = true;
                 return None;
             }
-            let booked_on = self.business_days.day_of(record.timestamp);
-            let explicit_value_dates = self.explicit_value_dates.get(&record.id).copied();
-            let value_on = explicit_value_dates.unwrap_or_else(|| self.business_days.value_date_of(&record));
+            let booked_on = self.start.business_days.day_of(record.timestamp);
+            let explicit_value_dates = self.start.explicit_value_dates.get(&record.id).copied();
+            let value_on =
+                explicit_value_dates.unwrap_or_else(|| self.start.business_days.value_date_of(&record));
             let line = ExportLine { number, record, booked_on, value_on };
             if self.matches_filter(&line) {
                 return Some(Ok(line));

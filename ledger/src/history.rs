@@ -19,6 +19,12 @@ pub struct TailPart<T> {
 }
 
 impl<T> TailPart<T> {
+    fn read(book: &Book, filter: &AccountFilter, read: fn(&Book, &AccountFilter) -> Vec<T>) -> Option<Self> {
+        let account_slot = filter.range().and(book.accounts().slot_of(filter.account_id))?;
+        let newest_sealed_chunk = book.newest_sealed_chunk_of(account_slot).checked_sub(1);
+        Some(Self { entries: read(book, filter), account_slot, newest_sealed_chunk })
+    }
+
     /// Returns the tail entries, which are the whole history if nothing is sealed.
     pub fn into_tail(self) -> Vec<T> {
         self.entries
@@ -27,29 +33,13 @@ impl<T> TailPart<T> {
 
 /// Returns the in-memory part of an account's transfers.
 pub fn tail_transfers(book: &Book, filter: &AccountFilter) -> Option<TailPart<Transfer>> {
-    filter.range()?;
-    let account_slot = book.accounts().slot_of(filter.account_id)?;
-    let entries = book.tail_account_transfers(filter);
-    Some(TailPart {
-        entries,
-        account_slot,
-        newest_sealed_chunk: book.newest_sealed_chunk_of(account_slot).checked_sub(1),
-    })
+    TailPart::read(book, filter, Book::tail_account_transfers)
 }
 
 /// Returns the in-memory part of an account's balance history. An account without the history flag has none.
 pub fn tail_balances(book: &Book, filter: &AccountFilter) -> Option<TailPart<BalancesAfterEntry>> {
-    filter.range()?;
-    let account_slot = book.accounts().slot_of(filter.account_id)?;
-    if !book.accounts().get(account_slot).flags.contains(AccountFlags::HISTORY) {
-        return None;
-    }
-    let entries = book.tail_account_balances(filter);
-    Some(TailPart {
-        entries,
-        account_slot,
-        newest_sealed_chunk: book.newest_sealed_chunk_of(account_slot).checked_sub(1),
-    })
+    let has_history = book.account(filter.account_id)?.flags.contains(AccountFlags::HISTORY);
+    has_history.then(|| TailPart::read(book, filter, Book::tail_account_balances))?
 }
 
 /// Combines the in-memory part with the items from `sealed`, in the filter's order and up to its limit.

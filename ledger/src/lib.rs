@@ -179,7 +179,7 @@ pub use turnover::{Turnover, TurnoverGranularity, TurnoverQuery, Turnovers};
 #[doc(hidden)]
 pub use self::{
     audit::{AUDIT_BATCH_LOANS, AuditPosition, SealedAudit},
-    deposit_postings::{deposit_posting, deposit_role, receivable_posting},
+    deposit_postings::deposit_role,
     recovery::CHECKPOINT_DIRECTORY,
 };
 

@@ -348,12 +348,10 @@ pub fn booking_timestamp_bounds(
     history: &impl HistorySource,
     period: Period,
 ) -> LedgerResult<Bounds<Timestamp>> {
-    let period = match period {
-        Period::All => return Ok(Bounds::default()),
-        Period::Valued { first, last } => Period::Booked { first, last },
-        Period::Stamps { .. } | Period::Booked { .. } => period,
-    };
-    let (first, end) = history.look(move |book| period_timestamp_range(&period, book))?;
+    if period == Period::All {
+        return Ok(Bounds::default());
+    }
+    let (first, end) = history.look(move |book| period_timestamp_range(&period.by_booking_date(), book))?;
     Ok((first..=end.map_or(Timestamp::MAX, |end| Timestamp::new(end.get().saturating_sub(1)))).into())
 }
 

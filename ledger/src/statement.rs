@@ -59,6 +59,13 @@ pub enum Period {
     },
 }
 
+impl Period {
+    /// Converts a period of value dates to the same period of booking dates.
+    pub(crate) const fn by_booking_date(self) -> Self {
+        if let Self::Valued { first, last } = self { Self::Booked { first, last } } else { self }
+    }
+}
+
 /// A request for a page of a statement.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct StatementQuery {
@@ -147,7 +154,7 @@ pub(crate) fn bound_at_timestamp(book: &Book, timestamp: Timestamp) -> PeriodBou
     }
 }
 
-fn next_timestamp(timestamp: Timestamp) -> Timestamp {
+pub(crate) fn next_timestamp(timestamp: Timestamp) -> Timestamp {
     Timestamp::new(timestamp.get().saturating_add(1))
 }
 

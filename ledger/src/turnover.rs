@@ -93,8 +93,7 @@ struct TurnoverAccumulator {
 }
 
 fn reporting_intervals(book: &Book, query: &TurnoverQuery) -> Vec<TurnoverTimeBucket> {
-    let (start_timestamp, end_timestamp) =
-        period_timestamp_range(&to_booking_date_period(&query.period), book);
+    let (start_timestamp, end_timestamp) = period_timestamp_range(&query.period.by_booking_date(), book);
     let end_timestamp = end_timestamp.unwrap_or(Timestamp::MAX);
     if query.split == TurnoverGranularity::Whole {
         return vec![TurnoverTimeBucket { date: None, start_timestamp, end_timestamp }];
@@ -124,14 +123,6 @@ fn reporting_intervals(book: &Book, query: &TurnoverQuery) -> Vec<TurnoverTimeBu
     }
     intervals.reverse();
     intervals
-}
-
-/// Converts a period of value dates to the same period of booking dates.
-fn to_booking_date_period(period: &Period) -> Period {
-    match *period {
-        Period::Valued { first, last } => Period::Booked { first, last },
-        Period::All | Period::Stamps { .. } | Period::Booked { .. } => *period,
-    }
 }
 
 /// Returns a lower bound on all record timestamps: every transfer is later than its accounts.
@@ -221,7 +212,7 @@ fn account_turnover(
     let mut tally = history.look(move |book| TurnoverAccumulator::new(book, &owned_query))?;
     let mut page = StatementQuery {
         account_id,
-        period: to_booking_date_period(&query.period),
+        period: query.period.by_booking_date(),
         direction: Direction::OldestFirst,
         after: None,
         limit: LINES_MAX,

@@ -8,9 +8,10 @@ use crate::config::EventFilter;
 use crate::thresholds::CrossedThreshold;
 use fen_api::wire;
 use fen_json::reply::JsonResponse as _;
-use fen_json::{parse_id, report, write_json_string};
+use fen_json::{parse_id, report};
 use fen_ledger::lookup::customer_of;
 use fen_ledger::{Account, AccountId, BusinessEvent, Change, Transfer, TransferFlags};
+use serde_json::{Value, json};
 use std::borrow::Cow;
 
 /// Command fields that contain user-written text or personal names. `encoded` holds the raw command, and
@@ -145,7 +146,7 @@ fn business_event_fields(event: &BusinessEvent, change: &Change) -> EventFields 
         subject: event.loan_id.map_or_else(payment, |loan| format!("loans/{}", loan.get())),
         timestamp_ns: event.timestamp.get(),
         accounts,
-        data: serde_json::json!(report::feed::BusinessEventResponse::from(event)).to_string(),
+        data: json!(report::feed::BusinessEventResponse::from(event)).to_string(),
     }
 }
 
@@ -164,16 +165,9 @@ impl RelayEventBuilder {
 
     /// Returns the `source` attribute of a shard's events, encoded as a JSON string.
     fn source_attribute_json(&self, shard: u32) -> String {
-        let mut text = String::new();
-        if self.has_source_per_shard {
-            write_json_string(
-                &mut text,
-                &format!("{}/shards/{shard}", self.event_source.trim_end_matches('/')),
-            );
-        } else {
-            write_json_string(&mut text, &self.event_source);
-        }
-        text
+        let of_shard = || format!("{}/shards/{shard}", self.event_source.trim_end_matches('/'));
+        Value::from(if self.has_source_per_shard { of_shard() } else { self.event_source.clone() })
+            .to_string()
     }
 
     /// Builds the events of a change that the target's filter selects: the change itself, and its business event.
@@ -210,7 +204,7 @@ impl RelayEventBuilder {
     fn command_event_fields(
         &self,
         timestamp_ns: u64,
-        mut fields: serde_json::Map<String, serde_json::Value>,
+        mut fields: serde_json::Map<String, Value>,
     ) -> Option<EventFields> {
         let op = fields.get("op").and_then(|op| op.as_str()).unwrap_or("other").to_owned();
         if !self.event_filter.includes_personal_data {
@@ -231,7 +225,7 @@ impl RelayEventBuilder {
             kind: format!("fen.command.{op}").into(),
             subject: subject.unwrap_or_else(|| "books".to_owned()),
             timestamp_ns,
-            data: serde_json::Value::Object(fields).to_string(),
+            data: Value::Object(fields).to_string(),
         })
     }
 
@@ -269,24 +263,17 @@ impl RelayEventBuilder {
     /// Builds the event for an unreadable range of history.
     pub(crate) fn gap_event(&self, gap_event: &wire::HistoryGap, position: &str) -> RelayEvent {
         let event_position = EventPosition::for_shard(gap_event.shard, position);
-        let mut data = format!(
-            "{{\"first_record\":{},\"last_record\":{},\"reason\":",
-            gap_event.first_record, gap_event.last_record
-        );
-        write_json_string(&mut data, &gap_event.reason);
-        data.push('}');
+        let wire::HistoryGap { shard, first_record, last_record, reason } = gap_event;
+        let data =
+            json!({"first_record": first_record, "last_record": last_record, "reason": reason}).to_string();
         let parts = EventFields {
             kind: "fen.history.gap".into(),
-            subject: format!("shards/{}", gap_event.shard),
+            subject: format!("shards/{shard}"),
             timestamp_ns: 0,
             accounts: Vec::new(),
             data,
         };
-        self.finish(
-            format!("{}-gap-{}-{}", gap_event.shard, gap_event.first_record, gap_event.last_record),
-            &event_position,
-            &parts,
-        )
+        self.finish(format!("{shard}-gap-{first_record}-{last_record}"), &event_position, &parts)
     }
 
     fn finish(&self, id: String, event_position: &EventPosition<'_>, parts: &EventFields) -> RelayEvent {
@@ -314,7 +301,6 @@ impl RelayEventBuilder {
 mod tests {
     use super::*;
     use fen_ledger::{AccountId, Amount, Timestamp, TransferId};
-    use serde_json::Value;
 
     const SAMPLE_FEED_POSITION: &str = "1:5.2.1774951200000000001,2:9.9.9";
 

@@ -5,7 +5,6 @@
 
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
-use std::fmt::Write as _;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
@@ -31,19 +30,15 @@ struct TargetState {
     /// Whether the target has been caught up at any time since this process started.
     has_caught_up: bool,
     caught_up_at: SystemTime,
-    delivered_events: u64,
-    failure_count: u64,
-    dead_lettered_events: u64,
-    position: String,
-    /// The shards whose changes the target's reader is waiting for.
-    unavailable_shards: BTreeSet<u32>,
+    /// The counters, the position, and the shards whose changes the target's reader is waiting for.
+    report: TargetReport,
     /// The current cluster error and the current target error, if any.
     cluster_error: Option<String>,
     target_error: Option<String>,
 }
 
 /// A target's entry in the `/status` response.
-#[derive(Clone, Serialize, Deserialize, Debug)]
+#[derive(Clone, Default, Serialize, Deserialize, Debug)]
 pub(crate) struct TargetReport {
     pub(crate) target: String,
     pub(crate) up_to_date: bool,
@@ -84,11 +79,7 @@ impl StatusRegistry {
         let state = TargetState {
             has_caught_up: false,
             caught_up_at: SystemTime::now(),
-            delivered_events: 0,
-            failure_count: 0,
-            dead_lettered_events: 0,
-            position: String::new(),
-            unavailable_shards: BTreeSet::new(),
+            report: TargetReport { target: name.to_owned(), ..TargetReport::default() },
             cluster_error: None,
             target_error: None,
         };
@@ -130,12 +121,10 @@ impl StatusRegistry {
             }),
         ];
         for (name, kind, help, value) in definitions {
-            let mut lines = format!("# HELP {name} {help}\n# TYPE {name} {kind}\n");
-            for target in &report.targets {
-                let result = writeln!(lines, "{name}{{target=\"{}\"}} {}", target.target, value(target));
-                debug_assert!(result.is_ok(), "writing to a string cannot fail");
-            }
-            out.push_str(&lines);
+            let sample =
+                |target: &TargetReport| format!("{name}{{target=\"{}\"}} {}\n", target.target, value(target));
+            out.extend([format!("# HELP {name} {help}\n# TYPE {name} {kind}\n")]);
+            out.extend(report.targets.iter().map(sample));
         }
         out
     }
@@ -145,7 +134,7 @@ impl TargetStatus {
     /// Records that the target has accepted all events up to `position`.
     pub(crate) fn record_position(&self, position: &str, caught_up_at: Option<SystemTime>) {
         let mut state = lock_ignoring_poison(&self.state);
-        position.clone_into(&mut state.position);
+        position.clone_into(&mut state.report.position);
         if let Some(at) = caught_up_at {
             (state.has_caught_up, state.caught_up_at) = (true, at);
         }
@@ -162,18 +151,18 @@ impl TargetStatus {
 
     /// Records that the target accepted `events` events.
     pub(crate) fn record_delivered(&self, events: u64) {
-        lock_ignoring_poison(&self.state).delivered_events += events;
+        lock_ignoring_poison(&self.state).report.delivered += events;
         self.set_target_error(None);
     }
 
     /// Sets the number of dead-lettered events.
     pub(crate) fn set_dead_lettered(&self, events: u64) {
-        lock_ignoring_poison(&self.state).dead_lettered_events = events;
+        lock_ignoring_poison(&self.state).report.dead_lettered_events = events;
     }
 
     /// Records a failed attempt.
     pub(crate) fn record_failure(&self, error: String) {
-        lock_ignoring_poison(&self.state).failure_count += 1;
+        lock_ignoring_poison(&self.state).report.failures += 1;
         self.set_target_error(Some(error));
     }
 
@@ -201,13 +190,15 @@ impl TargetStatus {
 
     /// Returns the shards that the target's reader is waiting for.
     pub(crate) fn unavailable_shards(&self) -> BTreeSet<u32> {
-        lock_ignoring_poison(&self.state).unavailable_shards.clone()
+        lock_ignoring_poison(&self.state).report.unavailable_shards.clone()
     }
 
     /// Sets the shards that the target's reader is waiting for, and logs the start and the end of each outage.
     pub(crate) fn set_unavailable_shards(&self, shards: &BTreeSet<u32>) {
-        let previous =
-            std::mem::replace(&mut lock_ignoring_poison(&self.state).unavailable_shards, shards.clone());
+        let previous = std::mem::replace(
+            &mut lock_ignoring_poison(&self.state).report.unavailable_shards,
+            shards.clone(),
+        );
         for &shard in shards.difference(&previous) {
             tracing::warn!(
                 to = self.name,
@@ -232,19 +223,15 @@ impl TargetStatus {
     fn report(&self) -> TargetReport {
         let state = lock_ignoring_poison(&self.state);
         let lag_seconds = state.caught_up_at.elapsed().unwrap_or_default().as_secs();
-        let outages = state.unavailable_shards.iter().map(|shard| format!("shard {shard} is unavailable"));
+        let outages =
+            state.report.unavailable_shards.iter().map(|shard| format!("shard {shard} is unavailable"));
         let errors: Vec<String> =
             state.cluster_error.iter().chain(&state.target_error).cloned().chain(outages).collect();
         TargetReport {
-            target: self.name.clone(),
             up_to_date: state.has_caught_up && lag_seconds < UP_TO_DATE_LAG_SECONDS_MAX,
             lag_seconds,
-            delivered: state.delivered_events,
-            failures: state.failure_count,
-            dead_lettered_events: state.dead_lettered_events,
-            position: state.position.clone(),
-            unavailable_shards: state.unavailable_shards.clone(),
             error: (!errors.is_empty()).then(|| errors.join("; ")),
+            ..state.report.clone()
         }
     }
 }

@@ -163,25 +163,15 @@ pub fn parse_boolean(json: &Json, path: &FieldPath) -> Result<bool, FieldError> 
     }
 }
 
-/// Parses an integer from 0 to the type's maximum, given as a JSON number or a string of decimal digits.
-pub fn parse_integer<T: TryFrom<u128> + BoundedInteger>(
-    json: &Json,
-    path: &FieldPath,
-) -> Result<T, FieldError> {
-    let max = T::MAX_VALUE;
-    parse_decimal_integer(number_text(json, path)?, max)
-        .and_then(|value| T::try_from(value).map_err(|_| IntegerError::TooLarge { max }))
-        .map_err(|error| path.field_error(error.to_string()))
+/// Parses an integer from 0 to `max`, given as a JSON number or a string of decimal digits.
+fn parse_integer(json: &Json, path: &FieldPath, max: u128) -> Result<u128, FieldError> {
+    parse_decimal_integer(number_text(json, path)?, max).map_err(|error| path.field_error(error.to_string()))
 }
 
 /// Parses an amount in minor units: an integer, or `"max"` for 2^128 - 1.
 pub fn parse_minor_units(json: &Json, path: &FieldPath) -> Result<u128, FieldError> {
-    match json {
-        Json::Text(text) if text == "max" => Ok(u128::MAX),
-        Json::Null | Json::Boolean(_) | Json::Number(_) | Json::Text(_) | Json::List(_) | Json::Object(_) => {
-            parse_integer::<u128>(json, path)
-        }
-    }
+    let is_max = matches!(json, Json::Text(text) if text == "max");
+    if is_max { Ok(u128::MAX) } else { parse_integer(json, path, u128::MAX) }
 }
 
 /// Parses an id: an integer, a hexadecimal string (`0x...`) or a UUID string.
@@ -201,25 +191,6 @@ pub fn parse_id(text: &str) -> Result<u128, IntegerError> {
         return parse_hex_digits(&hex).ok_or(IntegerError::InvalidUuid);
     }
     parse_decimal_integer(text, u128::MAX)
-}
-
-/// An integer type that a field can have, with its maximum value.
-pub trait BoundedInteger {
-    /// The maximum value.
-    const MAX_VALUE: u128;
-}
-
-impl BoundedInteger for u16 {
-    const MAX_VALUE: u128 = 0xffff;
-}
-impl BoundedInteger for u32 {
-    const MAX_VALUE: u128 = 0xffff_ffff;
-}
-impl BoundedInteger for u64 {
-    const MAX_VALUE: u128 = 0xffff_ffff_ffff_ffff;
-}
-impl BoundedInteger for u128 {
-    const MAX_VALUE: u128 = u128::MAX;
 }
 
 /// Returns the text of a number, or of a string that is expected to contain one.
@@ -284,11 +255,6 @@ fn quote_truncated(text: &str) -> String {
     }
 }
 
-/// Returns the value of a required field, or an error if it is missing.
-pub fn require_field<T>(value: Option<T>, path: &FieldPath, name: &str) -> Result<T, FieldError> {
-    value.ok_or_else(|| path.field(name).field_error("is missing"))
-}
-
 /// Creates the error for a field that is not in `known`.
 pub fn unknown_field(path: &FieldPath, known: &[&str]) -> FieldError {
     path.field_error(format!("is an unknown field; expected one of {}", known.join(", ")))
@@ -306,26 +272,30 @@ mod tests {
         read(&parse(text).unwrap(), &FieldPath::Root.field("x")).map_err(|error| error.reason)
     }
 
+    fn up_to(max: u128) -> impl Fn(&Json, &FieldPath) -> Result<u128, FieldError> {
+        move |json, path| parse_integer(json, path, max)
+    }
+
     #[test]
     fn integers_parse_from_numbers_or_strings() {
-        assert_eq!(parse_test_value("7", parse_integer::<u16>), Ok(7));
-        assert_eq!(parse_test_value("\"65535\"", parse_integer::<u16>), Ok(65_535));
-        assert_eq!(parse_test_value("\"007\"", parse_integer::<u32>), Ok(7));
+        assert_eq!(parse_test_value("7", up_to(u16::MAX.into())), Ok(7));
+        assert_eq!(parse_test_value("\"65535\"", up_to(u16::MAX.into())), Ok(65_535));
+        assert_eq!(parse_test_value("\"007\"", up_to(u32::MAX.into())), Ok(7));
         assert_eq!(
-            parse_test_value("65536", parse_integer::<u16>),
+            parse_test_value("65536", up_to(u16::MAX.into())),
             Err("exceeds the maximum of 65535".into())
         );
-        assert_eq!(parse_test_value("18446744073709551615", parse_integer::<u64>), Ok(u64::MAX));
+        assert_eq!(parse_test_value("18446744073709551615", up_to(u64::MAX.into())), Ok(u64::MAX.into()));
         assert_eq!(
-            parse_test_value("340282366920938463463374607431768211455", parse_integer::<u128>),
+            parse_test_value("340282366920938463463374607431768211455", up_to(u128::MAX)),
             Ok(u128::MAX)
         );
-        assert!(parse_test_value("340282366920938463463374607431768211456", parse_integer::<u128>).is_err());
-        assert_eq!(parse_test_value("-1", parse_integer::<u64>), Err("must not be negative".into()));
+        assert!(parse_test_value("340282366920938463463374607431768211456", up_to(u128::MAX)).is_err());
+        assert_eq!(parse_test_value("-1", up_to(u64::MAX.into())), Err("must not be negative".into()));
         for invalid in
             ["1.0", "1e3", "\"\"", "\"1 \"", "\"+1\"", "\"max\"", "\"0x1\"", "null", "true", "[]", "{}"]
         {
-            assert!(parse_test_value(invalid, parse_integer::<u64>).is_err(), "{invalid}");
+            assert!(parse_test_value(invalid, up_to(u64::MAX.into())).is_err(), "{invalid}");
         }
     }
 

@@ -56,14 +56,13 @@ pub use abbreviate::abbreviate;
 pub use exact_numbers::{may_exceed_f64, quote_large_numbers};
 pub use fields::{
     FieldError, FieldPath, IntegerError, expect_list, expect_object, id, parse_boolean, parse_id,
-    parse_integer, parse_minor_units, parse_string, require_field, unknown_field,
+    parse_minor_units, parse_string, unknown_field,
 };
 pub use parse::{SyntaxError, parse, parse_request};
 pub use read::read_request;
 pub use values::ExactMoney;
 
 use std::borrow::Cow;
-use std::fmt::Write as _;
 
 /// Maximum nesting depth. A command needs four levels, and a product with its tables needs six.
 pub const JSON_DEPTH_MAX: usize = 32;
@@ -101,21 +100,7 @@ impl Json<'_> {
 
 /// Writes `text` as a JSON string, quotes included.
 pub fn write_json_string(out: &mut String, text: &str) {
-    out.push('"');
-    for character in text.chars() {
-        match character {
-            '"' => out.push_str("\\\""),
-            '\\' => out.push_str("\\\\"),
-            '\n' => out.push_str("\\n"),
-            '\r' => out.push_str("\\r"),
-            '\t' => out.push_str("\\t"),
-            control if control < ' ' => {
-                write!(out, "\\u{:04x}", u32::from(control)).expect("writing to a string cannot fail");
-            }
-            other => out.push(other),
-        }
-    }
-    out.push('"');
+    out.push_str(&serde_json::to_string(text).expect("every string can be serialized"));
 }
 
 #[cfg(test)]

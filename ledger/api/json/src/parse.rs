@@ -267,96 +267,25 @@ impl<'a> TextCursor<'a> {
 
     /// Parses a string, copying it only if it contains escapes.
     fn parse_string(&mut self) -> Result<Cow<'a, str>, SyntaxError> {
+        let (quote, mut has_escapes) = (self.offset, false);
         self.offset += 1;
-        let start = self.offset;
-        loop {
+        while !self.consume_if_next(b'"') {
             match self.peek() {
                 None => return Err(self.syntax_error("unterminated string")),
-                Some(b'"') => {
-                    let text = &self.text[start..self.offset];
-                    self.offset += 1;
-                    return Ok(Cow::Borrowed(text));
-                }
-                Some(b'\\') => return self.parse_escaped_string(start),
                 Some(0..=31) => {
                     return Err(self.syntax_error("a control character in a string must be escaped"));
                 }
+                Some(b'\\') => (self.offset, has_escapes) = (self.text.len().min(self.offset + 2), true),
                 Some(_) => self.offset += 1,
             }
         }
-    }
-
-    fn parse_escaped_string(&mut self, start: usize) -> Result<Cow<'a, str>, SyntaxError> {
-        let mut text = String::from(&self.text[start..self.offset]);
-        let mut copied = self.offset;
-        loop {
-            match self.peek() {
-                None => return Err(self.syntax_error("unterminated string")),
-                Some(b'"') => {
-                    text.push_str(&self.text[copied..self.offset]);
-                    self.offset += 1;
-                    return Ok(Cow::Owned(text));
-                }
-                Some(b'\\') => {
-                    text.push_str(&self.text[copied..self.offset]);
-                    self.offset += 1;
-                    text.push(self.parse_escape_sequence()?);
-                    copied = self.offset;
-                }
-                Some(0..=31) => {
-                    return Err(self.syntax_error("a control character in a string must be escaped"));
-                }
-                Some(_) => self.offset += 1,
-            }
+        if !has_escapes {
+            return Ok(Cow::Borrowed(&self.text[quote + 1..self.offset - 1]));
         }
-    }
-
-    /// Parses the escape sequence after a backslash.
-    fn parse_escape_sequence(&mut self) -> Result<char, SyntaxError> {
-        let Some(byte) = self.peek() else { return Err(self.syntax_error("unterminated string")) };
-        let unescaped = match byte {
-            b'"' => '"',
-            b'\\' => '\\',
-            b'/' => '/',
-            b'b' => '\u{8}',
-            b'f' => '\u{c}',
-            b'n' => '\n',
-            b'r' => '\r',
-            b't' => '\t',
-            b'u' => return self.unicode_escape(),
-            _ => return Err(self.syntax_error("invalid escape sequence")),
-        };
-        self.offset += 1;
-        Ok(unescaped)
-    }
-
-    /// Parses `uXXXX`, or a surrogate pair for a character beyond 16 bits.
-    fn unicode_escape(&mut self) -> Result<char, SyntaxError> {
-        let high = self.hex_code_unit()?;
-        if !(0xd800..0xe000).contains(&high) {
-            return char::from_u32(high).ok_or_else(|| self.syntax_error("invalid Unicode code point"));
-        }
-        if high >= 0xdc00 || !self.consume_if_next(b'\\') || self.peek() != Some(b'u') {
-            return Err(self.syntax_error("unpaired surrogate"));
-        }
-        let low = self.hex_code_unit()?;
-        if !(0xdc00..0xe000).contains(&low) {
-            return Err(self.syntax_error("unpaired surrogate"));
-        }
-        let code = 0x1_0000 + ((high - 0xd800) << 10) + (low - 0xdc00);
-        char::from_u32(code).ok_or_else(|| self.syntax_error("invalid Unicode code point"))
-    }
-
-    /// Consumes `u` and four hexadecimal digits.
-    fn hex_code_unit(&mut self) -> Result<u32, SyntaxError> {
-        self.offset += 1;
-        let digits =
-            self.text.get(self.offset..self.offset + 4).filter(|d| d.bytes().all(|b| b.is_ascii_hexdigit()));
-        let Some(digits) = digits else {
-            return Err(self.syntax_error("expected four hexadecimal digits"));
-        };
-        self.offset += 4;
-        u32::from_str_radix(digits, 16).map_err(|_| self.syntax_error("expected four hexadecimal digits"))
+        serde_json::from_str(&self.text[quote..self.offset]).map(Cow::Owned).map_err(|error| SyntaxError {
+            column: quote + error.column(),
+            message: "invalid escape sequence or unpaired surrogate",
+        })
     }
 }
 

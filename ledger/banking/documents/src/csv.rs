@@ -49,22 +49,14 @@ fn write_table(out: &mut String, table: &DocumentTable) {
 }
 
 fn write_line(out: &mut String, cells: &[&str]) {
-    for (index, cell) in cells.iter().enumerate() {
-        if index > 0 {
-            out.push(',');
-        }
+    let quote = |cell: &&str| {
         // Escape text that starts like a formula, since it may come from an untrusted source.
-        let cell = fen_tabular::escape_formula_cell(cell);
+        let cell = fen_tabular::escape_formula_cell(cell).to_string();
         // Spreadsheets in many locales split cells at semicolons or tabs.
-        if cell.contains([',', ';', '\t', '"', '\n', '\r']) {
-            out.push('"');
-            out.push_str(&cell.replace('"', "\"\""));
-            out.push('"');
-        } else {
-            out.push_str(&cell);
-        }
-    }
-    out.push_str("\r\n");
+        let needs_quotes = cell.contains([',', ';', '\t', '"', '\n', '\r']);
+        if needs_quotes { format!("\"{}\"", cell.replace('"', "\"\"")) } else { cell }
+    };
+    out.push_str(&(cells.iter().map(quote).collect::<Vec<_>>().join(",") + "\r\n"));
 }
 
 #[cfg(test)]
