@@ -102,7 +102,7 @@ pub(crate) fn claim_and_debt(
 ) -> Result<ClaimAndDebt, AccountingError> {
     let mut sums = ClaimAndDebt::default();
     for_each_effective_posting(books, account, (Day::MIN, day), &mut |transfer| {
-        add_posting(&mut sums, account, transfer)
+        add_posting(&mut sums, account, transfer);
     })?;
     Ok(sums)
 }

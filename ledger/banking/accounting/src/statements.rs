@@ -215,7 +215,7 @@ fn closing_transfer_totals(
     let code = Bounds::only(Code::new(internal::YEAR_END_CLOSING_CODE));
     let (search, mut sums) = (TransferSearch { code, ..TransferSearch::default() }, BTreeMap::new());
     for_each_posting(books, &search, (first, last), &mut |transfer| {
-        add_to_account_totals(&mut sums, transfer)
+        add_to_account_totals(&mut sums, transfer);
     })?;
     let accounts = books.accounts_per_shard(&sums.keys().copied().collect::<Vec<_>>())?;
     Ok(accounts
