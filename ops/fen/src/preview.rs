@@ -6,10 +6,9 @@
 
 use crate::exit::{Exit, Failure, print_text, set_muted};
 use crate::print::{Table, account_name};
-use fen_book::loan::command::LoanReply;
 use fen_book::{Account, Reply, Transfer};
-use fen_connection::{Connection, ConnectionError, PendingReply, Preview, Query, QueryResponse};
-use fen_ledger::{Body, InvalidRequest, LedgerError};
+use fen_connection::{Connection, ConnectionError, Interceptor, Preview, check_preview_is_whole};
+use fen_ledger::Body;
 use fen_workflows::formatting::format_money;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
@@ -25,8 +24,9 @@ pub(crate) fn is_requested() -> bool {
 }
 
 /// Returns the connection that a command must use.
-pub(crate) fn intercept(connection: Arc<dyn Connection>) -> Arc<dyn Connection> {
-    if is_requested() { Arc::new(Previewer(connection)) } else { connection }
+pub(crate) fn intercept(books: Arc<dyn Connection>) -> Arc<dyn Connection> {
+    let unsupported = text!("cli-preview-unsupported");
+    if is_requested() { Arc::new(Interceptor { books, on_write: preview_write, unsupported }) } else { books }
 }
 
 /// Runs a command, and prints the preview of its write in place of its confirmation.
@@ -67,34 +67,12 @@ fn describe(preview: &Preview) -> String {
     parts.into_iter().filter(|part| !part.is_empty()).collect::<Vec<_>>().join("\n")
 }
 
-struct Previewer(Arc<dyn Connection>);
-
-impl Connection for Previewer {
-    fn execute(&self, command: Body) -> Result<Reply, ConnectionError> {
-        let preview = self.0.preview(command)?;
-        if matches!(preview.reply, Reply::Loans(LoanReply::DayEnd(step)) if !step.is_done) {
-            return Err(LedgerError::from(InvalidRequest::DayEndTooLargeToPreview).into());
-        }
-        // The command would go on to confirm the write.
-        set_muted(true);
-        let reply = preview.reply.clone();
-        PREVIEWS.lock().unwrap_or_else(PoisonError::into_inner).push(preview);
-        Ok(reply)
-    }
-
-    fn submit(&self, _command: Body) -> Result<PendingReply, ConnectionError> {
-        Err(ConnectionError::invalid_request(text!("cli-preview-several-writes")))
-    }
-
-    fn execute_line(&self, _line: &str) -> Result<String, ConnectionError> {
-        Err(ConnectionError::invalid_request(text!("cli-preview-unsupported")))
-    }
-
-    fn read(&self, query: Query) -> Result<QueryResponse, ConnectionError> {
-        self.0.read(query)
-    }
-
-    fn shard_count(&self) -> Option<usize> {
-        self.0.shard_count()
-    }
+fn preview_write(books: &dyn Connection, command: Body) -> Result<Reply, ConnectionError> {
+    let preview = books.preview(command)?;
+    check_preview_is_whole(&preview)?;
+    // The command would go on to confirm the write.
+    set_muted(true);
+    let reply = preview.reply.clone();
+    PREVIEWS.lock().unwrap_or_else(PoisonError::into_inner).push(preview);
+    Ok(reply)
 }

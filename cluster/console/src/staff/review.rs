@@ -21,11 +21,8 @@ use crate::layout::{self, MessageSeverity};
 use crate::posted::{PostedForm, REVIEWED_FIELD};
 use fen_book::agreement::command::{AgreementAction, AgreementCommand};
 use fen_book::loan::command::LoanReply;
-use fen_book::{Account, AccountId, Reply, TimestampedStatus, Transfer, TransferId};
-use fen_connection::{
-    Connection, ConnectionError, ErrorCause, ErrorCode, PendingReply, Preview, Query, QueryResponse,
-    TransferIdState,
-};
+use fen_book::{Reply, TimestampedStatus};
+use fen_connection::{Connection, ConnectionError, ErrorCause, ErrorCode, Interceptor, Preview};
 use fen_ledger::Body;
 use maud::{Markup, html};
 use sha2::{Digest as _, Sha256};
@@ -74,9 +71,33 @@ pub(super) fn run_reviewed<T>(
     back: &str,
     action: impl FnOnce(&dyn Connection) -> T,
 ) -> Result<T, Error> {
-    let reviewer = Reviewer { books, posted, back, verdict: OnceLock::new() };
-    let result = action(&reviewer);
-    reviewer.verdict.into_inner().unwrap_or(Ok(())).map(|()| result)
+    // Whether the first command was confirmed, or else its review page.
+    let verdict: OnceLock<Result<(), Error>> = OnceLock::new();
+    let on_write = |books: &dyn Connection, command: Body| -> Result<Reply, ConnectionError> {
+        if verdict.get().is_none() && !is_harmless(&command) {
+            let forecast = match books.preview(command.clone()) {
+                Ok(preview) => {
+                    let statuses = status_names(&preview.reply);
+                    let has = |name: &str| statuses.iter().flatten().any(|status| status == name);
+                    if statuses.is_some() && !has("created") && !has("set") {
+                        // A repetition needs no review. A rejection is not sent, so that it uses up no id.
+                        return if has("exists") { books.execute(command) } else { Ok(preview.reply) };
+                    }
+                    Forecast::Preview(Box::new(preview))
+                }
+                Err(error) if error.code() == ErrorCode::ApprovalRequired => Forecast::NeedsApproval,
+                Err(error) if error.cause() == Some(&ErrorCause::SpansShards) => Forecast::SpansShards,
+                Err(error) => return Err(error),
+            };
+            verdict.get_or_init(|| ask(books, posted, back, &command, &forecast));
+        }
+        if let Some(Err(_review_page)) = verdict.get() {
+            return Err(ConnectionError::invalid_request("the command awaits its review"));
+        }
+        books.execute(command)
+    };
+    let result = action(&Interceptor { books, on_write, unsupported: "this write cannot be reviewed" });
+    verdict.into_inner().unwrap_or(Ok(())).map(|()| result)
 }
 
 /// What the ledger can say about a command in advance.
@@ -86,26 +107,21 @@ enum Forecast {
     SpansShards,
 }
 
-/// A connection that executes commands only once the first has been confirmed.
-struct Reviewer<'a> {
-    books: &'a dyn Connection,
-    posted: &'a PostedForm,
-    back: &'a str,
-    /// Whether the first command was confirmed, or else its review page.
-    verdict: OnceLock<Result<(), Error>>,
-}
-
-impl Reviewer<'_> {
-    fn ask(&self, command: &Body, forecast: &Forecast) -> Result<(), Error> {
-        let facts = html! {
-            div.request data-command=(digest(command.command().encode().1)) { (render_command(self.books, command)) }
-            @for text in ["purpose", "narrative", "reason"].map(|field| self.posted.field_text(field)) {
-                @if !text.is_empty() { p { q { (text) } } }
-            }
-            (effects::render_effects(self.books, command, forecast))
-        };
-        confirm(self.posted, self.back, &facts, || effects::render_context(self.books, command, forecast))
-    }
+fn ask(
+    books: &dyn Connection,
+    posted: &PostedForm,
+    back: &str,
+    command: &Body,
+    forecast: &Forecast,
+) -> Result<(), Error> {
+    let facts = html! {
+        div.request data-command=(digest(command.command().encode().1)) { (render_command(books, command)) }
+        @for text in ["purpose", "narrative", "reason"].map(|field| posted.field_text(field)) {
+            @if !text.is_empty() { p { q { (text) } } }
+        }
+        (effects::render_effects(books, command, forecast))
+    };
+    confirm(posted, back, &facts, || effects::render_context(books, command, forecast))
 }
 
 /// Returns whether a command only changes a setting that the same form can change back.
@@ -134,67 +150,5 @@ fn status_names(reply: &Reply) -> Option<Vec<String>> {
         | Reply::ChainEnds(_)
         | Reply::Batch(_)
         | Reply::Done => None,
-    }
-}
-
-impl Connection for Reviewer<'_> {
-    fn execute(&self, command: Body) -> Result<Reply, ConnectionError> {
-        if self.verdict.get().is_none() && !is_harmless(&command) {
-            let forecast = match self.books.preview(command.clone()) {
-                Ok(preview) => {
-                    let statuses = status_names(&preview.reply);
-                    let has = |name: &str| statuses.iter().flatten().any(|status| status == name);
-                    if statuses.is_some() && !has("created") && !has("set") {
-                        // A repetition needs no review. A rejection is not sent, so that it uses up no id.
-                        return if has("exists") { self.books.execute(command) } else { Ok(preview.reply) };
-                    }
-                    Forecast::Preview(Box::new(preview))
-                }
-                Err(error) if error.code() == ErrorCode::ApprovalRequired => Forecast::NeedsApproval,
-                Err(error) if error.cause() == Some(&ErrorCause::SpansShards) => Forecast::SpansShards,
-                Err(error) => return Err(error),
-            };
-            self.verdict.get_or_init(|| self.ask(&command, &forecast));
-        }
-        if let Some(Err(_review_page)) = self.verdict.get() {
-            return Err(ConnectionError::invalid_request("the command awaits its review"));
-        }
-        self.books.execute(command)
-    }
-
-    fn submit(&self, _command: Body) -> Result<PendingReply, ConnectionError> {
-        Err(ConnectionError::invalid_request("a command that is not awaited cannot be reviewed"))
-    }
-
-    fn execute_line(&self, _line: &str) -> Result<String, ConnectionError> {
-        Err(ConnectionError::invalid_request("a line of `fen exec` cannot be reviewed"))
-    }
-
-    fn read(&self, query: Query) -> Result<QueryResponse, ConnectionError> {
-        self.books.read(query)
-    }
-
-    fn transfer_id_states(&self, ids: &[TransferId]) -> Result<Vec<TransferIdState>, ConnectionError> {
-        self.books.transfer_id_states(ids)
-    }
-
-    fn available_transfers(
-        &self,
-        ids: &[TransferId],
-        required: Option<AccountId>,
-    ) -> Result<Vec<Option<Transfer>>, ConnectionError> {
-        self.books.available_transfers(ids, required)
-    }
-
-    fn available_accounts(&self, ids: &[AccountId]) -> Result<Vec<Option<Account>>, ConnectionError> {
-        self.books.available_accounts(ids)
-    }
-
-    fn shard_count(&self) -> Option<usize> {
-        self.books.shard_count()
-    }
-
-    fn may_have_several_shards(&self) -> bool {
-        self.books.may_have_several_shards()
     }
 }

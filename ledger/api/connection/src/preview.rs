@@ -120,11 +120,9 @@ impl PreviewLine {
     /// Formats the response line.
     ///
     /// # Errors
-    /// Returns an error if the preview covers only the first step of a day-end, because the line would run all steps.
+    /// See [`check_preview_is_whole`].
     pub fn format(&self, preview: &Preview) -> Result<String, InvalidRequest> {
-        if matches!(preview.reply, Reply::Loans(LoanReply::DayEnd(step)) if !step.is_done) {
-            return Err(InvalidRequest::DayEndTooLargeToPreview);
-        }
+        check_preview_is_whole(preview)?;
         let results = match (&preview.reply, self.opened_account) {
             (Reply::Accounts(outcomes), Some(opened)) => format_response(self.op, &[(outcomes[0], opened)]),
             (reply, _) => format_reply(self.op, reply),
@@ -132,6 +130,15 @@ impl PreviewLine {
         let results = results.strip_suffix('}').expect("a response is an object");
         Ok(format!("{results},{}}}", preview_member(preview)))
     }
+}
+
+/// Checks that a preview covers all that its caller would execute.
+///
+/// # Errors
+/// Returns an error if it covers only the first step of a day-end.
+pub fn check_preview_is_whole(preview: &Preview) -> Result<(), InvalidRequest> {
+    let is_partial = matches!(preview.reply, Reply::Loans(LoanReply::DayEnd(step)) if !step.is_done);
+    if is_partial { Err(InvalidRequest::DayEndTooLargeToPreview) } else { Ok(()) }
 }
 
 /// Formats the member `preview` of a JSON response, with its name.
