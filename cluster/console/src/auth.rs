@@ -19,10 +19,11 @@ use crate::logins::{Login, LoginHolder, LoginState, LoginStore};
 use crate::names;
 use crate::posted::PostedForm;
 use crate::session::{ConsoleState, Session};
-use crate::spreadsheet;
 use crate::staff::proposal_reason_form;
+use crate::table::complete_tables;
 use axum::Router;
-use axum::extract::{DefaultBodyLimit, Path, Request, State};
+use axum::body::to_bytes;
+use axum::extract::{DefaultBodyLimit, Path, Query, Request, State};
 use axum::http::header::{self, HeaderMap, HeaderValue};
 use axum::http::{Method, StatusCode};
 use axum::middleware::Next;
@@ -30,6 +31,7 @@ use axum::response::{IntoResponse, Redirect, Response};
 use axum::routing::{get, post};
 use maud::{DOCTYPE, Markup, html};
 use sha2::{Digest, Sha256};
+use std::ops::ControlFlow;
 use std::sync::Arc;
 use uuid::Uuid;
 
@@ -178,6 +180,7 @@ async fn authenticate_and_run(
                 csrf_secret: seed.clone(),
                 flash_message: flash.clone(),
                 request_path,
+                parameters: Query::try_from_uri(request.uri()).map(|Query(all)| all).unwrap_or_default(),
                 is_form_response: *request.method() == Method::POST,
                 message_catalog: MessageCatalog::current(),
             };
@@ -201,13 +204,22 @@ async fn authenticate_and_run(
     response
 }
 
-/// Runs a page's handler, and completes its response with an error's page, customer names and downloads.
+/// Runs a page's handler, and completes its response with an error's page, customer names and tables.
 async fn run_page(site: &ConsoleState, session: &Session, request: Request, next: Next) -> Response {
-    let query = request.uri().query().unwrap_or_default().to_owned();
     let settings = site.bank_settings_cache.get_or_load(site.backend_host.files_directory()).await;
     let response = wrap_error_page(session, settings.run_as_current(next.run(request)).await);
-    let response = names::insert_customer_names(session, response).await;
-    if session.is_form_response { response } else { spreadsheet::offer_tables(&query, response).await }
+    let content_type = response.headers().get(header::CONTENT_TYPE);
+    if !content_type.is_some_and(|content_type| content_type.as_bytes().starts_with(b"text/html")) {
+        return response;
+    }
+    let (mut head, body) = response.into_parts();
+    let bytes = to_bytes(body, usize::MAX).await.unwrap_or_default();
+    let page = names::insert_customer_names(session, &String::from_utf8_lossy(&bytes)).await;
+    head.headers.remove(header::CONTENT_LENGTH);
+    match complete_tables(session, &page) {
+        ControlFlow::Continue(page) => Response::from_parts(head, page.into()),
+        ControlFlow::Break(download) => download,
+    }
 }
 
 /// A browser's secret for form tokens. Logging in or out does not change it.
@@ -241,7 +253,7 @@ fn wrap_error_page(session: &Session, response: Response) -> Response {
 /// Renders an error with its remedy, or a notice that the request awaits maker-checker approval.
 fn error_page(session: &Session, error: &Error) -> Markup {
     let words = session.messages();
-    if let Some(id) = error.proposal() {
+    if let Some(id) = error.proposal {
         let body = html! {
             p { (words.errors.awaiting_approval) " " a href=(format!("/console/proposals#{id}")) { (words.errors.proposal) " " (id) } }
             (proposal_reason_form(session, id))
@@ -249,9 +261,9 @@ fn error_page(session: &Session, error: &Error) -> Markup {
         return layout::render_page(session, words.errors.awaiting_approval_title, &body);
     }
     let body = html! {
-        p.message.bad role="alert" { (error.message()) }
-        p { (error.remedy_text(&words.errors)) }
-        @if !error.detail().is_empty() { p.quiet { (error.detail()) } }
+        p.message.bad role="alert" { (error.message) }
+        p { ((error.remedy)(&words.errors)) }
+        @if !error.detail.is_empty() { p.quiet { (error.detail) } }
         p { a href="/console/" { (words.page_layout.home) } }
     };
     let title = if error.is_not_found() { words.errors.not_found } else { words.errors.title };

@@ -94,7 +94,8 @@ impl BankSettings {
         self.console_toml.interbank_url.as_deref().map(|url| url.trim_end_matches('/'))
     }
 
-    fn read(directory: &Path) -> Self {
+    /// Reads the files in a directory.
+    pub(crate) fn read(directory: &Path) -> Self {
         let mut settings = Self::default();
         if let Some(text) = settings.read_file(directory, "console.toml") {
             match parse_console_toml(&text) {

@@ -4,7 +4,7 @@
 //! Colours come from the style sheet, by series index: `s0`, `s1`, and so on.
 
 use crate::i18n::MessageCatalog;
-use crate::layout::{Cell, render_scrolling_table};
+use crate::table::{Cell, render_table};
 use fen_terms::Day;
 use maud::{Markup, html};
 use std::fmt::Write as _;
@@ -330,7 +330,7 @@ fn tooltip_text(chart: &Chart<'_>, index: usize) -> String {
 }
 
 fn render_data_table(chart: &Chart<'_>) -> Markup {
-    render_scrolling_table(chart.x_axis_labels.iter().enumerate().map(|(index, label)| {
+    render_table(chart.x_axis_labels.iter().enumerate().map(|(index, label)| {
         let value = |series: &Series| series.values.get(index).map(|value| (chart.format_value)(*value));
         let mut row = vec![Cell::text(MessageCatalog::current().page_layout.at, label)];
         row.extend(

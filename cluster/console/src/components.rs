@@ -1,6 +1,6 @@
 //! The design system's status and navigation components: badges, meters, tabs, facts and link buttons.
 //!
-//! Forms, tables and key figures are in [`layout`](crate::layout). Colour is never the only signal: a badge
+//! Forms and key figures are in [`layout`](crate::layout). Colour is never the only signal: a badge
 //! states its status in text, and a meter stands next to its number.
 
 use maud::{Markup, html};

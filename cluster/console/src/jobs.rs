@@ -2,6 +2,7 @@
 
 use crate::components::render_tabs;
 use crate::i18n::MessageCatalog;
+use crate::named::Named;
 use crate::session::Session;
 use fen_access::role::Permission;
 use maud::{Markup, html};
@@ -18,43 +19,23 @@ pub(crate) enum StaffJobFunction {
     Supervisor,
 }
 
+impl Named for StaffJobFunction {
+    fn entries() -> Vec<(Self, &'static str, &'static str)> {
+        // A user with several jobs starts on the first, unless they have all permissions.
+        let strings = &MessageCatalog::current().customer_pages;
+        vec![
+            (Self::ClusterOperator, "operator", strings.job_operator),
+            (Self::PaymentFileClerk, "files", strings.job_files),
+            (Self::Teller, "teller", strings.job_teller),
+            (Self::CreditOfficer, "credit", strings.job_credit),
+            (Self::Accountant, "accounts", strings.job_accounts),
+            (Self::Auditor, "audit", strings.job_audit),
+            (Self::Supervisor, "supervision", strings.job_supervision),
+        ]
+    }
+}
+
 impl StaffJobFunction {
-    /// All jobs. A user with several starts on the first, unless they have all permissions.
-    const ALL: [Self; 7] = [
-        Self::ClusterOperator,
-        Self::PaymentFileClerk,
-        Self::Teller,
-        Self::CreditOfficer,
-        Self::Accountant,
-        Self::Auditor,
-        Self::Supervisor,
-    ];
-
-    /// Returns the name used in the URL.
-    const fn name(self) -> &'static str {
-        match self {
-            Self::ClusterOperator => "operator",
-            Self::PaymentFileClerk => "files",
-            Self::Teller => "teller",
-            Self::CreditOfficer => "credit",
-            Self::Accountant => "accounts",
-            Self::Auditor => "audit",
-            Self::Supervisor => "supervision",
-        }
-    }
-
-    fn title(self, messages: &MessageCatalog) -> &'static str {
-        match self {
-            Self::ClusterOperator => messages.customer_pages.job_operator,
-            Self::PaymentFileClerk => messages.customer_pages.job_files,
-            Self::Teller => messages.customer_pages.job_teller,
-            Self::CreditOfficer => messages.customer_pages.job_credit,
-            Self::Accountant => messages.customer_pages.job_accounts,
-            Self::Auditor => messages.customer_pages.job_audit,
-            Self::Supervisor => messages.customer_pages.job_supervision,
-        }
-    }
-
     fn applies_to(self, session: &Session) -> bool {
         let may = |permission| session.has_permission(permission);
         match self {
@@ -72,7 +53,7 @@ impl StaffJobFunction {
 
     /// Returns all of the user's jobs.
     fn all_for_user(session: &Session) -> Vec<Self> {
-        Self::ALL.into_iter().filter(|job| job.applies_to(session)).collect()
+        Self::all().filter(|job| job.applies_to(session)).collect()
     }
 
     /// Returns the job requested by name, or the user's default job. Returns `None` for a user without a
@@ -95,7 +76,7 @@ impl StaffJobFunction {
     pub(crate) fn render_job_function_switcher(session: &Session, current: Self) -> Markup {
         let all = Self::all_for_user(session);
         let messages = session.messages();
-        let tab = |job: &Self| (format!("/console/?as={}", job.name()), job.title(messages), *job == current);
+        let tab = |job: &Self| (format!("/console/?as={}", job.name()), job.title(), *job == current);
         html! { @if all.len() > 1 { (render_tabs(messages.customer_pages.jobs, &all.iter().map(tab).collect::<Vec<_>>())) } }
     }
 }

@@ -1,4 +1,4 @@
-//! The page layout and its components: forms, tables, metrics and messages.
+//! The page layout and its components: forms, metrics and messages.
 //!
 //! Pages have no inline styles or scripts, because the console's content security policy forbids both. The
 //! classes are in `assets/style.css`. If the browser runs `live.js`, elements with `data-live` and an `id`
@@ -7,9 +7,10 @@
 use crate::i18n::MessageCatalog;
 use crate::menu::render_menu;
 use crate::session::Session;
+use axum::response::{IntoResponse, Response};
 use fen_access::role::Permission;
 use fen_messages::Language;
-use maud::{DOCTYPE, Markup, Render, html};
+use maud::{DOCTYPE, Markup, html};
 use uuid::Uuid;
 
 /// Renders the head of every page. Asset URLs include the release version to invalidate browser caches.
@@ -77,6 +78,11 @@ pub(crate) fn render_page(session: &Session, title: &str, body: &Markup) -> Mark
     }
 }
 
+/// Responds with a complete page.
+pub(crate) fn page(session: &Session, title: &str, body: &Markup) -> Response {
+    render_page(session, title, body).into_response()
+}
+
 /// Renders links to the page in the other languages.
 pub(crate) fn render_language_links(current: &MessageCatalog) -> Markup {
     let others = Language::ALL.into_iter().filter(|language| *language != current.language);
@@ -110,7 +116,8 @@ pub(crate) fn render_multipart_form(session: &Session, action: &str, body: &Mark
     }
 }
 
-fn hidden_fields(session: &Session) -> Markup {
+/// Renders the CSRF token and a new id.
+pub(crate) fn hidden_fields(session: &Session) -> Markup {
     html! {
         input type="hidden" name="form" value=(session.csrf_token());
         input type="hidden" name="id" value=(Uuid::now_v7());
@@ -141,62 +148,6 @@ pub(crate) fn render_select(label: &str, name: &str, choices: &[(String, String)
                 }
             }
         }
-    }
-}
-
-/// A cell of a table, with the name of its column. All rows of a table have the same columns.
-pub(crate) struct Cell {
-    column: String,
-    css_class: Option<&'static str>,
-    content: Markup,
-    needs_column: bool,
-}
-
-impl Cell {
-    /// Creates a cell with left-aligned text.
-    pub(crate) fn text(column: &str, content: impl Render) -> Self {
-        Self { column: column.to_owned(), css_class: None, content: content.render(), needs_column: true }
-    }
-
-    /// Creates a cell with a right-aligned number.
-    pub(crate) fn number(column: &str, content: impl Render) -> Self {
-        Self { css_class: Some("figure"), ..Self::text(column, content) }
-    }
-
-    /// Makes the column optional: it is omitted unless the cell of some row is significant.
-    pub(crate) fn optional(self, is_significant: bool) -> Self {
-        Self { needs_column: is_significant, ..self }
-    }
-}
-
-/// Renders a table with column headers. On narrow screens it scrolls horizontally.
-pub(crate) fn render_scrolling_table(rows: impl IntoIterator<Item = impl Into<Vec<Cell>>>) -> Markup {
-    render_table(&rows.into_iter().map(Into::into).collect::<Vec<_>>(), None)
-}
-
-/// Renders a table of rows that are read individually, such as entries and events. On narrow screens each row
-/// becomes its own block.
-pub(crate) fn render_responsive_table(rows: impl IntoIterator<Item = impl Into<Vec<Cell>>>) -> Markup {
-    render_table(&rows.into_iter().map(Into::into).collect::<Vec<_>>(), Some("rows"))
-}
-
-fn render_table(rows: &[Vec<Cell>], class: Option<&str>) -> Markup {
-    let Some(first) = rows.first() else {
-        return html! { p.quiet { (MessageCatalog::current().page_layout.empty_list) } };
-    };
-    let shown: Vec<usize> =
-        (0..first.len()).filter(|index| rows.iter().any(|row| row[*index].needs_column)).collect();
-    html! {
-        div.wide tabindex="0" { table class=[class] {
-            thead { tr { @for cell in shown.iter().map(|index| &first[*index]) {
-                th scope="col" class=[cell.css_class] { (cell.column) }
-            } } }
-            tbody { @for row in rows {
-                tr { @for cell in shown.iter().map(|index| &row[*index]) {
-                    td class=[cell.css_class] data-name=(cell.column) { (cell.content) }
-                } }
-            } }
-        } }
     }
 }
 

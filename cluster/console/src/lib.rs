@@ -8,11 +8,11 @@
 //! | module | purpose |
 //! |---|---|
 //! | `auth` | authentication by connection, token or one-time link; CSRF protection |
-//! | `session`, `posted` | the user's session; a submitted form |
-//! | `layout`, `components`, `menu`, `charts` | page layout, tables, forms and metrics; badges and tabs; SVG charts |
+//! | `session`, `parameters`, `posted` | the user's session; a page's address; a submitted form |
+//! | `layout`, `components`, `menu`, `charts` | page layout, forms and metrics; badges and tabs; SVG charts |
 //! | `bank_settings` | product names and the chart of accounts |
 //! | `i18n` | the language of a request, and its messages |
-//! | `names`, `spreadsheet` | insert customer names into every page; offer its tables for download |
+//! | `names`, `table` | insert customer names into every page; filter, sort, page, total and download its tables |
 //! | `jobs`, `recent_customers` | the user's job and recently viewed customers, for the start page |
 //! | `query`, `sum_cache` | ledger queries; cached totals over all accounts |
 //! | `error` | renders an error as a page with a remedy |
@@ -36,16 +36,19 @@ mod jobs;
 mod layout;
 mod logins;
 mod menu;
+mod named;
 mod names;
 mod operators;
+mod parameters;
 mod posted;
 mod query;
 mod recent_customers;
 mod session;
-mod spreadsheet;
+
 mod staff;
 mod submitted_forms;
 mod sum_cache;
+mod table;
 
 pub use embedded::EmbeddedHost;
 pub use host::{AuthenticationError, Credential, Host, User};

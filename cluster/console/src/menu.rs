@@ -10,8 +10,14 @@ use maud::{Markup, html};
 type MenuEntry = (&'static str, &'static str, &'static [Permission]);
 
 /// Pages that are not available for an embedded ledger.
-const CLUSTER_ONLY_PATHS: [&str; 5] =
-    ["/console/cluster", "/console/nodes", "/console/events", "/console/proposals", "/console/audit"];
+const CLUSTER_ONLY_PATHS: [&str; 6] = [
+    "/console/readiness",
+    "/console/cluster",
+    "/console/nodes",
+    "/console/events",
+    "/console/proposals",
+    "/console/audit",
+];
 
 /// Returns the menu's groups with their entries, in display order. The first group has no heading.
 fn menu_groups(messages: &MessageCatalog) -> [(&'static str, Vec<MenuEntry>); 6] {
@@ -35,6 +41,7 @@ fn menu_groups(messages: &MessageCatalog) -> [(&'static str, Vec<MenuEntry>); 6]
     ];
     let lending = vec![
         ("/console/collections", debt_collection.title, NEEDS_READ_CUSTOMERS),
+        ("/console/suspense", debt_collection.suspense, NEEDS_READ_CUSTOMERS),
         ("/console/portfolio", staff_pages.portfolio, NEEDS_READ_AGGREGATES),
         ("/console/reports", reports.portfolio_reports, NEEDS_READ_AGGREGATES),
         ("/console/products", staff_pages.products, NEEDS_READ_AGGREGATES),
@@ -54,6 +61,7 @@ fn menu_groups(messages: &MessageCatalog) -> [(&'static str, Vec<MenuEntry>); 6]
     let operations = vec![
         ("/console/cluster", operator_pages.overview, NEEDS_RUN_NODES),
         ("/console/nodes", operator_pages.nodes, NEEDS_RUN_NODES),
+        ("/console/readiness", operator_pages.readiness, NEEDS_RUN_NODES),
         ("/console/events", operator_pages.events, NEEDS_RUN_NODES),
     ];
     [

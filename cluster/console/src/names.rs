@@ -8,9 +8,6 @@
 //! text. If a customer has no name or the query fails, the placeholder renders as nothing.
 
 use crate::session::Session;
-use axum::body::{Body, to_bytes};
-use axum::http::header;
-use axum::response::Response;
 use fen_access::role::Permission;
 use maud::{Markup, PreEscaped, html};
 use std::collections::{BTreeSet, HashMap};
@@ -44,29 +41,14 @@ fn replace_placeholders(page: &str, names: &HashMap<u64, String>) -> String {
     out
 }
 
-/// Inserts customer names into an HTML response.
-pub(crate) async fn insert_customer_names(session: &Session, response: Response) -> Response {
-    let content_type =
-        response.headers().get(header::CONTENT_TYPE).and_then(|content_type| content_type.to_str().ok());
-    if !content_type.is_some_and(|content_type| content_type.starts_with("text/html"))
-        || !session.has_permission(Permission::ReadCustomers)
-    {
-        return response;
-    }
-    let (mut head, body) = response.into_parts();
-    let Ok(page) = to_bytes(body, usize::MAX).await else { return Response::from_parts(head, Body::empty()) };
-    let customers: Vec<u64> = std::str::from_utf8(&page)
-        .map(customer_ids_in_placeholders)
-        .unwrap_or_default()
-        .into_iter()
-        .collect();
-    if customers.is_empty() {
-        return Response::from_parts(head, Body::from(page));
+/// Inserts customer names into a page.
+pub(crate) async fn insert_customer_names(session: &Session, page: &str) -> String {
+    let customers = Vec::from_iter(customer_ids_in_placeholders(page));
+    if customers.is_empty() || !session.has_permission(Permission::ReadCustomers) {
+        return page.to_owned();
     }
     let names = session.query_customer_file(move |file| file.lookup_available_names(&customers)).await;
-    let names = names.ok().flatten().unwrap_or_default();
-    head.headers.remove(header::CONTENT_LENGTH);
-    Response::from_parts(head, Body::from(replace_placeholders(&String::from_utf8_lossy(&page), &names)))
+    replace_placeholders(page, &names.ok().flatten().unwrap_or_default())
 }
 
 #[cfg(test)]

@@ -90,8 +90,8 @@ impl PostedForm {
                 return_path,
                 messages.staff_pages.already_processed,
             ))),
-            FormState::Edited => Err(Error::edited_form()),
-            FormState::Unknown => Err(Error::stale_form()),
+            FormState::Edited => Err(Error::outdated_form(messages.errors.edited_form)),
+            FormState::Unknown => Err(Error::outdated_form(messages.errors.stale_form)),
         }
     }
 
@@ -120,8 +120,7 @@ impl PostedForm {
     /// # Errors
     /// Returns an error if the field is not a number.
     pub(crate) fn parse_number<N: std::str::FromStr>(&self, name: &str) -> Result<N, Error> {
-        let text = self.field_text(name);
-        text.parse().map_err(|_| Error::bad_request(format!("{name}: '{text}' is not a whole number")))
+        parse_whole_number(name, self.field_text(name))
     }
 
     /// Parses all fields with this name as numbers, as sent by checkboxes.
@@ -129,11 +128,10 @@ impl PostedForm {
     /// # Errors
     /// Returns an error if any value is not a number.
     pub(crate) fn parse_numbers<N: std::str::FromStr>(&self, name: &str) -> Result<Vec<N>, Error> {
-        let texts = self.fields.iter().filter(|(key, _)| key == name).map(|(_, value)| value.trim());
-        let number = |text: &str| {
-            text.parse().map_err(|_| Error::bad_request(format!("{name}: '{text}' is not a whole number")))
-        };
-        texts.map(number).collect()
+        self.raw_fields()
+            .filter(|(key, _)| *key == name)
+            .map(|(_, text)| parse_whole_number(name, text.trim()))
+            .collect()
     }
 
     /// Returns an uploaded file, if one was selected.
@@ -164,6 +162,12 @@ impl PostedForm {
         }
         Ok(posted)
     }
+}
+
+fn parse_whole_number<N: std::str::FromStr>(name: &str, text: &str) -> Result<N, Error> {
+    text.parse().map_err(|_| {
+        Error::bad_request(format!("{name}: {}", MessageCatalog::current().staff_pages.invalid_count))
+    })
 }
 
 /// Separates the files of [`PostedForm::render_hidden_copy`] from the other fields.

@@ -29,6 +29,7 @@ use fen_api::Client;
 use fen_connection::{Connection, ConnectionError};
 use fen_customers::CustomerFile;
 use sha2::{Digest, Sha256};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -75,6 +76,8 @@ pub(crate) struct Session {
     pub(crate) flash_message: Option<String>,
     /// The path of this page.
     pub(crate) request_path: String,
+    /// The parameters in its address: see [`Session::parameter`].
+    pub(crate) parameters: BTreeMap<String, String>,
     /// Whether this page answers a form, and therefore has no address to return to.
     pub(crate) is_form_response: bool,
     /// See [`Session::messages`].

@@ -43,6 +43,7 @@ pub mod services;
 mod setup;
 mod show;
 mod standing;
+mod suspense;
 mod transfer;
 mod trial_balance;
 
@@ -111,8 +112,10 @@ pub(crate) fn routes() -> Router<ConsoleState> {
         .route("/console/files/{file}", get(files::file_page))
         .route(
             "/console/files/{file}/{what}",
-            get(files::download_status_report).merge(post(files::handle_file_decision)),
+            get(documents::download_status_report).merge(post(files::handle_file_decision)),
         )
+        .route("/console/suspense", get(suspense::suspense_page))
+        .route("/console/suspense/{receipt}/{verb}", post(suspense::submit))
         .route("/console/day-end", get(day_end::day_end_page).merge(post(day_end::start_day_end)))
         .route("/console/portfolio", get(portfolio::portfolio_page))
         .route("/console/products", get(products::products_page))

@@ -6,6 +6,7 @@
 //! a user as current includes everything that user has done in this console.
 
 use crate::error::Error;
+use crate::i18n::{MessageCatalog, with_language};
 use crate::query;
 use fen_connection::{Connection, ConnectionError};
 use std::any::Any;
@@ -218,12 +219,13 @@ impl AggregateCache {
                 AggregateCacheLookup::InFlight(in_flight) => in_flight,
                 AggregateCacheLookup::Miss(done) => {
                     let in_flight = done.subscribe();
-                    tokio::spawn(self.clone().calculate_and_store(
+                    let work = self.clone().calculate_and_store(
                         connection.clone(),
                         key.clone(),
                         calculation.clone(),
                         done,
-                    ));
+                    );
+                    tokio::spawn(with_language(MessageCatalog::current(), work));
                     in_flight
                 }
             };

@@ -12,3 +12,4 @@ mod review;
 mod security;
 mod slow;
 mod staff;
+mod tables;

@@ -251,6 +251,10 @@ async fn reminder_letters_for_instalment_and_takings_loans_share_one_pdf() {
             .await;
     let address = reminded.text.split('"').find(|text| text.contains("letters.pdf")).unwrap();
     assert!(collector.open(address).await.text.contains("/Count 2"), "each letter has a page");
+    assert!(
+        !collector.open("/console/collections").await.text.contains("letters.pdf"),
+        "nothing is selected"
+    );
     assert_eq!(collector.open("/console/collections/letters.pdf?loans=5,7").await.status, 404);
 }
 

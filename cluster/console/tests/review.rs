@@ -185,7 +185,7 @@ async fn calculator_applies_a_subsidy_like_the_ledger() {
     );
     let mut officer = Browser::for_ledger(ledger);
     let table =
-        |text: String| text.split("<table").nth(1).unwrap().split("</table>").next().unwrap().to_owned();
+        |text: String| text.split("<tbody").nth(1).unwrap().split("</table>").next().unwrap().to_owned();
     let query =
         "product=104&calculate=1&principal=3000&rate=12&rate_per=year&periods=3&disbursed_on=2026-03-02";
     let calculated = officer.open(&format!("/console/schedule?{query}")).await;
@@ -201,7 +201,7 @@ async fn download_keeps_text_as_text_and_amounts_as_numbers() {
     let account = teller.open("/console/accounts/1001").await;
     submit_and_follow(&mut teller, &account, PAY, &[("to", "1002"), ("amount", "1,000.00")]).await;
     let page = teller.open("/console/accounts/1002?from=").await;
-    assert!(page.text.contains("href=\"?from=&amp;table=0\""), "{}", page.text);
+    assert!(page.text.contains("href=\"/console/accounts/1002?table=0\""), "{}", page.text);
     let workbook = teller.open("/console/accounts/1002?from=&table=0").await.text;
     for cell in ["\"String\">1001 =1+1 &amp; &lt;Li&gt;<", "\"Number\">1000.00<", "\"String\">Balance<"] {
         assert!(workbook.contains(cell), "{cell} in {workbook}");

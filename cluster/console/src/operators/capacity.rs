@@ -3,7 +3,7 @@
 
 use super::hour;
 use crate::i18n::{Operators, fill};
-use crate::layout::{self, Cell};
+use crate::table::{Cell, render_table};
 use fen_access::audit::format_timestamp;
 use fen_api::node_reports::{MetricsSample, NodeReport};
 use fen_terms::shown::count;
@@ -87,7 +87,7 @@ pub(super) fn render_capacity_table(messages: &Operators, reports: &[(u64, NodeR
     html! {
         h2 { (messages.capacity) }
         p.quiet { (fill!(messages.capacity_help, transfers = count(transfers))) }
-        (layout::render_responsive_table(reports.iter().map(row)))
+        (render_table(reports.iter().map(row)))
     }
 }
 

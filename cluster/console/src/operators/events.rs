@@ -1,27 +1,19 @@
 //! Recent events: leadership changes, unreachable peers, rejected requests and operator commands.
 
+use crate::components::render_tabs;
 use crate::error::Error;
 use crate::i18n::Operators;
-use crate::layout::{self, Cell, render_responsive_table};
+use crate::layout;
 use crate::session::Session;
-use axum::extract::Query;
+use crate::table::{Cell, render_table};
 use fen_access::audit::format_timestamp;
 use fen_access::role::Permission;
 use fen_api::node_reports::{ClusterReport, EventKind, NodeEvent};
 use maud::{Markup, html};
-use serde::Deserialize;
 use std::collections::BTreeSet;
 
-/// The maximum number of lines on the page.
-const EVENTS_PER_PAGE_MAX: usize = 300;
 /// Identical events from several nodes within this window are merged.
 const EVENT_MERGE_WINDOW_MS: u64 = 5_000;
-
-#[derive(Deserialize)]
-pub(super) struct EventFilter {
-    #[serde(default)]
-    kind: String,
-}
 
 /// An event and the nodes that observed it.
 struct MergedEvent {
@@ -41,10 +33,7 @@ fn name(messages: &Operators, kind: EventKind) -> &'static str {
     }
 }
 
-pub(super) async fn events_page(
-    session: Session,
-    Query(filter): Query<EventFilter>,
-) -> Result<Markup, Error> {
+pub(super) async fn events_page(session: Session) -> Result<Markup, Error> {
     let messages = &session.messages().operator_pages;
     // Rejection events identify users.
     if !session.has_permission(Permission::OperateCluster)
@@ -55,32 +44,29 @@ pub(super) async fn events_page(
     let Some(cluster_report) = session.backend_host.cluster_report().await else {
         return Ok(layout::render_page(&session, messages.events, &html! { p { (messages.local_ledger) } }));
     };
-    let selected_kind = EVENT_KINDS.into_iter().find(|kind| kind.name() == filter.kind);
+    let selected_kind = EVENT_KINDS.into_iter().find(|kind| kind.name() == session.parameter("kind"));
     let merged = merge_events_latest_first(&cluster_report, selected_kind);
-    let rows =
-        merged.iter().take(EVENTS_PER_PAGE_MAX).map(|MergedEvent { event, observer_node_ids: observers }| {
-            let at = format_timestamp(event.at_ms);
-            [
-                Cell::text(messages.when, at.get(..19).unwrap_or(&at).replace('T', " ")),
-                Cell::text(messages.kind, name(messages, event.kind())),
-                Cell::text(messages.description, &event.text),
-                Cell::text(
-                    messages.observed_by,
-                    observers.iter().map(u64::to_string).collect::<Vec<_>>().join(", "),
-                ),
-            ]
-        });
+    let rows = merged.iter().map(|MergedEvent { event, observer_node_ids: observers }| {
+        let at = format_timestamp(event.at_ms);
+        [
+            Cell::text(messages.when, at.get(..19).unwrap_or(&at).replace('T', " ")),
+            Cell::text(messages.kind, name(messages, event.kind())),
+            Cell::text(messages.description, &event.text),
+            Cell::text(
+                messages.observed_by,
+                observers.iter().map(u64::to_string).collect::<Vec<_>>().join(", "),
+            ),
+        ]
+    });
+    let tab = |kind: Option<EventKind>| {
+        let label = kind.map_or(messages.all, |kind| name(messages, kind));
+        (session.address(&[("kind", kind.map_or("", EventKind::name))]), label, kind == selected_kind)
+    };
+    let tabs: Vec<_> = [None].into_iter().chain(EVENT_KINDS.map(Some)).map(tab).collect();
     let body = html! {
+        (render_tabs(messages.events, &tabs))
         p.quiet { (messages.events_since) }
-        p {
-            a href="/console/events" aria-current=[selected_kind.is_none().then_some("true")] { (messages.all) }
-            @for kind in EVENT_KINDS {
-                " · "
-                a href=(format!("/console/events?kind={}", kind.name()))
-                    aria-current=[(selected_kind == Some(kind)).then_some("true")] { (name(messages, kind)) }
-            }
-        }
-        div #events data-live { (render_responsive_table(rows)) }
+        div #events data-live { (render_table(rows)) }
     };
     Ok(layout::render_page(&session, messages.events, &body))
 }

@@ -58,10 +58,6 @@ pub(super) fn max_over_samples(samples: &[MetricsSample], extract: impl Fn(&Metr
     samples.iter().map(extract).max().unwrap_or(0)
 }
 
-fn widen_to_i128(value: u64) -> i128 {
-    i128::from(value)
-}
-
 /// Renders a chart with one line for all nodes combined.
 pub(super) fn render_all_nodes_chart(
     title: &str,
@@ -72,7 +68,7 @@ pub(super) fn render_all_nodes_chart(
 ) -> Markup {
     let minutes = displayed_minutes(reports);
     let combined_value = |minute: &u64| {
-        widen_to_i128(
+        i128::from(
             reports.iter().map(|(_, report)| metric_for_minute(report, *minute, &extract)).fold(0, &join),
         )
     };
@@ -93,7 +89,7 @@ pub(super) fn per_node_chart(
         name: format!("{node} {id}"),
         values: minutes
             .iter()
-            .map(|minute| widen_to_i128(metric_for_minute(report, *minute, &extract)))
+            .map(|minute| i128::from(metric_for_minute(report, *minute, &extract)))
             .collect(),
     };
     render_minute_chart(title, format_value, &minutes, &reports.iter().map(node_series).collect::<Vec<_>>())

@@ -4,9 +4,10 @@
 use super::{capacity, hour};
 use crate::i18n::Operators;
 use crate::layout::{
-    self, Cell, MessageSeverity, render_message, render_post_form, render_required_field, render_select,
+    self, MessageSeverity, render_message, render_post_form, render_required_field, render_select,
 };
 use crate::session::Session;
+use crate::table::{Cell, render_table};
 use fen_access::role::Permission;
 use fen_api::cluster_status::ClusterStatus;
 use fen_api::cluster_status::group_display_name;
@@ -83,7 +84,7 @@ fn render_nodes_table(messages: &Operators, cluster_status: &ClusterStatus) -> M
             ),
         ]
     });
-    layout::render_responsive_table(rows)
+    render_table(rows)
 }
 
 fn render_shards_table(messages: &Operators, cluster_status: &ClusterStatus) -> Markup {
@@ -105,7 +106,7 @@ Cell::number(messages.entries, count(group.applied_index)),
 Cell::number(messages.slots, html! { @if group.group > 0 { (group.slots) } }),
 ]
     });
-    layout::render_responsive_table(rows)
+    render_table(rows)
 }
 
 fn format_node_ids(nodes: &[u64]) -> String {

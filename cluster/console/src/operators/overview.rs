@@ -6,6 +6,7 @@ use crate::error::Error;
 use crate::i18n::Operators;
 use crate::layout::{self, MessageSeverity, render_key_metrics, render_message};
 use crate::session::Session;
+use crate::table::{Cell, render_table};
 use fen_access::audit::format_timestamp;
 use fen_access::role::Permission;
 use fen_api::cluster_status::ClusterStatus;
@@ -16,11 +17,41 @@ use fen_terms::shown::count;
 use maud::{Markup, html};
 
 pub(super) async fn overview_page(session: Session) -> Result<Markup, Error> {
-    Ok(layout::render_page(
-        &session,
-        session.messages().operator_pages.overview,
-        &render_overview(&session).await?,
-    ))
+    let body = render_overview(&session).await?;
+    Ok(layout::render_page(&session, session.messages().operator_pages.overview, &body))
+}
+
+/// Lists what the cluster lacks for production, as `fen cluster check` does.
+pub(super) async fn readiness_page(session: Session) -> Result<Markup, Error> {
+    let (messages, report) =
+        (&session.messages().operator_pages, session.backend_host.cluster_report().await);
+    let (report, client) =
+        report.zip(session.cluster_client.as_ref()).ok_or_else(|| Error::not_found(messages.local_ledger))?;
+    let findings = Box::pin(report.standing.production_findings(client)).await;
+    let (tone, verdict) = if findings.is_empty() {
+        (MessageSeverity::Success, messages.ready)
+    } else {
+        (MessageSeverity::Warning, messages.not_ready)
+    };
+    let rows = findings.iter().map(|found| {
+        [
+            Cell::text(messages.description, &found.problem.what),
+            Cell::text(messages.remedy, &found.problem.help),
+        ]
+    });
+    let body = html! {
+        (render_message(tone, &html! { (verdict) }))
+        (render_key_metrics(&[(messages.backup, render_restorable_time(messages, &report.standing))]))
+        @if !findings.is_empty() { (render_table(rows)) }
+    };
+    Ok(layout::render_page(&session, messages.readiness, &body))
+}
+
+fn render_restorable_time(messages: &Operators, cluster_status: &ClusterStatus) -> Markup {
+    html! { @match cluster_status.restorable_until_ms() {
+        Some(at) => { (format_timestamp(at).get(..16).unwrap_or_default().replace('T', " ")) " " small { "UTC" } },
+        None => span.bad-word { (messages.backup_none) },
+    } }
 }
 
 /// Renders the overview without the page layout, for the start page.
@@ -154,13 +185,7 @@ fn current_metrics<'a>(messages: &'a Operators, cluster_report: &ClusterReport) 
         ),
         (messages.certificates, html! { @match certificate { Some(days) => (days), None => "–" } }),
         (messages.clocks, html! { (clock_skew_ms) " ms" }),
-        (
-            messages.backup,
-            html! { @match cluster_status.restorable_until_ms() {
-                Some(at) => { (format_timestamp(at).get(..16).unwrap_or_default().replace('T', " ")) " " small { "UTC" } },
-                None => span.bad-word { (messages.backup_none) },
-            } },
-        ),
+        (messages.backup, render_restorable_time(messages, cluster_status)),
     ]
 }
 

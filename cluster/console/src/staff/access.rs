@@ -1,53 +1,29 @@
 //! Pages for maker-checker approvals and the audit trail.
 
 use super::forms::PageResult;
-use super::loan_filter::url_with_query_changes;
-use super::proposals::{describe_proposals, now_ms, send_access_request};
-use super::show::{self, PageQuery, query_param};
+use super::proposals::{describe_proposals, list_proposals, now_ms, send_access_request};
+use super::show;
 use crate::components::{StatusColour, render_badge, render_tabs};
 use crate::error::Error;
 use crate::i18n::{MessageCatalog, Staff, fill, rejection_field_and_message};
-use crate::layout::{self, Cell, MessageSeverity, render_responsive_table};
+use crate::layout::{self, MessageSeverity};
 use crate::posted::{PostedForm, redirect_with_flash};
 use crate::session::Session;
+use crate::table::{Cell, ROWS_PER_PAGE, render_cursor_links, render_table};
 use axum::extract::Path;
-use axum::response::IntoResponse;
 use fen_access::audit::{AuditEntry, AuditQuery, format_timestamp};
 use fen_access::proposal::ProposalState;
 use fen_access::request::{AccessControlRequest, AccessReply, ProposalEffect, ProposalView};
 use fen_access::{Operation, Principal};
-use fen_api::Client;
 use maud::{Markup, html};
 use std::cmp::Reverse;
 
-/// The number of audit trail lines per page.
-const AUDIT_LINES_PER_PAGE: usize = 200;
-
-/// Returns the cluster client. An embedded ledger has neither proposals nor an audit trail.
-fn cluster_client(session: &Session) -> Option<&Client> {
-    session.cluster_client.as_ref()
-}
-
-fn unexpected_reply_error(messages: &Staff) -> Error {
-    Error::service_unavailable(messages.unexpected_response)
-}
-
 pub(super) async fn proposals_page(session: Session) -> PageResult {
     let messages = &session.messages().staff_pages;
-    let Some(client) = cluster_client(&session) else {
-        return Ok(layout::render_page(
-            &session,
-            messages.proposals,
-            &html! { p { (messages.no_approvals) } },
-        )
-        .into_response());
+    let Some(client) = &session.cluster_client else {
+        return Ok(layout::page(&session, messages.proposals, &html! { p { (messages.no_approvals) } }));
     };
-    let AccessReply::Proposals(mut all) =
-        send_access_request(client, &AccessControlRequest::ListProposals).await?
-    else {
-        return Err(unexpected_reply_error(messages));
-    };
-    let now = now_ms();
+    let (mut all, now) = (list_proposals(client).await?, now_ms());
     all.sort_by_key(|view| Reverse((view.proposal.is_open_at(now), view.proposal.id)));
     let descriptions = describe_proposals(&session, &all).await?;
     let (open, closed): (Vec<_>, Vec<_>) =
@@ -58,7 +34,7 @@ pub(super) async fn proposals_page(session: Session) -> PageResult {
         @for (view, description) in open { (render_open_proposal(&session, view, description)) }
         @if !closed.is_empty() { h2 { (messages.decided) } (render_closed_proposals(messages, &closed, now)) }
     };
-    Ok(layout::render_page(&session, messages.proposals, &body).into_response())
+    Ok(layout::page(&session, messages.proposals, &body))
 }
 
 /// Renders a proposal that awaits approval, or whose execution is unfinished.
@@ -112,7 +88,7 @@ fn render_proposal_effects(messages: &Staff, effects: &[ProposalEffect]) -> Mark
             Cell::number(messages.after, &effect.value_after),
         ]
     };
-    render_responsive_table(effects.iter().map(row))
+    render_table(effects.iter().map(row))
 }
 
 /// Truncates a timestamp such as `2026-03-02T09:30:00.123Z` to the minute.
@@ -138,12 +114,12 @@ fn render_closed_proposals(messages: &Staff, proposals: &[(&ProposalView, &Marku
             ),
         ]
     };
-    render_responsive_table(proposals.iter().map(row))
+    render_table(proposals.iter().map(row))
 }
 
 pub(super) async fn decide_proposal(Path((id, verb)): Path<(u64, String)>, form: PostedForm) -> PageResult {
     let (session, messages) = (&form.session, &form.session.messages().staff_pages);
-    let client = cluster_client(session).ok_or_else(Error::page_not_found)?;
+    let client = session.cluster_client.as_ref().ok_or_else(Error::page_not_found)?;
     let text = |field: &str| form.field_text(field).to_owned();
     let (request, done) = match verb.as_str() {
         "release" => {
@@ -157,46 +133,45 @@ pub(super) async fn decide_proposal(Path((id, verb)): Path<(u64, String)>, form:
         _ => return Err(Error::page_not_found()),
     };
     let AccessReply::Done { .. } = send_access_request(client, &request).await? else {
-        return Err(unexpected_reply_error(messages));
+        return Err(Error::service_unavailable(messages.unexpected_response));
     };
     Ok(redirect_with_flash(session, &format!("/console/proposals#{id}"), &fill!(done, id)))
 }
 
-fn parse_audit_query(params: &PageQuery) -> AuditQuery {
-    let text = |name: &str| query_param(params, name).to_owned();
+fn parse_audit_query(session: &Session) -> AuditQuery {
+    let text = |name: &str| session.parameter(name).to_owned();
     AuditQuery {
         principal: text("who")
             .parse::<Principal>()
             .map_or_else(|_| text("who"), |principal| principal.to_string()),
         operation: text("op"),
         earliest_time: text("from"),
-        latest_time: text(if text("next").is_empty() { "to" } else { "next" }),
+        latest_time: text(if text("after").is_empty() { "to" } else { "after" }),
         subject: show::read(&text("about")).map_or_else(|| text("about"), |number| number.to_string()),
         // The extra line is the first of the next page.
-        limit: AUDIT_LINES_PER_PAGE + 1,
+        limit: ROWS_PER_PAGE + 1,
         excludes_reads: text("reads").is_empty(),
     }
 }
 
-pub(super) async fn audit_page(session: Session, params: PageQuery) -> PageResult {
+pub(super) async fn audit_page(session: Session) -> PageResult {
     let messages = &session.messages().staff_pages;
-    let Some(client) = cluster_client(&session) else {
-        return Ok(layout::render_page(&session, messages.audit, &html! { p { (messages.no_audit) } })
-            .into_response());
+    let Some(client) = &session.cluster_client else {
+        return Ok(layout::page(&session, messages.audit, &html! { p { (messages.no_audit) } }));
     };
-    let request = AccessControlRequest::QueryAllAuditLogs(parse_audit_query(&params));
+    let request = AccessControlRequest::QueryAllAuditLogs(parse_audit_query(&session));
     let AccessReply::ClusterAuditEntries { mut lines, unresponsive_nodes: unresponsive } =
         send_access_request(client, &request).await?
     else {
-        return Err(unexpected_reply_error(messages));
+        return Err(Error::service_unavailable(messages.unexpected_response));
     };
     lines.reverse();
-    let url = |changes: &[(&str, &str)]| url_with_query_changes("/console/audit", &params, changes);
-    let next = lines.get(AUDIT_LINES_PER_PAGE).map(|first| url(&[("next", first.timestamp.as_str())]));
-    lines.truncate(AUDIT_LINES_PER_PAGE);
-    let reads = query_param(&params, "reads");
+    let next = lines.get(ROWS_PER_PAGE).map(|first| first.timestamp.clone());
+    lines.truncate(ROWS_PER_PAGE);
+    let reads = session.parameter("reads");
     let tabs = [("", messages.audit_changes), ("yes", messages.audit_all)];
-    let tabs = tabs.map(|(value, label)| (url(&[("reads", value), ("next", "")]), label, value == reads));
+    let url = |reads| session.address(&[("reads", reads), ("after", ""), ("before", "")]);
+    let tabs = tabs.map(|(value, label)| (url(value), label, value == reads));
     let mut operations: Vec<(String, String)> = vec![(String::new(), messages.every_operation.to_owned())];
     operations.extend(
         Operation::ALL
@@ -207,11 +182,11 @@ pub(super) async fn audit_page(session: Session, params: PageQuery) -> PageResul
         (render_tabs(messages.audit, &tabs))
         form method="get" action="/console/audit" {
             input type="hidden" name="reads" value=(reads);
-            (layout::render_optional_field(messages.user, "who", "text", query_param(&params, "who")))
-            (layout::render_optional_field(messages.audit_subject, "about", "text", query_param(&params, "about")))
-            (layout::render_select(messages.operation, "op", &operations, query_param(&params, "op")))
-            (layout::render_optional_field(messages.from_day, "from", "date", query_param(&params, "from")))
-            (layout::render_optional_field(messages.to_day, "to", "date", query_param(&params, "to")))
+            (layout::render_optional_field(messages.user, "who", "text", session.parameter("who")))
+            (layout::render_optional_field(messages.audit_subject, "about", "text", session.parameter("about")))
+            (layout::render_select(messages.operation, "op", &operations, session.parameter("op")))
+            (layout::render_optional_field(messages.from_day, "from", "date", session.parameter("from")))
+            (layout::render_optional_field(messages.to_day, "to", "date", session.parameter("to")))
             button.plain { (messages.show) }
         }
         p.quiet { (messages.audit_help) }
@@ -222,9 +197,9 @@ pub(super) async fn audit_page(session: Session, params: PageQuery) -> PageResul
             }))
         }
         (audit_table(messages, &lines))
-        @if let Some(next) = next { p { (show::render_link(&next, session.messages().page_layout.next)) } }
+        (render_cursor_links(&session, next.as_deref()))
     };
-    Ok(layout::render_page(&session, messages.audit, &body).into_response())
+    Ok(layout::page(&session, messages.audit, &body))
 }
 
 fn audit_table(messages: &Staff, lines: &[AuditEntry]) -> Markup {
@@ -251,5 +226,5 @@ fn audit_table(messages: &Staff, lines: &[AuditEntry]) -> Markup {
             Cell::text(messages.node, entry.node),
         ]
     };
-    render_responsive_table(lines.iter().map(row))
+    render_table(lines.iter().map(row))
 }

@@ -6,22 +6,22 @@ use super::deposit_products;
 use super::forms::{FormFieldKind, FormInput, PageResult};
 use super::payment_forms::{render_payment_form, render_reserve_funds_form};
 use super::show::format_timestamp;
-use super::show::{self, PageQuery, parse_path_id, query_param};
-use super::standing;
+use super::show::{self, parse_path_id};
+use super::{proposals, standing};
 use crate::charts::{self, Chart, Series};
 use crate::components::render_toolbar;
 use crate::error::Error;
 use crate::i18n::{Staff, fill};
-use crate::layout::{self, Cell, MessageSeverity, render_key_metrics, render_responsive_table};
+use crate::layout::{self, MessageSeverity, render_key_metrics};
 use crate::session::Session;
+use crate::table::{Cell, render_cursor_links, render_table};
 use axum::extract::Path;
-use axum::response::IntoResponse;
 use fen_access::role::Permission;
 use fen_book::{
     Account, AccountFlags, AccountId, AccountWithReservations, Balances, Transfer, TransferFlags, TransferId,
 };
 use fen_connection::{Connection, ConnectionError};
-use fen_ledger::{BusinessDate, Direction, Period, Statement, StatementLine, StatementQuery};
+use fen_ledger::{BusinessDate, Direction, Statement, StatementLine, StatementQuery};
 use fen_terms::shown::{currency, money, unsigned_money};
 use fen_workflows::calendar::booking_period;
 use fen_workflows::customer;
@@ -62,13 +62,6 @@ struct AccountView {
 /// The user who opened an account, and the requesters of its entries.
 type OpenerAndRequesters = (Option<String>, Vec<Option<String>>);
 
-/// The requested part of a statement.
-struct StatementPageRequest {
-    account: AccountId,
-    period: Period,
-    page_cursor: Option<String>,
-}
-
 /// Fetches an account's pending transfers. They are `None` if a shard is unavailable or takes too long, so that a
 /// counterparty's shard does not block the page.
 async fn load_reservations(
@@ -89,21 +82,18 @@ async fn load_reservations(
 
 /// Fetches all data for the page concurrently, because in a cluster each query is a round trip to another
 /// node.
-async fn load_account_view(
-    session: &Session,
-    page: StatementPageRequest,
-) -> Result<Option<AccountView>, Error> {
-    let account = page.account;
+async fn load_account_view(session: &Session, account: AccountId) -> Result<Option<AccountView>, Error> {
+    let cursor = session.optional_parameter("after");
     let request = StatementQuery {
         account_id: account,
-        period: page.period,
+        period: booking_period(session.date_parameter("from")?, session.date_parameter("to")?),
         direction: Direction::NewestFirst,
         after: None,
         limit: STATEMENT_LINES_PER_PAGE,
     };
     let (account_state, statement_page, latest_entries, agreements, business_date) = tokio::try_join!(
         session.query_ledger(move |connection| connection.account_position(account)),
-        session.query_ledger(move |connection| connection.statement(request, page.page_cursor)),
+        session.query_ledger(move |connection| connection.statement(request, cursor)),
         session.query_ledger(move |connection| connection
             .statement(StatementQuery { limit: BALANCE_CHART_ENTRIES_MAX, ..request }, None)),
         session.query_ledger(move |connection| AccountAgreements::load(connection, account)),
@@ -144,25 +134,10 @@ fn look_up_opener_and_requesters(
     Ok((opened_by, requesters))
 }
 
-fn parse_period(query: &PageQuery) -> Result<Period, Error> {
-    let bound = |name: &str| {
-        show::parse_date_query_param(query, name)
-            .map_err(|error| Error::bad_request(format!("{name}: {}", error.message())))
-    };
-    Ok(booking_period(bound("from")?, bound("to")?))
-}
-
-pub(super) async fn account_page(
-    session: Session,
-    Path(account_param): Path<String>,
-    query: PageQuery,
-) -> PageResult {
+pub(super) async fn account_page(session: Session, Path(account_param): Path<String>) -> PageResult {
     let (strings, started) = (&session.messages().staff_pages, Instant::now());
     let account = AccountId::new(parse_path_id(&account_param)?);
-    let page_cursor =
-        Some(query_param(&query, "after").to_owned()).filter(|page_cursor| !page_cursor.is_empty());
-    let page = StatementPageRequest { account, period: parse_period(&query)?, page_cursor };
-    let found = load_account_view(&session, page).await?;
+    let found = load_account_view(&session, account).await?;
     let view = found.ok_or_else(|| Error::not_found(fill!(strings.no_account, account = account_param)))?;
     let lines: Vec<TransferId> = view.statement.lines.iter().map(|line| line.transfer.id).collect();
     let name = format!(
@@ -180,8 +155,9 @@ pub(super) async fn account_page(
     let callers =
         lookup.as_ref().and_then(|lookup| lookup.value_with_age.as_ref()).map(|(callers, _)| &**callers);
     let refresh = lookup.as_ref().filter(|lookup| lookup.is_refreshing).map(|_| "soon");
-    let (entries, instructions) = tokio::join!(
+    let (entries, waiting, instructions) = tokio::join!(
         render_statement(&session, &view.statement, &cash, callers),
+        proposals::render_waiting_payments(&session, account),
         standing::active_instructions(&session, account)
     );
     let entries = entries?;
@@ -198,33 +174,33 @@ pub(super) async fn account_page(
         deposit_products: &products,
     };
     let body = html! {
-        (render_account_summary(strings, &view.account_position, &view.agreements))
-        @if callers.is_some() || refresh.is_some() {
-            p.quiet #opener data-live=[refresh] {
-                (strings.opened_by) " "
-                @match callers { Some((opened_by, _)) => (show::requester_name(opened_by.as_deref())), None => "…" }
-            }
+    (render_account_summary(strings, &view.account_position, &view.agreements))
+    @if callers.is_some() || refresh.is_some() {
+        p.quiet #opener data-live=[refresh] {
+            (strings.opened_by) " "
+            @match callers { Some((opened_by, _)) => (show::requester_name(opened_by.as_deref())), None => "…" }
         }
-        @if session.cluster_client.is_some() && session.has_permission(Permission::ReadGrantsAndAuditLog) {
-            p { (show::render_link(&format!("/console/audit?about={}", format_id(account.get())), strings.audit_history)) }
-        }
-        div #actions data-live=[is_cash_missing.then_some("soon")] { (layout::render_action_row(&html! {
-            @if session.has_permission(Permission::Pay) { (render_payment_forms(&session, &view.account_position, &cash)) }
-            (agreements::render_agreement_forms(&session, &context))
-        })) }
-        (balance_chart(strings, &view))
-        (render_reservations(&session, &view))
-        (standing::instructions_table(&session, &instructions))
-        (agreements::render(&session, &context))
-        h2 { (strings.statement) }
-        (period_form(strings, &account_param, &query))
-        @for error in &view.statement.faults { (layout::render_message(MessageSeverity::Error, &html! { p { (error) } })) }
-        div #entries data-live=[refresh] { (entries) }
-        (render_toolbar(&statement_download_links(&session, &account_param, &query)))
-        @if let Some(next) = &view.next_page_cursor { p { (render_next_page_link(&session, &account_param, &query, next)) } }
+    }
+    @if session.cluster_client.is_some() && session.has_permission(Permission::ReadGrantsAndAuditLog) {
+        p { (show::render_link(&format!("/console/audit?about={}", format_id(account.get())), strings.audit_history)) }
+    }
+    div #actions data-live=[is_cash_missing.then_some("soon")] { (layout::render_action_row(&html! {
+        @if session.has_permission(Permission::Pay) { (render_payment_forms(&session, &view.account_position, &cash)) }
+        (agreements::render_agreement_forms(&session, &context))
+    })) }
+    (waiting)
+    (balance_chart(strings, &view))
+    (render_reservations(&session, &view))
+    (standing::instructions_table(&session, &instructions))
+    (agreements::render(&session, &context))
+    h2 { (strings.statement) }
+    (period_form(&session))
+    @for error in &view.statement.faults { (layout::render_message(MessageSeverity::Error, &html! { p { (error) } })) }
+    div #entries data-live=[refresh] { (entries) }
+    (render_cursor_links(&session, view.next_page_cursor.as_deref()))
+    (render_toolbar(&statement_download_links(&session, &account_param)))
     };
-    Ok(layout::render_page(&session, &format!("{} {}", strings.account, show::name(account.get())), &body)
-        .into_response())
+    Ok(layout::page(&session, &format!("{} {}", strings.account, show::name(account.get())), &body))
 }
 
 fn render_account_summary(
@@ -372,36 +348,27 @@ fn render_reservations(session: &Session, view: &AccountView) -> Markup {
             ),
         ]
     });
-    html! { h2 { (strings.reservations) } (render_responsive_table(rows)) }
+    html! { h2 { (strings.reservations) } (render_table(rows)) }
 }
 
-fn period_form(strings: &Staff, account: &str, query: &PageQuery) -> Markup {
+fn period_form(session: &Session) -> Markup {
+    let strings = &session.messages().staff_pages;
     html! {
-        form method="get" action=(format!("/console/accounts/{account}")) {
-            (FormInput::default().render_optional_field(strings.from_day, "from", FormFieldKind::Date, query_param(query, "from")))
-            (FormInput::default().render_optional_field(strings.to_day, "to", FormFieldKind::Date, query_param(query, "to")))
+        form method="get" action=(session.request_path) {
+            (FormInput::default().render_optional_field(strings.from_day, "from", FormFieldKind::Date, session.parameter("from")))
+            (FormInput::default().render_optional_field(strings.to_day, "to", FormFieldKind::Date, session.parameter("to")))
             button.plain { (strings.show) }
         }
     }
 }
 
 /// Returns the download links for the displayed period.
-fn statement_download_links(
-    session: &Session,
-    account: &str,
-    query: &PageQuery,
-) -> [(String, &'static str); 2] {
-    let (from, to, strings) =
-        (query_param(query, "from"), query_param(query, "to"), &session.messages().customer_pages);
+fn statement_download_links(session: &Session, account: &str) -> [(String, &'static str); 2] {
+    let (from, to) = (session.parameter("from"), session.parameter("to"));
+    let strings = &session.messages().customer_pages;
     let file =
         |extension: &str| format!("/console/accounts/{account}/statement.{extension}?from={from}&to={to}");
     [(file("pdf"), strings.statement_pdf), (file("csv"), strings.statement_csv)]
-}
-
-fn render_next_page_link(session: &Session, account: &str, query: &PageQuery, next: &str) -> Markup {
-    let (from, to) = (query_param(query, "from"), query_param(query, "to"));
-    let to = format!("/console/accounts/{account}?from={from}&to={to}&after={next}");
-    show::render_link(&to, session.messages().page_layout.next)
 }
 
 async fn render_statement(
@@ -435,15 +402,15 @@ Cell::text(strings.booked, html! {
 Cell::text(strings.what, html! { (show::describe_transfer(transfer)) @if let Some(reason) = reason { br; span.quiet { (reason) } } }),
 Cell::text(strings.payment, show::transfer_link(transfer)),
 Cell::text(strings.counterparty, cash::render_counterparty(counterparty, cash)),
-Cell::number(strings.debit, debit),
-Cell::number(strings.credit, credit),
+Cell::amount(strings.debit, debit),
+Cell::amount(strings.credit, credit),
 Cell::number(strings.balance, money(ledger, signed_balance(is_asset, &line.balances))),
 Cell::number(strings.requested_by, requesters(index).map_or("…", |name| show::requester_name(name.as_deref()))),
 ]
     });
     let opening = statement.opening.map(|balances| money(ledger, signed_balance(is_asset, &balances)));
     Ok(html! {
-        (render_responsive_table(rows))
+        (render_table(rows))
         @if let Some(opening) = opening { p.quiet { (strings.opening) ": " (opening) } }
     })
 }

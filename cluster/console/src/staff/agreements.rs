@@ -7,11 +7,12 @@ use super::forms::{
     run_setting_form,
 };
 use super::show::{self, parse_path_id};
-use crate::error::Error;
-use crate::i18n::{Staff, fill};
-use crate::layout::{self, Cell, render_key_metrics, render_scrolling_table};
+use crate::i18n::{MessageCatalog, Staff, fill};
+use crate::layout::{self, render_key_metrics};
+use crate::named::Named;
 use crate::posted::PostedForm;
 use crate::session::Session;
+use crate::table::{Cell, render_table};
 use axum::extract::Path;
 use fen_access::role::Permission;
 use fen_book::agreement::command::AgreementAction;
@@ -68,42 +69,22 @@ enum AgreementForm {
     ReleaseHold,
 }
 
+impl Named for AgreementForm {
+    fn entries() -> Vec<(Self, &'static str, &'static str)> {
+        let strings = &MessageCatalog::current().staff_pages;
+        vec![
+            (Self::OpenDeposit, "open_deposit", strings.open_deposit),
+            (Self::CloseDeposit, "close_deposit", strings.close_deposit),
+            (Self::SetOverdraftLimit, "set_limits", strings.change_limit),
+            (Self::SetSpendingRule, "set_rule", strings.spending_rule),
+            (Self::EndSpendingRule, "end_rule", strings.end_rule),
+            (Self::PlaceHold, "hold", strings.hold),
+            (Self::ReleaseHold, "release", strings.release_hold),
+        ]
+    }
+}
+
 impl AgreementForm {
-    const ALL: [Self; 7] = [
-        Self::OpenDeposit,
-        Self::CloseDeposit,
-        Self::SetOverdraftLimit,
-        Self::SetSpendingRule,
-        Self::EndSpendingRule,
-        Self::PlaceHold,
-        Self::ReleaseHold,
-    ];
-
-    /// Returns the name used in the URL and by `fen exec`.
-    const fn name(self) -> &'static str {
-        match self {
-            Self::OpenDeposit => "open_deposit",
-            Self::CloseDeposit => "close_deposit",
-            Self::SetOverdraftLimit => "set_limits",
-            Self::SetSpendingRule => "set_rule",
-            Self::EndSpendingRule => "end_rule",
-            Self::PlaceHold => "hold",
-            Self::ReleaseHold => "release",
-        }
-    }
-
-    fn title(self, strings: &Staff) -> &'static str {
-        match self {
-            Self::OpenDeposit => strings.open_deposit,
-            Self::CloseDeposit => strings.close_deposit,
-            Self::SetOverdraftLimit => strings.change_limit,
-            Self::SetSpendingRule => strings.spending_rule,
-            Self::EndSpendingRule => strings.end_rule,
-            Self::PlaceHold => strings.hold,
-            Self::ReleaseHold => strings.release_hold,
-        }
-    }
-
     fn is_offered(self, session: &Session, agreed: &AccountAgreements) -> bool {
         let (may_open, may_lend) =
             (session.has_permission(Permission::OpenAccounts), session.has_permission(Permission::Lend));
@@ -120,11 +101,10 @@ impl AgreementForm {
 
 /// Renders the forms that are available for an account.
 pub(super) fn render_agreement_forms(session: &Session, context: &AccountContext<'_>) -> Markup {
-    let strings = &session.messages().staff_pages;
     html! {
-        @for kind in AgreementForm::ALL {
+        @for kind in AgreementForm::all() {
             @if kind.is_offered(session, context.agreements) {
-                details name="act" { summary { (kind.title(strings)) } (render_agreement_form(session, context, kind, FormInput::default())) }
+                details name="act" { summary { (kind.title()) } (render_agreement_form(session, context, kind, FormInput::default())) }
             }
         }
     }
@@ -159,7 +139,7 @@ fn render_agreement_form(
         },
         AgreementForm::ReleaseHold => html! {},
     };
-    let body = html! { (fields) button { (kind.title(strings)) } };
+    let body = html! { (fields) button { (kind.title()) } };
     layout::render_post_form(session, &form_action_url(context.account, kind), &body)
 }
 
@@ -300,7 +280,7 @@ fn render_holds(session: &Session, context: &AccountContext<'_>, holds: &[HoldRe
             ),
         ]
     };
-    html! { h2 { (strings.holds) } (render_scrolling_table(holds.iter().map(row))) }
+    html! { h2 { (strings.holds) } (render_table(holds.iter().map(row))) }
 }
 
 fn parse_spending_rule(form: &PostedForm, ledger: u32) -> Result<SpendingRule, FormError> {
@@ -363,13 +343,10 @@ pub(super) async fn handle_agreement_form(
     posted: PostedForm,
 ) -> PageResult {
     let (session, strings) = (&posted.session, &posted.session.messages().staff_pages);
-    let chosen = AgreementForm::ALL
-        .into_iter()
-        .find(|kind| kind.name() == form_name)
-        .ok_or_else(Error::page_not_found)?;
+    let chosen = AgreementForm::from_name(&form_name)?;
     let number = parse_path_id(&account)?;
     let back = format!("/console/accounts/{}", format_id(number));
-    let (page, title) = (back.clone(), chosen.title(strings));
+    let (page, title) = (back.clone(), chosen.title());
     let result = run_setting_form(&posted, &back, move |books, form| {
         let message = fill!(strings.agreement_done, chosen = title, account = show::name(number));
         Done::of(submit(books, form, chosen, number)?, page, &message)

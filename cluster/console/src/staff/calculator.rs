@@ -4,12 +4,11 @@ use super::forms::{FormError, PageResult};
 use super::loan::render_instalments;
 use super::loan_view::LoanWithCurrency;
 use super::products::load_product;
-use super::show::{self, PageQuery, query_param};
+use super::show;
 use crate::charts::{self, Chart, Series};
 use crate::i18n::{MessageCatalog, Staff, fill, rejection_field_and_message};
 use crate::layout::{self, MessageSeverity, render_key_metrics};
 use crate::session::Session;
-use axum::response::IntoResponse;
 use fen_book::loan::product::{Product, SpecifiedTerms};
 use fen_json::FieldError;
 use fen_json::product_values::read_product;
@@ -133,15 +132,15 @@ fn calculate(fields: &[Field], product: Option<Product>) -> Result<LoanWithCurre
     Ok(LoanWithCurrency { loan, ledger })
 }
 
-pub(super) async fn calculator_page(session: Session, query: PageQuery) -> PageResult {
-    let (staff, product_param) = (&session.messages().staff_pages, query_param(&query, "product"));
+pub(super) async fn calculator_page(session: Session) -> PageResult {
+    let (staff, product_param) = (&session.messages().staff_pages, session.parameter("product"));
     let product =
         if product_param.is_empty() { None } else { load_product(&session, product_param).await?.product };
     let today = show::format_business_date(session.query_ledger(calendar::business_date_or_today).await?);
     let mut fields = initial_fields(staff, product.as_ref(), &today);
-    if !query_param(&query, "calculate").is_empty() {
+    if !session.parameter("calculate").is_empty() {
         for field in &mut fields {
-            query_param(&query, field.name).clone_into(&mut field.value);
+            session.parameter(field.name).clone_into(&mut field.value);
         }
     }
     let (result, fields) =
@@ -161,7 +160,7 @@ pub(super) async fn calculator_page(session: Session, query: PageQuery) -> PageR
             } })),
         }
     };
-    Ok(layout::render_page(&session, staff.calculator, &body).into_response())
+    Ok(layout::page(&session, staff.calculator, &body))
 }
 
 fn render_field(Field { name, label, value, choices }: &Field) -> Markup {

@@ -9,11 +9,11 @@ use super::show::{self, parse_path_id};
 use super::{customer_changes, deposit_products, details, lending, microfinance, products};
 use crate::error::Error;
 use crate::i18n::{MessageCatalog, fill};
-use crate::layout::{self, Cell, render_responsive_table};
+use crate::layout;
 use crate::posted::{PostedForm, redirect_with_flash};
 use crate::session::Session;
+use crate::table::{Cell, render_table};
 use axum::extract::Path;
-use axum::response::IntoResponse;
 use fen_access::role::Permission;
 use fen_book::{Account, Amount, LoanNumber};
 use fen_connection::Connection;
@@ -68,7 +68,7 @@ pub(super) async fn customer_page(session: Session, Path(customer_id): Path<Stri
     let number = format!("{} {customer_id}", strings.customer);
     let name = details.as_ref().map_or("", |details| details.get(DetailField::Name));
     let title = if name.is_empty() { number } else { format!("{name} · {number}") };
-    Ok(layout::render_page(&session, &title, &body).into_response())
+    Ok(layout::page(&session, &title, &body))
 }
 
 fn account_table(strings: &crate::i18n::Staff, accounts: &[Account]) -> Markup {
@@ -77,11 +77,12 @@ fn account_table(strings: &crate::i18n::Staff, accounts: &[Account]) -> Markup {
         [
             Cell::text(strings.account, show::account_link(account.id)),
             Cell::text(strings.currency, currency(ledger)),
-            Cell::number(strings.balance, format_balance(account)),
+            Cell::number(strings.balance, format_balance(account))
+                .link(&format!("/console/accounts/{}", format_id(account.id.get()))),
             Cell::number(strings.reserved, unsigned_money(ledger, account.debits_pending.get())),
         ]
     };
-    render_responsive_table(accounts.iter().map(row))
+    render_table(accounts.iter().map(row))
 }
 
 fn loan_table(strings: &crate::i18n::Staff, loans: &[(u32, LoanResponse)]) -> Markup {
@@ -110,7 +111,7 @@ fn loan_table(strings: &crate::i18n::Staff, loans: &[(u32, LoanResponse)]) -> Ma
             ),
         ]
     };
-    render_responsive_table(loans.iter().map(row))
+    render_table(loans.iter().map(row))
 }
 
 /// An account that a form has opened.
@@ -190,7 +191,7 @@ pub(super) async fn open(posted: PostedForm) -> PageResult {
                 }
             }
             if let Some(error) = limit_error {
-                let is_proposed = matches!(&error, ActionError::Page(error) if error.proposal().is_some());
+                let is_proposed = matches!(&error, ActionError::Page(error) if error.proposal.is_some());
                 flash = format!(
                     "{flash} {}",
                     if is_proposed { strings.limit_awaits_approval } else { strings.limit_not_set }

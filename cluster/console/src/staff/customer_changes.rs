@@ -5,6 +5,7 @@
 //! erased customer's record therefore also has an [`ErasureGuard`], which the customer file checks without a clock.
 
 use crate::error::Error;
+use crate::i18n::MessageCatalog;
 use crate::posted::PostedForm;
 use crate::session::Session;
 use crate::submitted_forms::FormState;
@@ -83,7 +84,11 @@ pub(super) async fn submit_with_guard(
 
 /// Returns the page for a conflict. It advises a reload, because the same form would be rejected again.
 fn conflict_error(conflict: &ConnectionError, is_expired: bool) -> Error {
-    if is_expired { Error::expired_form() } else { Error::customer_conflict(&conflict.to_string()) }
+    if is_expired {
+        Error::outdated_form(MessageCatalog::current().errors.expired_form)
+    } else {
+        Error::customer_conflict(&conflict.to_string())
+    }
 }
 
 /// One submission of a form whose command the ledger has accepted.
@@ -155,7 +160,6 @@ fn is_conflict(error: &ConnectionError) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::i18n::MessageCatalog;
     use fen_connection::{ErrorCode, RejectedRequest};
     use fen_customers::CustomerDetails;
 
@@ -206,7 +210,7 @@ mod tests {
         let texts = &MessageCatalog::current().errors;
         for (is_expired, message) in [(false, texts.customer_conflict), (true, texts.expired_form)] {
             let error = conflict_error(&conflict(), is_expired);
-            assert_eq!((error.message(), error.remedy_text(texts)), (message, texts.hint_reload));
+            assert_eq!((error.message, error.remedy_text(texts)), (message, texts.hint_reload));
         }
     }
 

@@ -5,11 +5,11 @@ use super::forms::{FormError, FormInput, PageResult, rejected_page};
 use super::{files, period, review, show};
 use crate::error::Error;
 use crate::i18n::{Staff, fill};
-use crate::layout::{self, Cell, MessageSeverity, render_key_metrics, render_scrolling_table};
+use crate::layout::{self, MessageSeverity, render_key_metrics};
 use crate::posted::{PostedForm, redirect_with_flash};
 use crate::session::Session;
+use crate::table::{Cell, render_table};
 use axum::Extension;
-use axum::response::IntoResponse;
 use fen_access::role::Permission;
 use fen_book::BusinessDate;
 use fen_book::payment_files::{BatchEntry, BatchState};
@@ -57,7 +57,7 @@ pub(super) async fn day_end_page(session: Session, Extension(jobs): Extension<Ba
             (period::render_close_month_form(&session, today, FormInput::default()))
         }
     };
-    Ok(layout::render_page(&session, strings.day_end, &body).into_response())
+    Ok(layout::page(&session, strings.day_end, &body))
 }
 
 /// Renders a preview of what closing the business date does.
@@ -126,7 +126,7 @@ fn render_progress(strings: &Staff, closing: &DayEndJob) -> Markup {
     html! {
         (layout::render_message(tone, &html! { p { (message) } }))
         @if !progress.processed_files.is_empty() { p { (strings.files_done) " " (progress.processed_files.join(", ")) } }
-        @if !progress.skipped_files.is_empty() { h3 { (strings.files_skipped) } (render_scrolling_table(skipped)) }
+        @if !progress.skipped_files.is_empty() { h3 { (strings.files_skipped) } (render_table(skipped)) }
     }
 }
 

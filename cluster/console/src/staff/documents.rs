@@ -1,107 +1,66 @@
 //! Customer documents for printing or sending: statements, receipts, schedules and reminders, in the user's
 //! language.
 
+use super::files::parse_file_key;
 use super::forms::PageResult;
-use super::show::{PageQuery, parse_date_query_param, parse_path_id, query_param};
+use super::services::{DocumentSubject, Download, ServiceError, UserWorkflows};
+use super::show::parse_path_id;
 use crate::error::Error;
-use crate::i18n::{MessageCatalog, fill};
+use crate::host::User;
+use crate::i18n::fill;
 use crate::session::Session;
 use axum::extract::Path;
 use axum::http::header;
 use axum::response::IntoResponse;
 use fen_access::role::Permission;
-use fen_book::{AccountId, LoanNumber, TransferId};
-use fen_paper::{CustomerDocument, DocumentError, DocumentFormat, DocumentSettings, DocumentSource, Fonts};
-
-fn document_error_to_page_error(cause: DocumentError) -> Error {
-    match cause {
-        DocumentError::Ledger(page_error) => page_error.into(),
-        DocumentError::NotFound(message) => Error::not_found(String::from(message)),
-        DocumentError::Settings(message) | DocumentError::Render(message) | DocumentError::Send(message) => {
-            Error::bad_request(message)
-        }
-        DocumentError::NothingToReport(_) | DocumentError::NoFont(_) => Error::bad_request(cause.to_string()),
-    }
-}
+use fen_access::{AccessDenial, Operation};
+use fen_paper::DocumentFormat;
+use fen_payments::run_at_low_priority;
+use fen_workflows::files::ReportFormat;
 
 /// The most letters in one download.
 const LETTERS_MAX: usize = 100;
 
-/// A document, and those that follow it in the same PDF.
-type DocumentSet = (CustomerDocument, Vec<CustomerDocument>);
-
-async fn download_document(
+/// Runs a workflow on a blocking thread, and responds with its file.
+async fn download(
     session: &Session,
-    format: DocumentFormat,
-    build: impl FnOnce(&DocumentSource<'_>) -> Result<CustomerDocument, DocumentError> + Send + 'static,
+    work: impl FnOnce(&UserWorkflows) -> Result<Download, ServiceError> + Send + 'static,
 ) -> PageResult {
-    download_documents(session, format, move |source| Ok((build(source)?, Vec::new()))).await
+    let user = User {
+        principal: session.principal.clone(),
+        permissions: session.permissions,
+        ledger_connection: session.ledger_connection.clone(),
+        // Users who may not see customer names get documents without them.
+        customer_file: session
+            .customer_file
+            .clone()
+            .filter(|_| session.has_permission(Permission::ReadCustomers)),
+        cluster_client: session.cluster_client.clone(),
+    };
+    let workflows = UserWorkflows::new(user, session.backend_host.files_directory());
+    let result = session.query_ledger(move |_books| Ok(work(&workflows))).await?;
+    let Download { name, media_type, content } =
+        result.map_err(|error| Error::of_failed_read(error.code, &error.message))?;
+    // The pages' security policy would stop some browsers from displaying a PDF inline.
+    let disposition = (header::CONTENT_DISPOSITION, format!("attachment; filename=\"{name}\""));
+    Ok(([(header::CONTENT_TYPE, media_type.to_owned()), disposition], content).into_response())
 }
 
-/// Builds and serializes documents on a blocking thread.
-async fn download_documents(
-    session: &Session,
-    format: DocumentFormat,
-    build: impl FnOnce(&DocumentSource<'_>) -> Result<DocumentSet, DocumentError> + Send + 'static,
-) -> PageResult {
-    let files = session.backend_host.files_directory();
-    // Users who may not see customer names get documents without them.
-    let customers =
-        session.customer_file.clone().filter(|_| session.has_permission(Permission::ReadCustomers));
-    let written = session.query_ledger(move |books| {
-        let write = || -> Result<(String, Vec<u8>), DocumentError> {
-            let settings = files
-                .as_deref()
-                .map_or_else(|| Ok(DocumentSettings::default()), DocumentSettings::read_from_dir)?;
-            let source = DocumentSource {
-                connection: books,
-                customers: customers.as_deref(),
-                payment_files_dir: files.as_deref(),
-                settings: &settings,
-                language: MessageCatalog::current().language,
-            };
-            let ((document, others), fonts) = (build(&source)?, Fonts::cached(&settings));
-            if !others.is_empty() {
-                return Ok((
-                    "reminders.pdf".to_owned(),
-                    document.render_combined_pdf(&others, &settings, &fonts)?,
-                ));
-            }
-            let bytes = document.render(format, &settings, &fonts)?;
-            Ok((format!("{}.{}", document.file_name, format.extension()), bytes))
-        };
-        Ok(write())
-    });
-    let (name, bytes) = written.await?.map_err(document_error_to_page_error)?;
-    // The pages' security policy would stop some browsers from displaying a PDF inline, so it is sent as a
-    // download.
-    let headers = [
-        (header::CONTENT_TYPE, format.media_type().to_owned()),
-        (header::CONTENT_DISPOSITION, format!("attachment; filename=\"{name}\"")),
-    ];
-    Ok((headers, bytes).into_response())
-}
-
-/// Splits a file name into its stem, such as `schedule`, and its format.
-fn parse_file_name(file: &str) -> Result<(&str, DocumentFormat), Error> {
-    let (name, extension) = file.split_once('.').ok_or_else(Error::page_not_found)?;
-    Ok((name, DocumentFormat::from_extension(extension).ok_or_else(Error::page_not_found)?))
+/// Serves a document in the format of a file name's extension.
+async fn download_document(session: &Session, subject: DocumentSubject, extension: &str) -> PageResult {
+    let format = DocumentFormat::from_extension(extension).ok_or_else(Error::page_not_found)?;
+    let language = session.messages().language;
+    download(session, move |workflows| workflows.render_document(subject, format, language)).await
 }
 
 /// Serves `statement.pdf` or `statement.csv`.
 pub(super) async fn download_account_statement(
     session: Session,
     Path((account, file)): Path<(String, String)>,
-    query: PageQuery,
 ) -> PageResult {
-    let account = AccountId::new(parse_path_id(&account)?);
-    let days = (parse_date_query_param(&query, "from")?, parse_date_query_param(&query, "to")?);
-    match parse_file_name(&file)? {
-        ("statement", format) => {
-            download_document(&session, format, move |source| source.build_statement(account, days)).await
-        }
-        _ => Err(Error::page_not_found()),
-    }
+    let days = (session.date_parameter("from")?, session.date_parameter("to")?);
+    let extension = file.strip_prefix("statement.").ok_or_else(Error::page_not_found)?;
+    download_document(&session, DocumentSubject::Statement(parse_path_id(&account)?, days), extension).await
 }
 
 /// Serves `schedule.pdf`, `schedule.csv` or `reminder.pdf`.
@@ -109,45 +68,52 @@ pub(super) async fn download_loan_document(
     session: Session,
     Path((loan, file)): Path<(String, String)>,
 ) -> PageResult {
-    let loan = parse_path_id(&loan)?;
-    match parse_file_name(&file)? {
-        ("schedule", format) => {
-            download_document(&session, format, move |source| source.build_schedule(loan)).await
+    let (subject, extension) = match file.split_once('.') {
+        Some(("schedule", extension)) => (DocumentSubject::LoanSchedule(parse_path_id(&loan)?), extension),
+        Some(("reminder", extension)) => {
+            (DocumentSubject::OverdueLoanReminder(parse_path_id(&loan)?), extension)
         }
-        ("reminder", format) => {
-            download_document(&session, format, move |source| source.build_reminder(loan)).await
-        }
-        _ => Err(Error::page_not_found()),
-    }
+        _ => return Err(Error::page_not_found()),
+    };
+    download_document(&session, subject, extension).await
 }
 
-/// Serves the reminder letters of several loans as one PDF. It leaves out loans that are no longer past due.
-pub(super) async fn download_reminder_letters(session: Session, query: PageQuery) -> PageResult {
-    let loans: Vec<LoanNumber> = query_param(&query, "loans")
-        .split(',')
-        .map(|id| parse_path_id(id).map(LoanNumber))
-        .collect::<Result<_, _>>()?;
+pub(super) async fn download_reminder_letters(session: Session) -> PageResult {
+    let loans: Vec<u128> =
+        session.parameter("loans").split(',').map(parse_path_id).collect::<Result<_, _>>()?;
     if loans.len() > LETTERS_MAX {
         let limit = fill!(session.messages().debt_collection.select_loans, loans_max = LETTERS_MAX);
         return Err(Error::bad_request(limit));
     }
-    download_documents(&session, DocumentFormat::Pdf, move |source| {
-        let mut letters = Vec::new();
-        for loan in &loans {
-            match source.build_reminder(loan.get()) {
-                Err(DocumentError::NothingToReport(_)) => {}
-                letter => letters.push(letter?),
-            }
-        }
-        // Without any letter, the first loan's error explains why.
-        let first =
-            if letters.is_empty() { source.build_reminder(loans[0].get())? } else { letters.remove(0) };
-        Ok((first, letters))
-    })
-    .await
+    let language = session.messages().language;
+    download(&session, move |workflows| workflows.render_reminders(&loans, language)).await
 }
 
 pub(super) async fn download_receipt(session: Session, Path(payment): Path<String>) -> PageResult {
-    let payment = TransferId::new(parse_path_id(&payment)?);
-    download_document(&session, DocumentFormat::Pdf, move |source| source.build_receipt(payment)).await
+    download_document(&session, DocumentSubject::Receipt(parse_path_id(&payment)?), "pdf").await
+}
+
+/// Serves the outcome of each item of a payment file.
+pub(super) async fn download_status_report(
+    session: Session,
+    Path((file, name)): Path<(String, String)>,
+) -> PageResult {
+    // The file is stored locally, so the ledger does not check read permission for it.
+    if !session.has_permission(Permission::ReadPaymentFiles)
+        && let Ok(principal) = session.principal.parse()
+    {
+        let denial = AccessDenial::MissingRole { principal, operation: Operation::ReadFiles };
+        return Err(Error::forbidden(denial.to_string()));
+    }
+    let format = match name.as_str() {
+        "answer.csv" => ReportFormat::Csv,
+        "answer.ndjson" => ReportFormat::Ndjson,
+        "answer.xml" => ReportFormat::StatusReport,
+        _ => return Err(Error::page_not_found()),
+    };
+    let key = parse_file_key(&file)?;
+    download(&session, move |workflows| {
+        run_at_low_priority(|| workflows.build_file_status_report(key, format))
+    })
+    .await
 }

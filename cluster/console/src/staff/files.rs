@@ -17,15 +17,14 @@ use super::show;
 use crate::error::Error;
 use crate::host::Host;
 use crate::i18n::{MessageCatalog, Staff, fill};
-use crate::layout::{self, Cell, MessageSeverity, render_key_metrics};
+use crate::layout::{self, MessageSeverity, render_key_metrics};
 use crate::posted::{PostedForm, redirect_with_flash};
 use crate::session::Session;
+use crate::table::{Cell, render_table};
 use axum::Extension;
 use axum::extract::Path;
-use axum::http::header;
-use axum::response::{IntoResponse, Response};
+use axum::response::Response;
 use fen_access::role::Permission;
-use fen_access::{AccessDenial, Operation};
 use fen_book::AccountId;
 use fen_book::payment_files::{BatchEntry, BatchOperation, BatchState};
 use fen_connection::ConnectionError;
@@ -40,10 +39,9 @@ use fen_payments::uploads::UploadDirectory;
 use fen_payments::values::currency_code;
 use fen_terms::shown::{count, decimal};
 use fen_workflows::files::{
-    DuplicatePolicy, FileSubmission, PaymentFiles, PaymentFilesError, ReportFormat, named_payees,
-    payment_narrative,
+    DuplicatePolicy, FileSubmission, PaymentFiles, PaymentFilesError, named_payees, payment_narrative,
 };
-use fen_workflows::formatting::{format_id, format_percentage};
+use fen_workflows::formatting::format_percentage;
 use fen_workflows::order::new_id;
 use maud::{Markup, html};
 use std::path::PathBuf;
@@ -67,17 +65,17 @@ pub(super) fn files_directory(session: &Session) -> Result<PathBuf, Error> {
 pub(super) async fn with_payment_files<T: Send + 'static>(
     session: &Session,
     directory: PathBuf,
-    work: impl FnOnce(&PaymentFiles<'_>) -> Result<T, PaymentFilesError> + Send + 'static,
+    work: impl FnOnce(PaymentFiles<'_>) -> Result<T, PaymentFilesError> + Send + 'static,
 ) -> Result<Result<T, PaymentFilesError>, Error> {
     session
         .query_ledger(move |connection| {
-            Ok(run_at_low_priority(|| work(&PaymentFiles::new(connection, directory))))
+            Ok(run_at_low_priority(|| work(PaymentFiles::new(connection, directory))))
         })
         .await
 }
 
 /// Converts a payment file error to the error that the page displays.
-fn file_error_to_page_error(page_error: &PaymentFilesError) -> Error {
+pub(super) fn file_error_to_page_error(page_error: &PaymentFilesError) -> Error {
     match page_error {
         PaymentFilesError::FileNotFound => Error::not_found(page_error.to_string()),
         PaymentFilesError::Ledger(LedgerError::Rejected(rejected))
@@ -176,7 +174,7 @@ pub(super) async fn files_page(session: Session) -> PageResult {
         @if session.has_permission(Permission::SubmitPaymentFiles) && session.backend_host.files_directory().is_some() { (render_upload_form(&session)) }
         div #files data-live { (render_files_table(&session, &entries)) }
     };
-    Ok(layout::render_page(&session, strings.files, &body).into_response())
+    Ok(layout::page(&session, strings.files, &body))
 }
 
 pub(super) fn render_upload_form(session: &Session) -> Markup {
@@ -217,7 +215,7 @@ pub(super) fn render_files_table(session: &Session, entries: &[BatchEntry]) -> M
             Cell::text(strings.submitted_by, &file.submitted_by),
         ]
     };
-    layout::render_responsive_table(entries.iter().map(row))
+    render_table(entries.iter().map(row))
 }
 
 fn format_file_total(entry: &BatchEntry) -> String {
@@ -301,8 +299,7 @@ pub(super) async fn check_uploaded_file(posted: PostedForm) -> PageResult {
             };
             let body =
                 check_result::render_payment_file_check_page(session, &check, &submitted, &payee_check);
-            Ok(layout::render_page(session, &fill!(strings.file_of, upload = upload.name), &body)
-                .into_response())
+            Ok(layout::page(session, &fill!(strings.file_of, upload = upload.name), &body))
         }
         Err(cause) => reject(&FormError::for_field("file", cause.to_string())),
     }
@@ -412,7 +409,7 @@ fn spawn_remittance_replication(session: &Session, directory: PathBuf, entry: Ba
     });
 }
 
-fn parse_file_key(text: &str) -> Result<u128, Error> {
+pub(super) fn parse_file_key(text: &str) -> Result<u128, Error> {
     u128::from_str_radix(text, 16)
         .map_err(|_| Error::not_found(MessageCatalog::current().staff_pages.no_file_of_id))
 }
@@ -474,7 +471,7 @@ pub(super) async fn file_page(
             }
         }
     };
-    Ok(layout::render_page(&session, &file.message_id, &body).into_response())
+    Ok(layout::page(&session, &file.message_id, &body))
 }
 
 /// Renders a file's payers and payees if it awaits approval.
@@ -563,37 +560,4 @@ pub(super) async fn handle_file_decision(
         format!("{} {}", fill!(notice, file = message_id), strings.stored_elsewhere)
     };
     Ok(redirect_with_flash(session, &format!("/console/files/{file_param}"), &notice))
-}
-
-pub(super) async fn download_status_report(
-    session: Session,
-    Path((file_param, name)): Path<(String, String)>,
-) -> PageResult {
-    // The file is stored locally, so the ledger does not check read permission for it.
-    if !session.has_permission(Permission::ReadPaymentFiles)
-        && let Ok(principal) = session.principal.parse()
-    {
-        return Err(Error::forbidden(
-            AccessDenial::MissingRole { principal, operation: Operation::ReadFiles }.to_string(),
-        ));
-    }
-    let entry = find_file_entry(&session, &file_param).await?;
-    let (form, kind) = match name.as_str() {
-        "answer.csv" => (ReportFormat::Csv, "text/csv; charset=utf-8"),
-        "answer.ndjson" => (ReportFormat::Ndjson, "application/x-ndjson"),
-        "answer.xml" => (ReportFormat::StatusReport, "application/xml"),
-        _ => return Err(Error::page_not_found()),
-    };
-    let file = format_id(entry.file.key);
-    let written = with_payment_files(&session, files_directory(&session)?, move |payment_files| {
-        payment_files.render_report(&entry, form)
-    })
-    .await?;
-    let bytes = written.map_err(|cause| file_error_to_page_error(&cause))?;
-    let headers = [
-        (header::CONTENT_TYPE, kind.to_owned()),
-        (header::CONTENT_DISPOSITION, format!("attachment; filename=\"{file}-{name}\"")),
-    ];
-    let response: Response = (headers, bytes).into_response();
-    Ok(response)
 }

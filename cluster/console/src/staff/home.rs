@@ -1,20 +1,18 @@
 //! The home page of each job: pending work and the most common first actions.
 
 use super::forms::{FormFieldKind, FormInput, PageResult};
-use super::proposals::{describe_proposals, now_ms, send_access_request};
-use super::show::{self, PageQuery, query_param};
+use super::proposals::render_open_proposals;
+use super::show;
 use super::{files, period, portfolio, setup};
 use crate::components::render_toolbar;
 use crate::error::Error;
 use crate::i18n::fill;
 use crate::jobs::StaffJobFunction;
-use crate::layout::{
-    self, Cell, MessageSeverity, render_key_metrics, render_message, render_responsive_table,
-};
+use crate::layout::{self, MessageSeverity, render_key_metrics, render_message};
 use crate::session::Session;
 use crate::sum_cache::FreshnessPolicy;
+use crate::table::{Cell, render_cut_notice, render_table};
 use axum::response::{IntoResponse, Redirect};
-use fen_access::request::{AccessControlRequest, AccessReply, ProposalView};
 use fen_access::role::Permission;
 use fen_book::payment_files::{BatchEntry, BatchState};
 use fen_book::{AccountId, LoanNumber};
@@ -31,17 +29,13 @@ use std::cmp::Reverse;
 /// The number of files shown in addition to those that await approval.
 const RECENT_FILES_MAX: usize = 10;
 /// The maximum number of loans listed individually.
-const LISTED_LOANS_MAX: usize = 50;
+const LISTED_LOANS_MAX: usize = 500;
 
-pub(super) async fn home_page(session: Session, query: PageQuery) -> PageResult {
+pub(super) async fn home_page(session: Session) -> PageResult {
     let labels = session.messages();
-    let Some(job) = StaffJobFunction::requested_or_default_job(&session, query_param(&query, "as")) else {
-        return Ok(layout::render_page(
-            &session,
-            labels.page_layout.home,
-            &crate::operators::render_overview(&session).await?,
-        )
-        .into_response());
+    let Some(job) = StaffJobFunction::requested_or_default_job(&session, session.parameter("as")) else {
+        let overview = crate::operators::render_overview(&session).await?;
+        return Ok(layout::page(&session, labels.page_layout.home, &overview));
     };
     let redirect = |page: &str| Ok(Redirect::to(page).into_response());
     let body = match job {
@@ -55,42 +49,22 @@ pub(super) async fn home_page(session: Session, query: PageQuery) -> PageResult 
     };
     let offer = setup::render_offer(&session).await;
     let body = html! { (offer) (StaffJobFunction::render_job_function_switcher(&session, job)) (body) };
-    Ok(layout::render_page(&session, labels.page_layout.home, &body).into_response())
-}
-
-/// Returns the pending proposals that the current user may approve.
-async fn approvable_proposals(session: &Session) -> Result<Vec<ProposalView>, Error> {
-    let Some(client) = session
-        .cluster_client
-        .as_ref()
-        .filter(|_| session.has_permission(Permission::ViewProductsAndProposals))
-    else {
-        return Ok(Vec::new());
-    };
-    let AccessReply::Proposals(mut all) =
-        send_access_request(client, &AccessControlRequest::ListProposals).await?
-    else {
-        return Ok(Vec::new());
-    };
-    all.retain(|view| view.may_approve && view.proposal.is_open_at(now_ms()));
-    Ok(all)
+    Ok(layout::page(&session, labels.page_layout.home, &body))
 }
 
 /// Renders the proposals and the payment files that the user can approve.
 async fn render_pending_approvals(session: &Session) -> Result<Markup, Error> {
-    let (labels, proposals) = (&session.messages().customer_pages, approvable_proposals(session).await?);
-    let descriptions = describe_proposals(session, &proposals).await?;
+    let labels = &session.messages().customer_pages;
+    let proposals = render_open_proposals(session, |view| view.may_approve).await?;
     let may_approve_files = session.has_permission(Permission::ApprovePaymentFiles);
     let files =
         if may_approve_files { session.query_ledger(|books| books.batches(None)).await? } else { Vec::new() };
     let files = files.iter().filter(|entry| awaits_approval(entry)).count();
     Ok(html! {
         h2 { (labels.awaiting_your_approval) }
-        @if proposals.is_empty() && files == 0 { p.quiet { (labels.nothing_pending) } }
+        @if proposals.0.is_empty() && files == 0 { p.quiet { (labels.nothing_pending) } }
         ul.people {
-            @for (view, description) in proposals.iter().zip(descriptions) {
-                li { a href=(format!("/console/proposals#{}", view.proposal.id)) { (session.messages().staff_pages.proposal) " " (view.proposal.id) } (description) }
-            }
+            (proposals)
             @if files > 0 { li { a href="/console/files" { (fill!(labels.files_pending, files)) } } }
         }
     })
@@ -160,7 +134,7 @@ fn applications_table(session: &Session, applications: &[DecisionResponse]) -> M
             ),
         ]
     };
-    render_responsive_table(applications.iter().map(row))
+    render_table(applications.iter().map(row))
 }
 
 /// Returns the loans on the watch list, with the currency of each loan's account.
@@ -195,7 +169,8 @@ async fn watch_list_section(session: &Session) -> Result<Markup, Error> {
     Ok(show::render_cached_aggregate("watched", &sum, |loans| {
         html! { @if !loans.is_empty() {
             h2 { (labels.watch_list) }
-            (render_responsive_table(loans.iter().map(row)))
+            (render_table(loans.iter().map(row)))
+            (render_cut_notice(loans.len() == LISTED_LOANS_MAX))
         } }
     }))
 }

@@ -9,8 +9,9 @@ use crate::charts::{self, Chart, Series};
 use crate::components::{StatusColour, render_badge, render_labelled_values, render_toolbar};
 use crate::error::Error;
 use crate::i18n::{MessageCatalog, Staff, fill};
-use crate::layout::{self, Cell, render_key_metrics, render_scrolling_table};
+use crate::layout::{self, render_key_metrics};
 use crate::session::Session;
+use crate::table::{Cell, render_cut_notice, render_table};
 use axum::extract::Path;
 use axum::response::IntoResponse;
 
@@ -76,9 +77,9 @@ pub(super) async fn loan_page(session: Session, Path(loan_param): Path<String>) 
         div #events data-live=[refresh] {
             (render_event_timeline(&session, &view, &events, &moved, requesters))
         }
+        (render_cut_notice(events.iter().map(|event| event.postings.len()).sum::<usize>() >= POSTINGS_MAX as usize))
     };
-    Ok(layout::render_page(&session, &format!("{} {}", strings.loan, format_id(number)), &body)
-        .into_response())
+    Ok(layout::page(&session, &format!("{} {}", strings.loan, format_id(number)), &body))
 }
 
 /// Returns the links to a loan's printable documents.
@@ -195,24 +196,24 @@ pub(super) fn render_instalments(strings: &Staff, view: &LoanWithCurrency) -> Ma
         };
         // The total due minus the columns after it equals the outstanding amount. Less common amounts get a
         // column only if some row is non-zero.
-        let rare = |name, minor: MinorUnits| Cell::number(name, sum(minor)).optional(minor.0 != 0);
+        let rare = |name, minor: MinorUnits| Cell::amount(name, sum(minor)).optional(minor.0 != 0);
         [
             Cell::number(strings.number, row.n),
             Cell::text(strings.due_on, due),
-            Cell::number(strings.principal, sum(row.due.principal)),
-            Cell::number(strings.interest, sum(row.due.interest)),
+            Cell::amount(strings.principal, sum(row.due.principal)),
+            Cell::amount(strings.interest, sum(row.due.interest)),
             rare(strings.fees, MinorUnits(row.due.fees.0 + row.due.penalties.0)),
-            Cell::number(strings.total, sum(row.due.total())),
+            Cell::amount(strings.total, sum(row.due.total())),
             rare(strings.subsidised, row.subsidised),
             rare(strings.waived, row.waived.total()),
             rare(strings.written_off, row.written_off.total()),
-            Cell::number(strings.paid_in_all, sum(row.paid.total())),
+            Cell::amount(strings.paid_in_all, sum(row.paid.total())),
             rare(strings.paid_early, row.paid_early.total()),
             rare(strings.paid_late, row.paid_late.total()),
-            Cell::number(strings.outstanding, sum(row.outstanding.total())),
+            Cell::amount(strings.outstanding, sum(row.outstanding.total())),
         ]
     };
-    render_scrolling_table(loan.instalments.iter().map(row))
+    render_table(loan.instalments.iter().map(row))
 }
 
 fn render_event_timeline(
@@ -237,7 +238,7 @@ Cell::text(strings.requested_by, requesters.map_or("…", |names| show::requeste
 Cell::text(strings.action, html! { @if event.is_reversible() && !is_reversed { (loan_actions::render_event_reversal_form(session, &view.loan, event.id)) } }),
 ]
     });
-    layout::render_responsive_table(rows)
+    render_table(rows)
 }
 
 /// Returns the loan component that a posting affects.

@@ -7,9 +7,9 @@ use super::forms::{
 use super::loan_quotes;
 use super::loan_view::{LoanWithCurrency, load_loan};
 use super::show::{self, parse_path_id};
-use crate::error::Error;
-use crate::i18n::{MessageCatalog, Staff, fill};
+use crate::i18n::{MessageCatalog, fill};
 use crate::layout;
+use crate::named::Named;
 use crate::posted::PostedForm;
 use crate::session::Session;
 use axum::extract::Path;
@@ -17,8 +17,7 @@ use fen_access::role::Permission;
 use fen_book::loan::event::{ChargeKind, WaivedDebtKind};
 use fen_book::loan::order::{LoanAction, LoanOperation, Reschedule};
 use fen_connection::Connection;
-use fen_json::loans::business_date;
-use fen_ledger::LoanNumber;
+use fen_ledger::{BusinessDate, LoanNumber};
 use fen_terms::shown::money;
 use fen_workflows::formatting::format_id;
 use fen_workflows::input;
@@ -46,57 +45,28 @@ enum LoanForm {
     Reverse,
 }
 
+impl Named for LoanForm {
+    fn entries() -> Vec<(Self, &'static str, &'static str)> {
+        let MessageCatalog { staff_pages: staff, customer_pages, loan_servicing, .. } =
+            MessageCatalog::current();
+        vec![
+            (Self::Repay, "repay", staff.repay),
+            (Self::Prepay, "prepay", customer_pages.prepay),
+            (Self::RecoverAfterWriteOff, "recover", staff.recover),
+            (Self::RefundOverpayment, "refund", staff.refund),
+            (Self::AddCharge, "charge", staff.charge),
+            (Self::WaiveCharge, "waive", staff.waive),
+            (Self::WaiveDebt, "waive_debt", loan_servicing.waive_debt),
+            (Self::Settle, "settle", loan_servicing.settle),
+            (Self::Reschedule, "reschedule", staff.reschedule),
+            (Self::Sell, "sell", customer_pages.sell),
+            (Self::WriteOff, "write_off", staff.write_off),
+            (Self::Reverse, "reverse", staff.reverse),
+        ]
+    }
+}
+
 impl LoanForm {
-    const ALL: [Self; 12] = [
-        Self::Repay,
-        Self::Prepay,
-        Self::RecoverAfterWriteOff,
-        Self::RefundOverpayment,
-        Self::AddCharge,
-        Self::WaiveCharge,
-        Self::WaiveDebt,
-        Self::Settle,
-        Self::Reschedule,
-        Self::Sell,
-        Self::WriteOff,
-        Self::Reverse,
-    ];
-
-    /// Returns the name used in the URL and by `fen exec`.
-    const fn name(self) -> &'static str {
-        match self {
-            Self::Repay => "repay",
-            Self::Prepay => "prepay",
-            Self::RecoverAfterWriteOff => "recover",
-            Self::RefundOverpayment => "refund",
-            Self::AddCharge => "charge",
-            Self::WaiveCharge => "waive",
-            Self::WaiveDebt => "waive_debt",
-            Self::Settle => "settle",
-            Self::Reschedule => "reschedule",
-            Self::Sell => "sell",
-            Self::WriteOff => "write_off",
-            Self::Reverse => "reverse",
-        }
-    }
-
-    fn title(self, strings: &Staff) -> &'static str {
-        match self {
-            Self::Repay => strings.repay,
-            Self::Prepay => MessageCatalog::current().customer_pages.prepay,
-            Self::RecoverAfterWriteOff => strings.recover,
-            Self::RefundOverpayment => strings.refund,
-            Self::AddCharge => strings.charge,
-            Self::WaiveCharge => strings.waive,
-            Self::WaiveDebt => MessageCatalog::current().loan_servicing.waive_debt,
-            Self::Settle => MessageCatalog::current().loan_servicing.settle,
-            Self::Reschedule => strings.reschedule,
-            Self::Sell => MessageCatalog::current().customer_pages.sell,
-            Self::WriteOff => strings.write_off,
-            Self::Reverse => strings.reverse,
-        }
-    }
-
     /// Returns whether the action is available to this user for a loan in its current state.
     fn is_offered(self, session: &Session, loan: &LoanResponse) -> bool {
         let (is_open, is_written_off) = (
@@ -123,12 +93,12 @@ impl LoanForm {
 
 /// Renders the forms that are available for a loan.
 pub(super) fn render_loan_forms(session: &Session, view: &LoanWithCurrency) -> Markup {
-    let (strings, loan) = (&session.messages().staff_pages, super::lending::loan_id(&view.loan));
+    let loan = super::lending::loan_id(&view.loan);
     layout::render_action_row(&html! {
-        @for kind in LoanForm::ALL {
+        @for kind in LoanForm::all() {
             @if kind.is_offered(session, &view.loan) {
                 details name="act" open[kind == LoanForm::Repay] {
-                    summary { (kind.title(strings)) }
+                    summary { (kind.title()) }
                     (render_loan_form(session, view, kind, FormInput::default()))
                 }
             }
@@ -224,7 +194,7 @@ fn render_loan_form(
     let body = html! {
         (fields)
         (input.render_optional_field(strings.value_date, "on", FormFieldKind::Date, ""))
-        button class=[is_destructive.then_some("grave")] { (kind.title(strings)) }
+        button class=[is_destructive.then_some("grave")] { (kind.title()) }
     };
     layout::render_post_form(session, &form_action_url(loan, kind), &body)
 }
@@ -272,7 +242,7 @@ fn parse_reschedule(form: &PostedForm) -> Result<Reschedule, ActionError> {
             .map_err(|error| FormError::for_field(&(error.field + "_day"), error.reason))?,
         rate: form
             .optional("rate", |form, field| input::parse_percent_field(field, form.field_text(field)))?,
-        first_due_on: form.optional("first_due_on", PostedForm::date)?.map(business_date),
+        first_due_on: form.optional("first_due_on", PostedForm::date)?.map(BusinessDate::from),
         ..Reschedule::default()
     })
 }
@@ -366,7 +336,7 @@ fn send(books: &dyn Connection, form: &PostedForm, kind: LoanForm, id: u128) -> 
         let sum = show::money(ledger, parts.iter().map(|(_, part)| part).sum::<i128>().unsigned_abs());
         fill!(strings.repaid, sum, loan = after.id, descriptions = descriptions.join(", "), payoff)
     } else {
-        fill!(strings.loan_operation_done, kind = kind.title(strings), loan, payoff)
+        fill!(strings.loan_operation_done, kind = kind.title(), loan, payoff)
     };
     Done::of(outcome, format!("/console/loans/{loan}"), &message)
 }
@@ -376,8 +346,7 @@ pub(super) async fn handle_loan_action(
     posted: PostedForm,
 ) -> PageResult {
     let session = &posted.session;
-    let kind =
-        LoanForm::ALL.into_iter().find(|kind| kind.name() == name).ok_or_else(Error::page_not_found)?;
+    let kind = LoanForm::from_name(&name)?;
     let loan = parse_path_id(&loan_param)?;
     let back = format!("/console/loans/{}", format_id(loan));
     let error = match run_form(&posted, &back, move |books, form| send(books, form, kind, loan)).await? {
@@ -385,7 +354,7 @@ pub(super) async fn handle_loan_action(
         Err(error) => error,
     };
     let found = session.query_ledger(move |books| load_loan(books, loan)).await?;
-    Ok(rejected_page(&posted, kind.title(&session.messages().staff_pages), &back, &error, |input| {
+    Ok(rejected_page(&posted, kind.title(), &back, &error, |input| {
         found.map(|view| render_loan_form(session, &view, kind, input)).unwrap_or_default()
     }))
 }

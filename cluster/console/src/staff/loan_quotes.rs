@@ -2,14 +2,13 @@
 
 use super::forms::{FormFieldKind, FormInput, PageResult};
 use super::loan_view::load_loan;
-use super::show::{self, PageQuery, parse_path_id};
+use super::show::{self, parse_path_id};
 use crate::components::render_labelled_values;
 use crate::error::Error;
 use crate::i18n::{MessageCatalog, fill, rejection_field_and_message};
 use crate::layout::{self, MessageSeverity, render_key_metrics};
 use crate::session::Session;
 use axum::extract::Path;
-use axum::response::IntoResponse;
 use fen_connection::report_query;
 use fen_json::loan_queries::{LoanQuoteResponse, PayoffQuoteRequest};
 use fen_ledger::LoanNumber;
@@ -28,14 +27,9 @@ pub(super) fn render_payoff_quote_form(loan: LoanNumber, on: &str) -> Markup {
     }
 }
 
-pub(super) async fn payoff_quote_page(
-    session: Session,
-    Path(loan_param): Path<String>,
-    query: PageQuery,
-) -> PageResult {
+pub(super) async fn payoff_quote_page(session: Session, Path(loan_param): Path<String>) -> PageResult {
     let (staff, strings) = (&session.messages().staff_pages, &session.messages().loan_servicing);
-    let (loan_id, settlement_date) =
-        (parse_path_id(&loan_param)?, show::parse_date_query_param(&query, "on")?);
+    let (loan_id, settlement_date) = (parse_path_id(&loan_param)?, session.date_parameter("on")?);
     let found = session.query_ledger(move |books| {
         let Some(view) = load_loan(books, loan_id)? else { return Ok(None) };
         let quote = books
@@ -58,7 +52,7 @@ pub(super) async fn payoff_quote_page(
             (layout::render_message(MessageSeverity::Error, &html! { p role="alert" { (rejection_field_and_message(&quote.status).1) } }))
         }
     };
-    Ok(layout::render_page(&session, strings.payoff_quote, &body).into_response())
+    Ok(layout::page(&session, strings.payoff_quote, &body))
 }
 
 fn render_payoff_amounts(ledger: u32, quote: &LoanQuoteResponse) -> Markup {

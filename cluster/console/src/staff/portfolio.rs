@@ -2,15 +2,15 @@
 //! one product, or all products by currency.
 
 use super::forms::PageResult;
-use super::show::{self, PageQuery, query_param};
+use super::show;
 use crate::charts::{self, Chart, Series};
 use crate::components::{StatusColour, render_badge, render_share_bar};
 use crate::error::Error;
 use crate::i18n::Staff;
-use crate::layout::{self, Cell, render_key_metrics, render_scrolling_table};
+use crate::layout::{self, render_key_metrics};
 use crate::session::Session;
 use crate::sum_cache::FreshnessPolicy;
-use axum::response::IntoResponse;
+use crate::table::{Cell, render_table};
 use fen_access::role::Permission;
 use fen_book::loan::bank_days::explicit_value_date;
 use fen_book::loan::classes::Class;
@@ -30,9 +30,9 @@ const RECENT_DISBURSEMENTS_MAX: u32 = 10;
 /// The maximum number of months in the vintage chart.
 const CHART_MONTHS_MAX: usize = 24;
 
-pub(super) async fn portfolio_page(session: Session, query: PageQuery) -> PageResult {
+pub(super) async fn portfolio_page(session: Session) -> PageResult {
     let strings = &session.messages().staff_pages;
-    let selected = query_param(&query, "product").to_owned();
+    let selected = session.parameter("product").to_owned();
     let product = if selected.is_empty() { None } else { Some(show::parse_path_id(&selected)?) };
     let shows_loans = session.has_permission(Permission::ReadCustomers) && product.is_none();
     let portfolio = session
@@ -58,7 +58,7 @@ pub(super) async fn portfolio_page(session: Session, query: PageQuery) -> PageRe
             }))
         }
     };
-    Ok(layout::render_page(&session, strings.portfolio, &body).into_response())
+    Ok(layout::page(&session, strings.portfolio, &body))
 }
 
 /// Renders the number of overdue loans by days past due.
@@ -96,7 +96,7 @@ pub(super) async fn render_overdue_counts(session: &Session) -> Result<Markup, E
         if rows.is_empty() {
             html! { p { (session.messages().customer_pages.none_overdue) } }
         } else {
-            render_scrolling_table(rows)
+            render_table(rows)
         }
     }))
 }
@@ -125,10 +125,10 @@ fn disbursements_table(strings: &Staff, transfers: &[Transfer]) -> Markup {
             Cell::text(strings.day, show::render_date_cell(day)),
             Cell::text(strings.loan, show::loan_link(LoanNumber(transfer.user_data_128))),
             Cell::text(strings.account, show::account_with_holder(transfer.credit_account_id)),
-            Cell::number(strings.amount, show::money(transfer.ledger.get(), transfer.amount.get())),
+            Cell::amount(strings.amount, show::money(transfer.ledger.get(), transfer.amount.get())),
         ]
     };
-    render_scrolling_table(transfers.iter().map(row))
+    render_table(transfers.iter().map(row))
 }
 
 fn render_totals(strings: &Staff, totals: &LoanTotalsInCurrency) -> Markup {
@@ -174,13 +174,13 @@ fn render_portfolio_breakdown(
     let rows = groups.iter().zip(slices).map(|((name, tone), slice)| {
         [
 Cell::text(head, render_badge(*tone, &show::localized_ledger_term(name))),
-Cell::number(strings.loans, count(slice.loans)),
-Cell::number(strings.principal, money(ledger, slice.principal.get())),
+Cell::amount(strings.loans, count(slice.loans)),
+Cell::amount(strings.principal, money(ledger, slice.principal.get())),
 Cell::number(strings.share, html! { (format_percentage(slice.principal.get(), total)) (render_share_bar(*tone, slice.principal.get(), total)) }),
-Cell::number(strings.provisions, money(ledger, slice.provision.get())),
+Cell::amount(strings.provisions, money(ledger, slice.provision.get())),
 ]
     });
-    html! { div { h3 { (title) } (render_scrolling_table(rows)) } }
+    html! { div { h3 { (title) } (render_table(rows)) } }
 }
 
 /// Renders loans by the month of their first draw, with the share of the drawn amount that is now overdue.
@@ -209,17 +209,17 @@ fn render_vintages(strings: &Staff, totals: &LoanTotalsInCurrency) -> Markup {
     let rows = labels.iter().zip(&latest).rev().map(|(month, (_, vintage))| {
         [
             Cell::text(strings.month, show::render_date_cell(month)),
-            Cell::number(strings.loans, count(vintage.loans)),
-            Cell::number(strings.drawn, money(vintage.drawn)),
-            Cell::number(strings.outstanding, money(vintage.principal)),
-            Cell::number(strings.late_30, money(vintage.principal_past_due_30)),
-            Cell::number(strings.late_90, money(vintage.principal_past_due_90)),
-            Cell::number(strings.written_off, money(vintage.written_off)),
+            Cell::amount(strings.loans, count(vintage.loans)),
+            Cell::amount(strings.drawn, money(vintage.drawn)),
+            Cell::amount(strings.outstanding, money(vintage.principal)),
+            Cell::amount(strings.late_30, money(vintage.principal_past_due_30)),
+            Cell::amount(strings.late_90, money(vintage.principal_past_due_90)),
+            Cell::amount(strings.written_off, money(vintage.written_off)),
         ]
     });
     html! {
         (charts::render_bar_chart(&Chart { title: strings.vintages, x_axis_labels: &labels, series: &series, format_value: &show, page_shows_values: true }))
-        (render_scrolling_table(rows))
+        (render_table(rows))
     }
 }
 
@@ -241,5 +241,5 @@ fn render_products_table(strings: &Staff, products: &[ProductPortfolio]) -> Mark
             Cell::number(strings.provisions, money(ledger, open.provision.get())),
         ]
     };
-    render_scrolling_table(products.iter().map(row))
+    render_table(products.iter().map(row))
 }

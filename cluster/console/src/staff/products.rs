@@ -6,12 +6,12 @@ use crate::bank_settings::BankSettings;
 use crate::components::{StatusColour, render_badge, render_toolbar};
 use crate::error::Error;
 use crate::i18n::{MessageCatalog, Staff, fill};
-use crate::layout::{self, Cell, render_scrolling_table};
+use crate::layout;
 use crate::session::Session;
 use crate::sum_cache::{CachedAggregate, FreshnessPolicy};
+use crate::table::{Cell, render_table};
 use fen_ledger::ProductNumber;
 
-use axum::response::IntoResponse;
 use fen_connection::{Connection, ConnectionError, StoredProduct};
 use fen_terms::shown::{currency, unsigned_money};
 use fen_workflows::formatting::format_id;
@@ -154,10 +154,10 @@ pub(super) async fn products_page(session: Session) -> PageResult {
         (show::render_settings_errors())
         (render_toolbar(&[("/console/schedule".to_owned(), strings.calculator)]))
         (show::render_cached_aggregate("products", &products, |products| {
-            layout::render_responsive_table(products.iter().map(row))
+            render_table(products.iter().map(row))
         }))
     };
-    Ok(layout::render_page(&session, strings.products, &body).into_response())
+    Ok(layout::page(&session, strings.products, &body))
 }
 
 pub(super) async fn load_product(session: &Session, product_param: &str) -> Result<StoredProduct, Error> {
@@ -208,12 +208,11 @@ pub(super) async fn product_page(
         ]))
         (actions(&session, &product))
         h2 { (strings.fixed_by_product) }
-        (render_scrolling_table(specified.iter().map(row)))
+        (render_table(specified.iter().map(row)))
         @if !open.is_empty() { h2 { (strings.set_per_loan) } p { (open.join(", ")) } }
-        details { summary { (strings.by_default) } (render_scrolling_table(by_default.iter().map(row))) }
+        details { summary { (strings.by_default) } (render_table(by_default.iter().map(row))) }
     };
-    Ok(layout::render_page(&session, &show::product_name(product_text_field(&product, "id")), &body)
-        .into_response())
+    Ok(layout::page(&session, &show::product_name(product_text_field(&product, "id")), &body))
 }
 
 /// Formats a term's value, with money in major units.

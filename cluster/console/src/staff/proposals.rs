@@ -2,17 +2,25 @@
 
 use super::{review, show};
 use crate::error::Error;
+use crate::i18n::MessageCatalog;
 use crate::posted::redirect_with_flash;
 use crate::session::Session;
 use axum::response::Response;
 use fen_access::request::{AccessControlRequest, AccessReply, ProposalView};
+use fen_access::role::Permission;
 use fen_api::Client;
 use fen_api::preview::decode_proposed_command;
+use fen_book::{AccountId, Transfer};
+use fen_ledger::Body;
 use maud::{Markup, html};
-use std::time::{SystemTime, UNIX_EPOCH};
+use std::time::{Duration, SystemTime, UNIX_EPOCH};
+use tokio::time::timeout;
 
 /// The number of proposals on a page whose commands are described in full, which takes lookups.
 const DESCRIBED_PROPOSALS_MAX: usize = 50;
+
+/// How long an account's page waits for its proposals.
+const WAITING_LOOKUP_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Describes each proposal as its requester's review did. The others keep the cluster's summary.
 pub(super) async fn describe_proposals(
@@ -44,6 +52,46 @@ pub(super) async fn send_access_request(
     serde_json::from_str(&reply).map_err(malformed)
 }
 
+/// Returns all proposals that the user may see.
+pub(super) async fn list_proposals(client: &Client) -> Result<Vec<ProposalView>, Error> {
+    let AccessReply::Proposals(all) =
+        send_access_request(client, &AccessControlRequest::ListProposals).await?
+    else {
+        return Err(Error::service_unavailable(MessageCatalog::current().staff_pages.unexpected_response));
+    };
+    Ok(all)
+}
+
+/// Renders each open proposal that is `wanted`, as an item of a list. An embedded ledger has none.
+pub(super) async fn render_open_proposals(
+    session: &Session,
+    wanted: impl Fn(&ProposalView) -> bool,
+) -> Result<Markup, Error> {
+    let client = session
+        .cluster_client
+        .as_ref()
+        .filter(|_| session.has_permission(Permission::ViewProductsAndProposals));
+    let Some(client) = client else { return Ok(html! {}) };
+    let mut views = list_proposals(client).await?;
+    views.retain(|view| view.proposal.is_open_at(now_ms()) && wanted(view));
+    let descriptions = describe_proposals(session, &views).await?;
+    Ok(html! { @for (view, description) in views.iter().zip(descriptions) {
+        li { a href={ "/console/proposals#" (view.proposal.id) } { (session.messages().staff_pages.proposal) " " (view.proposal.id) } (description) }
+    } })
+}
+
+/// Renders an account's payments that await approval. The account's page stays usable without them.
+pub(super) async fn render_waiting_payments(session: &Session, account: AccountId) -> Markup {
+    let is_party =
+        move |payment: &Transfer| [payment.debit_account_id, payment.credit_account_id].contains(&account);
+    let open = render_open_proposals(session, move |view| {
+        let command = decode_proposed_command(&view.proposal.encoded_request);
+        matches!(command, Some(Body::Transfers(payments)) if payments.iter().any(is_party))
+    });
+    let items = timeout(WAITING_LOOKUP_TIMEOUT, open).await.ok().and_then(Result::ok).unwrap_or_default();
+    html! { @if !items.0.is_empty() { h2 { (session.messages().errors.awaiting_approval_title) } ul.people { (items) } } }
+}
+
 pub(super) fn now_ms() -> u64 {
     let since = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
     u64::try_from(since.as_millis()).unwrap_or(u64::MAX)
@@ -56,7 +104,7 @@ pub(super) async fn attach_reason_to_proposal(
     rejected: &Error,
     reason: &str,
 ) -> Option<Response> {
-    let id = rejected.proposal().filter(|_| !reason.is_empty())?;
+    let id = rejected.proposal.filter(|_| !reason.is_empty())?;
     let request = AccessControlRequest::SetProposalReason { id, reason: reason.to_owned() };
     // If this fails, the proposal still exists, and its page prompts for the reason.
     send_access_request(session.cluster_client.as_ref()?, &request).await.ok()?;

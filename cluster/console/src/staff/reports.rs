@@ -8,8 +8,8 @@ mod roll_rates;
 mod vintages;
 
 use super::forms::PageResult;
-use super::loan_filter::{self, url_with_query_changes};
-use super::show::{self, PageQuery, query_param};
+use super::loan_filter;
+use super::show;
 use crate::components::render_tabs;
 use crate::error::Error;
 use crate::i18n::MessageCatalog;
@@ -17,7 +17,6 @@ use crate::layout;
 use crate::session::{ConsoleState, Session};
 use crate::sum_cache::FreshnessPolicy;
 use axum::Router;
-use axum::response::IntoResponse;
 use axum::routing::get;
 use fen_book::collections::GroupBy;
 use fen_json::collections::PortfolioQuery;
@@ -49,52 +48,46 @@ enum RiskReport {
     Vintages,
 }
 
-async fn reports_page(session: Session, query: PageQuery) -> PageResult {
+async fn reports_page(session: Session) -> PageResult {
     let (staff, strings) = (&session.messages().staff_pages, &session.messages().reports);
     let all = [
         (RiskReport::PortfolioQuality, "", strings.quality),
         (RiskReport::RollRates, "roll-rates", strings.roll_rates),
         (RiskReport::Vintages, "vintages", strings.vintage_curves),
     ];
-    let found = all.into_iter().find(|(_, name, _)| *name == query_param(&query, "report"));
+    let found = all.into_iter().find(|(_, name, _)| *name == session.parameter("report"));
     let (report, name, _) = found.ok_or_else(Error::page_not_found)?;
-    let by = GroupBy::ALL.into_iter().find(|by| by.name() == query_param(&query, "by")).unwrap_or_default();
-    let as_of = show::parse_date_query_param(&query, "as_of")?;
+    let by = GroupBy::ALL.into_iter().find(|by| by.name() == session.parameter("by")).unwrap_or_default();
+    let as_of = session.date_parameter("as_of")?;
     let request =
-        PortfolioQuery { filter: loan_filter::parse(&query)?, group_by: by, as_of, earlier_month_count: 0 };
-    let content =
-        render(&session, report, request, url_with_query_changes(REPORTS_URL_PATH, &query, &[])).await?;
+        PortfolioQuery { filter: loan_filter::parse(&session)?, group_by: by, as_of, earlier_month_count: 0 };
+    let content = render(&session, report, request).await?;
     let today = show::fetch_business_date(&session).await?;
     let mut dates = vec![(String::new(), strings.now.to_owned())];
     let month_ends =
         std::iter::successors(today.and_then(show::previous_month_end), |day| show::previous_month_end(*day));
     dates.extend(month_ends.take(SELECTABLE_MONTHS).map(|day| (day.to_string(), day.to_string())));
     let groups = GroupBy::ALL.map(|by| (by.name().to_owned(), group_heading(by).to_owned()));
-    let filter = loan_filter::render_filter_fields(&session, &query).await;
-    let links = all.map(|(other, name, title)| {
-        (url_with_query_changes(REPORTS_URL_PATH, &query, &[("report", name)]), title, other == report)
-    });
+    let filter = loan_filter::render_filter_fields(&session).await;
+    let links =
+        all.map(|(other, name, title)| (session.address(&[("report", name)]), title, other == report));
     let body = html! {
         (render_tabs(strings.portfolio_reports, &links))
         form method="get" action=(REPORTS_URL_PATH) {
             input type="hidden" name="report" value=(name);
-            (layout::render_select(staff.as_of, "as_of", &dates, query_param(&query, "as_of")))
+            (layout::render_select(staff.as_of, "as_of", &dates, session.parameter("as_of")))
             (layout::render_select(strings.group_by, "by", &groups, by.name()))
             (filter)
             button { (staff.show) }
         }
         (content)
     };
-    Ok(layout::render_page(&session, strings.portfolio_reports, &body).into_response())
+    Ok(layout::page(&session, strings.portfolio_reports, &body))
 }
 
-/// Runs and renders a report. `key` identifies the request in the cache.
-async fn render(
-    session: &Session,
-    report: RiskReport,
-    request: PortfolioQuery,
-    key: String,
-) -> Result<Markup, Error> {
+/// Runs and renders a report.
+async fn render(session: &Session, report: RiskReport, request: PortfolioQuery) -> Result<Markup, Error> {
+    let key = format!("{report:?} {request:?}");
     let (by, freshness) = (request.group_by, FreshnessPolicy::UntilChanged);
     Ok(match report {
         RiskReport::PortfolioQuality => {

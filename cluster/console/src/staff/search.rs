@@ -3,11 +3,12 @@
 
 use super::details;
 use super::forms::PageResult;
-use super::show::{self, PageQuery, query_param};
+use super::show;
 use crate::error::Error;
 use crate::i18n::{MessageCatalog, fill};
-use crate::layout::{self, Cell, render_responsive_table};
+use crate::layout;
 use crate::session::Session;
+use crate::table::{Cell, render_cut_notice, render_table};
 use axum::response::{IntoResponse, Redirect};
 use fen_access::role::Permission;
 use fen_book::payment_files::BatchEntry;
@@ -163,15 +164,14 @@ impl SearchResults {
     }
 }
 
-pub(super) async fn search_page(session: Session, query: PageQuery) -> PageResult {
+pub(super) async fn search_page(session: Session) -> PageResult {
     let strings = &session.messages().staff_pages;
-    let text = query_param(&query, "q").to_owned();
+    let text = session.parameter("q").to_owned();
     if text.is_empty() {
-        return Ok(layout::render_page(&session, strings.customers, &render_customers_start(&session).await)
-            .into_response());
+        return Ok(layout::page(&session, strings.customers, &render_customers_start(&session).await));
     }
     let may_see_files = session.has_permission(Permission::ReadPaymentFiles);
-    let cursor = query_param(&query, "from").split_once('-').and_then(|(file_key, at)| {
+    let cursor = session.parameter("from").split_once('-').and_then(|(file_key, at)| {
         Some(SearchCursor { file_key: u128::from_str_radix(file_key, 16).ok()?, offset: at.parse().ok()? })
     });
     let CustomerMatches { found: customers, missing_shards } =
@@ -202,9 +202,7 @@ pub(super) async fn search_page(session: Session, query: PageQuery) -> PageResul
         @if is_empty { p { (strings.no_results) } }
         @if !customers.is_empty() { h2 { (session.messages().customer_pages.found) } (customers_table(&session, &customers)) }
         (render_search_results(&session, &found))
-        @if customers.len() >= CUSTOMER_RESULTS_MAX || found.transfers_by_reference.len() >= REFERENCE_RESULTS_MAX as usize {
-            p.message.careful { (strings.results_cut) }
-        }
+        (render_cut_notice(customers.len() >= CUSTOMER_RESULTS_MAX || found.transfers_by_reference.len() >= REFERENCE_RESULTS_MAX as usize))
         @if !text_matches.payments.is_empty() { h2 { (strings.remittance) } (render_text_matches(&session, &text_matches.payments)) }
         @if let Some(SearchCursor { file_key, offset: at }) = text_matches.next_page_cursor {
             form method="get" action="/console/search" {
@@ -215,7 +213,7 @@ pub(super) async fn search_page(session: Session, query: PageQuery) -> PageResul
         }
         @if let Some(search_form) = &search_form { (search_form) }
     };
-    Ok(layout::render_page(&session, &fill!(strings.results_for, text), &body).into_response())
+    Ok(layout::page(&session, &fill!(strings.results_for, text), &body))
 }
 
 /// Finds customers by words in their name or by number. Returns none if the customer file does not respond.
@@ -238,7 +236,7 @@ fn customers_table(session: &Session, customers: &[CustomerSearchHit]) -> Markup
         );
         row
     };
-    render_responsive_table(customers.iter().map(row))
+    render_table(customers.iter().map(row))
 }
 
 /// Matching payments with their remittance texts.
@@ -289,10 +287,10 @@ fn render_text_matches(session: &Session, payments: &[(Transfer, String)]) -> Ma
             Cell::text(strings.remittance, remittance),
             Cell::text(strings.from, show::render_counterparty(transfer.debit_account_id)),
             Cell::text(strings.to, show::render_counterparty(transfer.credit_account_id)),
-            Cell::number(strings.amount, show::money(transfer.ledger.get(), transfer.amount.get())),
+            Cell::amount(strings.amount, show::money(transfer.ledger.get(), transfer.amount.get())),
         ]
     };
-    render_responsive_table(payments.iter().map(row))
+    render_table(payments.iter().map(row))
 }
 
 /// Renders the customers page before any search.
@@ -316,7 +314,7 @@ fn render_search_results(session: &Session, found: &SearchResults) -> Markup {
     html! {
         @if !found.accounts.is_empty() {
             h2 { (strings.accounts) }
-            (render_responsive_table(found.accounts.iter().map(account_row)))
+            (render_table(found.accounts.iter().map(account_row)))
         }
         @if let Some(loan) = found.loan { h2 { (strings.loan) } p { (show::loan_link(loan)) } }
         @if let Some(transfer) = &found.transfer { h2 { (strings.payment) } (render_transfers_table(session, &[*transfer])) }
@@ -345,8 +343,8 @@ pub(super) fn render_transfers_table(session: &Session, transfers: &[Transfer]) 
             Cell::text(strings.what, show::describe_transfer(transfer)),
             Cell::text(strings.from, show::account_with_holder(transfer.debit_account_id)),
             Cell::text(strings.to, show::account_with_holder(transfer.credit_account_id)),
-            Cell::number(strings.amount, show::money(transfer.ledger.get(), transfer.amount.get())),
+            Cell::amount(strings.amount, show::money(transfer.ledger.get(), transfer.amount.get())),
         ]
     };
-    render_responsive_table(transfers.iter().map(row))
+    render_table(transfers.iter().map(row))
 }

@@ -5,6 +5,7 @@
 //! The exception is [`UserWorkflows::build_file_status_report`], which reads the node's own copy of a file: its caller checks
 //! the permission to read files.
 
+mod decisions;
 pub mod general_ledger;
 
 use super::background_jobs::lock_file_registration;
@@ -30,6 +31,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 use tokio::runtime::Handle;
 
 pub use fen_paper::{DocumentFormat, Language};
+pub use fen_workflows::credit::request::DecideRequest;
 pub use fen_workflows::files::{DuplicatePolicy, ReportFormat};
 
 /// Held while a file is executed, so that a retried request waits for the first.
@@ -185,16 +187,8 @@ impl UserWorkflows {
         format: DocumentFormat,
         language: Language,
     ) -> Result<Download, ServiceError> {
-        let payment_files_dir = self.payment_files_directory.as_deref();
-        let settings = payment_files_dir
-            .map_or_else(|| Ok(DocumentSettings::default()), DocumentSettings::read_from_dir)?;
-        let source = DocumentSource {
-            connection: &*self.user.ledger_connection,
-            customers: self.user.customer_file.as_deref(),
-            payment_files_dir,
-            settings: &settings,
-            language,
-        };
+        let settings = self.document_settings()?;
+        let source = self.document_source(&settings, language);
         let document = match subject {
             DocumentSubject::Statement(account, days) => {
                 source.build_statement(AccountId::new(account), days)
@@ -208,6 +202,46 @@ impl UserWorkflows {
             media_type: format.media_type(),
             content: document.render(format, &settings, &Fonts::cached(&settings))?,
         })
+    }
+
+    /// Renders the reminders of one or more loans as one PDF. It leaves out loans that are no longer past due.
+    pub(super) fn render_reminders(
+        &self,
+        loans: &[u128],
+        language: Language,
+    ) -> Result<Download, ServiceError> {
+        let settings = self.document_settings()?;
+        let source = self.document_source(&settings, language);
+        let letters = loans.iter().map(|loan| source.build_reminder(*loan));
+        let due = letters.filter(|letter| !matches!(letter, Err(DocumentError::NothingToReport(_))));
+        let mut letters = due.collect::<Result<Vec<_>, _>>()?;
+        // Without any letter, the first loan's error explains why.
+        let first = if letters.is_empty() { source.build_reminder(loans[0])? } else { letters.remove(0) };
+        let content = first.render_combined_pdf(&letters, &settings, &Fonts::cached(&settings))?;
+        Ok(Download {
+            name: "reminders.pdf".to_owned(),
+            media_type: DocumentFormat::Pdf.media_type(),
+            content,
+        })
+    }
+
+    fn document_settings(&self) -> Result<DocumentSettings, DocumentError> {
+        let directory = self.payment_files_directory.as_deref();
+        directory.map_or_else(|| Ok(DocumentSettings::default()), DocumentSettings::read_from_dir)
+    }
+
+    fn document_source<'a>(
+        &'a self,
+        settings: &'a DocumentSettings,
+        language: Language,
+    ) -> DocumentSource<'a> {
+        DocumentSource {
+            connection: &*self.user.ledger_connection,
+            customers: self.user.customer_file.as_deref(),
+            payment_files_dir: self.payment_files_directory.as_deref(),
+            settings,
+            language,
+        }
     }
 
     fn directory(&self) -> Result<&Path, ServiceError> {

@@ -8,40 +8,24 @@ use crate::layout::{self, MessageSeverity};
 use crate::names::customer_name_placeholder;
 use crate::session::Session;
 use crate::sum_cache::CachedAggregate;
-use axum::extract::Query;
 use fen_accounting::ChartMappingKey;
 use fen_book::{Account, AccountFlags, AccountId, BusinessDate, LoanNumber, Transfer, TransferFlags};
+use fen_ledger::EntryKind;
 use fen_terms::Day;
 use fen_terms::shown::currency;
 use fen_workflows::customer;
 pub(super) use fen_workflows::formatting::format_money as money;
 use fen_workflows::formatting::{format_balance, format_id, is_user_visible_id, parse_id};
-use fen_workflows::interbank;
 use fen_workflows::language::localize_term;
 use fen_workflows::loan::{LoanComponent, LoanResponse};
 use maud::{Markup, html};
-use std::collections::BTreeMap;
+use uuid::Uuid;
 
 /// The highest account suffix that gets a short name.
 const SHORT_NAME_ACCOUNT_SUFFIX_MAX: u128 = 999_999;
 
 /// The holder name for accounts whose ids have all ones in the upper half.
 const BANK_HOLDER_NAME: &str = "bank";
-
-/// The query string of a URL.
-pub(super) type PageQuery = Query<BTreeMap<String, String>>;
-
-/// Returns a trimmed query parameter, or an empty string if it is absent.
-pub(super) fn query_param<'a>(query: &'a PageQuery, name: &str) -> &'a str {
-    query.get(name).map_or("", |value| value.trim())
-}
-
-/// Parses a date in the query string. Returns `None` if it is absent.
-pub(super) fn parse_date_query_param(query: &PageQuery, name: &str) -> Result<Option<Day>, Error> {
-    let text = Some(query_param(query, name)).filter(|text| !text.is_empty());
-    let invalid = || Error::bad_request(MessageCatalog::current().staff_pages.invalid_date);
-    text.map(|text| Day::parse(text).ok_or_else(invalid)).transpose()
-}
 
 /// Fetches the business date. Returns `None` if the ledger has none yet.
 pub(super) async fn fetch_business_date(session: &Session) -> Result<Option<Day>, Error> {
@@ -208,7 +192,7 @@ pub(super) fn loan_status_badge(loan: &LoanResponse) -> Markup {
 
 /// Renders a section that could not be loaded, so that the rest of its page remains usable.
 pub(super) fn unavailable_section(error: &Error) -> Markup {
-    layout::render_message(MessageSeverity::Warning, &html! { p { (error.message()) } })
+    layout::render_message(MessageSeverity::Warning, &html! { p { (error.message) } })
 }
 
 /// Renders a link to a transfer. Empty for the bank's internal transfers, whose ids mean nothing to users.
@@ -287,48 +271,57 @@ pub(super) fn format_loan_price(loan: &LoanResponse) -> String {
     fill!(strings.rate_for, rate, per) + &cost.unwrap_or_default()
 }
 
-/// Describes a card payment or a payment with another bank. The latter links to its page, if the address is known.
-fn describe_external_payment(transfer: &Transfer) -> Option<Markup> {
-    let Some((name, payment)) = interbank::describe_interbank_payment(transfer) else {
-        return interbank::describe_card_payment(transfer)
-            .map(|name| html! { (localized_ledger_term(name)) });
-    };
-    let (text, settings) = (format!("{} {payment}", localized_ledger_term(name)), BankSettings::current());
-    let linked = settings.interbank_url().map(|url| render_link(&format!("{url}/payments/{payment}"), &text));
-    Some(linked.unwrap_or_else(|| html! { (text) }))
+/// Renders the operation that made a transfer. For a loan posting, it includes the loan and the component that was paid.
+fn describe_entry_kind(transfer: &Transfer, kind: EntryKind) -> Markup {
+    let (strings, subject) = (&MessageCatalog::current().staff_pages, transfer.user_data_128);
+    let component =
+        [transfer.debit_account_id, transfer.credit_account_id].into_iter().find_map(loan_component_label);
+    let term = |name: &str| html! { (localized_ledger_term(name)) @if let Some(component) = component { ": " (component) } };
+    match kind {
+        EntryKind::Payment => {
+            html! { (strings.payment) @if transfer.code.get() != 1 { ", " (strings.code) " " (transfer.code) } }
+        }
+        EntryKind::Reversal => {
+            render_link(&format!("/console/transfers/{}", format_id(subject)), strings.reversal)
+        }
+        EntryKind::Loan(name) if subject != 0 => {
+            html! { (strings.loan) " " (loan_link(LoanNumber(subject))) " " (term(name)) }
+        }
+        EntryKind::Receivable(name) => {
+            html! { (strings.receivable) " " (format_id(subject)) " " (term(name)) }
+        }
+        EntryKind::Interbank(name) => {
+            let (payment, settings) = (Uuid::from_u128(subject), BankSettings::current());
+            let text = format!("{} {payment}", localized_ledger_term(name));
+            settings.interbank_url().map_or_else(
+                || html! { (text) },
+                |url| render_link(&format!("{url}/payments/{payment}"), &text),
+            )
+        }
+        EntryKind::Loan(name)
+        | EntryKind::Automatic(name)
+        | EntryKind::Card(name)
+        | EntryKind::Accounting(name) => term(name),
+    }
 }
 
-/// Renders a short description of a transfer. For a loan posting, it includes the loan and the component that
-/// was paid.
+/// Renders a short description of a transfer.
 pub(super) fn describe_transfer(transfer: &Transfer) -> Markup {
-    let (flags, strings) = (transfer.flags, &MessageCatalog::current().staff_pages);
+    let (flags, kind, strings) =
+        (transfer.flags, EntryKind::of(transfer), &MessageCatalog::current().staff_pages);
     let reservation = render_link(
         &format!("/console/transfers/{}", format_id(transfer.pending_id.get())),
         strings.reservation,
     );
-    let external = describe_external_payment(transfer);
-    let paid_component =
-        [transfer.debit_account_id, transfer.credit_account_id].into_iter().find_map(loan_component_label);
+    let is_payment = kind == EntryKind::Payment;
     if flags.contains(TransferFlags::PENDING) {
-        html! { (strings.reserved) @if let Some(external) = external { ": " (external) } }
-    } else if let Some(external) = external.filter(|_| !flags.contains(TransferFlags::VOID_PENDING_TRANSFER))
-    {
-        external
-    } else if flags.contains(TransferFlags::POST_PENDING_TRANSFER) {
-        html! { (strings.paid_of) " " (reservation) }
+        html! { (strings.reserved) @if !is_payment { ": " (describe_entry_kind(transfer, kind)) } }
     } else if flags.contains(TransferFlags::VOID_PENDING_TRANSFER) {
         html! { (strings.released) " " (reservation) }
-    } else if let Some(event) = fen_ledger::loan_posting(transfer) {
-        html! {
-            (strings.loan) " " (loan_link(LoanNumber(transfer.user_data_128))) " " (localized_ledger_term(event))
-            @if let Some(paid_component) = paid_component { ": " (paid_component) }
-        }
-    } else if let Some(posting) = fen_ledger::deposit_posting(transfer) {
-        html! { (localized_ledger_term(posting)) @if let Some(paid_component) = paid_component { ": " (paid_component) } }
-    } else if let Some(event) = fen_ledger::receivable_posting(transfer) {
-        html! { (strings.receivable) " " (format_id(transfer.user_data_128)) " " (localized_ledger_term(event)) }
+    } else if flags.contains(TransferFlags::POST_PENDING_TRANSFER) && is_payment {
+        html! { (strings.paid_of) " " (reservation) }
     } else {
-        html! { (strings.payment) @if transfer.code.get() != 1 { ", " (strings.code) " " (transfer.code) } }
+        describe_entry_kind(transfer, kind)
     }
 }
 

@@ -7,9 +7,10 @@ use super::review;
 use super::show::{self, parse_path_id};
 use crate::error::Error;
 use crate::i18n::{People, fill};
-use crate::layout::{self, Cell, render_responsive_table};
+use crate::layout;
 use crate::posted::{PostedForm, redirect_with_flash};
 use crate::session::Session;
+use crate::table::{Cell, render_table};
 use axum::extract::Path;
 use fen_access::role::Permission;
 use fen_book::AccountId;
@@ -94,7 +95,7 @@ pub(super) fn instructions_table(session: &Session, instructions: &[Instruction]
             ),
         ]
     };
-    html! { h2 { (labels.standing_instructions) } (render_responsive_table(instructions.iter().map(row))) }
+    html! { h2 { (labels.standing_instructions) } (render_table(instructions.iter().map(row))) }
 }
 
 pub(super) fn render_standing_order_form(

@@ -17,7 +17,6 @@ use crate::layout::{self, render_key_metrics};
 use crate::posted::{PostedForm, redirect_with_flash};
 use crate::session::Session;
 use axum::extract::Path;
-use axum::response::IntoResponse;
 use fen_access::role::Permission;
 use fen_book::{Account, Transfer, TransferFlags, TransferId};
 use fen_connection::Connection;
@@ -92,7 +91,7 @@ pub(super) async fn handle_payment_form(Path(from): Path<String>, posted: Posted
     let (session, labels) = (&posted.session, &posted.session.messages().staff_pages);
     let result = send(&posted, &from, pick_payee, false).await;
     // A payment that awaits approval is later posted under the same id.
-    let is_accepted = result.as_ref().map_or_else(|error| error.proposal().is_some(), Result::is_ok);
+    let is_accepted = result.as_ref().map_or_else(|error| error.proposal.is_some(), Result::is_ok);
     let (mut template, text) = (labels.paid, posted.field_text("purpose").to_owned());
     if is_accepted && !text.is_empty() {
         let is_duplicate = matches!(&result, Ok(Ok((_, outcome))) if outcome.is_duplicate());
@@ -198,7 +197,7 @@ pub(super) async fn transfer_page(session: Session, Path(raw_id): Path<String>) 
     };
     let title =
         if transfer.flags.contains(TransferFlags::PENDING) { labels.reservation } else { labels.payment };
-    Ok(layout::render_page(&session, title, &body).into_response())
+    Ok(layout::page(&session, title, &body))
 }
 
 /// Renders the user who requested a payment. The lookup may scan far back in history, so the page does not

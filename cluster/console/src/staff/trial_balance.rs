@@ -1,19 +1,20 @@
 //! The trial balance as of any day. Each amount links to its accounts, and each account to its entries.
 
 use super::forms::{FormFieldKind, FormInput, PageResult};
-use super::show::{self, PageQuery, query_param};
+use super::show;
+use crate::bank_settings::BankSettings;
 use crate::error::Error;
 use crate::i18n::{Staff, fill};
-use crate::layout::{self, Cell, MessageSeverity, render_scrolling_table};
+use crate::layout::{self, MessageSeverity};
 use crate::session::Session;
 use crate::sum_cache::FreshnessPolicy;
+use crate::table::{Cell, render_cursor_links, render_table};
 use axum::extract::Path;
-use axum::response::IntoResponse;
+use fen_accounting::ChartAccount;
 use fen_book::clearing::is_clearing;
 use fen_book::deposit::product::DepositRole;
 use fen_book::{Account, Balances, Code, LedgerCode};
 use fen_connection::{Connection, ConnectionError};
-use fen_json::loans::business_date;
 use fen_json::report::totals_by_ledger;
 use fen_ledger::reports::TrialBalanceLine;
 use fen_ledger::search::Bounds;
@@ -29,14 +30,9 @@ const ACCOUNTS_PER_PAGE: u32 = 50;
 /// The number of historical balances that are fetched concurrently.
 const CONCURRENT_LOOKUPS: usize = 10;
 
-/// Returns the requested date, or `None` for current balances.
-fn parse_as_of_date(requested: &PageQuery) -> Result<Option<BusinessDate>, Error> {
-    Ok(show::parse_date_query_param(requested, "as_of")?.map(business_date))
-}
-
-pub(super) async fn trial_balance_page(session: Session, requested: PageQuery) -> PageResult {
+pub(super) async fn trial_balance_page(session: Session) -> PageResult {
     let labels = &session.messages().staff_pages;
-    let as_of = parse_as_of_date(&requested)?;
+    let as_of = session.date_parameter("as_of")?.map(BusinessDate::from);
     let date = session.query_ledger(|connection| Ok(connection.day_end_status()?.business_date)).await?;
     let today = date.map(show::format_business_date).unwrap_or_default();
     if as_of.zip(date).is_some_and(|(requested, today)| requested > today) {
@@ -48,15 +44,15 @@ pub(super) async fn trial_balance_page(session: Session, requested: PageQuery) -
         .await?;
     let body = html! {
         form method="get" action="/console/trial-balance" {
-            (FormInput::default().render_optional_field(labels.as_of, "as_of", FormFieldKind::Date, query_param(&requested, "as_of")))
+            (FormInput::default().render_optional_field(labels.as_of, "as_of", FormFieldKind::Date, session.parameter("as_of")))
             button.plain { (labels.show) }
         }
         p.quiet {
             @match as_of { Some(day) => { (labels.at_end_of) " " (show::format_business_date(day)) }, None => { (labels.current_balances) " " (today) } }
         }
-        (show::render_cached_aggregate("sums", &sum, |lines| render_trial_balance(labels, lines, query_param(&requested, "as_of"))))
+        (show::render_cached_aggregate("sums", &sum, |lines| render_trial_balance(&session, lines)))
     };
-    Ok(layout::render_page(&session, labels.trial_balance, &body).into_response())
+    Ok(layout::page(&session, labels.trial_balance, &body))
 }
 
 /// Returns the role of a deposit product's internal accounts, if the line has one.
@@ -70,7 +66,23 @@ fn account_code_label(labels: &Staff, code: u16) -> String {
     titled.unwrap_or_else(|| format!("{} {code}", labels.account_code))
 }
 
-fn render_trial_balance(labels: &Staff, lines: &[TrialBalanceLine], as_of: &str) -> Markup {
+/// Returns whether a line has accounts that count towards the account of the chart with this number.
+fn is_part_of(line: &TrialBalanceLine, number: &str) -> bool {
+    let is_mapped = |account: &ChartAccount| {
+        account.ledger_account_codes.contains(&line.code)
+            || account.control_account_roles.iter().any(|role| Some(role.name()) == line.role)
+    };
+    let is_named = |account: &&ChartAccount| {
+        account.number == number || account.overdraft_account_number.as_deref() == Some(number)
+    };
+    let chart = BankSettings::current().chart_of_accounts.clone();
+    chart.is_some_and(|chart| chart.accounts.iter().filter(is_named).any(is_mapped))
+}
+
+/// Renders all lines, or those behind the account of the chart in the parameter `line`.
+fn render_trial_balance(session: &Session, lines: &[TrialBalanceLine]) -> Markup {
+    let (labels, as_of, number) =
+        (&session.messages().staff_pages, session.parameter("as_of"), session.parameter("line"));
     let sums = totals_by_ledger(lines);
     let is_balanced = sums.iter().all(|(_, debits, credits)| debits == credits);
     let (tone, summary) = if is_balanced {
@@ -78,17 +90,6 @@ fn render_trial_balance(labels: &Staff, lines: &[TrialBalanceLine], as_of: &str)
     } else {
         (MessageSeverity::Error, labels.not_balanced)
     };
-    let cells =
-        |name: Markup, count: String, [debits, credits, debit_balances, credit_balances]: [Markup; 4]| {
-            [
-                Cell::text(labels.accounts, name),
-                Cell::number(labels.count, count),
-                Cell::number(labels.debits, debits),
-                Cell::number(labels.credits, credits),
-                Cell::number(labels.debit_balances, debit_balances),
-                Cell::number(labels.credit_balances, credit_balances),
-            ]
-        };
     let row = |line: &TrialBalanceLine| {
         let to = format!("/console/trial-balance/{}/{}?as_of={as_of}", line.ledger, line.code);
         let name = match (line.role, deposit_role(line)) {
@@ -96,27 +97,26 @@ fn render_trial_balance(labels: &Staff, lines: &[TrialBalanceLine], as_of: &str)
             (None, Some(role)) => show::localized_ledger_term(role.name()),
             (None, None) => account_code_label(labels, line.code),
         };
-        let sum = |sum: Total| show::render_link(&to, &format_total(line.ledger, sum));
-        let sums = [line.debits, line.credits, line.debit_balances, line.credit_balances];
-        cells(show::render_link(&to, &name), count(line.accounts), sums.map(sum))
+        let sum = |column, sum| Cell::amount(column, format_total(line.ledger, sum)).link(&to);
+        [
+            Cell::text(labels.accounts, name).link(&to),
+            Cell::number(labels.count, count(line.accounts)),
+            sum(labels.debits, line.debits),
+            sum(labels.credits, line.credits),
+            sum(labels.debit_balances, line.debit_balances),
+            sum(labels.credit_balances, line.credit_balances),
+        ]
     };
     let is_visible = |line: &&TrialBalanceLine| {
         let is_unused = line.debits == Total::default() && line.credits == Total::default();
-        !(is_unused && (line.role.is_some() || deposit_role(line).is_some()))
+        let is_idle = is_unused && (line.role.is_some() || deposit_role(line).is_some());
+        !is_idle && (number.is_empty() || is_part_of(line, number))
     };
     html! {
         (layout::render_message(tone, &html! { p { (summary) } }))
-        @for (ledger, debits, credits) in &sums {
+        @for (ledger, ..) in &sums {
             h2 { (currency(*ledger)) }
-            @let ledger_rows = lines.iter().filter(|line| line.ledger == *ledger).filter(is_visible).map(row);
-            @let column_total = |column: fn(&TrialBalanceLine) -> Total| {
-                let mut sum = Total::default();
-                lines.iter().filter(|line| line.ledger == *ledger).for_each(|line| sum.include(column(line)));
-                sum
-            };
-            @let sums = [*debits, *credits, column_total(|line| line.debit_balances), column_total(|line| line.credit_balances)];
-            @let total = cells(html! { b { (labels.total) } }, String::new(), sums.map(|sum| html! { b { (format_total(*ledger, sum)) } }));
-            (render_scrolling_table(ledger_rows.chain([total])))
+            (render_table(lines.iter().filter(|line| line.ledger == *ledger).filter(is_visible).map(row)))
         }
     }
 }
@@ -177,21 +177,20 @@ fn map_concurrently<T: Sync, A: Send>(
 pub(super) async fn trial_balance_accounts_page(
     session: Session,
     Path((ledger, code)): Path<(u32, u16)>,
-    requested: PageQuery,
 ) -> PageResult {
     let labels = &session.messages().staff_pages;
-    let as_of = parse_as_of_date(&requested)?;
-    let after = Some(query_param(&requested, "after").to_owned()).filter(|after| !after.is_empty());
+    let as_of = session.date_parameter("as_of")?.map(BusinessDate::from);
+    let after = session.optional_parameter("after");
     let (found, next) = session
         .query_ledger(move |connection| fetch_trial_balance_accounts(connection, ledger, code, as_of, after))
         .await?;
-    let day = query_param(&requested, "as_of");
+    let day = session.parameter("as_of");
     let row = |(account, balances): &(Account, Option<Balances>)| {
         let name = format_id(account.id.get());
         let account_name = || show::name(account.id.get());
         let label =
             fen_ledger::control_role(account.id).map_or_else(account_name, show::localized_ledger_term);
-        let link = show::render_link(&format!("/console/accounts/{name}?to={day}"), &label);
+        let to = format!("/console/accounts/{name}?to={day}");
         let sums = balances.map(|balances| {
             let (debits, credits) = (balances.debits_posted.get(), balances.credits_posted.get());
             let side = if credits >= debits { labels.credit_short } else { labels.debit_short };
@@ -200,19 +199,17 @@ pub(super) async fn trial_balance_accounts_page(
         });
         let [debits, credits, balance] = sums.unwrap_or_else(|| ["-"; 3].map(str::to_owned));
         [
-            Cell::text(labels.account, link),
-            Cell::number(labels.debits, debits),
-            Cell::number(labels.credits, credits),
-            Cell::number(labels.balance, balance),
+            Cell::text(labels.account, label).link(&to),
+            Cell::amount(labels.debits, debits).link(&to),
+            Cell::amount(labels.credits, credits).link(&to),
+            Cell::number(labels.balance, balance).link(&to),
         ]
     };
     let body = html! {
         p { (show::render_link(&format!("/console/trial-balance?as_of={day}"), labels.trial_balance)) }
-        (render_scrolling_table(found.iter().map(row)))
-        @if let Some(next) = next {
-            p { (show::render_link(&format!("/console/trial-balance/{ledger}/{code}?as_of={day}&after={next}"), session.messages().page_layout.next)) }
-        }
+        (render_table(found.iter().map(row)))
+        (render_cursor_links(&session, next.as_deref()))
     };
     let title = format!("{}, {}", account_code_label(labels, code), currency(ledger));
-    Ok(layout::render_page(&session, &title, &body).into_response())
+    Ok(layout::page(&session, &title, &body))
 }

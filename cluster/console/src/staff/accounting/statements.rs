@@ -3,15 +3,16 @@
 use super::{chart_of_accounts_or_notice, propagate_connection_error, render_accounting_error};
 use crate::error::Error;
 use crate::i18n::MessageCatalog;
-use crate::layout::{self, Cell, MessageSeverity, render_key_metrics, render_scrolling_table};
+use crate::layout::{self, MessageSeverity, render_key_metrics};
+use crate::parameters::percent_encode;
 use crate::session::Session;
 use crate::staff::forms::{FormFieldKind, FormInput, PageResult};
-use crate::staff::show::{self, PageQuery};
+use crate::staff::show;
 use crate::sum_cache::FreshnessPolicy;
-use axum::response::IntoResponse;
+use crate::table::{Cell, render_table};
 use fen_accounting::business_year::BusinessYear;
 use fen_accounting::journal::{DayJournal, JournalLine};
-use fen_accounting::named::{self, FinancialStatement};
+use fen_accounting::named::{self, FinancialStatement, FinancialStatementLine};
 use fen_accounting::{AccountKind, AccountingError, Chart};
 use fen_connection::Connection;
 use fen_ledger::Total;
@@ -29,11 +30,11 @@ async fn report_page<T: Send + Sync + 'static>(
     title: &str,
     dates: &[DateField],
     load: impl Fn(&dyn Connection, &Chart) -> Result<T, AccountingError> + Send + Sync + 'static,
-    render: fn(&Chart, &T) -> Markup,
+    render: impl Fn(&Chart, &T) -> Markup,
 ) -> PageResult {
     let chart = match chart_of_accounts_or_notice() {
         Ok(chart) => chart,
-        Err(notice) => return Ok(layout::render_page(session, title, &notice).into_response()),
+        Err(notice) => return Ok(layout::page(session, title, &notice)),
     };
     // The result is cached with the chart that it refers to, because the file may change in the meantime.
     let key = format!("{} {dates:?}", session.request_path);
@@ -48,37 +49,37 @@ async fn report_page<T: Send + Sync + 'static>(
         }
         (show::render_cached_aggregate("report", &found, |(chart, report)| report.as_ref().map_or_else(render_accounting_error, |report| render(chart, report))))
     };
-    Ok(layout::render_page(session, title, &body).into_response())
+    Ok(layout::page(session, title, &body))
 }
 
 /// Renders the page of a ledger that has no business date yet, and therefore no statements.
 fn render_no_data_page(session: &Session, title: &str) -> axum::response::Response {
-    layout::render_page(session, title, &html! { p { (session.messages().reports.no_data) } }).into_response()
+    layout::page(session, title, &html! { p { (session.messages().reports.no_data) } })
 }
 
-pub(super) async fn balance_sheet_page(session: Session, query: PageQuery) -> PageResult {
+pub(super) async fn balance_sheet_page(session: Session) -> PageResult {
     let (staff, title) = (&session.messages().staff_pages, session.messages().reports.balance_sheet);
     let Some(today) = show::fetch_business_date(&session).await? else {
         return Ok(render_no_data_page(&session, title));
     };
-    let as_of = show::parse_date_query_param(&query, "as_of")?.unwrap_or(today);
+    let as_of = session.date_parameter("as_of")?.unwrap_or(today);
     let load = move |books: &dyn Connection, chart: &Chart| named::balance_sheet(books, chart, as_of);
     report_page(&session, title, &[(staff.as_of, "as_of", as_of)], load, |_, sheets| {
-        render_statements(sheets, render_balance_sheet)
+        render_statements(sheets, as_of, render_balance_sheet)
     })
     .await
 }
 
-pub(super) async fn income_statement_page(session: Session, query: PageQuery) -> PageResult {
+pub(super) async fn income_statement_page(session: Session) -> PageResult {
     let (staff, strings) = (&session.messages().staff_pages, &session.messages().reports);
     let title = strings.income_statement;
     let Some(today) = show::fetch_business_date(&session).await? else {
         return Ok(render_no_data_page(&session, title));
     };
-    let last = show::parse_date_query_param(&query, "to")?.unwrap_or(today);
+    let last = session.date_parameter("to")?.unwrap_or(today);
     let year_begins = chart_of_accounts_or_notice().map_or(1, |chart| chart.fiscal_year_start_month);
     let year_start = BusinessYear::containing(last, year_begins).first_day;
-    let first = show::parse_date_query_param(&query, "from")?.unwrap_or(year_start);
+    let first = session.date_parameter("from")?.unwrap_or(year_start);
     if first > last {
         return Err(Error::bad_request(strings.dates_reversed));
     }
@@ -86,28 +87,32 @@ pub(super) async fn income_statement_page(session: Session, query: PageQuery) ->
         move |books: &dyn Connection, chart: &Chart| named::income_statement(books, chart, first, last);
     let dates = [(staff.from_day, "from", first), (staff.to_day, "to", last)];
     report_page(&session, title, &dates, load, |_, statements| {
-        render_statements(statements, render_income_statement)
+        render_statements(statements, last, render_income_statement)
     })
     .await
 }
 
-pub(super) async fn journal_page(session: Session, query: PageQuery) -> PageResult {
+pub(super) async fn journal_page(session: Session) -> PageResult {
     let (staff, title) = (&session.messages().staff_pages, session.messages().reports.journal);
     let Some(today) = show::fetch_business_date(&session).await? else {
         return Ok(render_no_data_page(&session, title));
     };
     // Only closed days have a journal.
-    let day = show::parse_date_query_param(&query, "day")?.or(today.plus_days(-1)).unwrap_or(today);
+    let day = session.date_parameter("day")?.or(today.plus_days(-1)).unwrap_or(today);
     let load = move |books: &dyn Connection, chart: &Chart| {
         fen_accounting::journal::build_day_journal(books, chart, day)
     };
     report_page(&session, title, &[(staff.day, "day", day)], load, render_journal).await
 }
 
-fn render_statements(statements: &[FinancialStatement], render: fn(&FinancialStatement) -> Markup) -> Markup {
+fn render_statements(
+    statements: &[FinancialStatement],
+    day: Day,
+    render: fn(&FinancialStatement, Day) -> Markup,
+) -> Markup {
     html! {
         @if statements.is_empty() { p.quiet { (MessageCatalog::current().reports.no_data) } }
-        @for statement in statements { h2 { (currency(statement.ledger)) } (render(statement)) }
+        @for statement in statements { h2 { (currency(statement.ledger)) } (render(statement, day)) }
     }
 }
 
@@ -116,7 +121,7 @@ fn section_total(statement: &FinancialStatement, kind: AccountKind) -> i128 {
 }
 
 /// Renders the accounts of one kind with their total. Equity includes the result that is not yet closed.
-fn render_account_kind_section(statement: &FinancialStatement, kind: AccountKind) -> Markup {
+fn render_account_kind_section(statement: &FinancialStatement, day: Day, kind: AccountKind) -> Markup {
     let (staff, strings) = (&MessageCatalog::current().staff_pages, &MessageCatalog::current().reports);
     let title = match kind {
         AccountKind::Asset => strings.assets,
@@ -125,25 +130,28 @@ fn render_account_kind_section(statement: &FinancialStatement, kind: AccountKind
         AccountKind::Income => strings.income,
         AccountKind::Expense => strings.expenses,
     };
-    let amount = |minor: i128| html! { (money(statement.ledger, minor)) };
+    let amount = |minor: i128, to: &str| Cell::amount(staff.amount, money(statement.ledger, minor)).link(to);
     let lines =
         statement.sections.iter().filter(|section| section.kind == kind).flat_map(|section| &section.lines);
-    let row = |name: Markup, amount: Markup| [Cell::text(title, name), Cell::number(staff.amount, amount)];
-    let mut rows: Vec<_> = lines
-        .map(|line| {
-            row(html! { span.quiet { (line.account_number) } " " (line.account_name) }, amount(line.amount))
-        })
-        .collect();
-    let mut sum = section_total(statement, kind);
-    if kind == AccountKind::Equity {
-        rows.push(row(html! { (strings.unclosed_result) }, amount(statement.profit_or_loss)));
-        sum += statement.profit_or_loss;
-    }
-    rows.push(row(html! { b { (staff.total) } }, html! { b { (amount(sum)) } }));
-    render_scrolling_table(rows)
+    let row = |line: &FinancialStatementLine| {
+        let name = html! { span.quiet { (line.account_number) } " " (line.account_name) };
+        [Cell::text(title, name), amount(line.amount, &accounts_address(&line.account_number, day))]
+    };
+    let result = (kind == AccountKind::Equity).then(|| {
+        [
+            Cell::text(title, strings.unclosed_result),
+            amount(statement.profit_or_loss, &format!("/console/income-statement?to={day}")),
+        ]
+    });
+    render_table(lines.map(row).chain(result))
 }
 
-fn render_balance_sheet(sheet: &FinancialStatement) -> Markup {
+/// Returns the address of the ledger's accounts behind an account of the chart, which lead to their entries.
+fn accounts_address(number: &str, day: Day) -> String {
+    format!("/console/trial-balance?as_of={day}&line={}", percent_encode(number))
+}
+
+fn render_balance_sheet(sheet: &FinancialStatement, day: Day) -> Markup {
     let (staff, strings) = (&MessageCatalog::current().staff_pages, &MessageCatalog::current().reports);
     let (assets, liabilities) =
         (section_total(sheet, AccountKind::Asset), section_total(sheet, AccountKind::Liability));
@@ -153,13 +161,13 @@ fn render_balance_sheet(sheet: &FinancialStatement) -> Markup {
         @if assets != liabilities + equity { (layout::render_message(MessageSeverity::Error, &html! { p { (staff.not_balanced) } })) }
         (render_key_metrics(&[(strings.assets, amount(assets)), (strings.liabilities, amount(liabilities)), (strings.equity, amount(equity))]))
         div.pair {
-            div { (render_account_kind_section(sheet, AccountKind::Asset)) }
-            div { (render_account_kind_section(sheet, AccountKind::Liability)) (render_account_kind_section(sheet, AccountKind::Equity)) }
+            div { (render_account_kind_section(sheet, day, AccountKind::Asset)) }
+            div { (render_account_kind_section(sheet, day, AccountKind::Liability)) (render_account_kind_section(sheet, day, AccountKind::Equity)) }
         }
     }
 }
 
-fn render_income_statement(statement: &FinancialStatement) -> Markup {
+fn render_income_statement(statement: &FinancialStatement, day: Day) -> Markup {
     let strings = &MessageCatalog::current().reports;
     let amount = |minor: i128| html! { (money(statement.ledger, minor)) };
     html! {
@@ -168,13 +176,14 @@ fn render_income_statement(statement: &FinancialStatement) -> Markup {
             (strings.income, amount(section_total(statement, AccountKind::Income))),
             (strings.expenses, amount(section_total(statement, AccountKind::Expense))),
         ]))
-        div.pair { div { (render_account_kind_section(statement, AccountKind::Income)) } div { (render_account_kind_section(statement, AccountKind::Expense)) } }
+        div.pair { div { (render_account_kind_section(statement, day, AccountKind::Income)) } div { (render_account_kind_section(statement, day, AccountKind::Expense)) } }
     }
 }
 
 fn render_journal(chart: &Chart, journal: &DayJournal) -> Markup {
     let (staff, strings) = (&MessageCatalog::current().staff_pages, &MessageCatalog::current().reports);
     let row = |line: &JournalLine<'_>| {
+        let to = accounts_address(line.account_number, journal.day);
         let side = |sum: Total| html! { @if sum != Total::default() { (format_total(line.ledger, sum)) } };
         [
             Cell::text(strings.entry, line.entry_number),
@@ -185,9 +194,9 @@ fn render_journal(chart: &Chart, journal: &DayJournal) -> Markup {
             Cell::number(staff.value, show::render_date_cell(line.effective_date)),
             Cell::number(strings.posting_count, count(line.transfer_count)),
             Cell::number(staff.currency, currency(line.ledger)),
-            Cell::number(staff.debit, side(line.debit)),
-            Cell::number(staff.credit, side(line.credit)),
+            Cell::number(staff.debit, side(line.debit)).link(&to),
+            Cell::number(staff.credit, side(line.credit)).link(&to),
         ]
     };
-    render_scrolling_table(journal.lines(chart).iter().map(row))
+    render_table(journal.lines(chart).iter().map(row))
 }

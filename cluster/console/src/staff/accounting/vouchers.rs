@@ -3,7 +3,7 @@
 use crate::components::{StatusColour, render_badge};
 use crate::error::Error;
 use crate::i18n::{MessageCatalog, fill};
-use crate::layout::{self, Cell};
+use crate::layout;
 use crate::posted::{PostedForm, REVIEWED_FIELD};
 use crate::session::Session;
 use crate::staff::cash;
@@ -11,10 +11,10 @@ use crate::staff::forms::{
     ActionError, Done, FormError, FormFieldKind, FormInput, PageResult, rejected_page, run_form,
 };
 use crate::staff::picker::{pick_account, unambiguous_text};
-use crate::staff::show::{self, PageQuery, parse_path_id};
+use crate::staff::show::{self, parse_path_id};
 use crate::sum_cache::FreshnessPolicy;
+use crate::table::{Cell, render_table};
 use axum::extract::Path;
-use axum::response::IntoResponse;
 use fen_access::role::Permission;
 use fen_accounting::PostingSide;
 use fen_accounting::voucher::{Voucher, VoucherLine, side_total};
@@ -40,14 +40,13 @@ impl CustomerFile for DiscardedTexts {
     }
 }
 
-pub(super) async fn vouchers_page(session: Session, query: PageQuery) -> PageResult {
+pub(super) async fn vouchers_page(session: Session) -> PageResult {
     let (staff, strings) = (&session.messages().staff_pages, &session.messages().reports);
     let Some(today) = show::fetch_business_date(&session).await? else {
-        return Ok(layout::render_page(&session, strings.vouchers, &html! { p { (strings.no_data) } })
-            .into_response());
+        return Ok(layout::page(&session, strings.vouchers, &html! { p { (strings.no_data) } }));
     };
-    let last = show::parse_date_query_param(&query, "to")?.unwrap_or(today);
-    let first = show::parse_date_query_param(&query, "from")?.or(last.plus_months(-1)).unwrap_or(last);
+    let last = session.date_parameter("to")?.unwrap_or(today);
+    let first = session.date_parameter("from")?.or(last.plus_months(-1)).unwrap_or(last);
     let file = session.customer_file.clone();
     let posted = session
         .query_ledger(move |books| Ok(voucher::list_vouchers(books, file.as_deref(), first, last)))
@@ -74,7 +73,7 @@ pub(super) async fn vouchers_page(session: Session, query: PageQuery) -> PageRes
         }
         div #vouchers data-live=[refresh] { (render_posted_vouchers(&session, &posted, &accounts)) }
     };
-    Ok(layout::render_page(&session, strings.vouchers, &body).into_response())
+    Ok(layout::page(&session, strings.vouchers, &body))
 }
 
 fn render_voucher_form(
@@ -91,14 +90,17 @@ fn render_voucher_form(
             let input = html! { input name=(name) value=(input.submitted_or_initial_value(&name, "")) aria-label=(format!("{label} {line}")) autocomplete="off"
             list=[is_account.then_some("accounts")] inputmode=[(!is_account).then_some("decimal")]
             aria-invalid=[input.error_for(&name).map(|_| "true")]; };
-            Cell::text(label, choices.unwrap_or(input))
+            choices.unwrap_or(input)
         };
         [("account", staff.account), ("debit", staff.debit), ("credit", staff.credit)].map(cell)
     };
     let fields = html! {
         p.quiet { (strings.voucher_help) }
         div.full { (input.render_required_field(strings.narrative, "narrative", FormFieldKind::Text, "")) }
-        div.full.entries { (layout::render_scrolling_table((1..=FORM_LINE_COUNT).map(row))) }
+        div.wide.entries { table {
+            thead { tr { @for label in [staff.account, staff.debit, staff.credit] { th scope="col" { (label) } } } }
+            tbody { @for cells in (1..=FORM_LINE_COUNT).map(row) { tr { @for cell in cells { td { (cell) } } } } }
+        } }
         datalist #accounts data-live=[refresh] { @for account in accounts { option value=(unambiguous_text(&show::account_title(account), account.id)) {} } }
         button { (strings.post_voucher) }
     };
@@ -124,12 +126,13 @@ fn render_posted_vouchers(session: &Session, vouchers: &[PostedVoucher], account
         };
         [
             Cell::text(staff.day, show::render_date_cell(posted.booked_on)),
+            Cell::text(staff.id, format_id(voucher.id)),
             Cell::text(strings.narrative, &voucher.narrative),
             Cell::text(staff.postings, lines),
             Cell::text(staff.action, action),
         ]
     };
-    layout::render_responsive_table(vouchers.iter().rev().map(row))
+    render_table(vouchers.iter().rev().map(row))
 }
 
 /// Validates the entered lines, each an account, a debit and a credit. The first account sets the currency.

@@ -3,8 +3,9 @@
 use super::promise_state_badge;
 use crate::components::{render_labelled_values, render_toolbar};
 use crate::error::Error;
-use crate::i18n::{Collections, MessageCatalog, fill};
-use crate::layout::{self, Cell, render_key_metrics};
+use crate::i18n::{MessageCatalog, fill};
+use crate::layout::{self, render_key_metrics};
+use crate::named::Named;
 use crate::posted::{PostedForm, redirect_with_flash};
 use crate::session::Session;
 use crate::staff::customer_changes::{self, render_request_id_field};
@@ -13,8 +14,8 @@ use crate::staff::forms::{
     run_form, run_setting_form,
 };
 use crate::staff::show::{self, parse_path_id};
+use crate::table::{Cell, render_table};
 use axum::extract::Path;
-use axum::response::IntoResponse;
 use fen_access::Operation;
 use fen_access::role::Permission;
 use fen_customers::{ContactNote, CustomerDetails, CustomerRequest, DetailField};
@@ -33,26 +34,18 @@ enum CollectionCaseForm {
     AssignCollector,
 }
 
+impl Named for CollectionCaseForm {
+    fn entries() -> Vec<(Self, &'static str, &'static str)> {
+        let strings = &MessageCatalog::current().debt_collection;
+        vec![
+            (Self::AddContactNote, "note", strings.add_note),
+            (Self::RecordPromiseToPay, "promise", strings.record_promise),
+            (Self::AssignCollector, "assign", strings.assign),
+        ]
+    }
+}
+
 impl CollectionCaseForm {
-    const ALL: [Self; 3] = [Self::AddContactNote, Self::RecordPromiseToPay, Self::AssignCollector];
-
-    /// Returns the name used in the URL.
-    const fn name(self) -> &'static str {
-        match self {
-            Self::AddContactNote => "note",
-            Self::RecordPromiseToPay => "promise",
-            Self::AssignCollector => "assign",
-        }
-    }
-
-    fn title(self, strings: &Collections) -> &'static str {
-        match self {
-            Self::AddContactNote => strings.add_note,
-            Self::RecordPromiseToPay => strings.record_promise,
-            Self::AssignCollector => strings.assign,
-        }
-    }
-
     fn is_offered(self, session: &Session) -> bool {
         match self {
             Self::AddContactNote => {
@@ -108,7 +101,7 @@ pub(super) async fn case_page(session: Session, Path(loan_param): Path<String>) 
     if case.overdue.0 > 0 {
         links.push((format!("/console/loans/{loan}/reminder.pdf"), people.reminder_pdf));
     }
-    let offered = CollectionCaseForm::ALL.into_iter().filter(|kind| kind.is_offered(&session));
+    let offered = CollectionCaseForm::all().filter(|kind| kind.is_offered(&session));
     let body = html! {
         p.badges { (found_loan.as_ref().map_or_else(|| show::arrears_badge(case.days_past_due), show::loan_status_badge)) }
         @if let Some(missing) = missing { (missing) }
@@ -116,14 +109,14 @@ pub(super) async fn case_page(session: Session, Path(loan_param): Path<String>) 
         (render_labelled_values(&contact))
         (render_toolbar(&links))
         (layout::render_action_row(&html! { @for (index, kind) in offered.enumerate() {
-            details name="act" open[index == 0] { summary { (kind.title(strings)) } (render_case_form(&session, &case, kind, FormInput::default())) }
+            details name="act" open[index == 0] { summary { (kind.title()) } (render_case_form(&session, &case, kind, FormInput::default())) }
         } }))
         h2 { (strings.promises) }
         (render_promises(&case))
         h2 { (strings.notes) }
         (render_contact_notes(&details))
     };
-    Ok(layout::render_page(&session, &fill!(strings.case_of, loan), &body).into_response())
+    Ok(layout::page(&session, &fill!(strings.case_of, loan), &body))
 }
 
 fn render_promises(case: &CollectionCase) -> Markup {
@@ -138,7 +131,7 @@ fn render_promises(case: &CollectionCase) -> Markup {
             Cell::number(staff.paid_in_all, money(case.ledger, promise.paid.0)),
         ]
     };
-    layout::render_responsive_table(case.promises.iter().rev().map(row))
+    render_table(case.promises.iter().rev().map(row))
 }
 
 /// Renders the borrower's contact notes, including those on their other loans.
@@ -153,7 +146,7 @@ fn render_contact_notes(details: &CustomerDetails) -> Markup {
             Cell::text(staff.user, &note.author),
         ]
     };
-    layout::render_responsive_table(details.contact_notes().iter().map(row))
+    render_table(details.contact_notes().iter().map(row))
 }
 
 fn render_case_form(
@@ -180,7 +173,7 @@ fn render_case_form(
         },
     };
     let action = format!("/console/collections/{}/{}", format_id(case.loan_id.0), kind.name());
-    layout::render_post_form(session, &action, &html! { (fields) button { (kind.title(strings)) } })
+    layout::render_post_form(session, &action, &html! { (fields) button { (kind.title()) } })
 }
 
 pub(super) async fn submit(
@@ -188,10 +181,7 @@ pub(super) async fn submit(
     posted: PostedForm,
 ) -> PageResult {
     let (session, strings) = (&posted.session, &posted.session.messages().debt_collection);
-    let kind = CollectionCaseForm::ALL
-        .into_iter()
-        .find(|kind| kind.name() == name)
-        .ok_or_else(Error::page_not_found)?;
+    let kind = CollectionCaseForm::from_name(&name)?;
     let case = load(session, &loan_param).await?;
     let back = format!("/console/collections/{}", format_id(case.loan_id.0));
     let (subject, page) = (case.clone(), back.clone());
@@ -230,7 +220,7 @@ pub(super) async fn submit(
         }
     };
     Ok(result.unwrap_or_else(|error| {
-        rejected_page(&posted, kind.title(strings), &back, &error, |input| {
+        rejected_page(&posted, kind.title(), &back, &error, |input| {
             render_case_form(session, &case, kind, input)
         })
     }))

@@ -4,13 +4,14 @@ use super::promise_state_badge;
 use crate::components::{render_tabs, render_toolbar};
 use crate::error::Error;
 use crate::i18n::fill;
-use crate::layout::{self, Cell, MessageSeverity};
+use crate::layout::{self, MessageSeverity};
+use crate::parameters::percent_encode;
 use crate::posted::{PostedForm, redirect_with_flash};
 use crate::session::Session;
 use crate::staff::forms::{FormError, PageResult, check_outcome, rejected_page, run_action};
-use crate::staff::loan_filter::{self, url_with_query_changes};
-use crate::staff::show::{self, PageQuery, query_param};
-use axum::response::IntoResponse;
+use crate::staff::loan_filter;
+use crate::staff::show;
+use crate::table::{Cell, render_cursor_links, render_selection_form, render_table, selection_query};
 use fen_access::Operation;
 use fen_book::collections::WorkListSortOrder;
 use fen_customers::{CustomerDetails, DetailField};
@@ -39,25 +40,26 @@ const DAYS_PAST_DUE_RANGES: [(&str, u32, Option<u32>); 5] = [
 /// The selectable numbers of days to look ahead. The first is the default.
 const DAYS_AHEAD_CHOICES: [u32; 4] = [7, 1, 14, 30];
 
-fn is_upcoming_dues_view(query: &PageQuery) -> bool {
-    query_param(query, "view") == "due"
+fn is_upcoming_dues_view(session: &Session) -> bool {
+    session.parameter("view") == "due"
 }
 
-async fn load(session: &Session, query: &PageQuery) -> Result<WorkList, Error> {
-    let filter = loan_filter::parse(query)?;
-    let after = Some(query_param(query, "after")).filter(|after| !after.is_empty());
+async fn load(session: &Session) -> Result<WorkList, Error> {
+    let filter = loan_filter::parse(session)?;
+    let after = session.optional_parameter("after");
     let after = after
+        .as_deref()
         .map(str::parse)
         .transpose()
         .map_err(|_| Error::bad_request(session.messages().errors.cursor))?;
-    if is_upcoming_dues_view(query) {
-        let days_ahead = query_param(query, "days").parse().unwrap_or(DAYS_AHEAD_CHOICES[0]);
+    if is_upcoming_dues_view(session) {
+        let days_ahead = session.parameter("days").parse().unwrap_or(DAYS_AHEAD_CHOICES[0]);
         let request = LoansDueSoonQuery { filter, days_ahead, limit: LOANS_PER_PAGE, after_cursor: after };
         return session.query_ledger(move |books| collections::loans_due_soon(books, request)).await;
     }
-    let range = DAYS_PAST_DUE_RANGES.into_iter().find(|(name, _, _)| *name == query_param(query, "range"));
+    let range = DAYS_PAST_DUE_RANGES.into_iter().find(|(name, _, _)| *name == session.parameter("range"));
     let (_, days_past_due_min, days_past_due_max) = range.unwrap_or(("", 1, None));
-    let sort = if query_param(query, "sort") == "amount" {
+    let sort = if session.parameter("sort") == "amount" {
         WorkListSortOrder::Amount
     } else {
         WorkListSortOrder::DaysPastDue
@@ -75,9 +77,9 @@ async fn load(session: &Session, query: &PageQuery) -> Result<WorkList, Error> {
     session.query_ledger(move |books| collections::overdue_loans(books, request)).await
 }
 
-pub(super) async fn work_list_page(session: Session, query: PageQuery) -> PageResult {
+pub(super) async fn work_list_page(session: Session) -> PageResult {
     let strings = &session.messages().debt_collection;
-    let list = load(&session, &query).await?;
+    let list = load(&session).await?;
     // The list stays usable without contact details.
     let contacts = join_all(list.loans.iter().map(|case| {
         let customer = collections::borrower_customer_number(case);
@@ -87,47 +89,39 @@ pub(super) async fn work_list_page(session: Session, query: PageQuery) -> PageRe
     let missing = contacts.iter().find_map(|contact| contact.as_ref().err()).map(show::unavailable_section);
     let contacts: Vec<CustomerDetails> =
         contacts.into_iter().map(|contact| contact.ok().flatten().flatten().unwrap_or_default()).collect();
-    let is_dues = is_upcoming_dues_view(&query);
-    let view =
-        |name: &str| url_with_query_changes(WORK_LIST_URL_PATH, &query, &[("view", name), ("after", "")]);
-    let filter = loan_filter::render_filter_fields(&session, &query).await;
-    let reminded = list.loans.iter().filter(|case| case.reminded_on.is_some() && case.overdue.0 > 0);
-    let letters: Vec<String> = reminded.map(|case| case.loan_id.0.to_string()).collect();
-    let table = render_work_list(&session, &list, &contacts, is_dues);
+    let is_dues = is_upcoming_dues_view(&session);
+    let view = |name: &str| session.address(&[("view", name), ("after", ""), ("before", "")]);
+    let filter = loan_filter::render_filter_fields(&session).await;
+    let letters = percent_encode(session.parameter("letters"));
     let body = html! {
         (render_tabs(strings.title, &[(view(""), strings.overdue, !is_dues), (view("due"), strings.falling_due, is_dues)]))
-        form method="get" action=(WORK_LIST_URL_PATH) { (render_work_list_filters(&session, &query)) (filter) button.plain { (session.messages().staff_pages.show) } }
+        form method="get" action=(WORK_LIST_URL_PATH) { (render_work_list_filters(&session)) (filter) button.plain { (session.messages().staff_pages.show) } }
         @if let Some(missing) = missing { (missing) }
         @if list.loans.is_empty() {
             (layout::render_message(MessageSeverity::Success, &html! { p { (strings.none_match) } }))
         } @else {
             p.quiet { (fill!(strings.matching_loans, loans = count(list.total))) }
+            (render_work_list(&session, &list, &contacts, is_dues))
             @if !is_dues && session.has_permission(Operation::Remind.permission()) {
-                div.bare { (layout::render_post_form(&session, WORK_LIST_URL_PATH, &html! {
-                    input type="hidden" name="back" value=(url_with_query_changes("", &query, &[]));
-                    (table)
-                    button { (strings.remind_selected) }
-                })) }
-            } @else { (table) }
+                (render_selection_form(&session, WORK_LIST_URL_PATH, strings.remind_selected))
+            }
         }
         @if !letters.is_empty() {
-            (render_toolbar(&[(format!("{WORK_LIST_URL_PATH}/letters.pdf?loans={}", letters.join(",")), strings.print_letters)]))
+            (render_toolbar(&[(format!("{WORK_LIST_URL_PATH}/letters.pdf?loans={letters}"), strings.print_letters)]))
         }
-        @if let Some(next) = &list.next {
-            p { (show::render_link(&url_with_query_changes(WORK_LIST_URL_PATH, &query, &[("after", next.as_str())]), session.messages().page_layout.next)) }
-        }
+        (render_cursor_links(&session, list.next.as_deref()))
     };
-    Ok(layout::render_page(&session, strings.title, &body).into_response())
+    Ok(layout::page(&session, strings.title, &body))
 }
 
 /// Renders the fields that differ between the two lists.
-fn render_work_list_filters(session: &Session, query: &PageQuery) -> Markup {
+fn render_work_list_filters(session: &Session) -> Markup {
     let (staff, strings) = (&session.messages().staff_pages, &session.messages().debt_collection);
-    if is_upcoming_dues_view(query) {
+    if is_upcoming_dues_view(session) {
         let choices = DAYS_AHEAD_CHOICES.map(|days| (days.to_string(), days.to_string()));
         return html! {
             input type="hidden" name="view" value="due";
-            (layout::render_select(strings.days_ahead, "days", &choices, query_param(query, "days")))
+            (layout::render_select(strings.days_ahead, "days", &choices, session.parameter("days")))
         };
     }
     let mut ranges = vec![(String::new(), strings.all.to_owned())];
@@ -135,8 +129,8 @@ fn render_work_list_filters(session: &Session, query: &PageQuery) -> Markup {
     let orders = [("days", staff.days_past_due_column), ("amount", staff.principal_owed)];
     let orders = orders.map(|(name, label)| (name.to_owned(), label.to_owned()));
     html! {
-        (layout::render_select(staff.days_past_due_column, "range", &ranges, query_param(query, "range")))
-        (layout::render_select(strings.sort_by, "sort", &orders, query_param(query, "sort")))
+        (layout::render_select(staff.days_past_due_column, "range", &ranges, session.parameter("range")))
+        (layout::render_select(strings.sort_by, "sort", &orders, session.parameter("sort")))
     }
 }
 
@@ -158,7 +152,7 @@ fn render_work_list(
                 strings.borrower,
                 html! { div.lead {
                     @if is_selectable {
-                        input type="checkbox" name="loan" value=(case.loan_id.0) aria-label=(fill!(strings.select, name));
+                        input type="checkbox" form="selection" name="loan" value=(case.loan_id.0) aria-label=(fill!(strings.select, name));
                     }
                     div { (show::render_link(&format!("{WORK_LIST_URL_PATH}/{loan}"), name)) br; small.quiet.day { (phone) } }
                 } },
@@ -174,7 +168,7 @@ fn render_work_list(
                     @if case.days_past_due > 0 { (show::arrears_badge(case.days_past_due)) }
                 },
             ),
-            Cell::number(
+            Cell::amount(
                 if is_dues { staff.next_due } else { staff.past_due },
                 html! { (money(case.ledger, amount.0)) " " small.quiet { (currency(case.ledger)) } },
             ),
@@ -186,7 +180,7 @@ fn render_work_list(
             Cell::text(strings.follow_up, render_last_promise_and_reminder(session, case)),
         ]
     };
-    layout::render_responsive_table(list.loans.iter().zip(contacts).map(row))
+    render_table(list.loans.iter().zip(contacts).map(row))
 }
 
 /// Renders a case's latest promise and reminder.
@@ -208,11 +202,7 @@ fn render_last_promise_and_reminder(session: &Session, case: &CollectionCase) ->
 /// Records a reminder for each selected loan. The ledger accepts one a day, so resubmitting has no effect.
 pub(super) async fn handle_reminder_form(posted: PostedForm) -> PageResult {
     let (session, strings) = (&posted.session, &posted.session.messages().debt_collection);
-    let is_query = |text: &&str| text.starts_with('?') && text.bytes().all(|byte| byte.is_ascii_graphic());
-    let back = format!(
-        "{WORK_LIST_URL_PATH}{}",
-        Some(posted.field_text("back")).filter(is_query).unwrap_or_default()
-    );
+    let back = format!("{WORK_LIST_URL_PATH}?{}", selection_query(&posted));
     let loans: Vec<LoanNumber> = posted.parse_numbers("loan")?;
     let reminded = if loans.is_empty() || loans.len() > LOANS_PER_PAGE as usize {
         Err(FormError::for_field("", fill!(strings.select_loans, loans_max = LOANS_PER_PAGE)))
@@ -222,9 +212,14 @@ pub(super) async fn handle_reminder_form(posted: PostedForm) -> PageResult {
             for loan in loans {
                 cases.extend(collections::find_collection_case(books, loan)?);
             }
-            let outcomes = collections::record_reminders(books, &cases)?.into_iter().map(check_outcome);
-            let (done, failed): (Vec<_>, Vec<_>) = outcomes.partition(Result::is_ok);
-            Ok((done.len(), failed.into_iter().filter_map(Result::err).collect::<Vec<FormError>>()))
+            let (mut done, mut failed) = (Vec::new(), Vec::new());
+            for (case, outcome) in cases.iter().zip(collections::record_reminders(books, &cases)?) {
+                match check_outcome(outcome) {
+                    Ok(_) => done.push(case.loan_id.0.to_string()),
+                    Err(error) => failed.push(error),
+                }
+            }
+            Ok((done, failed))
         })
         .await?
     };
@@ -233,8 +228,10 @@ pub(super) async fn handle_reminder_form(posted: PostedForm) -> PageResult {
             let skipped = failed
                 .first()
                 .map(|error| fill!(strings.not_reminded, loans = failed.len(), reason = error.message));
-            let flash = format!("{} {}", fill!(strings.reminded, loans = done), skipped.unwrap_or_default());
-            redirect_with_flash(session, &back, flash.trim())
+            let flash =
+                format!("{} {}", fill!(strings.reminded, loans = done.len()), skipped.unwrap_or_default());
+            // Of two parameters with one name, the last counts.
+            redirect_with_flash(session, &format!("{back}&letters={}", done.join(",")), flash.trim())
         }
         Err(error) => rejected_page(&posted, strings.remind_selected, &back, &error, |_| html! {}),
     })

@@ -1,8 +1,9 @@
 //! The result page of a file check: the findings of `fen batch check`, and the form that submits the file.
 
 use crate::i18n::{MessageTemplate, Staff, fill};
-use crate::layout::{self, Cell, MessageSeverity, render_key_metrics, render_scrolling_table};
+use crate::layout::{self, MessageSeverity, render_key_metrics};
 use crate::session::Session;
+use crate::table::{Cell, render_table};
 use fen_payments::reason::ItemError;
 use fen_payments::repeats::{DuplicateItem, NonDuplicatePayment};
 use fen_payments::values::{currency_code, format_money};
@@ -115,7 +116,7 @@ fn render_item_errors(
     };
     html! {
         h2 { (fill!(title, count = count(total))) }
-        (render_scrolling_table(listed.iter().map(row)))
+        (render_table(listed.iter().map(row)))
     }
 }
 
@@ -141,10 +142,10 @@ fn render_duplicate_items(strings: &Staff, check: &FileCheckResult) -> Markup {
     let new = |new: &NonDuplicatePayment| item(new.position, &new.id, new.amount, new.ledger);
     html! {
         h2 { (fill!(strings.paid_before, repeats = count(check.duplicates.count))) }
-        (render_scrolling_table(check.duplicates.samples.iter().map(row)))
+        (render_table(check.duplicates.samples.iter().map(row)))
         @if check.duplicates.new_count > 0 {
             h2 { (fill!(strings.new_items, new_count = count(check.duplicates.new_count))) }
-            (render_scrolling_table(check.duplicates.new_samples.iter().map(new)))
+            (render_table(check.duplicates.new_samples.iter().map(new)))
         }
     }
 }

@@ -1,9 +1,9 @@
 //! The payers and payees of a file that awaits approval.
 
-use crate::i18n::fill;
-use crate::layout::{self, Cell, MessageSeverity};
+use crate::layout::{self, MessageSeverity};
 use crate::session::Session;
 use crate::staff::show;
+use crate::table::{Cell, render_cut_notice, render_table};
 use fen_book::AccountId;
 use fen_payments::values::{currency_code, format_money};
 use fen_terms::shown::{count, decimal};
@@ -11,7 +11,7 @@ use fen_workflows::files::{FileParties, PartyTotal};
 use maud::{Markup, html};
 
 /// The maximum number of accounts per table.
-const ROWS_MAX: usize = 200;
+const ROWS_MAX: usize = 2_000;
 
 /// Renders the parties, or a warning if this console cannot read the file.
 pub(super) fn render_parties_section(session: &Session, parties: Option<&FileParties>) -> Markup {
@@ -35,16 +35,15 @@ fn render_party_totals(session: &Session, totals: &[PartyTotal]) -> Markup {
     let row = |total: &PartyTotal| {
         [
             Cell::text(strings.account, show::account_with_holder(AccountId::new(total.account))),
-            Cell::number(strings.items, count(total.item_count)),
-            Cell::number(
+            Cell::amount(strings.items, count(total.item_count)),
+            Cell::amount(
                 strings.sum,
                 html! { (decimal(&format_money(total.amount, total.ledger))) " " (currency_code(total.ledger)) },
             ),
         ]
     };
-    let omitted = u64::try_from(totals.len().saturating_sub(ROWS_MAX)).unwrap_or(u64::MAX);
     html! {
-        (layout::render_scrolling_table(totals.iter().take(ROWS_MAX).map(row)))
-        @if omitted > 0 { p.quiet { (fill!(strings.file_parties_omitted, count = count(omitted))) } }
+        (render_table(totals.iter().take(ROWS_MAX).map(row)))
+        (render_cut_notice(totals.len() > ROWS_MAX))
     }
 }

@@ -1,9 +1,10 @@
 //! Warns if a file names one person but credits another's account. The ledger pays by account number alone.
 
 use crate::i18n::fill;
-use crate::layout::{self, Cell, MessageSeverity};
+use crate::layout::{self, MessageSeverity};
 use crate::session::Session;
 use crate::staff::show;
+use crate::table::{Cell, render_cut_notice, render_table};
 use fen_book::AccountId;
 use fen_connection::ConnectionError;
 use fen_customers::{CustomerFile, DetailField};
@@ -75,7 +76,8 @@ pub(super) async fn render_payee_name_mismatches(session: &Session, payees: Name
     html! {
         @if !rows.is_empty() {
             (warning(strings.payee_names_differ))
-            (layout::render_scrolling_table(rows))
+            (render_table(rows))
+            (render_cut_notice(found.is_some_and(|found| found.len() == ROWS_MAX)))
         }
         @if is_partial { p.quiet { (fill!(strings.payee_names_partial, payees_max = NAMED_PAYEES_MAX)) } }
     }

@@ -5,12 +5,12 @@ use super::commands::MicrofinanceForm;
 use crate::components::render_labelled_values;
 use crate::error::Error;
 use crate::i18n::fill;
-use crate::layout::{self, Cell, render_key_metrics, render_responsive_table};
+use crate::layout::{self, render_key_metrics};
 use crate::session::Session;
 use crate::staff::forms::PageResult;
 use crate::staff::show::{self, parse_path_id};
+use crate::table::{Cell, render_table};
 use axum::extract::Path;
-use axum::response::IntoResponse;
 use fen_book::{AccountId, LoanNumber};
 use fen_connection::report_query;
 use fen_json::microfinance::{CollateralResponse, GuaranteeResponse, LoanSecurityResponse, PledgeResponse};
@@ -72,8 +72,7 @@ pub(super) async fn loan_collateral_page(session: Session, Path(loan_param): Pat
         h2 { (strings.collateral) }
         (render_pledges(&session, &security))
     };
-    Ok(layout::render_page(&session, &fill!(strings.security_of, loan = format_id(loan)), &body)
-        .into_response())
+    Ok(layout::page(&session, &fill!(strings.security_of, loan = format_id(loan)), &body))
 }
 
 fn loan_preset_fields(security: &LoanSecurityResponse) -> Vec<(&'static str, String)> {
@@ -91,13 +90,13 @@ fn render_guarantors(session: &Session, security: &LoanSecurityResponse) -> Mark
         } };
         [
             Cell::text(staff.account, render_account_link(guarantee.guarantor_account_id)),
-            Cell::number(strings.guaranteed, money(security.ledger, guarantee.amount.0)),
-            Cell::number(strings.held, money(security.ledger, guarantee.held.0)),
-            Cell::number(strings.called, money(security.ledger, guarantee.called.0)),
+            Cell::amount(strings.guaranteed, money(security.ledger, guarantee.amount.0)),
+            Cell::amount(strings.held, money(security.ledger, guarantee.held.0)),
+            Cell::amount(strings.called, money(security.ledger, guarantee.called.0)),
             Cell::text(staff.action, actions),
         ]
     };
-    render_responsive_table(security.guarantees.iter().map(row))
+    render_table(security.guarantees.iter().map(row))
 }
 
 fn render_pledges(session: &Session, security: &LoanSecurityResponse) -> Markup {
@@ -115,14 +114,14 @@ fn render_pledges(session: &Session, security: &LoanSecurityResponse) -> Markup 
             ),
             Cell::text(strings.owner, render_account_link(pledge.owner_account_id)),
             Cell::number(strings.pledged, money(security.ledger, pledge.amount.0)),
-            Cell::number(strings.cover, money(security.ledger, pledge.cover.0)),
+            Cell::amount(strings.cover, money(security.ledger, pledge.cover.0)),
             Cell::text(
                 staff.action,
                 render_row_action(session, MicrofinanceForm::ReleaseCollateral, &subject),
             ),
         ]
     };
-    render_responsive_table(security.pledges.iter().map(row))
+    render_table(security.pledges.iter().map(row))
 }
 
 pub(super) async fn account_collateral_page(
@@ -143,9 +142,9 @@ pub(super) async fn account_collateral_page(
     let given = security.guarantees.iter().map(|guarantee| {
         [
             Cell::text(staff.loan, show::loan_link(LoanNumber(guarantee.loan_id.0))),
-            Cell::number(strings.guaranteed, money(ledger, guarantee.amount.0)),
-            Cell::number(strings.held, money(ledger, guarantee.held.0)),
-            Cell::number(strings.called, money(ledger, guarantee.called.0)),
+            Cell::amount(strings.guaranteed, money(ledger, guarantee.amount.0)),
+            Cell::amount(strings.held, money(ledger, guarantee.held.0)),
+            Cell::amount(strings.called, money(ledger, guarantee.called.0)),
         ]
     });
     let subject = [("account_id", format_id(account.get())), ("members", others.join(", "))];
@@ -158,14 +157,14 @@ pub(super) async fn account_collateral_page(
         h2 { (strings.collateral) }
         (render_collateral_register(&session, ledger, &security.collateral))
         h2 { (strings.guarantees_given) }
-        (render_responsive_table(given))
+        (render_table(given))
         h2 { (strings.group) }
         @if members.is_empty() { p.quiet { (strings.no_group) } }
         ul.people { @for (index, member) in members.iter().enumerate() {
             li { (render_account_link(*member)) @if index == 0 { " " span.badge { (strings.group_leader) } } }
         } }
     };
-    Ok(layout::render_page(&session, strings.account_security, &body).into_response())
+    Ok(layout::page(&session, strings.account_security, &body))
 }
 
 fn render_collateral_register(session: &Session, ledger: u32, collateral: &[CollateralResponse]) -> Markup {
@@ -174,7 +173,7 @@ fn render_collateral_register(session: &Session, ledger: u32, collateral: &[Coll
         [
             Cell::text(strings.item_number, format_id(item.collateral_id.0)),
             Cell::text(staff.kind, collateral_kind_label(&item.kind)),
-            Cell::number(strings.valuation, money(ledger, item.value.0)),
+            Cell::amount(strings.valuation, money(ledger, item.value.0)),
             Cell::number(
                 strings.pledged,
                 html! { span.bad-word[item.pledged > item.value] { (money(ledger, item.pledged.0)) } },
@@ -189,5 +188,5 @@ fn render_collateral_register(session: &Session, ledger: u32, collateral: &[Coll
             ),
         ]
     };
-    render_responsive_table(collateral.iter().map(row))
+    render_table(collateral.iter().map(row))
 }

@@ -4,9 +4,10 @@ use super::actions::{product_choices, render_permitted_forms};
 use super::commands::MicrofinanceForm;
 use crate::components::{StatusColour, render_badge, render_labelled_values, render_share_bar};
 use crate::i18n::{MessageCatalog, fill};
-use crate::layout::{self, Cell, render_key_metrics};
+use crate::layout::{self, render_key_metrics};
 use crate::session::Session;
 use crate::staff::show;
+use crate::table::{Cell, render_table};
 use fen_book::{Account, AccountId, LoanNumber};
 use fen_json::microfinance::TakingsLoanResponse;
 use fen_json::responses::MinorUnits;
@@ -90,7 +91,7 @@ pub(in crate::staff) fn takings_loan_page(session: &Session, loan: &TakingsLoanR
 fn takings_loan_table(loans: &[TakingsLoanResponse]) -> Markup {
     let (staff, strings) =
         (&MessageCatalog::current().staff_pages, &MessageCatalog::current().loan_servicing);
-    layout::render_responsive_table(loans.iter().map(|loan| {
+    render_table(loans.iter().map(|loan| {
         [
             Cell::text(staff.loan, show::loan_link(LoanNumber(loan.id.0))),
             Cell::text(staff.product, show::product_link(&loan.product_id.0.to_string())),

@@ -7,12 +7,12 @@ use super::{
 };
 use crate::components::{StatusColour, render_badge, render_share_bar, render_toolbar};
 use crate::i18n::{MessageCatalog, fill};
-use crate::layout::{self, Cell, render_key_metrics, render_scrolling_table};
+use crate::layout::{self, render_key_metrics};
 use crate::session::Session;
 use crate::staff::forms::PageResult;
 use crate::staff::show;
 use crate::sum_cache::FreshnessPolicy;
-use axum::response::IntoResponse;
+use crate::table::{Cell, render_table};
 use fen_book::collections::{DAYS_PAST_DUE_BUCKETS, GroupBy};
 use fen_connection::{Connection, ConnectionError};
 use fen_json::collections::{PortfolioQuality, PortfolioQuery, QualityRow};
@@ -64,8 +64,7 @@ pub(super) async fn dashboard_page(session: Session) -> PageResult {
         }
     });
     let links = [("/console/reports".to_owned(), strings.more_reports)];
-    Ok(layout::render_page(&session, strings.dashboard, &html! { (body) (render_toolbar(&links)) })
-        .into_response())
+    Ok(layout::page(&session, strings.dashboard, &html! { (body) (render_toolbar(&links)) }))
 }
 
 fn currency_section(dashboard: &DashboardReports, ledger: u32) -> Markup {
@@ -148,9 +147,9 @@ fn render_ageing_table(now: &QualityRow) -> Markup {
     let rows = DAYS_PAST_DUE_BUCKETS.iter().zip(AGEING_BUCKET_COLOURS).zip(&now.ageing).map(|((name, tone), principal)| {
         [
 Cell::text(staff.days_past_due_column, render_badge(tone, &super::ageing_bucket_label(name))),
-Cell::number(staff.principal, money(now.ledger, principal.0)),
+Cell::amount(staff.principal, money(now.ledger, principal.0)),
 Cell::number(staff.share, html! { (format_percentage(principal.0, now.principal.0)) (render_share_bar(tone, principal.0, now.principal.0)) }),
 ]
     });
-    render_scrolling_table(rows)
+    render_table(rows)
 }

@@ -6,7 +6,7 @@ use super::{
 };
 use crate::charts::{self, Chart, Series};
 use crate::i18n::MessageCatalog;
-use crate::layout::{Cell, render_scrolling_table};
+use crate::table::{Cell, render_table};
 use fen_book::collections::GroupBy;
 use fen_json::collections::{PortfolioQuality, QualityRow};
 use fen_terms::shown::{count, currency, money};
@@ -46,16 +46,16 @@ pub(super) fn render_quality_by_group(by: GroupBy, report: &PortfolioQuality, le
                 if by == GroupBy::Total { staff.portfolio } else { group_heading(by) },
                 group_name(by, &row.group),
             ),
-            Cell::number(staff.open_loans, count(row.loans.unsigned_abs())),
-            Cell::number(staff.principal_outstanding, money(ledger, row.principal.0)),
+            Cell::amount(staff.open_loans, count(row.loans.unsigned_abs())),
+            Cell::amount(staff.principal_outstanding, money(ledger, row.principal.0)),
             Cell::number(strings.par_30, format_optional_percent(row.par_30_percent.as_deref())),
             Cell::number(strings.par_90, format_optional_percent(row.par_90_percent.as_deref())),
             Cell::number(strings.collection_rate, format_optional_percent(row.collection_percent.as_deref())),
-            Cell::number(strings.disbursed_in_month, money(ledger, row.disbursed.0)),
-            Cell::number(strings.written_off_in_month, money(ledger, row.written_off.0)),
+            Cell::amount(strings.disbursed_in_month, money(ledger, row.disbursed.0)),
+            Cell::amount(strings.written_off_in_month, money(ledger, row.written_off.0)),
         ]
     };
-    render_scrolling_table(rows_by_date(report, ledger).into_iter().map(row))
+    render_table(rows_by_date(report, ledger).into_iter().map(row))
 }
 
 /// Renders the portfolio's size, risk, disbursements and collections over time.

@@ -3,7 +3,7 @@
 use super::{ageing_bucket_label, format_optional_percent, render_report_sections};
 use crate::components::{StatusColour, render_badge};
 use crate::i18n::MessageCatalog;
-use crate::layout::{Cell, render_scrolling_table};
+use crate::table::{Cell, render_table};
 use fen_book::collections::{DAYS_PAST_DUE_BUCKETS, GroupBy, ROLL_RATE_STATES};
 use fen_json::collections::{RollRates, RollRow};
 use fen_terms::shown::money;
@@ -46,5 +46,5 @@ fn render_roll_rate_matrix(ledger: u32, moves: &[&RollRow]) -> Markup {
         head.into_iter().chain(ROLL_RATE_STATES.iter().map(cell)).collect()
     };
     let used = DAYS_PAST_DUE_BUCKETS.into_iter().filter(|from| moves.iter().any(|row| row.from == *from));
-    render_scrolling_table(used.map(row))
+    render_table(used.map(row))
 }

@@ -5,8 +5,8 @@ use super::{
 };
 use crate::charts::{self, Chart, Series};
 use crate::i18n::MessageCatalog;
-use crate::layout::{Cell, render_scrolling_table};
 use crate::staff::show;
+use crate::table::{Cell, render_table};
 use fen_book::collections::GroupBy;
 use fen_json::collections::{VintageCurves, VintagePoint};
 use fen_terms::shown::money;
@@ -57,6 +57,6 @@ fn render_vintage_section(ledger: u32, points: &[&VintagePoint]) -> Markup {
     });
     html! {
         (charts::render_line_chart(&Chart { title: strings.bad_share, x_axis_labels: &labels, series: &series, format_value: &format_basis_points_as_percent, page_shows_values: true }))
-        (render_scrolling_table(rows))
+        (render_table(rows))
     }
 }

@@ -5,8 +5,8 @@ use super::command::{
 };
 use super::{Forecast, render_warning};
 use crate::i18n::{MessageCatalog, fill};
-use crate::layout::{Cell, render_responsive_table, render_scrolling_table};
 use crate::staff::{deposit_products, show};
+use crate::table::{Cell, render_table};
 use fen_book::agreement::command::AgreementAction;
 use fen_book::loan::order::{ALL_AMOUNTS_DUE, LoanAction, LoanOperation};
 use fen_book::{Account, AccountFlags, AccountId, LoanNumber, Transfer};
@@ -70,7 +70,7 @@ fn render_preview(books: &dyn Connection, command: &Body, preview: &Preview) -> 
         div data-payer-balances=(payers.map(format_balance).collect::<Vec<_>>().join(" ")) {
             @if !preview.postings.is_empty() && !repeats_command {
                 h2 { (staff.postings) }
-                (render_responsive_table(preview.postings.iter().map(row)))
+                (render_table(preview.postings.iter().map(row)))
             }
             @for loan in &preview.loans { (render_loan_change(books, loan)) }
         }
@@ -126,8 +126,8 @@ fn render_loan_change(books: &dyn Connection, after: &LoanResponse) -> Markup {
     });
     html! {
         h2 { (staff.loan) }
-        (render_scrolling_table(changes))
-        @if !open.is_empty() { details { summary { (strings.new_schedule) } (render_scrolling_table(rows)) } }
+        (render_table(changes))
+        @if !open.is_empty() { details { summary { (strings.new_schedule) } (render_table(rows)) } }
     }
 }
 
@@ -150,7 +150,7 @@ pub(super) fn render_context(books: &dyn Connection, command: &Body, forecast: &
         ]
     };
     html! {
-        @if !accounts.is_empty() { h2 { (staff.accounts) } (render_responsive_table(accounts.iter().map(row))) }
+        @if !accounts.is_empty() { h2 { (staff.accounts) } (render_table(accounts.iter().map(row))) }
         @if let Some(warning) = find_warning(books, command, &accounts) { (render_warning(warning)) }
     }
 }

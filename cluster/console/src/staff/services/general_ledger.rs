@@ -1,6 +1,7 @@
 //! The general ledger for the REST API: journal vouchers, financial statements and the daily journal, as JSON.
 
 use super::{ServiceError, UserWorkflows};
+use crate::bank_settings::BankSettings;
 use fen_accounting::named::{self, FinancialStatement, FinancialStatementLine, FinancialStatementSection};
 use fen_accounting::{AccountingError, Chart, journal};
 use fen_connection::ErrorCode;
@@ -8,26 +9,28 @@ use fen_terms::Day;
 use fen_workflows::order::CommandError;
 use fen_workflows::voucher::{self, PostedVoucher};
 use serde_json::{Value, json};
+use std::sync::Arc;
 
 pub use fen_accounting::PostingSide;
 pub use fen_accounting::voucher::{Voucher, VoucherLine};
 
-/// The chart of accounts, in the files directory.
-const CHART_OF_ACCOUNTS_FILE: &str = "chart.toml";
-
-fn command_to_service_error(error: CommandError) -> ServiceError {
-    match error {
-        CommandError::Ledger(error) => error.into(),
-        CommandError::InvalidField { .. } => ServiceError::invalid_request(error.to_string()),
-        CommandError::InvalidResponse(message) => ServiceError::new(ErrorCode::Unavailable, message),
+impl From<CommandError> for ServiceError {
+    fn from(error: CommandError) -> Self {
+        match error {
+            CommandError::Ledger(error) => error.into(),
+            CommandError::InvalidField { .. } => Self::invalid_request(error.to_string()),
+            CommandError::InvalidResponse(message) => Self::new(ErrorCode::Unavailable, message),
+        }
     }
 }
 
-fn accounting_to_service_error(error: AccountingError) -> ServiceError {
-    match error {
-        AccountingError::Ledger(error) => error.into(),
-        AccountingError::Rejected { .. } => ServiceError::invalid_request(error.to_string()),
-        AccountingError::Corrupt(_) => ServiceError::new(ErrorCode::Unavailable, error.to_string()),
+impl From<AccountingError> for ServiceError {
+    fn from(error: AccountingError) -> Self {
+        match error {
+            AccountingError::Ledger(error) => error.into(),
+            AccountingError::Rejected { .. } => Self::invalid_request(error.to_string()),
+            AccountingError::Corrupt(_) => Self::new(ErrorCode::Unavailable, error.to_string()),
+        }
     }
 }
 
@@ -45,31 +48,23 @@ fn statements_json(statements: &[FinancialStatement]) -> Value {
 }
 
 impl UserWorkflows {
-    fn load_chart_of_accounts(&self) -> Result<Chart, ServiceError> {
-        let missing = || {
-            ServiceError::invalid_request(format!(
-                "the node's files directory has no readable {CHART_OF_ACCOUNTS_FILE}"
-            ))
-        };
-        let path = self.payment_files_directory.as_ref().ok_or_else(missing)?.join(CHART_OF_ACCOUNTS_FILE);
-        let text = fen_tabular::read_document_file(&path).map_err(|_| missing())?;
-        Chart::parse(&text).map_err(|errors| {
-            let errors: Vec<String> = errors.iter().map(ToString::to_string).collect();
-            ServiceError::invalid_request(format!("{CHART_OF_ACCOUNTS_FILE}: {}", errors.join("; ")))
-        })
+    fn load_chart_of_accounts(&self) -> Result<Arc<Chart>, ServiceError> {
+        let settings = self.payment_files_directory.as_deref().map(BankSettings::read).unwrap_or_default();
+        let missing = "the node's files directory has no readable chart.toml".to_owned();
+        let reasons = [vec![missing], settings.load_errors].concat().join("; ");
+        settings.chart_of_accounts.ok_or_else(|| ServiceError::invalid_request(reasons))
     }
 
     /// Posts a journal voucher, and returns its id and status.
     pub fn post_voucher(&self, voucher: &Voucher) -> Result<Value, ServiceError> {
         let outcome =
             voucher::post_voucher(&*self.user.ledger_connection, self.user.customer_file.as_deref(), voucher);
-        Ok(json!({"id": voucher.id.to_string(), "status": outcome.map_err(command_to_service_error)?.status}))
+        Ok(json!({"id": voucher.id.to_string(), "status": outcome?.status}))
     }
 
     /// Reverses a journal voucher, and returns the reversal's id and status.
     pub fn reverse_voucher(&self, id: u128) -> Result<Value, ServiceError> {
-        let (reversal, outcome) =
-            voucher::reverse_voucher(&*self.user.ledger_connection, id).map_err(command_to_service_error)?;
+        let (reversal, outcome) = voucher::reverse_voucher(&*self.user.ledger_connection, id)?;
         Ok(json!({"id": reversal.to_string(), "status": outcome.status}))
     }
 
@@ -81,34 +76,28 @@ impl UserWorkflows {
             first,
             last,
         );
-        let vouchers: Vec<Value> =
-            posted.map_err(command_to_service_error)?.iter().map(PostedVoucher::to_json).collect();
+        let vouchers: Vec<Value> = posted?.iter().map(PostedVoucher::to_json).collect();
         Ok(json!({ "vouchers": vouchers }))
     }
 
     /// Returns the balance sheets at the end of a day.
     pub fn balance_sheet(&self, as_of: Day) -> Result<Value, ServiceError> {
-        let sheets =
-            named::balance_sheet(&*self.user.ledger_connection, &self.load_chart_of_accounts()?, as_of);
-        Ok(statements_json(&sheets.map_err(accounting_to_service_error)?))
+        let chart = self.load_chart_of_accounts()?;
+        let sheets = named::balance_sheet(&*self.user.ledger_connection, &chart, as_of);
+        Ok(statements_json(&sheets?))
     }
 
     /// Returns the income statements of a period.
     pub fn income_statement(&self, first: Day, last: Day) -> Result<Value, ServiceError> {
-        let statements = named::income_statement(
-            &*self.user.ledger_connection,
-            &self.load_chart_of_accounts()?,
-            first,
-            last,
-        );
-        Ok(statements_json(&statements.map_err(accounting_to_service_error)?))
+        let chart = self.load_chart_of_accounts()?;
+        let statements = named::income_statement(&*self.user.ledger_connection, &chart, first, last);
+        Ok(statements_json(&statements?))
     }
 
     /// Returns the journal of a closed day.
     pub fn daily_journal(&self, day: Day) -> Result<Value, ServiceError> {
         let chart = self.load_chart_of_accounts()?;
-        let journal = journal::build_day_journal(&*self.user.ledger_connection, &chart, day)
-            .map_err(accounting_to_service_error)?;
+        let journal = journal::build_day_journal(&*self.user.ledger_connection, &chart, day)?;
         let lines = journal.lines(&chart).into_iter().map(|line| {
             json!({
                 "entry": line.entry_number, "ledger": line.ledger, "branch": line.branch, "number": line.account_number,

@@ -22,7 +22,7 @@ console-collections-remind-selected = Send reminders to the selected borrowers
 console-collections-reminded = Reminders recorded: { $loans }. Each reminded loan links to its letter.
 console-collections-not-reminded = Loans skipped: { $loans }. { $reason }
 console-collections-reminded-on = Reminder of { $day }
-console-collections-print-letters = Print the letters of the reminded loans on this page (PDF)
+console-collections-print-letters = Print the letters of the loans just reminded (PDF)
 console-collections-last-reminder = Last reminder
 
 ## The case of one loan.
@@ -48,3 +48,11 @@ console-collections-promise-broken = promise broken
 console-collections-promise-replaced = promise replaced
 console-collections-assign = Assign the loan
 console-collections-assigned = The assignment is saved.
+console-collections-suspense = Suspense
+console-collections-suspense-help = Received money that belongs to no loan yet. Assigning it repays the loan as of the day of receipt.
+console-collections-suggested-loans = Suggested loans
+console-collections-assign-receipt = Assign
+console-collections-return-receipt = Return to the sender
+console-collections-receipt-assigned = Booked the receipt to loan { $loan }.
+console-collections-receipt-returned = Returned the receipt.
+console-collections-not-in-suspense = This receipt has already been assigned or returned.

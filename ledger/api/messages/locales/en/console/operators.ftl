@@ -99,3 +99,7 @@ console-operators-peers = nodes down and recovered
 console-operators-rejections = rejections
 console-operators-operator-commands = operator commands
 console-operators-events-restricted = Only operators and auditors can view events.
+console-operators-readiness = Readiness
+console-operators-ready = The cluster is fit for production.
+console-operators-not-ready = The cluster is not fit for production yet.
+console-operators-remedy = Remedy

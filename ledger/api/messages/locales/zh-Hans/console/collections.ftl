@@ -22,7 +22,7 @@ console-collections-remind-selected = 向所选借款人发送催收通知
 console-collections-reminded = 已登记 { $loans } 份催收通知，可在各笔贷款处打印通知书。
 console-collections-not-reminded = 已跳过 { $loans } 笔贷款。{ $reason }
 console-collections-reminded-on = { $day } 催收通知书
-console-collections-print-letters = 打印本页已催收贷款的通知书（PDF）
+console-collections-print-letters = 打印刚才所催收贷款的催款函（PDF）
 console-collections-last-reminder = 最近催收通知
 
 ## The case of one loan.
@@ -48,3 +48,11 @@ console-collections-promise-broken = 承诺已违约
 console-collections-promise-replaced = 承诺已变更
 console-collections-assign = 分配贷款
 console-collections-assigned = 已保存分配结果。
+console-collections-suspense = 挂账来款
+console-collections-suspense-help = 尚未归属任何贷款的来款。认领后，按收款日计入还款。
+console-collections-suggested-loans = 可能的贷款
+console-collections-assign-receipt = 认领
+console-collections-return-receipt = 原路退回
+console-collections-receipt-assigned = 来款已计入贷款 { $loan }。
+console-collections-receipt-returned = 来款已退回。
+console-collections-not-in-suspense = 这笔来款已认领或已退回。

@@ -99,3 +99,7 @@ console-operators-peers = 节点失联与恢复
 console-operators-rejections = 拒绝
 console-operators-operator-commands = 运维指令
 console-operators-events-restricted = 事件供运维人员和审计员查看。
+console-operators-readiness = 投产检查
+console-operators-ready = 集群已具备投产条件。
+console-operators-not-ready = 集群尚不具备投产条件。
+console-operators-remedy = 处理办法
