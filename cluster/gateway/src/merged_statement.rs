@@ -135,14 +135,9 @@ impl ShardStatementPage {
     /// Returns the part's balances at this point of the merged page. Oldest first, these are the balances
     /// after its last line. Newest first, they are the balances after its next line, which is older.
     fn current_balances(&mut self, newest_first: bool) -> Option<wire::Balances> {
-        if !newest_first || self.account.is_none() {
-            return if self.account.is_none() {
-                Some(wire::Balances::default())
-            } else {
-                self.page_start_balances
-            };
-        }
         match self.statement_lines.peek() {
+            _ if self.account.is_none() => Some(wire::Balances::default()),
+            _ if !newest_first => self.page_start_balances,
             Some(line) => line.balances,
             None => self.opening_balances,
         }

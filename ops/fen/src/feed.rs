@@ -28,6 +28,7 @@ use std::time::Duration;
 Each line is an object with `position`, `change` and `account`, `transfer` or `command`. Changes are opened, transfer, expired, burned (a rejected
 transfer's id, which cannot be used again) and applied (a command that moves no money, such as a limit, a product or a loan event). A command
 has the fields that `fen exec` takes; \"encoded\" is the whole command in hexadecimal. Disbursements and repayments appear as transfers.
+A change that matters to an application, such as a loan becoming overdue, also has an `event`.
 
 On a cluster, changes are in order within each shard, and a position covers all shards. A data directory can be open in only one program: --follow
 waits, and reads whenever it is free.
@@ -113,17 +114,9 @@ fn print_changes(ledger: &Ledger, request: &mut FeedRequest, remaining: &mut u64
     while *remaining > 0 {
         request.limit = u32::try_from(*remaining).unwrap_or(CHANGES_PER_PAGE).min(CHANGES_PER_PAGE);
         let page = ledger.feed(request).map_err(|error| ledger_failure(&error))?;
-        let mut out = String::new();
-        for (position, change) in &page.changes {
-            report::feed::write_change_feed_line(&mut out, &position.to_string(), change);
-        }
-        for gap in &page.gaps {
-            let records = (gap.records.start.get(), gap.records.end.get().saturating_sub(1));
-            report::feed::write_feed_gap_line(&mut out, &page.next.to_string(), records, &gap.reason);
+        if print_page(&fen_api::feed::encode_feed_page(0, &page), remaining)? {
             exit = Exit::Rejected;
         }
-        print_stdout(&out)?;
-        *remaining -= u64::try_from(page.changes.len()).unwrap_or(*remaining).min(*remaining);
         request.from = page.next;
         if page.is_end {
             break;
@@ -168,22 +161,27 @@ async fn run_on_cluster(arguments: &Arguments, reach: &ClusterArgs) -> Result<Ex
         let unavailable_shards = feed.unavailable_shards().clone();
         let Some(page) = feed.next_page().await? else { break };
         report_outages(&unavailable_shards, feed.unavailable_shards());
-        let mut out = String::new();
-        let changes = page.changes.iter().take(usize::try_from(remaining).unwrap_or(usize::MAX));
-        for message in changes {
-            remaining -= 1;
-            let change = fen_api::feed::decode_feed_change(message)
-                .map_err(|reason| Failure::unreachable(format!("cannot decode a change: {reason}")))?;
-            if let Some(change) = change {
-                report::feed::write_change_feed_line(&mut out, &message.position, &change);
-            }
-        }
-        for gap in &page.gaps {
-            let records = (gap.first_record, gap.last_record);
-            report::feed::write_feed_gap_line(&mut out, &page.position, records, &gap.reason);
+        if print_page(&page, &mut remaining)? {
             exit = Exit::Rejected;
         }
-        print_stdout(&out)?;
     }
     Ok(exit)
+}
+
+/// Prints at most `remaining` changes of a page, and its gaps. Returns whether it has any gap.
+fn print_page(page: &wire::FeedPage, remaining: &mut u64) -> Result<bool, Failure> {
+    let mut out = String::new();
+    for message in page.changes.iter().take(usize::try_from(*remaining).unwrap_or(usize::MAX)) {
+        *remaining -= 1;
+        let change = fen_api::feed::decode_feed_change(message)
+            .map_err(|reason| Failure::unreachable(format!("cannot decode a change: {reason}")))?;
+        if let Some(change) = change {
+            report::feed::write_change_feed_line(&mut out, &message.position, &change);
+        }
+    }
+    for gap in &page.gaps {
+        let records = (gap.first_record, gap.last_record);
+        report::feed::write_feed_gap_line(&mut out, &page.position, records, &gap.reason);
+    }
+    print_stdout(&out).map(|()| !page.gaps.is_empty())
 }

@@ -26,7 +26,8 @@ def events(fen: Client) -> list[str]:
 
 def shop(fen: Client, server: MemoryServer) -> None:
     def pay(id: int, amount: int, **more: Any) -> None:
-        fen.create_transfer(id=id, debit_account_id=BUYER, credit_account_id=SELLER, amount=amount, ledger=USD, code=9102, **more).check()
+        more.update(ledger=USD, code=9102)
+        fen.create_transfer(id=id, debit_account_id=BUYER, credit_account_id=SELLER, amount=amount, **more).check()
 
     for account in (BUYER, SELLER):
         fen.create_account(id=account, ledger=USD, code=10).check()
@@ -61,8 +62,8 @@ def lend(fen: Client, server: MemoryServer) -> None:
     check(list(fen.feed(follow=False)), [])
     fen.put_product(id=1, ledger=USD, annual_rate=Decimal("12"), periods=3, period=Period(unit=PeriodUnit.MONTH)).check()
     account = fen.create_customer(id=new_id(), ledger=USD).check().account_id
-    loan = new_loan_id(account)
-    fen.disburse(id=new_id(), loan_id=loan, account_id=account, product_id=1, amount=900_00, effective_on=date(2026, 3, 2)).check()
+    loan, day = new_loan_id(account), date(2026, 3, 2)
+    fen.disburse(id=new_id(), loan_id=loan, account_id=account, product_id=1, amount=900_00, effective_on=day).check()
     server.advance(days=31)
     check(events(fen), ["loan_disbursed"])
     server.advance(days=1)

@@ -16,11 +16,14 @@ pub(super) struct MergeStrategy {
     pub(super) is_home_shard_only: bool,
 }
 
+const fn all_shards(merge: fn(Vec<ReportDocuments>) -> serde_json::Result<ReportDocuments>) -> MergeStrategy {
+    MergeStrategy { merge, is_home_shard_only: false }
+}
+
 /// For each requested id, takes the result of the shard that found it.
-pub(super) const MERGE_BY_ID: MergeStrategy = MergeStrategy { merge: merge_by_id, is_home_shard_only: false };
+pub(super) const MERGE_BY_ID: MergeStrategy = all_shards(merge_by_id);
 /// Concatenates the results of all shards.
-pub(super) const MERGE_BY_CONCATENATION: MergeStrategy =
-    MergeStrategy { merge: concatenate_found_results, is_home_shard_only: false };
+pub(super) const MERGE_BY_CONCATENATION: MergeStrategy = all_shards(concatenate_found_results);
 /// Uses only the results of the account's home shard.
 pub(super) const MERGE_HOME_SHARD_ONLY: MergeStrategy =
     MergeStrategy { merge: concatenate_found_results, is_home_shard_only: true };
@@ -31,30 +34,22 @@ pub(super) const MERGE_SINGLE_ACCOUNT_RESULT: MergeStrategy = MergeStrategy {
     is_home_shard_only: true,
 };
 /// Merges by model, because a model's decisions are stored on its customers' shards.
-pub(super) const MERGE_BY_DECISION_MODEL: MergeStrategy =
-    MergeStrategy { merge: merge_credit_model_reports, is_home_shard_only: false };
+pub(super) const MERGE_BY_DECISION_MODEL: MergeStrategy = all_shards(merge_credit_model_reports);
 /// Takes the newest version of each product. Every shard has all products, except for a version that is still
 /// propagating.
-pub(super) const MERGE_KEEPING_NEWEST_VERSION: MergeStrategy =
-    MergeStrategy { merge: keep_newest_versions, is_home_shard_only: false };
+pub(super) const MERGE_KEEPING_NEWEST_VERSION: MergeStrategy = all_shards(keep_newest_versions);
 /// Merges the shards' sorted pages of loans, and keeps as many as fit on one page.
-pub(super) const MERGE_BY_CURSOR: MergeStrategy = MergeStrategy {
-    merge: |parts| merge_single_results(parts, WorkList::merge_shard_page),
-    is_home_shard_only: false,
-};
+pub(super) const MERGE_BY_CURSOR: MergeStrategy =
+    all_shards(|parts| merge_single_results(parts, WorkList::merge_shard_page));
 /// Sums the matching portfolio quality rows of all shards.
-pub(super) const MERGE_PORTFOLIO_QUALITY: MergeStrategy = MergeStrategy {
-    merge: |parts| merge_single_results(parts, PortfolioQuality::merge),
-    is_home_shard_only: false,
-};
+pub(super) const MERGE_PORTFOLIO_QUALITY: MergeStrategy =
+    all_shards(|parts| merge_single_results(parts, PortfolioQuality::merge));
 /// Sums the matching roll rate rows of all shards.
 pub(super) const MERGE_ROLL_RATES: MergeStrategy =
-    MergeStrategy { merge: |parts| merge_single_results(parts, RollRates::merge), is_home_shard_only: false };
+    all_shards(|parts| merge_single_results(parts, RollRates::merge));
 /// Sums the matching vintage points of all shards.
-pub(super) const MERGE_VINTAGE_CURVES: MergeStrategy = MergeStrategy {
-    merge: |parts| merge_single_results(parts, VintageCurves::merge),
-    is_home_shard_only: false,
-};
+pub(super) const MERGE_VINTAGE_CURVES: MergeStrategy =
+    all_shards(|parts| merge_single_results(parts, VintageCurves::merge));
 
 /// Returns the results of all shards as values.
 fn into_values<T: DeserializeOwned + Any>(parts: Vec<ReportDocuments>) -> serde_json::Result<Vec<T>> {
