@@ -182,9 +182,6 @@ class Api:
             if not is_event:
                 return self._mark_input(self._type(body))
             fields = self._fields(self._resolve(self._resolve(body)["properties"]["events"]["items"]))
-        if name == "createTransfer":
-            doc = "What the payment is for. It is stored encrypted, and needs `debit_account_id`."
-            fields.append(Field("description", Type("text"), doc, is_required=False))
         if not fields:
             return None
         model = Model(f"{pascal(name)}Request", f"The arguments of `{name}`.", fields)

@@ -24,6 +24,7 @@ mod customer_accounts;
 pub mod decisions;
 pub mod deposit_terms;
 pub mod deposits;
+pub mod descriptions;
 pub mod effects;
 pub mod enums;
 mod exact_numbers;

@@ -4,8 +4,7 @@ use crate::error::DocumentError;
 use crate::model::{CustomerDocument, DocumentTable};
 use crate::postings::merge_loan_event_lines;
 use crate::source::{DocumentSource, format_account_number};
-use fen_book::{Account, AccountFlags, AccountId, Balances, Transfer, TransferFlags};
-use fen_customers::payment_purpose_key;
+use fen_book::{Account, AccountFlags, AccountId, Balances, Transfer, TransferFlags, TransferId};
 use fen_ledger::{
     BusinessDate, Direction, EntryKind, Period, Statement, StatementLine, StatementQuery, Timestamp,
 };
@@ -168,11 +167,14 @@ impl DocumentSource<'_> {
         let mut remittance_texts = self
             .payment_files_dir
             .map(|directory| PaymentFiles::new(self.connection, directory).remittance_store());
-        let text_keys: Vec<u64> =
-            lines.iter().map(|line| payment_purpose_key(line.transfer.id.get())).collect();
+        // A post without a description has that of its reservation.
+        let own_and_reserved =
+            |one: &Transfer| [one.id, if one.pending_id.is_zero() { one.id } else { one.pending_id }];
+        let ids: Vec<u128> =
+            lines.iter().flat_map(|line| own_and_reserved(&line.transfer)).map(TransferId::get).collect();
         // If the lookup fails, the statement has less detail but is still correct.
         let manual_purposes =
-            self.customers.and_then(|file| file.lookup_payment_purposes(&text_keys).ok()).unwrap_or_default();
+            self.customers.and_then(|file| file.lookup_descriptions(&ids).ok()).unwrap_or_default();
         let counterparties: BTreeSet<u64> = lines
             .iter()
             .map(|line| customer::customer_number(counterparty_of(account, &line.transfer).get()))
@@ -203,7 +205,8 @@ impl DocumentSource<'_> {
                 is_customer_account(counterparty)
                     .then(|| self.unnamed_counterparty_label(counterparty, &internal_accounts))
             });
-            let purpose = file_purpose.or_else(|| manual_purposes.get(index).cloned().flatten());
+            let purpose = file_purpose
+                .or_else(|| manual_purposes.chunks(2).nth(index)?.iter().flatten().next().cloned());
             let plain_kind = (!is_known && purpose.is_none()).then(|| labels.payment.to_owned());
             let parts = [self.describe_special_kind(transfer).or(plain_kind), name, purpose];
             parts.into_iter().chain([mandate, creditor]).flatten().collect::<Vec<_>>().join(", ")
