@@ -172,10 +172,7 @@ async fn authenticate_and_run(
                 customer_file,
                 cluster_client,
                 backend_host: site.backend_host.clone(),
-                aggregate_cache: site.aggregate_cache.clone(),
-                history_lookup_cache: site.history_lookup_cache.clone(),
-                recent_customers: site.recent_customers.clone(),
-                processed_forms: site.processed_forms.clone(),
+                memory: site.memory.clone(),
                 permissions: may,
                 csrf_secret: seed.clone(),
                 flash_message: flash.clone(),
@@ -206,7 +203,7 @@ async fn authenticate_and_run(
 
 /// Runs a page's handler, and completes its response with an error's page, customer names and tables.
 async fn run_page(site: &ConsoleState, session: &Session, request: Request, next: Next) -> Response {
-    let settings = site.bank_settings_cache.get_or_load(site.backend_host.files_directory()).await;
+    let settings = site.memory.settings.get_or_load(site.backend_host.files_directory()).await;
     let response = wrap_error_page(session, settings.run_as_current(next.run(request)).await);
     let content_type = response.headers().get(header::CONTENT_TYPE);
     if !content_type.is_some_and(|content_type| content_type.as_bytes().starts_with(b"text/html")) {

@@ -3,6 +3,9 @@
 //! Forms and key figures are in [`layout`](crate::layout). Colour is never the only signal: a badge
 //! states its status in text, and a meter stands next to its number.
 
+use crate::i18n::MessageCatalog;
+use fen_book::BusinessDate;
+use fen_ledger::reports::DayEndStatus;
 use maud::{Markup, html};
 
 /// The colour of a status, from harmless to worst.
@@ -84,6 +87,16 @@ pub(crate) fn render_labelled_values(facts: &[(&str, Markup)]) -> Markup {
 /// Renders a row of links that look like secondary buttons, from (address, label) pairs.
 pub(crate) fn render_toolbar(links: &[(String, &str)]) -> Markup {
     html! { div.toolbar { @for (address, label) in links { a.button.plain href=(address) { (label) } } } }
+}
+
+/// Returns the business date and the last closed day, as key figures.
+pub(crate) fn business_date_metrics(status: &DayEndStatus) -> Vec<(&'static str, Markup)> {
+    let strings = &MessageCatalog::current().staff_pages;
+    let date = |date: Option<BusinessDate>| html! { @match date.and_then(BusinessDate::day) { Some(day) => (day), None => (strings.none_yet) } };
+    vec![
+        (strings.business_date, date(status.business_date)),
+        (strings.closed_through, date(status.last_closed.map(|(day, _)| day))),
+    ]
 }
 
 #[cfg(test)]

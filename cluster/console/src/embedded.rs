@@ -31,12 +31,7 @@ impl EmbeddedHost {
 
     /// Creates a host that needs no login. For tests and examples.
     pub fn without_login(ledger_connection: Arc<dyn Connection>) -> Self {
-        Self {
-            ledger_connection,
-            allows_anonymous_access: true,
-            payment_files_directory: None,
-            customer_file: None,
-        }
+        Self { allows_anonymous_access: true, ..Self::new(ledger_connection) }
     }
 
     /// Sets the directory for payment files.

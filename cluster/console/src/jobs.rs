@@ -63,13 +63,9 @@ impl StaffJobFunction {
         let named = all.iter().copied().find(|job| job.name() == name);
         // An unrestricted user of an embedded ledger starts on the teller page.
         let is_unrestricted = all.contains(&Self::PaymentFileClerk) && all.contains(&Self::CreditOfficer);
-        named
-            .or_else(|| {
-                all.iter()
-                    .copied()
-                    .find(|job| *job == Self::Teller && is_unrestricted && session.cluster_client.is_none())
-            })
-            .or_else(|| all.first().copied())
+        let prefers_teller =
+            is_unrestricted && session.cluster_client.is_none() && all.contains(&Self::Teller);
+        named.or(prefers_teller.then_some(Self::Teller)).or(all.first().copied())
     }
 
     /// Renders links to the start pages of the user's other jobs.

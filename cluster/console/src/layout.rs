@@ -174,6 +174,11 @@ pub(crate) fn render_action_row(content: &Markup) -> Markup {
     html! { div.acts { (content) } }
 }
 
+/// Renders one action of such a row.
+pub(crate) fn render_action(title: &str, form: &Markup) -> Markup {
+    html! { details name="act" { summary { (title) } (form) } }
+}
+
 /// The severity of a message.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum MessageSeverity {

@@ -84,17 +84,7 @@ const LIVE_UPDATE_SCRIPT_JS: &str = include_str!("assets/live.js");
 /// Returns all pages of the console, under `/console/`.
 pub fn routes(backend_host: Arc<dyn Host>, logins: Arc<LoginStore>) -> Router {
     staff::clean_up_uploads(&backend_host);
-    let (aggregate_cache, history_lookup_cache, recent_customers, processed_forms, bank_settings_cache) =
-        Default::default();
-    let site = ConsoleState {
-        backend_host,
-        logins,
-        aggregate_cache,
-        history_lookup_cache,
-        recent_customers,
-        processed_forms,
-        bank_settings_cache,
-    };
+    let site = ConsoleState { backend_host, logins, memory: Arc::default() };
     let pages = Router::new()
         .merge(auth::routes())
         .merge(operators::routes())

@@ -100,13 +100,17 @@ impl PostedForm {
     /// # Errors
     /// Returns an error if the form has no id.
     pub(crate) fn state(&self) -> Result<FormState, Error> {
-        Ok(self.session.processed_forms.form_state(&self.session.principal, self.id()?, &self.input()))
+        Ok(self.session.memory.processed_forms.form_state(&self.session.principal, self.id()?, &self.input()))
     }
 
     /// Marks the form as processed: see [`PostedForm::response_if_already_processed`].
     pub(crate) fn mark_processed(&self) {
         if let Ok(form) = self.id() {
-            self.session.processed_forms.record_processed(&self.session.principal, form, &self.input());
+            self.session.memory.processed_forms.record_processed(
+                &self.session.principal,
+                form,
+                &self.input(),
+            );
         }
     }
 
@@ -209,7 +213,7 @@ impl<S: Sync> FromRequest<S> for PostedForm {
 /// Redirects after a successful action to a page that shows a flash message at the top. Reloading that page
 /// does not repeat the action.
 pub(crate) fn redirect_with_flash(session: &Session, to: &str, flash: &str) -> Response {
-    session.aggregate_cache.invalidate_for_user(&session.principal);
+    session.memory.totals.invalidate_for_user(&session.principal);
     let mut response = Redirect::to(to).into_response();
     let end = flash.floor_char_boundary(FLASH_BYTES_MAX);
     set_cookie(

@@ -41,11 +41,20 @@ const LOOKUP_CACHE_TTL: Duration = Duration::from_mins(10);
 pub(crate) struct ConsoleState {
     pub(crate) backend_host: Arc<dyn Host>,
     pub(crate) logins: Arc<LoginStore>,
-    pub(crate) aggregate_cache: Arc<AggregateCache>,
-    pub(crate) history_lookup_cache: Arc<AggregateCache>,
-    pub(crate) recent_customers: Arc<RecentCustomers>,
-    pub(crate) processed_forms: Arc<SubmittedForms>,
-    pub(crate) bank_settings_cache: Arc<SettingsCache>,
+    pub(crate) memory: Arc<ConsoleMemory>,
+}
+
+/// What this process remembers between requests.
+#[derive(Default)]
+pub(crate) struct ConsoleMemory {
+    /// Cached totals over all accounts: see [`Session::cached_aggregate`].
+    pub(crate) totals: Arc<AggregateCache>,
+    /// Cached lookups for individual pages: see [`Session::cached_history_lookup`].
+    lookups: Arc<AggregateCache>,
+    pub(crate) recent_customers: RecentCustomers,
+    /// See [`PostedForm::response_if_already_processed`](crate::posted::PostedForm::response_if_already_processed).
+    pub(crate) processed_forms: SubmittedForms,
+    pub(crate) settings: SettingsCache,
 }
 
 /// A logged-in user, for the duration of one request.
@@ -60,14 +69,8 @@ pub(crate) struct Session {
     /// The cluster client, with the user's permissions; `None` for an embedded ledger.
     pub(crate) cluster_client: Option<Client>,
     pub(crate) backend_host: Arc<dyn Host>,
-    /// Cached totals over all accounts: see [`Session::cached_aggregate`].
-    pub(crate) aggregate_cache: Arc<AggregateCache>,
-    /// Cached lookups for individual pages: see [`Session::cached_history_lookup`].
-    pub(crate) history_lookup_cache: Arc<AggregateCache>,
-    /// Recently viewed customers.
-    pub(crate) recent_customers: Arc<RecentCustomers>,
-    /// See [`PostedForm::response_if_already_processed`](crate::posted::PostedForm::response_if_already_processed).
-    pub(crate) processed_forms: Arc<SubmittedForms>,
+    /// What the console remembers between requests.
+    pub(crate) memory: Arc<ConsoleMemory>,
     /// See [`Session::has_permission`].
     pub(crate) permissions: Permissions,
     /// The browser's secret for form tokens.
@@ -131,7 +134,8 @@ impl Session {
     ) -> Result<CachedAggregate<T>, Error> {
         let compute: AggregateFn = Arc::new(move |books| Ok(Arc::new(query(books)?)));
         let key = (self.principal.clone(), name.into());
-        self.aggregate_cache
+        self.memory
+            .totals
             .get_or_calculate(&self.ledger_connection, key, (validity, AGGREGATE_WAIT_TIMEOUT), compute)
             .await
             .map(CachedAggregate::downcast)
@@ -171,7 +175,8 @@ impl Session {
             FreshnessPolicy::FixedDuration(LOOKUP_CACHE_TTL),
             AGGREGATE_WAIT_TIMEOUT.max(started_at.elapsed() * 4),
         );
-        self.history_lookup_cache
+        self.memory
+            .lookups
             .get_or_calculate(&self.ledger_connection, (self.principal.clone(), name), validity, compute)
             .await
             .map(CachedAggregate::downcast)

@@ -122,50 +122,20 @@ fn render_last_hour_charts(messages: &Operators, cluster_report: &ClusterReport)
     }
 }
 
-/// The cluster's nodes, groups and shards, as form choices.
-struct ClusterFormChoices {
-    nodes: Vec<(String, String)>,
-    groups: Vec<(String, String)>,
-    shards: Vec<(String, String)>,
-}
-
-impl ClusterFormChoices {
-    fn from_status(messages: &Operators, cluster_status: &ClusterStatus) -> Self {
-        let group =
-            |group: &wire::RaftGroupStatus| (group.group.to_string(), group_display_name(group.group));
-        let node = |node: &wire::Node| (node.id.to_string(), format!("{} {}", messages.node, node.id));
-        Self {
-            nodes: cluster_status.reply.nodes.iter().map(node).collect(),
-            groups: cluster_status.groups.iter().map(group).collect(),
-            shards: cluster_status.groups.iter().filter(|status| status.group > 0).map(group).collect(),
-        }
-    }
-}
-
-/// Renders an operator action: its title, help text and form.
-fn render_operator_action(
-    session: &Session,
-    title: &str,
-    help: &str,
-    action: &str,
-    fields: &Markup,
-) -> Markup {
-    html! {
-        details name="act" {
-            summary { (title) }
-            @if !help.is_empty() { p.quiet { (help) } }
-            (render_post_form(session, action, fields))
-        }
-    }
-}
-
 fn render_operator_actions(
     session: &Session,
     messages: &Operators,
     cluster_status: &ClusterStatus,
 ) -> Markup {
-    let ClusterFormChoices { nodes, groups, shards } =
-        ClusterFormChoices::from_status(messages, cluster_status);
+    let action = |title: &str, help: &str, address: &str, fields: &Markup| {
+        let form = render_post_form(session, address, fields);
+        layout::render_action(title, &html! { @if !help.is_empty() { p.quiet { (help) } } (form) })
+    };
+    let group = |group: &wire::RaftGroupStatus| (group.group.to_string(), group_display_name(group.group));
+    let node = |node: &wire::Node| (node.id.to_string(), format!("{} {}", messages.node, node.id));
+    let nodes: Vec<_> = cluster_status.reply.nodes.iter().map(node).collect();
+    let groups: Vec<_> = cluster_status.groups.iter().map(group).collect();
+    let shards: Vec<_> = cluster_status.groups.iter().filter(|status| status.group > 0).map(group).collect();
     let next = cluster_status.reply.shards_last + 1;
     let node = |label, name| render_select(label, name, &nodes, "");
     let largest = ("0".to_owned(), messages.from_largest.to_owned());
@@ -194,19 +164,19 @@ fn render_operator_actions(
         h2 { (messages.change) }
         p.quiet { (messages.changes_help) }
         (layout::render_action_row(&html! {
-        (render_operator_action(session, messages.drain, messages.drain_help, "/console/nodes/drain",
+        (action(messages.drain, messages.drain_help, "/console/nodes/drain",
             &html! { (node(messages.node, "node")) button { (messages.drain) } }))
-        (render_operator_action(session, messages.transfer, "", "/console/nodes/transfer", &html! {
+        (action(messages.transfer, "", "/console/nodes/transfer", &html! {
             (render_select(messages.shard, "group", &groups, "1")) (node(messages.transfer_to, "to"))
             button { (messages.transfer) }
         }))
-        (render_operator_action(session, messages.move_replica, "", "/console/nodes/move", &html! {
+        (action(messages.move_replica, "", "/console/nodes/move", &html! {
             (render_select(messages.shard, "group", &shards, "")) (node(messages.from_node, "from")) (node(messages.transfer_to, "to"))
             button { (messages.move_replica) }
         }))
-        (render_operator_action(session, messages.add_shard, messages.add_shard_help, "/console/nodes/shard", &add_shard_fields))
-        (render_operator_action(session, messages.add_node, messages.add_node_help, "/console/nodes/add", &add))
-        (render_operator_action(session, messages.remove_node, messages.remove_node_help, "/console/nodes/remove", &remove))
+        (action(messages.add_shard, messages.add_shard_help, "/console/nodes/shard", &add_shard_fields))
+        (action(messages.add_node, messages.add_node_help, "/console/nodes/add", &add))
+        (action(messages.remove_node, messages.remove_node_help, "/console/nodes/remove", &remove))
         }))
     }
 }

@@ -2,6 +2,7 @@
 
 use super::capacity::DiskGrowth;
 use super::hour;
+use crate::components::business_date_metrics;
 use crate::error::Error;
 use crate::i18n::Operators;
 use crate::layout::{self, MessageSeverity, render_key_metrics, render_message};
@@ -11,7 +12,6 @@ use fen_access::audit::format_timestamp;
 use fen_access::role::Permission;
 use fen_api::cluster_status::ClusterStatus;
 use fen_api::node_reports::{ClusterReport, NodeReport};
-use fen_book::BusinessDate;
 use fen_book::payment_files::{BatchEntry, BatchState};
 use fen_terms::shown::count;
 use maud::{Markup, html};
@@ -198,14 +198,8 @@ fn format_us_as_ms(us: u64) -> String {
 async fn embedded_overview(session: &Session, messages: &Operators) -> Result<Markup, Error> {
     let query = session.query_ledger(|books| Ok((books.day_end_status()?, books.batches(None)?)));
     let (day, files) = query.await?;
-    let date = |date: Option<BusinessDate>| {
-        date.and_then(BusinessDate::day).map_or_else(|| "–".to_owned(), |day| day.to_string())
-    };
     let is_open = |entry: &&BatchEntry| !matches!(entry.state, BatchState::Done | BatchState::Cancelled);
-    let metrics = [
-        (messages.business_date, html! { (date(day.business_date)) }),
-        (messages.closed_through, html! { (date(day.last_closed.map(|(day, _)| day))) }),
-        (messages.files_open, html! { (files.iter().filter(is_open).count()) }),
-    ];
+    let mut metrics = business_date_metrics(&day);
+    metrics.push((messages.files_open, html! { (files.iter().filter(is_open).count()) }));
     Ok(html! { p.quiet { (messages.local_ledger) } (render_key_metrics(&metrics)) })
 }

@@ -163,7 +163,7 @@ pub(super) async fn account_page(session: Session, Path(account_param): Path<Str
     let entries = entries?;
     let holder = customer::customer_number(account.get());
     if holder != u64::MAX {
-        session.recent_customers.record_view(&session.principal, holder);
+        session.memory.recent_customers.record_view(&session.principal, holder);
     }
     let products = deposit_products::cached_deposit_products(&session).await;
     let context = AccountContext {
@@ -290,28 +290,16 @@ fn render_payment_forms(session: &Session, position: &AccountWithReservations, c
     let (account, ledger) = (format_id(position.account.id.get()), position.account.ledger.get());
     let is_internal = !position.account.flags.contains(AccountFlags::DEBITS_MUST_NOT_EXCEED_CREDITS);
     html! {
-        details name="act" {
-            summary { (strings.pay) }
-            (render_payment_form(session, &account, ledger, FormInput::default()))
-        }
+        (layout::render_action(strings.pay, &render_payment_form(session, &account, ledger, FormInput::default())))
         @for direction in ["in", "out"] {
             @if !cash.is_empty() && !is_internal {
-                details name="act" {
-                    summary { (cash::cash_form_title(session, direction)) }
-                    (cash::render_cash_form(session, &account, ledger, direction, cash, FormInput::default()))
-                }
+                (layout::render_action(cash::cash_form_title(session, direction), &cash::render_cash_form(session, &account, ledger, direction, cash, FormInput::default())))
             }
         }
         @if standing::may_create_standing_instructions(session) {
-            details name="act" {
-                summary { (session.messages().customer_pages.standing_new) }
-                (standing::render_standing_order_form(session, &account, ledger, FormInput::default()))
-            }
+            (layout::render_action(session.messages().customer_pages.standing_new, &standing::render_standing_order_form(session, &account, ledger, FormInput::default())))
         }
-        details name="act" {
-            summary { (strings.reserve) }
-            (render_reserve_funds_form(session, &account, ledger, FormInput::default()))
-        }
+        (layout::render_action(strings.reserve, &render_reserve_funds_form(session, &account, ledger, FormInput::default())))
     }
 }
 

@@ -104,7 +104,7 @@ pub(super) fn render_agreement_forms(session: &Session, context: &AccountContext
     html! {
         @for kind in AgreementForm::all() {
             @if kind.is_offered(session, context.agreements) {
-                details name="act" { summary { (kind.title()) } (render_agreement_form(session, context, kind, FormInput::default())) }
+                (layout::render_action(kind.title(), &render_agreement_form(session, context, kind, FormInput::default())))
             }
         }
     }

@@ -106,7 +106,7 @@ impl BackgroundJobs {
     pub(super) fn start_file_job(&self, session: &Session, directory: PathBuf, entry: BatchEntry) {
         let (connection, jobs, key) = (sequential_connection(session), self.clone(), entry.file.key);
         let (sums, user, customers) =
-            (session.aggregate_cache.clone(), session.principal.clone(), session.customer_file.clone());
+            (session.memory.totals.clone(), session.principal.clone(), session.customer_file.clone());
         if lock_ignoring_poison(&self.0.payment_file_jobs).insert(key, JobState::Running)
             == Some(JobState::Running)
         {
@@ -135,7 +135,7 @@ impl BackgroundJobs {
     ) -> bool {
         let (connection, jobs) = (sequential_connection(session), self.clone());
         let (sums, user, customers) =
-            (session.aggregate_cache.clone(), session.principal.clone(), session.customer_file.clone());
+            (session.memory.totals.clone(), session.principal.clone(), session.customer_file.clone());
         let job = DayEndJob {
             last_date_to_close,
             progress: DayEndProgress::default(),

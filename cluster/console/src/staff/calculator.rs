@@ -59,29 +59,17 @@ fn initial_fields(staff: &Staff, product: Option<&Product>, today: &str) -> Vec<
     }
     if product.is_none() {
         let amortisations = Amortisation::ALL.iter().map(|each| each.name()).collect();
+        let methods = InterestMethod::ALL.iter().map(|each| each.name()).collect();
+        let accruals = Accrual::ALL.iter().map(|each| each.name()).collect();
+        let day_counts = DayCount::ALL.iter().map(|each| each.name()).collect();
         fields.extend([
             field("currency", staff.currency, "CNY"),
             field("every", staff.every, "1"),
             choice("unit", staff.period, "month", vec!["day", "week", "month"]),
             choice("amortisation", staff.amortisation, "equal_instalment", amortisations),
-            choice(
-                "interest",
-                staff.interest,
-                "declining",
-                InterestMethod::ALL.iter().map(|each| each.name()).collect(),
-            ),
-            choice(
-                "interest_accrual",
-                staff.accrual,
-                "daily",
-                Accrual::ALL.iter().map(|each| each.name()).collect(),
-            ),
-            choice(
-                "day_count",
-                staff.day_count,
-                "act/365",
-                DayCount::ALL.iter().map(|each| each.name()).collect(),
-            ),
+            choice("interest", staff.interest, "declining", methods),
+            choice("interest_accrual", staff.accrual, "daily", accruals),
+            choice("day_count", staff.day_count, "act/365", day_counts),
         ]);
     }
     fields.extend([

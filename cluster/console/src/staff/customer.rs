@@ -15,12 +15,12 @@ use crate::session::Session;
 use crate::table::{Cell, render_table};
 use axum::extract::Path;
 use fen_access::role::Permission;
-use fen_book::{Account, Amount, LoanNumber};
+use fen_book::{Amount, LoanNumber};
 use fen_connection::Connection;
 use fen_customers::{CustomerRequest, DetailField};
 use fen_json::agreement_reply::DepositProductResponse;
-use fen_terms::shown::{currency, money, unsigned_money};
-use fen_workflows::formatting::{format_balance, format_id};
+use fen_terms::shown::{currency, money};
+use fen_workflows::formatting::format_id;
 use fen_workflows::loan::{LoanResponse, next_due_date_and_amount};
 use fen_workflows::order::{CommandOutcome, set_overdraft_limit, short_number_from_id};
 use fen_workflows::{agreement, customer};
@@ -44,7 +44,7 @@ pub(super) async fn customer_page(session: Session, Path(customer_id): Path<Stri
     if accounts.is_empty() && details.is_none() {
         return Err(Error::not_found(fill!(strings.no_customer, customer = customer_id)));
     }
-    session.recent_customers.record_view(&session.principal, customer_id);
+    session.memory.recent_customers.record_view(&session.principal, customer_id);
     let products = if session.has_permission(Permission::Lend) {
         products::cached_product_choices(&session).await
     } else {
@@ -56,7 +56,7 @@ pub(super) async fn customer_page(session: Session, Path(customer_id): Path<Stri
     let body = html! {
         (details::render(&session, customer_id, details.as_ref()))
         h2 { (strings.accounts) }
-        (account_table(strings, &accounts))
+        (show::render_accounts(&accounts))
         h2 { (strings.loans) }
         (loan_table(strings, &loans))
         (microfinance)
@@ -69,20 +69,6 @@ pub(super) async fn customer_page(session: Session, Path(customer_id): Path<Stri
     let name = details.as_ref().map_or("", |details| details.get(DetailField::Name));
     let title = if name.is_empty() { number } else { format!("{name} · {number}") };
     Ok(layout::page(&session, &title, &body))
-}
-
-fn account_table(strings: &crate::i18n::Staff, accounts: &[Account]) -> Markup {
-    let row = |account: &Account| {
-        let ledger = account.ledger.get();
-        [
-            Cell::text(strings.account, show::account_link(account.id)),
-            Cell::text(strings.currency, currency(ledger)),
-            Cell::number(strings.balance, format_balance(account))
-                .link(&format!("/console/accounts/{}", format_id(account.id.get()))),
-            Cell::number(strings.reserved, unsigned_money(ledger, account.debits_pending.get())),
-        ]
-    };
-    render_table(accounts.iter().map(row))
 }
 
 fn loan_table(strings: &crate::i18n::Staff, loans: &[(u32, LoanResponse)]) -> Markup {

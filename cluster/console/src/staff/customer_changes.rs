@@ -210,7 +210,7 @@ mod tests {
         let texts = &MessageCatalog::current().errors;
         for (is_expired, message) in [(false, texts.customer_conflict), (true, texts.expired_form)] {
             let error = conflict_error(&conflict(), is_expired);
-            assert_eq!((error.message, error.remedy_text(texts)), (message, texts.hint_reload));
+            assert_eq!((error.message.as_str(), (error.remedy)(texts)), (message, texts.hint_reload));
         }
     }
 

@@ -3,6 +3,7 @@
 use super::background_jobs::{BackgroundJobs, DayEndJob, JobState};
 use super::forms::{FormError, FormInput, PageResult, rejected_page};
 use super::{files, period, review, show};
+use crate::components::business_date_metrics;
 use crate::error::Error;
 use crate::i18n::{Staff, fill};
 use crate::layout::{self, MessageSeverity, render_key_metrics};
@@ -33,18 +34,7 @@ pub(super) async fn day_end_page(session: Session, Extension(jobs): Extension<Ba
     });
     let (status, files) = found.await?;
     let today = status.business_date;
-    let metrics = [
-        (
-            strings.business_date,
-            html! { (today.map_or_else(|| strings.none_yet.to_owned(), show::format_business_date)) },
-        ),
-        (
-            strings.closed_through,
-            html! {
-                (status.last_closed.map_or_else(|| strings.none_yet.to_owned(), |(day, _)| show::format_business_date(day)))
-            },
-        ),
-    ];
+    let metrics = business_date_metrics(&status);
     let is_running = closing.as_ref().is_some_and(|closing| closing.state == Some(JobState::Running));
     let body = html! {
         div #day data-live {

@@ -126,13 +126,10 @@ pub(super) fn render(session: &Session, customer: u64, details: Option<&Customer
         dl.details { @for (field, text) in non_empty { div { dt { (field_label(strings, field)) } dd { (text) } } } }
         @if session.has_permission(Permission::OpenAccounts) {
             (layout::render_action_row(&html! {
-                details name="act" {
-                    summary { (strings.change) }
-                    (render_details_form(session, customer, details.unwrap_or(&empty), FormInput::default()))
-                }
+                (layout::render_action(strings.change, &render_details_form(session, customer, details.unwrap_or(&empty), FormInput::default())))
                 // A record whose key is lost has no details to show, and must be erased too.
                 @if session.has_permission(Permission::Lend) {
-                    details name="act" { summary { (strings.erase) } (render_erase_customer_form(session, customer)) }
+                    (layout::render_action(strings.erase, &render_erase_customer_form(session, customer)))
                 }
             }))
         }

@@ -292,13 +292,7 @@ pub(super) async fn check_uploaded_file(posted: PostedForm) -> PageResult {
     match checked.await? {
         Ok((check, payees)) => {
             let payee_check = payee_check::render_payee_name_mismatches(session, payees).await;
-            let submitted = check_result::FileSubmissionParameters {
-                upload_id: format!("{name:x}"),
-                rules_file_name: posted.field_text("rules"),
-                message_id: posted.field_text("message_id"),
-            };
-            let body =
-                check_result::render_payment_file_check_page(session, &check, &submitted, &payee_check);
+            let body = check_result::render_payment_file_check_page(&posted, &check, name, &payee_check);
             Ok(layout::page(session, &fill!(strings.file_of, upload = upload.name), &body))
         }
         Err(cause) => reject(&FormError::for_field("file", cause.to_string())),

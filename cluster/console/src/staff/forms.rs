@@ -287,14 +287,10 @@ impl<'a> FormInput<'a> {
         };
         // A date picker would discard invalid input, which a rejected form must show again.
         let is_picker = kind == FormFieldKind::Date && (value.is_empty() || Day::parse(value).is_some());
-        let label = match kind {
-            FormFieldKind::Amount(ledger) => format!("{label} ({})", currency(ledger)),
-            FormFieldKind::Text
-            | FormFieldKind::Id
-            | FormFieldKind::AmountInSelectedCurrency
-            | FormFieldKind::Decimal
-            | FormFieldKind::Integer
-            | FormFieldKind::Date => label.to_owned(),
+        let label = if let FormFieldKind::Amount(ledger) = kind {
+            format!("{label} ({})", currency(ledger))
+        } else {
+            label.to_owned()
         };
         let error = self.error_for(name);
         html! {

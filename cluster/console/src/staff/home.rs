@@ -4,7 +4,7 @@ use super::forms::{FormFieldKind, FormInput, PageResult};
 use super::proposals::render_open_proposals;
 use super::show;
 use super::{files, period, portfolio, setup};
-use crate::components::render_toolbar;
+use crate::components::{business_date_metrics, render_toolbar};
 use crate::error::Error;
 use crate::i18n::fill;
 use crate::jobs::StaffJobFunction;
@@ -77,7 +77,7 @@ fn awaits_approval(entry: &BatchEntry) -> bool {
 async fn render_teller_home(session: &Session) -> Result<Markup, Error> {
     let labels = &session.messages().customer_pages;
     let pending = render_pending_approvals(session).await?;
-    let recent_customers = session.recent_customers.for_user(&session.principal);
+    let recent_customers = session.memory.recent_customers.for_user(&session.principal);
     let open_account_form =
         super::opening_form::render_account_opening_form(session, None, FormInput::default()).await;
     Ok(html! {
@@ -178,11 +178,6 @@ async fn watch_list_section(session: &Session) -> Result<Markup, Error> {
 async fn render_accounting_home(session: &Session) -> Result<Markup, Error> {
     let (labels, staff) = (&session.messages().customer_pages, &session.messages().staff_pages);
     let day = session.query_ledger(|connection| connection.day_end_status()).await?;
-    let format_date = |date: Option<_>| html! { (date.map_or_else(|| staff.none_yet.to_owned(), show::format_business_date)) };
-    let dates = [
-        (staff.business_date, format_date(day.business_date)),
-        (staff.closed_through, format_date(day.last_closed.map(|(date, _)| date))),
-    ];
     let sum = session
         .cached_aggregate("trial balance None", FreshnessPolicy::UntilChanged, |connection| {
             connection.trial_balance(None)
@@ -190,7 +185,7 @@ async fn render_accounting_home(session: &Session) -> Result<Markup, Error> {
         .await?;
     let pending = render_pending_approvals(session).await?;
     Ok(html! {
-        (render_key_metrics(&dates))
+        (render_key_metrics(&business_date_metrics(&day)))
         (pending)
         (show::render_cached_aggregate("sums", &sum, |lines| {
             let is_balanced = totals_by_ledger(lines).iter().all(|(_, debits, credits)| debits == credits);

@@ -104,10 +104,7 @@ pub(super) fn render_loan_forms(session: &Session, view: &LoanWithCurrency) -> M
             }
         }
         @if view.loan.state == "active" {
-            details name="act" {
-                summary { (session.messages().loan_servicing.payoff_quote) }
-                (loan_quotes::render_payoff_quote_form(LoanNumber(loan), &view.loan.as_of))
-            }
+            (layout::render_action(session.messages().loan_servicing.payoff_quote, &loan_quotes::render_payoff_quote_form(LoanNumber(loan), &view.loan.as_of)))
             a href=(format!("/console/collections/{}", format_id(loan))) { (session.messages().debt_collection.open_case) }
         }
         a href=(format!("/console/loans/{}/security", format_id(loan))) { (session.messages().loan_servicing.security) }

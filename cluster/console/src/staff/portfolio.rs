@@ -61,44 +61,26 @@ pub(super) async fn portfolio_page(session: Session) -> PageResult {
     Ok(layout::page(&session, strings.portfolio, &body))
 }
 
-/// Renders the number of overdue loans by days past due.
+/// Renders the ageing of each currency that has overdue loans.
 pub(super) async fn render_overdue_counts(session: &Session) -> Result<Markup, Error> {
     let strings = &session.messages().staff_pages;
     let sum = session
         .cached_totals("portfolio", FreshnessPolicy::UntilChanged, |connection| connection.portfolio())
         .await?;
     Ok(show::render_cached_aggregate("late", &sum, |portfolio| {
-        let ages = |totals: &LoanTotalsInCurrency| {
-            let late = AGEING_BUCKETS
-                .iter()
-                .zip(&totals.by_days_past_due)
-                .skip(1)
-                .filter(|(_, slice)| slice.loans > 0);
-            let ledger = totals.ledger;
-            let row = |((name, days), slice): (&(&str, u32), &LoanGroupTotals)| {
-                let principal = money(ledger, slice.principal.get());
-                [
-                    Cell::text(strings.currency, currency(ledger)),
-                    Cell::text(
-                        strings.days_past_due_column,
-                        render_badge(
-                            StatusColour::of_days_past_due(*days),
-                            &show::localized_ledger_term(name),
-                        ),
-                    ),
-                    Cell::number(strings.open_loans, count(slice.loans)),
-                    Cell::number(strings.principal, principal),
-                ]
-            };
-            late.map(row).collect::<Vec<_>>()
-        };
-        let rows: Vec<_> = totals_by_currency(&portfolio.products).iter().flat_map(ages).collect();
-        if rows.is_empty() {
-            html! { p { (session.messages().customer_pages.none_overdue) } }
-        } else {
-            render_table(rows)
+        let mut all = totals_by_currency(&portfolio.products);
+        all.retain(|totals| totals.by_days_past_due.iter().skip(1).any(|slice| slice.loans > 0));
+        html! {
+            @if all.is_empty() { p { (session.messages().customer_pages.none_overdue) } }
+            @for totals in &all { (render_ageing(strings, &currency(totals.ledger), totals)) }
         }
     }))
+}
+
+fn render_ageing(strings: &Staff, title: &str, totals: &LoanTotalsInCurrency) -> Markup {
+    let ageing = AGEING_BUCKETS.map(|(name, days)| (name, StatusColour::of_days_past_due(days)));
+    let headings = (title, strings.days_past_due_column);
+    render_portfolio_breakdown(strings, totals.ledger, headings, &ageing, &totals.by_days_past_due)
 }
 
 /// Renders the portfolio of one product or of all products.
@@ -149,13 +131,12 @@ fn render_totals(strings: &Staff, totals: &LoanTotalsInCurrency) -> Markup {
         (strings.recovered, money(totals.recovered)),
         (strings.drawn, money(totals.disbursed_amount)),
     ];
-    let ageing = AGEING_BUCKETS.map(|(name, days)| (name, StatusColour::of_days_past_due(days)));
     let classes = Class::ALL.map(|class| (class.name(), StatusColour::from_status_name(class.name())));
     html! {
         h2 { (currency(ledger)) }
         (render_key_metrics(&metrics))
         div.pair {
-            (render_portfolio_breakdown(strings, ledger, (strings.ageing, strings.days_past_due_column), &ageing, &totals.by_days_past_due))
+            (render_ageing(strings, strings.ageing, totals))
         (render_portfolio_breakdown(strings, ledger, (strings.classes, strings.class), &classes, &totals.by_risk_class))
         }
         (render_vintages(strings, totals))

@@ -32,7 +32,7 @@ pub(super) fn render_form_if_permitted(session: &Session, product: &Value) -> Ma
     };
     let id = product["id"].as_str().unwrap_or_default();
     html! { @if session.has_permission(Operation::PutProduct.permission()) {
-        details name="act" { summary { (session.messages().loan_servicing.reprice) } (render_repricing_form(session, id, basis, FormInput::default())) }
+        (layout::render_action(session.messages().loan_servicing.reprice, &render_repricing_form(session, id, basis, FormInput::default())))
     } }
 }
 

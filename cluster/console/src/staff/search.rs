@@ -18,10 +18,9 @@ use fen_customers::{CustomerMatches, CustomerSearchHit, DetailField};
 use fen_ledger::search::Bounds;
 use fen_ledger::{Direction, LoanNumber, Period, TransferSearch};
 use fen_payments::texts::{RemittanceInfo, SearchCursor, SearchTerms};
-use fen_terms::shown::currency;
 use fen_workflows::customer;
 use fen_workflows::files::{PaymentFiles, to_single_line};
-use fen_workflows::formatting::{format_balance, format_id};
+use fen_workflows::formatting::format_id;
 use maud::{Markup, html};
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
@@ -203,7 +202,7 @@ pub(super) async fn search_page(session: Session) -> PageResult {
         @if !customers.is_empty() { h2 { (session.messages().customer_pages.found) } (customers_table(&session, &customers)) }
         (render_search_results(&session, &found))
         (render_cut_notice(customers.len() >= CUSTOMER_RESULTS_MAX || found.transfers_by_reference.len() >= REFERENCE_RESULTS_MAX as usize))
-        @if !text_matches.payments.is_empty() { h2 { (strings.remittance) } (render_text_matches(&session, &text_matches.payments)) }
+        @if !text_matches.payments.is_empty() { h2 { (strings.remittance) } (render_payments(text_matches.payments.iter().map(|(transfer, text)| (transfer, text.as_str())))) }
         @if let Some(SearchCursor { file_key, offset: at }) = text_matches.next_page_cursor {
             form method="get" action="/console/search" {
                 input type="hidden" name="q" value=(text);
@@ -279,20 +278,6 @@ fn remittance_line(remittance: &RemittanceInfo) -> String {
     to_single_line(&all.filter(|text| !text.is_empty()).map(String::as_str).collect::<Vec<_>>().join(", "))
 }
 
-fn render_text_matches(session: &Session, payments: &[(Transfer, String)]) -> Markup {
-    let strings = &session.messages().staff_pages;
-    let row = |(transfer, remittance): &(Transfer, String)| {
-        [
-            Cell::text(strings.payment, show::transfer_link(transfer)),
-            Cell::text(strings.remittance, remittance),
-            Cell::text(strings.from, show::render_counterparty(transfer.debit_account_id)),
-            Cell::text(strings.to, show::render_counterparty(transfer.credit_account_id)),
-            Cell::amount(strings.amount, show::money(transfer.ledger.get(), transfer.amount.get())),
-        ]
-    };
-    render_table(payments.iter().map(row))
-}
-
 /// Renders the customers page before any search.
 pub(super) async fn render_customers_start(session: &Session) -> Markup {
     let strings = &session.messages().staff_pages;
@@ -314,37 +299,28 @@ fn render_search_results(session: &Session, found: &SearchResults) -> Markup {
     html! {
         @if !found.accounts.is_empty() {
             h2 { (strings.accounts) }
-            (render_table(found.accounts.iter().map(account_row)))
+            p { (strings.customer) " " (show::customer_link(customer::customer_number(found.accounts[0].id.get()))) }
+            (show::render_accounts(&found.accounts))
         }
         @if let Some(loan) = found.loan { h2 { (strings.loan) } p { (show::loan_link(loan)) } }
-        @if let Some(transfer) = &found.transfer { h2 { (strings.payment) } (render_transfers_table(session, &[*transfer])) }
-        @if !found.transfers_by_reference.is_empty() { h2 { (strings.references) } (render_transfers_table(session, &found.transfers_by_reference)) }
+        @if let Some(transfer) = &found.transfer { h2 { (strings.payment) } (render_payments(std::iter::once((transfer, "")))) }
+        @if !found.transfers_by_reference.is_empty() { h2 { (strings.references) } (render_payments(found.transfers_by_reference.iter().map(|transfer| (transfer, "")))) }
         @if !found.payment_files.is_empty() { h2 { (strings.files) } (super::files::render_files_table(session, &found.payment_files)) }
     }
 }
 
-fn account_row(account: &Account) -> [Cell; 4] {
-    let customer = customer::customer_number(account.id.get());
+/// Renders payments, each with its remittance text if it was found by that.
+fn render_payments<'a>(payments: impl Iterator<Item = (&'a Transfer, &'a str)>) -> Markup {
     let strings = &MessageCatalog::current().staff_pages;
-    [
-        Cell::text(strings.customer, show::customer_link(customer)),
-        Cell::text(strings.account, show::account_link(account.id)),
-        Cell::number(strings.balance, format_balance(account)),
-        Cell::text(strings.currency, currency(account.ledger.get())),
-    ]
-}
-
-/// Renders transfers as a table.
-pub(super) fn render_transfers_table(session: &Session, transfers: &[Transfer]) -> Markup {
-    let strings = &session.messages().staff_pages;
-    let row = |transfer: &Transfer| {
+    let row = |(transfer, text): (&Transfer, &str)| {
         [
             Cell::text(strings.payment, show::transfer_link(transfer)),
             Cell::text(strings.what, show::describe_transfer(transfer)),
+            Cell::text(strings.remittance, text).optional(!text.is_empty()),
             Cell::text(strings.from, show::account_with_holder(transfer.debit_account_id)),
             Cell::text(strings.to, show::account_with_holder(transfer.credit_account_id)),
             Cell::amount(strings.amount, show::money(transfer.ledger.get(), transfer.amount.get())),
         ]
     };
-    render_table(transfers.iter().map(row))
+    render_table(payments.map(row))
 }

@@ -56,7 +56,7 @@ pub(super) async fn submit(posted: PostedForm) -> PageResult {
         })
     });
     let result = result.await?;
-    session.aggregate_cache.clear();
+    session.memory.totals.clear();
     Ok(match result {
         Ok(()) => redirect_with_flash(session, "/console/?as=teller", strings.set_up_done),
         Err(error) => {

@@ -8,11 +8,12 @@ use crate::layout::{self, MessageSeverity};
 use crate::names::customer_name_placeholder;
 use crate::session::Session;
 use crate::sum_cache::CachedAggregate;
+use crate::table::{Cell, render_table};
 use fen_accounting::ChartMappingKey;
 use fen_book::{Account, AccountFlags, AccountId, BusinessDate, LoanNumber, Transfer, TransferFlags};
 use fen_ledger::EntryKind;
 use fen_terms::Day;
-use fen_terms::shown::currency;
+use fen_terms::shown::{currency, unsigned_money};
 use fen_workflows::customer;
 pub(super) use fen_workflows::formatting::format_money as money;
 use fen_workflows::formatting::{format_balance, format_id, is_user_visible_id, parse_id};
@@ -139,6 +140,22 @@ pub(super) fn account_link(account: AccountId) -> Markup {
         Some(role) => html! { (localized_ledger_term(role)) },
         None => render_link(&format!("/console/accounts/{}", format_id(account.get())), &name(account.get())),
     }
+}
+
+/// Renders a customer's accounts with their balances.
+pub(super) fn render_accounts(accounts: &[Account]) -> Markup {
+    let strings = &MessageCatalog::current().staff_pages;
+    let row = |account: &Account| {
+        let ledger = account.ledger.get();
+        [
+            Cell::text(strings.account, account_link(account.id)),
+            Cell::text(strings.currency, currency(ledger)),
+            Cell::number(strings.balance, format_balance(account))
+                .link(&format!("/console/accounts/{}", format_id(account.id.get()))),
+            Cell::number(strings.reserved, unsigned_money(ledger, account.debits_pending.get())),
+        ]
+    };
+    render_table(accounts.iter().map(row))
 }
 
 /// Renders a customer with their name.

@@ -14,7 +14,8 @@ use fen_accounting::ChartAccount;
 use fen_book::clearing::is_clearing;
 use fen_book::deposit::product::DepositRole;
 use fen_book::{Account, Balances, Code, LedgerCode};
-use fen_connection::{Connection, ConnectionError};
+use futures_util::future::try_join_all;
+
 use fen_json::report::totals_by_ledger;
 use fen_ledger::reports::TrialBalanceLine;
 use fen_ledger::search::Bounds;
@@ -26,9 +27,6 @@ use maud::{Markup, html};
 
 /// Accounts per page. Each one requires a balance lookup.
 const ACCOUNTS_PER_PAGE: u32 = 50;
-
-/// The number of historical balances that are fetched concurrently.
-const CONCURRENT_LOOKUPS: usize = 10;
 
 pub(super) async fn trial_balance_page(session: Session) -> PageResult {
     let labels = &session.messages().staff_pages;
@@ -121,56 +119,23 @@ fn render_trial_balance(session: &Session, lines: &[TrialBalanceLine]) -> Markup
     }
 }
 
-/// Accounts of one kind, with the balances of each on the requested date.
-type AccountsWithBalances = (Vec<(Account, Option<Balances>)>, Option<String>);
-
-fn fetch_trial_balance_accounts(
-    connection: &dyn Connection,
-    ledger: u32,
-    code: u16,
-    as_of: Option<BusinessDate>,
-    after: Option<String>,
-) -> Result<AccountsWithBalances, ConnectionError> {
-    let search = AccountSearch {
-        ledger: Bounds::only(LedgerCode::new(ledger)),
-        code: Bounds::only(Code::new(code)),
-        limit: ACCOUNTS_PER_PAGE,
-        direction: Direction::OldestFirst,
-        ..AccountSearch::default()
+/// Returns an account's balances at the end of a day, or now.
+async fn balances_on(
+    session: &Session,
+    account: Account,
+    day: Option<BusinessDate>,
+) -> Result<Option<Balances>, Error> {
+    let Some(last) = day else { return Ok(Some(account.balances())) };
+    let period = Period::Booked { first: BusinessDate::new(Day::MIN.number()), last };
+    let request = StatementQuery {
+        account_id: account.id,
+        period,
+        direction: Direction::NewestFirst,
+        after: None,
+        limit: 1,
     };
-    let (mut found, next) = connection.find_accounts(search, Period::All, after)?;
-    // Clearing accounts have a code, but the trial balance does not count their balances.
-    found.retain(|account| !is_clearing(account.id));
-    let Some(last) = as_of else {
-        return Ok((found.iter().map(|account| (*account, Some(account.balances()))).collect(), next));
-    };
-    let historical_balances = |account: &Account| {
-        let period = Period::Booked { first: BusinessDate::new(Day::MIN.number()), last };
-        let request = StatementQuery {
-            account_id: account.id,
-            period,
-            direction: Direction::NewestFirst,
-            after: None,
-            limit: 1,
-        };
-        Ok((*account, connection.statement(request, None)?.and_then(|(statement, _)| statement.closing)))
-    };
-    Ok((map_concurrently(&found, &historical_balances)?, next))
-}
-
-/// Runs a query for each item, several concurrently, because each is a round trip to a shard.
-fn map_concurrently<T: Sync, A: Send>(
-    items: &[T],
-    query: &(dyn Fn(&T) -> Result<A, ConnectionError> + Sync),
-) -> Result<Vec<A>, ConnectionError> {
-    let chunk_size = items.len().div_ceil(CONCURRENT_LOOKUPS).max(1);
-    std::thread::scope(|scope| {
-        let query_chunk = |items: &[T]| items.iter().map(query).collect::<Result<Vec<A>, ConnectionError>>();
-        let worker: Vec<_> =
-            items.chunks(chunk_size).map(|items| scope.spawn(move || query_chunk(items))).collect();
-        let results = worker.into_iter().map(|worker| worker.join().expect("query thread does not panic"));
-        Ok(results.collect::<Result<Vec<_>, _>>()?.into_iter().flatten().collect())
-    })
+    let found = session.query_ledger(move |books| books.statement(request, None)).await?;
+    Ok(found.and_then(|(statement, _)| statement.closing))
 }
 
 /// Renders the accounts that make up one line.
@@ -181,11 +146,20 @@ pub(super) async fn trial_balance_accounts_page(
     let labels = &session.messages().staff_pages;
     let as_of = session.date_parameter("as_of")?.map(BusinessDate::from);
     let after = session.optional_parameter("after");
-    let (found, next) = session
-        .query_ledger(move |connection| fetch_trial_balance_accounts(connection, ledger, code, as_of, after))
-        .await?;
+    let search = AccountSearch {
+        ledger: Bounds::only(LedgerCode::new(ledger)),
+        code: Bounds::only(Code::new(code)),
+        limit: ACCOUNTS_PER_PAGE,
+        direction: Direction::OldestFirst,
+        ..AccountSearch::default()
+    };
+    let (mut found, next) =
+        session.query_ledger(move |books| books.find_accounts(search, Period::All, after)).await?;
+    // Clearing accounts have a code, but the trial balance does not count their balances.
+    found.retain(|account| !is_clearing(account.id));
+    let balances = try_join_all(found.iter().map(|account| balances_on(&session, *account, as_of))).await?;
     let day = session.parameter("as_of");
-    let row = |(account, balances): &(Account, Option<Balances>)| {
+    let row = |(account, balances): (&Account, Option<Balances>)| {
         let name = format_id(account.id.get());
         let account_name = || show::name(account.id.get());
         let label =
@@ -207,7 +181,7 @@ pub(super) async fn trial_balance_accounts_page(
     };
     let body = html! {
         p { (show::render_link(&format!("/console/trial-balance?as_of={day}"), labels.trial_balance)) }
-        (render_table(found.iter().map(row)))
+        (render_table(found.iter().zip(balances).map(row)))
         (render_cursor_links(&session, next.as_deref()))
     };
     let title = format!("{}, {}", account_code_label(labels, code), currency(ledger));

@@ -2,7 +2,7 @@
 
 use crate::i18n::{MessageTemplate, Staff, fill};
 use crate::layout::{self, MessageSeverity, render_key_metrics};
-use crate::session::Session;
+use crate::posted::PostedForm;
 use crate::table::{Cell, render_table};
 use fen_payments::reason::ItemError;
 use fen_payments::repeats::{DuplicateItem, NonDuplicatePayment};
@@ -11,20 +11,13 @@ use fen_terms::shown::{count, decimal};
 use fen_workflows::files::FileCheckResult;
 use maud::{Markup, html};
 
-/// The parameters with which the file is submitted.
-pub(super) struct FileSubmissionParameters<'a> {
-    pub(super) upload_id: String,
-    pub(super) rules_file_name: &'a str,
-    pub(super) message_id: &'a str,
-}
-
 pub(super) fn render_payment_file_check_page(
-    session: &Session,
+    posted: &PostedForm,
     check: &FileCheckResult,
-    parameters: &FileSubmissionParameters<'_>,
+    upload: u128,
     payee_check: &Markup,
 ) -> Markup {
-    let strings = &session.messages().staff_pages;
+    let strings = &posted.session.messages().staff_pages;
     let (checked, file) = (&check.inspection.validation_summary, &check.inspection.registry_record);
     let [transfers, disbursements, repayments] = checked.action_counts;
     let metrics = [
@@ -55,7 +48,7 @@ pub(super) fn render_payment_file_check_page(
         (render_item_errors(strings, checked.invalid_item_count, strings.rejected_as_invalid, &checked.error_samples))
         (render_item_errors(strings, check.rejections.count, strings.rejected_by_ledger, &check.rejections.examples))
         (render_duplicate_items(strings, check))
-        (render_submit_form(session, check, parameters))
+        (render_submit_form(posted, check, upload))
     }
 }
 
@@ -150,17 +143,12 @@ fn render_duplicate_items(strings: &Staff, check: &FileCheckResult) -> Markup {
     }
 }
 
-fn render_submit_form(
-    session: &Session,
-    check: &FileCheckResult,
-    parameters: &FileSubmissionParameters<'_>,
-) -> Markup {
-    let strings = &session.messages().staff_pages;
+fn render_submit_form(posted: &PostedForm, check: &FileCheckResult, upload: u128) -> Markup {
+    let strings = &posted.session.messages().staff_pages;
     let fields = html! {
-        input type="hidden" name="upload" value=(parameters.upload_id);
-        input type="hidden" name="rules" value=(parameters.rules_file_name);
-        input type="hidden" name="message_id" value=(parameters.message_id);
-        (super::render_name_field_if_anonymous(session))
+        input type="hidden" name="upload" value=(format!("{upload:x}"));
+        @for name in ["rules", "message_id"] { input type="hidden" name=(name) value=(posted.field_text(name)); }
+        (super::render_name_field_if_anonymous(&posted.session))
         @if check.duplicates.count > 0 {
             @if check.duplicates.new_count > 0 {
                 label.line {
@@ -172,5 +160,5 @@ fn render_submit_form(
         }
         button { (strings.submit_file) }
     };
-    layout::render_post_form(session, "/console/files/submit", &fields)
+    layout::render_post_form(&posted.session, "/console/files/submit", &fields)
 }
