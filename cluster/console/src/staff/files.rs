@@ -28,7 +28,6 @@ use fen_access::role::Permission;
 use fen_book::AccountId;
 use fen_book::payment_files::{BatchEntry, BatchOperation, BatchState};
 use fen_connection::ConnectionError;
-use fen_customers::payment_purpose_key;
 use fen_ledger::StatementLine;
 use fen_payments::file_store::{FileStoreError, format_registry_total};
 use fen_payments::ledger::LedgerError;
@@ -117,8 +116,8 @@ pub(super) async fn counterparties_and_purposes(
     });
     // Manual payments store their purpose in the customer file. If the lookup fails, the statement has less
     // detail but is still correct.
-    let payments: Vec<u64> = lines.iter().map(|line| payment_purpose_key(line.transfer.id.get())).collect();
-    let manual_purposes = session.query_customer_file(move |file| file.lookup_payment_purposes(&payments));
+    let payments: Vec<u128> = lines.iter().map(|line| line.transfer.id.get()).collect();
+    let manual_purposes = session.query_customer_file(move |file| file.lookup_descriptions(&payments));
     let (file_purposes, manual_purposes) = tokio::join!(file_purposes, manual_purposes);
     let (file_purposes, manual_purposes) =
         (file_purposes?, manual_purposes.ok().flatten().unwrap_or_default());

@@ -174,11 +174,8 @@ pub(super) async fn transfer_page(session: Session, Path(raw_id): Path<String>) 
     let Some((transfer, reversal, state)) = found.await? else {
         return Err(Error::not_found(fill!(labels.no_payment, payment = raw_id)));
     };
-    let purpose = session
-        .query_customer_file(move |file| file.lookup_payment_purposes(&[payment_purpose_key(number)]))
-        .await
-        .ok()
-        .flatten();
+    let purpose =
+        session.query_customer_file(move |file| file.lookup_descriptions(&[number])).await.ok().flatten();
     let purpose = purpose.unwrap_or_default().pop().flatten();
     let (details, requester) = tokio::join!(
         render_transfer_details(&session, &transfer, state),
