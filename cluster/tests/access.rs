@@ -270,7 +270,6 @@ async fn node_that_missed_a_revocation_neither_changes_nor_exports_customers() {
             rename(1, "Bea"),
             json!(CustomerRequest::Erase(1)),
             json!(CustomerRequest::SetPaymentPurpose { payment: 7, payer: 1, text: "Rent".to_owned() }),
-            json!(CustomerRequest::ExportBucket(0)),
             json!({ "export": 0 }),
         ] {
             let reason = send(&revoked, request.clone()).await.unwrap_err();

@@ -60,6 +60,9 @@ pub enum LedgerError {
 /// The reason why a well-formed request was rejected as a whole.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, thiserror::Error)]
 pub enum InvalidRequest {
+    /// A transfer has a description, which the ledger does not store by itself.
+    #[error("a description needs a customer file: use a data directory or a cluster")]
+    NoCustomerFile,
     /// Day-end would close days after today. See [`future_days`](crate::future_days).
     #[error(
         "{through} is after today, {today}, and a closed day cannot be reopened: check the date and the time zone; \

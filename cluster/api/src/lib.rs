@@ -81,6 +81,7 @@ pub use cluster_status::ClusterStatus;
 pub use connection::ClusterConnection;
 pub use error::{ClientError, CodedError, ErrorCause, ErrorCode, with_error_code};
 pub use feed::Feed;
+pub use fen_customers::payment_purpose_key;
 pub use fen_ledger::{NewAccount, OpenedAccount, allow_future_days};
 pub use mapping::FieldError;
 pub use security::{ClientSecurity, ReadFileError};

@@ -129,16 +129,19 @@ pub type Sha256Digest = [u8; 32];
 /// The caller on whose behalf a peer sends a request.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct CallerContext {
-    /// The caller's name as recorded in history.
+    /// The caller's name as recorded in history; empty if it is not recorded.
     pub caller: Arc<str>,
     /// The number of grant changes that the cluster directory had applied when the caller was authorised.
     pub grants_version: u32,
+    /// The encrypted descriptions of the request's transfers.
+    pub descriptions: Vec<u8>,
 }
 
 impl PeerEncoding for CallerContext {
     fn put_into(&self, bytes: &mut BytesMut) {
         bytes.put_u32_le(self.grants_version);
         self.caller.to_string().put_into(bytes);
+        self.descriptions.put_into(bytes);
     }
 
     fn take_from(bytes: &mut Bytes) -> Result<Self, PeerRequestError> {
@@ -146,7 +149,7 @@ impl PeerEncoding for CallerContext {
         if caller.len() > CALLER_NAME_BYTES_MAX {
             return Err(PeerRequestError::CallerNameTooLong);
         }
-        Ok(Self { caller: caller.into(), grants_version })
+        Ok(Self { caller: caller.into(), grants_version, descriptions: Vec::take_from(bytes)? })
     }
 }
 
@@ -245,7 +248,11 @@ mod tests {
         let all = vec![
             PeerRequest::SubmitCommand(PackedCommand { kind: 7, body: Bytes::from_static(b"abc") }),
             PeerRequest::OnBehalfOf(
-                CallerContext { caller: "person/li".into(), grants_version: 7 },
+                CallerContext {
+                    caller: "person/li".into(),
+                    grants_version: 7,
+                    descriptions: vec![7; 70_000],
+                },
                 Box::new(cross_shard_request(true)),
             ),
             PeerRequest::ChangeClusterDirectory(Bytes::from_static(b"{}")),
@@ -367,7 +374,7 @@ mod tests {
         assert!(PeerRequest::decode(command_as_read.into()).is_err(), "a command must not decode as a read");
         let on_behalf_of = |name: &str, request| {
             PeerRequest::OnBehalfOf(
-                CallerContext { caller: name.into(), grants_version: 7 },
+                CallerContext { caller: name.into(), grants_version: 7, descriptions: Vec::new() },
                 Box::new(request),
             )
         };

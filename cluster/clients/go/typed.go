@@ -73,7 +73,7 @@ type invocation struct {
 
 // read returns the result of a call.
 func read[T any](ctx context.Context, client *Client, route route, args invocation) (result T, err error) {
-	requests, err := route.requests(args)
+	req, err := route.requestOf(args)
 	if err != nil {
 		return result, err
 	}
@@ -81,13 +81,8 @@ func read[T any](ctx context.Context, client *Client, route route, args invocati
 	if err := client.transport.makeContact(ctx, call); err != nil {
 		return result, err
 	}
-	var body []byte
-	for _, req := range requests {
-		call.wasRetried = false
-		if body, err = client.transport.send(ctx, req, call); err != nil {
-			break
-		}
-	}
+	call.wasRetried = false
+	body, err := client.transport.send(ctx, req, call)
 	if err == nil {
 		err = route.decode(body, &result)
 	}
@@ -111,11 +106,11 @@ func write[T any](ctx context.Context, client *Client, route route, args invocat
 	return WriteResult[T]{Value: value}, err
 }
 
-// requests returns the request of a call, preceded by one for its payment description if it has one.
-func (route route) requests(args invocation) ([]request, error) {
+// requestOf returns the request of a call.
+func (route route) requestOf(args invocation) (request, error) {
 	fields, err := fieldsOf(args.request)
 	if err != nil {
-		return nil, err
+		return request{}, err
 	}
 	req := request{method: route.method, path: route.path}
 	if route.isNotIdempotent {
@@ -135,23 +130,13 @@ func (route route) requests(args invocation) ([]request, error) {
 			req.body, req.isPacked = *args.content, true
 		}
 		req.path += queryString(fields)
-		return []request{req}, nil
-	}
-	var requests []request
-	if text, isDescribed := fields["description"]; route.isEvent && isDescribed {
-		// First, so that a payment that waits for approval keeps its description.
-		delete(fields, "description")
-		body, err := json.Marshal(Fields{"debit_account_id": fields["debit_account_id"], "text": text})
-		if err != nil {
-			return nil, err
-		}
-		requests = append(requests, request{method: http.MethodPost, path: fmt.Sprintf("/v1/transfers/%s/description", fields["id"]), body: body})
+		return req, nil
 	}
 	if route.isEvent {
 		fields = Fields{"events": []Fields{fields}}
 	}
 	req.body, err = json.Marshal(fields)
-	return append(requests, req), err
+	return req, err
 }
 
 // fieldsOf returns the JSON fields of a request, with exact numbers.

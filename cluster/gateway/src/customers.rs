@@ -3,6 +3,8 @@
 //! This file authorises requests; `node/customers.rs` routes them. A caller restricted to some ledgers sees
 //! only customers with an account in them, so opening such an account for any other customer needs approval.
 
+mod descriptions;
+
 use super::all_shards::describe_ids;
 use super::reading_scope::ReadingScope;
 use super::{CallContext, Gateway};
@@ -59,7 +61,6 @@ fn describe_request_subject(request: &CustomerRequest) -> String {
         }
         // The search text is a personal name, so omit it.
         CustomerRequest::Find { .. } => "customers by name".to_owned(),
-        CustomerRequest::ExportBucket(_) => "the customer file".to_owned(),
     }
 }
 
@@ -109,7 +110,6 @@ impl Gateway {
                 CustomerRequest::Erase(_) => Operation::EraseCustomer,
                 CustomerRequest::ReadPaymentPurposes(_) => Operation::ReadTexts,
                 CustomerRequest::SetPaymentPurpose { .. } => Operation::KeepTexts,
-                CustomerRequest::ExportBucket(_) => Operation::BackUp,
             };
             self.authorize_current_caller(operation)?;
             Self::set_audit_subject(|| describe_request_subject(&request));
@@ -165,7 +165,7 @@ impl Gateway {
             }
             ClusterCustomerRequest::Export(cursor) => {
                 self.authorize_current_caller(Operation::BackUp)?;
-                Self::set_audit_subject(|| describe_request_subject(&CustomerRequest::ExportBucket(cursor)));
+                Self::set_audit_subject(|| "the customer file".to_owned());
                 let page = self.node_context.export_customers(cursor, call.deadline).await?;
                 self.reauthorize_current_caller(Operation::BackUp)?;
                 Ok(json!(page))
@@ -193,8 +193,7 @@ impl Gateway {
             CustomerRequest::Names(_)
             | CustomerRequest::ReadPaymentPurposes(_)
             | CustomerRequest::Find { .. }
-            | CustomerRequest::Read(_)
-            | CustomerRequest::ExportBucket(_) => Vec::new(),
+            | CustomerRequest::Read(_) => Vec::new(),
         };
         self.check_latest_grants(operation, &customer_ids, call).await?;
         if let Some(scope) = self.caller_reading_scope(operation) {

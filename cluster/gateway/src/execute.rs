@@ -113,6 +113,9 @@ impl Gateway {
                 ExecCommand::CreateTransfers(events) => {
                     format_response(op, &self.submit_transfers(pack_records(&events), call).await?)
                 }
+                ExecCommand::CreateDescribedTransfers(events, texts) => {
+                    format_response(op, &self.submit_described_transfers(&events, &texts, call).await?)
+                }
                 ExecCommand::CreateTransfersWithBalances(events) => {
                     let reply = self.submit_with_receipts(pack_records(&events), call).await?;
                     format_decoded(op, &reply.receipts, replies::decode_transfer_receipt)?
@@ -262,6 +265,7 @@ impl Gateway {
             | ExecCommand::CreateAccountsWithOpening(_)
             | ExecCommand::CreateTransfers(_)
             | ExecCommand::CreateTransfersWithBalances(_)
+            | ExecCommand::CreateDescribedTransfers(..)
             | ExecCommand::SetLimits(_)
             | ExecCommand::PostPendingChains(_)
             | ExecCommand::VoidPendingChains(_)

@@ -292,7 +292,7 @@ pub fn record_rejection(error: &ServeError) {
     }
 }
 
-/// Attaches the caller's name to a request that enters a log on another node. A directory change carries the
+/// Attaches the caller's name and descriptions to a request that enters a log on another node. A directory change carries the
 /// name itself.
 pub(crate) fn attach_caller(request: &PeerRequest) -> Cow<'_, PeerRequest> {
     let enters_a_log = matches!(
@@ -301,14 +301,15 @@ pub(crate) fn attach_caller(request: &PeerRequest) -> Cow<'_, PeerRequest> {
             | PeerRequest::SubmitCrossShardBatch(..)
             | PeerRequest::PaymentFileCommand(_)
     );
-    match Caller::current().filter(|_| enters_a_log).and_then(|caller| caller.logged_identity()) {
-        Some(identity) => {
-            let behalf =
-                CallerContext { caller: identity.name().clone(), grants_version: identity.grants_version() };
-            Cow::Owned(PeerRequest::OnBehalfOf(behalf, Box::new(request.clone())))
-        }
-        None => Cow::Borrowed(request),
+    let (identity, descriptions) =
+        (Caller::current().and_then(|caller| caller.logged_identity()), Caller::current_descriptions());
+    if !enters_a_log || (identity.is_none() && descriptions.is_empty()) {
+        return Cow::Borrowed(request);
     }
+    let (caller, grants_version) =
+        identity.map(|identity| (identity.name().clone(), identity.grants_version())).unwrap_or_default();
+    let behalf = CallerContext { caller, grants_version, descriptions: descriptions.into() };
+    Cow::Owned(PeerRequest::OnBehalfOf(behalf, Box::new(request.clone())))
 }
 
 /// Wraps a change with its requester, if there is one. Grant changes carry the requester themselves.

@@ -13,6 +13,7 @@
 //! |---|---|
 //! | `routing`, `protocol` | sends a client's request to the shards that it concerns |
 //! | `queries`, `name_search`, `changes` | serve those requests on a shard's leader |
+//! | `descriptions` | encrypts the texts that are logged with their transfers |
 //! | `key_ring`, `key_exchange` | this node's keys; storing and fetching keys on other nodes |
 //! | `key_sync` | makes this node's keys match its replicas' records |
 //! | `key_archive` | the copy of the live keys from which a standby or a restored cluster obtains them |
@@ -21,9 +22,11 @@
 //! | `import` | imports the records of a local file, which a restore or an earlier release has written |
 //!
 //! **Invariants.** A key is on a quorum before the first record that uses it is proposed. A replica destroys a
-//! key only when its own records show that the key can never be used again. No payment depends on any of this.
+//! key only when its own records show that the key can never be used again. A payment without a description
+//! depends on none of this.
 
 mod changes;
+mod descriptions;
 mod import;
 pub(crate) mod key_archive;
 mod key_archive_schedule;

@@ -85,6 +85,8 @@ pub struct Caller {
     /// The caller's identity in the ledger's log, or `None` if the log does not record callers yet.
     logged_identity: Mutex<Option<LoggedIdentity>>,
     audit_details: Mutex<AuditDetails>,
+    /// The encrypted descriptions of the request's transfers; see `customer_records/descriptions.rs`.
+    descriptions: Mutex<Bytes>,
 }
 
 /// A caller's identity as recorded in the ledger's log.
@@ -156,6 +158,7 @@ impl Caller {
             daily_allowance,
             relies_on_single_shard: AtomicBool::new(false),
             assumed_slot_counts: Mutex::default(),
+            descriptions: Mutex::default(),
             logged_identity,
             audit_details,
         }
@@ -225,6 +228,18 @@ impl Caller {
     /// Sets the certificate that identifies the caller.
     pub fn with_certificate(self, certificate: Option<CertificateId>) -> Self {
         Self { certificate, ..self }
+    }
+
+    /// Sets the descriptions that are logged with the request's transfers, on whichever shard and in whichever round.
+    pub fn set_descriptions(&self, encoded: Bytes) {
+        *self.descriptions.lock().unwrap_or_else(PoisonError::into_inner) = encoded;
+    }
+
+    /// Returns the descriptions of the current request. They are empty for most.
+    pub fn current_descriptions() -> Bytes {
+        let read =
+            |caller: &Arc<Self>| caller.descriptions.lock().unwrap_or_else(PoisonError::into_inner).clone();
+        CALLER.try_with(read).unwrap_or_default()
     }
 
     /// Records the part of a daily limit that was allotted to the caller's next command.

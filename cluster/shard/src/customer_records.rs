@@ -13,6 +13,7 @@
 
 mod codec;
 mod compact_map;
+mod descriptions;
 mod payment_texts;
 mod requests;
 #[cfg(test)]
@@ -23,6 +24,8 @@ mod tests;
 
 pub(crate) use codec::RecordPages;
 pub use compact_map::CompactMap;
+pub(crate) use descriptions::DescribedBody;
+pub use descriptions::SealedDescription;
 pub use requests::{ItemStatus, RecentRequests, Rejection, RejectionReason, RequestReceipt};
 
 use bytes::Bytes;
@@ -62,13 +65,18 @@ pub fn all_slots() -> &'static [Slot] {
     &ALL
 }
 
+/// Converts a time to a record version, in the format that local customer files and their backups use.
+pub fn record_version_at(time_ns: u64) -> u64 {
+    (time_ns / 1_000) << 8
+}
+
 /// Identifies a customer's details or the text of one of their payments.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize, Deserialize)]
 pub struct CustomerRecordId {
     /// The customer whom the record belongs to.
     #[serde(rename = "customer")]
     pub customer_id: u64,
-    /// The lower half of the payment's id, or `None` for the customer's details.
+    /// The payment's [key](fen_api::payment_purpose_key), or `None` for the customer's details.
     #[serde(rename = "payment")]
     pub payment_id_low_bits: Option<u64>,
 }
@@ -140,6 +148,11 @@ impl RecordHeader {
     /// Returns whether the record is a tombstone.
     pub fn is_erased(&self) -> bool {
         self.ciphertext_bytes == 0
+    }
+
+    /// Returns whether the record needs a key of its own. A tombstone does not, nor a text under its customer's key.
+    pub fn has_own_key(&self) -> bool {
+        !self.is_erased() && self.key_id != descriptions::CUSTOMERS_KEY_ID
     }
 }
 
@@ -343,7 +356,7 @@ impl CustomerRecords {
         texts.filter(|id| self.live_record(*id).is_some()).max_by_key(|id| self.record_version(*id))
     }
 
-    /// Returns the slots in which these records may differ from an earlier or later clone.
+    /// Returns the slots in which the records with keys of their own may differ from those of an earlier or later clone.
     pub fn changed_slots(&self, other: &Self) -> BTreeSet<Slot> {
         if Arc::ptr_eq(&self.0, &other.0) {
             return BTreeSet::new();

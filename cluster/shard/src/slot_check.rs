@@ -18,11 +18,14 @@
 //! shard, for a user with a daily limit.
 
 use crate::conversion_ids::DayEndWithLoanIds;
+use crate::customer_records::{DescribedBody, SealedDescription};
 use crate::kind::{self, body_layout};
 use crate::setting_requests::IdentifiedSetting;
 use bytes::Bytes;
 use fen_api::records::RECORD_BYTES;
 use fen_base::entry_batch::PackedCommand;
+use fen_book::Transfer;
+use zerocopy::FromBytes as _;
 
 /// The size of the kind and the slot count.
 pub(super) const TRAILER_BYTES: usize = 6;
@@ -56,9 +59,36 @@ pub fn wrap_command(command: PackedCommand, slot_count: Option<u32>) -> PackedCo
     PackedCommand { kind: kind::SLOT_CHECKED, body: Bytes::from(body) }
 }
 
-/// Returns a command's kind and body without its slot check, its request id and its loan ids. A malformed one is not removed.
+/// Adds to a command those of a request's [descriptions](SealedDescription) whose transfers it creates.
+pub(crate) fn attach_descriptions(command: PackedCommand, encoded: &[u8]) -> PackedCommand {
+    if encoded.is_empty() {
+        return command;
+    }
+    let (kind::CREATE_TRANSFERS | kind::RESERVE_ON_SOURCE, records) = unwrap_command(&command) else {
+        return command;
+    };
+    let (all, mut own) = (SealedDescription::decode_all(encoded).unwrap_or_default(), Vec::new());
+    let transfers = records.chunks(RECORD_BYTES).filter_map(|record| Transfer::read_from_bytes(record).ok());
+    for description in transfers.filter_map(|transfer| all.get(&transfer.id)) {
+        description.encode(&mut own);
+    }
+    if own.is_empty() {
+        return command;
+    }
+    PackedCommand {
+        kind: kind::DESCRIBED_TRANSFERS,
+        body: DescribedBody::encode(command.kind, &command.body, &own),
+    }
+}
+
+/// Returns a command's kind and body without its descriptions, its slot check, its request id and its loan ids. A malformed one is not removed.
 pub fn unwrap_command(command: &PackedCommand) -> (u16, &[u8]) {
     let (mut kind, mut body) = (command.kind, &command.body[..]);
+    if kind == kind::DESCRIBED_TRANSFERS
+        && let Some(described) = DescribedBody::decode(body)
+    {
+        (kind, body) = (described.kind, described.body);
+    }
     if kind == kind::SLOT_CHECKED
         && let Some(checked) = SlotCheckedBody::decode(body)
     {

@@ -13,6 +13,7 @@ mod help;
 
 use crate::books::{cluster_args, connect_with_snapshot_reads, connect_with_timeout};
 use crate::connect::DEFAULT_TIMEOUT;
+use crate::customer::open_customer_file;
 use crate::decide::line::{self, PolicyCache};
 use crate::errors::{ledger_stopped_failure, open};
 use crate::exit::{Exit, Failure};
@@ -20,14 +21,16 @@ use crate::lines::{LINE_SIZE_MAX, ReadLineOutcome, next_line};
 use clap::{Args, ValueEnum};
 use fen_book::Timestamp;
 use fen_connection::{Connection, ConnectionError, ErrorCause, ErrorCode, PreviewLine, take_preview_flag};
+use fen_customers::CustomerFile;
 use fen_export::LedgerAddress;
 use fen_json::command::{ExecCommand, parse_command};
-use fen_json::reply::error_reply;
+use fen_json::reply::{error_reply, format_response};
 use fen_json::{FieldError, FieldPath, Json, parse, quote_large_numbers};
 use fen_ledger::future_days::check_day_to_close;
 use fen_ledger::{Ledger, LedgerError};
 use fen_tabular::TextReader;
 use fen_workflows::credit::case::JsonField;
+use fen_workflows::description::create_described_transfers;
 use std::borrow::Cow;
 use std::fs::File;
 use std::io::{BufRead, BufReader, Write};
@@ -154,10 +157,21 @@ fn execute_lines(
     };
     let clock = if location.is_in_memory() { ClockMode::Simulated } else { ClockMode::Wall };
     let mut decision_services = PolicyCache::default();
+    let mut customer_file: Option<Arc<dyn CustomerFile>> = None;
     let mut handle = |line: &str, request: LineRequest<'_>| match request {
         LineRequest::Decision(fields) => {
             let result = decision_services.decide_application_line(books.as_ref(), fields);
             result.map(|reply| reply.map_err(LineError::from))
+        }
+        LineRequest::Command(ExecCommand::CreateDescribedTransfers(transfers, texts))
+            if location.books.data.is_some() && !crate::preview::is_requested() =>
+        {
+            let file = match &customer_file {
+                Some(file) => Arc::clone(file),
+                None => Arc::clone(customer_file.insert(open_customer_file(&location.books.clone().into())?)),
+            };
+            let outcomes = create_described_transfers(books.as_ref(), file.as_ref(), &transfers, texts);
+            to_line_result(outcomes.map(|outcomes| format_response("create_transfers", &outcomes)))
         }
         LineRequest::Command(command) => to_line_result(books.execute_parsed(line, command)),
         LineRequest::Preview => to_line_result(books.execute_line(line)),

@@ -2,6 +2,9 @@
 
 #![allow(clippy::unwrap_used, reason = "tests report failures by panicking")]
 
+#[path = "erasure/texts.rs"]
+mod texts;
+
 use crate::bank::exchange;
 use crate::nodes::{Nodes, fen};
 

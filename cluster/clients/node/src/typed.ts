@@ -75,18 +75,12 @@ export class TypedCalls {
   /** Returns the result, or throws. */
   async read<T>(route: Route, invocation: Invocation): Promise<T> {
     const encoded = route.request === undefined ? {} : (encode(invocation.request, route.request, "") as Fields);
-    const { description, ...event } = encoded;
-    const request = requestOf(route, invocation, route.isEvent ? { events: [event] } : encoded);
+    const request = requestOf(route, invocation, route.isEvent ? { events: [encoded] } : encoded);
     if (route.isIdempotent === false) {
       request.requestId = NEW_REQUEST_ID;
     }
     const call = new Call(invocation.options.signal);
     await this.transport.makeContact(call);
-    if (route.isEvent && description !== undefined) {
-      // First, so that a payment that waits for approval keeps its description.
-      const body = JSON.stringify({ debit_account_id: event.debit_account_id, text: description });
-      await this.transport.send({ method: "POST", path: `/v1/transfers/${event.id}/description`, body }, call);
-    }
     call.wasRetried = false;
     try {
       return resultOf(route, await this.transport.send(request, call)) as T;

@@ -9,7 +9,8 @@ use super::{JsonEndpointRequest, JsonEndpointResponse, to_json};
 use crate::{ExecuteError, Gateway, malformed_response};
 use fen_book::AccountId;
 use fen_customers::{
-    ContactNote, CustomerDetails, CustomerReply, CustomerRequest, DetailField, payment_purpose_key,
+    ContactNote, CustomerDetails, CustomerReply, CustomerRequest, DetailField, description_keys,
+    payment_purpose_key,
 };
 use fen_json::responses::{Date, Id};
 use fen_ledger::lookup::customer_of;
@@ -248,8 +249,7 @@ pub(super) struct PaymentDescription {
 
 pub(super) fn lookup_payment_description(page: JsonEndpointRequest<'_>) -> JsonEndpointResponse<'_> {
     Box::pin(async move {
-        let request =
-            CustomerRequest::ReadPaymentPurposes(vec![payment_purpose_key(parse_id(page.path_id)?)]);
+        let request = CustomerRequest::ReadPaymentPurposes(description_keys(parse_id(page.path_id)?).into());
         let CustomerReply::Names(texts) = execute(page, request).await? else {
             return Err(malformed_response().into());
         };

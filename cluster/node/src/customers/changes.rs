@@ -12,7 +12,7 @@ mod plan;
 #[cfg(test)]
 mod tests;
 
-pub(super) use call::{ChangeCall, missing_name_error};
+pub(super) use call::{ChangeCall, missing_key_error, missing_name_error};
 pub(super) use plan::CustomerWritePlan;
 
 use super::protocol::{self, ChangeOutcome, ChangePart};

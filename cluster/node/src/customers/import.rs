@@ -4,13 +4,13 @@
 //! imported erasure also applies to a record that has been changed since.
 
 use super::changes::CustomerWritePlan;
-use super::key_ring::StoredKey;
+use super::key_ring::{KeyRef, StoredKey};
 use super::protocol::{self, CustomerLeaderRequest, RECORD_BYTES_PER_MESSAGE};
 use super::run_blocking;
 use crate::NodeContext;
 use crate::directory::Directory;
 use fen_base::error::ServeError;
-use fen_customers::{DetailField, EntryKind, SealedEntry};
+use fen_customers::{CustomerDetails, DetailField, EntryKind, SealedEntry};
 use fen_raft::GroupId;
 use fen_shard::customer_records::{CustomerRecordId, CustomerRecords};
 use std::collections::BTreeMap;
@@ -124,7 +124,29 @@ impl NodeContext {
             if !view.serves_slot(id.slot()) {
                 return Err(ServeError::Busy);
             }
-            plan_import(&mut plan, &view.records, id, entry);
+            let key_holder = view.records.live_record(id).filter(|record| {
+                record.ciphertext_bytes == SealedEntry::EMPTY_CONTENT_BYTES
+                    && entry.version > record.last_erasure_version
+                    && !entry.is_erased()
+            });
+            if let Some(record) = key_holder
+                && let Some(key) =
+                    self.obtain_keys(group, [KeyRef::for_record(id, record)].into()).await?.pop()
+            {
+                // Descriptions were stored before the details arrived, so the details take their key.
+                let seal = |details: CustomerDetails| {
+                    SealedEntry::seal(
+                        (entry.kind, entry.subject_id),
+                        record.version + 1,
+                        Some(key.key),
+                        &details,
+                    )
+                };
+                let entry = entry.clone().open().and_then(seal).map_err(ServeError::internal)?;
+                plan.replace_record(&view.records, id, &entry);
+            } else {
+                plan_import(&mut plan, &view.records, id, entry);
+            }
         }
         self.commit_records(group, plan).await
     }

@@ -74,17 +74,12 @@ impl NodeContext {
             return Err(ServeError::Busy);
         }
         let records = records_after(&self.read_records_as_leader(group).await?, after);
-        let live = records.iter().filter(|(_, record)| !record.is_erased());
+        let live = records.iter().filter(|(_, record)| record.has_own_key());
         let mut missing: BTreeSet<KeyRef> =
             live.map(|(id, record)| KeyRef::for_record(*id, *record)).collect();
-        let mut rows = Vec::new();
+        let mut rows = self.obtain_keys(group, missing.clone()).await?;
+        rows.retain(|key| missing.remove(&key.key_ref()));
         if !missing.is_empty() {
-            rows = self.local_keys(missing.iter().copied().collect()).await?;
-            rows.retain(|key| missing.remove(&key.key_ref()));
-        }
-        if !missing.is_empty() {
-            let fetched = self.fetch_keys(group, missing.iter().copied().collect()).await?;
-            rows.extend(fetched.into_iter().filter(|key| missing.remove(&key.key_ref())));
             // An erasure may have destroyed a key since the records were read.
             let now = self.read_records_as_leader(group).await?.records;
             let current_key = |id| now.live_record(id).map(|record| KeyRef::for_record(id, record));

@@ -4,7 +4,7 @@
 //! becomes a voter only once it has as many keys as the leader. A key that a quorum lacks is therefore gone: it
 //! was destroyed, or the cluster was restored without it.
 
-use super::key_ring::{KeyRef, KeyRing, StoredKey};
+use super::key_ring::{KeyRef, KeyRing, StoredKey, entry_kind_and_number};
 use super::protocol::{self, KeyRequest};
 use super::{key_archive, run_blocking};
 use crate::NodeContext;
@@ -264,6 +264,23 @@ impl NodeContext {
         Ok((node, found))
     }
 
+    /// Returns keys from this node or, failing that, from others. Those that are gone are omitted.
+    pub(super) async fn obtain_keys(
+        &self,
+        group: GroupId,
+        mut wanted: BTreeSet<KeyRef>,
+    ) -> Result<Vec<StoredKey>, ServeError> {
+        if wanted.is_empty() {
+            return Ok(Vec::new());
+        }
+        let mut keys = self.local_keys(wanted.iter().copied().collect()).await?;
+        keys.retain(|key| wanted.remove(&key.key_ref()));
+        if !wanted.is_empty() {
+            keys.extend(self.fetch_keys(group, wanted.into_iter().collect()).await?);
+        }
+        Ok(keys)
+    }
+
     /// Returns records together with their keys. Records that are erased or whose keys are gone are omitted.
     pub(super) async fn encrypted_entries_with_keys(
         &self,
@@ -271,29 +288,32 @@ impl NodeContext {
         records: &CustomerRecords,
         ids: &[CustomerRecordId],
     ) -> Result<BTreeMap<CustomerRecordId, SealedEntry>, ServeError> {
-        let wanted: Vec<KeyRef> =
-            ids.iter().filter_map(|id| Some(KeyRef::for_record(*id, records.live_record(*id)?))).collect();
+        let wanted: BTreeSet<KeyRef> = ids.iter().filter_map(|id| KeyRef::needed_by(records, *id)).collect();
         if wanted.is_empty() {
             return Ok(BTreeMap::new());
         }
-        let mut keys = self.local_keys(wanted.clone()).await?;
-        if keys.len() < wanted.len() {
-            let known: BTreeSet<CustomerRecordId> = keys.iter().map(|key| key.record).collect();
-            let missing = wanted.into_iter().filter(|key| !known.contains(&key.record)).collect();
-            keys.extend(self.fetch_keys(group, missing).await?);
-        }
-        let (records, ids) = (records.clone(), ids.to_vec());
-        let stored = run_blocking(move || records.read_live_records(&ids)).await;
+        let keys = self.obtain_keys(group, wanted).await?;
+        let keys: BTreeMap<KeyRef, StoredKey> = keys.into_iter().map(|key| (key.key_ref(), key)).collect();
+        let (reader, ids) = (records.clone(), ids.to_vec());
+        let stored = run_blocking(move || reader.read_live_records(&ids)).await;
         if stored.is_err()
             && let Some(proposer) = self.shard_router.proposer(group)
         {
             proposer.page_scrub_signal().notify_one();
         }
-        let stored = stored?;
-        Ok(keys
-            .iter()
-            .filter_map(|key| Some((key.record, key.combine_with_record(stored.get(&key.record)?))))
-            .collect())
+        let entries = stored?.into_iter().filter_map(|(id, record)| {
+            let key = keys.get(&KeyRef::needed_by(records, id)?)?.key;
+            Some((
+                id,
+                SealedEntry::from_parts(
+                    entry_kind_and_number(id),
+                    record.version,
+                    key,
+                    record.ciphertext.into(),
+                ),
+            ))
+        });
+        Ok(entries.collect())
     }
 
     async fn check_new_voters_have_keys(&self, group: GroupId, voters: Vec<u64>) -> Result<(), ServeError> {

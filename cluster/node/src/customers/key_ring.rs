@@ -11,10 +11,8 @@
 
 use bytes::Buf as _;
 use fen_book::home::Slot;
-use fen_customers::{EntryEncryptionKey, EntryKind, SealedEntry};
-use fen_shard::customer_records::{
-    CompactMap, CustomerRecordId, CustomerRecords, EncryptedCustomerRecord, RecordHeader,
-};
+use fen_customers::{EntryEncryptionKey, EntryKind};
+use fen_shard::customer_records::{CompactMap, CustomerRecordId, CustomerRecords, RecordHeader};
 use serde::{Deserialize, Serialize};
 use sha2::{Digest as _, Sha256};
 use std::collections::{BTreeMap, BTreeSet};
@@ -42,6 +40,13 @@ impl KeyRef {
         Self { record: id, key_id: record.key_id }
     }
 
+    /// Returns the key that decrypts a live record: its own, or else its customer's.
+    pub(super) fn needed_by(records: &CustomerRecords, id: CustomerRecordId) -> Option<Self> {
+        let is_own = records.live_record(id)?.has_own_key();
+        let holder = if is_own { id } else { CustomerRecordId::for_customer_details(id.customer_id) };
+        Some(Self::for_record(holder, records.live_record(holder)?))
+    }
+
     /// Returns the hash under which the key is indexed. It is never stored.
     fn index_hash(self) -> u64 {
         let fields = (self.record.customer_id, self.record.payment_id_low_bits, self.key_id);
@@ -51,7 +56,7 @@ impl KeyRef {
 
 /// Returns the keys that the live records of a slot need.
 fn needed_keys(records: &CustomerRecords, slot: Slot) -> impl Iterator<Item = KeyRef> {
-    let live = records.records_in_slot(slot).filter(|(_, record)| !record.is_erased());
+    let live = records.records_in_slot(slot).filter(|(_, record)| record.has_own_key());
     live.map(|(id, record)| KeyRef::for_record(id, record))
 }
 
@@ -108,16 +113,6 @@ impl StoredKey {
             Some(record) => record.is_erased() || record.key_id != self.id(),
             None => self.first_record_version <= records.last_erasure_version(self.record.customer_id),
         }
-    }
-
-    /// Combines the key with its record.
-    pub(super) fn combine_with_record(&self, record: &EncryptedCustomerRecord) -> SealedEntry {
-        SealedEntry::from_parts(
-            entry_kind_and_number(self.record),
-            record.version,
-            self.key,
-            record.ciphertext.to_vec(),
-        )
     }
 
     pub(super) fn encode(&self) -> Vec<u8> {
@@ -407,7 +402,7 @@ mod tests {
     #![allow(clippy::unwrap_used, reason = "tests report failures by panicking")]
 
     use super::*;
-    use fen_shard::customer_records::{CustomerRecordsCommand, RecordWrite};
+    use fen_shard::customer_records::{CustomerRecordsCommand, EncryptedCustomerRecord, RecordWrite};
 
     #[test]
     fn erasure_destroys_the_key_of_a_payment_text_that_was_never_stored() {

@@ -59,8 +59,7 @@ impl CustomerNameIndex {
                 .customers_missing_key
                 .iter()
                 .map(|customer| CustomerRecordId::for_customer_details(*customer));
-            let wanted =
-                ids.filter_map(|id| Some(KeyRef::for_record(id, records.live_record(id)?))).collect();
+            let wanted = ids.filter_map(|id| KeyRef::needed_by(records, id)).collect();
             let arrived = context.local_keys(wanted).await?;
             self.customers_to_index.extend(arrived.iter().map(|key| key.record.customer_id));
         }
@@ -82,7 +81,10 @@ impl CustomerNameIndex {
                 } else {
                     self.customers_missing_key.remove(&id.customer_id);
                 }
-                changes.push((id.customer_id, entry.and_then(|entry| entry.open().ok())));
+                changes.push((
+                    id.customer_id,
+                    entry.and_then(|entry| entry.open().ok()).filter(|details| !details.is_empty()),
+                ));
             }
             self.names.update(&changes);
         }

@@ -29,10 +29,20 @@ pub(super) enum CustomerLeaderRequest {
     Export { from: usize, to: usize },
     /// Returns the `KeyPage` that follows a record. Without `has_rows`, it only counts.
     Keys { after: Option<CustomerRecordId>, has_rows: bool },
+    /// Encrypts descriptions, and returns them encoded, in base64. A follower that has the keys also serves it.
+    Seal(Vec<PlainDescription>),
     /// Imports entries of a local file, in base64. Returns nothing.
     Import(String),
     /// Schedules a check of the shard's archived keys, which a deposed leader may have overwritten. Returns nothing.
     CheckKeyArchive,
+}
+
+/// A description to encrypt. It has no `Debug` implementation, so that it cannot be logged.
+#[derive(Serialize, Deserialize)]
+pub(super) struct PlainDescription {
+    pub(super) transfer_id: u128,
+    pub(super) customer: u64,
+    pub(super) text: String,
 }
 
 /// Some or all items of a client's change, for one shard.

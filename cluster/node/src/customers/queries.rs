@@ -46,6 +46,9 @@ impl NodeContext {
             CustomerLeaderRequest::Keys { after, has_rows } => {
                 protocol::encode(&self.read_key_page(group, after, has_rows).await?)
             }
+            CustomerLeaderRequest::Seal(texts) => {
+                protocol::encode(&self.seal_on_replica(group, &texts).await?)
+            }
             CustomerLeaderRequest::Import(entries) => {
                 self.check_site_is_writable()?;
                 protocol::encode(&self.import_as_leader(group, &protocol::decode_entries(&entries)?).await?)
@@ -98,19 +101,19 @@ impl NodeContext {
             }
             CustomerRequest::Change(_)
             | CustomerRequest::Erase(_)
-            | CustomerRequest::SetPaymentPurpose { .. }
-            | CustomerRequest::ExportBucket(_) => Err(protocol::malformed_message_error()),
+            | CustomerRequest::SetPaymentPurpose { .. } => Err(protocol::malformed_message_error()),
         }
     }
 
-    /// Decrypts records. Those that are erased or whose keys are gone are omitted.
+    /// Decrypts records. Those that are erased, that only hold a key or whose keys are gone are omitted.
     pub(super) async fn read_records(
         &self,
         group: GroupId,
         records: &CustomerRecords,
         ids: &[CustomerRecordId],
     ) -> Result<BTreeMap<CustomerRecordId, CustomerDetails>, ServeError> {
-        let entries = self.encrypted_entries_with_keys(group, records, ids).await?;
+        let mut entries = self.encrypted_entries_with_keys(group, records, ids).await?;
+        entries.retain(|_, entry| entry.content().len() > SealedEntry::EMPTY_CONTENT_BYTES);
         run_blocking(move || entries.into_iter().map(|(id, entry)| Ok((id, entry.open()?))).collect()).await
     }
 

@@ -4,10 +4,12 @@
 //! other request goes only to its customers' shards. A change of customers on several shards is not atomic.
 
 use super::changes::{ChangeCall, missing_name_error};
-use super::protocol::{self, CustomerLeaderRequest, RECORD_BYTES_PER_MESSAGE};
+use super::protocol::{self, CustomerLeaderRequest, PlainDescription, RECORD_BYTES_PER_MESSAGE};
 use crate::NodeContext;
 use crate::directory::Directory;
 use crate::router::backoff::RetryBackoff;
+use bytes::Bytes;
+use data_encoding::BASE64;
 use fen_api::ErrorCause;
 use fen_api::request_id::RequestId;
 use fen_base::clock::ProposalClock as _;
@@ -18,6 +20,7 @@ use fen_customers::{
     CustomerDetails, CustomerMatches, CustomerReply, CustomerRequest, DetailField, EntryPage, ErasureGuard,
     SearchIndex, build_payment_purpose_entry,
 };
+use fen_json::descriptions::Description;
 use fen_raft::GroupId;
 use fen_shard::caller::Caller;
 use fen_shard::customer_records::{all_slots, slot_of_customer};
@@ -154,6 +157,39 @@ impl NodeContext {
         retry_while_busy(deadline, || self.route_customer_request(&call, request.clone(), deadline)).await
     }
 
+    /// Validates descriptions, and encrypts them for [`Caller::set_descriptions`].
+    pub async fn seal_descriptions(
+        &self,
+        descriptions: &[Description],
+        deadline: Instant,
+    ) -> Result<Bytes, ServeError> {
+        retry_while_busy(deadline, || async move {
+            let (directory, mut by_shard) =
+                (self.shard_router.directory(), BTreeMap::<GroupId, Vec<PlainDescription>>::new());
+            for Description { transfer_id, customer, text, .. } in descriptions {
+                check_fields(&build_payment_purpose_entry(*customer, text))?;
+                let plain = PlainDescription {
+                    transfer_id: transfer_id.get(),
+                    customer: *customer,
+                    text: text.clone(),
+                };
+                by_shard
+                    .entry(require_shard_of_slot(&directory, slot_of_customer(*customer))?)
+                    .or_default()
+                    .push(plain);
+            }
+            let mut encoded = Vec::new();
+            for (group, texts) in by_shard {
+                let part: String =
+                    self.request_customer_shard(group, &CustomerLeaderRequest::Seal(texts), deadline).await?;
+                encoded
+                    .extend(BASE64.decode(part.as_bytes()).map_err(|_| protocol::malformed_message_error())?);
+            }
+            Ok(Bytes::from(encoded))
+        })
+        .await
+    }
+
     /// Makes one attempt, with the current slot map.
     async fn route_customer_request(
         &self,
@@ -194,16 +230,6 @@ impl NodeContext {
                     Some(shard) => Err(ServeError::ShardUnavailable { shard: *shard, reason }),
                     None => Ok(CustomerReply::Found(results.found)),
                 }
-            }
-            CustomerRequest::ExportBucket(bucket) => {
-                let Some(slot) = all_slots().get(bucket) else {
-                    return Ok(CustomerReply::ExportedEntries(String::new()));
-                };
-                let request = CustomerLeaderRequest::Export { from: bucket, to: bucket + 1 };
-                let page: EntryPage = self
-                    .request_customer_shard(require_shard_of_slot(&directory, *slot)?, &request, deadline)
-                    .await?;
-                Ok(CustomerReply::ExportedEntries(page.entries))
             }
             CustomerRequest::Change(_) => Err(protocol::malformed_message_error()),
         }

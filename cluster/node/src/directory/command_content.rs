@@ -204,6 +204,7 @@ pub fn read_operation_for_command(command: &ExecCommand) -> Option<Operation> {
         | ExecCommand::CreateAccountsWithOpening(_)
         | ExecCommand::CreateTransfers(_)
         | ExecCommand::CreateTransfersWithBalances(_)
+        | ExecCommand::CreateDescribedTransfers(..)
         | ExecCommand::SetLimits(_)
         | ExecCommand::PostPendingChains(_)
         | ExecCommand::VoidPendingChains(_)

@@ -239,8 +239,12 @@ impl ForwardHandler for ShardRouter {
                     .await
                 }
                 Ok(PeerRequest::OnBehalfOf(context, peer_request)) => {
-                    let caller =
-                        Caller::from_peer(LoggedIdentity::new(context.caller, context.grants_version));
+                    let caller = if context.caller.is_empty() {
+                        Caller::cluster_internal()
+                    } else {
+                        Caller::from_peer(LoggedIdentity::new(context.caller, context.grants_version))
+                    };
+                    caller.set_descriptions(context.descriptions.into());
                     Box::pin(Arc::new(caller).run_in_scope(router.serve_peer_request(group, *peer_request)))
                         .await
                 }

@@ -62,7 +62,7 @@ impl AuthorisedRead {
     pub(super) fn attach_to_request(&self, request: &PeerRequest) -> PeerRequest {
         let caller =
             Arc::from(format!("{}{PRINCIPAL_OPERATION_SEPARATOR}{}", self.principal, self.operation.name()));
-        let context = CallerContext { caller, grants_version: self.grants_version };
+        let context = CallerContext { caller, grants_version: self.grants_version, descriptions: Vec::new() };
         PeerRequest::OnBehalfOf(context, Box::new(request.clone()))
     }
 

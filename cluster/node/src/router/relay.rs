@@ -397,7 +397,8 @@ mod tests {
                     slot_check::wrap_command(PackedCommand { kind, body: Bytes::new() }, slot_count);
                 let request = PeerRequest::SubmitCommand(command);
                 assert_eq!(can_undo_later_change(&request), waits);
-                let caller = CallerContext { caller: "teller".into(), grants_version: 1 };
+                let caller =
+                    CallerContext { caller: "teller".into(), grants_version: 1, descriptions: Vec::new() };
                 assert_eq!(can_undo_later_change(&PeerRequest::OnBehalfOf(caller, Box::new(request))), waits);
             }
         }

@@ -66,7 +66,7 @@ async fn import(context: &NodeContext, dir: &Path) -> Result<(), ServeError> {
     let (dir, node) = (dir.to_owned(), context.node_id.0);
     let store = Arc::new(CustomerStore::new(&dir, node));
     let reader = store.clone();
-    let digests = run_blocking(move || reader.bucket_digests()).await?;
+    let versions = run_blocking(move || reader.versions()).await?;
     for first in (0..TOTAL_BUCKET_COUNT).step_by(BUCKETS_PER_STEP) {
         let reader = store.clone();
         let read =
@@ -76,7 +76,7 @@ async fn import(context: &NodeContext, dir: &Path) -> Result<(), ServeError> {
     }
     drop(store);
     run_blocking(move || {
-        if CustomerStore::new(&dir, node).bucket_digests()? != digests {
+        if CustomerStore::new(&dir, node).versions()? != versions {
             return Err(io::Error::other("it changed during the import"));
         }
         destroy_key_file(&dir.join("payments"))?;

@@ -1,11 +1,16 @@
 //! Applies commands to a shard's customer records, and restricts the records to the slots that it serves.
 
 use super::ShardLedger;
-use crate::customer_records::{CustomerRecords, CustomerRecordsCommand};
+use crate::customer_records::{CustomerRecords, CustomerRecordsCommand, DescribedBody};
 use bytes::Bytes;
+use fen_api::records::{self, RECORD_BYTES};
 use fen_base::error::ServeError;
 use fen_base::peer_request::CommandOutcome;
 use fen_book::home::{Slot, Slots};
+use fen_book::{CreateTransferStatus, Transfer};
+use fen_ledger::lookup::customer_of;
+use std::io;
+use zerocopy::FromBytes as _;
 
 /// A shard's customer records at one log position.
 #[derive(Clone)]
@@ -59,6 +64,35 @@ impl ShardLedger {
             Ok(Bytes::new())
         } else {
             Err(ServeError::Busy)
+        }
+    }
+
+    /// Applies transfers, and stores the descriptions of those that are created or reserved for another shard's decision.
+    pub(super) fn apply_described_transfers(
+        &mut self,
+        proposed_time_ns: u64,
+        command: &DescribedBody<'_>,
+    ) -> io::Result<CommandOutcome> {
+        if command.descriptions.values().any(|text| self.customer_records.is_key_outdated(text)) {
+            return Ok(Err(ServeError::Busy));
+        }
+        let outcome = self.apply(proposed_time_ns, command.kind, command.body)?;
+        let results = outcome.as_ref().ok().and_then(|response| records::unpack_results(response));
+        for (record, result) in command.body.chunks(RECORD_BYTES).zip(results.unwrap_or_default()) {
+            if result.status == CreateTransferStatus::Created.number()
+                && let Ok(transfer) = Transfer::read_from_bytes(record)
+                && let Some(description) = command.descriptions.get(&transfer.id)
+            {
+                self.customer_records.store_description(description, proposed_time_ns);
+            }
+        }
+        Ok(outcome)
+    }
+
+    /// Removes the description of a transfer that the payee's shard has rejected.
+    pub(super) fn discard_description(&mut self, transfer: &Transfer) {
+        if let Some(payer) = customer_of(transfer.debit_account_id) {
+            self.customer_records.discard_description(payer, transfer.id);
         }
     }
 

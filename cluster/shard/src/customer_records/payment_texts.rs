@@ -120,6 +120,8 @@ struct SlotTexts {
     entries: CompactMap<8>,
     /// The wrapping sum of their [hashes](TextEntry::content_hash).
     hash_sum: u128,
+    /// The wrapping sum of their key ids. A text under its customer's key adds nothing, so it causes no work on keys.
+    key_id_sum: u64,
 }
 
 /// See the module documentation. A clone keeps its checkpoint readable.
@@ -181,11 +183,11 @@ impl PaymentTexts {
         self.index_by_slot.slots()
     }
 
-    /// Returns the slots whose texts may differ from those of another clone. A slot may be repeated.
+    /// Returns the slots whose texts with keys of their own may differ from those of another clone. A slot may be repeated.
     pub(super) fn changed_slots(&self, other: &Self) -> impl Iterator<Item = Slot> {
         self.slots().chain(other.slots()).filter(move |slot| {
-            let both = self.index_by_slot.get(*slot).zip(other.index_by_slot.get(*slot));
-            both.is_none_or(|(a, b)| !Arc::ptr_eq(a, b))
+            let sum = |texts: &Self| texts.index_by_slot.get(*slot).map(|texts| texts.key_id_sum);
+            sum(self) != sum(other)
         })
     }
 
@@ -236,7 +238,9 @@ impl PaymentTexts {
         let key = key_of(id).expect("only payment texts are accepted");
         let texts = Arc::make_mut(self.index_by_slot.get_or_insert_default(id.slot()));
         texts.hash_sum = texts.hash_sum.wrapping_add(entry.content_hash(key));
+        texts.key_id_sum = texts.key_id_sum.wrapping_add(entry.key_id);
         if let Some(replaced) = texts.entries.insert(entry.to_row(key)).map(TextEntry::from_row) {
+            texts.key_id_sum = texts.key_id_sum.wrapping_sub(replaced.key_id);
             texts.hash_sum = texts.hash_sum.wrapping_sub(replaced.content_hash(key));
             self.changed_pages.insert(replaced.page);
         }
@@ -247,6 +251,7 @@ impl PaymentTexts {
         let Some(texts) = self.index_by_slot.get_mut(id.slot()).map(Arc::make_mut) else { return };
         let Some(removed) = texts.entries.remove(key).map(TextEntry::from_row) else { return };
         texts.hash_sum = texts.hash_sum.wrapping_sub(removed.content_hash(key));
+        texts.key_id_sum = texts.key_id_sum.wrapping_sub(removed.key_id);
         if texts.entries.is_empty() {
             self.index_by_slot.remove(id.slot());
         }

@@ -28,6 +28,7 @@ pub(crate) fn execute_command(ledger: &Ledger, command: ExecCommand) -> Result<S
         ExecCommand::CreateTransfersWithBalances(events) => {
             execute_write(ledger, op, Body::TransfersWithBalances(events))
         }
+        ExecCommand::CreateDescribedTransfers(..) => Err(fen_ledger::InvalidRequest::NoCustomerFile.into()),
         ExecCommand::SetLimits(events) => execute_write(ledger, op, Body::Limits(events)),
         ExecCommand::PostPendingChains(events) | ExecCommand::VoidPendingChains(events) => {
             execute_write(ledger, op, Body::ChainEnds(events))

@@ -2,6 +2,7 @@
 
 use crate::agreements::{PutDepositProduct, read_put_deposit_product};
 use crate::customer_accounts::{AddAccount, CreateCustomer};
+use crate::descriptions::Description;
 use crate::filters::{read_account_filter, read_query_filter};
 use crate::line::{open_line, read_ids};
 use crate::loans::LoanEventRequest;
@@ -38,6 +39,8 @@ pub enum ExecCommand {
     CreateTransfers(Vec<Transfer>),
     /// `create_transfers` with `"balances": true`
     CreateTransfersWithBalances(Vec<Transfer>),
+    /// `create_transfers`, when an event has a description
+    CreateDescribedTransfers(Vec<Transfer>, Vec<Description>),
     /// `set_limits`
     SetLimits(Vec<LimitChange>),
     /// `post_pending_chains`
@@ -106,7 +109,9 @@ impl ExecCommand {
             Self::OpenCustomerAccount(None, _) => "create_customer",
             Self::OpenCustomerAccount(Some(_), _) => "add_account",
             Self::CreateAccounts(_) | Self::CreateAccountsWithOpening(_) => "create_accounts",
-            Self::CreateTransfers(_) | Self::CreateTransfersWithBalances(_) => "create_transfers",
+            Self::CreateTransfers(_)
+            | Self::CreateTransfersWithBalances(_)
+            | Self::CreateDescribedTransfers(..) => "create_transfers",
             Self::SetLimits(_) => "set_limits",
             Self::PostPendingChains(_) => "post_pending_chains",
             Self::VoidPendingChains(_) => "void_pending_chains",
@@ -128,6 +133,17 @@ impl ExecCommand {
     }
 }
 
+fn create_transfers(request: &CreateTransfers) -> Result<ExecCommand, FieldError> {
+    let transfers = request.transfers()?;
+    let descriptions = request.descriptions(&transfers)?;
+    match (request.balances, descriptions.is_empty()) {
+        (false, true) => Ok(ExecCommand::CreateTransfers(transfers)),
+        (true, true) => Ok(ExecCommand::CreateTransfersWithBalances(transfers)),
+        (false, false) => Ok(ExecCommand::CreateDescribedTransfers(transfers, descriptions)),
+        (true, false) => Err(FieldError::new("balances", "cannot be combined with descriptions")),
+    }
+}
+
 /// Parses the command in a line.
 pub fn parse_command(json: &Json) -> Result<ExecCommand, FieldError> {
     let (envelope, line) = open_line(json)?;
@@ -138,10 +154,7 @@ pub fn parse_command(json: &Json) -> Result<ExecCommand, FieldError> {
             ExecCommand::OpenCustomerAccount(Some(request.customer_number()?), request.account())
         }
         "create_accounts" => create_accounts(&line.read::<CreateAccounts>()?.events.0)?,
-        "create_transfers" => match line.read::<CreateTransfers>()? {
-            request if request.balances => ExecCommand::CreateTransfersWithBalances(request.transfers()?),
-            request => ExecCommand::CreateTransfers(request.transfers()?),
-        },
+        "create_transfers" => create_transfers(&line.read()?)?,
         "set_limits" => ExecCommand::SetLimits(line.read::<SetLimits>()?.events.into_vec()),
         "post_pending_chains" => ExecCommand::PostPendingChains(
             line.read::<EndChains>()?.ends(TransferFlags::POST_PENDING_TRANSFER),

@@ -4,6 +4,7 @@
 //! an error, so that an amount which a caller failed to compute never posts a pending transfer in full.
 
 use crate::FieldError;
+use crate::descriptions::{Description, read_descriptions};
 use crate::read::convert_each;
 use crate::schema::string_schema;
 use crate::values::{Batch, Choice, ExactMoney, Id, Money, Named, UserData, not_null};
@@ -148,6 +149,8 @@ struct TransferEvent {
     user_data_32: u32,
     /// Nanoseconds since 1970; only for an imported transfer.
     timestamp: u64,
+    /// What the payment is for, in at most 2,000 bytes. It is stored encrypted, and only if the transfer is created.
+    description: String,
 }
 
 fn money_or_max(_: &mut schemars::SchemaGenerator) -> schemars::Schema {
@@ -155,6 +158,10 @@ fn money_or_max(_: &mut schemars::SchemaGenerator) -> schemars::Schema {
 }
 
 impl CreateTransfers {
+    pub(crate) fn descriptions(&self, transfers: &[Transfer]) -> Result<Vec<Description>, FieldError> {
+        read_descriptions(transfers, self.events.0.iter().map(|event| event.description.as_str()))
+    }
+
     pub(crate) fn transfers(&self) -> Result<Vec<Transfer>, FieldError> {
         convert_each("events", &self.events.0, |event| {
             let flags = event.flags.iter().fold(TransferFlags::NONE, |flags, flag| flags.with(flag.0));

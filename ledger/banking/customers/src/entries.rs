@@ -1,5 +1,4 @@
-//! A directory of entries of one kind, with operations to read, search, update and compare them with other
-//! nodes.
+//! A directory of entries of one kind, with operations to read, search and update them.
 //!
 //! [`EntryFileIndex`] manages the files and [`NameIndex`] maps names to entries. Both are loaded on first use.
 //! **Limits.** Memory use is about 80 bytes per customer, including names.
@@ -8,7 +7,7 @@ use crate::details::{CustomerDetails, DetailField};
 use crate::entry_table::EntryFileIndex;
 use crate::names::{NameIndex, NameQuery};
 use crate::sealed::{EntryKind, SealedEntry};
-use std::collections::{BTreeMap, HashMap};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::io;
 use std::path::PathBuf;
 use std::sync::{PoisonError, RwLock, RwLockReadGuard};
@@ -198,15 +197,14 @@ impl EncryptedEntryStore {
         Ok(customers.len())
     }
 
-    /// Returns one digest per bucket. Two stores with the same entries in a bucket have the same digest for
-    /// it.
-    pub(crate) fn bucket_digests(&self) -> io::Result<Vec<u64>> {
-        self.with_loaded_table(|table| Ok(table.bucket_digests.clone()))
+    /// Returns the number and version of each entry.
+    pub(crate) fn versions(&self) -> io::Result<BTreeSet<(u64, u64)>> {
+        self.with_loaded_table(|table| Ok(table.entry_versions.iter().copied().collect()))
     }
 
-    /// Returns the number and version of each entry in a bucket.
-    pub(crate) fn bucket_versions(&self, bucket: usize) -> io::Result<Vec<(u64, u64)>> {
-        self.with_loaded_table(|table| Ok(table.bucket_versions(bucket)))
+    /// Returns the entries of a bucket, including tombstones.
+    pub(crate) fn bucket_entries(&self, bucket: usize) -> io::Result<Vec<SealedEntry>> {
+        self.encrypted_entries(&self.with_loaded_table(|table| Ok(table.numbers_in_bucket(bucket)))?)
     }
 
     /// Returns entries in their stored, encrypted form, for another node or a backup.

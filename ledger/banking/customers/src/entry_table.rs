@@ -18,7 +18,7 @@ use std::os::unix::fs::{DirBuilderExt as _, FileExt as _, OpenOptionsExt as _};
 use std::path::Path;
 use std::thread;
 
-/// Number of buckets that entries are hashed into by number. Nodes compare their entries bucket by bucket.
+/// Number of buckets that entries are hashed into by number. An export reads one at a time.
 pub(crate) const BUCKET_COUNT: usize = 4_096;
 
 const MAGIC: &[u8; 16] = b"FEN CUSTOMERS 1\n";
@@ -121,8 +121,6 @@ pub(crate) struct EntryFileIndex {
     pub(crate) entry_versions: Vec<EntryVersion>,
     /// The rows of each bucket, sorted by entry number.
     buckets: Vec<Vec<u32>>,
-    /// One digest per bucket, equal in two tables that have the same entries in that bucket.
-    pub(crate) bucket_digests: Vec<u64>,
     /// The offset in `records` at which the next content is written.
     records_end_offset: u64,
     /// The number of rows that were neither valid nor empty when the file was loaded.
@@ -140,22 +138,16 @@ fn bucket_of(customer: u64) -> usize {
     usize::try_from(hash_customer_number(customer) % BUCKET_COUNT as u64).unwrap_or(0)
 }
 
-fn entry_digest((customer, version): EntryVersion) -> u64 {
-    hash_customer_number(hash_customer_number(customer).wrapping_add(version))
-}
-
 fn open_file(path: &Path, is_new: bool) -> io::Result<File> {
     OpenOptions::new().read(true).write(true).create_new(is_new).mode(0o600).open(path)
 }
 
 impl Default for EntryFileIndex {
     fn default() -> Self {
-        let (buckets, bucket_digests) = (vec![Vec::new(); BUCKET_COUNT], vec![0; BUCKET_COUNT]);
         Self {
             files: None,
             entry_versions: Vec::new(),
-            buckets,
-            bucket_digests,
+            buckets: vec![Vec::new(); BUCKET_COUNT],
             records_end_offset: 0,
             corrupt_row_count: 0,
         }
@@ -199,7 +191,6 @@ impl EntryFileIndex {
             if entry_version.0 != 0 {
                 let bucket = bucket_of(entry_version.0);
                 table.buckets[bucket].push(u32::try_from(row).map_err(io::Error::other)?);
-                table.bucket_digests[bucket] ^= entry_digest(entry_version);
             }
         }
         for bucket in &mut table.buckets {
@@ -242,13 +233,13 @@ impl EntryFileIndex {
         self.find_in_bucket(number).ok().map(|position| to_index(self.buckets[bucket_of(number)][position]))
     }
 
-    /// Returns the number and version of each entry in a bucket, sorted by number.
-    pub(crate) fn bucket_versions(&self, bucket: usize) -> Vec<EntryVersion> {
+    /// Returns the numbers of the entries in a bucket, in order.
+    pub(crate) fn numbers_in_bucket(&self, bucket: usize) -> Vec<u64> {
         self.buckets
             .get(bucket)
             .into_iter()
             .flatten()
-            .map(|row| self.entry_versions[to_index(*row)])
+            .map(|row| self.entry_versions[to_index(*row)].0)
             .collect()
     }
 
@@ -352,9 +343,7 @@ impl EntryFileIndex {
                 self.entry_versions.push((entry_number, version));
                 appended.extend_from_slice(&entry);
             } else {
-                let previous =
-                    std::mem::replace(&mut self.entry_versions[row_index], (entry_number, version));
-                self.bucket_digests[bucket] ^= entry_digest(previous);
+                self.entry_versions[row_index] = (entry_number, version);
                 if row_index >= first_new {
                     // This batch already added the customer, so overwrite its buffered entry.
                     let from = (row_index - first_new) * KEY_ENTRY_BYTES;
@@ -364,7 +353,6 @@ impl EntryFileIndex {
                     keys.write_all_at(&entry, key_offset(row_index))?;
                 }
             }
-            self.bucket_digests[bucket] ^= entry_digest((entry_number, version));
             rows.push(row);
         }
         keys.write_all_at(&appended, key_offset(first_new))?;

@@ -42,7 +42,7 @@ pub use erasures::{ErasureList, RecordErasure};
 pub use import::{CustomerImport, HeaderError, ImportedRow, RowError};
 pub use request::{
     ClusterCustomerRequest, CustomerFile, CustomerMatches, CustomerReply, CustomerRequest, CustomerSearchHit,
-    EntryPage, ErasureGuard, TooManyCustomersError, export_bucket, payment_purpose_key,
+    EntryPage, ErasureGuard, TooManyCustomersError, description_keys, payment_purpose_key,
 };
 pub use sealed::{EntryEncryptionKey, EntryKind, SealedEntry, TOTAL_BUCKET_COUNT};
 pub use search::SearchIndex;

@@ -1,19 +1,26 @@
 //! Requests to the customer file. They are the same for a local directory and for a cluster.
 
 use crate::details::CustomerDetails;
-use crate::sealed::{EntryKind, SealedEntry, TOTAL_BUCKET_COUNT};
+use crate::sealed::{EntryKind, SealedEntry};
 use data_encoding::BASE64;
 use fen_connection::ConnectionError;
+use ring::digest::{SHA256, digest};
 use serde::{Deserialize, Serialize};
 use std::collections::HashMap;
 
 /// The maximum number of customers in one request.
 const CUSTOMERS_PER_REQUEST_MAX: usize = 1_000;
 
-/// Returns the lower half of a payment's id, the key under which the customer file stores the payment's
-/// purpose.
+/// Returns the key under which the customer file stores a payment's description: a hash of the payment's id.
 pub fn payment_purpose_key(payment: u128) -> u64 {
-    u64::try_from(payment & u128::from(u64::MAX)).unwrap_or_default()
+    let hash = digest(&SHA256, &payment.to_le_bytes());
+    hash.as_ref().first_chunk().map_or(0, |bytes| u64::from_le_bytes(*bytes))
+}
+
+/// Returns the keys that may have a payment's description, in order of precedence. Earlier releases used the lower half of
+/// the id, which several payments can share.
+pub fn description_keys(payment: u128) -> [u64; 2] {
+    [payment_purpose_key(payment), u64::try_from(payment & u128::from(u64::MAX)).unwrap_or_default()]
 }
 
 /// A query or an update, in the JSON format of `fen_access::request`.
@@ -37,23 +44,20 @@ pub enum CustomerRequest {
     Change(Vec<(u64, CustomerDetails)>),
     /// Destroys a customer's key and the keys of their payment texts. The reply is [`CustomerReply::Done`].
     Erase(u64),
-    /// Looks up the purposes of payments by the lower halves of their ids. The reply is
+    /// Looks up the purposes of payments by their [keys](description_keys). The reply is
     /// [`CustomerReply::Names`].
     #[serde(rename = "purposes")]
     ReadPaymentPurposes(Vec<u64>),
     /// Records the purpose of a payment. The reply is [`CustomerReply::Done`].
     #[serde(rename = "explain")]
     SetPaymentPurpose {
-        /// The lower half of the payment's id.
+        /// The payment's [key](payment_purpose_key).
         payment: u64,
         /// The paying customer. Erasing the customer also erases the text.
         payer: u64,
         /// The purpose, as given by the payer.
         text: String,
     },
-    /// Exports a bucket's entries with their keys, for a backup. The reply is [`CustomerReply::ExportedEntries`].
-    #[serde(rename = "copy")]
-    ExportBucket(usize),
 }
 
 /// A customer returned by a search.
@@ -80,9 +84,6 @@ pub enum CustomerReply {
         /// The nodes that have not received the update yet, each with the reason.
         missing: Vec<String>,
     },
-    /// Entries in the format of [`SealedEntry::encode`](crate::SealedEntry::encode), in base64.
-    #[serde(rename = "copied")]
-    ExportedEntries(String),
 }
 
 /// The requests that only a cluster serves, in the same JSON format as a [`CustomerRequest`].
@@ -156,11 +157,7 @@ impl CustomerRequest {
     pub fn is_update(&self) -> bool {
         match self {
             Self::Change(_) | Self::Erase(_) | Self::SetPaymentPurpose { .. } => true,
-            Self::Names(_)
-            | Self::ReadPaymentPurposes(_)
-            | Self::Find { .. }
-            | Self::Read(_)
-            | Self::ExportBucket(_) => false,
+            Self::Names(_) | Self::ReadPaymentPurposes(_) | Self::Find { .. } | Self::Read(_) => false,
         }
     }
 
@@ -169,11 +166,7 @@ impl CustomerRequest {
         let count = match self {
             Self::Names(numbers) | Self::ReadPaymentPurposes(numbers) => numbers.len(),
             Self::Change(changes) => changes.len(),
-            Self::Find { .. }
-            | Self::Read(_)
-            | Self::Erase(_)
-            | Self::SetPaymentPurpose { .. }
-            | Self::ExportBucket(_) => 0,
+            Self::Find { .. } | Self::Read(_) | Self::Erase(_) | Self::SetPaymentPurpose { .. } => 0,
         };
         (count > CUSTOMERS_PER_REQUEST_MAX).then_some(TooManyCustomersError { count })
     }
@@ -227,23 +220,9 @@ pub trait CustomerFile: Send + Sync {
     ///
     /// # Errors
     /// See [`CustomerFile::execute`].
-    fn export(&self, cursor: usize) -> Result<EntryPage, ConnectionError> {
-        export_bucket(self, cursor)
+    fn export(&self, _cursor: usize) -> Result<EntryPage, ConnectionError> {
+        Err(ConnectionError::invalid_request("this customer file cannot be exported".to_owned()))
     }
-}
-
-/// Exports a single bucket as a page whose cursor is the next bucket.
-///
-/// # Errors
-/// See [`CustomerFile::execute`].
-pub fn export_bucket(
-    file: &(impl CustomerFile + ?Sized),
-    bucket: usize,
-) -> Result<EntryPage, ConnectionError> {
-    let CustomerReply::ExportedEntries(entries) = file.execute(CustomerRequest::ExportBucket(bucket))? else {
-        return Err(response_mismatch());
-    };
-    Ok(EntryPage { entries, next: bucket.checked_add(1).filter(|next| *next < TOTAL_BUCKET_COUNT) })
 }
 
 fn response_mismatch() -> ConnectionError {
@@ -281,7 +260,9 @@ impl dyn CustomerFile + '_ {
             let bytes =
                 BASE64.decode(page.entries.as_bytes()).map_err(std::io::Error::other).map_err(corrupt)?;
             for entry in SealedEntry::decode_all(&bytes).map_err(corrupt)? {
-                if entry.kind == EntryKind::Customer && !entry.is_erased() {
+                if entry.kind == EntryKind::Customer
+                    && entry.content().len() > SealedEntry::EMPTY_CONTENT_BYTES
+                {
                     visit(entry.subject_id, entry.open().map_err(corrupt)?);
                 }
             }
@@ -307,7 +288,17 @@ impl dyn CustomerFile + '_ {
         lookup_names_in_chunks(customers, &|chunk| self.available_names(chunk))
     }
 
-    /// Looks up the purposes of payments by the lower halves of their ids, in order.
+    /// Looks up the descriptions of payments by their ids, in order.
+    ///
+    /// # Errors
+    /// See `CustomerFile`.
+    pub fn lookup_descriptions(&self, payments: &[u128]) -> Result<Vec<Option<String>>, ConnectionError> {
+        let keys: Vec<u64> = payments.iter().copied().flat_map(description_keys).collect();
+        let texts = self.lookup_payment_purposes(&keys)?;
+        Ok(texts.chunks(2).map(|pair| pair.iter().flatten().next().cloned()).collect())
+    }
+
+    /// Looks up the texts that are stored under these [keys](description_keys), in order.
     ///
     /// # Errors
     /// See `CustomerFile`.

@@ -17,7 +17,7 @@ use std::io;
 pub type EntryEncryptionKey = [u8; 32];
 
 /// The number of buckets into which entries are partitioned: the first half for customers, the second for
-/// payments. Nodes compare their data bucket by bucket.
+/// payments.
 pub const TOTAL_BUCKET_COUNT: usize = 8_192;
 
 /// The size of the header that precedes the content.
@@ -29,7 +29,7 @@ pub(crate) const HEADER_BYTES: usize = 53;
 pub enum EntryKind {
     /// A customer, keyed by customer number.
     Customer,
-    /// A payment's purpose, keyed by the lower half of the payment's id.
+    /// A payment's purpose, keyed by a hash of the payment's id.
     Payment,
 }
 
@@ -45,7 +45,7 @@ impl EntryKind {
 pub struct SealedEntry {
     /// The subject of the entry.
     pub kind: EntryKind,
-    /// The customer number, or the lower half of the payment's id.
+    /// The customer number, or the payment's key.
     pub subject_id: u64,
     /// The version, which increases with each update.
     pub version: u64,
@@ -77,6 +77,9 @@ fn build_cipher(key: &EntryEncryptionKey) -> io::Result<LessSafeKey> {
 }
 
 impl SealedEntry {
+    /// The size of the ciphertext of details without any field: the nonce, `{}` and the tag.
+    pub const EMPTY_CONTENT_BYTES: usize = NONCE_LEN + 2 + 16;
+
     /// Encrypts details under the given key, or under a new one.
     pub fn seal(
         (kind, subject_id): (EntryKind, u64),
@@ -193,6 +196,9 @@ mod tests {
         let details = CustomerDetails::default().with(DetailField::Name, "王伟");
         let sealed = SealedEntry::seal((EntryKind::Customer, 7), 1, None, &details).unwrap();
         assert_eq!(sealed.clone().open().unwrap(), details);
+        let empty =
+            SealedEntry::seal((EntryKind::Customer, 7), 1, None, &CustomerDetails::default()).unwrap();
+        assert_eq!(empty.content.len(), SealedEntry::EMPTY_CONTENT_BYTES);
         let resealed = SealedEntry::seal((EntryKind::Customer, 7), 2, Some(sealed.key), &details).unwrap();
         assert!(resealed.key == sealed.key && resealed.content != sealed.content);
         assert!(SealedEntry { subject_id: 8, ..sealed.clone() }.open().is_err());

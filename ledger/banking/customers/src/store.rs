@@ -1,14 +1,16 @@
 //! The customer file of one ledger or node. It stores customers and the purposes of manually entered
 //! payments.
 //!
-//! A payment's text is keyed by the lower half of the payment's id. It belongs to the payer: erasing a
+//! A payment's text is keyed by a hash of the payment's id. It belongs to the payer: erasing a
 //! customer also erases their payment texts.
 
 use crate::details::{CustomerDetails, DetailField};
 use crate::entries::EncryptedEntryStore;
 use crate::entry_table;
 use crate::erasures::{ErasureList, RecordErasure};
-use crate::request::{CustomerFile, CustomerReply, CustomerRequest, CustomerSearchHit, ErasureGuard};
+use crate::request::{
+    CustomerFile, CustomerReply, CustomerRequest, CustomerSearchHit, EntryPage, ErasureGuard,
+};
 use crate::sealed::{EntryKind, SealedEntry, TOTAL_BUCKET_COUNT};
 use crate::search::RESULTS_MAX;
 use data_encoding::BASE64;
@@ -85,11 +87,6 @@ impl CustomerStore {
                 CustomerReply::Found(found.collect())
             }
             CustomerRequest::Read(customer) => CustomerReply::Details(self.customers.read(*customer)?),
-            CustomerRequest::ExportBucket(bucket) => {
-                let mut bytes = Vec::new();
-                self.bucket_entries(*bucket)?.iter().for_each(|entry| entry.encode(&mut bytes));
-                CustomerReply::ExportedEntries(BASE64.encode(&bytes))
-            }
             CustomerRequest::Change(_)
             | CustomerRequest::Erase(_)
             | CustomerRequest::SetPaymentPurpose { .. } => CustomerReply::Done { missing: Vec::new() },
@@ -117,25 +114,24 @@ impl CustomerStore {
                 self.payment_purposes.prepare_updates([(*payment, purpose)].into(), now)
             }
             CustomerRequest::Erase(customer) => {
-                let tombstone = self.customers.prepare_erasure(*customer, now)?;
-                let tombstone = tombstone.ok_or_else(|| {
-                    invalid_input(format!("customer {customer} has no entry in the customer file"))
-                })?;
                 let payer = customer.to_string();
-                let payment_texts =
-                    self.payment_purposes.find_matching_entries(&payer, usize::MAX)?.into_iter();
-                let payment_texts =
-                    payment_texts.filter(|(_, purpose)| purpose.get(DetailField::Name) == payer);
-                let payment_texts = payment_texts.filter_map(|(payment, _)| {
-                    self.payment_purposes.prepare_erasure(payment, now).transpose()
-                });
-                std::iter::once(Ok(tombstone)).chain(payment_texts).collect()
+                let mut tombstones = Vec::from_iter(self.customers.prepare_erasure(*customer, now)?);
+                for (payment, purpose) in self.payment_purposes.find_matching_entries(&payer, usize::MAX)? {
+                    if purpose.get(DetailField::Name) == payer {
+                        tombstones.extend(self.payment_purposes.prepare_erasure(payment, now)?);
+                    }
+                }
+                if tombstones.is_empty() {
+                    return Err(invalid_input(format!(
+                        "customer {customer} has no entry in the customer file"
+                    )));
+                }
+                Ok(tombstones)
             }
             CustomerRequest::Names(_)
             | CustomerRequest::ReadPaymentPurposes(_)
             | CustomerRequest::Find { .. }
-            | CustomerRequest::Read(_)
-            | CustomerRequest::ExportBucket(_) => Ok(Vec::new()),
+            | CustomerRequest::Read(_) => Ok(Vec::new()),
         }
     }
 
@@ -148,26 +144,12 @@ impl CustomerStore {
         Ok(self.customers.store_if_newer(customers)? + self.payment_purposes.store_if_newer(payments)?)
     }
 
-    /// Returns one digest per bucket. Two stores with the same contents have equal digests.
+    /// Returns the number and version of every customer and of every payment's text, which any change alters.
     ///
     /// # Errors
     /// Returns an error if the files cannot be read.
-    pub fn bucket_digests(&self) -> io::Result<Vec<u64>> {
-        Ok([self.customers.bucket_digests()?, self.payment_purposes.bucket_digests()?].concat())
-    }
-
-    /// Returns the kind of the entries in a bucket.
-    pub fn entry_kind_of_bucket(bucket: usize) -> EntryKind {
-        if bucket < entry_table::BUCKET_COUNT { EntryKind::Customer } else { EntryKind::Payment }
-    }
-
-    /// Returns the number and version of each entry in a bucket.
-    ///
-    /// # Errors
-    /// Returns an error if the files cannot be read.
-    pub fn bucket_versions(&self, bucket: usize) -> io::Result<Vec<(u64, u64)>> {
-        self.store_for_kind(Self::entry_kind_of_bucket(bucket))
-            .bucket_versions(bucket % entry_table::BUCKET_COUNT)
+    pub fn versions(&self) -> io::Result<[BTreeSet<(u64, u64)>; 2]> {
+        Ok([self.customers.versions()?, self.payment_purposes.versions()?])
     }
 
     /// Returns entries in their stored, encrypted form, for replication or backup.
@@ -183,8 +165,8 @@ impl CustomerStore {
     /// # Errors
     /// Returns an error if the files cannot be read.
     pub fn bucket_entries(&self, bucket: usize) -> io::Result<Vec<SealedEntry>> {
-        let numbers: Vec<u64> = self.bucket_versions(bucket)?.into_iter().map(|(number, _)| number).collect();
-        self.sealed_entries(Self::entry_kind_of_bucket(bucket), &numbers)
+        let store = if bucket < entry_table::BUCKET_COUNT { &self.customers } else { &self.payment_purposes };
+        store.bucket_entries(bucket % entry_table::BUCKET_COUNT)
     }
 
     /// Decrypts every entry, and describes what cannot be read.
@@ -260,6 +242,15 @@ impl CustomerFile for CustomerStore {
     fn execute(&self, request: CustomerRequest) -> Result<CustomerReply, ConnectionError> {
         let _changing = request.is_update().then(|| self.lock_changes());
         self.validate_and_execute(&request)
+    }
+
+    fn export(&self, bucket: usize) -> Result<EntryPage, ConnectionError> {
+        let mut bytes = Vec::new();
+        for entry in self.bucket_entries(bucket).map_err(|error| to_connection_error(&error))? {
+            entry.encode(&mut bytes);
+        }
+        let next = bucket.checked_add(1).filter(|next| *next < TOTAL_BUCKET_COUNT);
+        Ok(EntryPage { entries: BASE64.encode(&bytes), next })
     }
 
     fn change_unless_erased(
@@ -406,13 +397,13 @@ mod tests {
         other.store_if_newer(one.sealed_entries(EntryKind::Customer, &[3, 6]).unwrap()).unwrap();
         set_customer_field(&other, 3, DetailField::Name, "C", 1);
         one.store_if_newer(one.prepare_entries(&CustomerRequest::Erase(6), 500).unwrap()).unwrap();
-        assert_ne!(one.bucket_digests().unwrap(), other.bucket_digests().unwrap());
+        assert_ne!(one.versions().unwrap(), other.versions().unwrap());
         for (from, to) in [(&one, &other), (&other, &one)] {
             for bucket in 0..TOTAL_BUCKET_COUNT {
                 to.store_if_newer(from.bucket_entries(bucket).unwrap()).unwrap();
             }
         }
-        assert_eq!(one.bucket_digests().unwrap(), other.bucket_digests().unwrap());
+        assert_eq!(one.versions().unwrap(), other.versions().unwrap());
         for store in [&one, &other] {
             assert_eq!(
                 (name(store, 3).as_deref(), name(store, 6), name(store, 7).as_deref()),

@@ -9,7 +9,6 @@ use fen_book::clearing::{Step, is_clearing, step_id};
 use fen_book::reversal::reversed_payment_id;
 use fen_book::{AccountId, Transfer, TransferFlags, TransferId};
 use fen_connection::ConnectionError;
-use fen_customers::payment_purpose_key;
 use fen_ledger::search::Bounds;
 use fen_ledger::{Direction, LoanNumber, Period, StatementQuery, Timestamp, TransferSearch, loan_posting};
 use fen_messages::labels::DocumentLabels;
@@ -74,9 +73,7 @@ impl DocumentSource<'_> {
         document.add_summary_field(texts.in_words, spell_amount(self.language, ledger, minor));
         document.add_summary_field(texts.from, self.format_party(from));
         document.add_summary_field(texts.to, self.format_party(to));
-        let purpose = self
-            .customers
-            .and_then(|file| file.lookup_payment_purposes(&[payment_purpose_key(payment.get())]).ok());
+        let purpose = self.customers.and_then(|file| file.lookup_descriptions(&[payment.get()]).ok());
         let purpose = purpose.and_then(|mut purposes| purposes.pop().flatten());
         if let Some(purpose) = purpose {
             document.add_summary_field(texts.purpose, purpose);

@@ -209,9 +209,9 @@ pub fn list_vouchers(
         vouchers.extend(list_vouchers(books, file, middle.plus_days(1).unwrap_or(last), last)?);
         return Ok(vouchers);
     }
-    let keys: Vec<u64> = main_legs.iter().map(|leg| payment_purpose_key(leg.id.get())).collect();
+    let ids: Vec<u128> = main_legs.iter().map(|leg| leg.id.get()).collect();
     let mut narratives =
-        file.map(|file| file.lookup_payment_purposes(&keys)).transpose()?.unwrap_or_default().into_iter();
+        file.map(|file| file.lookup_descriptions(&ids)).transpose()?.unwrap_or_default().into_iter();
     let mut vouchers = Vec::new();
     for leg in &main_legs {
         let (id, legs) = (leg.id.get(), lookup_voucher_legs(books, leg)?);

@@ -75,16 +75,10 @@ class Invocation:
 def read(transport: Transport, invocation: Invocation, model: type[T], call: Call) -> Steps[T]:
     """Returns the result, or raises."""
     route, fields = invocation.route, _fields(invocation)
-    description = fields.pop("description", None) if route.is_event else None
     request = _request(invocation, {"events": [fields]} if route.is_event else fields)
     if not route.is_idempotent:
         request = request._replace(request_id=NEW_REQUEST_ID)
     yield from transport.make_contact(call)
-    if description is not None:
-        # First, so that a payment that waits for approval keeps its description.
-        text = {"debit_account_id": fields.get("debit_account_id"), "text": description}
-        describe = Invocation(Route("POST", f"/v1/transfers/{fields['id']}/description"))
-        yield from transport.send(_request(describe, text), call)
     call.was_retried = False
     try:
         result: T = _result(route, (yield from transport.send(request, call)), model)

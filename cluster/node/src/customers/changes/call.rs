@@ -20,6 +20,13 @@ pub(in crate::customers) fn missing_name_error(customer: u64) -> ServeError {
     ServeError::invalid_field("name", format!("customer {customer} has no name"))
 }
 
+pub(in crate::customers) fn missing_key_error(customer: u64) -> ServeError {
+    ServeError::conflict(format!(
+        "the key of customer {customer} was not restored: run fen customer restore, or erase the customer and \
+         enter the details again"
+    ))
+}
+
 impl ChangeCall {
     /// Derives the call's id from the client's id, the operation and the records. An id that is reused for other customers or for
     /// an erasure is therefore not mistaken for a retry. The details are left out, because the id outlives an erasure.
@@ -79,10 +86,7 @@ impl ChangeCall {
             RejectionReason::MissingRecord => {
                 ServeError::conflict(format!("customer {customer} has no entry in the customer file"))
             }
-            RejectionReason::MissingKey => ServeError::conflict(format!(
-                "the key of customer {customer} was not restored: run fen customer restore, or erase the customer and \
-                 enter the details again"
-            )),
+            RejectionReason::MissingKey => missing_key_error(customer),
             RejectionReason::ErasedSince => ServeError::conflict(format!(
                 "customer {customer} was changed or erased after this request was started"
             )),

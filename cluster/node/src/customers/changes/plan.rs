@@ -8,7 +8,7 @@ use fen_customers::{
 };
 use fen_shard::customer_records::{
     CustomerRecordId, CustomerRecords, CustomerRecordsCommand, EncryptedCustomerRecord, ItemStatus,
-    RecordWrite, Rejection, RejectionReason, RequestReceipt,
+    RecordWrite, Rejection, RejectionReason, RequestReceipt, record_version_at,
 };
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
@@ -74,7 +74,7 @@ impl CustomerWritePlan {
         id: CustomerRecordId,
         now_ns: u64,
     ) -> Option<RejectionReason> {
-        if records.live_record(id).is_none() {
+        if records.records_of_customer(id.customer_id).all(|(_, record)| record.is_erased()) {
             return Some(RejectionReason::MissingRecord);
         }
         self.erase_customer(records, id.customer_id, record_version_at(now_ns));
@@ -114,11 +114,6 @@ impl CustomerWritePlan {
         }
         Ok(None)
     }
-}
-
-/// Converts a time to a record version, in the format that the nodes' local customer files and their backups use.
-fn record_version_at(time_ns: u64) -> u64 {
-    (time_ns / 1_000) << 8
 }
 
 fn time_of_record_version(version: u64) -> u64 {
@@ -168,8 +163,7 @@ pub(super) fn changed_record_ids(request: &CustomerRequest) -> Vec<CustomerRecor
         CustomerRequest::Names(_)
         | CustomerRequest::ReadPaymentPurposes(_)
         | CustomerRequest::Find { .. }
-        | CustomerRequest::Read(_)
-        | CustomerRequest::ExportBucket(_) => Vec::new(),
+        | CustomerRequest::Read(_) => Vec::new(),
     }
 }
 

@@ -205,7 +205,9 @@ impl Simulation {
 
     fn entry(&self, id: CustomerRecordId) -> Option<SealedEntry> {
         let record = self.shards[self.shard_of(id.slot())].read_live_records(&[id]).unwrap().remove(&id)?;
-        Some(self.keys[&record.key_id].combine_with_record(&record))
+        let (subject, key) =
+            (crate::customers::key_ring::entry_kind_and_number(id), self.keys[&record.key_id].key);
+        Some(SealedEntry::from_parts(subject, record.version, key, record.ciphertext.into()))
     }
 
     fn part(&self, call: usize, customers: &[u64]) -> ChangePart {

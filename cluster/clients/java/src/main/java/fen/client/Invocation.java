@@ -146,13 +146,6 @@ final class Invocation {
     private <T> T send(Function<byte[], T> read) {
         Call call = new Call();
         transport.makeContact(call);
-        Object description = isEvent ? fields.remove("description") : null;
-        if (description != null) {
-            // First, so that a payment that waits for approval keeps its description.
-            Map<String, Object> text = new LinkedHashMap<>(Map.of("text", description));
-            text.put("debit_account_id", fields.get("debit_account_id"));
-            transport.send(Request.post("/v1/transfers/" + fields.get("id") + "/description", text, null), call);
-        }
         call.wasRetried = false;
         try {
             Request request = isIdempotent ? request() : request().withId(Transport.NEW_REQUEST_ID);

@@ -1,0 +1,81 @@
+//! Encrypts the descriptions of new transfers under their customers' keys; see `shard/customer_records/descriptions.rs`.
+//!
+//! Any replica that has the keys can do so, without a consensus round: the shard rejects a command whose key is outdated.
+//! A customer who has no record first gets one without any field, which only holds the key and which no query returns.
+
+use super::changes::{CustomerWritePlan, missing_key_error};
+use super::key_ring::{KeyRef, StoredKey};
+use super::protocol::PlainDescription;
+use crate::NodeContext;
+use data_encoding::BASE64;
+use fen_base::clock::ProposalClock as _;
+use fen_base::error::ServeError;
+use fen_book::TransferId;
+use fen_customers::{
+    CustomerDetails, EntryKind, SealedEntry, build_payment_purpose_entry, payment_purpose_key,
+};
+use fen_raft::GroupId;
+use fen_shard::customer_records::{CustomerRecordId, SealedDescription, record_version_at};
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+impl NodeContext {
+    /// Serves a `CustomerLeaderRequest::Seal`.
+    pub(super) async fn seal_on_replica(
+        self: &Arc<Self>,
+        group: GroupId,
+        descriptions: &[PlainDescription],
+    ) -> Result<String, ServeError> {
+        let ids: BTreeSet<CustomerRecordId> =
+            descriptions.iter().map(|text| CustomerRecordId::for_customer_details(text.customer)).collect();
+        let records = self.read_local_replica_records(group).await?.records;
+        let wanted = ids.iter().filter_map(|id| KeyRef::needed_by(&records, *id)).collect();
+        let mut keys = self.local_keys(wanted).await?;
+        if keys.len() < ids.len() {
+            keys = Box::pin(self.obtain_keys_as_leader(group, &ids)).await?;
+        }
+        let keys: BTreeMap<u64, StoredKey> =
+            keys.into_iter().map(|key| (key.record.customer_id, key)).collect();
+        let mut encoded = Vec::new();
+        for PlainDescription { transfer_id, customer, text } in descriptions {
+            let key = keys.get(customer).ok_or_else(|| missing_key_error(*customer))?;
+            let subject = (EntryKind::Payment, payment_purpose_key(*transfer_id));
+            let entry =
+                SealedEntry::seal(subject, 0, Some(key.key), &build_payment_purpose_entry(*customer, text))
+                    .map_err(ServeError::internal)?;
+            let (transfer_id, ciphertext) = (TransferId::new(*transfer_id), entry.content());
+            SealedDescription { transfer_id, customer_id: *customer, key_id: key.id(), ciphertext }
+                .encode(&mut encoded);
+        }
+        Ok(BASE64.encode(&encoded))
+    }
+
+    /// Returns the keys of customers, and creates those of the customers who have no record. A key that is lost is omitted.
+    async fn obtain_keys_as_leader(
+        self: &Arc<Self>,
+        group: GroupId,
+        ids: &BTreeSet<CustomerRecordId>,
+    ) -> Result<Vec<StoredKey>, ServeError> {
+        self.check_site_is_writable()?;
+        let state = self.customer_record_state.leader_state(group);
+        let _changing = state.record_change_lock.lock().await;
+        let (view, mut plan) = (self.read_records_as_leader(group).await?, CustomerWritePlan::default());
+        if !ids.iter().all(|id| view.serves_slot(id.slot())) {
+            return Err(ServeError::Busy);
+        }
+        let (records, now) = (&view.records, record_version_at(self.shard_router.clocks().now()));
+        for id in ids.iter().filter(|id| records.live_record(**id).is_none()) {
+            let (subject, version) = (
+                (EntryKind::Customer, id.customer_id),
+                now.max(records.record_version(*id).saturating_add(1)),
+            );
+            let entry = SealedEntry::seal(subject, version, None, &CustomerDetails::default());
+            plan.replace_record(records, *id, &entry.map_err(ServeError::internal)?);
+        }
+        let wanted = ids.iter().filter_map(|id| KeyRef::needed_by(records, *id)).collect();
+        let mut keys = self.obtain_keys(group, wanted).await?;
+        keys.extend_from_slice(&plan.keys_to_replicate);
+        self.commit_records(group, plan).await?;
+        Ok(keys)
+    }
+}

@@ -1,0 +1,207 @@
+//! Plants one name through every interface that takes personal data, erases the customer, and searches the responses, the
+//! files, the exports and a later backup. Also checks that a rejected call changes no description.
+
+use super::files_with_marker;
+use crate::nodes::Nodes;
+use crate::rest::request;
+use serde_json::{Value, json};
+use std::fs;
+
+const NAME: &str = "Xanthippe";
+/// The customer who is erased, and an account of the bank.
+const CUSTOMER: u128 = 1001;
+const BANK: u128 = (u128::MAX << 64) | 1;
+/// Enough customers for both shards to have some.
+const OTHERS: std::ops::RangeInclusive<u128> = 1002..=1009;
+
+/// An embedded ledger or a cluster, with its payment files, in the nodes' directory.
+struct Bank {
+    nodes: Nodes,
+    /// `--data` or `--endpoint`, and its value.
+    location: [String; 2],
+}
+
+fn transfer(id: u128, (payer, payee): (u128, u128), amount: u32, description: &str) -> Value {
+    json!({"id": id.to_string(), "debit_account_id": payer.to_string(), "credit_account_id": payee.to_string(),
+        "amount": amount, "ledger": 156, "code": 1, "description": description})
+}
+
+impl Bank {
+    fn embedded() -> Self {
+        let nodes = Nodes::new();
+        let data = nodes.directory().join("books").to_str().unwrap().to_owned();
+        Self { nodes, location: ["--data".to_owned(), data] }.with_accounts()
+    }
+
+    /// Clients connect to a node that leads only some of the shards, or none.
+    fn sharded() -> Self {
+        let mut nodes = Nodes::new();
+        (1..=3).for_each(|node| nodes.add(node));
+        nodes.run_ok(&["cluster", "init", "--shards", "2", "node-1.toml", "node-2.toml", "node-3.toml"]);
+        let endpoint = nodes.endpoints(&[3]).remove(0);
+        Self { nodes, location: ["--endpoint".to_owned(), endpoint] }.with_accounts()
+    }
+
+    fn with_accounts(self) -> Self {
+        let ids = [BANK, BANK + 1, CUSTOMER].into_iter().chain(OTHERS);
+        let accounts: Vec<Value> =
+            ids.map(|id| json!({"id": id.to_string(), "ledger": 156, "code": 2})).collect();
+        assert_eq!(self.statuses("create_accounts", &accounts), vec!["created"; accounts.len()]);
+        self
+    }
+
+    fn arguments<'a>(&'a self, line: &'a str) -> Vec<&'a str> {
+        line.split(' ').chain(self.location.iter().map(String::as_str)).collect()
+    }
+
+    fn ok(&self, line: &str) -> String {
+        self.nodes.run_ok(&self.arguments(line))
+    }
+
+    /// Returns the reply to a line of `fen exec`, which may be an error.
+    fn exec(&self, op: &str, events: &[Value]) -> Value {
+        let line = format!("{}\n", json!({"op": op, "events": events}));
+        let output = crate::fen::run(&self.arguments("exec"), line.as_bytes());
+        serde_json::from_slice(&output.stdout).unwrap_or_else(|_| panic!("{line}: {output:?}"))
+    }
+
+    fn statuses(&self, op: &str, events: &[Value]) -> Vec<String> {
+        let reply = self.exec(op, events);
+        let results = reply["results"].as_array().unwrap_or_else(|| panic!("{reply}"));
+        results.iter().map(|result| result["status"].as_str().unwrap().to_owned()).collect()
+    }
+
+    fn pay(&self, id: u128, parties: (u128, u128), amount: u32, description: &str) -> String {
+        self.statuses("create_transfers", &[transfer(id, parties, amount, description)]).remove(0)
+    }
+
+    fn rest(&self, method: &str, path: &str, body: &str) -> Option<(u16, String)> {
+        let (status, _, reply) =
+            (self.location[0] == "--endpoint").then(|| request(&self.location[1], method, path, "", body))?;
+        Some((status, reply))
+    }
+
+    fn description(&self, id: u128) -> Option<String> {
+        let Some((status, reply)) = self.rest("GET", &format!("/v1/transfers/{id}/description"), "") else {
+            let store = fen_customers::CustomerStore::new(format!("{}/customers", self.location[1]), 0);
+            let file: &dyn fen_customers::CustomerFile = &store;
+            return file.lookup_descriptions(&[id]).unwrap().remove(0);
+        };
+        assert!(matches!(status, 200 | 404), "{reply}");
+        serde_json::from_str::<Value>(&reply).unwrap()["text"].as_str().map(str::to_owned)
+    }
+
+    fn check_only_a_created_transfer_stores_its_text(&self) {
+        for (id, payee) in (100..).zip(OTHERS.skip(1)) {
+            let (parties, text) = ((1002, payee), format!("Rent {id}"));
+            assert_eq!(self.pay(id, parties, 5, &text), "created");
+            assert_eq!(self.pay(id, parties, 9, "Casino"), "exists_with_different_amount");
+            assert_eq!(self.pay(id, parties, 5, "Casino"), "exists");
+            // This id has the same lower half.
+            assert_eq!(self.pay((1 << 64) | id, parties, 5, "Gift"), "created");
+            assert_eq!(self.description(id), Some(text));
+            // On a cluster, the other shard rejects some of these.
+            let unknown = (payee << 64) | 77;
+            assert_eq!(self.pay(id + 100, (1002, unknown), 5, "Lost"), "credit_account_not_found");
+            assert_eq!(self.description(id + 100), None);
+        }
+        let overlong =
+            [transfer(300, (1002, 1003), 5, "Fine"), transfer(301, (1002, 1003), 5, &"x".repeat(2_001))];
+        let reply = self.exec("create_transfers", &overlong).to_string();
+        assert!(reply.contains("events[1].description"), "{reply}");
+        assert_eq!(self.pay(300, (1002, 1003), 6, ""), "created", "the rejected request posted nothing");
+        assert_eq!(self.description(300), None);
+
+        let mut chain: Vec<Value> =
+            (400..).zip(OTHERS.skip(1)).map(|(id, payer)| transfer(id, (payer, 1002), 5, "Share")).collect();
+        chain.iter_mut().rev().skip(1).for_each(|leg| leg["flags"] = json!(["linked"]));
+        assert_eq!(self.statuses("create_transfers", &chain), ["created"; 7]);
+        assert_eq!(self.pay(407, (BANK, BANK + 1), 5, "Share"), "created");
+        for id in 400..=407 {
+            assert_eq!(self.description(id).as_deref(), Some("Share"), "{id}");
+        }
+    }
+
+    /// Leaves the customer without a balance.
+    fn plant_name(&self) {
+        assert_eq!(self.pay(1, (BANK, CUSTOMER), 300, &format!("Bonus for {NAME}")), "created");
+        self.ok(&format!("customer 1001 --name {NAME} --email {NAME}@example.com"));
+        assert_eq!(self.pay(2, (CUSTOMER, 1002), 400, &format!("From {NAME}")), "created");
+        let body = json!({"debit_account_id": "1001", "text": format!("Edited by {NAME}")}).to_string();
+        if let Some((status, reply)) = self.rest("POST", "/v1/transfers/2/description", &body) {
+            assert_eq!(status, 200, "{reply}");
+        }
+        let header = "act,id,debit_account,credit_account,amount,currency,creditor_name,remittance";
+        let file = self.nodes.directory().join("wages.csv");
+        let rows = format!(
+            "transfer,A,1003,1001,1.00,CNY,{NAME},Wage of {NAME}\ntransfer,B,1003,1004,1.00,CNY,Bo,Kept"
+        );
+        fs::write(&file, format!("{header}\n{rows}\n")).unwrap();
+        self.ok("batch submit wages.csv --message-id WAGES --by anna");
+        fs::remove_file(file).unwrap();
+    }
+
+    /// Returns the queries whose responses have the name.
+    fn queries_with_name(&self) -> Vec<String> {
+        let statements = [1001, 1002, 1003].into_iter().flat_map(|account| {
+            [
+                format!("statement {account}"),
+                format!("batch statement {account} --from 2020-01-01 --to 2099-01-01"),
+            ]
+        });
+        let others = [
+            "customer 1001",
+            "customer find Xanth",
+            "batch result WAGES",
+            "export --what customers",
+            "export",
+        ];
+        let mut found: Vec<String> = statements.chain(others.map(str::to_owned)).collect();
+        found.retain(|line| crate::fen::stdout_text(&self.nodes.run(&self.arguments(line))).contains(NAME));
+        let described =
+            [1, 2].into_iter().filter(|id| self.description(*id).is_some_and(|text| text.contains(NAME)));
+        found.extend(described.map(|id| format!("description {id}")));
+        found
+    }
+
+    fn check_erasure_leaves_nothing(&self, backup: &str) {
+        self.plant_name();
+        let before = self.queries_with_name();
+        for query in ["statement 1003", "customer 1001", "description 1", "description 2"] {
+            assert!(before.iter().any(|found| found == query), "{query} is not in {before:?}");
+        }
+        self.ok("customer erase 1001");
+        assert_eq!(self.queries_with_name(), Vec::<String>::new());
+        assert!(self.ok("statement 1004").contains("Kept"));
+        assert_eq!(self.description(100).as_deref(), Some("Rent 100"));
+        self.ok(backup);
+        self.ok("verify");
+        assert_eq!(files_with_marker(self.nodes.directory()), Vec::<std::path::PathBuf>::new());
+
+        assert_eq!(self.pay(3, (CUSTOMER, 1002), 1, "Under a new key"), "created");
+        assert_eq!([2, 3].map(|id| self.description(id)), [None, Some("Under a new key".to_owned())]);
+        // A customer who has texts and no details can be erased too.
+        self.ok("customer erase 1001");
+        assert_eq!(self.description(3), None);
+    }
+}
+
+#[test]
+fn one_book_keeps_no_text_of_a_rejected_payment_or_an_erased_customer() {
+    let bank = Bank::embedded();
+    bank.check_only_a_created_transfer_stores_its_text();
+    bank.check_erasure_leaves_nothing("backup later");
+    // The backup is encrypted, so search what it restores.
+    bank.nodes.run_ok(&["restore", "later", "--data", "restored", "--key", "books/backup.key"]);
+    let data = bank.nodes.directory().join("restored");
+    assert_eq!(files_with_marker(&data), Vec::<std::path::PathBuf>::new());
+    let restored = Bank { location: ["--data".to_owned(), data.to_str().unwrap().to_owned()], ..bank };
+    assert_eq!(restored.queries_with_name(), Vec::<String>::new());
+}
+
+#[test]
+fn shards_keep_no_text_of_a_rejected_payment_or_an_erased_customer() {
+    let bank = Bank::sharded();
+    bank.check_only_a_created_transfer_stores_its_text();
+    bank.check_erasure_leaves_nothing("cluster backup later");
+}
