@@ -73,7 +73,9 @@ impl TryFrom<ExecCommand> for PreviewLine {
             }
             ExecCommand::CreateAccounts(events) => Body::Accounts(events),
             ExecCommand::CreateAccountsWithOpening(events) => Body::Openings(events),
-            ExecCommand::CreateTransfers(events) => Body::Transfers(events),
+            ExecCommand::CreateTransfers(events) | ExecCommand::CreateDescribedTransfers(events, _) => {
+                Body::Transfers(events)
+            }
             ExecCommand::CreateTransfersWithBalances(events) => Body::TransfersWithBalances(events),
             ExecCommand::SetLimits(events) => Body::Limits(events),
             ExecCommand::PostPendingChains(events) | ExecCommand::VoidPendingChains(events) => {
