@@ -233,7 +233,7 @@ fn render_event_timeline(
 Cell::text(strings.day, show::render_date_cell(&event.value_date)),
 Cell::text(strings.event, html! { (show::localized_ledger_term(event.name)) @if is_reversed { " (" (strings.reversed) ")" } }),
 Cell::number(strings.amount, amount.unwrap_or_default()),
-Cell::text(strings.postings, render_postings(view.ledger, &event.postings)),
+Cell::text(strings.postings, render_postings(view, &event.postings)),
 Cell::text(strings.requested_by, requesters.map_or("…", |names| show::requester_name(names.get(index).and_then(Option::as_deref)))),
 Cell::text(strings.action, html! { @if event.is_reversible() && !is_reversed { (loan_actions::render_event_reversal_form(session, &view.loan, event.id)) } }),
 ]
@@ -246,15 +246,21 @@ fn posting_loan_component(debit: AccountId, credit: AccountId) -> Option<&'stati
     show::loan_component_label(debit).or(show::loan_component_label(credit))
 }
 
-/// Renders the purpose of each posting. The borrower's account is implied and omitted if it is on one side.
-fn render_postings(ledger: u32, postings: &[Transfer]) -> Markup {
+/// Renders the purpose of each posting. The borrower's account is implied, and any other payer or payee is named.
+fn render_postings(view: &LoanWithCurrency, postings: &[Transfer]) -> Markup {
+    let (ledger, borrower) = (view.ledger, parse_id(&view.loan.account_id).unwrap_or_default());
+    let is_other =
+        |account: AccountId| account.get() != borrower && fen_ledger::control_role(account).is_none();
     html! {
         @for posting in postings {
             @let (debit, credit) = (posting.debit_account_id, posting.credit_account_id);
             @let sum = money(ledger, i128::try_from(posting.amount.get()).unwrap_or(i128::MAX));
             div {
                 @match (fen_ledger::control_role(debit), fen_ledger::control_role(credit)) {
-                    (Some(role), None) | (None, Some(role)) => { (posting_loan_component(debit, credit).unwrap_or(&show::localized_ledger_term(role))) },
+                    (Some(role), None) | (None, Some(role)) => {
+                        (posting_loan_component(debit, credit).unwrap_or(&show::localized_ledger_term(role)))
+                        @if let Some(other) = [debit, credit].into_iter().find(|account| is_other(*account)) { " (" (show::account_with_holder(other)) ")" }
+                    },
                     (Some(_), Some(_)) | (None, None) => { (show::account_with_holder(debit)) " → " (show::account_with_holder(credit)) },
                 }
                 " " (sum)
