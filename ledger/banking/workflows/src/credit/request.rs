@@ -8,7 +8,7 @@ use crate::order::CommandError;
 use fen_book::ProductNumber;
 use fen_connection::Connection;
 use fen_credit::{FeatureReader, ScorerScratch};
-use fen_json::{FieldError, FieldPath, id, parse_string, require_field};
+use fen_json::{FieldError, FieldPath, id, parse_string};
 use std::path::Path;
 
 /// A request to decide an application.
@@ -28,8 +28,9 @@ impl<'j> DecideRequest<'j> {
     pub fn read(mut fields: Vec<JsonField<'j>>) -> Result<Self, FieldError> {
         let root = FieldPath::Root;
         let find = |name: &str| fields.iter().find(|(field, _)| field == name).map(|(_, value)| value);
+        let field = root.field("policy");
         let policy =
-            parse_string(require_field(find("policy"), &root, "policy")?, &root.field("policy"))?.to_owned();
+            parse_string(find("policy").ok_or_else(|| field.field_error("is missing"))?, &field)?.to_owned();
         let disburse = find("disburse").map(|value| id(value, &root.field("disburse"))).transpose()?;
         fields.retain(|(name, _)| !["op", "policy", "disburse"].contains(&name.as_ref()));
         Ok(Self { policy, disburse, application: fields })
