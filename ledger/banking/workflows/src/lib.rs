@@ -45,7 +45,6 @@ pub mod files;
 pub mod first_day;
 pub mod formatting;
 pub mod input;
-pub mod interbank;
 pub mod interest;
 pub mod language;
 pub mod loan;
