@@ -40,6 +40,7 @@ pub mod collections;
 pub mod credit;
 pub mod customer;
 pub mod day_end;
+pub mod description;
 pub mod disbursement;
 pub mod files;
 pub mod first_day;
