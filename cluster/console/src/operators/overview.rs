@@ -36,7 +36,7 @@ pub(super) async fn readiness_page(session: Session) -> Result<Markup, Error> {
     let rows = findings.iter().map(|found| {
         [
             Cell::text(messages.description, &found.problem.what),
-            Cell::text(messages.remedy, &found.problem.help),
+            Cell::text(messages.remedy, found.problem.help),
         ]
     });
     let body = html! {
