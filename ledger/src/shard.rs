@@ -8,6 +8,7 @@ use crate::causes::StorageError;
 use crate::error::{LedgerError, LedgerResult};
 use crate::retired::page_source;
 use fen_book::home::Slots;
+use fen_book::id_homes::{IdOwner, IdRegistration};
 use fen_book::loan::command::LoanReply;
 use fen_book::loan::day_end::DayEndReply;
 use fen_book::pages::LoadedPage;
@@ -270,6 +271,22 @@ impl Shard {
         Ok(first)
     }
 
+    /// Applies an entry that registers ids, and returns the owner of each. See [`Book::register_id`].
+    ///
+    /// # Errors
+    /// See [`Shard::apply`].
+    pub fn register_ids(&mut self, registrations: &[IdRegistration]) -> LedgerResult<Vec<IdOwner>> {
+        let ids = registrations.iter().flat_map(|one| [TransferId::new(one.id), one.marker_id()]).collect();
+        let referenced = ReferencedKeys { ids, ..ReferencedKeys::default() };
+        let prefetch = self.read_history(|| self.prefetch_referenced(&referenced))?;
+        let owners = self.catch_storage_failure(|shard| {
+            registrations.iter().map(|one| shard.book.register_id(one, &prefetch)).collect()
+        })?;
+        self.book.free_temporary_record_copies();
+        self.last_applied_index = LogIndex::new(self.last_applied_index.get() + 1);
+        Ok(owners)
+    }
+
     fn assert_is_next_entry(&self, index: LogIndex) {
         assert!(
             index.get() == self.last_applied_index.get() + 1,
@@ -318,6 +335,8 @@ impl Shard {
             return Ok(Prefetch::empty());
         }
         let mut referenced = ReferencedKeys::by(command);
+        let markers = self.book.referenced_id_markers(command, &referenced.ids);
+        referenced.ids.extend(markers);
         facts.payments_to_reverse().for_each(|payment| referenced.add_reversed_payment(payment));
         self.book
             .build_sale_reversal_payments(command)

@@ -37,6 +37,7 @@ mod feed;
 mod gauges;
 mod grpc_service;
 mod history;
+mod id_registration;
 mod id_states;
 mod initiators;
 mod ledger;

@@ -195,8 +195,9 @@ impl Gateway {
         parts: SubBatchesByShard,
         call: &CallContext,
     ) -> Result<Vec<(Vec<usize>, Bytes)>, ServeError> {
-        let bodies = parts.iter().map(|(group, part)| (*group, &part.records[..])).collect();
-        self.authorise_sub_batches(kind_number, bodies, call).await?;
+        let bodies: Vec<_> = parts.iter().map(|(group, part)| (*group, &part.records[..])).collect();
+        self.authorise_sub_batches(kind_number, bodies.clone(), call).await?;
+        self.register_ids(kind_number, bodies, call).await?;
         let request_id = RequestId::current().filter(|_| kind_number == kind::SET_LIMITS);
         let mut tasks = Vec::new();
         for (group, part) in parts {
@@ -383,8 +384,9 @@ impl Gateway {
         call: &CallContext,
     ) -> Result<Vec<wire::Result>, ServeError> {
         let (count, parts) = (operations.len(), encode_by_shard(operations));
-        let previews = parts.iter().map(|part| (part.group, &part.body[..])).collect();
-        self.authorise_sub_batches(T::KIND, previews, call).await?;
+        let bodies: Vec<_> = parts.iter().map(|part| (part.group, &part.body[..])).collect();
+        self.authorise_sub_batches(T::KIND, bodies.clone(), call).await?;
+        self.register_ids(T::KIND, bodies, call).await?;
         let tasks = parts.into_iter().map(|ShardPart { group, positions, body }| async move {
             let command = attach_request_id(PackedCommand { kind: T::KIND, body: body.into() }, request_id);
             Ok((positions, self.submit_to_shard(group, command.kind, command.body, call).await?))

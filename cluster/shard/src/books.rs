@@ -345,6 +345,7 @@ impl ShardLedger {
             ShardCommand::SetCaller => self.apply_set_caller_command(body).map(|()| Ok(Bytes::new())),
             ShardCommand::ChangeForwardingRecords
             | ShardCommand::AdvanceBackfillStage
+            | ShardCommand::RegisterIds
             | ShardCommand::LendingQuota
             | ShardCommand::Ledger(_)
                 if self.is_for_other_shard(number, body)? =>
@@ -353,6 +354,7 @@ impl ShardLedger {
             }
             ShardCommand::ChangeForwardingRecords => self.change_forwarding_records(body),
             ShardCommand::AdvanceBackfillStage => self.advance_backfill_stage(body).map(Ok),
+            ShardCommand::RegisterIds => self.register_ids(body),
             ShardCommand::LendingQuota => self.apply_quota_command(proposed_time_ns, body),
             ShardCommand::Ledger(command) => {
                 self.apply_ledger_command(proposed_time_ns, command, number, body, CrossShardFacts::default())

@@ -59,6 +59,9 @@ pub const DAY_END_WITH_LOAN_IDS: u16 = 327;
 pub const CHANGE_FORWARDING_RECORDS: u16 = 330;
 /// Advances a shard's `BackfillStage`. The body is one byte, and the response is empty.
 pub const ADVANCE_BACKFILL_STAGE: u16 = 331;
+/// Registers ids. The body has `IdRegistration` records, and the response has the `IdOwner` of each id. Since behaviour
+/// version 7. See [`fen_book::id_homes`].
+pub const REGISTER_IDS: u16 = 332;
 /// Changes the shard's share of a product's limits, in JSON. Since behaviour version 6. See `lending_quotas.rs`.
 pub const LENDING_QUOTA: u16 = 340;
 /// Changes customer records. See `customer_records.rs`.

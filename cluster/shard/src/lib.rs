@@ -32,6 +32,7 @@ pub mod customer_records;
 pub mod error;
 pub mod id_entries;
 mod id_records;
+pub mod id_registrations;
 pub mod kind;
 pub mod lending_quotas;
 pub mod machine;

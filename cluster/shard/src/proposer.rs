@@ -297,6 +297,7 @@ impl Proposer {
         command: PackedCommand,
         new_ids: Option<IdAnnouncementGuard>,
     ) -> Result<Bytes, ServeError> {
+        let command = crate::slot_check::attach_descriptions(command, &Caller::current_descriptions());
         check_command_decodes(&command)?;
         if let Some(reason) = self.failed_commands.rejection_reason(&command) {
             return Err(ServeError::invalid(ErrorCause::Internal, reason));
@@ -329,12 +330,15 @@ impl Proposer {
         let memory_budget =
             memory_budget.clone().try_acquire_many_owned(kib).map_err(|_| ServeError::Busy)?;
         // These commands pause during a backup like cross-shard steps. A backup that contains an object must also
-        // contain its forwarding record, and one that contains a quota grant must contain the freezes that preceded
-        // it.
+        // contain its forwarding record or id marker, and one that contains a quota grant must contain the freezes
+        // that preceded it.
         let is_cross_shard_step = kind::is_from_another_shard(command.kind)
             || matches!(
                 command.kind,
-                kind::CHANGE_FORWARDING_RECORDS | kind::ADVANCE_BACKFILL_STAGE | kind::LENDING_QUOTA
+                kind::CHANGE_FORWARDING_RECORDS
+                    | kind::ADVANCE_BACKFILL_STAGE
+                    | kind::REGISTER_IDS
+                    | kind::LENDING_QUOTA
             );
         let step = if is_cross_shard_step {
             Some(self.snapshot_coordinator.admit_cross_shard_step()?)

@@ -64,7 +64,7 @@ impl ShardRouter {
     }
 
     /// Submits a command that is not recorded under the current caller's name.
-    pub(crate) async fn submit_as_internal_caller(
+    pub async fn submit_as_internal_caller(
         &self,
         group: GroupId,
         kind: u16,

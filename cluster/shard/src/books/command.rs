@@ -27,6 +27,7 @@ pub(crate) enum ShardCommand<'a> {
     SetCaller,
     ChangeForwardingRecords,
     AdvanceBackfillStage,
+    RegisterIds,
     LendingQuota,
     Ledger(LedgerCommand),
 }
@@ -87,6 +88,7 @@ impl<'a> ShardCommand<'a> {
             kind::SET_CALLER => Self::SetCaller,
             kind::CHANGE_FORWARDING_RECORDS => Self::ChangeForwardingRecords,
             kind::ADVANCE_BACKFILL_STAGE => Self::AdvanceBackfillStage,
+            kind::REGISTER_IDS => Self::RegisterIds,
             kind::LENDING_QUOTA => Self::LendingQuota,
             kind::RESERVE_ON_SOURCE => cross_shard(CrossShardStep::Reserve),
             kind::APPLY_LEG_ON_TARGET => cross_shard(CrossShardStep::ApplyLeg),

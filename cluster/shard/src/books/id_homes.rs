@@ -4,11 +4,15 @@
 //! **Invariant.** An object on its id's home shard needs no record. The log therefore orders its creation
 //! against claims from other shards: a claim fails if the object exists, and a creation must be retried if
 //! another slot has claimed the id.
+//!
+//! The ids of events are too many for records in memory. They get markers in the history: see [`fen_book::id_homes`].
 
 use super::command::LedgerCommand;
 use super::split_command::SplitStep;
 use super::{ShardLedger, invalid_entry_error};
+use crate::command_subjects::iter_packed_records;
 use crate::conversion_ids::{ConversionIdStatus, DayEndWithLoanIds};
+use crate::error::ledger_io_error;
 use crate::id_entries::{
     self, BackfillStage, ForwardingRecordChange, IdEntry, IdPresence, IdQueryResponse, SingleByteEncoding,
 };
@@ -18,6 +22,8 @@ use crate::new_ids::{self, IdKind, IdWithOwner, OwningCustomer, home_slot_of_id}
 use bytes::Bytes;
 use fen_base::error::ServeError;
 use fen_base::peer_request::CommandOutcome;
+use fen_book::home::transfer_id_home;
+use fen_book::id_homes::IdRegistration;
 use fen_book::{CrossShardFacts, LoanNumber};
 use std::io;
 use zerocopy::IntoBytes;
@@ -150,6 +156,21 @@ impl ShardLedger {
             results.push(self.id_presence(change.id_with_owner));
         }
         Ok(Ok(id_entries::encode(&results)))
+    }
+
+    /// Registers the ids of events, unless a split is moving or has moved one of their homes.
+    pub(super) fn register_ids(&mut self, body: &[u8]) -> io::Result<CommandOutcome> {
+        let registrations: Vec<IdRegistration> = iter_packed_records(body).collect();
+        let is_served = |registration: &IdRegistration| {
+            let home = transfer_id_home(registration.id);
+            registration.is_copy()
+                || self.slot_ownership().is_none_or(|slots| slots.accepts_writes_in_slot(home))
+        };
+        if !registrations.iter().all(is_served) {
+            return Ok(Err(ServeError::Busy));
+        }
+        let owners = self.storage.register_ids(&registrations).map_err(ledger_io_error)?;
+        Ok(Ok(Bytes::copy_from_slice(owners.as_bytes())))
     }
 
     /// Returns whether a command may create its objects now. It may not if another slot has claimed one of the

@@ -20,6 +20,7 @@ use fen_base::entry_batch::{BODY_BYTES_MAX, PackedCommand};
 use fen_base::error::ServeError;
 use fen_book::agreement::command::AgreementCommand;
 use fen_book::clearing::clearing_account;
+use fen_book::id_homes::IdRegistration;
 use fen_book::loan::command::LoanCommand;
 use fen_book::non_money::BODY_MAX;
 use fen_book::{EVENTS_MAX, Transfer, TransferId};
@@ -37,6 +38,7 @@ pub(super) fn check_command_decodes(command: &PackedCommand) -> Result<(), Serve
     let require =
         |is_valid: bool, reason: &str| if is_valid { Ok(()) } else { Err(ServeError::invalid_input(reason)) };
     match ShardCommand::decode(command.kind, body).map_err(ServeError::invalid_input)? {
+        ShardCommand::Described(described) => check_wrapped(described.kind, described.body),
         ShardCommand::SlotChecked(checked) => check_wrapped(checked.kind, checked.body),
         ShardCommand::IdentifiedSetting(setting) => check_wrapped(setting.kind, setting.body),
         ShardCommand::DayEndWithLoanIds(chunk) => check_wrapped(kind::LOANS, chunk.day_end),
@@ -59,6 +61,10 @@ pub(super) fn check_command_decodes(command: &PackedCommand) -> Result<(), Serve
         ShardCommand::AdvanceBackfillStage => require(
             matches!(body, [stage] if BackfillStage::from_number(*stage).is_some()),
             "malformed forwarding records",
+        ),
+        ShardCommand::RegisterIds => require(
+            body.len() <= BODY_BYTES_MAX && body.len().is_multiple_of(size_of::<IdRegistration>()),
+            "malformed id registrations",
         ),
         ShardCommand::LendingQuota => {
             require(serde_json::from_slice::<QuotaCommand>(body).is_ok(), "malformed quota command")

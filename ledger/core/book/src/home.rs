@@ -251,6 +251,17 @@ mod tests {
     }
 
     #[test]
+    fn id_home_is_stable_and_can_be_chosen() {
+        let ids = [5, 7_001, 1 << 64, 0x019b_5a3c_7e10_7abc_8def_0123_4567_89ab, u128::MAX - 1];
+        assert_eq!(ids.map(|id| transfer_id_home(id).number()), [5, 1_119, 1_385, 3_364, 934]);
+        for id in ids {
+            let chosen = id_at_home(id, AccountId::new(2));
+            assert_eq!((chosen >> 12, transfer_id_home(chosen).number()), (id >> 12, EXPECTED_SLOTS[1]));
+            assert_eq!(id_at_home(id, AccountId::new(u128::MAX - 1)), id, "the bank has no slot");
+        }
+    }
+
+    #[test]
     fn slot_set_membership_is_exact() {
         let mut set = Slots::NONE;
         for slot in [0, 63, 64, 4_095, 4_096] {

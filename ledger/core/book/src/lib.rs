@@ -54,6 +54,7 @@ mod error;
 pub mod fault_injection;
 mod history;
 pub mod home;
+pub mod id_homes;
 mod index;
 pub mod journal;
 pub mod loan;
@@ -160,6 +161,8 @@ pub struct Book {
     payment_files: Batches,
     /// The callers of commands.
     callers: CallerTrackingState,
+    /// The highest id that has a marker in the journal, or zero.
+    highest_registered_id: u128,
     /// The state of record retirement: the checkpoint that holds the retired records, and the progress of the sweep.
     record_retirement: RecordRetirementState,
     /// The scratch storage that holds the records of customers that have moved to another shard, and its read cache.
@@ -196,6 +199,7 @@ impl Book {
             microfinance: MicrofinanceRegister::default(),
             payment_files: Batches::default(),
             callers: CallerTrackingState::default(),
+            highest_registered_id: 0,
             record_retirement: RecordRetirementState::default(),
             spill_area: None,
             clock: Timestamp::ZERO,

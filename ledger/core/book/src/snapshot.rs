@@ -178,6 +178,9 @@ impl Book {
             let behaviour_bytes = [self.behaviour().as_bytes(), &self.callers.encode()].concat();
             pages.extend(split_bytes_into_pages(Table::Behaviour, &behaviour_bytes));
         }
+        if self.highest_registered_id != 0 {
+            pages.extend(split_bytes_into_pages(Table::RegisteredIds, self.highest_registered_id.as_bytes()));
+        }
         pages.extend(split_bytes_into_pages(Table::Retirement, &retired));
         FrozenCheckpoint { header, pages }
     }
@@ -270,6 +273,7 @@ pub struct Restore {
     value_date_movements: PackedNonEarningInterestTable,
     behaviour: Behaviour,
     callers: CallerTrackingState,
+    highest_registered_id: u128,
     retirement: RecordRetirementState,
     skipped_pages: SkippedPages,
     next_page_by_table: BTreeMap<u16, u32>,
@@ -430,6 +434,9 @@ impl Restore {
                 self.behaviour = version;
                 self.callers = CallerTrackingState::read(callers).unwrap_or_default();
             }
+            Some(Table::RegisteredIds) => {
+                self.highest_registered_id = bytes.first_chunk().map_or(0, |id| u128::from_le_bytes(*id));
+            }
             Some(Table::Retirement | Table::RetiredIds) => {}
             None => return Err(RestoreError::UnknownTable { table }),
         }
@@ -493,6 +500,7 @@ impl Restore {
             loans,
             payment_files: Batches::from_bytes(&self.payment_file_bytes)?,
             callers: self.callers,
+            highest_registered_id: self.highest_registered_id,
             account_restrictions: AccountRestrictionRegister::restore(&self.restriction_bytes)?,
             microfinance,
             credit_decisions: Decisions::restore(&self.decision_bytes, self.decision_records)?,

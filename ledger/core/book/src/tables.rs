@@ -42,6 +42,8 @@ pub enum Table {
     Restrictions = 18,
     /// The table of amounts by value date, for deposits whose interest does not compound.
     ValueDays = 19,
+    /// The highest id that has a marker. Absent if there is none.
+    RegisteredIds = 20,
     /// The models and policies used in decisions, as bytes.
     Decisions = 30,
     /// Credit decisions in arrival order.
@@ -71,7 +73,7 @@ pub enum Table {
 }
 
 impl Table {
-    const ALL: [(u16, Table); 32] = [
+    const ALL: [(u16, Table); 33] = [
         (1, Table::Accounts),
         (2, Table::Limits),
         (3, Table::Pendings),
@@ -91,6 +93,7 @@ impl Table {
         (17, Table::DepositSteps),
         (18, Table::Restrictions),
         (19, Table::ValueDays),
+        (20, Table::RegisteredIds),
         (30, Table::Decisions),
         (31, Table::DecisionRecords),
         (40, Table::Receivables),
@@ -108,7 +111,7 @@ impl Table {
 
     /// The tables of the open chunk, and those that are stored as bytes, such as the products and the payment
     /// files. Every checkpoint contains all of their pages and reuses none from an earlier checkpoint.
-    pub const REWRITTEN_BY_EVERY_CHECKPOINT: [Table; 13] = [
+    pub const REWRITTEN_BY_EVERY_CHECKPOINT: [Table; 14] = [
         Table::Records,
         Table::Touches,
         Table::PartPosts,
@@ -117,6 +120,7 @@ impl Table {
         Table::Behaviour,
         Table::Deposits,
         Table::Restrictions,
+        Table::RegisteredIds,
         Table::Decisions,
         Table::Microfinance,
         Table::Receivables,

@@ -6,6 +6,7 @@
 //! | `end` | posted or voided its reservation |
 //! | `decide`, accepted | received the transfer |
 //! | `ended` | posted or voided the leg of that shard's reservation |
+//! | an event whose id has its home on the lost shard | registered that id |
 //! | a payment for one of its receivables | ordered that payment at a day-end |
 //!
 //! Each of these entries has a later log time than the lost shard's step that caused it, so earlier entries can be
@@ -14,19 +15,21 @@
 use crate::directory::Directory;
 use fen_base::entry_batch::{self, PackedCommand};
 use fen_base::peer_request::split_outcomes;
-use fen_book::home::{Home, home};
+use fen_book::home::{Home, home, transfer_id_home};
+use fen_book::id_homes::IdRegistration;
 use fen_book::reversal::reversed_payment_id;
-use fen_book::{AccountId, Amount, CreateTransferStatus, Transfer, TransferId};
+use fen_book::{AccountId, Amount, CreateTransferStatus, EVENTS_MAX, Transfer, TransferId};
 use fen_raft::{EntryBatch, GroupId, LogPosition, ResponseRecipient, StateMachine as _};
 use fen_shard::ShardMachine;
 use fen_shard::books::ShardLedger;
 use fen_shard::cross_shard_transfer::decisions::decode_decisions;
 use fen_shard::cross_shard_transfer::steps::{self, LegDecision, LegEnd};
 use fen_shard::cross_shard_transfer::table::{CrossShardStage, CrossShardTransfer};
+use fen_shard::id_registrations::registrations_of_command;
 use fen_shard::kind;
 use fen_shard::slot_check::unwrap_command;
 use std::io;
-use zerocopy::FromBytes;
+use zerocopy::{FromBytes, IntoBytes};
 
 /// A cross-shard step that the lost shard took. `pair` holds the source and target shards, which identify the
 /// clearing account.
@@ -41,7 +44,7 @@ pub(super) enum LostShardStep {
     SentTransfer { target: u32, transfer: Transfer, amount: Amount, reversed_post: Option<Transfer> },
     /// The lost shard posted or voided a reservation, if the id belongs to one of its own.
     PostedOrVoidedReservation(LegEnd),
-    /// The lost shard changed lending state that this command restores.
+    /// The lost shard changed lending state or id markers that this command restores.
     ChangedLendingState(PackedCommand),
     /// A day-end, possibly the lost shard's, ordered a payment. Unless another shard has posted it, the lost shard decides it.
     OrderedDayEndPayment { payment: Transfer, is_posted: bool },
@@ -55,6 +58,8 @@ pub(super) struct LostShardStepCollector<'a> {
     steps: Vec<(u64, LostShardStep)>,
     /// The day-end payments in the log that is being replayed, with their log times.
     day_end_payments: Vec<(u64, Transfer)>,
+    /// The ids that the other shards' events have registered on the lost shard.
+    registrations: Vec<IdRegistration>,
 }
 
 /// Decodes records from unaligned bytes.
@@ -101,6 +106,7 @@ impl<'a> LostShardStepCollector<'a> {
             after_log_time,
             steps: Vec::new(),
             day_end_payments: Vec::new(),
+            registrations: Vec::new(),
         }
     }
 
@@ -128,6 +134,11 @@ impl<'a> LostShardStepCollector<'a> {
         for command in &commands {
             self.add_steps_from_outcomes(machine.books(), command, time);
             self.day_end_payments.extend(day_end_payments_in(command).map(|payment| (time, payment)));
+            let (number, body) = unwrap_command(command);
+            let (directory, lost) = (self.cluster_directory, Some(GroupId(self.lost_shard)));
+            let events = registrations_of_command(number, body).into_iter();
+            self.registrations
+                .extend(events.filter(|event| directory.shard_of_slot(transfer_id_home(event.id)) == lost));
         }
         let responses = split_outcomes(machine.apply(position, batch, ResponseRecipient::Client)?.0);
         for (command, response) in commands.iter().zip(responses.unwrap_or_default()) {
@@ -260,6 +271,11 @@ impl<'a> LostShardStepCollector<'a> {
             LostShardStep::OrderedDayEndPayment { .. } => 3,
         };
         self.steps.sort_by_key(|(time, step)| (phase(step), *time));
-        self.steps.into_iter().map(|(_, step)| step).collect()
+        // Markers come last, because one for an event that had lost its id must not reject the winner.
+        let markers = self.registrations.chunks(EVENTS_MAX).map(|chunk| {
+            let body = chunk.as_bytes().to_vec().into();
+            LostShardStep::ChangedLendingState(PackedCommand { kind: kind::REGISTER_IDS, body })
+        });
+        self.steps.into_iter().map(|(_, step)| step).chain(markers).collect()
     }
 }

@@ -62,6 +62,11 @@ impl PlanningView<'_> {
         if let Some(existing) = self.find_record(transfer.id) {
             return Err(self.duplicate_transfer_outcome(request, existing));
         }
+        if request.initiator == Originator::Client
+            && self.book.is_transfer_id_taken(transfer, self.context.prefetch)
+        {
+            return request.reject_with(Status::IdUsedByAnotherPayer);
+        }
         Ok(())
     }
 
@@ -130,9 +135,10 @@ impl PlanningView<'_> {
             return request.reject_with(Status::TransferMustHaveTheSameLedgerAsAccounts);
         }
         let is_reservation = request.has_flags(TransferFlags::PENDING);
+        let mimics_loan = transfer.has_loan_code() && self.book.behaviour().reserves_loan_codes_on_control_accounts();
         let is_control_account = |account| {
             request.initiator == Originator::Client
-                && self.book.loans.is_restricted_control_account(account, is_reservation)
+                && self.book.loans.is_restricted_control_account(account, is_reservation || mimics_loan)
         };
         if is_control_account(transfer.debit_account_id) {
             return request.reject_with(Status::DebitAccountIsAControlAccount);

@@ -46,6 +46,9 @@ impl Book {
         context: &CommandContext<'_>,
     ) -> AgreementStatus {
         let id = operation.receivable_id;
+        if self.is_assignment_id_taken(operation, context.prefetch) {
+            return AgreementStatus::Payment(CreateTransferStatus::IdUsedByAnotherPayer);
+        }
         if self.behaviour().checks_receivable_parties()
             && let Some(status) = self.claim_party_rejection(debtor, operation)
         {
