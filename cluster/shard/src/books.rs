@@ -314,6 +314,9 @@ impl ShardLedger {
     /// The node must then stop.
     pub fn apply(&mut self, proposed_time_ns: u64, number: u16, body: &[u8]) -> io::Result<CommandOutcome> {
         match ShardCommand::decode(number, body).map_err(invalid_entry_error)? {
+            ShardCommand::Described(described) => {
+                self.apply_described_transfers(proposed_time_ns, &described)
+            }
             ShardCommand::SlotChecked(checked) => {
                 // A shard that was never split has no count.
                 if ![0, checked.slot_count].contains(&self.routing_slot_count()) {

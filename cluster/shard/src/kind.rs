@@ -54,6 +54,8 @@ pub const SLOT_CHECKED: u16 = 325;
 pub const IDENTIFIED_SETTING: u16 = 326;
 /// A day-end chunk with loan ids. Since behaviour version 6. See `conversion_ids.rs`.
 pub const DAY_END_WITH_LOAN_IDS: u16 = 327;
+/// Transfers with their descriptions. Since behaviour version 7. See `customer_records/descriptions.rs`.
+pub const DESCRIBED_TRANSFERS: u16 = 328;
 /// Changes forwarding records. The body has `ForwardingRecordChange` entries, and the response has the resulting
 /// `IdPresence` of each. See `id_entries.rs`.
 pub const CHANGE_FORWARDING_RECORDS: u16 = 330;

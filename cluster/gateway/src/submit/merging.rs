@@ -128,7 +128,10 @@ fn mergeable_transfers(
         return None;
     }
     let caller = Caller::current();
-    if caller.as_ref().is_some_and(|caller| !may_merge_calls(&router.directory(), caller)) {
+    // A merged command is sent on behalf of no request, so it would lack the descriptions.
+    if caller.as_ref().is_some_and(|caller| !may_merge_calls(&router.directory(), caller))
+        || !Caller::current_descriptions().is_empty()
+    {
         return None;
     }
     Some((copy_unaligned_records(&command.body)?, caller.and_then(|caller| caller.logged_identity())))

@@ -8,7 +8,7 @@
 use super::products::ConditionalProduct;
 use super::split_command::{SplitCommand, SplitStep};
 use crate::conversion_ids::DayEndWithLoanIds;
-use crate::customer_records::CustomerRecordsCommand;
+use crate::customer_records::{CustomerRecordsCommand, DescribedBody};
 use crate::kind;
 use crate::setting_requests::IdentifiedSetting;
 use crate::slot_check::SlotCheckedBody;
@@ -16,7 +16,8 @@ use zerocopy::FromBytes as _;
 
 /// A command in a shard's log. [`kind`] describes each one.
 pub(crate) enum ShardCommand<'a> {
-    // The first four wrap another command.
+    // The first five wrap another command.
+    Described(DescribedBody<'a>),
     SlotChecked(SlotCheckedBody<'a>),
     IdentifiedSetting(IdentifiedSetting<'a>),
     DayEndWithLoanIds(DayEndWithLoanIds<'a>),
@@ -65,6 +66,9 @@ impl<'a> ShardCommand<'a> {
     pub(crate) fn decode(number: u16, body: &'a [u8]) -> Result<Self, MalformedCommand> {
         let cross_shard = |step| Self::Ledger(LedgerCommand::CrossShard(step));
         Ok(match number {
+            kind::DESCRIBED_TRANSFERS => {
+                Self::Described(DescribedBody::decode(body).ok_or(MalformedCommand("descriptions"))?)
+            }
             kind::SLOT_CHECKED => {
                 Self::SlotChecked(SlotCheckedBody::decode(body).ok_or(MalformedCommand("slot check"))?)
             }

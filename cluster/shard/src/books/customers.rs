@@ -8,7 +8,6 @@ use fen_base::error::ServeError;
 use fen_base::peer_request::CommandOutcome;
 use fen_book::home::{Slot, Slots};
 use fen_book::{CreateTransferStatus, Transfer};
-use fen_ledger::lookup::customer_of;
 use std::io;
 use zerocopy::FromBytes as _;
 
@@ -87,13 +86,6 @@ impl ShardLedger {
             }
         }
         Ok(outcome)
-    }
-
-    /// Removes the description of a transfer that the payee's shard has rejected.
-    pub(super) fn discard_description(&mut self, transfer: &Transfer) {
-        if let Some(payer) = customer_of(transfer.debit_account_id) {
-            self.customer_records.discard_description(payer, transfer.id);
-        }
     }
 
     /// Drops the records of the other shard once a split can no longer be aborted.

@@ -64,7 +64,7 @@ impl ShardLedger {
         proposal: u64,
         target_decisions: &[LegDecision],
     ) -> io::Result<Bytes> {
-        let mut settles = Vec::new();
+        let (mut settles, mut rejected) = (Vec::new(), Vec::new());
         let mut decisions = SingleRecordDecisions::with_capacity(target_decisions.len());
         let mut results = Vec::with_capacity(target_decisions.len());
         for decision in target_decisions {
@@ -84,6 +84,9 @@ impl ShardLedger {
                 .status()
                 .ok_or_else(|| invalid_entry_error("decision status from a later release"))?;
             let result = PackedResult { timestamp: open.transfer.timestamp, status: status.number() };
+            if status != Status::Created {
+                rejected.push((open.transfer.debit_account_id, decision.transfer_id));
+            }
             if open.has_one_record() {
                 let amount = if status == Status::Created { Ok(decision.amount) } else { Err(status) };
                 decisions.add(
@@ -104,6 +107,9 @@ impl ShardLedger {
                 ));
             }
             results.push((result, EventDisposition::Final));
+        }
+        for (payer, transfer_id) in rejected {
+            self.customer_records.discard_description(payer, transfer_id);
         }
         self.settle_reservations(proposal, settles)?;
         self.settle_single_record_payments(proposal, &decisions, &mut results)?;

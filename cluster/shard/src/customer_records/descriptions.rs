@@ -10,7 +10,8 @@
 use super::{CustomerRecordId, CustomerRecords, EncryptedCustomerRecord};
 use bytes::{Buf as _, BufMut as _, Bytes};
 use fen_api::payment_purpose_key;
-use fen_book::TransferId;
+use fen_book::{AccountId, TransferId};
+use fen_ledger::lookup::customer_of;
 use std::collections::BTreeMap;
 
 /// The `key_id` of a text that has no key of its own.
@@ -108,9 +109,10 @@ impl CustomerRecords {
     }
 
     /// Removes the description of a transfer that the payee's shard has rejected.
-    pub(crate) fn discard_description(&mut self, payer: u64, transfer_id: TransferId) {
-        let id = text_id(payer, transfer_id);
-        if self.live_record(id).is_some_and(|text| !text.has_own_key()) {
+    pub(crate) fn discard_description(&mut self, payer: AccountId, transfer_id: TransferId) {
+        if let Some(id) = customer_of(payer).map(|payer| text_id(payer, transfer_id))
+            && self.live_record(id).is_some_and(|text| !text.has_own_key())
+        {
             self.remove(id);
         }
     }
