@@ -2,14 +2,17 @@
 
 use crate::LoanNumber;
 use crate::cursor::Direction;
+use crate::deposit_postings::deposit_posting;
 use crate::error::LedgerResult;
 use crate::history;
 use crate::past::HistorySource;
 use crate::statement::LINES_MAX;
 use fen_book::loan::codes::{DAY_END_CODE, EVENT_CODE};
 use fen_book::loan::control::Role;
+use fen_book::microfinance::{TAKINGS_DISBURSEMENT_CODE, TAKINGS_WRITE_OFF_CODE};
 use fen_book::operations::WriteOperation;
 use fen_book::{AccountId, QueryFilter, Timestamp, Transfer};
+use fen_terms::Day;
 
 /// Returns the name of the loan event or day-end that posted a transfer, or `None` if the transfer is
 /// unrelated to loans.
@@ -20,6 +23,18 @@ pub fn loan_posting(transfer: &Transfer) -> Option<&'static str> {
     }
     let event = WriteOperation::from_loan_event_number(code - EVENT_CODE);
     Some(event.map_or("loan event", |event| event.spec().posting_name))
+}
+
+/// Like [`loan_posting`], but also names what a takings loan posts without an event, such as its share of a sale.
+pub fn loan_statement_entry(transfer: &Transfer) -> Option<&'static str> {
+    let has_takings_code =
+        (TAKINGS_DISBURSEMENT_CODE..=TAKINGS_WRITE_OFF_CODE).contains(&transfer.code.get());
+    if has_takings_code { deposit_posting(transfer) } else { loan_posting(transfer) }
+}
+
+/// Returns the value date of a posting on a loan's statement.
+pub fn loan_statement_date(posting: &Transfer) -> Option<Day> {
+    Day::from_number(posting.user_data_32.cast_signed()).filter(|_| posting.user_data_32 != 0)
 }
 
 /// Returns the number of a bank account that an import opened through its mapping, or `None` for any other
@@ -70,7 +85,7 @@ pub fn loan_postings(
         let found = history::query(past, &filter)?;
         let last = found.last().map(|transfer| transfer.timestamp);
         let is_last_page = found.len() < usize::try_from(filter.limit).unwrap_or(usize::MAX);
-        postings.extend(found.into_iter().filter(|transfer| loan_posting(transfer).is_some()));
+        postings.extend(found.into_iter().filter(|transfer| loan_statement_entry(transfer).is_some()));
         postings.truncate(usize::try_from(limit).unwrap_or(usize::MAX));
         let is_full = postings.len() == usize::try_from(limit).unwrap_or(usize::MAX);
         let Some(last) = last.filter(|_| !is_last_page && !is_full) else { return Ok(postings) };

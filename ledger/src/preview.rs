@@ -32,7 +32,7 @@ impl Ledger {
     /// # Errors
     /// Fails like [`Ledger::submit`].
     pub fn preview(&self, body: Body) -> LedgerResult<Preview> {
-        self.preview_with(body, |book, id| book.loans().view(id, book.accounts()))
+        self.preview_with(body, fen_book::Book::loan_view)
     }
 
     /// Like [`Ledger::preview`], with another form of the loans.

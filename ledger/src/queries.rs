@@ -63,7 +63,7 @@ impl Ledger {
     /// Returns [`crate::LedgerError::Stopped`] if the ledger has stopped.
     pub fn lookup_loans(&self, ids: &[LoanNumber]) -> LedgerResult<Vec<Option<LoanView>>> {
         let ids = ids.to_vec();
-        self.look(move |book| ids.iter().map(|id| book.loans().view(*id, book.accounts())).collect())
+        self.look(move |book| ids.iter().map(|id| book.loan_view(*id)).collect())
     }
 
     /// Looks up accounts with all their reservations, each at a single point in time. Unknown ids give

@@ -186,7 +186,7 @@ impl Gateway {
         indexes.retain(|_, missing| !missing.is_empty());
         let mut has_moved = !indexes.is_empty();
         if has_moved && kind == IdKind::Loan {
-            // Ordinary and takings loans share one id space, and only this report covers both kinds.
+            // The report of takings loans omits other loans, whereas this one covers every kind.
             let ids: Vec<_> = ids.iter().map(|id| LoanNumber((*id).into())).collect();
             let loans = self.fetch_documents(&ids, indexes.clone(), &Report::LoanSecurity, call).await?;
             has_moved = indexes.values().flatten().any(|index| loans[*index].is_none());

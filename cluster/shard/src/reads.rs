@@ -564,8 +564,7 @@ impl ShardReader<'_> {
     async fn read_loans_of_accounts(&self, ids: wire::Ids) -> Result<Bytes, ServeError> {
         let accounts = decode_ids(&ids)?.into_iter().map(AccountId::new).collect();
         let found = self.read_if_serving_accounts(accounts, |books, accounts| {
-            let book = books.shard().book();
-            let account_loans = |account: &AccountId| book.loans().of_account(*account, book.accounts());
+            let account_loans = |account: &AccountId| books.shard().book().loans_of_account(*account);
             accounts.iter().flat_map(account_loans).collect::<Vec<_>>()
         });
         let ids =
@@ -578,10 +577,7 @@ impl ShardReader<'_> {
         query: wire::LoanEventAmountsRequest,
     ) -> Result<Bytes, ServeError> {
         let loan = records::u128_from_wire(query.loan);
-        let view = self.read_state(move |shard| {
-            let book = shard.shard().book();
-            book.loans().view(LoanNumber(loan), book.accounts())
-        });
+        let view = self.read_state(move |shard| shard.shard().book().loan_view(LoanNumber(loan)));
         let view = view.await?;
         let moved = |event: wire::Uint128| wire::LoanEventAmount {
             amount: view
@@ -599,10 +595,10 @@ impl ShardReader<'_> {
     async fn read_local_loan_and_event_ids(&self, ids: wire::Ids) -> Result<Bytes, ServeError> {
         let requested_ids = decode_ids(&ids)?;
         let local_ids = self.read_state(move |shard| {
-            let loans = shard.shard().book().loans();
+            let book = shard.shard().book();
             requested_ids
                 .into_iter()
-                .filter(|id| loans.holds(LoanNumber(*id)) || loans.contains_event(*id))
+                .filter(|id| book.holds_loan(LoanNumber(*id)) || book.loan_of_event(*id).is_some())
                 .collect::<Vec<_>>()
         });
         let ids =
@@ -613,10 +609,9 @@ impl ShardReader<'_> {
     async fn read_loans_of_events(&self, ids: wire::Ids) -> Result<Bytes, ServeError> {
         let events = decode_ids(&ids)?;
         self.read_encoded(move |machine| {
-            let loans = machine.shard().book().loans();
+            let book = machine.shard().book();
             let loan_of = |event| {
-                loans
-                    .loan_of_event(event)
+                book.loan_of_event(event)
                     .and_then(|loan| records::u128_to_wire(loan.get()))
                     .unwrap_or_default()
             };

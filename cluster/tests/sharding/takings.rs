@@ -67,11 +67,12 @@ async fn cross_shard_sales_and_reversals_change_loans_as_on_one_shard() {
     run(&mut clusters, r#"{"op":"day_end","through":"2026-04-30"}"#.to_owned(), "created").await;
     run(&mut clusters, disburse(vendor), "created").await;
     run(&mut clusters, disburse(buyer), "loan_exists").await;
-    let as_ordinary =
+    let found =
         clusters.sharded_cluster.client.execute(r#"{"op":"lookup_loans","ids":[400]}"#).await.unwrap();
-    assert!(as_ordinary.contains(r#""results":[null]"#), "{as_ordinary}");
-    run(&mut clusters, r#"{"op":"repay","id":9,"loan_id":400,"amount":1}"#.to_owned(), "loan_not_found")
-        .await;
+    assert!(found.contains(r#""payoff":"11400""#), "{found}");
+    run(&mut clusters, r#"{"op":"repay","id":9,"loan_id":400,"amount":1}"#.to_owned(), "created").await;
+    assert_eq!(repaid_amount(&clusters).await, "1");
+    run(&mut clusters, r#"{"op":"reverse","id":8,"event_id":9}"#.to_owned(), "created").await;
     run(&mut clusters, guarantee(vendor, neighbour), "created").await;
     run(&mut clusters, guarantee(vendor, buyer), "created").await;
 

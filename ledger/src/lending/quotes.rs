@@ -24,8 +24,7 @@ impl Ledger {
     /// Returns [`LendingError::Rejected`] if the loan does not exist, was not drawn or was written off, or if
     /// the date precedes the business date.
     pub fn quote_payoff(&self, loan: LoanNumber, on: Day) -> Result<PayoffQuote, LendingError> {
-        self.look(move |book| book.loans().quote_payoff(loan, Some(on), book.accounts()))?
-            .map_err(LendingError::Rejected)
+        self.look(move |book| book.quote_payoff(loan, Some(on)))?.map_err(LendingError::Rejected)
     }
 
     /// Returns a loan as a rescheduling would leave it. The effective date defaults to the business date.
@@ -47,6 +46,8 @@ impl Ledger {
     /// # Errors
     /// Returns [`LedgerError::Stopped`](crate::LedgerError::Stopped) if the ledger has stopped.
     pub fn lookup_loan_pricing(&self, loan: LoanNumber) -> LedgerResult<Option<LoanPricing>> {
-        self.look(move |book| book.loans().pricing(loan, book.accounts()))
+        self.look(move |book| {
+            book.loans().pricing(loan, book.accounts()).or_else(|| Some(book.takings_loan(loan)?.pricing))
+        })
     }
 }

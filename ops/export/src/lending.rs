@@ -6,7 +6,8 @@
 //!
 //! **Reconciliation with the general ledger.** The principal of all loans equals the balance of the principal
 //! control accounts, less the funders' share. The outstanding amounts of instalments billed so far equal the
-//! balances of interest, fees and penalties receivable. Tested by `ops/fen/tests/gl.rs`.
+//! balances of interest, fees and penalties receivable, except that the fee of a takings loan is income only when it
+//! is paid. Tested by `ops/fen/tests/gl.rs`.
 //!
 //! Loans are found through their disbursements and migrations, which works the same for an embedded ledger and a cluster.
 //! Their ids are held in memory.
@@ -14,10 +15,11 @@
 use crate::text::write;
 use crate::{ExportError, ExportSelection, ExportSummary};
 use fen_book::Book;
-use fen_book::loan::bank_days::explicit_value_date;
 use fen_book::loan::codes::EVENT_CODE;
+use fen_book::microfinance::TAKINGS_DISBURSEMENT_CODE;
 use fen_book::operations::WriteOperation;
 use fen_connection::{Connection, ConnectionError, report_query};
+use fen_ledger::loan_postings::{loan_statement_date, loan_statement_entry};
 use fen_ledger::past::HistorySource as _;
 use fen_ledger::search::{Bounds, SEARCH_LIMIT_MAX};
 use fen_ledger::{AccountId, Code, LoanNumber, Period, Transfer, TransferSearch};
@@ -345,20 +347,24 @@ impl ExportSelection {
     }
 }
 
-/// Returns the first draw of every loan: the migrated loans, then the others, oldest first.
+/// Returns the first draw of every loan: the migrated loans, the disbursed ones, then the takings loans, each oldest first.
 fn fetch_first_disbursements(
     connection: &dyn Connection,
     ledgers: &[u32],
     written: &mut ExportSummary,
 ) -> Result<Vec<FirstDisbursement>, ExportError> {
     let (mut seen, mut all) = (HashSet::new(), Vec::new());
+    let event_code = |action| {
+        let position = (1..).zip(WriteOperation::ALL).find(|(_, listed)| **listed == action);
+        position.map_or(0, |(number, _)| EVENT_CODE + number)
+    };
     // A migration comes before any further draw on its loan.
-    for action in [WriteOperation::MigrateLoan, WriteOperation::Disburse] {
-        let number = (1..)
-            .zip(WriteOperation::ALL)
-            .find(|(_, listed)| **listed == action)
-            .map_or(0, |(number, _)| number);
-        let code = Bounds::only(Code::new(EVENT_CODE + number));
+    for code in [
+        event_code(WriteOperation::MigrateLoan),
+        event_code(WriteOperation::Disburse),
+        TAKINGS_DISBURSEMENT_CODE,
+    ] {
+        let code = Bounds::only(Code::new(code));
         let (search, mut after) =
             (TransferSearch { code, limit: SEARCH_LIMIT_MAX, ..TransferSearch::default() }, None);
         loop {
@@ -367,8 +373,8 @@ fn fetch_first_disbursements(
             for transfer in &found.transfers {
                 let Transfer { user_data_128: loan, ledger, .. } = *transfer;
                 let is_selected = ledgers.is_empty() || ledgers.contains(&ledger.get());
-                if is_selected && transfer.is_loan_posting() && seen.insert(loan) {
-                    let date = explicit_value_date(transfer).unwrap_or(Day::MIN);
+                if is_selected && loan_statement_entry(transfer).is_some() && seen.insert(loan) {
+                    let date = loan_statement_date(transfer).unwrap_or(Day::MIN);
                     all.push(FirstDisbursement { loan: LoanNumber(loan), ledger: ledger.get(), date });
                 }
             }

@@ -105,9 +105,7 @@ fn commands_from_changes(ledger: &Ledger, changes: &[Change]) -> Result<Vec<NonM
     let ids: Vec<TransferId> =
         changes.iter().filter_map(|change| Some(as_first_loan_posting(change)?.id)).collect();
     let events = ledger.look(move |book| {
-        let event = |id: &TransferId| {
-            book.loans().applied_operation(id.get(), book.accounts()).map(|(event, _)| event)
-        };
+        let event = |id: &TransferId| book.applied_loan_operation(id.get()).map(|(event, _)| event);
         ids.iter().map(event).collect::<Vec<Option<LoanOperation>>>()
     });
     let mut events = events.map_err(|error| ledger_error(&error))?.into_iter();

@@ -11,23 +11,19 @@ use crate::exit::{Exit, Failure, print_text};
 use crate::i18n;
 use crate::ids::{parse_currency, parse_id_or_iban};
 use crate::loan::{LoanResponse, format_rate_and_annual_cost};
-use crate::microfinance::takings::format_takings_loans;
 use crate::order::{invalid_amount_failure, rejection_failure};
 use crate::print::{self, Table};
 use clap::{Args, Subcommand};
-use fen_book::AccountId;
 use fen_book::customer::CustomerState;
 use fen_connection::report_query;
 use fen_customers::{CustomerDetails, DetailField};
 use fen_json::agreement_reply::{AgreementsResponse, DepositResponse, HoldResponse};
-use fen_json::microfinance::TakingsLoanResponse;
 use fen_json::reply::JsonResponse as _;
 use fen_json::responses::MinorUnits;
 use fen_ledger::Account;
 use fen_terms::Currency;
 use fen_workflows::customer::{self, RecordChange, RecordChangeError};
 use fen_workflows::loan::next_due_date_and_amount;
-use fen_workflows::takings;
 use serde_json::{Value, json};
 
 /// Show a customer's name, accounts, deposits, loans and limits. Options change name, contacts, status and limits first.
@@ -164,11 +160,8 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
         connection.run_report(report_query::Deposits(accounts.iter().map(|account| account.id).collect()))?;
     let deposits = deposits.into_iter().flatten().collect();
     let loans = customer::loans_with_ledgers(connection.as_ref(), &accounts)?;
-    let ids: Vec<AccountId> = accounts.iter().map(|account| account.id).collect();
-    let (takings_loans, details) =
-        (takings::takings_loans_of_accounts(connection.as_ref(), &ids)?, details.unwrap_or_default());
-    let report =
-        CustomerReport { customer, details, accounts, account_agreements, deposits, loans, takings_loans };
+    let details = details.unwrap_or_default();
+    let report = CustomerReport { customer, details, accounts, account_agreements, deposits, loans };
     print_text(&if json { report.to_json()? } else { report.to_text() })
 }
 
@@ -188,7 +181,6 @@ struct CustomerReport {
     deposits: Vec<DepositResponse>,
     /// The loans, each with its ledger code.
     loans: Vec<(u32, LoanResponse)>,
-    takings_loans: Vec<TakingsLoanResponse>,
 }
 
 impl CustomerReport {
@@ -208,9 +200,6 @@ impl CustomerReport {
             "deposits": self.deposits});
         if let Some(record) = customer::find_record(&self.account_agreements) {
             output["record"] = json!(record);
-        }
-        if !self.takings_loans.is_empty() {
-            output["takings_loans"] = json!(self.takings_loans);
         }
         if !self.details.is_empty() {
             output["details"] = json!(self.details);
@@ -293,20 +282,14 @@ impl CustomerReport {
         } else {
             format!("{}{name}", text!("cli-common-list-separator"))
         };
-        let mut out = translate_line!("cli-customer-customer-customer-name", customer, name)
+        let out = translate_line!("cli-customer-customer-customer-name", customer, name)
             + "\n"
             + &self.format_contacts()
             + &self.format_status_and_limits()
             + &accounts.render()
             + &self.render_deposits_table();
-        if !self.takings_loans.is_empty() {
-            out.push('\n');
-            out += &format_takings_loans(&self.takings_loans);
-        } else if loans.is_empty() {
-            out += &translate_paragraph!("cli-customer-no-loans");
-        }
         if loans.is_empty() {
-            return out;
+            return out + &translate_paragraph!("cli-customer-no-loans");
         }
         let loans = Table::of(loans)
             .text(text!("cli-common-loan"), |(_, loan)| print::display_id(&loan.id))

@@ -8,16 +8,15 @@ mod pricing;
 pub(crate) use fen_workflows::loan::LoanResponse;
 
 use crate::books::LedgerArguments;
-use crate::exit::{Exit, Failure, print_json, print_result, print_text};
+use crate::exit::{Exit, Failure, print_json, print_text};
 use crate::i18n;
 use crate::ids::{parse_id_or_iban, parse_typed_id};
-use crate::microfinance::takings::{format_takings_loan, format_takings_loans};
+use crate::microfinance::takings::format_takings_loan;
 use crate::print::{self, Table};
 use clap::{Args, Subcommand};
 use fen_book::{AccountId, LoanNumber};
 use fen_connection::{Connection, report_query};
 use fen_workflows::loan::{InstalmentView, MinorUnits};
-use fen_workflows::takings;
 
 /// Show a loan: status, risk class, amount owed and instalments.
 #[derive(Args, Debug)]
@@ -93,11 +92,7 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
 }
 
 fn show_loan(id: u128, connection: &dyn Connection, json: bool) -> Result<Exit, Failure> {
-    let Some(loan) = connection.loan(LoanNumber(id))? else {
-        let found = takings::find_takings_loan(connection, LoanNumber(id))?
-            .ok_or_else(|| not_found(LoanNumber(id)))?;
-        return print_result(json, &found, &format_takings_loan(&found));
-    };
+    let loan = fetch_loan(connection, LoanNumber(id))?;
     if json {
         return print_json(&loan);
     }
@@ -113,11 +108,11 @@ fn list_account_loans(account: u128, connection: &dyn Connection, json: bool) ->
     if json {
         return print_json(&loans);
     }
-    let from_takings =
-        format_takings_loans(&takings::takings_loans_of_accounts(connection, &[AccountId::new(account)])?);
     if loans.is_empty() {
-        let none = translate_line!("cli-loan-account-has-no-loans", account = print::format_id(account));
-        return print_text(if from_takings.is_empty() { &none } else { &from_takings });
+        return print_text(&translate_line!(
+            "cli-loan-account-has-no-loans",
+            account = print::format_id(account)
+        ));
     }
     let money = |minor: MinorUnits| print::money(ledger, minor.0);
     let table = Table::of(loans.iter().flatten())
@@ -129,17 +124,12 @@ fn list_account_loans(account: u128, connection: &dyn Connection, json: bool) ->
         .number(text!("cli-common-past-due"), |loan| money(loan.overdue))
         .text(text!("cli-common-next-due"), |loan| loan.next_due_on.as_deref().unwrap_or_default())
         .number(text!("cli-common-amount"), |loan| loan.next_due.map(money).unwrap_or_default());
-    let separator = if from_takings.is_empty() { "" } else { "\n" };
-    print_text(&(table.render() + separator + &from_takings))
+    print_text(&table.render())
 }
 
-/// Explains why a command for loans with instalments has not found its loan.
-fn missing_loan_error(connection: &dyn Connection, loan: LoanNumber) -> Failure {
-    if !matches!(takings::find_takings_loan(connection, loan), Ok(Some(_))) {
-        return not_found(loan);
-    }
-    Failure::rejected(translate!("cli-microfinance-is-a-takings-loan", loan = print::format_id(loan.get())))
-        .with_help(text!("cli-microfinance-use-fen-takings"))
+/// Returns a loan's current state.
+fn fetch_loan(connection: &dyn Connection, loan: LoanNumber) -> Result<LoanResponse, Failure> {
+    connection.loan(loan)?.ok_or_else(|| not_found(loan))
 }
 
 fn not_found(loan: LoanNumber) -> Failure {
@@ -149,6 +139,9 @@ fn not_found(loan: LoanNumber) -> Failure {
 
 fn format_loan(loan: &LoanResponse, ledger: u32) -> String {
     let money = |minor: MinorUnits| print::money(ledger, minor.0);
+    if let Some(takings) = &loan.takings {
+        return format_takings_loan(takings) + "\n" + &format_instalments(loan, money);
+    }
     let head = translate_line!(
         "cli-loan-loan-of-product-version",
         loan = loan.id,

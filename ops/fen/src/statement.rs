@@ -9,10 +9,10 @@ use crate::i18n;
 use crate::ids::{parse_day, parse_id_or_iban, parse_typed_id};
 use crate::print::{self, Table};
 use clap::{Args, ValueEnum};
-use fen_book::loan::bank_days::explicit_value_date;
 use fen_connection::Connection;
 use fen_json::report;
 use fen_json::report::format_business_date;
+use fen_ledger::loan_postings::{loan_statement_date, loan_statement_entry};
 use fen_ledger::{
     Account, AccountId, Balances, Direction, EntryKind, LedgerCode, LoanNumber, Period, Statement,
     StatementLine, StatementQuery, Transfer, TransferFlags, TransferId,
@@ -346,10 +346,10 @@ fn loan_statement(
     let account_name = |account| print::account_name(account).replace('_', " ");
     let table = Table::of(postings.iter().enumerate())
         .text(text!("cli-statement-value"), |(_, posting)| {
-            explicit_value_date(posting).map_or_else(String::new, |day| day.to_string())
+            loan_statement_date(posting).map_or_else(String::new, |day| day.to_string())
         })
         .text(text!("cli-statement-event"), |(_, posting)| {
-            i18n::translate_name(fen_ledger::loan_posting(posting).unwrap_or_default())
+            i18n::translate_name(loan_statement_entry(posting).unwrap_or_default())
         })
         .text(text!("cli-common-transfer"), |(_, posting)| {
             if is_first_posting_of_loan_event(posting) {

@@ -468,11 +468,22 @@ fn takings_loan_appears_wherever_loans_do() {
         "takings disburse 1002 1000.00 --product 120 --fee 140.00 --share 13 --final 2027-03-01 --minimum 10.00 --id 400",
     );
     fixture.run_ok("pay 1002 1 1000.00");
-    for command in ["loan 400", "loan list 1002", "customer 1002"] {
-        assert!(fixture.run_ok(command).contains("owed 1,140.00"), "{command}");
+    for (command, shown) in [
+        ("loan 400", "owed 1,140.00"),
+        ("loan quote 400", "1,140.00"),
+        ("loan list 1002", "1,000.00"),
+        ("customer 1002", "400"),
+        ("statement --loan 400", "takings loan disbursed"),
+        (
+            "export --what loans",
+            "400,1002,120,1,156,2026-03-02,2026-03-02,2027-03-01,active,100000,100000,14000",
+        ),
+    ] {
+        let printed = fixture.run_ok(command);
+        assert!(printed.contains(shown), "{command}: {printed}");
     }
-    assert_eq!(fixture.run_json("customer 1002")["takings_loans"][0]["owed"], "114000");
-    for (command, reason) in [("loan repay 400 5.00", "fen takings repay"), ("customer erase 1002", "400")] {
+    assert_eq!(fixture.run_json("customer 1002")["loans"][0]["takings"]["owed"], "114000");
+    for (command, reason) in [("loan recover 400 5.00", "written"), ("customer erase 1002", "400")] {
         let (exit, printed) = fixture.try_run(command);
         assert!(exit == 1 && printed.contains(reason), "{command}: {exit} {printed}");
     }
@@ -480,4 +491,8 @@ fn takings_loan_appears_wherever_loans_do() {
     assert!(fixture.run_ok("collections due --days 40").contains("10.00 CNY"));
     fixture.run_ok("pay 1001 1002 100.00");
     assert!(!fixture.run_ok("collections due --days 40").contains("400"));
+    fixture.run_ok("loan repay 400 27.00 --id 77");
+    assert_eq!(fixture.run_json("loan 400")["payoff"], "110000");
+    fixture.run_ok("reverse 77");
+    assert_eq!(fixture.run_json("takings show 400")["owed"], "112700");
 }

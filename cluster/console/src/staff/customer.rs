@@ -51,7 +51,7 @@ pub(super) async fn customer_page(session: Session, Path(customer_id): Path<Stri
         Vec::new()
     };
     let opening = render_account_opening_form(&session, Some(customer_id), FormInput::default()).await;
-    let microfinance = microfinance::render_customer_takings_loans(&session, &accounts).await;
+    let microfinance = microfinance::render_account_actions(&session, &accounts).await;
     let account_choices = lending::account_choices(&accounts);
     let body = html! {
         (details::render(&session, customer_id, details.as_ref()))

@@ -13,8 +13,6 @@ use crate::layout::{self, render_key_metrics};
 use crate::session::Session;
 use crate::table::{Cell, render_cut_notice, render_table};
 use axum::extract::Path;
-use axum::response::IntoResponse;
-
 use fen_book::{AccountId, Transfer, TransferId};
 use fen_connection::LoanEventAmounts;
 use fen_ledger::{Direction, LoanNumber};
@@ -47,15 +45,8 @@ pub(super) async fn loan_page(session: Session, Path(loan_param): Path<String>) 
         let moved = connection.moved(LoanNumber(number), events.iter().map(|event| event.id).collect())?;
         Ok(Some((view, events, moved)))
     });
-    let Some((view, events, moved)) = found.await? else {
-        let found = session
-            .query_ledger(move |connection| {
-                fen_workflows::takings::find_takings_loan(connection, LoanNumber(number))
-            })
-            .await?;
-        let loan = found.ok_or_else(|| Error::not_found(fill!(strings.no_loan, loan = loan_param)))?;
-        return Ok(microfinance::takings_loan_page(&session, &loan).into_response());
-    };
+    let (view, events, moved) =
+        found.await?.ok_or_else(|| Error::not_found(fill!(strings.no_loan, loan = loan_param)))?;
     // Finding the requesters may require reading far back in history, so the page does not wait for it.
     let ids: Vec<TransferId> = events.iter().map(|event| TransferId::new(event.id)).collect();
     let name = format!("requesters of loan {number}, {}", ids.len());
@@ -102,7 +93,8 @@ fn render_loan_summary(strings: &Staff, view: &LoanWithCurrency) -> Markup {
     let owed = loan.owed_today.as_ref().unwrap_or(&loan.balances);
     let overdue = loan.overdue.total();
     let servicing = &MessageCatalog::current().loan_servicing;
-    let owed_label = if loan.given_up.is_some() { servicing.still_owed } else { strings.settles_today };
+    let is_fixed_debt = loan.given_up.is_some() || loan.takings.is_some();
+    let owed_label = if is_fixed_debt { servicing.still_owed } else { strings.settles_today };
     let mut metrics = vec![
         (owed_label, html! { (money(*ledger, amount_owed(loan))) " " small { (currency(*ledger)) } }),
         (strings.past_due, html! { span.bad-word[overdue.0 > 0] { (amount(overdue)) } }),
@@ -148,6 +140,7 @@ fn render_loan_summary(strings: &Staff, view: &LoanWithCurrency) -> Markup {
         }
         (render_key_metrics(&metrics))
         (render_labelled_values(&terms))
+        @if let Some(takings) = &loan.takings { (microfinance::render_takings_terms(takings)) }
     }
 }
 

@@ -79,6 +79,7 @@ impl LoanForm {
                 is_written_off && session.has_permission(Permission::TakeRepayments)
             }
             Self::RefundOverpayment => loan.overpaid.0 > 0 && session.has_permission(Permission::Lend),
+            Self::AddCharge | Self::WaiveCharge if loan.takings.is_some() => false,
             Self::AddCharge
             | Self::WaiveCharge
             | Self::WaiveDebt

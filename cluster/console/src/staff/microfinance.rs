@@ -6,7 +6,7 @@ mod security;
 mod takings;
 
 pub(super) use actions::provision_relief_policy_form;
-pub(super) use takings::{render_customer_takings_loans, takings_loan_page};
+pub(super) use takings::{render_account_actions, render_takings_terms};
 
 use crate::session::ConsoleState;
 use axum::Router;

@@ -74,11 +74,6 @@ fn find_accounts(connection: &dyn Connection, number: u128) -> Result<Vec<Accoun
     Ok(connection.account(AccountId::new(number))?.into_iter().collect())
 }
 
-fn is_loan(connection: &dyn Connection, number: u128) -> Result<bool, ConnectionError> {
-    Ok(connection.loan(LoanNumber(number))?.is_some()
-        || fen_workflows::takings::find_takings_loan(connection, LoanNumber(number))?.is_some())
-}
-
 fn find_by_reference(connection: &dyn Connection, reference: u128) -> Result<Vec<Transfer>, ConnectionError> {
     let search = TransferSearch {
         user_data_128: Bounds::only(reference),
@@ -118,7 +113,9 @@ async fn search_by_id(
     let is_outage = !missing_shards.is_empty();
     let (accounts, loan, transfer, references) = tokio::try_join!(
         lookup_unless_shard_down(session, is_outage, move |connection| find_accounts(connection, number)),
-        lookup_unless_shard_down(session, is_outage, move |connection| is_loan(connection, number)),
+        lookup_unless_shard_down(session, is_outage, move |connection| Ok(connection
+            .loan(LoanNumber(number))?
+            .is_some())),
         lookup_unless_shard_down(session, is_outage, move |connection| {
             Ok(lookup_transfers(connection, vec![TransferId::new(number)], is_outage)?.pop().flatten())
         }),

@@ -98,16 +98,10 @@ impl Gateway {
         orders: &[AgreementOperation],
         call: &CallContext,
     ) -> Result<BTreeMap<LoanNumber, ProductNumber>, ServeError> {
-        let mut ids: BTreeSet<LoanNumber> =
+        let ids: BTreeSet<LoanNumber> =
             orders.iter().filter_map(|order| existing_loan_of_agreement(&order.act)).collect();
-        let mut products = BTreeMap::new();
         let loans = self.fetch_results_by_id(&ids, report_query::Loans, call).await?;
-        products
-            .extend(loans.into_iter().map(|(id, loan)| (id, loan.product_id.parse().unwrap_or_default())));
-        ids.retain(|id| !products.contains_key(id));
-        let loans = self.fetch_results_by_id(&ids, report_query::TakingsLoans, call).await?;
-        products.extend(loans.into_iter().map(|(id, loan)| (id, ProductNumber(loan.product_id.0))));
-        Ok(products)
+        Ok(loans.into_iter().map(|(id, loan)| (id, loan.product_id.parse().unwrap_or_default())).collect())
     }
 
     /// Returns an error if an operation names an account in a currency outside the caller's roles. This precedes a

@@ -14,7 +14,7 @@ use fen_book::home::{Home, SlotRoute, home, slot_route};
 use fen_book::loan::command::LoanCommand;
 use fen_book::loan::order::LoanOperation;
 use fen_book::reversal::reversed_bank_payment_id;
-use fen_book::{Account, AccountId, AccountOpening, ChainEnd, LimitChange, LoanNumber, Transfer, TransferId};
+use fen_book::{Account, AccountId, AccountOpening, ChainEnd, LimitChange, Transfer, TransferId};
 use std::io;
 
 /// Admission checks for a shard that may hold another shard's customers.
@@ -211,13 +211,11 @@ impl SlotAdmissionCheck<'_> {
 
     fn admits_loan(&self, order: &LoanOperation) -> bool {
         let book = self.ledger.storage.book();
-        let (loans, accounts) = (book.loans(), book.accounts());
+        let referenced = || book.applied_loan_operation(order.act.referenced_event_id()?);
         let loan = if order.loan_id.is_zero() {
-            let event =
-                order.act.referenced_event_id().and_then(|event| loans.applied_operation(event, accounts));
-            event.map_or(0, |(event, _)| event.loan_id.get())
+            referenced().map_or(order.loan_id, |(event, _)| event.loan_id)
         } else {
-            order.loan_id.get()
+            order.loan_id
         };
         let account_id = order.act.account().unwrap_or(AccountId::ZERO);
         let is_leaving = self
@@ -227,7 +225,6 @@ impl SlotAdmissionCheck<'_> {
             .is_some_and(|leaving| leaving.slots.contains_account(account_id));
         // An account that has permanently moved to another shard is not found here, and the command gets that
         // status.
-        !is_leaving
-            && self.slot_ownership.accepts_writes(book.borrower_of(LoanNumber(loan)).unwrap_or(account_id))
+        !is_leaving && self.slot_ownership.accepts_writes(book.borrower_of(loan).unwrap_or(account_id))
     }
 }

@@ -309,7 +309,7 @@ impl ShardLedger {
             }
             book::LOANS => Ok(match LoanCommand::decode(body) {
                 Ok(LoanCommand::Orders(orders)) => {
-                    orders.iter().all(|order| self.storage.book().loans().contains_event(order.id))
+                    orders.iter().all(|order| self.storage.book().loan_of_event(order.id).is_some())
                 }
                 Ok(LoanCommand::DayEnd { .. } | LoanCommand::PutProduct(_)) | Err(_) => false,
             }),

@@ -22,8 +22,7 @@ use fen_ledger::feed::Gap;
 use fen_ledger::reports::TrialBalance;
 use fen_ledger::search::booking_timestamp_bounds;
 use fen_ledger::{
-    Change, Cursor, FeedPage, FeedPosition, Statement, StatementQuery, actor, as_of, loan_posting,
-    loan_postings, statement,
+    Change, Cursor, FeedPage, FeedPosition, Statement, StatementQuery, actor, as_of, loan_postings, statement,
 };
 use std::sync::Arc;
 use std::time::Duration;
@@ -126,7 +125,7 @@ impl ShardReader<'_> {
             move |past: &ShardHistory<'_>| loan_postings::loan_postings(past, loan, direction, limit);
         let postings = self.run_history_query(search).await?;
         let posting = |transfer: &Transfer| wire::LoanPosting {
-            event: loan_posting(transfer).unwrap_or_default().to_owned(),
+            event: loan_postings::loan_statement_entry(transfer).unwrap_or_default().to_owned(),
             transfer: Some(records::encode_transfer(transfer)),
         };
         Ok(encode_protobuf(&wire::LoanStatement { postings: postings.iter().map(posting).collect() }))

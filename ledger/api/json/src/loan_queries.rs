@@ -67,7 +67,7 @@ responses! {
 
 /// Returns the ids of a loan, its product and its account, by which a caller's grants are checked.
 fn loan_authorization_ids(book: &Book, loan_id: LoanNumber) -> Option<[String; 3]> {
-    let loan = book.loans().loan(loan_id, book.accounts())?;
+    let loan = book.loan_view(loan_id)?;
     Some([loan.id.to_string(), loan.product_id.to_string(), loan.account_id.to_string()])
 }
 
@@ -111,7 +111,7 @@ impl PayoffQuoteRequest {
     pub fn compute_quote(&self, book: &Book) -> Option<LoanQuoteResponse> {
         let [id, product_id, account_id] = loan_authorization_ids(book, self.loan_id)?;
         let today = book.loans().business_date().and_then(BusinessDate::day);
-        let result = book.loans().quote_payoff(self.loan_id, self.settlement_date, book.accounts());
+        let result = book.quote_payoff(self.loan_id, self.settlement_date);
         let quote = result.ok();
         Some(LoanQuoteResponse {
             id,

@@ -1,5 +1,6 @@
 //! Loan responses of `exec`: loans with their instalments.
 
+use crate::microfinance::TakingsLoanResponse;
 use crate::products::rate_period_name;
 use crate::responses::{MinorUnits, ToResponse as _, responses};
 use fen_book::loan::event::EventKind;
@@ -99,6 +100,8 @@ responses! {
         sale_gain: Option<MinorUnits> [skip_serializing_if = "Option::is_none"] = None,
         /// Whether day-end collects amounts due from the borrower's account.
         auto_debit: Option<bool> [skip_serializing_if = "Option::is_none"] = None,
+        /// The terms and the cost of a loan that is repaid from takings. Elsewhere its fee is shown as interest.
+        takings: Option<Box<TakingsLoanResponse>> [skip_serializing_if = "Option::is_none"] = None,
         /// The date on which the old system disbursed a migrated loan.
         migrated_draw_on: Option<String> as date [skip_serializing_if = "Option::is_none"] = None,
     }
@@ -143,6 +146,20 @@ impl ComponentAmounts {
 impl LoanResponse {
     /// Returns a loan of a book with all its details, if it exists.
     pub fn from_book(book: &Book, id: LoanNumber) -> Option<Self> {
+        if let Some(loan) = book.takings_loan(id) {
+            return Some(Self {
+                rate: None,
+                rate_per: None,
+                given_up_on: loan.written_off_on.map(|day| day.to_string()),
+                recoverable: loan.summary.lost_principal.map(|_| MinorUnits(loan.summary.owed.get())),
+                unearned_fee: loan.pricing.unearned_fee.to_response(),
+                sale_price: loan.pricing.sale_price.to_response(),
+                sale_gain: loan.pricing.sale_gain.to_response(),
+                auto_debit: Some(true),
+                takings: Some(Box::new(TakingsLoanResponse::from(&loan))),
+                ..Self::from(&book.loan_view(id)?)
+            });
+        }
         let (loans, accounts) = (book.loans(), book.accounts());
         let (view, pricing) = (loans.view(id, accounts)?, loans.pricing(id, accounts)?);
         let loan = loans.loan(id, accounts)?;

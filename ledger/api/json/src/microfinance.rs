@@ -1,10 +1,8 @@
 //! The responses to queries about takings loans and security.
 
 use crate::responses::{Date, Id, MinorUnits, responses};
-use fen_book::loan::view::LoanState;
 use fen_book::microfinance::view::{
-    AccountSecurityView, CollateralView, GuaranteeView, LoanSecurityView, PledgeView, TakingsLoanSummary,
-    TakingsLoanView,
+    AccountSecurityView, CollateralView, GuaranteeView, LoanSecurityView, PledgeView, TakingsLoanView,
 };
 
 responses! {
@@ -14,7 +12,7 @@ responses! {
         account_id: Id = Id(loan.summary.account_id.get()),
         product_id: Id = Id(loan.summary.product_id.get()),
         ledger: u32 = loan.summary.ledger.get(),
-        state: String as LoanState = takings_loan_state(&loan.summary).name().to_owned(),
+        state: String as LoanState = loan.summary.state.name().to_owned(),
         disbursed_on: Date = Date(loan.summary.disbursed_on),
         final_on: Date = Date(loan.terms.final_due_date),
         amount: MinorUnits = MinorUnits(loan.summary.amount.get()),
@@ -25,9 +23,9 @@ responses! {
         minimum: MinorUnits = MinorUnits(loan.terms.minimum.get().cast_signed()),
         period_days: u16 = loan.terms.period_days,
         repaid: MinorUnits = MinorUnits(loan.summary.repaid.get()),
-        /// The amount plus the fee, less the total repaid. A write-off does not change it.
+        /// The amount plus the fee, less the totals repaid and waived. A write-off does not change it.
         owed: MinorUnits = MinorUnits(loan.summary.owed.get()),
-        /// The amount owed less the unearned fee, or zero after a write-off.
+        /// The amount owed less the unearned fee, or zero after a write-off or sale.
         principal: MinorUnits = MinorUnits(loan.summary.principal.get()),
         fee_earned: MinorUnits,
         overdue: MinorUnits = MinorUnits(loan.summary.overdue.get()),
@@ -123,14 +121,6 @@ responses! {
         collateral: Vec<CollateralResponse>,
         /// The members of the account's group, the leader first.
         group_members: Vec<Id>,
-    }
-}
-
-fn takings_loan_state(loan: &TakingsLoanSummary) -> LoanState {
-    match loan.lost_principal {
-        Some(_) => LoanState::WrittenOff,
-        None if loan.owed.is_zero() => LoanState::Closed,
-        None => LoanState::Active,
     }
 }
 

@@ -331,7 +331,7 @@ pub fn erasure_obstacle(
 }
 
 /// Returns the customer's first unsettled obligation, if any.
-fn first_unsettled_obligation(
+pub(crate) fn first_unsettled_obligation(
     connection: &dyn Connection,
     accounts: &[Account],
 ) -> Result<Option<UnsettledObligation>, ConnectionError> {
@@ -347,10 +347,6 @@ fn first_unsettled_obligation(
         let open = account_loans(connection, account)?.into_iter().find(|loan| loan.state == "active");
         if let Some(loan) = open {
             return Ok(Some(UnsettledObligation::Loan(loan.id)));
-        }
-        let takings = crate::takings::takings_loans_of_accounts(connection, &[account.id])?;
-        if let Some(loan) = takings.iter().find(|loan| loan.state == "active") {
-            return Ok(Some(UnsettledObligation::Loan(loan.id.0.to_string())));
         }
     }
     Ok(None)

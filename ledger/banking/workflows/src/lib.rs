@@ -20,7 +20,6 @@
 //! | [`starter`] | setting up a starter bank |
 //! | [`portfolio`] | the loan portfolio by currency |
 //! | [`receivable`] | the price of a discounted receivable |
-//! | [`takings`] | looking up loans that are repaid from takings |
 //! | [`agreement`] | an account's deposit and spending restrictions |
 //! | [`interest`] | how a deposit's interest was calculated |
 //! | [`language`] | localised dates, spelled-out amounts and ledger terms |
@@ -60,5 +59,4 @@ pub mod repricing;
 pub mod reversal;
 pub mod starter;
 pub mod state;
-pub mod takings;
 pub mod voucher;

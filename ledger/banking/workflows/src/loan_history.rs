@@ -4,7 +4,7 @@ use crate::formatting::is_first_posting_of_loan_event;
 use crate::loan::LoanResponse;
 use crate::payment::build_loan_event_reversal;
 use fen_book::Transfer;
-use fen_book::loan::bank_days::explicit_value_date;
+use fen_ledger::loan_postings::{loan_statement_date, loan_statement_entry};
 use std::collections::BTreeMap;
 
 /// An event with its postings.
@@ -24,8 +24,8 @@ pub struct PostedLoanEvent {
 pub fn group_postings_into_events(postings: Vec<Transfer>) -> Vec<PostedLoanEvent> {
     let mut events: Vec<PostedLoanEvent> = Vec::new();
     for posting in postings {
-        let name = fen_ledger::loan_posting(&posting).unwrap_or_default();
-        let day = explicit_value_date(&posting).map_or_else(String::new, |day| day.to_string());
+        let name = loan_statement_entry(&posting).unwrap_or_default();
+        let day = loan_statement_date(&posting).map_or_else(String::new, |day| day.to_string());
         let is_same = |event: &PostedLoanEvent| {
             !is_first_posting_of_loan_event(&posting) && event.name == name && event.value_date == day
         };
@@ -70,7 +70,7 @@ impl PostedLoanEvent {
 pub fn daily_outstanding_principal(loan: &LoanResponse, events: &[PostedLoanEvent]) -> Vec<(String, i128)> {
     let mut days: BTreeMap<String, i128> = BTreeMap::new();
     for posting in events.iter().flat_map(|event| &event.postings) {
-        let day = explicit_value_date(posting).map_or_else(String::new, |day| day.to_string());
+        let day = loan_statement_date(posting).map_or_else(String::new, |day| day.to_string());
         let is_principal = |account| fen_ledger::control_role(account) == Some("principal");
         let minor = i128::try_from(posting.amount.get()).unwrap_or(i128::MAX);
         *days.entry(day).or_default() += i128::from(is_principal(posting.debit_account_id)) * minor

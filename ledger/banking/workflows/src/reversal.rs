@@ -4,7 +4,6 @@
 //! responded. The other shards may be down.
 
 use crate::formatting::format_id;
-use crate::takings::find_takings_loan;
 use fen_book::clearing::is_clearing;
 use fen_book::home::home;
 use fen_book::reversal::{REVERSAL_ATTEMPTS_MAX, reversal_id_after_rejections};
@@ -110,9 +109,6 @@ fn lookup_transfers(
 
 /// Returns the borrower's account, or `None` if the loan does not exist or the caller may not read it.
 fn find_borrower(books: &dyn Connection, loan: LoanNumber) -> Result<Option<AccountId>, ConnectionError> {
-    let borrower = books.moved(loan, Vec::new()).and_then(|events| match events.account {
-        Some(account) => Ok(Some(account)),
-        None => Ok(find_takings_loan(books, loan)?.map(|loan| AccountId::new(loan.account_id.0))),
-    });
+    let borrower = books.moved(loan, Vec::new()).map(|events| events.account);
     if matches!(borrower, Err(ConnectionError::Rejected(_))) { Ok(None) } else { borrower }
 }

@@ -74,9 +74,7 @@ impl Book {
         account_ids.extend(opened.map(|slot| self.accounts.id_of(crate::AccountSlot::new(slot))));
         // A waiver or a reversal may name only the event that it refers to.
         let loan_of = |event: &LoanOperation| {
-            Some(event.loan_id)
-                .filter(|id| *id != LoanNumber::ZERO)
-                .or_else(|| self.loans.loan_of_event(event.id))
+            Some(event.loan_id).filter(|id| *id != LoanNumber::ZERO).or_else(|| self.loan_of_event(event.id))
         };
         let loan_ids: BTreeSet<_> = loan_events.iter().filter_map(loan_of).collect();
         Preview {
@@ -98,12 +96,12 @@ impl Book {
         change: Reschedule,
         effective_on: Option<Day>,
     ) -> Result<LoanView, LoanStatus> {
-        if !self.loans.holds(loan_id) {
+        if !self.holds_loan(loan_id) {
             return Err(LoanStatus::LoanNotFound);
         }
         // Nothing is prefetched, so only the ids that the book itself holds can conflict.
         let is_unused = |id: &u128| {
-            self.loans.register.events.find_slot(*id).is_none()
+            self.applied_loan_operation(*id).is_none()
                 && self.journal_tail.find(TransferId::new(*id)).is_none()
                 && self.pendings.get(TransferId::new(*id)).is_none()
         };
@@ -114,7 +112,7 @@ impl Book {
             act: LoanAction::Reschedule(change),
         };
         let body = LoanCommand::Orders(vec![operation]).encode();
-        let read_loan: ReadLoan<LoanView> = |book, id| book.loans.view(id, &book.accounts);
+        let read_loan: ReadLoan<LoanView> = Self::loan_view;
         let mut preview =
             self.clone().into_preview(&Command::Loans(&body), self.clock, &Prefetch::empty(), read_loan);
         let Reply::Loans(LoanReply::Orders(outcomes)) = preview.reply else {

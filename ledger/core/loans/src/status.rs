@@ -101,6 +101,8 @@ named! {
         LoanSold = 230, "loan_sold";
         /// The loan has funders, whose stakes cannot be sold with it.
         LoanHasFunders = 235, "loan_has_funders";
+        /// A takings loan has a fixed fee and minimums, so it has no charges, rate or instalments for the event to change.
+        NotForTakingsLoans = 237, "not_for_takings_loans";
         /// The event to reverse or waive does not exist.
         EventNotFound = 240, "event_not_found";
         /// The event belongs to another loan.

@@ -1,6 +1,7 @@
 //! `fen loan disburse`, `repay`, `refund`, `write-off` and `recover`: staff operations on a loan.
 
 use super::LoanResponse;
+use super::fetch_loan;
 use crate::books::LedgerArguments;
 use crate::exit::{Exit, Failure};
 use crate::i18n;
@@ -206,11 +207,6 @@ impl OpenedLoan {
         let message = translate!("cli-loan-message-event-event-reverse-hint", message, event, reverse_hint);
         print_outcome(&outcome, &[("id", id)], &message, json)
     }
-}
-
-/// Returns a loan's current state.
-fn fetch_loan(connection: &dyn Connection, loan: LoanNumber) -> Result<LoanResponse, Failure> {
-    connection.loan(loan)?.ok_or_else(|| super::missing_loan_error(connection, loan))
 }
 
 fn first_date_failure(problem: FirstDateProblem) -> Failure {

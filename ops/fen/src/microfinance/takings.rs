@@ -16,7 +16,6 @@ use fen_book::{AccountId, Amount, LoanNumber, ProductNumber};
 use fen_connection::{Connection, report_query};
 use fen_json::microfinance::TakingsLoanResponse;
 use fen_terms::{Day, Percent};
-use fen_workflows::takings::find_takings_loan;
 
 /// Loans repaid from takings: a fixed fee, and a share of each sale.
 #[derive(Args, Debug)]
@@ -136,7 +135,11 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
 }
 
 fn require_loan(connection: &dyn Connection, loan: LoanNumber) -> Result<TakingsLoanResponse, Failure> {
-    find_takings_loan(connection, loan)?.ok_or_else(|| unknown_loan(loan))
+    connection
+        .run_report(report_query::TakingsLoans(vec![loan]))?
+        .pop()
+        .flatten()
+        .ok_or_else(|| unknown_loan(loan))
 }
 
 /// Sends an operation and prints the resulting state of the loan.
@@ -174,11 +177,7 @@ fn disburse_takings_loan(options: &DisburseTakingsLoanArguments, json: bool) -> 
     let loan_id = match options.id {
         Some(id) => id,
         None => new_short_id_in_account_slot(options.account, |id| {
-            Ok(connection
-                .run_report(report_query::LoanSecurity(vec![LoanNumber(id)]))?
-                .pop()
-                .flatten()
-                .is_some())
+            Ok(connection.loan(LoanNumber(id))?.is_some())
         })?,
     };
     let action =
@@ -195,14 +194,9 @@ fn list_takings_loans(target: &AccountArguments, json: bool) -> Result<Exit, Fai
     } else if loans.is_empty() {
         translate_line!("cli-microfinance-no-loans", account = print::format_id(target.account))
     } else {
-        format_takings_loans(&loans.into_iter().flatten().collect::<Vec<_>>())
+        loans.iter().flatten().map(format_takings_loan).collect::<Vec<_>>().join("\n")
     };
     print_text(&text)
-}
-
-/// Describes loans, each in a paragraph.
-pub(crate) fn format_takings_loans(loans: &[TakingsLoanResponse]) -> String {
-    loans.iter().map(format_takings_loan).collect::<Vec<_>>().join("\n")
 }
 
 pub(crate) fn format_takings_loan(loan: &TakingsLoanResponse) -> String {

@@ -34,12 +34,9 @@ pub(super) type PresetFields<'a> = &'a [(&'static str, String)];
 
 /// Returns a command's title and its explanation.
 fn title_and_explanation(command: MicrofinanceForm) -> (&'static str, &'static str) {
-    let (staff, strings) =
-        (&MessageCatalog::current().staff_pages, &MessageCatalog::current().loan_servicing);
+    let strings = &MessageCatalog::current().loan_servicing;
     match command {
         MicrofinanceForm::Disburse => (strings.disburse_takings, strings.disburse_takings_help),
-        MicrofinanceForm::Repay => (staff.repay, strings.repay_takings_help),
-        MicrofinanceForm::WriteOff => (staff.write_off, strings.write_off_takings_help),
         MicrofinanceForm::AddGuarantee => (strings.add_guarantor, strings.add_guarantor_help),
         MicrofinanceForm::ReleaseGuarantee => (strings.release_guarantee, ""),
         MicrofinanceForm::CallGuarantee => (strings.call_guarantee, strings.call_guarantee_help),
@@ -72,8 +69,6 @@ fn visible_fields(command: MicrofinanceForm) -> Vec<VisibleField> {
             ("yearly_takings", strings.yearly_takings, AmountInSelectedCurrency, None),
             ("sale_code", strings.sale_code, Integer, None),
         ],
-        MicrofinanceForm::Repay => vec![amount],
-        MicrofinanceForm::WriteOff => vec![("reason", staff.reason, Text, None)],
         MicrofinanceForm::AddGuarantee => {
             vec![("guarantor_account_id", strings.guarantor_account, Id, REQUIRED_EMPTY_FIELD), amount]
         }
@@ -133,10 +128,8 @@ fn render_command_form(
         .collect();
     let given =
         |name: &str| subject.iter().find(|(field, _)| *field == name).map(|(_, value)| value.as_str());
-    let is_destructive = matches!(
-        command,
-        MicrofinanceForm::WriteOff | MicrofinanceForm::CallGuarantee | MicrofinanceForm::CallGroupGuarantee
-    );
+    let is_destructive =
+        matches!(command, MicrofinanceForm::CallGuarantee | MicrofinanceForm::CallGroupGuarantee);
     let body = html! {
         @if !help.is_empty() { p.quiet { (help) } }
         @for (name, value) in subject {
@@ -205,7 +198,7 @@ fn result_page_url(form: &PostedForm, command: MicrofinanceForm, loan: LoanNumbe
         MicrofinanceForm::Disburse if loan.is_zero() => {
             format!("/console/customers/{}", fen_workflows::customer::customer_number(account))
         }
-        MicrofinanceForm::Disburse | MicrofinanceForm::Repay | MicrofinanceForm::WriteOff => {
+        MicrofinanceForm::Disburse => {
             format!("/console/loans/{}", format_id(loan.get()))
         }
         MicrofinanceForm::RegisterCollateral | MicrofinanceForm::SetLendingGroupMembers => {

@@ -16,8 +16,6 @@ use fen_workflows::order::candidate_numbers_in_slot;
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) enum MicrofinanceForm {
     Disburse,
-    Repay,
-    WriteOff,
     AddGuarantee,
     ReleaseGuarantee,
     CallGuarantee,
@@ -31,10 +29,8 @@ pub(super) enum MicrofinanceForm {
 }
 
 /// Each command with its operation, whose name is also the last part of the form's address.
-pub(super) const FORM_OPERATIONS: [(MicrofinanceForm, Operation); 13] = [
+pub(super) const FORM_OPERATIONS: [(MicrofinanceForm, Operation); 11] = [
     (MicrofinanceForm::Disburse, Operation::DisburseTakingsLoan),
-    (MicrofinanceForm::Repay, Operation::RepayTakingsLoan),
-    (MicrofinanceForm::WriteOff, Operation::WriteOffTakingsLoan),
     (MicrofinanceForm::AddGuarantee, Operation::AddGuarantee),
     (MicrofinanceForm::ReleaseGuarantee, Operation::ReleaseGuarantee),
     (MicrofinanceForm::CallGuarantee, Operation::CallGuarantee),
@@ -106,8 +102,6 @@ pub(super) fn parse_action(
     let sum = || amount(form, "amount", ledger);
     Ok(match command {
         Form::Disburse => parse_disbursement(form, account, ledger)?,
-        Form::Repay => Action::Repay { id, loan_id: LoanNumber(loan()?), amount: sum()? },
-        Form::WriteOff => Action::WriteOff { loan_id: LoanNumber(loan()?) },
         Form::AddGuarantee => {
             Action::AddGuarantee { loan_id: LoanNumber(loan()?), guarantor: guarantor()?, amount: sum()? }
         }

@@ -65,9 +65,7 @@ impl AuthorisationFacts for LedgerFacts<'_> {
         if specified_product != ProductNumber::ZERO {
             return (self.ledger_of_product(specified_product), specified_product);
         }
-        let (loans, accounts) = (self.ledger.storage.book().loans(), self.ledger.storage.book().accounts());
-        let event =
-            || order.act.referenced_event_id().and_then(|event| loans.applied_operation(event, accounts));
+        let event = || self.ledger.storage.book().applied_loan_operation(order.act.referenced_event_id()?);
         let loan_id = if order.loan_id.is_zero() {
             event().map_or(0, |(event, _)| event.loan_id.get())
         } else {
@@ -83,24 +81,24 @@ impl AuthorisationFacts for LedgerFacts<'_> {
 
     fn product_of_loan(&self, loan_id: LoanNumber) -> ProductNumber {
         let (loans, accounts) = (self.ledger.storage.book().loans(), self.ledger.storage.book().accounts());
-        // Collections also apply to takings loans, which are not in the loan register.
-        let of_case = || self.ledger.storage.book().collections().case(loan_id).map(|case| case.product_id);
+        // A takings loan is not in the loan register.
+        let of_takings = || self.ledger.storage.book().loan_view(loan_id).map(|loan| loan.product_id);
         let product_id =
-            loans.loan(loan_id, accounts).map(|loan| loans.product_of(&loan).number()).or_else(of_case);
+            loans.loan(loan_id, accounts).map(|loan| loans.product_of(&loan).number()).or_else(of_takings);
         product_id.filter(|id| loans.product(*id).is_some()).unwrap_or(ProductNumber::ZERO)
     }
 
     fn amount_moved_by(&self, order: &LoanOperation) -> Amount {
-        let (loans, accounts) = (self.ledger.storage.book().loans(), self.ledger.storage.book().accounts());
-        let counts_changes = self.ledger.storage.book().behaviour().counts_loan_changes_towards_limits();
-        let view_of = |loan| counts_changes.then(|| loans.view(loan, accounts)).flatten();
+        let book = self.ledger.storage.book();
+        let counts_changes = book.behaviour().counts_loan_changes_towards_limits();
+        let view_of = |loan| counts_changes.then(|| book.loan_view(loan)).flatten();
         if matches!(order.act, LoanAction::Reschedule(_)) {
             let owed = view_of(order.loan_id)
                 .map(|view| view.owed_today.total().clamp_to_non_negative().to_amount());
             return owed.unwrap_or_default();
         }
         let id = order.act.referenced_event_id().unwrap_or(order.id);
-        if let Some((event, _)) = loans.applied_operation(id, accounts) {
+        if let Some((event, _)) = book.applied_loan_operation(id) {
             // The amount of a waiver or write-off is the amount that it forgave. For any other event without an
             // amount, it is the amount owed.
             let by_effect = || {
@@ -110,7 +108,7 @@ impl AuthorisationFacts for LedgerFacts<'_> {
             };
             return event.act.amount().or_else(by_effect).unwrap_or_default();
         }
-        let Some(view) = loans.view(order.loan_id, accounts) else { return Amount::ZERO };
+        let Some(view) = book.loan_view(order.loan_id) else { return Amount::ZERO };
         let through = view.as_of.number().max(order.effective_on.get());
         let due = view.rows.iter().filter(|row| row.due_on.number() <= through);
         due.map(|row| row.outstanding().total().clamp_to_non_negative().to_amount())

@@ -272,12 +272,10 @@ reports! {
     "preview_reschedule" "/v1/loans/{what}/preview" Loan
     LoanPreview(request: ReschedulePreviewRequest) -> LoanPreviewResponse, MERGE_BY_ID, |book| vec![request.compute_preview(book)];
 
-    /// The loans and credit lines of an account, in order of creation.
+    /// The loans and credit lines of an account in order of creation, and then its takings loans.
     "get_account_loans" "/v1/accounts/{id}/loans" Loan
     AccountLoans(account: AccountId) -> LoanSummary, MERGE_HOME_SHARD_ONLY, |book| {
-        lookup_each(&book.loans().of_account(*account, book.accounts()), |id| {
-            book.loans().view(*id, book.accounts())
-        })
+        lookup_each(&book.loans_of_account(*account), |id| book.loan_view(*id))
     };
 
     /// Loans that are repaid from takings, as of the business date.
@@ -324,9 +322,7 @@ reports! {
     /// most 100 per shard.
     "lookup_loans_to_watch" "/v1/loans-to-watch" Loan
     LoansToWatch(no_parameters: ()) -> LoanSummary, MERGE_BY_CONCATENATION, |book| {
-        lookup_each(&book.loans().watch_list(book.accounts(), LIST_ENTRIES_PER_SHARD_MAX), |id| {
-            book.loans().view(*id, book.accounts())
-        })
+        convert_to_results(&book.loans_to_watch(LIST_ENTRIES_PER_SHARD_MAX))
     };
 
     /// Applications that were referred for manual review and are still undecided. Newest first, at most 100

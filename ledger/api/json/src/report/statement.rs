@@ -3,7 +3,8 @@
 use crate::reply::{BalancesResponse, TransferResponse, to_json};
 use crate::responses::{Date, Id, ToResponse as _, responses};
 use fen_book::{AccountId, Amount, Balances, Transfer, TransferFlags};
-use fen_ledger::{EntryKind, LoanNumber, Statement, StatementLine, loan_posting};
+use fen_ledger::loan_postings::loan_statement_entry;
+use fen_ledger::{EntryKind, LoanNumber, Statement, StatementLine};
 
 responses! {
     /// An entry on an account.
@@ -149,7 +150,7 @@ pub fn loan_postings_with_requesters(
     requesters: &[Option<String>],
 ) -> String {
     let line = |(index, posting): (usize, &Transfer)| LoanPostingRow {
-        event: loan_posting(posting).unwrap_or_default().to_owned(),
+        event: loan_statement_entry(posting).unwrap_or_default().to_owned(),
         transfer: TransferResponse::from(posting),
         asked_by: requesters.get(index).cloned(),
     };

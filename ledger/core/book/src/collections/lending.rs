@@ -162,6 +162,7 @@ impl AllLoans<'_> {
 pub(super) fn takings_performance(loan: &TakingsLoan, as_of: Day) -> LoanPerformance {
     let portfolio_status = match loan.repaid_at_write_off {
         Some(_) => LoanPortfolioStatus::WrittenOff,
+        None if loan.amendments.sale.is_some() => LoanPortfolioStatus::Sold,
         None if loan.amount_owed().is_positive() => LoanPortfolioStatus::Open,
         None => LoanPortfolioStatus::Repaid,
     };
@@ -175,12 +176,12 @@ pub(super) fn takings_performance(loan: &TakingsLoan, as_of: Day) -> LoanPerform
         principal: loan.principal_before_write_off(),
         overdue_since: days_before(days).filter(|_| days > 0),
         overdue,
-        next_due: loan.next_due_date_and_amount(as_of),
-        is_restructured: false,
+        next_due: loan.next_due_date_and_amount(as_of).filter(|_| loan.amendments.sale.is_none()),
+        is_restructured: loan.watched_plan(as_of).is_some(),
         principal_interest_paid: loan.repaid_at_write_off.unwrap_or(loan.repaid),
         total_paid: loan.repaid,
         recovered: Money::ZERO,
-        forgiven: Money::ZERO,
+        forgiven: loan.amendments.waived_principal,
         recoverable: (portfolio_status == LoanPortfolioStatus::WrittenOff
             && loan.amount_owed().is_positive())
         .then(|| (days_before(loan.arrears(as_of).1).unwrap_or(as_of), loan.amount_owed())),

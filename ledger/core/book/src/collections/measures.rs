@@ -326,8 +326,19 @@ impl ReportingMonth {
             case: self.tally_loan_performance(&mut contribution, &loan, &before.case, has_baseline),
             forgiven: if loans.behaviour.reports_forgiven_principal() { loan.forgiven } else { Money::ZERO },
         };
+        self.tally_forgiven_principal(&mut contribution, before, &now, has_baseline);
+        Some(now)
+    }
+
+    fn tally_forgiven_principal(
+        &self,
+        contribution: &mut ProductTallyWriter<'_>,
+        before: &LoanFigures,
+        now: &LoanFigures,
+        has_baseline: bool,
+    ) {
         if has_baseline {
-            contribution.add_forgiven_flow(before, &now);
+            contribution.add_forgiven_flow(before, now);
         }
         if has_baseline || self.began_at.is_none() {
             for (case, lost) in [(before.case, -before.forgiven), (now.case, now.forgiven)] {
@@ -335,7 +346,6 @@ impl ReportingMonth {
                 contribution.add_to_measure(team, Measure::VintageWrittenOff, case.vintage, 0, lost.get());
             }
         }
-        Some(now)
     }
 
     /// Adds a takings loan to the month's totals, and returns its record with the figures of this month. A
@@ -349,15 +359,17 @@ impl ReportingMonth {
     ) -> TakingsLoanCaseRecord {
         let mut performance = takings_performance(loan, self.end_day_exclusive);
         let mut repaid_plus_overdue = performance.principal_interest_paid + performance.overdue;
-        if performance.portfolio_status == LoanPortfolioStatus::WrittenOff {
+        // Arrears that were written off or rescheduled have still been due.
+        if loan.repaid_at_write_off.is_some() || loan.amendments.last.is_some() {
             repaid_plus_overdue = repaid_plus_overdue.max(before.repaid_plus_overdue);
         }
         performance.due_in_period = repaid_plus_overdue - before.repaid_plus_overdue;
         let contribution = &mut ProductTallyWriter { tallies, product: loan.product_id };
-        TakingsLoanCaseRecord {
-            case: self.tally_loan_performance(contribution, &performance, &before.case, true),
-            repaid_plus_overdue,
-        }
+        let case = self.tally_loan_performance(contribution, &performance, &before.case, true);
+        let forgiven = self.began_at.map_or(Money::ZERO, |began_at| loan.waived_principal_at(began_at));
+        let now = LoanFigures { case, forgiven: performance.forgiven };
+        self.tally_forgiven_principal(contribution, &LoanFigures { case: before.case, forgiven }, &now, true);
+        TakingsLoanCaseRecord { case, repaid_plus_overdue }
     }
 
     fn tally_loan_performance(

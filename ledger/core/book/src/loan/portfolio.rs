@@ -133,7 +133,7 @@ impl ProductPortfolio {
         }
     }
 
-    fn add_loan(&mut self, entry: &PortfolioLoan) {
+    pub(crate) fn add_loan(&mut self, entry: &PortfolioLoan) {
         let Some(first_drawn_on) = entry.first_drawn_on else {
             self.approved = self
                 .approved
@@ -171,44 +171,52 @@ impl ProductPortfolio {
             if classification.days_past_due >= 90 {
                 vintage.principal_past_due_90 += principal;
             }
-            self.open.count_loan(principal, provision);
-            let class = Class::ALL.iter().position(|class| *class == classification.class);
-            let stage = usize::from(classification.stage.saturating_sub(1));
-            let age = AGEING_BUCKETS.iter().position(|(_, last)| classification.days_past_due <= *last);
-            for totals in [class.and_then(|index| self.classes.get_mut(index)), self.stages.get_mut(stage)]
-                .into_iter()
-                .chain([age.and_then(|index| self.ageing.get_mut(index))])
-                .chain([classification.is_non_accrual.then_some(&mut self.non_accrual)])
-                .flatten()
-            {
+            for totals in self.open_totals_mut(classification) {
                 totals.count_loan(principal, provision);
             }
         }
     }
+
+    /// Returns all totals that include an open loan with this classification.
+    pub(crate) fn open_totals_mut(
+        &mut self,
+        loan: Classification,
+    ) -> impl Iterator<Item = &mut LoanGroupTotals> {
+        let class = Class::ALL.iter().position(|class| *class == loan.class);
+        let age = AGEING_BUCKETS.iter().position(|(_, last)| loan.days_past_due <= *last);
+        let totals = [
+            Some(&mut self.open),
+            class.and_then(|index| self.classes.get_mut(index)),
+            self.stages.get_mut(usize::from(loan.stage.saturating_sub(1))),
+            age.and_then(|index| self.ageing.get_mut(index)),
+            loan.is_non_accrual.then_some(&mut self.non_accrual),
+        ];
+        totals.into_iter().flatten()
+    }
 }
 
 /// The data that one loan contributes to a portfolio.
-struct PortfolioLoan {
-    is_first_time_borrower: bool,
-    first_drawn_on: Option<Day>,
-    drawn: Money,
-    principal: Money,
+pub(crate) struct PortfolioLoan {
+    pub(crate) is_first_time_borrower: bool,
+    pub(crate) first_drawn_on: Option<Day>,
+    pub(crate) drawn: Money,
+    pub(crate) principal: Money,
     /// The loan's position in the control accounts, if third parties may have a share in it.
-    control_position: Option<Position>,
-    classification: Classification,
-    provision: Money,
+    pub(crate) control_position: Option<Position>,
+    pub(crate) classification: Classification,
+    pub(crate) provision: Money,
     /// The principal lost, if the loan was written off or charged off.
-    lost_principal: Option<Money>,
+    pub(crate) lost_principal: Option<Money>,
     /// The principal waived before any charge-off.
-    forgiven_principal: Money,
+    pub(crate) forgiven_principal: Money,
     /// The amount recovered since the write-off or charge-off, including the funders' shares.
-    recovered: Money,
-    category: LoanCategoryIgnoringWriteOff,
+    pub(crate) recovered: Money,
+    pub(crate) category: LoanCategoryIgnoringWriteOff,
 }
 
 /// The category of a loan, regardless of whether it was written off or charged off.
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum LoanCategoryIgnoringWriteOff {
+pub(crate) enum LoanCategoryIgnoringWriteOff {
     Open,
     Closed,
     Sold,

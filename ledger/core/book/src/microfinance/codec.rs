@@ -4,7 +4,7 @@ use super::action::{CollateralKind, GROUP_MEMBERS_MAX, MicrofinanceAction as Act
 use super::amortisation::ExpectedAmortisation;
 use super::register::MicrofinanceRegister;
 use super::security::{Collateral, Guarantee, JointLiabilityGroup, LoanSecurity, RETAINED_VALUATIONS_MAX};
-use super::takings::{PeriodRepayments, TakingsLoan};
+use super::takings::{Amendments, LoanSale, PeriodRepayments, RepaymentPlan, TakingsEvent, TakingsLoan};
 use super::takings_account::{RepaymentInterval, SaleReversalRefund};
 use super::terms::TakingsTerms;
 use crate::accounts::{Accounts, slot_to_index};
@@ -47,6 +47,10 @@ layout!(TakingsTerms {
 });
 layout!(ProvisionCoverPolicy { guarantee_weight, collateral, group });
 layout!(PeriodRepayments { amount, amount_days, amount_days_squared });
+layout!(RepaymentPlan { first_period, minimum, final_due_date, watched_until, days_past_due });
+layout!(LoanSale { owner, fee_earned, price_and_gain });
+layout!(Amendments { waived_principal, waived_fee, plan, sale, last });
+layout!(TakingsEvent { operation, timestamp, settled, before, is_reversed });
 layout!(RepaymentInterval { loan_index, starts_after, end });
 layout!(SaleReversalRefund { loan_index, amount, sale_date });
 layout!(LoanSecurity {
@@ -91,6 +95,8 @@ impl Field for TakingsLoan {
             repaid_at_write_off: reader.get()?,
             as_of: reader.get()?,
             next_processing_day: reader.get()?,
+            amendments: Amendments::default(),
+            events: Vec::new(),
         })
     }
 }
@@ -103,9 +109,20 @@ impl MicrofinanceRegister {
             writer.u8(STATE_VERSION);
             self.write_takings_state(&mut writer);
             self.write_security_state(&mut writer);
-            if !self.barring_write_offs.is_empty() || !self.cash_was_sale_until.is_zero() {
+            let loans = self.takings_loans_by_id.values().map(|key| self.loan(*key));
+            let serviced: Vec<_> =
+                loans.filter(|loan| loan.amendments.last.is_some() || !loan.events.is_empty()).collect();
+            if !self.barring_write_offs.is_empty()
+                || !self.cash_was_sale_until.is_zero()
+                || !serviced.is_empty()
+            {
                 writer.put(&self.barring_write_offs);
                 writer.put(&self.cash_was_sale_until);
+                writer.put(&serviced.len());
+                for loan in serviced {
+                    writer.put(&(loan.id, loan.amendments, loan.events.len()));
+                    loan.events.iter().for_each(|event| writer.put(event));
+                }
             }
         }
         writer.bytes
@@ -159,6 +176,19 @@ impl MicrofinanceRegister {
         Some(())
     }
 
+    fn read_takings_events(&mut self, reader: &mut FieldReader<'_>) -> Option<()> {
+        for _ in 0..reader.u32()? {
+            let key = *self.takings_loans_by_id.get(&reader.get()?)?;
+            self.account_mut(key.0).loans[key.1].amendments = reader.get()?;
+            for _ in 0..reader.u32()? {
+                let event: TakingsEvent = reader.get()?;
+                self.takings_loans_by_event.insert(event.operation.id, key);
+                self.account_mut(key.0).loans[key.1].events.push(event);
+            }
+        }
+        Some(())
+    }
+
     fn write_security_state(&self, writer: &mut FieldWriter) {
         writer.put(&self.collateral);
         writer.map(&self.joint_liability_groups, |writer, (_, group)| writer.put(group));
@@ -187,6 +217,7 @@ impl MicrofinanceRegister {
         self.cross_shard_security = reader.get()?;
         if !reader.has_only_zeros() {
             (self.barring_write_offs, self.cash_was_sale_until) = reader.get()?;
+            self.read_takings_events(reader)?;
         }
         for (leader, group) in &self.joint_liability_groups {
             self.group_leaders_by_member.extend(group.members.iter().map(|member| (*member, *leader)));

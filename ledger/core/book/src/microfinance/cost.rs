@@ -54,25 +54,31 @@ impl CashFlows {
         self.0.push((i128::from(last.max(first)), owed.get()));
     }
 
-    fn annual_cost(mut self, disbursed_on: Day) -> Option<AnnualCost> {
+    fn into_dated(mut self, disbursed_on: Day) -> Vec<(Day, Money)> {
         // The disbursement must precede any repayment on its day.
         self.0.sort_unstable();
-        let dated = |(day, amount)| Some((disbursed_on.plus_days(i64::try_from(day).ok()?)?, amount));
-        AnnualCost::of(&self.0.into_iter().map(dated).collect::<Option<Vec<_>>>()?)
+        let dated =
+            |(day, amount)| Some((disbursed_on.plus_days(i64::try_from(day).ok()?)?, Money::new(amount)));
+        self.0.into_iter().map(dated).collect::<Option<Vec<_>>>().unwrap_or_default()
     }
 }
 
-impl TakingsLoan {
-    fn term_days(&self) -> i32 {
-        self.disbursed_on.days_until(self.terms.final_due_date)
-    }
+fn annual_cost(flows: &[(Day, Money)]) -> Option<AnnualCost> {
+    AnnualCost::of(&flows.iter().map(|(day, amount)| (*day, amount.get())).collect::<Vec<_>>())
+}
 
-    /// Returns the cost if the takings are as expected.
-    pub(crate) fn expected_annual_cost(&self) -> Option<AnnualCost> {
+impl TakingsLoan {
+    /// Returns the cash flows of the contract if the takings are as expected.
+    pub(crate) fn expected_cash_flows(&self) -> Vec<(Day, Money)> {
         let mut flows = CashFlows::from_disbursement(self);
         let pace = Money::from_minor(self.amortisation.daily_payment);
-        flows.add_projected_payments(self.terms.total_repayable(), pace, 0, self.term_days());
-        flows.annual_cost(self.disbursed_on)
+        let term_days = self.disbursed_on.days_until(self.terms.final_due_date);
+        flows.add_projected_payments(self.terms.total_repayable(), pace, 0, term_days);
+        flows.into_dated(self.disbursed_on)
+    }
+
+    pub(crate) fn expected_annual_cost(&self) -> Option<AnnualCost> {
+        annual_cost(&self.expected_cash_flows())
     }
 
     /// Returns the cost of the repayments so far, continued at their daily average. There is none before the
@@ -87,7 +93,12 @@ impl TakingsLoan {
         for paid in &self.repayments_by_period {
             flows.add_repayments(*paid);
         }
-        flows.add_projected_payments(self.amount_owed(), pace, elapsed, self.term_days());
-        flows.annual_cost(self.disbursed_on)
+        flows.add_projected_payments(
+            self.amount_owed(),
+            pace,
+            elapsed,
+            self.disbursed_on.days_until(self.final_due_date()),
+        );
+        annual_cost(&flows.into_dated(self.disbursed_on))
     }
 }

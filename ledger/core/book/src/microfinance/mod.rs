@@ -6,10 +6,11 @@
 //!                        guarantor's hold shrinks <--+--> day-end updates the provision relief
 //! ```
 //!
-//! Both use the control accounts, classes and provision rates of a loan product.
+//! Both use the control accounts, classes and provision rates of a loan product. A takings loan accepts the events of
+//! other loans (`servicing.rs`) and has the same view (`apply/loan_view.rs`).
 //!
-//! **Invariants.** A loan's principal and earned fee depend only on the total repaid, so a reversal restores
-//! them exactly. The control accounts hold the positions of all takings loans and all provision relief.
+//! **Invariants.** A loan's principal and earned fee depend only on the totals repaid and waived, so a reversal
+//! restores them exactly. The control accounts hold the positions of all takings loans and all provision relief.
 //!
 //! **Limits.** The state is held in memory and is written in full to each checkpoint. A guarantor, the owner
 //! of collateral or a member of a group on another shard is updated asynchronously; see `remote.rs`.
@@ -22,6 +23,7 @@ pub(crate) mod cost;
 pub(crate) mod register;
 pub(crate) mod remote;
 pub(crate) mod security;
+mod servicing;
 pub(crate) mod takings;
 pub(crate) mod takings_account;
 pub(crate) mod terms;

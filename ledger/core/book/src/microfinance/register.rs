@@ -11,6 +11,7 @@ use crate::home::customer_id_of;
 use crate::quantity::{AccountId, AccountSlot, Timestamp};
 use crate::{LoanNumber, ProductNumber};
 use fen_loans::control::{Position, Role};
+use fen_loans::event::EventId;
 use fen_loans::money::Money;
 use fen_terms::Day;
 use std::collections::{BTreeMap, BTreeSet};
@@ -69,6 +70,7 @@ pub struct MicrofinanceRegister {
     /// One bit for each account slot with a takings loan, so that other transfers need no search.
     takings_account_bitmap: Vec<u64>,
     pub(crate) takings_loans_by_id: CowMap<LoanNumber, TakingsLoanKey>,
+    pub(crate) takings_loans_by_event: CowMap<EventId, TakingsLoanKey>,
     /// The accounts with takings loans, by customer.
     pub(crate) takings_slots_by_customer: CowSet<(u128, AccountSlot)>,
     /// The takings loans by the day at whose start day-end processes them.
@@ -143,6 +145,22 @@ impl MicrofinanceRegister {
         loans.reserve_exact(1);
         loans.push(loan);
         key
+    }
+
+    /// Moves a takings loan in the day-end calendar after its next processing day has changed.
+    #[inline]
+    pub(crate) fn move_in_day_end_schedule(
+        &mut self,
+        key: TakingsLoanKey,
+        from: Option<Day>,
+        to: Option<Day>,
+    ) {
+        if from != to {
+            if let Some(day) = from {
+                self.day_end_schedule.remove(&(day, key));
+            }
+            self.day_end_schedule.extend(to.map(|day| (day, key)));
+        }
     }
 
     /// Removes a takings loan from the day-end calendar until its next change.

@@ -2,10 +2,13 @@
 
 use super::action::CollateralKind;
 use super::terms::TakingsTerms;
+use crate::loan::quote::LoanPricing;
+use crate::loan::view::LoanState;
 use crate::quantity::{AccountId, LedgerCode};
 use crate::{LoanNumber, ProductNumber};
 use fen_loans::classes::Class;
-use fen_loans::money::Money;
+use fen_loans::money::{Money, Parts};
+use fen_loans::position::Classification;
 use fen_terms::{AnnualCost, Day};
 
 /// The balances and the classification of a takings loan.
@@ -20,15 +23,19 @@ pub struct TakingsLoanSummary {
     pub product_id: ProductNumber,
     /// The loan's currency.
     pub ledger: LedgerCode,
+    /// The loan's state.
+    pub state: LoanState,
     /// The day of disbursement.
     pub disbursed_on: Day,
     /// The amount disbursed.
     pub amount: Money,
     /// The total repaid on the loan, including recoveries.
     pub repaid: Money,
-    /// The amount owed: the amount disbursed plus the fee, less the total repaid. A write-off does not change it.
+    /// The principal and, as interest, the fee that were waived.
+    pub waived: Parts,
+    /// The amount disbursed plus the fee, less the totals repaid and waived. A write-off does not change it.
     pub owed: Money,
-    /// The principal on the balance sheet: the amount owed less the unearned fee, or zero after a write-off.
+    /// The principal on the balance sheet: the amount owed less the unearned fee, or zero after a write-off or sale.
     pub principal: Money,
     /// The overdue part of the amount owed.
     pub overdue: Money,
@@ -50,14 +57,25 @@ pub struct TakingsLoanSummary {
     pub next_due: Option<(Day, Money)>,
 }
 
+impl TakingsLoanSummary {
+    pub(crate) const fn classification(&self) -> Classification {
+        let Self { days_past_due, class, stage, is_non_accrual, .. } = *self;
+        Classification { days_past_due, class, stage, is_non_accrual }
+    }
+}
+
 /// A takings loan with its terms and its cost.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 #[non_exhaustive]
 pub struct TakingsLoanView {
     /// The loan's balances and classification.
     pub summary: TakingsLoanSummary,
-    /// The loan's terms.
+    /// The loan's terms, with the minimum and the final date of any rescheduling.
     pub terms: TakingsTerms,
+    /// The unearned fee, and the result of a sale.
+    pub pricing: LoanPricing,
+    /// The date of the write-off, if it was recorded.
+    pub written_off_on: Option<Day>,
     /// The part of the fee that is income.
     pub fee_earned: Money,
     /// The amount that was owed at the write-off, or zero.

@@ -80,8 +80,7 @@ impl Book {
         payee: AccountId,
         amount: Money,
     ) {
-        let loan = self.loans.register.slot_of(loan_id).expect("a posted event's loan exists");
-        let borrower = self.accounts.get(self.loans.register.account_slot(loan)).id;
+        let borrower = self.borrower_of(loan_id).expect("a posted event's loan exists");
         let role = SecurityProviderRole::RefundPayee;
         let link = SecurityLink { loan_id, provider_account: payee, role, borrower, product_id };
         let versions = self.loans.products.get_mut(&product_id).expect("a loan's product is in the catalog");

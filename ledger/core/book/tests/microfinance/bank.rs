@@ -5,6 +5,7 @@ use fen_book::agreement::command::{AgreementAction, AgreementCommand, AgreementO
 use fen_book::loan::classes::Classes;
 use fen_book::loan::command::{LoanCommand, LoanReply};
 use fen_book::loan::control::{Role, control_account};
+use fen_book::loan::order::{LoanAction, LoanOperation};
 use fen_book::loan::product::Product;
 use fen_book::microfinance::view::TakingsLoanSummary;
 use fen_book::microfinance::{MicrofinanceAction as Action, TakingsTerms};
@@ -186,6 +187,17 @@ impl Bank {
             account,
             Action::Disburse { loan_id: LoanNumber(loan_id), product_id: ProductNumber(PRODUCT), terms },
         )
+    }
+
+    /// Submits a loan event with a value date, by default the business date.
+    pub(super) fn event(&mut self, id: u128, loan: u128, on: Option<i64>, act: LoanAction) -> &'static str {
+        let effective_on = on.map_or_else(BusinessDate::default, |on| BusinessDate::from(day(on)));
+        let command =
+            LoanCommand::Orders(vec![LoanOperation { id, loan_id: LoanNumber(loan), effective_on, act }]);
+        let Reply::Loans(LoanReply::Orders(outcomes)) = self.apply(&Command::Loans(&command.encode())) else {
+            panic!("unexpected reply")
+        };
+        outcomes[0].status.name()
     }
 
     /// Returns an account's credits less its debits.

@@ -1,12 +1,14 @@
 //! The loan invariants of `docs/loans.md` for takings loans, as functions of the public views and the control
 //! accounts before and after a step. None of them calculates a loan.
 //!
-//! L3 applies to the fixed fee, because no interest accrues. L8 is checked at disbursement.
+//! L3 applies to the fixed fee, because no interest accrues. L8 is checked at disbursement. The model of
+//! `random.rs` checks the arrears (L9), the guarantors' holds (L11) and every collection (L12).
 
 use super::bank::{Bank, PRODUCT};
 use fen_book::ProductNumber;
 use fen_book::loan::control::Role;
-use fen_book::loan::money::Money;
+use fen_book::loan::money::{Money, Parts};
+use fen_book::loan::row::ScheduleRow;
 use fen_book::microfinance::view::TakingsLoanSummary;
 
 /// The kind of a step.
@@ -14,17 +16,20 @@ use fen_book::microfinance::view::TakingsLoanSummary;
 pub(super) enum StepKind {
     DayEnd,
     Reversal,
+    /// The reversal of a loan event.
+    Undo,
     Other,
 }
 
 /// Returns the fee that was agreed.
 fn fee(loan: &TakingsLoanSummary) -> Money {
-    loan.owed + loan.repaid - loan.amount
+    loan.owed + loan.repaid + loan.waived.total() - loan.amount
 }
 
 /// Returns the repayments that did not reduce the principal or recover a loss.
 fn fee_earned(loan: &TakingsLoanSummary) -> Money {
-    loan.lost_principal.unwrap_or(loan.principal) + loan.repaid - loan.recovered - loan.amount
+    loan.lost_principal.unwrap_or(loan.principal) + loan.repaid - loan.recovered + loan.waived.principal
+        - loan.amount
 }
 
 /// Checks all loans after a step, given the loans before it.
@@ -33,12 +38,14 @@ pub(super) fn check_step(bank: &Bank, before: &[TakingsLoanSummary], step: StepK
     check_views_agree_with_ledger(bank, &after);
     for loan in &after {
         fee_is_charged_once(loan);
+        check_common_view(bank, loan);
         match before.iter().find(|earlier| earlier.id == loan.id) {
+            Some(_) if step == StepKind::Undo => {}
             Some(earlier) => {
                 assert_eq!((loan.amount, fee(loan)), (earlier.amount, fee(earlier)), "L3: {loan:?}");
                 check_only_reversals_undo_repayments(earlier, loan, step);
                 check_income_is_backed_by_repayments(earlier, loan);
-                check_only_repayment_cures_arrears(earlier, loan);
+                check_only_repayment_cures_arrears(earlier, loan, step);
                 check_write_off_equals_amount_owed(bank, earlier, loan);
             }
             None => check_new_loan_was_eligible(bank, before, loan),
@@ -53,9 +60,33 @@ fn check_views_agree_with_ledger(bank: &Bank, loans: &[TakingsLoanSummary]) {
         -sum(fee_earned),
         sum(|loan| loan.lost_principal.unwrap_or_default()),
         -sum(|loan| loan.recovered),
+        sum(|loan| loan.waived.principal),
     ];
-    let roles = [Role::Principal, Role::InterestIncome, Role::WrittenOff, Role::Recovery];
+    let roles = [Role::Principal, Role::InterestIncome, Role::WrittenOff, Role::Recovery, Role::Waived];
     assert_eq!(shown, roles.map(|role| bank.control_account_balance(role)), "L1: {loans:?}");
+}
+
+/// Checks the view that loans of every kind have.
+fn check_common_view(bank: &Bank, loan: &TakingsLoanSummary) {
+    let view = bank.book.loan_view(loan.id).unwrap();
+    let sum = |part: fn(&ScheduleRow) -> Parts| view.rows.iter().map(part).sum::<Parts>();
+    let agreed = Parts { principal: loan.amount, interest: fee(loan), ..Parts::ZERO };
+    assert_eq!(sum(|row| row.due), agreed, "L9: {view:?}");
+    assert!(view.rows.iter().all(|row| row.due.principal.min(row.due.interest) >= Money::ZERO), "{view:?}");
+    assert_eq!(
+        (sum(ScheduleRow::outstanding), view.outstanding.principal),
+        (view.outstanding, loan.principal),
+        "L1"
+    );
+    assert_eq!(
+        (view.paid.total(), sum(|row| row.waived)),
+        (loan.repaid - loan.recovered, loan.waived),
+        "L10"
+    );
+    assert_eq!(bank.book.quote_payoff(loan.id, None).unwrap().payoff, loan.owed, "L7: {loan:?}");
+    if loan.lost_principal.is_none() {
+        assert_eq!((view.payoff, view.overdue.total()), (loan.owed, loan.overdue), "L1: {view:?}");
+    }
 }
 
 /// Checks that only a reversal undoes a repayment, so that a settled loan stays settled, and that only the passage
@@ -89,8 +120,13 @@ fn check_income_is_backed_by_repayments(before: &TakingsLoanSummary, after: &Tak
     );
 }
 
-fn check_only_repayment_cures_arrears(before: &TakingsLoanSummary, after: &TakingsLoanSummary) {
-    if after.repaid <= before.repaid {
+fn check_only_repayment_cures_arrears(
+    before: &TakingsLoanSummary,
+    after: &TakingsLoanSummary,
+    step: StepKind,
+) {
+    let may_end_watch = step == StepKind::DayEnd && before.days_past_due == 0;
+    if after.repaid <= before.repaid && after.owed.is_positive() && !may_end_watch {
         assert!(
             after.class >= before.class && after.stage >= before.stage,
             "L5: {before:?} became {after:?}"

@@ -1,6 +1,7 @@
 //! Tests takings loans and security in the book.
 
 mod bank;
+mod events;
 mod invariants;
 mod limits;
 mod model;

@@ -7,10 +7,27 @@ use super::bank::day;
 use fen_book::microfinance::TakingsTerms;
 use std::collections::{BTreeMap, VecDeque};
 
+/// What the bank has changed, and the event that made the last change.
+#[derive(Clone, Copy)]
+pub(super) struct Amendment {
+    pub(super) event: u128,
+    pub(super) on: i64,
+    pub(super) waived: i128,
+    pub(super) is_settlement: bool,
+    /// The day from which minimums count.
+    pub(super) first_day: i64,
+    pub(super) minimum: i128,
+    pub(super) final_day: i64,
+}
+
 pub(super) struct ModelLoan {
     pub(super) id: u128,
     pub(super) terms: TakingsTerms,
-    disbursement_day: i64,
+    pub(super) disbursement_day: i64,
+    /// The contract, and then each amendment that is in force.
+    pub(super) amendments: Vec<Amendment>,
+    /// The repayments that were loan events, and so can be reversed.
+    pub(super) reversible: Vec<u128>,
     /// The day and the amount of each repayment, by the id of its cause.
     pub(super) repayments: BTreeMap<u128, (i64, i128)>,
     pub(super) is_written_off: bool,
@@ -39,10 +56,24 @@ impl ModelLoan {
             id,
             terms,
             disbursement_day,
+            amendments: vec![Amendment {
+                event: 0,
+                on: disbursement_day,
+                waived: 0,
+                is_settlement: false,
+                first_day: disbursement_day,
+                minimum: terms.minimum.get().cast_signed(),
+                final_day: i64::from(day(0).days_until(terms.final_due_date)),
+            }],
+            reversible: Vec::new(),
             repayments: BTreeMap::new(),
             is_written_off: false,
             schedule: schedule_at(low),
         }
+    }
+
+    pub(super) fn current(&self) -> Amendment {
+        *self.amendments.last().unwrap()
     }
 
     pub(super) fn repaid(&self) -> i128 {
@@ -50,7 +81,7 @@ impl ModelLoan {
     }
 
     pub(super) fn owed(&self) -> i128 {
-        (self.terms.amount.get() + self.terms.fee.get()).cast_signed() - self.repaid()
+        (self.terms.amount.get() + self.terms.fee.get()).cast_signed() - self.repaid() - self.current().waived
     }
 
     pub(super) fn share_of(&self, sale: i128) -> i128 {
@@ -68,7 +99,7 @@ impl ModelLoan {
 
     /// Returns the amount overdue on a day and its days past due.
     pub(super) fn arrears(&self, today: i64) -> (i128, i64) {
-        let last = i64::from(day(0).days_until(self.terms.final_due_date));
+        let Amendment { first_day, minimum, final_day: last, .. } = self.current();
         let period = i64::from(self.terms.period_days);
         let mut unpaid: VecDeque<(i64, i128)> = VecDeque::new();
         let (mut after, mut due_on) = (i64::MIN, self.disbursement_day + period);
@@ -77,8 +108,8 @@ impl ModelLoan {
             let is_within = |on: i64| on > after && (on <= due_on || !has_ended);
             let mut paid: i128 =
                 self.repayments.values().filter(|(on, _)| is_within(*on)).map(|one| one.1).sum();
-            if has_ended {
-                unpaid.push_back((due_on, self.terms.minimum.get().cast_signed()));
+            if has_ended && due_on >= first_day {
+                unpaid.push_back((due_on, minimum));
             }
             for (_, amount) in &mut unpaid {
                 let part = paid.min(*amount);

@@ -4,9 +4,11 @@
 
 use super::bank::{Bank, CASH, PRODUCT, TILL, day, percent, product, reversal, square_loans_example_terms};
 use super::invariants::{StepKind, check_step};
-use super::model::ModelLoan;
+use super::model::{Amendment, ModelLoan};
 use fen_book::loan::control::Role;
+use fen_book::loan::event::WaivedDebtKind;
 use fen_book::loan::money::Money;
+use fen_book::loan::order::{LoanAction, Reschedule};
 use fen_book::loan::product::Product;
 use fen_book::microfinance::{MicrofinanceAction as Action, ProvisionCoverPolicy, TakingsTerms};
 use fen_book::{AccountId, Amount, LoanNumber, ProductNumber, Transfer, TransferFlags};
@@ -206,6 +208,99 @@ impl VendorSimulation {
         loan.repayments.insert(id, (bank.today, repaid));
     }
 
+    /// Repays or recovers from the bank's account, with a value date up to 40 days ago.
+    fn repay_late(&mut self, index: usize) {
+        let (amount, age, id) = (1 + self.below(30_000), self.below(40), self.bank.next_id());
+        let Some(loan) = self.vendors[index].loans.iter_mut().find(|loan| loan.owed() > 0) else { return };
+        let (account_id, paid, today) =
+            (AccountId::new(CASH), Amount::new(amount.unsigned_abs()), self.bank.today);
+        let (on, act) = if loan.is_written_off {
+            (today, LoanAction::Recover { account_id, amount: paid })
+        } else {
+            let on = (today - i64::try_from(age).unwrap()).max(loan.current().on);
+            (on, LoanAction::Repay { account_id, amount: paid, in_advance: None })
+        };
+        let status = self.bank.event(id, loan.id, Some(on), act);
+        assert_eq!(status == "created", amount <= loan.owed(), "{status}");
+        if status == "created" {
+            loan.repayments.insert(id, (on, amount));
+            loan.reversible.push(id);
+        }
+    }
+
+    /// Waives, settles or reschedules.
+    fn amend(&mut self, index: usize) {
+        let (choice, size, event, today) =
+            (self.below(7), 1 + self.below(9), self.bank.next_id(), self.bank.today);
+        let is_open = |loan: &&mut ModelLoan| loan.owed() > 0 && !loan.is_written_off;
+        let Some(loan) = self.vendors[index].loans.iter_mut().find(is_open) else { return };
+        let (owed, period) = (
+            self.bank.book.loan_view(LoanNumber(loan.id)).unwrap().outstanding,
+            i64::from(loan.terms.period_days),
+        );
+        let mut next = Amendment { event, on: today, is_settlement: false, ..loan.current() };
+        let part = |amount: Money| Amount::new((amount.get() * size / 10).unsigned_abs());
+        let act = match choice {
+            0 | 1 => LoanAction::WaiveDebt { kind: WaivedDebtKind::Principal, amount: part(owed.principal) },
+            2 => LoanAction::WaiveDebt { kind: WaivedDebtKind::Interest, amount: part(owed.interest) },
+            3 => LoanAction::Settle { account_id: AccountId::new(CASH), amount: part(owed.total()) },
+            // After its last whole period, a loan dates repayments less exactly than the model.
+            _ if today + period > next.final_day => return,
+            4 => {
+                let from = day(next.final_day).into();
+                next.final_day += 10 * i64::try_from(size).unwrap();
+                LoanAction::Reschedule(Reschedule {
+                    shift: Some((from, day(next.final_day).into())),
+                    ..Reschedule::default()
+                })
+            }
+            _ => {
+                let periods =
+                    (today - loan.disbursement_day - 1).max(0) / period + i64::try_from(size).unwrap();
+                (next.first_day, next.minimum) = (today, (loan.owed() + size - 1) / size);
+                next.final_day = loan.disbursement_day + periods * period;
+                LoanAction::Reschedule(Reschedule {
+                    periods: periods.try_into().ok(),
+                    ..Reschedule::default()
+                })
+            }
+        };
+        let amount = act.amount().map_or(0, |amount| amount.get().cast_signed());
+        if choice == 3 {
+            (next.waived, next.is_settlement) = (next.waived + loan.owed() - amount, true);
+            loan.repayments.insert(event, (today, amount));
+        } else if choice < 3 && amount == 0 {
+            return;
+        } else {
+            next.waived += amount;
+        }
+        assert_eq!(self.bank.event(event, loan.id, None, act), "created");
+        loan.amendments.push(next);
+    }
+
+    /// Reverses a loan's last amendment or one of its late repayments.
+    fn undo(&mut self, index: usize) {
+        let (position, is_amendment) =
+            (self.pick(self.vendors[index].loans.len().min(2)), self.below(2) == 0);
+        let Some(loan) = self.vendors[index].loans.iter_mut().rev().nth(position) else { return };
+        let current = loan.current();
+        let (event_id, is_blocked) = if is_amendment {
+            (current.event, loan.is_written_off)
+        } else {
+            (loan.reversible.last().copied().unwrap_or(0), current.is_settlement && !loan.is_written_off)
+        };
+        if event_id == 0 {
+            return;
+        }
+        let status = self.bank.event(event_id << 32, loan.id, None, LoanAction::Reverse { event_id });
+        assert_eq!(status, if is_blocked { "later_events_rest_on_it" } else { "created" });
+        if !is_blocked {
+            loan.repayments.remove(&event_id);
+            loan.reversible.retain(|id| *id != event_id);
+            loan.amendments.retain(|amendment| amendment.event != event_id);
+        }
+    }
+
     /// Closes several days with one command in the book, and one by one in the model.
     fn close_days(&mut self, count: i64) {
         for today in self.bank.today + 1..=self.bank.today + count {
@@ -280,12 +375,13 @@ impl VendorSimulation {
                 let (overdue, days) = model.arrears(self.bank.today);
                 assert_eq!((loan.overdue.get(), i64::from(loan.days_past_due)), (overdue, days), "{loan:?}");
                 assert!(
-                    model.matches_fee_earned((loan.principal + loan.repaid - loan.amount).get()),
+                    model.current().waived > 0
+                        || model.matches_fee_earned((loan.principal + loan.repaid - loan.amount).get()),
                     "{loan:?}"
                 );
             }
         }
-        let roles = [Role::Principal, Role::InterestIncome, Role::WrittenOff, Role::Recovery];
+        let roles = [Role::Principal, Role::InterestIncome, Role::WrittenOff, Role::Recovery, Role::Waived];
         assert_eq!(roles.map(|role| self.bank.control_account_balance(role)).iter().sum::<i128>(), net_lent);
     }
 }
@@ -296,10 +392,11 @@ fn random_sequences_match_the_model() {
         println!("seed {seed}");
         let mut market = VendorSimulation::new(seed, 2);
         for _ in 0..300 {
-            let (index, choice) = (market.pick(2), market.below(100));
+            let (index, choice) = (market.pick(2), market.below(116));
             let kind = match choice {
                 20..=34 => StepKind::Reversal,
                 47..=62 => StepKind::DayEnd,
+                110.. => StepKind::Undo,
                 _ => StepKind::Other,
             };
             market.run_and_check_invariants(kind, |market| match choice {
@@ -312,6 +409,9 @@ fn random_sequences_match_the_model() {
                     market.close_days(i64::try_from(count).unwrap());
                 }
                 63 => market.bank.restart(),
+                100..=104 => market.repay_late(index),
+                105..=109 => market.amend(index),
+                110.. => market.undo(index),
                 94..=99 => {
                     let amount = 1 + market.below(60_000);
                     market.post_no_sale(index, amount);

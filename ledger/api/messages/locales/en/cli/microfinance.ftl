@@ -3,8 +3,6 @@
 cli-microfinance-invalid-percent = '{ $text }' is not a percentage, such as 12.5
 cli-microfinance-invalid-kind = '{ $text }' is not one of property, vehicle, equipment, inventory, other
 cli-microfinance-unknown-loan = no such loan has the id { $loan }
-cli-microfinance-is-a-takings-loan = loan { $loan } is repaid from takings and has no instalments
-cli-microfinance-use-fen-takings = use `fen takings repay` or `fen takings write-off`; `fen takings show` states the amount that settles it
 cli-microfinance-no-loans = Account { $account } has no takings loans.
 cli-microfinance-takings-loan =
     Takings loan { $loan } of account { $account }: { $state }

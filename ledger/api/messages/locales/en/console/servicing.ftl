@@ -41,12 +41,9 @@ console-servicing-rate-kind-changed = The product has changed between a fixed an
 
 ## Loans repaid from takings.
 
-console-servicing-takings-loans = Loans repaid from takings
-console-servicing-repaid-from-takings = repaid from takings
+console-servicing-repaid-from-takings = Repaid from takings
 console-servicing-disburse-takings = Lend against takings
 console-servicing-disburse-takings-help = The borrower owes the amount plus one fixed fee. A share of each sale repays it, and the rest falls due on the final date. Without a sales code, every payment from another customer counts as a sale.
-console-servicing-repay-takings-help = Repays from the borrower's balance, in addition to the share of sales.
-console-servicing-write-off-takings-help = The outstanding principal is booked as a loss. Later repayments are recoveries.
 console-servicing-fixed-fee = Fixed fee
 console-servicing-share-percent = Share of each sale (%)
 console-servicing-share-of-sales = Share of each sale
@@ -56,11 +53,9 @@ console-servicing-period-days = Days per period
 console-servicing-yearly-takings = Expected yearly takings (optional)
 console-servicing-sale-code = Sales code (optional)
 console-servicing-still-owed = Still owed
-console-servicing-next-minimum = Next minimum due
 console-servicing-expected-cost = Annualised cost as expected
 console-servicing-actual-cost = Annualised cost at the actual pace
 console-servicing-fee-earned = Fee earned
-console-servicing-sales-and-repayments = Sales and repayments
 console-servicing-completed = { $action }: completed.
 
 ## Guarantors, collateral and groups.

@@ -3,8 +3,6 @@
 cli-microfinance-invalid-percent = “{ $text }”不是百分数，如 12.5
 cli-microfinance-invalid-kind = “{ $text }”不是 property、vehicle、equipment、inventory、other 之一
 cli-microfinance-unknown-loan = 没有编号为 { $loan } 的此类贷款
-cli-microfinance-is-a-takings-loan = 贷款 { $loan } 按流水还款，没有分期
-cli-microfinance-use-fen-takings = 请使用 `fen takings repay` 或 `fen takings write-off`；`fen takings show` 显示结清金额
 cli-microfinance-no-loans = 账户 { $account } 没有流水贷款。
 cli-microfinance-takings-loan =
     账户 { $account } 的流水贷款 { $loan }：{ $state }

@@ -52,6 +52,7 @@ cli-status-credit_account_not_found = 没有此收款账户
 cli-status-pending_transfer_not_found = 没有此预留
 cli-status-loan_already_charged_off = 此贷款已转为账销案存
 cli-status-loan_has_funders = 此贷款有资金方参与，不能转让
+cli-status-not_for_takings_loans = 流水贷款只有固定费用和最低还款额，不能办理此业务
 cli-status-event_has_different_loan = 此业务属于另一笔贷款
 cli-status-line_drawn = 此授信额度已有提款
 cli-status-charge_already_paid = 此费用已付清

@@ -38,12 +38,9 @@ console-servicing-unearned-fee = 未摊销手续费
 
 ## Loans repaid from takings.
 
-console-servicing-takings-loans = 流水还款贷款
 console-servicing-repaid-from-takings = 按流水还款
 console-servicing-disburse-takings = 发放流水贷款
 console-servicing-disburse-takings-help = 借款人应还本金加一笔固定费用，每笔销售收入按比例还款，余额在最后到期日结清。未指定销售交易代码时，其他客户的每笔付款均视为销售收入。
-console-servicing-repay-takings-help = 在按比例扣收之外，用借款人的账户余额还款。
-console-servicing-write-off-takings-help = 未还本金将计为损失，以后的还款登记为核销后收回。
 console-servicing-fixed-fee = 固定费用
 console-servicing-share-percent = 每笔收入的还款比例（%）
 console-servicing-share-of-sales = 还款比例
@@ -53,11 +50,9 @@ console-servicing-period-days = 每期天数
 console-servicing-yearly-takings = 预计年流水（可选）
 console-servicing-sale-code = 销售交易代码（可选）
 console-servicing-still-owed = 待还总额
-console-servicing-next-minimum = 下期最低还款
 console-servicing-expected-cost = 预计年化成本
 console-servicing-actual-cost = 按实际进度的年化成本
 console-servicing-fee-earned = 已确认费用收入
-console-servicing-sales-and-repayments = 收入与还款明细
 console-servicing-completed = { $action }：已办理。
 
 ## Guarantors, collateral and groups.

@@ -144,10 +144,19 @@ impl Book {
         context: &CommandContext<'_>,
         precalculated_repayment: Option<(LoanSlot, &PrecalculatedRepayment)>,
     ) -> TimestampedStatus<LoanStatus> {
-        if self.microfinance.takings_loans_by_id.contains_key(&operation.loan_id) {
-            let opens = operation.act.opening().is_some();
+        if initiator == Originator::Client && self.is_loan_event_id_taken(operation, context.prefetch) {
+            let status = LoanStatus::Payment(crate::CreateTransferStatus::IdUsedByAnotherPayer);
+            return TimestampedStatus { timestamp, status };
+        }
+        let opens = operation.act.opening().is_some();
+        if (opens || !self.behaviour().applies_loan_events_to_takings_loans())
+            && self.microfinance.takings_loans_by_id.contains_key(&operation.loan_id)
+        {
             let status = if opens { LoanStatus::LoanExists } else { LoanStatus::LoanNotFound };
             return TimestampedStatus { timestamp, status };
+        }
+        if self.microfinance.has_takings_loans() && !opens {
+            self.fill_takings_defaults(operation);
         }
         self.loans.fill_defaults(operation, timestamp);
         self.record_month_end_before_change(operation.loan_id);
@@ -377,6 +386,7 @@ impl Book {
                     accounts,
                 );
             }
+            LoanRegisterUpdate::Takings => self.record_takings_event(operation, timestamp),
             LoanRegisterUpdate::Expanded { loan, evaluation: projection, reverses } => {
                 loans.record_migration(
                     operation,

@@ -29,9 +29,8 @@ impl Book {
         operation: &LoanOperation,
         plan: &LoanPlan,
     ) -> Option<(Day, Position)> {
-        let LoanRegisterUpdate::Expanded { loan, .. } = &plan.register_update else { return None };
         let reversed = if let LoanAction::Reverse { event_id } = operation.act {
-            self.loans.applied_operation(event_id, &self.accounts)
+            self.applied_loan_operation(event_id)
         } else {
             None
         };
@@ -56,8 +55,12 @@ impl Book {
             state.position.add(&accrued_interest_change(accruals.accrued_as_of(next_month)));
             Some(state.position)
         };
-        let before = self.loans.loan(operation.loan_id, &self.accounts)?;
-        let mut change = at_month_end(loan)?.since(&at_month_end(&before)?);
+        let mut change = if let LoanRegisterUpdate::Expanded { loan, .. } = &plan.register_update {
+            let before = self.loans.loan(operation.loan_id, &self.accounts)?;
+            at_month_end(loan)?.since(&at_month_end(&before)?)
+        } else {
+            self.takings_loan_change_as_of(operation, next_month)?
+        };
         self.adjust_for_provision_relief(operation.loan_id, &mut change);
         (change.sum().is_zero() && change != Position::default()).then_some((on, change))
     }

@@ -48,8 +48,7 @@ impl Book {
         if !is_restricted || !self.behaviour().counts_voluntary_repayments_as_payments() {
             return None;
         }
-        let loan = self.loans.register.slot_of(operation.loan_id)?;
-        let borrower = self.accounts.get(self.loans.register.account_slot(loan)).id;
+        let borrower = self.borrower_of(operation.loan_id)?;
         let is_for_own_loan = customer_id_of(borrower) == customer_id_of(account.id);
         let voluntary = if !is_for_own_loan {
             moved
@@ -57,7 +56,11 @@ impl Book {
             // A written-off loan is due in full.
             return None;
         } else {
-            (moved - self.unpaid_amount_due_through(loan, plan.today)).clamp_to_non_negative()
+            let due = match self.loans.register.slot_of(operation.loan_id) {
+                Some(loan) => self.unpaid_amount_due_through(loan, plan.today),
+                None => self.takings_amount_due(operation.loan_id, plan.today)?,
+            };
+            (moved - due).clamp_to_non_negative()
         };
         let payee = control_account(plan.product_id, Role::Principal);
         voluntary.is_positive().then(|| VoluntaryPayment {

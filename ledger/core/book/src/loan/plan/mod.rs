@@ -6,6 +6,7 @@ mod limits;
 mod migration;
 mod replay;
 mod state;
+mod takings;
 
 use crate::account::AccountFlags;
 use crate::accounts::Accounts;
@@ -75,6 +76,8 @@ pub(crate) enum LoanRegisterUpdate {
         /// The reversed event, if the operation is a reversal.
         reverses: Option<EventId>,
     },
+    /// None, because a takings loan keeps its own balances.
+    Takings,
 }
 
 /// The destination of a loan's compact state.
@@ -136,7 +139,7 @@ impl LoanPlanner<'_> {
     pub(crate) fn plan(&self, operation: &LoanOperation) -> Result<LoanPlan, LoanRejection> {
         self.check_ids_and_duplicates(operation)?;
         let mut plan = self.plan_new_operation(operation).map_err(|status| (status, None))?;
-        plan.sale_gain = self.sale_gain_change(&plan);
+        plan.sale_gain += self.sale_gain_change(&plan);
         self.check_plan_consistency(operation, &plan).map_err(|status| (status, None))?;
         let accruals = &self
             .loans
@@ -149,6 +152,7 @@ impl LoanPlanner<'_> {
             LoanRegisterUpdate::Expanded { loan, evaluation, .. } => {
                 (&loan.unbilled_interest, &evaluation.unbilled_interest)
             }
+            LoanRegisterUpdate::Takings => return Ok(plan),
         };
         let [before, after] = [before, after]
             .map(|unbilled| unbilled.without_balances_starting_after(plan.today, self.loans.behaviour));
@@ -182,7 +186,7 @@ impl LoanPlanner<'_> {
         if operation.id == u128::MAX || operation.loan_id == LoanNumber::MAX {
             return Err((Status::IdMustNotBeIntMax, None));
         }
-        match self.loans.applied_operation(operation.id, self.accounts) {
+        match self.book.applied_loan_operation(operation.id) {
             Some((existing, timestamp)) => match existing.first_difference(operation) {
                 None => Err((Status::Exists, Some(timestamp))),
                 Some(difference) => Err((difference, None)),
@@ -217,7 +221,9 @@ impl LoanPlanner<'_> {
         if !self.account_restrictions.customers.is_empty() && !self.converts_existing_debt() {
             self.check_customer_status(operation)?;
         }
-        if let LoanAction::OpenLine(opening) = &operation.act {
+        if self.book.served_takings_loan(operation.loan_id).is_some() {
+            self.plan_takings_event(operation, today)
+        } else if let LoanAction::OpenLine(opening) = &operation.act {
             self.plan_credit_line(operation, opening, amount, today)
         } else if let LoanAction::Disburse(opening) = &operation.act {
             self.plan_draw(operation, opening, amount, on, today)

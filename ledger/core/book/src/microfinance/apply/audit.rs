@@ -1,72 +1,46 @@
 //! Adds two items to the portfolio report: loans that are repaid from a share of sales, and the reduction in loss
 //! provisions for secured loans. Reconciles both with the control accounts.
 
-use crate::loan::portfolio::{AGEING_BUCKETS, LoanGroupTotals, Portfolio, ProductPortfolio};
+use crate::loan::portfolio::{LoanCategoryIgnoringWriteOff, Portfolio, PortfolioLoan, ProductPortfolio};
+use crate::loan::view::LoanState;
 use crate::microfinance::view::TakingsLoanSummary;
 use crate::{Book, ProductNumber};
-use fen_loans::classes::{Class, Classes};
+use fen_loans::classes::Class;
 use fen_loans::control::{Position, Role};
 use fen_loans::money::Money;
+use fen_loans::position::Classification;
 use std::collections::BTreeMap;
 
 /// The control accounts that takings loans and provision relief post to.
-const MICROFINANCE_CONTROL_ROLES: [Role; 6] = [
+const MICROFINANCE_CONTROL_ROLES: [Role; 7] = [
     Role::Principal,
     Role::InterestIncome,
+    Role::Waived,
     Role::WrittenOff,
     Role::Recovery,
     Role::ProvisionExpense,
     Role::Provision,
 ];
 
-/// Adds an amount to every slice that an open loan with this classification belongs to.
-fn add_to_portfolio_slices(
-    product: &mut ProductPortfolio,
-    classification: (u32, Class, u8, bool),
-    added: LoanGroupTotals,
-) {
-    let (days_past_due, class, stage, is_non_accrual) = classification;
-    let class = Class::ALL.iter().position(|candidate| *candidate == class);
-    let age = AGEING_BUCKETS.iter().position(|(_, last)| days_past_due <= *last);
-    let slices = [
-        Some(&mut product.open),
-        class.and_then(|index| product.classes.get_mut(index)),
-        product.stages.get_mut(usize::from(stage.saturating_sub(1))),
-        age.and_then(|index| product.ageing.get_mut(index)),
-        is_non_accrual.then_some(&mut product.non_accrual),
-    ];
-    for slice in slices.into_iter().flatten() {
-        slice.loans = slice.loans.saturating_add(added.loans);
-        slice.principal += added.principal;
-        slice.provision += added.provision;
-    }
-}
-
-fn add_takings_loan(product: &mut ProductPortfolio, loan: &TakingsLoanSummary) {
-    product.drawn_loans = product.drawn_loans.saturating_add(1);
-    product.drawn += loan.amount;
-    let (year, month, _) = loan.disbursed_on.ymd();
-    let vintage = product.vintages.entry((year, month)).or_default();
-    vintage.loans = vintage.loans.saturating_add(1);
-    vintage.drawn += loan.amount;
-    if let Some(lost) = loan.lost_principal {
-        vintage.written_off += lost;
-        product.given_up.loans = product.given_up.loans.saturating_add(1);
-        product.given_up.principal += lost;
-        product.recovered += loan.recovered;
-    } else if loan.owed.is_zero() {
-        product.closed = product.closed.saturating_add(1);
-    } else {
-        let past_due = |days| if loan.days_past_due >= days { loan.principal } else { Money::ZERO };
-        vintage.principal += loan.principal;
-        vintage.principal_past_due_30 += past_due(30);
-        vintage.principal_past_due_90 += past_due(90);
-        let added = LoanGroupTotals { loans: 1, principal: loan.principal, provision: loan.provision };
-        add_to_portfolio_slices(
-            product,
-            (loan.days_past_due, loan.class, loan.stage, loan.is_non_accrual),
-            added,
-        );
+fn portfolio_entry(loan: &TakingsLoanSummary, principal: Money) -> PortfolioLoan {
+    PortfolioLoan {
+        is_first_time_borrower: false,
+        first_drawn_on: Some(loan.disbursed_on),
+        drawn: loan.amount,
+        principal,
+        control_position: None,
+        classification: loan.classification(),
+        provision: loan.provision,
+        lost_principal: loan.lost_principal,
+        forgiven_principal: loan.waived.principal,
+        recovered: loan.recovered,
+        category: if loan.state == LoanState::Sold {
+            LoanCategoryIgnoringWriteOff::Sold
+        } else if loan.owed.is_zero() {
+            LoanCategoryIgnoringWriteOff::Closed
+        } else {
+            LoanCategoryIgnoringWriteOff::Open
+        },
     }
 }
 
@@ -78,8 +52,10 @@ fn product_portfolio_mut(portfolio: &mut Portfolio, id: ProductNumber) -> &mut P
 impl Book {
     /// Adds the takings loans and the provision relief to the portfolio of the ordinary loans.
     pub(crate) fn add_microfinance_totals(&self, mut portfolio: Portfolio) -> Portfolio {
-        for loan in self.takings_loans() {
-            add_takings_loan(product_portfolio_mut(&mut portfolio, loan.product_id), &loan);
+        for key in self.microfinance.takings_loans_by_id.values() {
+            let Some(loan) = self.takings_loan_summary(*key) else { continue };
+            let entry = portfolio_entry(&loan, self.microfinance.loan(*key).outstanding().principal);
+            product_portfolio_mut(&mut portfolio, loan.product_id).add_loan(&entry);
         }
         for product in &mut portfolio.products {
             product.borrowers =
@@ -89,16 +65,15 @@ impl Book {
             if security.provision_relief.is_zero() || !self.accounts.serves(security.borrower) {
                 continue;
             }
-            let classification = self
-                .secured_loan_summary(*id)
-                .map_or((0, Class::Normal, 1, false), |loan| loan.classification);
-            let relief =
-                LoanGroupTotals { provision: -security.provision_relief, ..LoanGroupTotals::default() };
-            add_to_portfolio_slices(
-                product_portfolio_mut(&mut portfolio, security.product_id),
-                classification,
-                relief,
+            let classification = self.secured_loan_summary(*id).map_or(
+                Classification { days_past_due: 0, class: Class::Normal, stage: 1, is_non_accrual: false },
+                |loan| loan.classification,
             );
+            for totals in
+                product_portfolio_mut(&mut portfolio, security.product_id).open_totals_mut(classification)
+            {
+                totals.provision -= security.provision_relief;
+            }
         }
         portfolio
     }
@@ -111,15 +86,12 @@ impl Book {
         for loan in self.microfinance.takings_accounts.values().flat_map(|account| &account.loans) {
             sums.entry(loan.product_id).or_default().add(&loan.ledger_position());
             // A loan has the provision rates of the version that was current at its last change or day-end.
-            let own = self.loans.product_at_version(loan.product_id, loan.product_version).classes;
+            let own = self.loans.product_at_version(loan.product_id, loan.product_version);
             let mut versions =
                 self.loans.products.get(&loan.product_id).into_iter().flat_map(|one| &one.versions);
             let is_as_posted = versions.any(|version| {
                 let mut expected = loan.clone();
-                expected.update_fee_and_provision(
-                    loan.as_of,
-                    &Classes { provision: version.classes.provision, ..own },
-                );
+                expected.update_fee_and_provision(loan.as_of, own, version);
                 expected.ledger_position() == loan.ledger_position()
             });
             let paid: Money = loan.repayments_by_period.iter().map(|paid| paid.amount).sum();

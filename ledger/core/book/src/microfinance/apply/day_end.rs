@@ -95,7 +95,8 @@ impl Book {
         let loan = self.microfinance.loan(key);
         let (id, (overdue, days_past_due)) = (loan.id, loan.arrears(evaluation_date));
         let days_max = self.loans.product_at_version(loan.product_id, loan.product_version).write_off_days;
-        if overdue.is_positive() && days_max.is_some_and(|days| days_past_due >= u32::from(days)) {
+        let is_own = loan.amendments.sale.is_none();
+        if is_own && overdue.is_positive() && days_max.is_some_and(|days| days_past_due >= u32::from(days)) {
             last = self.post_takings_write_off(key, evaluation_date, last);
         }
         self.schedule_provision_relief(id, evaluation_date);

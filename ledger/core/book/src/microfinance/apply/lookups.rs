@@ -1,7 +1,7 @@
 //! Reads takings loans and security, for queries and for the operations that depend on them.
 
+use crate::loan::quote::LoanPricing;
 use crate::loan::view::LoanState;
-use crate::microfinance::MicrofinanceRegister;
 use crate::microfinance::register::TakingsLoanKey;
 use crate::microfinance::remote::{
     SecurityLink, SecurityLinkRequest, SecurityProviderCommitment, SecurityProviderRole,
@@ -12,11 +12,13 @@ use crate::microfinance::view::{
     AccountSecurityView, CollateralView, GuaranteeView, LoanSecurityView, PledgeView, TakingsLoanSummary,
     TakingsLoanView,
 };
+use crate::microfinance::{MicrofinanceRegister, TakingsTerms};
 use crate::quantity::{AccountId, LedgerCode};
 use crate::{Book, LoanNumber, ProductNumber};
 use fen_loans::classes::Class;
 use fen_loans::control::Role;
 use fen_loans::money::Money;
+use fen_loans::position::Classification;
 
 /// The properties of a loan of either kind that its security depends on.
 #[derive(Clone, Copy)]
@@ -36,8 +38,8 @@ pub(crate) struct SecuredLoanSummary {
     pub(super) is_written_off: bool,
     /// Whether the loan was written off or charged off.
     pub(super) is_lost: bool,
-    /// The loan's days past due, class and stage, and whether it is in non-accrual.
-    pub(super) classification: (u32, Class, u8, bool),
+    /// The loan's class, stage and days past due.
+    pub(super) classification: Classification,
 }
 
 impl SecuredLoanSummary {
@@ -76,30 +78,38 @@ impl Book {
     }
 
     /// Returns a takings loan's balances and classification, unless the loan has moved to another shard.
-    fn takings_loan_summary(&self, key: TakingsLoanKey) -> Option<TakingsLoanSummary> {
+    pub(super) fn takings_loan_summary(&self, key: TakingsLoanKey) -> Option<TakingsLoanSummary> {
         let (loan, account) = (self.microfinance.loan(key), self.accounts.get_copy(key.0));
         if !self.accounts.serves(account.id) {
             return None;
         }
-        let classes = &self.loans.product_at_version(loan.product_id, loan.product_version).classes;
         let today = self.loans.today().max(loan.as_of);
         let (overdue, days_past_due) = loan.arrears(today);
+        let standing = loan.classify(today, days_past_due, self.loans.own_and_current_product(loan).0);
         let is_written_off = loan.repaid_at_write_off.is_some();
+        let state = match loan.amendments.sale {
+            Some(_) => LoanState::Sold,
+            None if is_written_off => LoanState::WrittenOff,
+            None if loan.amount_owed().is_zero() => LoanState::Closed,
+            None => LoanState::Active,
+        };
         Some(TakingsLoanSummary {
             id: loan.id,
             account_id: account.id,
             product_id: loan.product_id,
             ledger: account.ledger,
+            state,
             disbursed_on: loan.disbursed_on,
             amount: Money::from_minor(loan.terms.amount.get()),
             repaid: loan.repaid,
+            waived: loan.waived(),
             owed: loan.amount_owed(),
             principal: loan.carrying_principal(),
             overdue: if is_written_off { loan.amount_owed() } else { overdue },
             days_past_due,
-            class: if is_written_off { Class::Loss } else { classes.class(days_past_due) },
-            stage: if is_written_off { 3 } else { classes.stage(days_past_due) },
-            is_non_accrual: classes.is_non_accrual(days_past_due),
+            class: if is_written_off { Class::Loss } else { standing.class },
+            stage: if is_written_off { 3 } else { standing.stage },
+            is_non_accrual: standing.is_non_accrual,
             provision: loan.provision,
             lost_principal: is_written_off.then(|| loan.principal_before_write_off()),
             recovered: loan.recovered_amount(),
@@ -116,13 +126,16 @@ impl Book {
     pub fn takings_loan(&self, id: LoanNumber) -> Option<TakingsLoanView> {
         let key = *self.microfinance.takings_loans_by_id.get(&id)?;
         let loan = self.microfinance.loan(key);
+        let (sale_price, sale_gain) = loan.amendments.sale.and_then(|sale| sale.price_and_gain).unzip();
+        let (minimum, final_due_date) = (loan.minimum_payment().to_amount(), loan.final_due_date());
+        let unearned_fee = Some(loan.outstanding().interest);
         Some(TakingsLoanView {
             summary: self.takings_loan_summary(key)?,
-            terms: loan.terms,
-            fee_earned: loan.fee_earned,
-            written_off: loan
-                .repaid_at_write_off
-                .map_or(Money::ZERO, |repaid| loan.terms.total_repayable() - repaid),
+            terms: TakingsTerms { final_due_date, minimum, ..loan.terms },
+            pricing: LoanPricing { unearned_fee, sale_price, sale_gain, ..LoanPricing::default() },
+            written_off_on: loan.repaid_at_write_off.and(loan.amendments.last).map(|(_, day)| day),
+            fee_earned: loan.amendments.sale.map_or(loan.fee_earned, |sale| sale.fee_earned),
+            written_off: (loan.owed_before_write_off() - loan.outstanding()).total(),
             expected_daily_payment: Money::from_minor(loan.amortisation.daily_payment),
             expected_payment_count: loan.amortisation.payment_count,
             daily_rate: loan.amortisation.daily_rate(),
@@ -133,13 +146,7 @@ impl Book {
 
     /// Returns an account's takings loans, oldest first.
     pub fn takings_loans_of(&self, account: AccountId) -> Vec<TakingsLoanView> {
-        let account =
-            self.accounts.slot_of(account).and_then(|slot| self.microfinance.find_takings_account(slot));
-        account
-            .into_iter()
-            .flat_map(|account| &account.loans)
-            .filter_map(|loan| self.takings_loan(loan.id))
-            .collect()
+        self.loans_of_account(account).into_iter().filter_map(|id| self.takings_loan(id)).collect()
     }
 
     pub(crate) fn secured_loan_summary(&self, id: LoanNumber) -> Option<SecuredLoanSummary> {
@@ -158,7 +165,7 @@ impl Book {
             provision: loan.provision,
             is_written_off: loan.lost_principal.is_some(),
             is_lost: loan.lost_principal.is_some(),
-            classification: (loan.days_past_due, loan.class, loan.stage, loan.is_non_accrual),
+            classification: loan.classification(),
         })
     }
 
@@ -178,7 +185,6 @@ impl Book {
             }
             _ => (Money::ZERO, Money::ZERO),
         };
-        let standing = loan.standing;
         Some(SecuredLoanSummary {
             id,
             account_id: loan.account_id,
@@ -190,7 +196,7 @@ impl Book {
             provision: -self.loans.posted_position_and_accrual(slot, &self.accounts).0[Role::Provision],
             is_written_off: loan.state == LoanState::WrittenOff,
             is_lost: loan.given_up.is_some(),
-            classification: (standing.days_past_due, standing.class, standing.stage, standing.is_non_accrual),
+            classification: loan.standing,
         })
     }
 

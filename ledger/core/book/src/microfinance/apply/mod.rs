@@ -3,9 +3,11 @@
 mod audit;
 mod calls;
 mod day_end;
+mod events;
 mod groups;
 mod legacy;
 mod limits;
+mod loan_view;
 mod lookups;
 pub(crate) mod posting;
 mod sales;

@@ -2,6 +2,7 @@
 
 use crate::account::AccountFlags;
 use crate::bank_ids::bank_generated_transfer_id;
+use crate::loan::loans::Loans;
 use crate::microfinance::register::TakingsLoanKey;
 use crate::microfinance::takings::TakingsLoan;
 use crate::payment::plan::{BalanceEffect, SpendingKind, TransferPlan};
@@ -9,9 +10,9 @@ use crate::quantity::{AccountSlot, Code, Timestamp};
 use crate::restriction::register::AccountRestrictions;
 use crate::transfer::{Transfer, TransferFlags};
 use crate::{Book, LoanNumber, ProductNumber};
-use fen_loans::classes::Classes;
 use fen_loans::control::{Position, Role, write_legs_for_change};
 use fen_loans::money::Money;
+use fen_loans::product::Product;
 use fen_terms::Day;
 
 /// Totals below this value cannot overflow from any posting.
@@ -27,6 +28,14 @@ pub(crate) struct PostingDetails {
     pub(crate) evaluation_date: Day,
     /// The timestamp that immediately precedes the posting's first transfer.
     pub(crate) preceding_timestamp: Timestamp,
+}
+
+impl Loans {
+    /// Returns a takings loan's own product version, and the one whose provision rates apply to it.
+    pub(super) fn own_and_current_product(&self, loan: &TakingsLoan) -> (&Product, &Product) {
+        let own = self.product_at_version(loan.product_id, loan.product_version);
+        (own, self.product(loan.product_id).filter(|_| self.behaviour.dates_product_rates()).unwrap_or(own))
+    }
 }
 
 impl Book {
@@ -104,10 +113,13 @@ impl Book {
         timestamp
     }
 
-    /// Adjusts the posting of an ordinary loan's event for its provision relief. Returns the reduction of the
+    /// Adjusts the posting of a loan event for its provision relief. Returns the reduction of the
     /// relief, which [`Book::record_relief_reduction`] records once the event is posted.
     pub(crate) fn adjust_for_provision_relief(&self, id: LoanNumber, change: &mut Position) -> Money {
         let provision = || {
+            if let Some(key) = self.served_takings_loan(id) {
+                return self.microfinance.loan(key).provision;
+            }
             let posted = self
                 .loans
                 .register
@@ -157,22 +169,14 @@ impl Book {
         let loan = &mut account.loans[key.1];
         let (woke_on, provision_before) = (loan.next_processing_day, loan.provision);
         change(loan);
-        let own = self.loans.product_at_version(loan.product_id, loan.product_version);
-        let current =
-            self.loans.product(loan.product_id).filter(|_| self.loans.behaviour.dates_product_rates());
-        let provision = current.unwrap_or(own).classes.provision;
-        loan.update_fee_and_provision(details.evaluation_date, &Classes { provision, ..own.classes });
+        let (own, current) = self.loans.own_and_current_product(loan);
+        loan.update_fee_and_provision(details.evaluation_date, own, current);
         let (ids, next_processing_day) = ((loan.product_id, loan.id), loan.next_processing_day);
         let mut difference = loan.ledger_position().since(before);
         let repaid =
             details.external_account_change.map_or(Money::ZERO, |(_, amount)| amount.clamp_to_non_negative());
         account.update_repayment_intervals(details.preceding_timestamp, repaid);
-        if next_processing_day != woke_on {
-            if let Some(day) = woke_on {
-                self.microfinance.day_end_schedule.remove(&(day, key));
-            }
-            self.microfinance.day_end_schedule.extend(next_processing_day.map(|day| (day, key)));
-        }
+        self.microfinance.move_in_day_end_schedule(key, woke_on, next_processing_day);
         let relief = self
             .microfinance
             .reduce_provision_release_by_relief(ids.1, &mut difference, &|| provision_before);

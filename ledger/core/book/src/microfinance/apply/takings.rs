@@ -179,6 +179,7 @@ impl Book {
         let loan = self.microfinance.loan(key);
         require(loan.repaid_at_write_off.is_none(), AgreementStatus::Exists)?;
         require(loan.amount_owed().is_positive(), Status::NothingOwed)?;
+        require(loan.amendments.sale.is_none(), AgreementStatus::Loan(LoanStatus::LoanSold))?;
         self.post_takings_write_off(key, self.loans.today(), after);
         Ok(())
     }
@@ -196,6 +197,9 @@ impl Book {
             evaluation_date,
             preceding_timestamp,
         };
-        self.update_and_post_takings_loan(key, details, &|loan| loan.repaid_at_write_off = Some(loan.repaid))
+        let last = self.behaviour().applies_loan_events_to_takings_loans().then_some((0, evaluation_date));
+        self.update_and_post_takings_loan(key, details, &|loan| {
+            (loan.repaid_at_write_off, loan.amendments.last) = (Some(loan.repaid), last);
+        })
     }
 }

@@ -1,0 +1,177 @@
+//! Loan events on a takings loan, with figures worked out by hand, and against twins.
+//!
+//! The loan is 10,000.00 with a fee of 1,400.00 and a minimum of 633.33 every 60 days.
+
+use super::bank::{Bank, CASH, LEDGER, day, product, reversal, square_loans_example_terms};
+use fen_book::loan::classes::Class;
+use fen_book::loan::control::Role;
+use fen_book::loan::event::WaivedDebtKind;
+use fen_book::loan::order::{ALL_AMOUNTS_DUE, LoanAction, Reschedule};
+use fen_book::loan::sale::sale_result_account;
+use fen_book::loan::view::LoanState;
+use fen_book::microfinance::MicrofinanceAction as Action;
+use fen_book::{AccountId, Amount, Behaviour, LoanNumber};
+
+const VENDOR: u128 = 2;
+const LOAN: u128 = 100;
+
+/// Returns a bank whose vendor has spent the loan.
+fn bank_of(behaviour: Behaviour) -> Bank {
+    let mut bank = Bank::with_behaviour(product(), [VENDOR], behaviour);
+    assert_eq!(bank.disburse(VENDOR, LOAN, square_loans_example_terms()), "created");
+    bank.pay(VENDOR, CASH, 1_000_000);
+    bank
+}
+
+fn repay(account: u128, amount: Amount) -> LoanAction {
+    LoanAction::Repay { account_id: AccountId::new(account), amount, in_advance: None }
+}
+
+fn reschedule(periods: u16) -> LoanAction {
+    LoanAction::Reschedule(Reschedule { periods: Some(periods), ..Reschedule::default() })
+}
+
+fn balances(bank: &Bank) -> Vec<i128> {
+    bank.check();
+    Role::ALL.iter().map(|role| bank.control_account_balance(*role)).chain([bank.balance(VENDOR)]).collect()
+}
+
+#[test]
+fn events_post_what_the_released_operations_posted() {
+    let (mut old, mut new) = (bank_of(Behaviour::V6), bank_of(Behaviour::NEWEST));
+    let (loan_id, amount) = (LoanNumber(LOAN), Amount::new(20_000));
+    assert_eq!(old.event(9, LOAN, None, LoanAction::WriteOff), "loan_not_found");
+    let recover = LoanAction::Recover { account_id: AccountId::ZERO, amount };
+    for (id, operation, event) in [
+        (11, Action::Repay { id: 11, loan_id, amount }, repay(0, amount)),
+        (12, Action::WriteOff { loan_id }, LoanAction::WriteOff),
+        (13, Action::Repay { id: 13, loan_id, amount }, recover),
+    ] {
+        for bank in [&mut old, &mut new] {
+            bank.close_days(70);
+            bank.pay(CASH, VENDOR, 50_000);
+        }
+        assert_eq!((old.submit(VENDOR, operation), new.event(id, LOAN, None, event)), ("created", "created"));
+        assert_eq!((balances(&new), new.loan(LOAN)), (balances(&old), old.loan(LOAN)));
+    }
+    // The upgraded loan takes events too.
+    old.book.set_behaviour_version(Behaviour::NEWEST);
+    old.restart();
+    assert_eq!(
+        old.event(14, LOAN, None, LoanAction::Recover { account_id: AccountId::ZERO, amount }),
+        "created"
+    );
+}
+
+#[test]
+fn backdated_repayment_equals_a_timely_one() {
+    let (mut timely, mut late) = (bank_of(Behaviour::NEWEST), bank_of(Behaviour::NEWEST));
+    timely.close_days(50);
+    assert_eq!(timely.event(9, LOAN, None, repay(CASH, Amount::new(70_000))), "created");
+    timely.close_days(50);
+    late.close_days(100);
+    assert_eq!(late.loan(LOAN).days_past_due, 40);
+    assert_eq!(late.event(9, LOAN, Some(50), repay(CASH, Amount::new(70_000))), "created");
+    assert_eq!((balances(&late), late.loan(LOAN)), (balances(&timely), timely.loan(LOAN)));
+    assert_eq!(late.event(10, LOAN, Some(49), LoanAction::WriteOff), "later_events_rest_on_it");
+    assert_eq!(late.event(10, LOAN, Some(90), LoanAction::WriteOff), "created");
+}
+
+#[test]
+fn every_event_is_applied_once_and_its_reversal_restores_the_books() {
+    let mut bank = bank_of(Behaviour::NEWEST);
+    bank.pay(CASH, VENDOR, 10_000);
+    bank.close_days(65);
+    let (before, amount) = ((balances(&bank), bank.loan(LOAN)), Amount::new(100_000));
+    let events = [
+        repay(CASH, amount),
+        LoanAction::WaiveDebt { kind: WaivedDebtKind::Principal, amount },
+        LoanAction::WaiveDebt { kind: WaivedDebtKind::Interest, amount },
+        LoanAction::Settle { account_id: AccountId::new(CASH), amount },
+        reschedule(24),
+        LoanAction::SellAt { owner: 9, price: amount },
+        LoanAction::WriteOff,
+    ];
+    for (event_id, event) in (11..).zip(events) {
+        assert_eq!(bank.event(event_id, LOAN, None, event.clone()), "created", "{event:?}");
+        bank.check();
+        bank.restart();
+        assert_eq!(bank.event(event_id, LOAN, None, event), "exists");
+        for (id, status) in [(100, "created"), (100, "exists"), (200, "event_already_reversed")] {
+            assert_eq!(bank.event(event_id + id, 0, None, LoanAction::Reverse { event_id }), status);
+        }
+        assert_eq!((balances(&bank), bank.loan(LOAN)), before, "{event_id}");
+    }
+    assert_eq!(bank.event(9, LOAN, None, LoanAction::ChargeOff), "not_for_takings_loans");
+    assert_eq!(bank.event(9, LOAN, None, repay(0, amount)), "exceeds_credits");
+    assert_eq!(bank.event(10, LOAN, None, repay(CASH, Amount::new(1_130_001))), "exceeds_owed");
+    // Of the first minimum, the sale and day-end have paid 100.00.
+    assert_eq!(bank.event(10, LOAN, None, repay(CASH, ALL_AMOUNTS_DUE)), "created");
+    assert_eq!(bank.loan(LOAN).repaid.get(), 63_333);
+    bank.check_timestamps();
+}
+
+#[test]
+fn settlement_waives_the_fee_first_and_ends_collection() {
+    for (paid, income, loss) in [(1_050_000, 50_000, 0), (1_000_000, 0, 0), (600_000, 0, 400_000)] {
+        let mut bank = bank_of(Behaviour::NEWEST);
+        let settle = LoanAction::Settle { account_id: AccountId::new(CASH), amount: Amount::new(paid) };
+        assert_eq!(bank.event(9, LOAN, None, settle), "created");
+        let posted = [Role::Principal, Role::InterestIncome, Role::Waived]
+            .map(|role| bank.control_account_balance(role));
+        assert_eq!((posted, bank.loan(LOAN).state), ([0, -income, loss], LoanState::Closed));
+        let vintages = bank.book.portfolio().products.remove(0).vintages;
+        assert_eq!(vintages.values().map(|vintage| vintage.written_off.get()).sum::<i128>(), loss);
+        bank.pay(CASH, VENDOR, 10_000);
+        bank.close_days(61);
+        assert_eq!(bank.balance(VENDOR), 10_000);
+    }
+}
+
+#[test]
+fn rescheduling_spreads_the_arrears_and_keeps_the_class_until_the_watch_ends() {
+    let mut bank = bank_of(Behaviour::NEWEST);
+    bank.close_days(160);
+    assert_eq!((bank.loan(LOAN).days_past_due, bank.loan(LOAN).class), (100, Class::Substandard));
+    assert_eq!(bank.event(9, LOAN, None, reschedule(2)), "periods_must_exceed_past");
+    // Ten periods remain for 11,400.00.
+    assert_eq!(bank.event(9, LOAN, None, reschedule(12)), "created");
+    let view = bank.book.loan_view(LoanNumber(LOAN)).unwrap();
+    let rows: Vec<_> = view.rows.iter().map(|row| (row.due_on, row.due.total().get())).collect();
+    assert_eq!(rows, (3..=12).map(|period| (day(60 * period), 114_000)).collect::<Vec<_>>());
+    assert_eq!((view.standing.days_past_due, view.standing.class), (0, Class::Substandard));
+    assert_eq!((bank.loan(LOAN).provision.get(), view.watched_until), (250_000, Some(day(545))));
+    bank.pay(super::bank::TILL, VENDOR, 1_140_000);
+    bank.close_days(384);
+    assert_eq!(bank.loan(LOAN).class, Class::Substandard);
+    bank.close_days(1);
+    assert_eq!((bank.loan(LOAN).class, bank.loan(LOAN).owed.get()), (Class::Normal, 342_000));
+    assert_eq!(bank.loan(LOAN).provision.get(), (bank.loan(LOAN).principal.get() + 50) / 100);
+    bank.check();
+}
+
+#[test]
+fn sold_loan_collects_for_its_buyer() {
+    let mut bank = bank_of(Behaviour::NEWEST);
+    let sale = bank.pay(CASH, VENDOR, 10_000);
+    // The share of 13.00 has earned 3.05, so the carrying amount is 9,990.05.
+    assert_eq!(
+        bank.event(9, LOAN, None, LoanAction::SellAt { owner: 9, price: Amount::new(950_000) }),
+        "created"
+    );
+    let books = |bank: &Bank| {
+        bank.check();
+        [Role::Principal, Role::InterestIncome, Role::Sold].map(|role| bank.control_account_balance(role))
+    };
+    assert_eq!(
+        (books(&bank), bank.balance(sale_result_account(LEDGER).get())),
+        ([0, -305, 950_000], -49_005)
+    );
+    bank.pay(CASH, VENDOR, 100_000);
+    assert_eq!(books(&bank), [0, -305, 937_000]);
+    assert_eq!(bank.post(&[reversal(&sale, 0)]), ["created"]);
+    assert_eq!(books(&bank), [0, -305, 938_300]);
+    assert_eq!(bank.event(10, LOAN, None, LoanAction::WriteOff), "loan_sold");
+    assert_eq!(bank.submit(VENDOR, Action::WriteOff { loan_id: LoanNumber(LOAN) }), "loan_sold");
+    assert_eq!(bank.book.portfolio().products[0].sold.loans, 1);
+}
