@@ -8,7 +8,7 @@ use crate::test_cluster;
 use fen_api::wire::FeedRequest;
 use fen_api::{Client, ClientError, Feed};
 use fen_book::clearing::{Step, clearing_account, step_id};
-use fen_book::home::{Home, SLOTS, home};
+use fen_book::home::{Home, SLOTS, home, id_at_home};
 use fen_book::reversal::reversal_id;
 use fen_book::{
     Account, AccountFilter, AccountId, Amount, CreateTransferStatus as Status, TimeoutSeconds, Transfer,
@@ -590,9 +590,9 @@ async fn unavailable_payee_code_blocks_only_dependent_events() {
     restrict_to_payee_code(&cluster.client, payer).await;
     let lost_group = 1;
     stop_shard(&cluster, lost_group).await;
-    let event = |id: u64, debit: AccountId, credit: AccountId, amount: u64| {
+    let event = |number: u128, debit: AccountId, credit: AccountId, amount: u64| {
         serde_json::json!({
-            "id": id, "debit_account_id": debit.to_string(), "credit_account_id": credit.to_string(),
+            "id": id_at_home(number << 12, debit).to_string(), "debit_account_id": debit.to_string(), "credit_account_id": credit.to_string(),
             "amount": amount, "ledger": CNY.get(), "code": 1,
         })
     };

@@ -6,7 +6,7 @@ use crate::test_cluster::{BANK, CLIENT_OPTIONS, PRODUCT, TestCluster, execute_st
 use fen_api::error::with_error_code;
 use fen_api::wire::FeedRequest;
 use fen_api::{Client, ClientError};
-use fen_book::home::{Home, home};
+use fen_book::home::{Home, SLOTS, home, transfer_id_home};
 use fen_book::operations::{RoutingKey, WriteOperation};
 use fen_book::{AccountId, Amount, Code, EVENTS_MAX, LedgerCode, Transfer, TransferId};
 use fen_cluster::peer_request::{PeerRequest, ShardQuery};
@@ -44,6 +44,12 @@ pub(crate) fn ids_homed_on_shard(
     (first..u128::MAX).filter(move |id| {
         matches!(home(AccountId::new(*id)), Home::Slot(slot) if directory.shard_of_slot(slot) == Some(GroupId(shard)))
     })
+}
+
+/// Returns a distinct event id for each number. Its home is the second of two or three shards, which is [`HEALTHY_SHARD`].
+pub(crate) fn healthy_id(number: impl Into<u128>) -> u128 {
+    let id = number.into() << 12;
+    id ^ u128::from(transfer_id_home(id).number() ^ (SLOTS / 2))
 }
 
 /// Stops two of a shard's three replicas for good, and leaves their nodes running.
@@ -193,7 +199,7 @@ impl Customer {
                 ("loan_id", _) => self.loan_id,
                 ("id" | "receivable_id", 200) => self.receivable_id,
                 ("id", 300) => self.credit_decision_id,
-                ("id" | "event_id" | "consent", _) => self.number * 1_000 + number,
+                ("id" | "event_id" | "consent", _) => healthy_id(self.number * 1_000 + number),
                 ("to", _) if is_sweep => self.account(number),
                 (field, _) if field.ends_with("account_id") => self.account(number),
                 _other => continue,
@@ -301,8 +307,8 @@ async fn first_loan_and_change_feed_do_not_wait_for_a_lost_shard() {
     assert_eq!(execute_status(&cluster.client, PRODUCT).await, "created");
     stop_shard(&cluster, LOST_SHARD).await;
     let disburse = |id: u128| {
-        let id = id.to_string();
-        json!({"op": "disburse", "id": id, "loan_id": id, "product_id": "7", "account_id": id, "amount": 1000})
+        let (event, id) = (healthy_id(id).to_string(), id.to_string());
+        json!({"op": "disburse", "id": event, "loan_id": id, "product_id": "7", "account_id": id, "amount": 1000})
     };
     let mut first_loan = disburse(healthy);
     first_loan["effective_on"] = json!("2024-10-01");
@@ -402,7 +408,7 @@ async fn check_isolation(fails_fast: bool) {
     {
         let loan_id = ids_homed_on_shard(&cluster, home_shard, 1_000).next().unwrap();
         let mut line = Customer { loan_id, ..unaffected }.example(WriteOperation::OpenLine);
-        line["id"] = json!(loan_id.to_string());
+        line["id"] = json!(healthy_id(loan_id).to_string());
         let timeout = if outcome.is_ok() { EXPECTED_SUCCESS_TIMEOUT } else { EXPECTED_FAILURE_TIMEOUT };
         assert_eq!(send(1, &line, timeout).await.map(|mut result| result["status"].take()), outcome);
     }
@@ -428,16 +434,16 @@ async fn payment_to_a_lost_shard_names_that_shard_and_not_the_payers() {
     let opening = json!({"op": "create_accounts", "events": accounts}).to_string();
     assert_eq!(execute_status(&cluster.client, &opening).await, "created");
     stop_shard(&cluster, LOST_SHARD).await;
-    let payment = json!({"op": "create_transfers", "events": [{"id": "1", "debit_account_id": payer,
-        "credit_account_id": payee, "amount": "1", "ledger": 156, "code": 1}]});
+    let payment = json!({"op": "create_transfers", "events": [{"id": healthy_id(1_u8).to_string(),
+        "debit_account_id": payer, "credit_account_id": payee, "amount": "1", "ledger": 156, "code": 1}]});
     // One node leads the payer's shard, and the others forward the payment.
     let outcomes =
         join_all([0, 1, 2].map(|node| send(&cluster, node, &payment, EXPECTED_FAILURE_TIMEOUT))).await;
     assert_eq!(outcomes, [Err(LOST_SHARD), Err(LOST_SHARD), Err(LOST_SHARD)]);
 
     // Backpressure rejects the same payment before it waits for any shard.
-    let transfer = |id| Transfer {
-        id: TransferId::new(id),
+    let transfer = |number: u128| Transfer {
+        id: TransferId::new(healthy_id(number)),
         debit_account_id: AccountId::new(payer.parse().unwrap()),
         credit_account_id: AccountId::new(payee.parse().unwrap()),
         amount: Amount::new(1),
@@ -506,10 +512,11 @@ async fn post_or_void_for_a_payee_on_a_lost_shard_names_that_shard() {
     }
     stop_shard(&cluster, LOST_SHARD).await;
     // An event without the payer's account is routed by a search for its reservation.
+    let ids = [11_u8, 12, 13].map(|number| healthy_id(number).to_string());
     let commands = [
-        json!({"id": "11", "pending_id": "1", "debit_account_id": payer, "amount": "1", "flags": ["post_pending_transfer"]}),
-        json!({"id": "12", "pending_id": "2", "debit_account_id": payer, "flags": ["void_pending_transfer"]}),
-        json!({"id": "13", "pending_id": "3", "flags": ["void_pending_transfer"]}),
+        json!({"id": ids[0], "pending_id": "1", "debit_account_id": payer, "amount": "1", "flags": ["post_pending_transfer"]}),
+        json!({"id": ids[1], "pending_id": "2", "debit_account_id": payer, "flags": ["void_pending_transfer"]}),
+        json!({"id": ids[2], "pending_id": "3", "flags": ["void_pending_transfer"]}),
     ]
     .map(|event| json!({"op": "create_transfers", "events": [event]}));
     let outcomes =
@@ -535,7 +542,7 @@ async fn payment_that_fails_fast_on_its_payees_shard_reserves_nothing() {
     }
     stop_shard(&cluster, LOST_SHARD).await;
     let payment = |number: u32| {
-        json!({"op": "create_transfers", "events": [{"id": (number + 1).to_string(), "debit_account_id": payer,
+        json!({"op": "create_transfers", "events": [{"id": healthy_id(number + 1).to_string(), "debit_account_id": payer,
             "credit_account_id": payee, "amount": "1", "ledger": 156, "code": 1}]})
     };
     let address = cluster.configs[2].client_address;
@@ -560,7 +567,7 @@ async fn payment_that_fails_fast_on_its_payees_shard_reserves_nothing() {
     let mixed_batch = |number: u32| {
         let events =
             [(1_000, &payee), (2_000, &healthy_payee)].map(|(first_id, credited): (u32, &String)| {
-                json!({"id": (first_id + number).to_string(), "debit_account_id": payer,
+                json!({"id": healthy_id(first_id + number).to_string(), "debit_account_id": payer,
                     "credit_account_id": credited, "amount": "1", "ledger": 156, "code": 1})
             });
         json!({"op": "create_transfers", "events": events})
@@ -584,7 +591,7 @@ async fn payment_that_fails_fast_on_its_payees_shard_reserves_nothing() {
     assert_eq!(account["debits_posted"], (batches.len() + 130).to_string());
 
     // A post that fails fast has taken effect on the payer's shard.
-    let post = json!({"op": "create_transfers", "events": [{"id": "3001", "pending_id": "3000",
+    let post = json!({"op": "create_transfers", "events": [{"id": healthy_id(3_001_u32).to_string(), "pending_id": "3000",
         "debit_account_id": cardholder, "amount": "1", "flags": ["post_pending_transfer"]}]});
     let _waiting_posts = exhaust_waiting_limit(address, |_| post.clone()).await;
     let lookup = json!({"op": "lookup_accounts", "ids": [cardholder]});
@@ -598,10 +605,11 @@ async fn reversal_beyond_a_quota_succeeds_in_an_outage_and_counts_after_it() {
         .map(|shard| ids_homed_on_shard(&cluster, shard, 100).take(3).collect::<Vec<_>>());
     cluster.open_accounts(&[healthy[0], lost[0]].map(AccountId::new)).await;
     let disburse = |loan: u128, account: u128, amount: u32| {
-        json!({"op": "disburse", "id": loan.to_string(), "loan_id": loan.to_string(), "product_id": "7",
+        json!({"op": "disburse", "id": healthy_id(loan).to_string(), "loan_id": loan.to_string(), "product_id": "7",
             "account_id": account.to_string(), "amount": amount})
     };
-    let [loan, repayment, reversal] = [0, 1, 2].map(|index| healthy[index].to_string());
+    let [loan, repayment, reversal] =
+        [healthy[0], healthy[1], healthy_id(healthy[2])].map(|id| id.to_string());
     for command in [
         json!({"op": "put_product", "id": "7", "ledger": 156, "annual_rate": "0", "periods": 5,
             "period": {"unit": "month", "every": 1}, "limits": {"exposure": 3000}}),
@@ -667,7 +675,8 @@ async fn new_guarantee_does_not_wait_for_another_guarantors_shard() {
         assert_eq!(execute_status(&cluster.client, &command).await, "created", "{command}");
     }
     stop_shard(&cluster, LOST_SHARD).await;
-    for command in [json!({"op": "repay", "id": 4, "loan_id": loan, "amount": 2000}), guarantee(healthy)] {
+    let repay = json!({"op": "repay", "id": healthy_id(4_u8).to_string(), "loan_id": loan, "amount": 2000});
+    for command in [repay, guarantee(healthy)] {
         assert_eq!(send(&cluster, 2, &command, EXPECTED_SUCCESS_TIMEOUT).await.unwrap()["status"], "created");
     }
 }

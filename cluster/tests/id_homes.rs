@@ -1,6 +1,6 @@
 //! Forwarding records keep ids unique and findable through crashes and shard splits.
 
-use crate::failure_isolation::{ids_homed_on_shard, send, stop_shard};
+use crate::failure_isolation::{healthy_id, ids_homed_on_shard, send, stop_shard};
 use crate::test_cluster::{CLIENT_OPTIONS, PRODUCT, TestCluster, execute_status};
 use bytes::{BufMut, Bytes};
 use fen_api::findings::FindingCode;
@@ -202,7 +202,8 @@ async fn orphaned_forwarding_records_do_not_block_an_id() {
         );
     }
     stop_shard(&cluster, 1).await;
-    assert_eq!(statuses(&cluster, "disburse", vec![disbursement(2, loan, second)]).await, ["created"]);
+    let valid = disbursement(healthy_id(2_u8), loan, second);
+    assert_eq!(statuses(&cluster, "disburse", vec![valid]).await, ["created"]);
 }
 
 #[tokio::test(flavor = "multi_thread")]

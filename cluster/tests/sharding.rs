@@ -21,4 +21,5 @@ mod reversals;
 mod scripts;
 mod split_history;
 mod takings;
+mod transfer_ids;
 mod trial_balance;

@@ -12,6 +12,7 @@ pub use sealed::{AuditPosition, SealedAudit};
 use crate::LedgerResult;
 use crate::shard::Shard;
 use crate::totals::LedgerTotals;
+use fen_book::id_homes::is_id_marker;
 use fen_book::non_money::{NonMoneyCommand, NonMoneyReadStep, NonMoneyReader};
 use fen_book::{
     Account, AccountFlags, AccountId, AccountSlot, Amount, Balances, Book, CHUNK_RECORDS, RecordNumber,
@@ -248,7 +249,7 @@ impl BalanceRecount {
             return;
         }
         if record.flags.contains(TransferFlags::BURNED) {
-            self.audit.burned_ids += 1;
+            self.audit.burned_ids += u64::from(!is_id_marker(record));
             return;
         }
         let (Some(debit), Some(credit)) =

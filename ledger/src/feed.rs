@@ -24,6 +24,7 @@ use crate::ProductNumber;
 use crate::causes::CursorError;
 use crate::error::{LedgerError, LedgerResult, error_message};
 use crate::past::HistorySource;
+use fen_book::id_homes::is_id_marker;
 use fen_book::loan::control::product_bits_from_product_id;
 use fen_book::non_money::{NON_MONEY_RECORDS_MAX, NonMoneyReadStep, NonMoneyReader, NonMoneyRecord};
 use fen_book::{
@@ -310,7 +311,7 @@ impl FeedPageBuilder {
         let next = &mut self.output.next;
         (next.records_read, next.timestamp) = (number + 1, record.timestamp);
         self.scanned_record_count += 1;
-        if self.request.matches_record(&record) {
+        if self.request.matches_record(&record) && !is_id_marker(&record) {
             self.output.changes.push((*next, record_to_change(record)));
         }
         true

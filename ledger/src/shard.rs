@@ -276,7 +276,7 @@ impl Shard {
     /// # Errors
     /// See [`Shard::apply`].
     pub fn register_ids(&mut self, registrations: &[IdRegistration]) -> LedgerResult<Vec<IdOwner>> {
-        let ids = registrations.iter().flat_map(|one| [TransferId::new(one.id), one.marker_id()]).collect();
+        let ids = registrations.iter().flat_map(IdRegistration::record_ids).collect();
         let referenced = ReferencedKeys { ids, ..ReferencedKeys::default() };
         let prefetch = self.read_history(|| self.prefetch_referenced(&referenced))?;
         let owners = self.catch_storage_failure(|shard| {

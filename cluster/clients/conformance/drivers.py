@@ -19,7 +19,7 @@ starts each input line as a concurrent call, and prints a line when the call end
 | create_customer     | the request's id                          | the account's id and the customer's number       |
 | add_account         | `ID,CUSTOMER`                             | the same                                         |
 | without_amount      | one event, sent without its amount        | the status                                       |
-| loan_ids            | an account                                | two new loan ids                                 |
+| loan_ids            | an account                                | two new loan ids, and an event id at home        |
 | pay                 | one event, sent by `create_transfer`      | `applied`, `refused`, or `pending` and its id    |
 | statement           | an account                                | `ID:AMOUNT` of each line, read 7 to a page       |
 | proposal            | its id                                    | `made_at` in seconds since 1970                  |

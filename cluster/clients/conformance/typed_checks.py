@@ -34,10 +34,11 @@ _ids = itertools.count(1_000_000)
 
 
 async def loan_ids(driver: Driver) -> None:
-    """New loan ids differ, and have the borrower's slot."""
+    """New loan ids differ, and have the borrower's slot. So has the home of an event id."""
     for account, expected in RUST_SLOTS.items():
-        first, second = map(int, (await driver.call("loan_ids", account)).values)
+        first, second, event = map(int, (await driver.call("loan_ids", account)).values)
         assert first != second and [slot(account), slot(first), slot(second)] == [expected] * 3, (account, first, second)
+        assert slot(event >> 64 ^ event % 2**64 & ~0xFFF) ^ event & 0xFFF == expected, (account, event)
     # The upper half of a loan id cannot hold the customer 2^64 - 1: that prefix belongs to the bank.
     for account in (0, 2**64 - 1, 2**128 - 2**64 + 5):
         assert (await driver.call("loan_ids", account)).kind != "ok", f"{account} has no slot that a loan id can share"

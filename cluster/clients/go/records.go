@@ -88,6 +88,24 @@ func NewID() Uint128 {
 	return fresh
 }
 
+// NewIDFor is NewID for a transfer or a loan event. Pass the account of the customer who pays or borrows, or the payee's if the bank
+// pays. The id's home is then that customer's slot, which saves a sharded cluster a round trip to another shard.
+func NewIDFor(payer Uint128) Uint128 {
+	id, customer := NewID(), payer.High
+	if customer == 0 {
+		customer = payer.Low
+	}
+	id.Low &^= 0xfff
+	id.Low |= slot(id.High^id.Low) ^ slot(customer)
+	return id
+}
+
+// slot returns the upper 12 bits of the SplitMix64 finalizer.
+func slot(number uint64) uint64 {
+	number = (number ^ number>>30) * 0xbf58476d1ce4e5b9
+	return ((number ^ number>>27) * 0x94d049bb133111eb) >> 52
+}
+
 var decimalAmount = regexp.MustCompile(`^\+?[0-9]+(\.[0-9]*)?$`)
 
 // ToMinor converts a decimal amount to minor units exactly: "250.00" is 25000. Digits is the currency's number of decimals: 0 for the

@@ -10,6 +10,8 @@ use crate::session::Session;
 use axum::response::{IntoResponse, Response};
 use fen_access::role::Permission;
 use fen_messages::Language;
+use fen_workflows::formatting::parse_id;
+use fen_workflows::order::new_id_for;
 use maud::{DOCTYPE, Markup, html};
 use uuid::Uuid;
 
@@ -100,7 +102,7 @@ pub(crate) fn render_language_links(current: &MessageCatalog) -> Markup {
 pub(crate) fn render_post_form(session: &Session, action: &str, body: &Markup) -> Markup {
     html! {
         form method="post" action=(action) {
-            (hidden_fields(session))
+            (hidden_fields(session, action))
             (body)
         }
     }
@@ -110,17 +112,19 @@ pub(crate) fn render_post_form(session: &Session, action: &str, body: &Markup) -
 pub(crate) fn render_multipart_form(session: &Session, action: &str, body: &Markup) -> Markup {
     html! {
         form method="post" action=(action) enctype="multipart/form-data" {
-            (hidden_fields(session))
+            (hidden_fields(session, action))
             (body)
         }
     }
 }
 
-/// Renders the CSRF token and a new id.
-pub(crate) fn hidden_fields(session: &Session) -> Markup {
+/// Renders the CSRF token and a new id. Its home is that of the account or loan in the form's path, so that the form needs
+/// no other shard.
+pub(crate) fn hidden_fields(session: &Session, action: &str) -> Markup {
+    let subjects: Vec<u128> = action.split('/').filter_map(|segment| parse_id(segment).ok()).collect();
     html! {
         input type="hidden" name="form" value=(session.csrf_token());
-        input type="hidden" name="id" value=(Uuid::now_v7());
+        input type="hidden" name="id" value=(Uuid::from_u128(new_id_for(&subjects)));
     }
 }
 

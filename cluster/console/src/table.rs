@@ -108,7 +108,7 @@ pub(crate) fn render_cursor_links(session: &Session, next: Option<&str>) -> Mark
 /// Renders the form that submits the checkboxes of a table, which have the attribute `form="selection"`.
 pub(crate) fn render_selection_form(session: &Session, action: &str, label: &str) -> Markup {
     html! { form #selection method="post" action=(action) {
-        (layout::hidden_fields(session))
+        (layout::hidden_fields(session, action))
         input type="hidden" name="back" value=(session.address(&[]));
         button { (label) }
     } }

@@ -33,8 +33,11 @@ fn needed_registrations(
             let shard = registration.owner.slot().and_then(|slot| directory.shard_of_slot(slot));
             let (shard, home_slot) = (shard.unwrap_or(*group), transfer_id_home(registration.id));
             let home = directory.shard_of_slot(home_slot).unwrap_or(shard);
-            let may_be_separated =
-                registration.owner.slot() != Some(home_slot) && directory.is_slot_moving(home_slot);
+            // A shard can replace the `pending_id` of a post or void, which its own marker would then reject. Those cannot
+            // pay twice in any case.
+            let is_lending = matches!(kind_number, kind::LOANS | kind::AGREEMENTS);
+            let may_be_separated = directory.is_slot_moving(home_slot)
+                && registration.owner.slot().map_or(is_lending, |slot| slot != home_slot);
             if home != shard || may_be_separated {
                 needed.entry(home).or_default().push((registration, shard));
             }

@@ -1,4 +1,4 @@
-//! Finds loan events by id on all shards. An event id is unique only on its loan's shard, so a reversal or waiver
+//! Finds loan events by id on all shards. An unregistered id is unique only on one shard, so a reversal or waiver
 //! that does not name the loan can be ambiguous. It is then rejected.
 //!
 //! **Limit.** Once an event is found, a shard that does not respond in time is left out, so that an outage does not

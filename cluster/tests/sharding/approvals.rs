@@ -269,7 +269,7 @@ async fn only_used_ids_pass_at_the_limit(teller: &Client, chief: &Client) {
     assert_eq!(post(teller, paid).await, Status::Created);
     assert_eq!(post(teller, rejected).await, Status::IdAlreadyFailed);
     assert_eq!(teller.create_transfers(&[paid]).await.unwrap()[0].status, Status::Exists);
-    // An id is unique only on its payer's shard, so this is a conflict on one shard and a proposal on two.
+    // Only the first payer's shard has a record of the id, so this is a conflict on one shard and a proposal on two.
     let before = posted_debits(chief, carl).await;
     let reused = teller.create_transfers(&[pay(101, carl, dora, 1_000)]).await;
     assert_eq!(posted_debits(chief, carl).await, before, "{reused:?}");

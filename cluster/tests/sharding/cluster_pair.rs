@@ -91,12 +91,13 @@ pub(super) struct SingleNodeCluster {
 }
 
 impl SingleNodeCluster {
-    async fn start(shards: u32, clock: Arc<ManualClock>) -> Self {
+    async fn start(shards: u32, clock: Arc<ManualClock>, ids_unique_per_shard: bool) -> Self {
         let (directory, addresses) = (tempfile::tempdir().unwrap(), addresses());
         let (peer_address, client_address) = (addresses[0].to_string(), addresses[1].to_string());
         let config: Config = serde_json::from_value(serde_json::json!({
             "cluster": "c0ffee", "node": 1, "data": directory.path(), "peer_address": peer_address,
             "client_address": client_address, "security": {"plaintext": true},
+            "ids_unique_per_shard": ids_unique_per_shard,
         }))
         .unwrap();
         let machine = NodeEnvironment::from_host_machine(&config).unwrap();
@@ -229,25 +230,41 @@ fn difference(single: &impl Debug, sharded: &impl Debug) -> String {
 
 impl SingleAndShardedClusters {
     pub(super) async fn start(shards: u32, now: u64) -> Self {
+        Self::start_with(shards, now, false).await
+    }
+
+    async fn start_with(shards: u32, now: u64, ids_unique_per_shard: bool) -> Self {
         let clock = Arc::new(ManualClock(AtomicU64::new(now)));
         let (single_shard_cluster, sharded_cluster) = tokio::join!(
-            SingleNodeCluster::start(1, clock.clone()),
-            SingleNodeCluster::start(shards, clock.clone())
+            SingleNodeCluster::start(1, clock.clone(), false),
+            SingleNodeCluster::start(shards, clock.clone(), ids_unique_per_shard)
         );
         Self { single_shard_cluster, sharded_cluster, clock, accounts: BTreeSet::new() }
     }
 
     /// Starts clusters with a bank account and customers who have `balance` each and cannot overdraw.
     pub(super) async fn with_customers(shards: u32, customers: &[AccountId], balance: u128) -> Self {
-        let mut clusters = Self::start(shards, START_TIME_NS).await;
+        Self::start(shards, START_TIME_NS).await.open_customers(customers, balance).await
+    }
+
+    /// Like [`Self::with_customers`], with shards that accept the same id, as all did before ids were registered.
+    pub(super) async fn with_ids_unique_per_shard(
+        shards: u32,
+        customers: &[AccountId],
+        balance: u128,
+    ) -> Self {
+        Self::start_with(shards, START_TIME_NS, true).await.open_customers(customers, balance).await
+    }
+
+    async fn open_customers(mut self, customers: &[AccountId], balance: u128) -> Self {
         let account =
             |id, flags| Account { id, ledger: CNY, code: Code::new(2), flags, ..Account::default() };
         let accounts = customers.iter().map(|id| account(*id, AccountFlags::DEBITS_MUST_NOT_EXCEED_CREDITS));
         let bank = Account { code: Code::new(3), ..account(BANK, AccountFlags::NONE) };
-        clusters.send(Request::Accounts(accounts.chain([bank]).collect())).await.unwrap();
+        self.send(Request::Accounts(accounts.chain([bank]).collect())).await.unwrap();
         let funds = (1_000_000..).zip(customers).map(|(id, customer)| pay(id, BANK, *customer, balance));
-        clusters.send(Request::Transfers(funds.collect())).await.unwrap();
-        clusters
+        self.send(Request::Transfers(funds.collect())).await.unwrap();
+        self
     }
 
     /// Sends a request to both clusters. Returns the statuses, or their difference.

@@ -4,6 +4,7 @@ use super::cluster_pair::{
     Request, SingleAndShardedClusters, customer_on_shard, linked, post_of_reservation, reserve,
 };
 use crate::test_cluster::{BANK, pay, post};
+use fen_book::home::id_at_home;
 use fen_book::{AccountId, ChainEnd, CreateTransferStatus as Status, Transfer, TransferFlags, TransferId};
 use fen_ledger::{Period, TransferSearch, TurnoverQuery};
 use fen_raft::GroupId;
@@ -130,7 +131,7 @@ async fn batch_keeps_payer_order_and_chain_posts_work_across_shards() {
 #[tokio::test(flavor = "multi_thread")]
 async fn post_with_ambiguous_reservation_id_moves_no_money() {
     let [anna, bea, carl, dora] = customers();
-    let clusters = SingleAndShardedClusters::with_customers(2, &customers(), 1_000).await;
+    let clusters = SingleAndShardedClusters::with_ids_unique_per_shard(2, &customers(), 1_000).await;
     let (bank, client) = (&clusters.sharded_cluster, &clusters.sharded_cluster.client);
     let ambiguous = Status::DebitAccountIdMustNotBeZero;
     for (event, status) in [
@@ -190,12 +191,13 @@ async fn reservation_is_posted_while_another_shard_is_down() {
     let [_, _, carl, dora] = customers();
     let clusters = SingleAndShardedClusters::with_customers(2, &customers(), 1_000).await;
     let (client, context) = (&clusters.sharded_cluster.client, clusters.sharded_cluster.node.context());
-    assert_eq!(post(client, post_of_reservation(11, 10)).await, Status::PendingTransferNotFound);
+    let [early, late] = [11 << 12, 12 << 12].map(|id| post_of_reservation(id_at_home(id, carl), 10));
+    assert_eq!(post(client, early).await, Status::PendingTransferNotFound);
     assert_eq!(post(client, reserve(10, carl, dora, 100)).await, Status::Created);
     let removed = context.shard_router.stop_serving_shard(GroupId(1)).unwrap();
     assert!(client.lookup_transfers(&[TransferId::new(10)]).await.unwrap()[0].is_some());
-    assert_eq!(post(client, post_of_reservation(11, 10)).await, Status::IdAlreadyFailed);
-    assert_eq!(post(client, post_of_reservation(12, 10)).await, Status::Created);
+    assert_eq!(post(client, early).await, Status::IdAlreadyFailed);
+    assert_eq!(post(client, late).await, Status::Created);
     context.shard_router.start_serving_shard(GroupId(1), removed);
     clusters.stop().await;
 }

@@ -57,7 +57,8 @@ async fn transfers_with_receipts_exist_when_retried_after_a_split() {
 #[tokio::test(flavor = "multi_thread")]
 async fn reused_id_is_compared_with_the_transfer_on_the_payers_shard() {
     let (anna, bea, carl) = (staying(0), moving(0), moving(1));
-    let mut clusters = SingleAndShardedClusters::with_customers(2, &[anna, bea, carl], 1_000).await;
+    let mut clusters =
+        SingleAndShardedClusters::with_ids_unique_per_shard(2, &[anna, bea, carl], 1_000).await;
     clusters.expect(Request::Transfers(vec![pay(1, bea, carl, 5)]), &["created"]).await;
     let on_first_shard = Request::Transfers(vec![pay(1, BANK, anna, 7)]);
     assert_eq!(clusters.sharded_cluster.send(&on_first_shard).await.unwrap(), ["created"]);

@@ -175,11 +175,11 @@ async fn repeated_id_does_not_bypass_the_check_of_a_reversal() {
     clusters.stop().await;
 }
 
-/// Several shards accept the same id twice, so this has no counterpart on one shard.
+/// Without registration, several shards accept the same id twice, so this has no counterpart on one shard.
 #[tokio::test(flavor = "multi_thread")]
 async fn reservation_with_the_same_id_on_another_shard_exempts_nothing() {
     let [anna, bea, carl, _, emil] = customers();
-    let mut clusters = SingleAndShardedClusters::with_customers(3, &customers(), 1_000).await;
+    let mut clusters = SingleAndShardedClusters::with_ids_unique_per_shard(3, &customers(), 1_000).await;
     clusters.expect(set_customer(carl, "blocked"), &["created"]).await;
     reserve_and_post(&mut clusters, 10, anna, carl).await;
     let post = Transfer { debit_account_id: emil, ..post_of_reservation(11, 110) };
@@ -260,11 +260,11 @@ async fn account_opening_cannot_reference_a_clearing_account() {
     clusters.finish().await;
 }
 
-/// Several shards accept the same event id twice, so this has no counterpart on one shard.
+/// Without registration, several shards accept the same event id twice, so this has no counterpart on one shard.
 #[tokio::test(flavor = "multi_thread")]
 async fn ambiguous_loan_event_is_reversed_only_with_its_loan() {
     let [anna, _, carl, _, emil] = customers();
-    let clusters = SingleAndShardedClusters::with_customers(3, &customers(), 1_000).await;
+    let clusters = SingleAndShardedClusters::with_ids_unique_per_shard(3, &customers(), 1_000).await;
     let cluster = &clusters.sharded_cluster;
     let product = r#"{"op":"put_product","id":"7","ledger":156,"annual_rate":"12","periods":5,"period":{"unit":"month","every":1}}"#;
     let disburse = |event: u32, loan: u32, borrower: AccountId| {

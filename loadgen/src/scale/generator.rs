@@ -15,6 +15,7 @@ use crate::workload::{
     transfer_with_random_user_data_and_code, uuid_v7_from_sequence,
 };
 use fen_book::CHUNK_RECORDS;
+use fen_book::home::id_at_home;
 use fen_ledger::{Account, AccountId, Amount, Code, EVENTS_MAX, Transfer, TransferId};
 use std::collections::BTreeMap;
 
@@ -124,9 +125,10 @@ impl<'a> ClusterLoadGenerator<'a> {
         self.issued_id_count += 1;
         self.accounts[debit.0][debit.1].debits += amount;
         self.accounts[credit.0][credit.1].credits += amount;
+        let payer = self.accounts[debit.0][debit.1].id;
         let plain = Transfer {
-            id: TransferId::new(uuid_v7_from_sequence(self.issued_id_count, 1)),
-            debit_account_id: self.accounts[debit.0][debit.1].id,
+            id: TransferId::new(id_at_home(uuid_v7_from_sequence(self.issued_id_count, 1), payer)),
+            debit_account_id: payer,
             credit_account_id: self.accounts[credit.0][credit.1].id,
             amount: Amount::new(u128::from(amount)),
             ledger: CNY_LEDGER,

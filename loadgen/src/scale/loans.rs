@@ -21,6 +21,7 @@ use crate::loans::{BorrowerLoanTerms, Borrowers, PRODUCT_ID, day_from_march_offs
 use crate::payment_file::FileSubmission;
 use crate::scenario::lending::{business_date, close_days, create_product};
 use fen_api::ClusterConnection;
+use fen_book::home::id_at_home;
 use fen_book::loan::order::{LoanAction, LoanOperation};
 use fen_book::payment_files::BatchFile;
 use fen_connection::Connection;
@@ -70,7 +71,10 @@ impl TwoInstalmentLoan {
     }
 
     fn build_operation(self, kind: u128, today: u64, act: LoanAction) -> LoanOperation {
-        LoanOperation { id: self.id.get() | kind, loan_id: self.id, effective_on: business_date(today), act }
+        // The lowest twelve bits choose the id's home.
+        let number = self.id.get() - self.account.get();
+        let id = id_at_home(self.account.get() | kind | number << 12, self.account);
+        LoanOperation { id, loan_id: self.id, effective_on: business_date(today), act }
     }
 }
 

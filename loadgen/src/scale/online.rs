@@ -3,7 +3,7 @@
 //! Operations arrive as a Poisson process, whatever the cluster does, and their latency counts from the scheduled
 //! arrival. Each takes a connection that has no other request in flight, so the client library merges nothing. Unless
 //! the rate is given, trials search for the highest rate within the p99 limit. The baseline, three nodes with one
-//! shard, then runs the same plan.
+//! shard, then runs the same plan. Several shards are measured twice, with each [`IdChoice`].
 //!
 //! **Invariants.** Accounts are chosen without regard to their shards. A rejected operation is counted by its status,
 //! and adds its CPU time but no throughput. A run that fails verification has no figures.
@@ -15,7 +15,7 @@ mod report;
 mod workload;
 
 pub use report::{OnlineFigures, OnlineReport, OnlineRun, OperationCounts};
-pub use workload::{OnlineWorkload, OperationKind};
+pub use workload::{IdChoice, OnlineWorkload, OperationKind};
 
 use super::capped::next_trial_rate;
 use super::counters::{MeteredWindow, measure_duration_and_cpu};
@@ -84,25 +84,38 @@ pub fn run_online_benchmark(
     progress: &dyn ProgressObserver,
 ) -> LoadResult<OnlineReport> {
     assert!(plan.customers >= 2 && plan.connections > 0 && plan.rate != Some(0), "invalid plan: {plan:?}");
-    let run = measure_cluster(plan, program, progress)?;
+    let run = measure_cluster(plan, IdChoice::AtHome, program, progress)?;
+    let arbitrary_ids = (run.verification_errors.is_empty() && plan.shards > 1)
+        .then(|| measure_cluster(plan, IdChoice::Arbitrary, program, progress))
+        .transpose()?;
     let (nodes, shards) = BASELINE_SIZE;
-    let baseline = (run.verification_errors.is_empty() && (plan.nodes, plan.shards) != BASELINE_SIZE)
-        .then(|| measure_cluster(&OnlinePlan { nodes, shards, ..plan.clone() }, program, progress));
-    Ok(OnlineReport::new(plan, run, baseline.transpose()?))
+    let baseline =
+        (run.verification_errors.is_empty() && (plan.nodes, plan.shards) != BASELINE_SIZE).then(|| {
+            measure_cluster(
+                &OnlinePlan { nodes, shards, ..plan.clone() },
+                IdChoice::AtHome,
+                program,
+                progress,
+            )
+        });
+    Ok(OnlineReport::new(plan, run, arbitrary_ids, baseline.transpose()?))
 }
 
 /// Starts one cluster, runs the trials and verifies its books.
 fn measure_cluster(
     plan: &OnlinePlan,
+    ids: IdChoice,
     program: &Path,
     progress: &dyn ProgressObserver,
 ) -> LoadResult<OnlineRun> {
     let OnlinePlan { nodes, shards, .. } = *plan;
     progress.step("start", 1);
-    let data_dir = plan.data_dir.as_ref().map(|data| data.join(format!("nodes-{nodes}-shards-{shards}")));
+    let suffix = if ids == IdChoice::AtHome { "" } else { "-arbitrary-ids" };
+    let data_dir =
+        plan.data_dir.as_ref().map(|data| data.join(format!("nodes-{nodes}-shards-{shards}{suffix}")));
     let cluster = ScaleCluster::start_nodes(program, nodes, shards, None, data_dir.as_deref())?;
     progress.step("accounts", 1);
-    let mut load = OnlineLoad::set_up(plan, &cluster)?;
+    let mut load = OnlineLoad::set_up(plan, ids, &cluster)?;
     progress.step("warm-up", 1);
     let first_rate = plan.rate.map_or(FIRST_RATE, f64::from);
     // The warm-up uses every connection, so that none is opened during a trial.
@@ -128,6 +141,7 @@ fn measure_cluster(
     Ok(OnlineRun {
         nodes,
         shards,
+        ids,
         machine: Machine::detect(cluster.data_directory()),
         figures,
         verification_errors,
@@ -204,8 +218,8 @@ struct OnlineLoad<'a> {
 
 impl<'a> OnlineLoad<'a> {
     /// Opens and funds the accounts and, for microloans, gives every customer a loan.
-    fn set_up(plan: &OnlinePlan, cluster: &'a ScaleCluster) -> LoadResult<Self> {
-        let (mut generator, mut books) = (OperationGenerator::new(plan), ExpectedBooks::default());
+    fn set_up(plan: &OnlinePlan, ids: IdChoice, cluster: &'a ScaleCluster) -> LoadResult<Self> {
+        let (mut generator, mut books) = (OperationGenerator::new(plan, ids), ExpectedBooks::default());
         let admin = &cluster.admin_client;
         if plan.workload == OnlineWorkload::Microloans {
             create_product(admin, generator.customers.loan_product())?;

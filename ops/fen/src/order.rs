@@ -17,7 +17,7 @@ use fen_book::{Account, AccountId};
 use fen_connection::Connection;
 use fen_workflows::formatting;
 pub(crate) use fen_workflows::formatting::format_money;
-pub(crate) use fen_workflows::order::{CommandOutcome, new_id};
+pub(crate) use fen_workflows::order::{CommandOutcome, new_id, new_id_for};
 use fen_workflows::order::{candidate_numbers_in_slot, short_number_from_id};
 use serde_json::json;
 

@@ -7,7 +7,7 @@ use crate::exit::{Exit, Failure, print_json, print_text};
 use crate::i18n;
 use crate::ids::{parse_day, parse_id_or_iban, parse_typed_id};
 use crate::order::{
-    AccountArguments, format_money, new_id, new_short_id_in_account_slot, parse_amount, print_outcome,
+    AccountArguments, format_money, new_id_for, new_short_id_in_account_slot, parse_amount, print_outcome,
     require_account, require_response_for_id, submit_account_action, view_hint,
 };
 use crate::print::{self, Table, display_id};
@@ -231,11 +231,17 @@ fn build_assignment(part: &ReceivablePartArguments, id: u128, amount: u128) -> R
     }
 }
 
+/// Returns the given id, or a new one whose home is the debtor's shard, on which the assignment runs.
+fn assignment_id(part: &ReceivablePartArguments, receivable: &ReceivableResponse) -> u128 {
+    part.id.unwrap_or_else(|| new_id_for(parse_id_or_iban(&receivable.debtor_account_id).ok().as_slice()))
+}
+
 fn assign_receivable_part(part: &ReceivablePartArguments, json: bool) -> Result<Exit, Failure> {
     let connection = part.books.open()?;
-    let ledger = require_receivable(connection.as_ref(), part.receivable)?.ledger;
+    let document = require_receivable(connection.as_ref(), part.receivable)?;
+    let ledger = document.ledger;
     let amount = parse_amount(&part.amount, ledger)?;
-    let id = part.id.unwrap_or_else(new_id);
+    let id = assignment_id(part, &document);
     let act = ReceivableAction::Pass(build_assignment(part, id, amount));
     let sent = submit_account_action(connection.as_ref(), 0, build_receivable_action(part.receivable, act));
     let outcome = require_response_for_id(sent, id)?;
@@ -259,7 +265,7 @@ fn sell_receivable(options: &SellReceivableArgs, json: bool) -> Result<Exit, Fai
         (None, Some(rate)) => price_at_discount(connection.as_ref(), &document, amount, rate)?,
         (None, None) => amount,
     };
-    let id = part.id.unwrap_or_else(new_id);
+    let id = assignment_id(part, &document);
     let act =
         ReceivableAction::Sell { passing: build_assignment(part, id, amount), price: Amount::new(price) };
     let sent = submit_account_action(connection.as_ref(), 0, build_receivable_action(part.receivable, act));

@@ -6,7 +6,7 @@ use crate::books::LedgerArguments;
 use crate::exit::{Exit, Failure};
 use crate::ids::{parse_id_or_iban, parse_typed_id};
 use crate::order::{
-    accept, accept_with_id, format_money, new_id, next_step, parse_amount, print_outcome,
+    accept, accept_with_id, format_money, new_id_for, next_step, parse_amount, print_outcome,
     require_account_ledger, require_response, require_success, reverse_hint,
 };
 use crate::print;
@@ -176,7 +176,7 @@ fn submit_payment_transfer(
         return Err(Failure::usage(text!("cli-transfer-amount-is-zero"))
             .with_help(text!("cli-transfer-specify-amount-greater-than-zero")));
     }
-    let id = payment.id.unwrap_or_else(new_id);
+    let id = payment.id.unwrap_or_else(|| new_id_for(&[payment.from, payment.to]));
     let payment_order = payment::PaymentOrder {
         id,
         debit_account_id: payment.from,

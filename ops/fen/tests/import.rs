@@ -240,6 +240,36 @@ fn row_with_a_corrected_account_is_rejected_on_any_number_of_shards() {
 }
 
 #[test]
+fn rejected_row_is_posted_with_a_corrected_account_on_any_shard() {
+    // Eight rows, so that some of the corrected accounts are on the other shard.
+    let rows = |account: &str, amounts: &str| {
+        (1..=8).fold(String::new(), |mut rows, number| {
+            write!(rows, "{number};02.01.2024;{account}{number};EUR;t;{amounts};\r\n").unwrap();
+            rows
+        })
+    };
+    let bank = Bank::new("");
+    let mapping = MAPPING_TOML.replace(r#"["history"]"#, r#"["debits_must_not_exceed_credits"]"#);
+    fs::write(bank.path("map.toml"), mapping).unwrap();
+    let mut nodes = nodes::Nodes::new();
+    nodes.add(1);
+    nodes.run_ok(&["cluster", "init", "--shards", "2", "node-1.toml"]);
+    for (rows, counts, exit) in [
+        (rows("A", "1,00;"), [0, 0, 8], 1),
+        (rows("B", ";1,00"), [8, 0, 0], 0),
+        (rows("B", ";1,00"), [0, 8, 0], 0),
+    ] {
+        for summary in <[Value; 2]>::from(bank.import_locally_and_into_cluster(&nodes, &rows, exit)) {
+            assert_eq!(
+                ["posted", "present", "refused"].map(|field| summary[field].as_u64().unwrap()),
+                counts,
+                "{rows}"
+            );
+        }
+    }
+}
+
+#[test]
 fn row_is_present_if_another_shard_has_its_id_too() {
     let file = |day: u32, account: &str| {
         (1..=8).fold(CSV_HEADER.to_owned(), |mut rows, number: u32| {
@@ -250,7 +280,7 @@ fn row_is_present_if_another_shard_has_its_id_too() {
     let bank = Bank::new("");
     fs::write(bank.path("map.toml"), MAPPING_TOML.replace(r#"["Nr", "Datum"]"#, r#"["Nr"]"#)).unwrap();
     let mut nodes = nodes::Nodes::new();
-    nodes.add(1);
+    nodes.add_with_ids_unique_per_shard(1, true);
     nodes.run_ok(&["cluster", "init", "--shards", "2", "node-1.toml"]);
     let [map, csv, books, accounts, all] =
         ["map.toml", "bank.csv", "books", "accounts.csv", "all.csv"].map(|name| bank.path(name));

@@ -33,10 +33,11 @@ fn run_ok(nodes: &Nodes, command: &str) -> String {
     stdout_text(&output)
 }
 
-/// Starts a cluster with a loan product, whose second shard is only on node 3.
-fn start_two_shards() -> Nodes {
+/// Starts a cluster with a loan product, whose second shard is only on node 3. The first is the home of the ids
+/// below 2,048.
+fn start_two_shards(ids_unique_per_shard: bool) -> Nodes {
     let mut nodes = Nodes::new();
-    (1..=3).for_each(|node| nodes.add(node));
+    (1..=3).for_each(|node| nodes.add_with_ids_unique_per_shard(node, ids_unique_per_shard));
     nodes.run_ok(&["cluster", "init", "node-1.toml", "node-2.toml", "node-3.toml"]);
     run_ok(&nodes, "cluster rebalance --pause");
     run_ok(&nodes, "cluster add-shard --nodes 3");
@@ -73,7 +74,7 @@ fn pay_with_same_id(nodes: &Nodes, commands: [&[String]; 2], id: u32) -> [String
 
 #[test]
 fn ambiguous_reversal_is_rejected_and_a_lost_shard_blocks_no_other() {
-    let mut nodes = start_two_shards();
+    let mut nodes = start_two_shards(true);
     let (healthy, lost) = (prepare_commands(&nodes, 1), prepare_commands(&nodes, 2));
     let payers = pay_with_same_id(&nodes, [&healthy, &lost], 500);
     let output = run(&nodes, "reverse 500");
@@ -99,7 +100,7 @@ fn ambiguous_reversal_is_rejected_and_a_lost_shard_blocks_no_other() {
 
 #[test]
 fn unknown_outcome_names_the_arguments_for_a_safe_retry() {
-    let mut nodes = start_two_shards();
+    let mut nodes = start_two_shards(false);
     let [debtor, supplier] =
         [1, 2].map(|shard| prepare_commands(&nodes, shard)[0].split(' ').nth(1).unwrap().to_owned());
     let command = format!("receivable confirm {debtor} {supplier} 10.00 --due 2026-12-01");
@@ -142,7 +143,8 @@ fn prepare_payments(nodes: &Nodes, healthy: &[String; 2], lost: &[String; 2]) {
         "loan repay 1 10.00 --id 603".to_owned(),
         format!("account open {BANK_ACCOUNT} --currency CNY --bank"),
         format!("receivable confirm {payer} {payee} 50.00 --due 2026-12-01 --id {payer}"),
-        voucher_command(healthy, 604),
+        // The id of this voucher's reversal has its home on the first shard too.
+        voucher_command(healthy, 609),
         voucher_command(lost, 605),
     ] {
         run_ok(nodes, &command);
@@ -167,7 +169,7 @@ fn check_documents_and_vouchers(nodes: &Nodes, healthy: &[String; 2]) {
         let export = run_ok(nodes, &format!("export --what {table} --account {}", healthy[0]));
         assert!(export.contains(&format!("{},", healthy[0])), "{export}");
     }
-    for command in [voucher_command(healthy, 606), "reverse 604".to_owned()] {
+    for command in [voucher_command(healthy, 606), "reverse 609".to_owned()] {
         for status in ["created", "exists"] {
             let output = run_ok(nodes, &command);
             assert!(output.contains(status), "{command}: {output}");
@@ -177,7 +179,7 @@ fn check_documents_and_vouchers(nodes: &Nodes, healthy: &[String; 2]) {
 
 #[test]
 fn only_commands_that_need_a_lost_shard_fail() {
-    let mut nodes = start_two_shards();
+    let mut nodes = start_two_shards(false);
     let (healthy, mut lost) = (prepare_commands(&nodes, 1), prepare_commands(&nodes, 2));
     let (healthy_parties, lost_parties) = (parties(&healthy), parties(&lost));
     prepare_payments(&nodes, &healthy_parties, &lost_parties);

@@ -265,6 +265,8 @@ impl SchemeLedger {
             }
             // The money has gone to another account. A rejection would allow another attempt, so the payment stalls.
             (P::AssignFromSuspense(_), S::ExistsWithDifferentCreditAccountId) => PaymentEvent::HoldRequired,
+            // The other event may or may not have been posted.
+            (_, S::IdUsedByAnotherPayer) if posting != P::Reserve => PaymentEvent::HoldRequired,
             _ if exists && posting != P::Reserve => PaymentEvent::ActionSucceeded,
             // The cover (the bank's own reservation) may still be open. A direct transfer in its place would leave it
             // reserved forever.

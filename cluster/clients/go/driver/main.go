@@ -202,7 +202,7 @@ func execute(ctx context.Context, client *fen.Client, operation, argument string
 	case "loan_ids":
 		first, _ := fen.NewLoanID(must(fen.ParseID(argument)))
 		second, err := fen.NewLoanID(must(fen.ParseID(argument)))
-		return []string{first.String(), second.String()}, err
+		return []string{first.String(), second.String(), fen.NewIDFor(must(fen.ParseID(argument))).String()}, err
 	case "pay":
 		return pay(ctx, client, transfers(argument)[0])
 	case "statement":

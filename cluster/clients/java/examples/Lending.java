@@ -35,7 +35,7 @@ public final class Lending {
 
         BigInteger loanId = Ids.nextLoan(account);
         LocalDate today = Objects.requireNonNullElse(fen.getDayEnd().businessDate(), LocalDate.of(2026, 3, 2));
-        fen.disburse(DisburseRequest.builder().id(Ids.next()).loanId(loanId).accountId(account).productId(PRODUCT)
+        fen.disburse(DisburseRequest.builder().id(Ids.next(account)).loanId(loanId).accountId(account).productId(PRODUCT)
                 .amount(Money.toMinor("900.00", 2)).effectiveOn(today).build()).check();
         Loan loan = fen.lookupLoan(loanId);
         System.out.println("Lent " + yuan(loan.drawn()) + " to " + fen.lookupCustomer(borrower.customerId()).name());
@@ -64,13 +64,13 @@ public final class Lending {
     }
 
     private void pay(BigInteger payer, BigInteger payee, String amount, String description) {
-        fen.createTransfer(CreateTransferRequest.builder().id(Ids.next()).debitAccountId(payer).creditAccountId(payee)
+        fen.createTransfer(CreateTransferRequest.builder().id(Ids.next(payer)).debitAccountId(payer).creditAccountId(payee)
                 .amount(Money.toMinor(amount, 2)).ledger(CNY).code(PAYMENT).description(description).build()).check();
     }
 
     private void collect(BigInteger loanId, BigInteger amount) {
         try {
-            var result = fen.repay(RepayRequest.builder().id(Ids.next()).loanId(loanId).amount(amount).build(), "Monthly collection");
+            var result = fen.repay(RepayRequest.builder().id(Ids.next(loanId)).loanId(loanId).amount(amount).build(), "Monthly collection");
             if (result instanceof WriteResult.PendingApproval<?> pending) {
                 System.out.println("Waiting for the approval of proposal " + pending.proposalId());
             } else {

@@ -8,13 +8,13 @@ const [MERCHANT, CURRENT_ACCOUNT, PAYMENT] = [1, 2, 10];
 const fen = new Client(process.argv[2] ?? "127.0.0.1:7001");
 
 async function pay(payer: bigint, payee: bigint, amount: string, description: string): Promise<void> {
-  const payment = { id: newId(), debit_account_id: payer, credit_account_id: payee, amount: toMinor(amount), ledger: CNY, code: PAYMENT };
+  const payment = { id: newId(payer), debit_account_id: payer, credit_account_id: payee, amount: toMinor(amount), ledger: CNY, code: PAYMENT };
   (await fen.createTransfer({ ...payment, description })).check();
 }
 
 async function collect(loan_id: bigint, amount: bigint): Promise<void> {
   try {
-    const result = await fen.repay({ id: newId(), loan_id, amount }, { reason: "Monthly collection" });
+    const result = await fen.repay({ id: newId(loan_id), loan_id, amount }, { reason: "Monthly collection" });
     console.log(result.kind === "applied" ? `Collected ${fromMinor(amount)}` : `Waiting for the approval of proposal ${result.proposalId}`);
   } catch (error) {
     if (!(error instanceof Refused && error.status === LoanStatus.exceeds_credits)) {
@@ -34,7 +34,7 @@ const { account_id: shop } = (await fen.createCustomer({ id: newId(), ledger: CN
 
 const loan_id = newLoanId(account);
 const effective_on = (await fen.getDayEnd()).business_date ?? "2026-03-02";
-(await fen.disburse({ id: newId(), loan_id, account_id: account, product_id: PRODUCT, amount: toMinor("900.00"), effective_on })).check();
+(await fen.disburse({ id: newId(account), loan_id, account_id: account, product_id: PRODUCT, amount: toMinor("900.00"), effective_on })).check();
 const loan = await fen.lookupLoan(loan_id);
 console.log(`Lent ${fromMinor(loan.drawn)} to ${(await fen.lookupCustomer(customer_id)).name}`);
 await pay(account, shop, "900.00", "Bicycle");

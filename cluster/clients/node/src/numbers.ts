@@ -13,11 +13,24 @@ let last = 0n;
 /**
  * A unique id: 48 bits of milliseconds, then 80 random bits.
  * Each id is greater than the last, also in its upper half, which is an account's customer number.
+ *
+ * For a transfer or a loan event, pass the account of the customer who pays or borrows, or the payee's if the bank pays. The id's home is
+ * then that customer's slot, which saves a sharded cluster a round trip to another shard.
  */
-export function newId(): bigint {
+export function newId(payer?: bigint): bigint {
   const fresh = (BigInt(Date.now()) << 80n) | BigInt(`0x${randomBytes(10).toString("hex")}`);
   last = fresh >> 80n > last >> 80n ? fresh : last + (1n << 64n) + 1n;
-  return last;
+  if (!payer || payer >> 64n === BANK) {
+    return last;
+  }
+  const rest = (last >> 12n) << 12n;
+  return rest | (slot(BigInt.asUintN(64, (rest >> 64n) ^ rest)) ^ slot(payer >> 64n || payer));
+}
+
+/** The upper 12 bits of the SplitMix64 finalizer of 64 bits. */
+function slot(number: bigint): bigint {
+  const mixed = BigInt.asUintN(64, (number ^ (number >> 30n)) * 0xbf58476d1ce4e5b9n);
+  return BigInt.asUintN(64, (mixed ^ (mixed >> 27n)) * 0x94d049bb133111ebn) >> 52n;
 }
 
 /**

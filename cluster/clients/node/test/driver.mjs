@@ -120,7 +120,7 @@ const TYPED = {
   without_amount: async (event) => [(await client.createTransfers([{ ...transfers(event)[0], amount: undefined }]))[0].status],
   pay,
   statement,
-  loan_ids: (account) => [newLoanId(BigInt(account)), newLoanId(BigInt(account))],
+  loan_ids: (account) => [newLoanId(BigInt(account)), newLoanId(BigInt(account)), newId(BigInt(account))],
   proposal: async (id) => [(await client.lookupProposal(Number(id))).made_at.getTime() / 1000],
   error_cause: errorCause,
   close_days: async () => [(await client.closeDays({ through: "2026-03-02" })).check().business_date],

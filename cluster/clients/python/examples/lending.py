@@ -16,7 +16,7 @@ MERCHANT, CURRENT_ACCOUNT, PAYMENT = 1, 2, 10
 
 def pay(fen: Client, payer: int, payee: int, amount: str, description: str) -> None:
     fen.create_transfer(
-        id=new_id(),
+        id=new_id(payer),
         debit_account_id=payer,
         credit_account_id=payee,
         amount=to_minor(amount),
@@ -28,7 +28,7 @@ def pay(fen: Client, payer: int, payee: int, amount: str, description: str) -> N
 
 def collect(fen: Client, loan_id: int, amount: int) -> None:
     try:
-        result = fen.repay(id=new_id(), loan_id=loan_id, amount=amount, reason="Monthly collection")
+        result = fen.repay(id=new_id(loan_id), loan_id=loan_id, amount=amount, reason="Monthly collection")
     except Refused as refused:
         if refused.status != LoanStatus.EXCEEDS_CREDITS:
             raise
@@ -56,7 +56,7 @@ def main(fen: Client) -> None:
 
     loan_id, today = new_loan_id(account), fen.get_day_end().business_date or date(2026, 3, 2)
     fen.disburse(
-        id=new_id(), loan_id=loan_id, account_id=account, product_id=PRODUCT, amount=to_minor("900.00"), effective_on=today
+        id=new_id(account), loan_id=loan_id, account_id=account, product_id=PRODUCT, amount=to_minor("900.00"), effective_on=today
     ).check()
     loan = fen.lookup_loan(loan_id)
     print(f"Lent {from_minor(loan.drawn)} to {fen.lookup_customer(borrower.customer_id).name}")

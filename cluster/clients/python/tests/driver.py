@@ -159,7 +159,7 @@ def execute(operation: str, argument: str) -> list[str]:
     if operation == "execute":
         return [result["status"] for result in client.execute(**json.loads(argument))["results"]]
     if operation == "loan_ids":
-        return [str(new_loan_id(int(argument))) for _ in range(2)]
+        return [str(generate(int(argument))) for generate in (new_loan_id, new_loan_id, new_id)]
     if operation in TYPED:
         return asyncio.run(typed(client, lambda result: asyncio.sleep(0, result), operation, argument))
     return in_forked_workers(argument) if operation == "fork" else accepted_inexact_inputs()

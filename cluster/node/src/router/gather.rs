@@ -26,8 +26,8 @@ const SLOW_SHARD_RESPONSE_GRACE: Duration = Duration::from_millis(10);
 const SLOW_SHARD_RECORD_TTL: Duration = Duration::from_secs(3);
 /// A shard is considered down if no leader confirms its quorum within this time.
 const PROBE_TIMEOUT: Duration = Duration::from_secs(2);
-/// How long a search by id waits for a duplicate on another shard before it does without that shard. The ids of
-/// transfers, reservations and loan events are unique only within a shard.
+/// How long a search by id waits for a duplicate on another shard before it does without that shard. Ids that were
+/// not registered are unique only within a shard.
 pub const DUPLICATE_ID_SEARCH_WAIT: Duration = Duration::from_secs(1);
 
 /// A read of one shard that has not finished.

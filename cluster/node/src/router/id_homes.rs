@@ -63,7 +63,7 @@ impl ShardRouter {
         Ok(results)
     }
 
-    /// Submits a command that is not recorded under the current caller's name.
+    /// Submits a command that is not recorded under the current caller's name, but fails fast if that caller does.
     pub async fn submit_as_internal_caller(
         &self,
         group: GroupId,
@@ -72,10 +72,9 @@ impl ShardRouter {
         deadline: Instant,
     ) -> Result<Bytes, ServeError> {
         let request = PeerRequest::SubmitCommand(PackedCommand { kind, body });
-        Ok(Arc::new(Caller::cluster_internal())
-            .run_in_scope(self.request_from_leader(group, &request, deadline))
-            .await?
-            .bytes)
+        let response = self.request_from_leader(group, &request, deadline);
+        let response = Arc::new(Caller::cluster_internal()).run_in_scope(response);
+        Ok(self.run_or_fail_fast(group, response).await?.bytes)
     }
 
     /// Sends a query about ids to a shard's leader.

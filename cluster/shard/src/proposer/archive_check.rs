@@ -12,10 +12,13 @@
 //! ledger state knows.
 
 use crate::ShardMachine;
+use crate::command_subjects::iter_packed_records;
+use crate::id_registrations::registrations_of_command;
 use crate::kind;
 use crate::slot_check::unwrap_command;
 use fen_base::entry_batch::PackedCommand;
 use fen_base::error::ServeError;
+use fen_book::id_homes::IdRegistration;
 use fen_book::{Command, ReferencedKeys, TransferId};
 use fen_raft::{Executor, ReplicationGroup};
 use fen_store::journal::Journal;
@@ -102,12 +105,18 @@ fn archive_unavailable_error(reason: impl std::fmt::Display) -> ServeError {
 /// Returns the keys that a client's command refers to, or `None` for any other command.
 fn referenced_keys(command: &PackedCommand) -> Option<ReferencedKeys> {
     let (number, body) = unwrap_command(command);
+    if number == kind::REGISTER_IDS {
+        let ids = iter_packed_records::<IdRegistration>(body).flat_map(|one| one.record_ids()).collect();
+        return Some(ReferencedKeys { ids, ..ReferencedKeys::default() });
+    }
     let book_kind = if number == kind::RESERVE_ON_SOURCE { kind::CREATE_TRANSFERS } else { number };
     kind::body_layout(book_kind)?;
     let mut words = vec![0_u128; body.len().div_ceil(size_of::<u128>())];
     let aligned = &mut words.as_mut_bytes()[..body.len()];
     aligned.copy_from_slice(body);
-    Some(ReferencedKeys::by(&Command::decode(book_kind, aligned).ok()?))
+    let mut keys = ReferencedKeys::by(&Command::decode(book_kind, aligned).ok()?);
+    keys.ids.extend(registrations_of_command(number, body).iter().map(IdRegistration::marker_id));
+    Some(keys)
 }
 
 #[cfg(test)]
@@ -127,13 +136,16 @@ mod tests {
             let body = Bytes::from([&[0_u8][..], body].concat()).slice(1..);
             referenced_keys(&PackedCommand { kind, body }).map(|keys| keys.ids)
         };
+        let registration = IdRegistration::of_transfer(&payment);
+        let with_marker = Some(vec![payment.id, registration.marker_id()]);
+        assert_eq!(ids(kind::REGISTER_IDS, registration.as_bytes()), with_marker);
         let marked = steps::mark_cross_shard(&payment, 2);
-        assert_eq!(ids(kind::CREATE_TRANSFERS, payment.as_bytes()), Some(vec![payment.id]));
-        assert_eq!(ids(kind::RESERVE_ON_SOURCE, marked.as_bytes()), Some(vec![payment.id]));
+        assert_eq!(ids(kind::CREATE_TRANSFERS, payment.as_bytes()), with_marker);
+        assert_eq!(ids(kind::RESERVE_ON_SOURCE, marked.as_bytes()), with_marker);
         assert_eq!(ids(kind::APPLY_LEG_ON_TARGET, marked.as_bytes()), None);
         let command =
             PackedCommand { kind: kind::CREATE_TRANSFERS, body: Bytes::copy_from_slice(payment.as_bytes()) };
         let checked = wrap_command(command, Some(4_096));
-        assert_eq!(ids(checked.kind, &checked.body), Some(vec![payment.id]));
+        assert_eq!(ids(checked.kind, &checked.body), with_marker);
     }
 }

@@ -8,6 +8,7 @@ use fen_api::wire;
 use fen_api::wire::cluster_server::Cluster;
 use fen_api::wire::ledger_server::Ledger;
 use fen_book::AccountId;
+use fen_book::home::id_at_home;
 use fen_cluster::config::BalancerConfig;
 use fen_cluster::gateway::Gateway;
 use fen_cluster::node::router::ShardRouter;
@@ -45,7 +46,7 @@ fn leader_of(cluster: &PaymentCluster, group: GroupId) -> Result<u64, String> {
 }
 
 async fn pay_promptly(gateway: &Gateway, id: u128, accounts: [AccountId; 2]) -> Result<(), String> {
-    let paid = timeout(PAYMENT_LATENCY_MAX, pay(gateway, id, &accounts)).await;
+    let paid = timeout(PAYMENT_LATENCY_MAX, pay(gateway, id_at_home(id << 12, accounts[0]), &accounts)).await;
     paid.map_err(|_| format!("payment {id} did not complete while the link was cut"))?
 }
 

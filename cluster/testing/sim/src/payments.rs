@@ -7,6 +7,7 @@ use crate::trace::RunTrace;
 use bytes::Bytes;
 use fen_api::wire::ledger_server::Ledger;
 use fen_api::{records, wire};
+use fen_book::home::id_at_home;
 use fen_book::{Account, AccountId, Amount, Code, CreateTransferStatus, LedgerCode, Transfer, TransferId};
 use fen_cluster::NodeResourceLimits;
 use fen_cluster::config::BalancerConfig;
@@ -139,9 +140,10 @@ impl SingleShardPaymentClient {
         for _payment in 0..count {
             let offset =
                 if self.rng.chance(cross_shard_ppm) { 1 + self.rng.random_index(shards - 1) } else { 0 };
-            let id = (1 + own as u128) << 64 | u128::from(self.rng.next_u64());
+            let payer = self.accounts_by_shard[own][0];
+            let id = id_at_home((1 + own as u128) << 64 | u128::from(self.rng.next_u64()), payer);
             let payee = self.accounts_by_shard[(own + offset) % shards][1];
-            transfers.push(payment(id, self.accounts_by_shard[own][0], payee));
+            transfers.push(payment(id, payer, payee));
         }
         submit_payments(&self.gateway, &transfers).await
     }

@@ -543,7 +543,9 @@ impl PlannedExchange {
                 "the accounts belong to two customers on different shards: exchange into one of the \
                  payer's own accounts, then pay from that account"
             }
-            "exists_with_different_amount" | "exists_with_different_debit_account_id" => {
+            "exists_with_different_amount"
+            | "exists_with_different_debit_account_id"
+            | "id_used_by_another_payer" => {
                 "this id was used for another exchange, or at different rates: omit --id"
             }
             _ => "nothing was exchanged",

@@ -273,7 +273,9 @@ impl<'a> BatchPoster<'a> {
     /// Counts a row as rejected or, if its id was consumed by an earlier rejection, retries it under the next
     /// id, since the cause may be gone.
     fn reject_or_retry(&mut self, (transfer, pending): QueuedTransfer, status: CreateTransferStatus) {
-        if status != CreateTransferStatus::IdAlreadyFailed || pending.retry_count >= RETRIES_MAX {
+        // No shard has a transfer with the id, so another payer has it only from a rejected attempt.
+        let consumed = [CreateTransferStatus::IdAlreadyFailed, CreateTransferStatus::IdUsedByAnotherPayer];
+        if !consumed.contains(&status) || pending.retry_count >= RETRIES_MAX {
             self.counts.count_outcome(RowOutcome::Rejected, pending, status.name());
             return;
         }

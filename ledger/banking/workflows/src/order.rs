@@ -2,7 +2,7 @@
 
 use crate::input;
 use fen_book::agreement::command::{AgreementAction, AgreementCommand, AgreementOperation};
-use fen_book::home::{Home, home};
+use fen_book::home::{Home, home, id_at_home};
 use fen_book::loan::order::{LoanAction, LoanOperation};
 use fen_book::{
     Account, AccountId, AccountOpening, Amount, LimitChange, LoanNumber, TimestampedStatus, Transfer,
@@ -175,6 +175,12 @@ fn first_outcome<S: Display>(outcomes: &[TimestampedStatus<S>]) -> Result<Comman
 /// Generates a unique, time-ordered id for callers that do not supply one.
 pub fn new_id() -> u128 {
     Uuid::now_v7().as_u128()
+}
+
+/// Like [`new_id`], for a transfer or an event that runs on the shard of the first customer among these accounts, such as a
+/// payer and a payee. A cluster then needs no other shard for the id.
+pub fn new_id_for(accounts: &[u128]) -> u128 {
+    accounts.iter().rfold(new_id(), |id, account| id_at_home(id, AccountId::new(*account)))
 }
 
 /// Derives a short account or loan number that can be read aloud and survives spreadsheets: 15 digits, made

@@ -143,6 +143,11 @@ impl IdRegistration {
         self.is_copy != 0
     }
 
+    /// Returns the ids of the records that decide the registration: the event's and the marker's.
+    pub fn record_ids(&self) -> [TransferId; 2] {
+        [TransferId::new(self.id), self.marker_id()]
+    }
+
     /// Returns the id of the marker. It keeps the id's time bits, and is never one of the bank's ids.
     pub fn marker_id(&self) -> TransferId {
         let [low, high] = if self.is_assignment == 0 { TRANSFER_MASKS } else { ASSIGNMENT_MASKS };
@@ -152,7 +157,7 @@ impl IdRegistration {
 }
 
 impl Book {
-    /// Registers an id, and returns its owner. `prefetch` must have the sealed records of the id and of its marker.
+    /// Registers an id, and returns its owner. `prefetch` must have the sealed [records](IdRegistration::record_ids).
     pub fn register_id(&mut self, registration: &IdRegistration, prefetch: &Prefetch) -> IdOwner {
         if let Some(owner) = self.marked_owner(registration, prefetch) {
             return owner;
@@ -163,7 +168,9 @@ impl Book {
         self.journal_tail.reserve_record_space();
         let record =
             rejected_id_record(registration.marker_id(), self.journal_tail.last_transfer_timestamp());
-        let marker = Transfer { user_data_64: registration.owner.0, user_data_32: MARKER_TAG, ..record };
+        // Like that of a burned id, the clock places the marker among the accounts in the change feed.
+        let (user_data_128, user_data_64) = (registration.owner.0.into(), self.clock.get());
+        let marker = Transfer { user_data_128, user_data_64, user_data_32: MARKER_TAG, ..record };
         self.journal_tail.push(&marker, [NO_SLOT, NO_SLOT]);
         self.highest_registered_id = self.highest_registered_id.max(registration.id);
         registration.owner
@@ -223,7 +230,8 @@ impl Book {
         let id = asked.marker_id();
         let record = self.journal_tail.find(id).or_else(|| prefetch.find_record(id))?;
         // A client that has used the marker's id leaves no room for a marker.
-        Some(if is_id_marker(record) { IdOwner(record.user_data_64) } else { IdOwner::NOBODY })
+        let owner = u64::try_from(record.user_data_128).ok().filter(|_| is_id_marker(record));
+        Some(owner.map_or(IdOwner::NOBODY, IdOwner))
     }
 
     /// Returns whether an event on this shard has used the id, or is using it.
@@ -234,6 +242,6 @@ impl Book {
         let id = TransferId::new(asked.id);
         self.journal_tail.find(id).or_else(|| prefetch.find_record(id)).is_some()
             || self.pendings.find_in_flight_payment(id).is_some()
-            || self.loans.applied_operation(asked.id, &self.accounts).is_some()
+            || self.applied_loan_operation(asked.id).is_some()
     }
 }

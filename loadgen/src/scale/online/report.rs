@@ -1,7 +1,7 @@
 //! The report of the online benchmark, as JSON and as text.
 
 use super::OnlinePlan;
-use super::workload::{OnlineWorkload, OperationKind};
+use super::workload::{IdChoice, OnlineWorkload, OperationKind};
 use crate::machine::Machine;
 use crate::measure::ratio_or_zero;
 use crate::report::{format_machine_description, format_thousands};
@@ -11,10 +11,9 @@ use std::collections::BTreeMap;
 use std::fmt;
 
 /// What a reader must know to interpret the figures.
-const NOTES: [&str; 3] = [
+const NOTES: [&str; 2] = [
     "All nodes and the client share one machine and one disk, on loopback without TLS, so the rate is that of the machine.",
     "The busiest node's CPU time stands in for separate machines. It includes idle time and background work.",
-    "Transfer ids are chosen by the client, rise with time, and are unique only within a shard.",
 ];
 
 /// The result of `fen bench online`.
@@ -24,11 +23,11 @@ pub struct OnlineReport {
     pub verified: bool,
     /// The mix of operations.
     pub workload: OnlineWorkload,
-    /// The kind of transfer id.
-    pub ids: &'static str,
     /// The cluster of the requested size.
     #[serde(flatten)]
     pub run: OnlineRun,
+    /// The same cluster with arbitrary ids, if it has several shards.
+    pub arbitrary_ids: Option<OnlineRun>,
     /// Three nodes with one shard, unless that is the requested size.
     pub baseline: Option<OnlineRun>,
     /// The baseline's CPU time per operation on its busiest node, divided by this cluster's. `None` unless both
@@ -59,6 +58,8 @@ pub struct OnlineRun {
     pub nodes: u16,
     /// The number of shards.
     pub shards: u32,
+    /// The kind of id.
+    pub ids: IdChoice,
     /// The fastest trial within the latency limit or, if there is none, the slowest.
     #[serde(flatten)]
     pub figures: Option<OnlineFigures>,
@@ -120,10 +121,20 @@ impl OnlineRun {
 }
 
 impl OnlineReport {
-    pub(super) fn new(plan: &OnlinePlan, mut run: OnlineRun, mut baseline: Option<OnlineRun>) -> Self {
-        let verified = baseline.iter().chain([&run]).all(|run| run.verification_errors.is_empty());
+    pub(super) fn new(
+        plan: &OnlinePlan,
+        mut run: OnlineRun,
+        mut arbitrary_ids: Option<OnlineRun>,
+        mut baseline: Option<OnlineRun>,
+    ) -> Self {
+        let verified =
+            baseline.iter().chain(&arbitrary_ids).chain([&run]).all(|run| run.verification_errors.is_empty());
         if !verified {
-            baseline.iter_mut().chain([&mut run]).for_each(|run| run.figures = None);
+            baseline
+                .iter_mut()
+                .chain(&mut arbitrary_ids)
+                .chain([&mut run])
+                .for_each(|run| run.figures = None);
         }
         let cpu_times = baseline.as_ref().and_then(OnlineRun::comparable_cpu_us).zip(run.comparable_cpu_us());
         let mut notes = NOTES.to_vec();
@@ -133,8 +144,8 @@ impl OnlineReport {
         Self {
             verified,
             workload: plan.workload,
-            ids: "unique_per_shard",
             run,
+            arbitrary_ids,
             baseline,
             capacity_ratio: cpu_times.map(|(baseline, run)| ratio_or_zero(baseline, run)),
             p99_ms_max: plan.p99_max.as_secs_f64() * 1e3,
@@ -200,6 +211,9 @@ impl fmt::Display for OnlineReport {
         )?;
         writeln!(f, "{}; commit {commit} ({build} build)", format_machine_description(&self.run.machine))?;
         writeln!(f, "\n{}", self.run)?;
+        if let Some(run) = &self.arbitrary_ids {
+            writeln!(f, "With arbitrary ids: {run}")?;
+        }
         if let Some(baseline) = &self.baseline {
             writeln!(f, "Baseline: {baseline}")?;
         }

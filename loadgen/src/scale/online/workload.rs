@@ -11,6 +11,7 @@ use crate::workload::{
     uuid_v7_from_sequence,
 };
 use clap::ValueEnum;
+use fen_book::home::id_at_home;
 use fen_book::loan::command::LOAN_OPERATIONS_MAX;
 use fen_book::loan::order::{LoanAction, LoanOperation};
 use fen_ledger::{
@@ -39,6 +40,16 @@ pub enum OnlineWorkload {
     Smallbank,
     /// Disbursements to a merchant, and repayments from another customer's account.
     Microloans,
+}
+
+/// How the client chooses the ids of transfers and loan events. Both kinds rise with time.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize)]
+#[serde(rename_all = "snake_case")]
+pub enum IdChoice {
+    /// In the payer's slot, like `new_id(payer)` of the client libraries.
+    AtHome,
+    /// Without regard to the payer, so that most are registered on another shard.
+    Arbitrary,
 }
 
 /// The kind of an operation.
@@ -91,6 +102,7 @@ pub(super) struct Operation {
 /// Generates the set-up and the operations of a workload.
 pub(super) struct OperationGenerator {
     workload: OnlineWorkload,
+    ids: IdChoice,
     pub(super) customers: Borrowers,
     rng: WorkloadRng,
     issued_id_count: u64,
@@ -101,11 +113,12 @@ fn savings_account(checking: AccountId) -> AccountId {
 }
 
 impl OperationGenerator {
-    pub(super) fn new(plan: &OnlinePlan) -> Self {
+    pub(super) fn new(plan: &OnlinePlan, ids: IdChoice) -> Self {
         let customers =
             Borrowers { seed: plan.seed, number_offset: 0, count: plan.customers, auto_debit: false };
         Self {
             workload: plan.workload,
+            ids,
             customers,
             rng: WorkloadRng::for_item(plan.seed, 0),
             issued_id_count: 0,
@@ -177,10 +190,11 @@ impl OperationGenerator {
         self.customers.account_id(number + u64::from(number >= except))
     }
 
-    /// Returns an id that rises with time and says nothing about a shard, like those of the client libraries.
-    fn next_id(&mut self) -> u128 {
+    /// Returns an id that rises with time, for an event of this customer.
+    fn next_id(&mut self, customer: AccountId) -> u128 {
         self.issued_id_count += 1;
-        uuid_v7_from_sequence(self.issued_id_count, self.rng.next_u64())
+        let id = uuid_v7_from_sequence(self.issued_id_count, self.rng.next_u64());
+        if self.ids == IdChoice::AtHome { id_at_home(id, customer) } else { id }
     }
 
     fn transfer(
@@ -189,7 +203,8 @@ impl OperationGenerator {
         credit_account_id: AccountId,
         amount: u64,
     ) -> Transfer {
-        let (id, amount) = (TransferId::new(self.next_id()), Amount::new(amount.into()));
+        let customer = if debit_account_id == CASH { credit_account_id } else { debit_account_id };
+        let (id, amount) = (TransferId::new(self.next_id(customer)), Amount::new(amount.into()));
         let plain = Transfer {
             id,
             debit_account_id,
@@ -203,11 +218,15 @@ impl OperationGenerator {
 
     /// Returns the disbursement of a new loan, and its principal.
     fn new_loan(&mut self, account_id: AccountId) -> (LoanOperation, u64) {
-        let (loan, terms) = (self.next_id(), self.customers.first_loan_terms(self.issued_id_count));
+        // With the borrower's number in its upper half, a loan's id has the borrower's slot.
+        self.issued_id_count += 1;
+        let loan = account_id.get() + u128::from(self.issued_id_count);
+        let terms = self.customers.first_loan_terms(self.issued_id_count);
         (self.loan_event(LoanNumber(loan), terms.disbursement_to(account_id)), terms.principal)
     }
 
     fn loan_event(&mut self, loan_id: LoanNumber, act: LoanAction) -> LoanOperation {
-        LoanOperation { id: self.next_id(), loan_id, effective_on: BusinessDate::default(), act }
+        let id = self.next_id(AccountId::new(loan_id.get()));
+        LoanOperation { id, loan_id, effective_on: BusinessDate::default(), act }
     }
 }

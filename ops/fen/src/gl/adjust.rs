@@ -49,7 +49,7 @@ pub(super) fn post_adjustment(arguments: &AdjustArguments, json: bool) -> Result
     ensure_day_closed(books.as_ref(), *date)?;
     let ledger = order::require_account(books.as_ref(), *debit)?.ledger.get();
     let amount = order::parse_amount(&arguments.amount, ledger)?;
-    let id = arguments.id.unwrap_or_else(order::new_id);
+    let id = arguments.id.unwrap_or_else(|| order::new_id_for(&[*debit, *credit]));
     let accounts = (AccountId::new(*debit), AccountId::new(*credit));
     let entry = late::build_backdated_entry(TransferId::new(id), accounts, (amount, ledger), *date);
     let outcome = accept_with_id(post_transfers(books.as_ref(), &[entry]), id)?;

@@ -206,7 +206,7 @@ pub(super) fn run_currency_exchange(
     let (payer, payee) = (payer?, payee?);
     let (from, to, base_currency) = (payer.ledger.get(), payee.ledger.get(), chart.currency.number());
     let amount = order::parse_amount(&arguments.amount, from)?;
-    let id = arguments.id.unwrap_or_else(order::new_id);
+    let id = arguments.id.unwrap_or_else(|| order::new_id_for(&[arguments.from, arguments.to]));
     let order = ExchangeOrder { id: TransferId::new(id), payer, payee, amount, margin_ppm: arguments.margin };
     let plan = order.plan(&rates, current_rate_date(connection.as_ref())?)?;
     let is_new = if arguments.preview {

@@ -81,7 +81,9 @@ pub(super) fn post_voucher(arguments: &PostVoucherArguments, json: bool) -> Resu
             });
         }
     }
-    let (id, ledger) = (arguments.id.unwrap_or_else(order::new_id), currency.unwrap_or_default());
+    let accounts: Vec<u128> = lines.iter().map(|line| line.account.get()).collect();
+    let (id, ledger) =
+        (arguments.id.unwrap_or_else(|| order::new_id_for(&accounts)), currency.unwrap_or_default());
     let (debits, credits) = (side_total(&lines, PostingSide::Debit), side_total(&lines, PostingSide::Credit));
     let amount = order::format_money(ledger, debits);
     if debits != credits {

@@ -46,6 +46,15 @@ impl Nodes {
         self.start(node);
     }
 
+    /// Like [`Self::add`], and sets whether several shards accept the same transfer id.
+    pub(crate) fn add_with_ids_unique_per_shard(&mut self, node: u64, is_per_shard: bool) {
+        self.write_config(node, "c0ffee");
+        let config = std::fs::read_to_string(self.config(node)).unwrap();
+        std::fs::write(self.config(node), format!("ids_unique_per_shard = {is_per_shard}\n{config}"))
+            .unwrap();
+        self.start(node);
+    }
+
     /// Writes the configuration for a node of the given cluster.
     pub(crate) fn write_config(&mut self, node: u64, cluster: &str) {
         let port = LocalClusterLayout::reserve_base_port(1).unwrap();

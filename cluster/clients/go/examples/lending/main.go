@@ -31,13 +31,13 @@ func yuan(minor fen.Amount) string { return fen.FromMinor(minor, 2) }
 
 func pay(ctx context.Context, client *fen.Client, payer, payee fen.Uint128, amount, description string) {
 	must(fen.Applied(client.CreateTransfer(ctx, fen.CreateTransferRequest{
-		ID: fen.NewID(), DebitAccountID: &payer, CreditAccountID: &payee, Amount: fen.Exactly(must(fen.ToMinor(amount, 2))),
+		ID: fen.NewIDFor(payer), DebitAccountID: &payer, CreditAccountID: &payee, Amount: fen.Exactly(must(fen.ToMinor(amount, 2))),
 		Ledger: fen.Ptr[int64](cny), Code: fen.Ptr[int32](payment), Description: &description,
 	})))
 }
 
 func collect(ctx context.Context, client *fen.Client, loanID fen.Uint128, amount fen.Amount) {
-	request := fen.RepayRequest{ID: fen.NewID(), LoanID: loanID, Amount: fen.Exactly(amount)}
+	request := fen.RepayRequest{ID: fen.NewIDFor(loanID), LoanID: loanID, Amount: fen.Exactly(amount)}
 	switch result, err := client.Repay(ctx, request, fen.WithReason("Monthly collection")); {
 	case errors.Is(err, fen.LoanStatusExceedsCredits):
 		fmt.Println("Collection rejected: insufficient funds")
@@ -60,7 +60,7 @@ func lend(ctx context.Context, client *fen.Client, account fen.Uint128) fen.Loan
 		today = &fen.Date{Year: 2026, Month: time.March, Day: 2}
 	}
 	must(fen.Applied(client.Disburse(ctx, fen.DisburseRequest{
-		ID: fen.NewID(), LoanID: loanID, AccountID: &account, ProductID: &product, Amount: must(fen.ToMinor("900.00", 2)), EffectiveOn: today,
+		ID: fen.NewIDFor(account), LoanID: loanID, AccountID: &account, ProductID: &product, Amount: must(fen.ToMinor("900.00", 2)), EffectiveOn: today,
 	})))
 	return must(client.LookupLoan(ctx, loanID))
 }

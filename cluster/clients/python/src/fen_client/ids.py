@@ -22,16 +22,29 @@ class _Sequence:
 _sequence = PerProcess(_Sequence)
 
 
-def new_id() -> int:
+def new_id(payer: int | None = None) -> int:
     """A unique id: 48 bits of milliseconds, then 80 random bits.
 
     Each id is greater than the last, also in its upper half, which is an account's customer number.
+
+    For a transfer or a loan event, pass the account of the customer who pays or borrows, or the payee's if the bank pays. The id's
+    home is then that customer's slot, which saves a sharded cluster a round trip to another shard.
     """
     fresh = (time.time_ns() // 1_000_000) << 80 | secrets.randbits(80)
     sequence = _sequence.get()
     with sequence.lock:
-        sequence.last = fresh if fresh >> 80 > sequence.last >> 80 else sequence.last + (1 << 64) + 1
-        return sequence.last
+        sequence.last = fresh = fresh if fresh >> 80 > sequence.last >> 80 else sequence.last + (1 << 64) + 1
+    if not payer or payer >> 64 == _BANK:
+        return fresh
+    rest = fresh >> 12 << 12
+    return rest | _slot((rest >> 64 ^ rest) % 2**64) ^ _slot(payer >> 64 or payer)
+
+
+def _slot(number: int) -> int:
+    """The upper 12 bits of the SplitMix64 finalizer of 64 bits."""
+    number = (number ^ number >> 30) * 0xBF58476D1CE4E5B9 % 2**64
+    number = (number ^ number >> 27) * 0x94D049BB133111EB % 2**64
+    return number >> 52
 
 
 def new_loan_id(account_id: int) -> int:

@@ -239,7 +239,7 @@ impl ReconciliationAttempt<'_> {
                 }
                 Ok(())
             }
-            LostShardStep::ChangedLendingState(ref command) => {
+            LostShardStep::ChangedState(ref command) => {
                 self.apply(command.kind, command.body.clone()).map(drop)
             }
         }

@@ -45,7 +45,7 @@ pub(super) enum LostShardStep {
     /// The lost shard posted or voided a reservation, if the id belongs to one of its own.
     PostedOrVoidedReservation(LegEnd),
     /// The lost shard changed lending state or id markers that this command restores.
-    ChangedLendingState(PackedCommand),
+    ChangedState(PackedCommand),
     /// A day-end, possibly the lost shard's, ordered a payment. Unless another shard has posted it, the lost shard decides it.
     OrderedDayEndPayment { payment: Transfer, is_posted: bool },
 }
@@ -260,13 +260,11 @@ impl<'a> LostShardStepCollector<'a> {
     /// lending commands go in between, because they can release holds and have no suspense account to fall back on.
     pub(super) fn finish(mut self, lending_commands: Vec<PackedCommand>) -> Vec<LostShardStep> {
         self.steps.extend(
-            lending_commands
-                .into_iter()
-                .map(|command| (u64::MAX, LostShardStep::ChangedLendingState(command))),
+            lending_commands.into_iter().map(|command| (u64::MAX, LostShardStep::ChangedState(command))),
         );
         let phase = |step: &LostShardStep| match step {
             LostShardStep::ReceivedTransfer { .. } | LostShardStep::PostedOrVoidedIncomingLeg { .. } => 0,
-            LostShardStep::ChangedLendingState(_) => 1,
+            LostShardStep::ChangedState(_) => 1,
             LostShardStep::SentTransfer { .. } | LostShardStep::PostedOrVoidedReservation(_) => 2,
             LostShardStep::OrderedDayEndPayment { .. } => 3,
         };
@@ -274,7 +272,7 @@ impl<'a> LostShardStepCollector<'a> {
         // Markers come last, because one for an event that had lost its id must not reject the winner.
         let markers = self.registrations.chunks(EVENTS_MAX).map(|chunk| {
             let body = chunk.as_bytes().to_vec().into();
-            LostShardStep::ChangedLendingState(PackedCommand { kind: kind::REGISTER_IDS, body })
+            LostShardStep::ChangedState(PackedCommand { kind: kind::REGISTER_IDS, body })
         });
         self.steps.into_iter().map(|(_, step)| step).chain(markers).collect()
     }

@@ -24,6 +24,7 @@ status-exceeds_approved_limit = With the customer's earlier loans, this exceeds 
 status-limit_needs_a_limiting_flag = The account's balance is unrestricted, so no limit can be set.
 status-balance_exceeds_limit = The account's overdraft already exceeds this limit.
 status-id_already_failed = This request was already rejected: fill in a new form.
+status-id_used_by_another_payer = This request was already submitted with another account: fill in a new form.
 status-accounts_must_be_different = Enter a different account.
 status-accounts_must_have_the_same_ledger = This account is in another currency.
 status-debit_account_already_closed = The paying account is closed.

@@ -24,6 +24,7 @@ status-exceeds_approved_limit = 加上客户此前的贷款，已超出审批额
 status-limit_needs_a_limiting_flag = 此账户没有额度限制。
 status-balance_exceeds_limit = 账户透支已超过此数。
 status-id_already_failed = 此操作先前被拒绝：请重新填写表单。
+status-id_used_by_another_payer = 此操作已用其他账户提交过：请重新填写表单。
 status-accounts_must_be_different = 请填写另一个账户。
 status-accounts_must_have_the_same_ledger = 此账户为其他币种。
 status-debit_account_already_closed = 付款账户已销户。

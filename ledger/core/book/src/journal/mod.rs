@@ -1,8 +1,8 @@
 //! The in-memory tail of the journal: applied transfers that are not yet sealed into a segment.
 //!
 //! The journal is a single sequence of 128-byte records in apply order. It contains transfers, markers for
-//! burned ids ([`TransferFlags::BURNED`](crate::TransferFlags::BURNED): `id` and a timestamp, all other
-//! fields zero), expiries ([`TransferFlags::EXPIRY`](crate::TransferFlags::EXPIRY): `pending_id` set to the
+//! burned ids ([`TransferFlags::BURNED`](crate::TransferFlags::BURNED): no accounts and no amount) and
+//! [registered ids](crate::id_homes), expiries ([`TransferFlags::EXPIRY`](crate::TransferFlags::EXPIRY): `pending_id` set to the
 //! pending transfer's id, that transfer's accounts, amount, ledger and code, and `id` zero), and [non-money
 //! records](crate::non_money) for commands that move no money. Timestamps never decrease, and transfer
 //! timestamps strictly increase.

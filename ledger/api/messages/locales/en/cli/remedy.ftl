@@ -7,6 +7,7 @@ cli-remedy-amount_above_product_maximum = `fen product show` lists the maximum l
 cli-remedy-exceeds_credits = the paying account has insufficient funds: `fen account` shows its balance and reservations
 cli-remedy-exceeds_debits = the receiving account would exceed its limit: `fen account` shows its balance
 cli-remedy-id_already_failed = this id was permanently rejected: omit --id or use another one
+cli-remedy-id_used_by_another_payer = this id was submitted for another payer or loan: omit --id or use another one
 cli-remedy-accounts_must_be_different = specify a different account
 cli-remedy-accounts_must_have_the_same_ledger = the accounts are in different currencies
 cli-remedy-debit_account_already_closed = the paying account is closed

@@ -7,6 +7,7 @@ cli-remedy-amount_above_product_maximum = `fen product show` 列出最高贷款�
 cli-remedy-exceeds_credits = `fen account` 显示付款账户的余额和预留
 cli-remedy-exceeds_debits = `fen account` 显示收款账户的余额
 cli-remedy-id_already_failed = 请省略 --id，或换一个编号
+cli-remedy-id_used_by_another_payer = 此编号已用于其他付款方或贷款：请省略 --id，或换一个编号
 cli-remedy-accounts_must_be_different = 请指定另一个账户
 cli-remedy-accounts_must_have_the_same_ledger = 两个账户的币种不同
 cli-remedy-debit_account_already_closed = 请换一个付款账户

@@ -25,6 +25,22 @@ public final class Ids {
     }
 
     /**
+     * A new id for a transfer or a loan event. Pass the account of the customer who pays or borrows, or the payee's if the bank pays. The
+     * id's home is then that customer's slot, which saves a sharded cluster a round trip to another shard.
+     */
+    public static BigInteger next(BigInteger payer) {
+        BigInteger rest = next().shiftRight(12).shiftLeft(12);
+        long customer = (payer.bitLength() <= 64 ? payer : payer.shiftRight(64)).longValue();
+        return rest.or(BigInteger.valueOf(slot(rest.shiftRight(64).xor(rest).longValue()) ^ slot(customer)));
+    }
+
+    /** The upper 12 bits of the SplitMix64 finalizer. */
+    private static long slot(long number) {
+        long mixed = (number ^ number >>> 30) * 0xbf58476d1ce4e5b9L;
+        return (mixed ^ mixed >>> 27) * 0x94d049bb133111ebL >>> 52;
+    }
+
+    /**
      * A new id for a loan, receivable or credit decision in the slot of a customer's account, so that one shard serves both. The upper 64
      * bits are the customer's number and the lower 64 bits are random.
      */

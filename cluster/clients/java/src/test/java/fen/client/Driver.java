@@ -109,7 +109,8 @@ public final class Driver {
                         (shard, isUp) -> events.add(shard + (isUp ? " up" : " down")));
                 return events;
             case "loan_ids":
-                return Stream.generate(() -> Ids.nextLoan(new BigInteger(argument)).toString()).limit(2).toList();
+                BigInteger borrower = new BigInteger(argument);
+                return Stream.of(Ids.nextLoan(borrower), Ids.nextLoan(borrower), Ids.next(borrower)).map(BigInteger::toString).toList();
             case "pay":
                 return pay(client, transfers(argument).get(0));
             case "statement":
