@@ -89,6 +89,29 @@ async fn cross_shard_sales_and_reversals_change_loans_as_on_one_shard() {
     clusters.finish().await;
 }
 
+#[tokio::test(flavor = "multi_thread")]
+async fn events_of_a_takings_loan_follow_it_through_a_split() {
+    let vendor = customer_on_shard(2, 2, 0);
+    let mut clusters = SingleAndShardedClusters::with_customers(1, &[vendor], 50_000).await;
+    run(&mut clusters, r#"{"op":"put_product","id":7,"ledger":156}"#.to_owned(), "created").await;
+    run(&mut clusters, r#"{"op":"day_end","through":"2026-04-30"}"#.to_owned(), "created").await;
+    run(&mut clusters, disburse(vendor), "created").await;
+    let repay = r#"{"op":"repay","id":901,"loan_id":400,"amount":700}"#;
+    run(&mut clusters, repay.to_owned(), "created").await;
+    clusters.add_shard(2).await;
+    for (line, status) in [
+        (repay, "exists"),
+        (r#"{"op":"reverse","id":902,"event_id":901}"#, "created"),
+        (r#"{"op":"reschedule","id":903,"loan_id":400,"periods":12}"#, "created"),
+        (r#"{"op":"write_off","id":904,"loan_id":400}"#, "created"),
+        (r#"{"op":"recover","id":905,"loan_id":400,"amount":50}"#, "created"),
+    ] {
+        run(&mut clusters, line.to_owned(), status).await;
+    }
+    assert_eq!(repaid_amount(&clusters).await, "50");
+    clusters.finish().await;
+}
+
 /// Returns the loan's security, and the balances and the security of the accounts.
 async fn describe_loan_security(bank: &SingleNodeCluster, accounts: &[AccountId]) -> Vec<String> {
     let mut lines = vec![r#"{"op":"lookup_loan_security","ids":[400]}"#.to_owned()];

@@ -2,15 +2,17 @@
 //!
 //! The loan is 10,000.00 with a fee of 1,400.00 and a minimum of 633.33 every 60 days.
 
-use super::bank::{Bank, CASH, LEDGER, day, product, reversal, square_loans_example_terms};
+use super::bank::{Bank, CASH, LEDGER, PRODUCT, day, product, reversal, square_loans_example_terms};
+use fen_book::collections::{GroupBy, LoanFilter, Measure};
+use fen_book::loan::bank_days::counts_in_own_month;
 use fen_book::loan::classes::Class;
-use fen_book::loan::control::Role;
+use fen_book::loan::control::{Role, control_account};
 use fen_book::loan::event::WaivedDebtKind;
 use fen_book::loan::order::{ALL_AMOUNTS_DUE, LoanAction, Reschedule};
 use fen_book::loan::sale::sale_result_account;
 use fen_book::loan::view::LoanState;
 use fen_book::microfinance::MicrofinanceAction as Action;
-use fen_book::{AccountId, Amount, Behaviour, LoanNumber};
+use fen_book::{AccountId, Amount, Behaviour, LoanNumber, ProductNumber};
 
 const VENDOR: u128 = 2;
 const LOAN: u128 = 100;
@@ -174,4 +176,52 @@ fn sold_loan_collects_for_its_buyer() {
     assert_eq!(bank.event(10, LOAN, None, LoanAction::WriteOff), "loan_sold");
     assert_eq!(bank.submit(VENDOR, Action::WriteOff { loan_id: LoanNumber(LOAN) }), "loan_sold");
     assert_eq!(bank.book.portfolio().products[0].sold.loans, 1);
+}
+
+#[test]
+fn reversal_of_a_repayment_before_the_write_off_equals_a_twin_without_it() {
+    let (mut twin, mut bank) = (bank_of(Behaviour::NEWEST), bank_of(Behaviour::NEWEST));
+    assert_eq!(bank.event(901, LOAN, None, repay(CASH, Amount::new(70_000))), "created");
+    for bank in [&mut twin, &mut bank] {
+        assert_eq!(bank.event(902, LOAN, None, LoanAction::WriteOff), "created");
+        bank.pay(CASH, VENDOR, 100_000);
+    }
+    assert_eq!(bank.event(903, LOAN, None, LoanAction::Reverse { event_id: 901 }), "created");
+    assert_eq!((balances(&bank), bank.loan(LOAN)), (balances(&twin), twin.loan(LOAN)));
+}
+
+#[test]
+fn waived_principal_is_a_loss_of_one_month() {
+    let mut bank = bank_of(Behaviour::NEWEST);
+    bank.close_days(40);
+    let waiver = LoanAction::WaiveDebt { kind: WaivedDebtKind::Principal, amount: Amount::new(100_000) };
+    assert_eq!(bank.event(901, LOAN, None, waiver), "created");
+    bank.close_days(60);
+    let selection = (&LoanFilter::default(), GroupBy::Total);
+    let totals = bank.book.collections().monthly_report_totals(selection, (day(0), day(100)), true);
+    let losses =
+        totals.iter().filter(|total| total.measure == Measure::WrittenOff && total.tally.amount != 0);
+    // Day 59 is 30 April.
+    assert_eq!(
+        losses.map(|total| (total.month_end, total.tally.amount)).collect::<Vec<_>>(),
+        [(Some(day(59)), 100_000)]
+    );
+}
+
+#[test]
+fn backdated_write_off_counts_in_its_own_month() {
+    let mut bank = bank_of(Behaviour::NEWEST);
+    bank.close_days(100);
+    assert_eq!(bank.event(901, LOAN, Some(20), LoanAction::WriteOff), "created");
+    let debits_in_march = |role| {
+        let records = bank.book.journal_tail().chunks().flat_map(|chunk| &chunk.records);
+        let account = control_account(ProductNumber(PRODUCT), role);
+        let debits =
+            records.filter(|record| counts_in_own_month(record) && record.debit_account_id == account);
+        debits.map(|record| record.amount.get()).sum::<u128>()
+    };
+    // At the end of March the loan was not yet overdue, so its provision was 1 %.
+    assert_eq!([Role::WrittenOff, Role::Provision].map(debits_in_march), [1_000_000, 10_000]);
+    assert_eq!(bank.control_account_balance(Role::Provision), 0);
+    bank.check();
 }
