@@ -7,8 +7,9 @@ use crate::exit::{Exit, Failure};
 use crate::i18n;
 use crate::ids::{parse_day, parse_id_or_iban, parse_typed_id};
 use crate::order::{
-    accept_with_id, format_money, new_id, next_step, parse_amount, print_outcome, print_outcome_with_details,
-    require_account, require_response, require_response_for_id, require_success, reverse_hint, view_hint,
+    accept_with_id, format_money, new_id, new_id_for, next_step, parse_amount, print_outcome,
+    print_outcome_with_details, require_account, require_response, require_response_for_id, require_success,
+    reverse_hint, view_hint,
 };
 use crate::print;
 use clap::Args;
@@ -178,6 +179,8 @@ pub(super) struct OpenedLoan {
     before: LoanResponse,
     /// The currency of the borrower's account.
     pub(super) ledger: u32,
+    /// The id for an event that the user has given none.
+    new_event_id: u128,
 }
 
 impl OpenedLoan {
@@ -187,7 +190,7 @@ impl OpenedLoan {
         let account =
             parse_id_or_iban(&before.account_id).map_err(|error| Failure::unreachable(error.to_string()))?;
         let ledger = require_account(connection.as_ref(), account)?.ledger.get();
-        Ok(Self { connection, id, before, ledger })
+        Ok(Self { connection, id, before, ledger, new_event_id: new_id_for(&[account]) })
     }
 
     /// Sends an event and prints a confirmation.
@@ -198,7 +201,7 @@ impl OpenedLoan {
         message: &str,
         json: bool,
     ) -> Result<Exit, Failure> {
-        let id = options.id.unwrap_or_else(new_id);
+        let id = options.id.unwrap_or(self.new_event_id);
         let outcome = accept_with_id(
             submit_loan_event(&*self.connection, id, LoanNumber(self.id), options.on, action),
             id,
@@ -240,7 +243,7 @@ pub(crate) fn disburse_loan(arguments: &DisburseLoanArguments, json: bool) -> Re
         Some(loan) => DisbursementLoanId::chosen(loan.get()),
         None => DisbursementLoanId::generate(connection, account, new_id())?,
     };
-    let id = id.unwrap_or_else(new_id);
+    let id = id.unwrap_or_else(|| new_id_for(&[account]));
     let rate = input::parse_interest_rate(arguments.annual_rate.as_deref(), arguments.daily_rate.as_deref())?;
     let mut disbursement = Disbursement { id, loan, product, account, amount, rate, periods, value_date: on };
     let sent = disbursement.send(connection);
@@ -265,14 +268,14 @@ pub(crate) fn disburse_loan(arguments: &DisburseLoanArguments, json: bool) -> Re
 
 /// Runs `fen loan repay`.
 pub(crate) fn repay_loan(arguments: &RepayLoanArguments, json: bool) -> Result<Exit, Failure> {
-    let OpenedLoan { connection, before, ledger, .. } =
+    let OpenedLoan { connection, before, ledger, new_event_id, .. } =
         OpenedLoan::open(&arguments.event.books, arguments.loan.get())?;
     let amount = match arguments.amount.as_str() {
         "due" => RepaymentAmount::Due,
         "all" => RepaymentAmount::FullBalance,
         text => RepaymentAmount::Fixed(parse_amount(text, ledger)?),
     };
-    let event = arguments.event.id.unwrap_or_else(new_id);
+    let event = arguments.event.id.unwrap_or(new_event_id);
     let (loan, debit_account_id, value_date) = (arguments.loan, arguments.from, arguments.event.on);
     let repayment = Repayment { id: event, loan, amount, debit_account_id, value_date };
     let outcome = require_response_for_id(repayment.send(&*connection, before.payoff.0), event)?;
@@ -338,10 +341,10 @@ fn describe_repayment(
 
 /// Runs `fen loan write-off`.
 pub(crate) fn write_off(arguments: &WriteOffLoanArguments, json: bool) -> Result<Exit, Failure> {
-    let OpenedLoan { connection, ledger, .. } =
+    let OpenedLoan { connection, ledger, new_event_id, .. } =
         OpenedLoan::open(&arguments.event.books, arguments.loan.get())?;
     let connection = connection.as_ref();
-    let event = arguments.event.id.unwrap_or_else(new_id);
+    let event = arguments.event.id.unwrap_or(new_event_id);
     let sent = submit_loan_event(connection, event, arguments.loan, arguments.event.on, LoanAction::WriteOff);
     let outcome = accept_with_id(sent, event)?;
     let read_message = || -> Result<String, Failure> {

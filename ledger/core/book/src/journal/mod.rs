@@ -1,11 +1,11 @@
 //! The in-memory tail of the journal: applied transfers that are not yet sealed into a segment.
 //!
 //! The journal is a single sequence of 128-byte records in apply order. It contains transfers, markers for
-//! burned ids ([`TransferFlags::BURNED`](crate::TransferFlags::BURNED): no accounts and no amount) and
-//! [registered ids](crate::id_homes), expiries ([`TransferFlags::EXPIRY`](crate::TransferFlags::EXPIRY): `pending_id` set to the
-//! pending transfer's id, that transfer's accounts, amount, ledger and code, and `id` zero), and [non-money
-//! records](crate::non_money) for commands that move no money. Timestamps never decrease, and transfer
-//! timestamps strictly increase.
+//! burned and [registered](crate::id_homes) ids ([`TransferFlags::BURNED`](crate::TransferFlags::BURNED): no accounts
+//! or amount, and the book's clock in `user_data_64`), expiries ([`TransferFlags::EXPIRY`](crate::TransferFlags::EXPIRY):
+//! `pending_id` set to the pending transfer's id, that transfer's accounts, amount, ledger, code and user data, and `id`
+//! zero), and [non-money records](crate::non_money) for commands that move no money. Before behaviour version 7, burned
+//! ids lack the clock and expiries the user data. Timestamps never decrease, and transfer timestamps strictly increase.
 //!
 //! The journal is split into chunks of exactly [`CHUNK_RECORDS`], so all replicas have identical boundaries.
 //! A full chunk is passed to storage unchanged, along with the [`OpeningBalance`] of each account in it,
