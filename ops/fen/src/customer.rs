@@ -195,11 +195,16 @@ impl CustomerReport {
             Ok(output)
         });
         let accounts = accounts.collect::<Result<Vec<Value>, Failure>>()?;
-        let loans: Vec<&LoanResponse> = self.loans.iter().map(|(_, loan)| loan).collect();
+        let all = self.loans.iter().map(|(_, loan)| loan);
+        let takings: Vec<_> = all.clone().filter_map(|loan| loan.takings.as_ref()).collect();
+        let loans: Vec<&LoanResponse> = all.filter(|loan| loan.takings.is_none()).collect();
         let mut output = json!({"customer": self.customer.to_string(), "accounts": accounts, "loans": loans,
             "deposits": self.deposits});
         if let Some(record) = customer::find_record(&self.account_agreements) {
             output["record"] = json!(record);
+        }
+        if !takings.is_empty() {
+            output["takings_loans"] = json!(takings);
         }
         if !self.details.is_empty() {
             output["details"] = json!(self.details);

@@ -482,7 +482,7 @@ fn takings_loan_appears_wherever_loans_do() {
         let printed = fixture.run_ok(command);
         assert!(printed.contains(shown), "{command}: {printed}");
     }
-    assert_eq!(fixture.run_json("customer 1002")["loans"][0]["takings"]["owed"], "114000");
+    assert_eq!(fixture.run_json("customer 1002")["takings_loans"][0]["owed"], "114000");
     for (command, reason) in [("loan recover 400 5.00", "written"), ("customer erase 1002", "400")] {
         let (exit, printed) = fixture.try_run(command);
         assert!(exit == 1 && printed.contains(reason), "{command}: {exit} {printed}");
