@@ -312,7 +312,10 @@ async fn assert_history_has_no_duplicates(client: &Client, batch: &[Transfer]) {
         after = page.next;
     }
     let heads = client.tree_heads(0, true).await.unwrap();
-    assert_eq!(heads.iter().map(|(_, head)| head.head.size).sum::<u64>(), u64::try_from(rows.len()).unwrap());
+    // The first shard is the home of all these ids, and has a marker for each that ran on another.
+    let owners = (1..=CUSTOMERS).map(customer).chain(batch.iter().map(|transfer| transfer.debit_account_id));
+    let records = rows.len() + owners.filter(|owner| shard_of(*owner) != 0).count();
+    assert_eq!(heads.iter().map(|(_, head)| head.head.size).sum::<u64>(), u64::try_from(records).unwrap());
     let id = batch[0].id;
     for (shard, head) in &heads {
         let proof = client.inclusion_proof(*shard, id, head.head.size).await.unwrap();
