@@ -56,6 +56,11 @@ def slot(id_: int) -> int:
     return (mixed ^ mixed >> 27) * 0x94D049BB133111EB % 2**64 >> 52
 
 
+def id_home(id_: int) -> int:
+    """The home slot of a transfer's id."""
+    return slot(id_ >> 64 ^ id_ % 2**64 & ~0xFFF) ^ id_ & 0xFFF
+
+
 def _pack(event: Event) -> bytes:
     wide = b"".join(number.to_bytes(16, "little") for number in (*event[:5], 0))
     return wide + struct.pack("<16xIHHQ", event.ledger, event.code, event.flags, event.timestamp)

@@ -9,7 +9,7 @@ from dataclasses import dataclass
 from typing import Any
 
 from drivers import Driver
-from nodes import Cluster
+from nodes import Cluster, id_home
 from scenario import DONE, Caller, Event, is_equivalent
 
 CALLERS = 8
@@ -39,12 +39,16 @@ class Workload:
             if cluster.retries == retries:
                 self._expected = [Expected(own, self._state(*caller)) for own, caller in zip(statuses, callers, strict=True)]
 
+    def _is_usable_id(self, id_: int) -> bool:
+        """Whether the id's home is a shard that the calls may need."""
+        return self._only_shard in (None, 1 + id_home(id_) // 2048)
+
     def prepare(self) -> list[tuple[Caller, list[list[Event]]]]:
         """Creates the accounts for one run."""
         customers, callers = self._cluster.customers, []
         for index in range(CALLERS):
             shard = self._only_shard or 1 + index % 2
-            caller = Caller(customers[shard], customers[3 - shard])
+            caller = Caller(customers[shard], customers[3 - shard], self._is_usable_id)
             callers.append((caller, caller.random_calls(f"{self._seed}/{index}", CALLS_PER_CALLER, self._only_shard is not None)))
         statuses = self._cluster.submit("accounts", [account for caller, _ in callers for account in caller.accounts])
         assert statuses is not None and set(statuses) <= set(DONE), statuses

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import itertools
 import random
-from collections.abc import Sequence
+from collections.abc import Callable, Iterator, Sequence
 from typing import NamedTuple
 
 LINKED, PENDING, POST, VOID, IMPORTED = 1, 2, 4, 8, 256
@@ -38,9 +38,9 @@ class Event(NamedTuple):
 class Caller:
     """The accounts and ids of one caller. `remote` belongs to a customer on another shard."""
 
-    def __init__(self, customer: int, remote_customer: int) -> None:
+    def __init__(self, customer: int, remote_customer: int, is_usable_id: Callable[[int], bool] | None = None) -> None:
         self._namespace = next(_namespaces) << 20
-        self._ids = itertools.count(self._namespace + 16)
+        self._ids: Iterator[int] = filter(is_usable_id, itertools.count(self._namespace + 16))
         self.source, self.limited, self.payee, self.missing = (customer << 64 | self._namespace + n for n in range(4))
         self.remote = remote_customer << 64 | self._namespace + 4
         self.accounts = [

@@ -10,7 +10,7 @@ from typing import Any
 
 from checks import new_caller
 from drivers import Driver
-from nodes import Cluster, SecureNode, slot
+from nodes import Cluster, SecureNode, id_home, slot
 from proxy import Handler, listen, read_request, respond
 from scenario import PENDING, POST, VOID, Event
 
@@ -38,7 +38,7 @@ async def loan_ids(driver: Driver) -> None:
     for account, expected in RUST_SLOTS.items():
         first, second, event = map(int, (await driver.call("loan_ids", account)).values)
         assert first != second and [slot(account), slot(first), slot(second)] == [expected] * 3, (account, first, second)
-        assert slot(event >> 64 ^ event % 2**64 & ~0xFFF) ^ event & 0xFFF == expected, (account, event)
+        assert id_home(event) == expected, (account, event)
     # The upper half of a loan id cannot hold the customer 2^64 - 1: that prefix belongs to the bank.
     for account in (0, 2**64 - 1, 2**128 - 2**64 + 5):
         assert (await driver.call("loan_ids", account)).kind != "ok", f"{account} has no slot that a loan id can share"
