@@ -333,6 +333,30 @@ async fn a_recovered_shard_keeps_the_loan_ids_guarantees_and_limits_of_other_sha
     assert_eq!(serde_json::from_str::<Value>(&found).unwrap()["results"][0]["account_id"], borrower);
 }
 
+#[tokio::test]
+async fn a_recovered_shard_rejects_the_ids_that_other_shards_have_registered_on_it() {
+    let mut bank = ShardedBank::new();
+    let (healthy, lost) = (bank.account_ids_on_shard(1), bank.account_ids_on_shard(2));
+    for account in [healthy[0].as_str(), lost[0].as_str(), CASH_ACCOUNT] {
+        bank.succeed(&format!("account open {account} --currency JPY --bank"));
+    }
+    // Shard 2 is the home of the ids from 2,048 to 4,095.
+    let payment = |payer: &str| {
+        json!({"op": "create_transfers", "events": [{"id": 3_000, "debit_account_id": payer,
+            "credit_account_id": CASH_ACCOUNT, "amount": 5, "ledger": 392, "code": 1}]})
+    };
+    bank.back_up("first").await;
+    assert_eq!(bank.execute_status(&payment(&healthy[0])), "created");
+    bank.lose_archived_tail("first");
+    bank.replace_lost_node().await;
+    bank.succeed("cluster recover-shard backup node-4.toml --shard 2 --accept-data-loss");
+    bank.nodes.start(4);
+    bank.await_health().await;
+    assert_eq!(bank.execute_status(&payment(&lost[0])), "id_used_by_another_payer");
+    assert_eq!(bank.execute_status(&payment(&healthy[0])), "exists");
+    assert_eq!(bank.balance(CASH_ACCOUNT), 5);
+}
+
 /// The debtor pays 300 of 500 across shards. The seller pays the rest under recourse, within the healthy shard.
 #[tokio::test]
 async fn a_repeated_day_end_pays_no_receivable_or_recourse_twice() {
