@@ -192,3 +192,25 @@ async fn preview_is_authorised_like_the_write_and_stores_nothing() {
     let hidden = client(&cluster, &ca, "abroad").preview(&collision).await;
     assert_eq!(hidden.unwrap().accounts, []);
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn correction_is_previewed_alone_but_posted_only_with_approval() {
+    use fen_book::loan::command::LoanCommand;
+    use fen_book::loan::order::{LoanAction, LoanOperation, correction_id};
+
+    let ca = CertificateAuthority::create().unwrap();
+    let cluster = TestCluster::bootstrap(1, Some(&ca)).await;
+    access_request(&cluster.client, grant("li", Role::LoanOfficer, Scope::default())).await.unwrap();
+    let officer = client(&cluster, &ca, "li");
+    let reversal = |id| LoanOperation {
+        id,
+        loan_id: fen_book::LoanNumber(5),
+        effective_on: fen_book::BusinessDate::default(),
+        act: LoanAction::Reverse { event_id: 7 },
+    };
+    officer.apply_loan_events(&[reversal(8)]).await.unwrap();
+    let correction = vec![reversal(correction_id(8))];
+    officer.preview(&Body::Loans(LoanCommand::Orders(correction.clone()).encode())).await.unwrap();
+    let code = officer.apply_loan_events(&correction).await.unwrap_err().code();
+    assert!(matches!(code, ErrorCode::AwaitingApproval { .. }), "{code:?}");
+}

@@ -304,7 +304,15 @@ impl Gateway {
             let user = access.resolve_person_alias(principal);
             facts.daily_totals = self.fetch_daily_limit_usage(first_shard(directory)?, user, call).await?;
         }
-        let mut decision = content.authorise(&facts.authoriser_for(principal, ApprovalRole::Maker));
+        let mut decision = {
+            let authoriser = facts.authoriser_for(principal, ApprovalRole::Maker);
+            // A correction is previewed in order to propose it.
+            if let CommandContent::LoanEvents(events) = &content {
+                authoriser.check_loan_events(events)
+            } else {
+                content.authorise(&authoriser)
+            }
+        };
         if let Some(principal) = limited.filter(|_| decision.is_err())
             && Box::pin(self.was_already_applied(&content, &facts, principal, ApprovalRole::Maker, call))
                 .await?

@@ -239,11 +239,12 @@ impl DocumentContext {
     }
 }
 
-/// Writes the reminder letter of each overdue loan into a folder, as a PDF.
-pub(crate) fn write_reminders(
+/// Writes a letter for each loan into a folder, as a PDF.
+pub(crate) fn write_letters<T>(
     options: &DocumentOptions,
-    loans: &[LoanNumber],
+    loans: &[T],
     folder: &Path,
+    build: impl Fn(&DocumentSource<'_>, &T) -> Result<CustomerDocument, DocumentError>,
 ) -> Result<(), Failure> {
     let context = DocumentContext::open(options)?;
     std::fs::create_dir_all(folder).map_err(file_failure(folder))?;
@@ -251,8 +252,8 @@ pub(crate) fn write_reminders(
     let outbox = SentStatementDirectory(folder.to_owned());
     outbox.register(&context.folder).map_err(file_failure(&outbox.0))?;
     for loan in loans {
-        let document = match context.document_source().build_reminder(loan.get()) {
-            // The borrower has paid since the list was read.
+        let document = match build(&context.document_source(), loan) {
+            // For example, the borrower has paid since the list of reminders was read.
             Err(DocumentError::NothingToReport(_)) => continue,
             document => document?,
         };

@@ -2,6 +2,7 @@
 //! staff perform on it.
 
 mod change;
+mod correct;
 mod operations;
 mod pricing;
 
@@ -64,6 +65,7 @@ enum LoanSubcommand {
     Recover(operations::LoanRecoveryArguments),
     Sell(change::SellLoanArguments),
     Settle(change::SettleLoanArguments),
+    Correct(Box<correct::CorrectLoansArguments>),
     Quote(pricing::PayoffQuoteArguments),
     Reprice(pricing::RepriceLoanArguments),
 }
@@ -86,6 +88,7 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
         LoanSubcommand::Reschedule(reschedule) => change::reschedule_loan(reschedule, json),
         LoanSubcommand::Sell(sell) => change::sell_loan(sell, json),
         LoanSubcommand::Settle(settle) => change::settle_loan(settle, json),
+        LoanSubcommand::Correct(correct) => correct::correct_loans(correct, json),
         LoanSubcommand::Quote(quote) => pricing::show_payoff_quote(quote, json),
         LoanSubcommand::Reprice(reprice) => pricing::reprice_product(reprice, json),
     }

@@ -32,6 +32,7 @@ mod interest;
 mod kept;
 mod languages;
 mod limit_bypass;
+mod loan_corrections;
 mod loan_schedules;
 mod loans;
 mod membership;

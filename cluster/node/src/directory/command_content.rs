@@ -305,7 +305,10 @@ impl CommandContent<'_> {
         };
         match self {
             Self::PackedRecords(number, bytes) => authoriser.authorise_records(*number, bytes),
-            Self::LoanEvents(orders) => authoriser.check_loan_events(orders),
+            Self::LoanEvents(orders) => {
+                authoriser.check_loan_events(orders)?;
+                authoriser.require_approval_of_corrections(orders)
+            }
             Self::LoanProduct(product) => authoriser.authorise_product_activation(product),
             Self::DepositProduct(product) => {
                 let touched = EventAttributes { ledger: product.ledger.get(), ..EventAttributes::default() };

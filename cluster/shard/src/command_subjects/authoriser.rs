@@ -244,6 +244,18 @@ impl<'a> CommandAuthoriser<'a> {
         })
     }
 
+    /// Requires approval of a correction, which can reach into closed periods. It depends on no state of a shard, so only
+    /// gateways check it.
+    pub fn require_approval_of_corrections(&self, events: &[LoanOperation]) -> Result<(), AccessDenial> {
+        let is_alone =
+            self.approval_role == ApprovalRole::Maker && !self.permissions.acts_alone(self.principal);
+        let correction = events.iter().find(|event| is_alone && event.is_correction(self.behaviour_version));
+        correction.map_or(Ok(()), |event| {
+            let reason = "a correction always needs maker-checker approval".to_owned();
+            Err(AccessDenial::NeedsApproval { operation: classify_loan_event(&event.act).0, reason })
+        })
+    }
+
     /// Checks that the principal may submit all these loan events.
     pub fn check_loan_events(&self, events: &[LoanOperation]) -> Result<(), AccessDenial> {
         if !self.behaviour_version.authorises_all_money_movements() {

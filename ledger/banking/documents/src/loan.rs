@@ -10,6 +10,7 @@ use fen_messages::labels::DocumentLabels;
 use fen_messages::message;
 use fen_terms::Day;
 use fen_terms::shown::money;
+use fen_workflows::correction::CorrectedLoan;
 use fen_workflows::formatting::{format_id, format_money, parse_id};
 use fen_workflows::language::format_day;
 use fen_workflows::loan::{InstalmentView, LoanResponse, MinorUnits};
@@ -114,6 +115,31 @@ impl DocumentSource<'_> {
         document.add_summary_field(&settles_today, entry.format_with_currency(loan.payoff));
         document.opening_paragraphs.extend(self.settings.custom_text("schedule", self.language, &[]));
         document.table = Some(build_instalment_table(texts, &entry, loan.instalments.iter()));
+        Ok(document)
+    }
+
+    /// Builds the letter about a posted correction: the schedule, with the difference and the refund.
+    ///
+    /// # Errors
+    /// Same as [`Self::build_schedule`].
+    pub fn build_correction_notice(
+        &self,
+        loan: &CorrectedLoan,
+        number: u64,
+    ) -> Result<CustomerDocument, DocumentError> {
+        let (texts, name) = (DocumentLabels::of(self.language), format_id(loan.loan.get()));
+        let mut document = self.build_schedule(loan.loan.get())?;
+        texts.correction.clone_into(&mut document.title);
+        document.file_name = format!("correction-{number}-{name}");
+        let greeting = self.format_greeting(document.recipient_lines.first().map_or("", String::as_str));
+        document.opening_paragraphs = vec![greeting, fill!(texts.correction_text, loan = name)];
+        let amounts = [
+            (texts.correction_difference, loan.interest + loan.charges),
+            (texts.correction_refund, loan.refund),
+        ];
+        for (label, amount) in amounts.into_iter().filter(|(_, amount)| *amount != 0) {
+            document.add_summary_field(label, money(loan.ledger, amount));
+        }
         Ok(document)
     }
 

@@ -13,6 +13,7 @@
 //! | [`voucher`] | posting, reversing and listing manual journal vouchers |
 //! | [`period`] | revaluation, and closing a month, a quarter or a year |
 //! | [`disbursement`] | disbursing a loan, once, under a given or a generated number |
+//! | [`correction`] | previewing and posting the correction of the bank's error on many loans |
 //! | [`repricing`] | a new rate for all open loans of a product |
 //! | [`loan`] | a loan's components, next instalment and annual cost |
 //! | [`loan_history`] | a loan's events and principal over time, from its postings |
@@ -36,6 +37,7 @@
 pub mod agreement;
 pub mod calendar;
 pub mod collections;
+pub mod correction;
 pub mod credit;
 pub mod customer;
 pub mod day_end;

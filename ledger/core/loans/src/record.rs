@@ -100,17 +100,32 @@ impl Loan {
         }) else {
             return false;
         };
+        [self.events_through(change.effective_on), self.events.clone()].into_iter().any(|after| {
+            let before = after.split_last().map_or(&[][..], |(_, earlier)| earlier);
+            self.raises_unpaid_instalments(before, &after, None, today)
+        })
+    }
+
+    /// Returns whether the events `after` leave more unpaid than those `before`, on a due date that follows `since` and
+    /// is not after `today`.
+    pub fn raises_unpaid_instalments(
+        &self,
+        before: &[Event],
+        after: &[Event],
+        since: Option<Day>,
+        today: Day,
+    ) -> bool {
+        let (Ok(before), Ok(after)) = (self.replay_events(before, today), self.replay_events(after, today))
+        else {
+            return false;
+        };
         let unpaid_by = |state: &LoanLifecycle<'_>, day: Day| -> Money {
             let rows = state.rows.iter().filter(|row| row.due_on <= day);
             rows.map(|row| row.outstanding().principal + row.outstanding().interest).sum()
         };
-        [self.events_through(change.effective_on), self.events.clone()].into_iter().any(|mut events| {
-            let Ok(after) = self.replay_events(&events, today) else { return false };
-            events.pop();
-            let Ok(before) = self.replay_events(&events, today) else { return false };
-            let mut days = after.rows.iter().map(|row| row.due_on).filter(|day| *day <= today);
-            days.any(|day| unpaid_by(&after, day) > unpaid_by(&before, day))
-        })
+        let mut days =
+            after.rows.iter().map(|row| row.due_on).filter(|day| since < Some(*day) && *day <= today);
+        days.any(|day| unpaid_by(&after, day) > unpaid_by(&before, day))
     }
 
     /// Folds some or all of the loan's events, each under its own behaviour version.

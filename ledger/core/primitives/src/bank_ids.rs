@@ -40,6 +40,20 @@ pub fn is_bank_generated_id(id: u128) -> bool {
     id >> 64 == LOW_64_BITS_MASK && id & LOW_64_BITS_MASK <= u128::from(TIMESTAMP_MAX.get())
 }
 
+/// The upper 48 bits of the id of a loan event that corrects the bank's error. They are below those of a time-ordered
+/// UUID, so that such ids still count as increasing.
+const CORRECTION_ID_PREFIX: u128 = 0xc044_ec71;
+
+/// Returns the id of a correcting loan event, from the lower 80 bits of a hash.
+pub const fn correction_id(hash: u128) -> u128 {
+    CORRECTION_ID_PREFIX << 80 | hash & ((1 << 80) - 1)
+}
+
+/// Returns whether an id marks a loan event as a correction.
+pub const fn is_correction_id(id: u128) -> bool {
+    id >> 80 == CORRECTION_ID_PREFIX
+}
+
 /// The highest client id and the highest bank id in a set. Ids that increase over time are recognised as new
 /// without a lookup; the two kinds are tracked separately so that neither masks the other.
 #[derive(Clone, Copy, Default)]

@@ -13,7 +13,6 @@ use fen_customers::DetailField;
 use fen_json::collections::{
     LOANS_PER_PAGE_MAX, ListCursor, LoansDueSoonQuery, WorkList, WorkListQuery, WorkListSortOrder,
 };
-use fen_ledger::LoanNumber;
 use fen_workflows::collections;
 use serde_json::{Value, json};
 use std::path::PathBuf;
@@ -237,11 +236,9 @@ pub(super) fn run_reminders(arguments: &RemindArguments, json: bool) -> Result<E
     let earlier = loans.len() - reminded;
     let mut text = translate_line!("cli-collections-reminded", reminded, earlier);
     if let Some(folder) = &arguments.letters {
-        document::write_reminders(
-            &arguments.documents,
-            &loans.iter().copied().map(LoanNumber).collect::<Vec<_>>(),
-            folder,
-        )?;
+        document::write_letters(&arguments.documents, &loans, folder, |source, loan| {
+            source.build_reminder(*loan)
+        })?;
         text += &translate_line!("cli-collections-letters", folder = folder.display());
     }
     let document = json!({"reminded": reminded, "already_reminded": earlier, "folder": arguments.letters});

@@ -1413,6 +1413,36 @@ help-fen-loan-settle = 协议结清贷款：收取约定金额，减免其余欠
     .arg-endpoint = { -account-endpoint }
     .arg-certificates = { -account-certificates }
 
+help-fen-loan-correct = 更正错误的利率、费用或还款：先预览每笔贷款的差额，再入账
+    .after-help =
+        示例：
+          fen loan correct --product 102 --annual-rate 12 --from 2026-04-01 --data ./books
+          fen loan correct --product 102 --annual-rate 12 --from 2026-04-01 --approve 1 --letters outbox --data ./books
+          fen loan correct --payment 7001 --to-loan 6 --data ./books
+
+        不加 --approve 时不作任何更改。
+        退出码：0 已预览或已入账，1 有贷款被拒绝或等待复核。
+    .arg-loan = 只更正这些贷款，以逗号分隔
+    .arg-product = 只更正此产品的贷款
+    .arg-branch = 只更正此网点的贷款
+    .arg-disbursed-from = 只更正在此日或之后首次放款的贷款
+    .arg-disbursed-to = 只更正在此日或之前首次放款的贷款
+    .arg-annual-rate = 正确的年利率（%）
+    .arg-daily-rate = 正确的日利率（%）
+    .arg-fee = 每笔贷款被误收的费用
+    .arg-from = 正确利率的起始日，或收费的日期
+    .arg-payment = 贷款或起息日有误的还款
+    .arg-to-loan = 该还款应归属的贷款
+    .arg-on = 该还款正确的起息日
+    .arg-reverse = 冲正此编号的利率或费用更正
+    .arg-approve = 以此新编号将更正入账；重复执行会补完更正，不会重复入账
+    .arg-letters = 为每笔已更正的贷款生成 PDF 通知函，写入此文件夹
+    .arg-language = { -language }
+    .arg-files = { -paper-files }
+    .arg-data = { -data }
+    .arg-endpoint = { -account-endpoint }
+    .arg-certificates = { -account-certificates }
+
 help-fen-loan-quote = 试算今天或未来某日结清贷款所需的金额
     .after-help =
         示例：

@@ -2,11 +2,13 @@
 //! fields, its row in the table of [`operations`](crate::operations), its facts, its event and its log encoding.
 
 pub use fen_loans::record::OriginationData;
+pub use fen_primitives::bank_ids::correction_id;
 
+use crate::bank_ids::is_correction_id;
 use crate::codec::FieldReader;
 use crate::layout;
 use crate::quantity::{AccountId, Amount, BusinessDate};
-use crate::{LoanNumber, ProductNumber};
+use crate::{Behaviour, LoanNumber, ProductNumber};
 use fen_loans::allocation::InAdvance;
 use fen_loans::event::{ChargeKind, EventId, EventKind, WaivedDebtKind};
 use fen_loans::migration::OpeningBalances;
@@ -487,6 +489,11 @@ impl LoanAction {
 }
 
 impl LoanOperation {
+    /// Returns whether the operation corrects an error of the bank, which its [id](correction_id) states.
+    pub fn is_correction(&self, behaviour: Behaviour) -> bool {
+        is_correction_id(self.id) && self.act.opening().is_none() && behaviour.recognises_corrections()
+    }
+
     /// Returns the first difference from another operation with the same id, in the order of [`LoanStatus`],
     /// or `None` if they are identical.
     pub fn first_difference(&self, other: &Self) -> Option<LoanStatus> {

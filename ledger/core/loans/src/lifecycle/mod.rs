@@ -58,7 +58,7 @@ use crate::lifecycle::rate_reversal::PlanBeforeRateChange;
 use crate::money::{Component, Money, Parts};
 use crate::row::{ConstantAmount, RowKind, ScheduleRow};
 use crate::status::LoanStatus;
-use fen_primitives::bank_ids::is_bank_generated_id;
+use fen_primitives::bank_ids::{is_bank_generated_id, is_correction_id};
 use fen_primitives::behaviour::Behaviour;
 use fen_terms::{Day, Draw, Percent, Rate, Span, Terms};
 use num_rational::BigRational;
@@ -375,7 +375,15 @@ impl<'a> LoanLifecycle<'a> {
         {
             self.forgiven_debt.days_past_due_at_waiver = 0;
         }
+        let standing = (self.watched, self.forgiven_debt.days_past_due_at_waiver);
         self.apply_rule(event, &mut effect)?;
+        // Taking back the bank's own error is no concession.
+        if matches!(event.kind, EventKind::ChangeRate { .. } | EventKind::Forgive { .. })
+            && is_correction_id(event.id)
+            && self.event_behaviour.recognises_corrections()
+        {
+            (self.watched, self.forgiven_debt.days_past_due_at_waiver) = standing;
+        }
         effect.overpaid = self.overpaid - overpaid_before;
         self.effects.push(effect);
         self.recalculate_interest_on_balance(on);

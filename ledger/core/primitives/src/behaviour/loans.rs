@@ -189,8 +189,11 @@ rules! {
     infers_basis_of_rate_limits since V7;
     /// A further draw need not name the loan's product.
     takes_product_of_draw_from_loan since V7;
-    /// A backdated rate, term or schedule is rejected if it raises what has already fallen due.
+    /// A backdated rate, term or schedule is rejected if it raises what has already fallen due. So is the reversal of
+    /// a rate that was billed.
     protects_billed_instalments since V7;
+    /// An event with the id of a correction can be dated in a closed period, and is no concession to the borrower.
+    recognises_corrections since V7;
     /// A new flat rate applies from its own date, not from the start of the current period.
     changes_flat_rate_from_its_date since V7;
     /// With interest on the schedule, charged-back principal bears the loan's rate until it is due.

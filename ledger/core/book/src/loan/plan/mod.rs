@@ -208,8 +208,10 @@ impl LoanPlanner<'_> {
             return Err(Status::EffectiveOnMustNotFollowBusinessDate);
         }
         // A reversal is booked today, and the client does not choose its value date.
-        let is_client_dated =
-            self.initiator == Originator::Client && !matches!(operation.act, LoanAction::Reverse { .. });
+        // A correction is booked today as well, and keeps the date of the error.
+        let is_client_dated = self.initiator == Originator::Client
+            && !matches!(operation.act, LoanAction::Reverse { .. })
+            && !operation.is_correction(self.loans.behaviour);
         if is_client_dated && self.account_restrictions.periods_closed_through >= Some(on) {
             return Err(Status::PeriodIsClosed);
         }

@@ -38,6 +38,9 @@ impl LoanPlanner<'_> {
         {
             return Err(if is_reversal { Status::LaterEventsRestOnIt } else { Status::LoanClosed });
         }
+        if self.reverses_billed_rate_cut(plan) {
+            return Err(Status::RaisesBilledInstalments);
+        }
         if is_balanced && !self.loans.behaviour.checks_events_in_date_order() {
             return Ok(());
         }
@@ -53,6 +56,24 @@ impl LoanPlanner<'_> {
         }
         // Whatever the cause, the event is not valid at its effective date.
         Err(if is_reversal { Status::EventNotReversible } else { Status::DateOutOfRange })
+    }
+
+    /// Returns whether a plan reverses a rate at which an instalment has since been billed, and leaves more of it unpaid.
+    /// The borrower would be late with an amount that was never billed.
+    fn reverses_billed_rate_cut(&self, plan: &LoanPlan) -> bool {
+        let LoanRegisterUpdate::Expanded { loan, reverses: Some(id), .. } = &plan.register_update else {
+            return false;
+        };
+        let is_rate = |event: &Event| event.id == *id && matches!(event.kind, EventKind::ChangeRate { .. });
+        let before =
+            self.loans.loan(loan.id, self.accounts).filter(|before| before.events.iter().any(is_rate));
+        let (Some(before), Some((_, booked))) = (before, self.loans.applied_operation(*id, self.accounts))
+        else {
+            return false;
+        };
+        let booked_on = self.loans.business_days.day_of(booked).day();
+        self.loans.behaviour.protects_billed_instalments()
+            && loan.raises_unpaid_instalments(&before.events, &loan.events, booked_on, plan.today)
     }
 
     /// Returns whether the events were consistent before this operation. An inconsistency accepted by an
