@@ -13,7 +13,7 @@ mod help;
 
 use crate::books::{cluster_args, connect_with_snapshot_reads, connect_with_timeout};
 use crate::connect::DEFAULT_TIMEOUT;
-use crate::customer::open_customer_file;
+use crate::customer::CUSTOMER_FILE_DIR;
 use crate::decide::line::{self, PolicyCache};
 use crate::errors::{ledger_stopped_failure, open};
 use crate::exit::{Exit, Failure};
@@ -21,7 +21,7 @@ use crate::lines::{LINE_SIZE_MAX, ReadLineOutcome, next_line};
 use clap::{Args, ValueEnum};
 use fen_book::Timestamp;
 use fen_connection::{Connection, ConnectionError, ErrorCause, ErrorCode, PreviewLine, take_preview_flag};
-use fen_customers::CustomerFile;
+use fen_customers::CustomerStore;
 use fen_export::LedgerAddress;
 use fen_json::command::{ExecCommand, parse_command};
 use fen_json::reply::{error_reply, format_response};
@@ -157,23 +157,20 @@ fn execute_lines(
     };
     let clock = if location.is_in_memory() { ClockMode::Simulated } else { ClockMode::Wall };
     let mut decision_services = PolicyCache::default();
-    let mut customer_file: Option<Arc<dyn CustomerFile>> = None;
+    let data = location.books.data.as_ref().filter(|_| !crate::preview::is_requested());
+    let customer_file = data.map(|data| CustomerStore::new(data.join(CUSTOMER_FILE_DIR), 0));
     let mut handle = |line: &str, request: LineRequest<'_>| match request {
         LineRequest::Decision(fields) => {
             let result = decision_services.decide_application_line(books.as_ref(), fields);
             result.map(|reply| reply.map_err(LineError::from))
         }
-        LineRequest::Command(ExecCommand::CreateDescribedTransfers(transfers, texts))
-            if location.books.data.is_some() && !crate::preview::is_requested() =>
-        {
-            let file = match &customer_file {
-                Some(file) => Arc::clone(file),
-                None => Arc::clone(customer_file.insert(open_customer_file(&location.books.clone().into())?)),
-            };
-            let outcomes = create_described_transfers(books.as_ref(), file.as_ref(), &transfers, texts);
-            to_line_result(outcomes.map(|outcomes| format_response("create_transfers", &outcomes)))
-        }
-        LineRequest::Command(command) => to_line_result(books.execute_parsed(line, command)),
+        LineRequest::Command(command) => to_line_result(match (command, &customer_file) {
+            (ExecCommand::CreateDescribedTransfers(transfers, texts), Some(file)) => {
+                let outcomes = create_described_transfers(books.as_ref(), file, &transfers, &texts);
+                outcomes.map(|outcomes| format_response("create_transfers", &outcomes))
+            }
+            (command, _) => books.execute_parsed(line, command),
+        }),
         LineRequest::Preview => to_line_result(books.execute_line(line)),
     };
     run_session((clock, input_mode), input, output, &mut handle)

@@ -4,19 +4,32 @@
 //! command of their transfers, and the shard stores those whose transfers it creates.
 //!
 //! Two kinds of transfer are created later than that, or by another command: one that waits for approval, and a linked
-//! chain on several shards. Their texts are stored once the outcome is known. A retry stores those that are missing.
+//! chain on several shards. Their texts are stored once the outcome is known. A retry stores those that are missing,
+//! unless their customer was ever erased.
 
 use crate::{CallContext, Gateway, as_cluster, cross_shard_transfers, current_principal, malformed_response};
 use bytes::Bytes;
 use fen_access::Operation;
+use fen_api::ErrorCause;
 use fen_base::error::ServeError;
 use fen_book::{CreateTransferStatus as Status, TimestampedStatus, Transfer, TransferFlags, TransferId};
-use fen_customers::{CustomerReply, CustomerRequest, payment_purpose_key};
+use fen_customers::{
+    CustomerReply, CustomerRequest, DetailField, ErasureGuard, build_payment_purpose_entry, description_keys,
+    payment_purpose_key,
+};
 use fen_json::descriptions::Description;
 use fen_node::access::record_rejection;
 use fen_shard::caller::Caller;
 use futures_util::future::BoxFuture;
 use zerocopy::IntoBytes as _;
+
+/// The state of a transfer whose description may not have been logged with it.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum LateWrite {
+    Proposed,
+    Created,
+    Retried,
+}
 
 impl Gateway {
     /// Like [`Self::submit_transfers`], for transfers with descriptions.
@@ -41,51 +54,75 @@ impl Gateway {
             let result = self.submit_transfers(Bytes::copy_from_slice(transfers.as_bytes()), call).await;
             caller.set_descriptions(Bytes::new());
             let has_chain = transfers.iter().any(|transfer| transfer.flags.contains(TransferFlags::LINKED));
+            let lookup = || {
+                let ids: Vec<TransferId> = descriptions.iter().map(|text| text.transfer_id).collect();
+                as_cluster(async move {
+                    cross_shard_transfers::lookup_transfers(self.router(), &ids, call.deadline).await
+                })
+            };
+            let mut late = Vec::new();
             match &result {
                 Err(ServeError::AwaitingApproval { .. }) => {
-                    let ids: Vec<TransferId> = descriptions.iter().map(|text| text.transfer_id).collect();
-                    let lookup = cross_shard_transfers::lookup_transfers(self.router(), &ids, call.deadline);
-                    let unused = descriptions
-                        .iter()
-                        .zip(as_cluster(lookup).await?)
-                        .filter(|(_, found)| found.is_none());
-                    let unused: Vec<&Description> = unused.map(|(text, _)| text).collect();
-                    self.store_missing_descriptions(&unused, call).await?;
+                    let unused =
+                        descriptions.iter().zip(lookup().await?).filter(|(_, found)| found.is_none());
+                    late.extend(unused.map(|(text, _)| (text, LateWrite::Proposed)));
                 }
                 Ok(outcomes) if has_chain && self.directory().shards.len() > 1 => {
-                    let posted: Vec<&Description> = descriptions
-                        .iter()
-                        .filter(|text| {
-                            matches!(outcomes[text.event_index].status, Status::Created | Status::Exists)
-                        })
-                        .collect();
-                    self.store_missing_descriptions(&posted, call).await?;
+                    let is_retry = outcomes.iter().any(|outcome| outcome.status == Status::Exists);
+                    let mut found = if is_retry { lookup().await? } else { Vec::new() }.into_iter();
+                    for text in descriptions {
+                        let stored = found.next().flatten();
+                        if outcomes[text.event_index].status == Status::Created {
+                            late.push((text, LateWrite::Created));
+                        } else if text.is_retry_of(transfers, stored) {
+                            late.push((text, LateWrite::Retried));
+                        }
+                    }
                 }
                 Ok(_) | Err(_) => {}
+            }
+            if !late.is_empty() {
+                self.store_late_descriptions(late, call).await?;
             }
             result
         })
     }
 
-    /// Stores the descriptions of those transfers that have none.
-    async fn store_missing_descriptions(
+    /// Stores the descriptions that are missing. A created transfer also replaces the text of a declined proposal.
+    async fn store_late_descriptions(
         &self,
-        descriptions: &[&Description],
+        descriptions: Vec<(&Description, LateWrite)>,
         call: &CallContext,
     ) -> Result<(), ServeError> {
-        let keys: Vec<u64> =
-            descriptions.iter().map(|text| payment_purpose_key(text.transfer_id.get())).collect();
-        let execute =
-            |request| Box::pin(self.node_context.execute_customer_request(request, None, call.deadline));
+        let mut keys = Vec::new();
+        for (description, _) in &descriptions {
+            keys.extend(description_keys(description.transfer_id.get()));
+        }
+        let execute = |request, guard| {
+            Box::pin(self.node_context.execute_customer_request(request, guard, call.deadline))
+        };
         let CustomerReply::Names(stored) =
-            as_cluster(execute(CustomerRequest::ReadPaymentPurposes(keys.clone()))).await?
+            as_cluster(execute(CustomerRequest::ReadPaymentPurposes(keys), None)).await?
         else {
             return Err(malformed_response());
         };
-        for ((description, payment), stored) in descriptions.iter().zip(keys).zip(stored) {
-            if stored.is_none() {
-                let (payer, text) = (description.customer, description.text.clone());
-                execute(CustomerRequest::SetPaymentPurpose { payment, payer, text }).await?;
+        for ((description, state), stored) in descriptions.into_iter().zip(stored.chunks(2)) {
+            let (payer, text) = (description.customer, description.text.clone());
+            let is_due = match state {
+                LateWrite::Proposed => stored[0].is_none(),
+                LateWrite::Created => {
+                    stored[0].as_deref()
+                        != Some(build_payment_purpose_entry(payer, &text).get(DetailField::OtherName))
+                }
+                LateWrite::Retried => stored.iter().all(Option::is_none),
+            };
+            if is_due {
+                let payment = payment_purpose_key(description.transfer_id.get());
+                let guard = (state == LateWrite::Retried).then_some(ErasureGuard::NewCustomer);
+                match execute(CustomerRequest::SetPaymentPurpose { payment, payer, text }, guard).await {
+                    Err(error) if guard.is_some() && error.cause() == Some(&ErrorCause::Conflict) => {}
+                    result => drop(result?),
+                }
             }
         }
         Ok(())

@@ -91,12 +91,12 @@ impl CustomerRecords {
         details.is_some_and(|details| details.key_id != description.key_id)
     }
 
-    /// Stores the description of a transfer that was created at this time. Its key must not be outdated.
+    /// Stores the description of a transfer that was created at this time. Its key must not be outdated. Does nothing if
+    /// the customer is on another shard, as the bank can be in a linked chain.
     pub(crate) fn store_description(&mut self, description: &SealedDescription<'_>, now_ns: u64) {
         let id = text_id(description.customer_id, description.transfer_id);
-        let latest = self
-            .record_version(id)
-            .max(self.record_version(CustomerRecordId::for_customer_details(id.customer_id)));
+        let Some(details) = self.get(CustomerRecordId::for_customer_details(id.customer_id)) else { return };
+        let latest = self.record_version(id).max(details.version);
         let version = super::record_version_at(now_ns).max(latest.saturating_add(1));
         let record = EncryptedCustomerRecord {
             version,

@@ -2,7 +2,7 @@
 
 use crate::FieldError;
 use fen_book::home::{Slot, home, owning_slot};
-use fen_book::{AccountId, Transfer, TransferId};
+use fen_book::{AccountId, Transfer, TransferId, first_difference};
 use fen_ledger::lookup::customer_of;
 
 /// The maximum length of a description.
@@ -22,6 +22,14 @@ pub struct Description {
     pub customer: u64,
     /// The text, which is not empty.
     pub text: String,
+}
+
+impl Description {
+    /// Returns whether the described event repeats `stored`, the transfer with its id. Its status does not tell, because
+    /// only the first event of a repeated chain gets `exists`.
+    pub fn is_retry_of(&self, events: &[Transfer], stored: Option<Transfer>) -> bool {
+        stored.is_some_and(|stored| first_difference(&events[self.event_index], &stored).is_none())
+    }
 }
 
 /// Omits the text, so that personal data never reaches the logs.

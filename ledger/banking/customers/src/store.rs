@@ -37,6 +37,11 @@ fn invalid_input(error: impl Into<Box<dyn std::error::Error + Send + Sync>>) -> 
     io::Error::new(io::ErrorKind::InvalidInput, error)
 }
 
+fn now_us() -> u64 {
+    let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
+    u64::try_from(now.as_micros()).unwrap_or(u64::MAX >> 8)
+}
+
 /// Builds the entry for a payment's purpose and payer.
 pub fn build_payment_purpose_entry(payer: u64, text: &str) -> CustomerDetails {
     CustomerDetails::default().with(DetailField::Name, &payer.to_string()).with(DetailField::OtherName, text)
@@ -144,6 +149,15 @@ impl CustomerStore {
         Ok(self.customers.store_if_newer(customers)? + self.payment_purposes.store_if_newer(payments)?)
     }
 
+    /// Stores [descriptions](build_payment_purpose_entry) by their payments' keys, in one write.
+    ///
+    /// # Errors
+    /// Returns an error if the files cannot be written.
+    pub fn store_descriptions(&self, entries: BTreeMap<u64, CustomerDetails>) -> io::Result<()> {
+        let _changing = self.lock_changes();
+        self.store_if_newer(self.payment_purposes.prepare_updates(entries, now_us())?).map(drop)
+    }
+
     /// Returns the number and version of every customer and of every payment's text, which any change alters.
     ///
     /// # Errors
@@ -228,9 +242,8 @@ impl CustomerStore {
         if let Some(error) = request.validation_error() {
             return Err(ConnectionError::invalid_request(error.to_string()));
         }
-        let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default().as_micros();
         let result = self
-            .prepare_entries(request, u64::try_from(now).unwrap_or(u64::MAX >> 8))
+            .prepare_entries(request, now_us())
             .and_then(|entries| self.list_erasures_and_store(entries))
             .and_then(|_| self.query(request));
         result.map_err(|error| to_connection_error(&error))

@@ -3,36 +3,42 @@
 
 use fen_book::{CreateTransferStatus as Status, TimestampedStatus, Transfer};
 use fen_connection::{Connection, ConnectionError};
-use fen_customers::{CustomerFile, CustomerRequest, build_payment_purpose_entry, payment_purpose_key};
+use fen_customers::{
+    CustomerStore, EntryKind, build_payment_purpose_entry, description_keys, payment_purpose_key,
+};
 use fen_json::descriptions::Description;
+use std::collections::BTreeMap;
 
 /// Creates transfers, and stores the descriptions of those that are created. After a crash between the two steps, a retry
-/// stores the descriptions that are missing.
+/// stores the descriptions that are missing, but none that was erased.
 ///
 /// # Errors
 /// Returns an error if a text is invalid, in which case nothing is posted, or if the ledger or the file fails.
 pub fn create_described_transfers(
     books: &dyn Connection,
-    file: &dyn CustomerFile,
+    file: &CustomerStore,
     transfers: &[Transfer],
-    descriptions: Vec<Description>,
+    descriptions: &[Description],
 ) -> Result<Vec<TimestampedStatus<Status>>, ConnectionError> {
-    for Description { customer, text, .. } in &descriptions {
+    for Description { customer, text, .. } in descriptions {
         if let Some(error) = build_payment_purpose_entry(*customer, text).validation_error() {
             return Err(ConnectionError::invalid_request(error.to_string()));
         }
     }
-    let ids: Vec<u128> = descriptions.iter().map(|description| description.transfer_id.get()).collect();
-    let stored = file.lookup_descriptions(&ids)?;
-    let outcomes = books.create_transfers(transfers)?;
-    for (Description { event_index, transfer_id, customer, text }, stored) in
-        descriptions.into_iter().zip(stored)
-    {
-        let status = outcomes[event_index].status;
-        if status == Status::Created || (status == Status::Exists && stored.is_none()) {
-            let payment = payment_purpose_key(transfer_id.get());
-            file.execute(CustomerRequest::SetPaymentPurpose { payment, payer: customer, text })?;
+    let failed = |error| ConnectionError::Unreachable(format!("customer file: {error}"));
+    let ids: Vec<_> = descriptions.iter().map(|description| description.transfer_id).collect();
+    let found = books.transfers(ids)?;
+    let (outcomes, mut entries) = (books.create_transfers(transfers)?, BTreeMap::new());
+    for (description, stored) in descriptions.iter().zip(found) {
+        let Description { event_index, transfer_id, customer, text } = description;
+        let (id, status) = (transfer_id.get(), outcomes[*event_index].status);
+        // An erased text leaves a tombstone.
+        let is_missing = description.is_retry_of(transfers, stored)
+            && file.sealed_entries(EntryKind::Payment, &description_keys(id)).map_err(failed)?.is_empty();
+        if status == Status::Created || is_missing {
+            entries.insert(payment_purpose_key(id), build_payment_purpose_entry(*customer, text));
         }
     }
+    file.store_descriptions(entries).map_err(failed)?;
     Ok(outcomes)
 }
