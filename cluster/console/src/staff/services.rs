@@ -174,8 +174,8 @@ impl UserWorkflows {
         }
         let directory = self.payment_files_directory.clone().unwrap_or_default();
         let files = PaymentFiles::new(&*self.user.ledger_connection, directory);
-        let mut lagging_nodes = erase_payment_texts(self.user.permissions, &files, file, number)?;
-        lagging_nodes.extend(file.erase(number)?);
+        let erased = erase_payment_texts(self.user.permissions, &files, file, number)?;
+        let lagging_nodes = erased.erase_record(file, number)?;
         truncate_erased_documents(self.payment_files_directory.as_deref(), file)?;
         Ok(lagging_nodes)
     }

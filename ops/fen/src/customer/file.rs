@@ -270,12 +270,11 @@ pub(super) fn run_erase_customer(options: &EraseCustomerArguments, json: bool) -
     {
         return Err(Failure::rejected(text!("cli-customer-nothing-was-erased")));
     }
-    let mut erased = bank.payment_files().erase_customer(file.as_ref(), number)?;
+    let erased = bank.payment_files().erase_customer(file.as_ref(), number)?;
     if erased.had_texts {
         TextErasure::of_customer(number).record(options.books.data_directory())?;
     }
-    erased.unerased_nodes.extend(file.erase(number)?);
-    report_lagging_nodes(&erased.unerased_nodes);
+    report_lagging_nodes(&erased.erase_record(file.as_ref(), number)?);
     SentStatementDirectory::truncate_erased_files_in_all(bank.directory(), file.as_ref())
         .map_err(|error| Failure::unreachable(error.to_string()))?;
     let output = json!({"customer": number.to_string(), "status": "erased"});

@@ -2,7 +2,7 @@
 //! files, the exports and a later backup. Also checks that a rejected call changes no description.
 
 use super::files_with_marker;
-use crate::nodes::Nodes;
+use crate::nodes::{Nodes, wait_until};
 use crate::rest::request;
 use serde_json::{Value, json};
 use std::fs;
@@ -101,7 +101,7 @@ impl Bank {
             assert_eq!(self.pay((1 << 64) | id, parties, 5, "Gift"), "created");
             assert_eq!(self.description(id), Some(text));
             // On a cluster, the other shard rejects some of these.
-            let unknown = (payee << 64) | 77;
+            let unknown = (payee << 64) + 77;
             assert_eq!(self.pay(id + 100, (1002, unknown), 5, "Lost"), "credit_account_not_found");
             assert_eq!(self.description(id + 100), None);
         }
@@ -117,28 +117,80 @@ impl Bank {
         chain.iter_mut().rev().skip(1).for_each(|leg| leg["flags"] = json!(["linked"]));
         assert_eq!(self.statuses("create_transfers", &chain), ["created"; 7]);
         assert_eq!(self.pay(407, (BANK, BANK + 1), 5, "Share"), "created");
-        for id in 400..=407 {
+        // A chain that was posted without its texts, as after a crash, gets them with a retry.
+        let chain = |text| {
+            let mut legs = [transfer(408, (1002, 1003), 5, text), transfer(409, (1002, 1004), 5, text)];
+            legs[0]["flags"] = json!(["linked"]);
+            self.statuses("create_transfers", &legs)
+        };
+        assert_eq!([chain(""), chain("Share")], [["created"; 2], ["exists", "linked_event_failed"]]);
+        for id in 400..=409 {
             assert_eq!(self.description(id).as_deref(), Some("Share"), "{id}");
         }
+    }
+
+    /// A node merges concurrent requests into one command.
+    fn check_concurrent_payments_keep_their_texts(&self) {
+        let endpoint = &self.location[1];
+        std::thread::scope(|scope| {
+            for first in (500..580).step_by(10) {
+                scope.spawn(move || {
+                    for id in first..first + 10 {
+                        let body = json!({"events": [transfer(id, (1006, BANK), 1, &format!("Fee {id}"))]});
+                        let (_, _, reply) = request(endpoint, "POST", "/v1/transfers", "", &body.to_string());
+                        assert!(reply.contains("created"), "{reply}");
+                    }
+                });
+            }
+        });
+        for id in 500..580 {
+            assert_eq!(self.description(id), Some(format!("Fee {id}")));
+        }
+    }
+
+    /// Submits a file with these rows, and deletes the original.
+    fn submit_file(&self, command: &str, rows: &str) {
+        let header = "act,id,debit_account,credit_account,amount,currency,on,creditor_name,remittance";
+        let file = self.nodes.directory().join("rows.csv");
+        fs::write(&file, format!("{header}\n{rows}\n")).unwrap();
+        self.ok(&format!("{command} rows.csv --by anna"));
+        fs::remove_file(file).unwrap();
+    }
+
+    /// Sends the customer's own payments, and returns their statuses.
+    fn send_customers_payments(&self) -> Vec<String> {
+        let text = format!("From {NAME}");
+        let mut payments = [(2, 1002, 400), (6, 1002, 5), (7, 1003, 5)]
+            .map(|(id, payee, amount)| transfer(id, (CUSTOMER, payee), amount, &text));
+        payments[1]["flags"] = json!(["linked"]);
+        self.statuses("create_transfers", &payments)
     }
 
     /// Leaves the customer without a balance.
     fn plant_name(&self) {
         assert_eq!(self.pay(1, (BANK, CUSTOMER), 300, &format!("Bonus for {NAME}")), "created");
         self.ok(&format!("customer 1001 --name {NAME} --email {NAME}@example.com"));
-        assert_eq!(self.pay(2, (CUSTOMER, 1002), 400, &format!("From {NAME}")), "created");
+        for (id, payer) in (10..).zip(OTHERS) {
+            assert_eq!(self.pay(id, (payer, CUSTOMER), 1, &format!("Gift for {NAME}")), "created");
+        }
+        assert_eq!(self.pay(5, (1005, CUSTOMER), 2, "Lunch"), "created");
+        assert_eq!(self.send_customers_payments(), ["created"; 3]);
+        let note = json!({"id": "1", "on": "2026-03-02", "loan_id": "1", "author": "anna", "text": NAME});
+        if let Some((status, reply)) =
+            self.rest("POST", "/v1/customers/1001/contact-notes", &note.to_string())
+        {
+            assert_eq!(status, 200, "{reply}");
+        }
         let body = json!({"debit_account_id": "1001", "text": format!("Edited by {NAME}")}).to_string();
         if let Some((status, reply)) = self.rest("POST", "/v1/transfers/2/description", &body) {
             assert_eq!(status, 200, "{reply}");
         }
-        let header = "act,id,debit_account,credit_account,amount,currency,creditor_name,remittance";
-        let file = self.nodes.directory().join("wages.csv");
-        let rows = format!(
-            "transfer,A,1003,1001,1.00,CNY,{NAME},Wage of {NAME}\ntransfer,B,1003,1004,1.00,CNY,Bo,Kept"
+        let wages = format!(
+            "transfer,A,1003,1001,1.00,CNY,,{NAME},Wage of {NAME}\ntransfer,B,1003,1004,1.00,CNY,,Bo,Kept"
         );
-        fs::write(&file, format!("{header}\n{rows}\n")).unwrap();
-        self.ok("batch submit wages.csv --message-id WAGES --by anna");
-        fs::remove_file(file).unwrap();
+        self.submit_file("batch submit --message-id WAGES", &wages);
+        let rent = format!("transfer,RENT,1001,1004,1.00,CNY,2099-01-05,Bo,Rent of {NAME}");
+        self.submit_file("batch standing create --every month", &rent);
     }
 
     /// Returns the queries whose responses have the name.
@@ -155,25 +207,59 @@ impl Bank {
             "batch result WAGES",
             "export --what customers",
             "export",
+            "batch standing list --json",
+            "feed",
         ];
         let mut found: Vec<String> = statements.chain(others.map(str::to_owned)).collect();
         found.retain(|line| crate::fen::stdout_text(&self.nodes.run(&self.arguments(line))).contains(NAME));
-        let described =
-            [1, 2].into_iter().filter(|id| self.description(*id).is_some_and(|text| text.contains(NAME)));
+        let described = (1..20).filter(|id| self.description(*id).is_some_and(|text| text.contains(NAME)));
         found.extend(described.map(|id| format!("description {id}")));
+        let search = json!({"text": NAME}).to_string();
+        for (method, path, body) in [
+            ("GET", "/v1/customers/1001", ""),
+            ("GET", "/v1/customers/1001/contact-notes", ""),
+            ("GET", "/v1/accounts/1001/statement", ""),
+            ("GET", "/v1/accounts/1002/statement", ""),
+            ("GET", "/v1/transfers/2/documents/receipt?format=csv", ""),
+            ("POST", "/v1/customers/search", &search),
+        ] {
+            let has_name = self.rest(method, path, body).is_some_and(|(_, reply)| reply.contains(NAME));
+            found.extend(has_name.then(|| path.to_owned()));
+        }
         found
+    }
+
+    /// Checks the texts that no erasure covers.
+    fn check_other_texts_remain(&self) {
+        assert!(self.ok("statement 1004").contains("Kept"));
+        assert_eq!(self.description(5).as_deref(), Some("Lunch"));
+        for id in 100..107 {
+            assert_eq!(self.description(id), Some(format!("Rent {id}")));
+        }
+    }
+
+    async fn wait_for_service(&self) {
+        let is_serving = async || self.nodes.run(&self.arguments("verify")).status.success();
+        wait_until("the nodes should serve", is_serving).await;
     }
 
     fn check_erasure_leaves_nothing(&self, backup: &str) {
         self.plant_name();
         let before = self.queries_with_name();
-        for query in ["statement 1003", "customer 1001", "description 1", "description 2"] {
+        let mut planted = vec!["statement 1003", "customer 1001", "batch standing list --json"];
+        planted.extend(["description 1", "description 2", "description 7", "description 17"]);
+        if self.location[0] == "--endpoint" {
+            planted.extend(["/v1/customers/1001/contact-notes", "/v1/accounts/1002/statement"]);
+            planted.extend(["/v1/transfers/2/documents/receipt?format=csv", "/v1/customers/search"]);
+        }
+        for query in planted {
             assert!(before.iter().any(|found| found == query), "{query} is not in {before:?}");
         }
         self.ok("customer erase 1001");
+        // A retry must not bring a text back.
+        assert_eq!(self.send_customers_payments(), ["exists", "exists", "linked_event_failed"]);
         assert_eq!(self.queries_with_name(), Vec::<String>::new());
-        assert!(self.ok("statement 1004").contains("Kept"));
-        assert_eq!(self.description(100).as_deref(), Some("Rent 100"));
+        self.check_other_texts_remain();
         self.ok(backup);
         self.ok("verify");
         assert_eq!(files_with_marker(self.nodes.directory()), Vec::<std::path::PathBuf>::new());
@@ -183,6 +269,20 @@ impl Bank {
         // A customer who has texts and no details can be erased too.
         self.ok("customer erase 1001");
         assert_eq!(self.description(3), None);
+
+        // So can a payee whom only a payment file names.
+        assert_eq!(
+            self.statuses("create_accounts", &[json!({"id": "2001", "ledger": 156, "code": 2})]),
+            ["created"]
+        );
+        self.submit_file(
+            "batch submit --message-id TIP",
+            &format!("transfer,A,1003,2001,1.00,CNY,,{NAME},Tip"),
+        );
+        assert_eq!(self.pay(30, (2001, BANK), 100, ""), "created");
+        assert!(self.queries_with_name().contains(&"statement 1003".to_owned()));
+        self.ok("customer erase 2001");
+        assert_eq!(self.queries_with_name(), Vec::<String>::new());
     }
 }
 
@@ -197,11 +297,32 @@ fn one_book_keeps_no_text_of_a_rejected_payment_or_an_erased_customer() {
     assert_eq!(files_with_marker(&data), Vec::<std::path::PathBuf>::new());
     let restored = Bank { location: ["--data".to_owned(), data.to_str().unwrap().to_owned()], ..bank };
     assert_eq!(restored.queries_with_name(), Vec::<String>::new());
+    restored.check_other_texts_remain();
 }
 
-#[test]
-fn shards_keep_no_text_of_a_rejected_payment_or_an_erased_customer() {
-    let bank = Bank::sharded();
+#[tokio::test(flavor = "multi_thread")]
+async fn shards_keep_no_text_of_a_rejected_payment_or_an_erased_customer() {
+    let mut bank = Bank::sharded();
     bank.check_only_a_created_transfer_stores_its_text();
+    bank.check_concurrent_payments_keep_their_texts();
     bank.check_erasure_leaves_nothing("cluster backup later");
+
+    // The texts follow a split, and the nodes replay them after a crash.
+    bank.ok("cluster add-shard --nodes 1,2,3");
+    assert_eq!(bank.pay(31, (1002, 1003), 1, "After the split"), "created");
+    (1..=3).for_each(|node| bank.nodes.kill(node));
+    (1..=3).for_each(|node| bank.nodes.start(node));
+    bank.wait_for_service().await;
+    assert_eq!(bank.description(31).as_deref(), Some("After the split"));
+    bank.check_other_texts_remain();
+
+    (1..=3).for_each(|node| bank.nodes.kill(node));
+    bank.nodes.write_config(4, "decaf");
+    bank.nodes.run_ok(&["cluster", "restore", "later", "node-4.toml"]);
+    bank.nodes.start(4);
+    bank.location[1] = bank.nodes.endpoints(&[4]).remove(0);
+    bank.wait_for_service().await;
+    bank.check_other_texts_remain();
+    assert_eq!(bank.queries_with_name(), Vec::<String>::new());
+    assert_eq!(files_with_marker(bank.nodes.directory()), Vec::<std::path::PathBuf>::new());
 }

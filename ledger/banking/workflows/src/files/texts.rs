@@ -1,10 +1,12 @@
 //! The remittance texts of payment files: their replication to the nodes, their erasure, and their form on a statement.
 
 use super::{FileProgressEvent, PaymentFiles, PaymentFilesError};
-use crate::customer::{customer_accounts, customer_number, loans_with_ledgers};
+use crate::customer::{customer_accounts, customer_number, first_unsettled_obligation, loans_with_ledgers};
 use fen_book::Account;
 use fen_book::payment_files::BatchEntry;
-use fen_customers::CustomerFile;
+use fen_connection::{ConnectionError, ErrorCode};
+use fen_customers::{CustomerDetails, CustomerFile, CustomerRequest, DetailField, description_keys};
+use fen_ledger::lookup::customer_of;
 use fen_payments::ids::FileIds;
 use fen_payments::item::PaymentItem;
 use fen_payments::texts::{ErasedPayment, RemittanceInfo, RemittanceStore, erase_texts_on_nodes};
@@ -17,6 +19,28 @@ pub struct EraseRemittanceTextsResult {
     pub had_texts: bool,
     /// The nodes that still have the texts, each with the reason.
     pub unerased_nodes: Vec<String>,
+}
+
+impl EraseRemittanceTextsResult {
+    /// The last step of erasing a customer, after [`PaymentFiles::erase_customer`]. Returns the places that still have
+    /// their data. A customer whom only payment files named needs no record.
+    ///
+    /// # Errors
+    /// Returns an error if the customer file rejects the erasure or does not respond.
+    pub fn erase_record(
+        mut self,
+        file: &dyn CustomerFile,
+        customer: u64,
+    ) -> Result<Vec<String>, ConnectionError> {
+        match file.erase(customer) {
+            Err(ConnectionError::Rejected(rejected))
+                if self.had_texts
+                    && rejected.code == ErrorCode::InvalidRequest
+                    && file.lookup_details(customer)?.is_none() => {}
+            lagging_nodes => self.unerased_nodes.extend(lagging_nodes?),
+        }
+        Ok(self.unerased_nodes)
+    }
 }
 
 impl PaymentFiles<'_> {
@@ -67,9 +91,10 @@ impl PaymentFiles<'_> {
         Ok(EraseRemittanceTextsResult { had_texts: erased_locally || erased_on_nodes, unerased_nodes })
     }
 
-    /// The first step of erasing a customer: [`Self::erase_texts_of_customer`], unless the customer has no readable
-    /// record. The record is erased last, so that an interrupted erasure can be repeated. If the caller has no right to
-    /// change payment files, the result names them as not erased.
+    /// The first step of erasing a customer: [`Self::erase_texts_of_customer`], and other payers' descriptions that name
+    /// the customer. It does nothing for one who has obligations and no readable record. The record is erased last, so
+    /// that an interrupted erasure can be repeated. If the caller has no right to change payment files, the result names
+    /// them as not erased.
     ///
     /// # Errors
     /// Same as [`Self::erase_texts_of_customer`].
@@ -78,16 +103,57 @@ impl PaymentFiles<'_> {
         customers: &dyn CustomerFile,
         customer: u64,
     ) -> Result<EraseRemittanceTextsResult, PaymentFilesError> {
-        if customers.lookup_details(customer)?.is_none() {
+        let (details, accounts) =
+            (customers.lookup_details(customer)?, customer_accounts(self.ledger.0, customer)?);
+        if details.is_none() && first_unsettled_obligation(self.ledger.0, &accounts)?.is_some() {
             return Ok(EraseRemittanceTextsResult::default());
         }
-        match self.erase_texts_of_customer(customer) {
+        let erased = self.erase_texts_of_customer(customer).and_then(|result| {
+            if let Some(details) = &details {
+                self.redact_received_descriptions(customers, &accounts, details)?;
+            }
+            Ok(result)
+        });
+        match erased {
             Err(error) if error.is_permission_denied() => Ok(EraseRemittanceTextsResult {
                 had_texts: false,
                 unerased_nodes: vec![format!("payment files and standing instructions: {error}")],
             }),
             result => result,
         }
+    }
+
+    /// Replaces the descriptions of a customer's receipts that name the customer. They are under their payers' keys.
+    fn redact_received_descriptions(
+        &self,
+        customers: &dyn CustomerFile,
+        accounts: &[Account],
+        details: &CustomerDetails,
+    ) -> Result<(), PaymentFilesError> {
+        for account in accounts {
+            self.visit_statement(account.id, |lines| {
+                let mut received = Vec::new();
+                for transfer in lines.iter().map(|line| &line.transfer) {
+                    let payer = customer_of(transfer.debit_account_id);
+                    if let Some(payer) = payer.filter(|payer| *payer != customer_number(account.id.get())) {
+                        let ids = [transfer.id, transfer.pending_id].into_iter().filter(|id| !id.is_zero());
+                        received
+                            .extend(ids.flat_map(|id| description_keys(id.get())).map(|key| (key, payer)));
+                    }
+                }
+                let keys: Vec<u64> = received.iter().map(|(key, _)| *key).collect();
+                for ((payment, payer), text) in
+                    received.into_iter().zip(customers.lookup_payment_purposes(&keys)?)
+                {
+                    if text.is_some_and(|text| names_customer(&text, details)) {
+                        let text = REDACTED_TEXT.to_owned();
+                        customers.execute(CustomerRequest::SetPaymentPurpose { payment, payer, text })?;
+                    }
+                }
+                Ok(true)
+            })?;
+        }
+        Ok(())
     }
 
     /// Cancels the standing instructions that a customer pays, and erases the texts of all instructions and payment
@@ -166,6 +232,31 @@ impl PaymentFiles<'_> {
     }
 }
 
+/// Takes the place of a text that named an erased customer.
+const REDACTED_TEXT: &str = "***";
+
+/// Returns whether a text has a word of a customer's names, or one of their other details in full.
+fn names_customer(text: &str, details: &CustomerDetails) -> bool {
+    let text = text.to_lowercase();
+    // Only Latin letters and digits continue a word, because Chinese has no spaces.
+    let has = |part: &str| {
+        let is_word = |ch: char| ch.is_ascii_alphanumeric();
+        let is_whole = |start: usize| {
+            !(part.starts_with(is_word) && text[..start].ends_with(is_word)
+                || part.ends_with(is_word) && text[start + part.len()..].starts_with(is_word))
+        };
+        part.len() > 1 && text.match_indices(part).any(|(start, _)| is_whole(start))
+    };
+    DetailField::ALL.into_iter().filter(|field| *field != DetailField::Notes).any(|field| {
+        let value = details.get(field).to_lowercase();
+        if matches!(field, DetailField::Name | DetailField::OtherName) {
+            value.split(|ch: char| !ch.is_alphanumeric()).any(has)
+        } else {
+            has(&value)
+        }
+    })
+}
+
 /// Maximum length of a displayed payment narrative.
 const NARRATIVE_CHARACTERS_MAX: usize = 60;
 
@@ -188,4 +279,24 @@ pub fn payment_narrative(written: Option<RemittanceInfo>, is_credit: bool) -> Op
     let truncated: String = all.chars().take(NARRATIVE_CHARACTERS_MAX).collect();
     Some(if truncated.len() < all.len() { truncated + "..." } else { truncated })
         .filter(|reason| !reason.is_empty())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn text_names_a_customer_by_a_whole_word_or_detail() {
+        let details = CustomerDetails::default()
+            .with(DetailField::Name, "Ray J. Müller")
+            .with(DetailField::OtherName, "李娜")
+            .with(DetailField::Phone, "555 0100")
+            .with(DetailField::Notes, "rent");
+        for text in ["Rent for RAY", "müller, flat 7", "给李娜的房租", "Call 555 0100."] {
+            assert!(names_customer(text, &details), "{text}");
+        }
+        for text in ["Disk array", "Rent, block J", "Invoice 555", "房租", ""] {
+            assert!(!names_customer(text, &details), "{text}");
+        }
+    }
 }
