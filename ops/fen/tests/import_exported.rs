@@ -168,6 +168,38 @@ fn exported_ledger_round_trips() {
     assert_eq!(timestamps(&new), timestamps(&old));
 }
 
+#[test]
+fn funds_that_expired_together_are_spent_after_an_import() {
+    let directory = tempfile::tempdir().unwrap();
+    let [old, new, accounts, all] =
+        ["old", "new", "accounts.csv", "all.csv"].map(|name| directory.path().join(name));
+    let pay = |id: u32, payer: u32, amount: u32, timeout: u32| {
+        let flags = if timeout > 0 { vec!["pending"] } else { Vec::new() };
+        json!({"id": id, "debit_account_id": payer, "credit_account_id": 3 - payer, "amount": amount, "ledger": 156,
+            "code": 9, "flags": flags, "timeout": timeout})
+    };
+    exec(
+        &old,
+        &[
+            json!({"op": "create_accounts", "events": [{"id": "1", "ledger": 156, "code": 1},
+                {"id": "2", "ledger": 156, "code": 2, "flags": ["debits_must_not_exceed_credits"]}]}),
+            json!({"op": "create_transfers", "events": [pay(10, 1, 100, 0), pay(11, 2, 50, 1), pay(12, 2, 50, 1)]}),
+        ],
+    );
+    let is_spent = (13..200).any(|id| {
+        std::thread::sleep(std::time::Duration::from_millis(100));
+        let spend = json!({"op": "create_transfers", "events": [pay(id, 2, 100, 0)]}).to_string();
+        stdout_text(&run(&["exec", "--data", text(&old)], spend.as_bytes())).contains("\"created\"")
+    });
+    assert!(is_spent);
+    for (what, path) in [("accounts", &accounts), ("transfers", &all)] {
+        let output = run(&["export", "--data", text(&old), "--what", what, "--out", text(path)], b"");
+        assert_eq!(code(&output), 0, "{}", stderr_text(&output));
+    }
+    assert_eq!(query_json(&new, &["import", text(&accounts), text(&all)])["refused"], 0);
+    assert_eq!(query_json(&new, &["trial-balance"])["lines"], query_json(&old, &["trial-balance"])["lines"]);
+}
+
 /// Runs a command against a ledger and returns its JSON output.
 fn query_json(data: &Path, arguments: &[&str]) -> Value {
     let output = run(&[arguments, &["--json", "--data", text(data)]].concat(), b"");

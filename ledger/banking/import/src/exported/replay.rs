@@ -281,9 +281,12 @@ impl<'a> Replay<'a> {
     ) -> Result<(), ImportError> {
         let mut batch: Vec<ExportedTransfer> = Vec::new();
         loop {
-            let is_next =
-                transfer_rows.next.as_ref().is_some_and(|next| next.transfer.timestamp.get() < until);
-            if batch.len() == EVENTS_MAX || (!is_next && !batch.is_empty()) {
+            let next_at = transfer_rows.next.as_ref().map(|next| next.transfer.timestamp);
+            let is_next = next_at.is_some_and(|next_at| next_at.get() < until);
+            // An expiry can share its timestamp with the row before it. At the start of a batch it gets a new one, and
+            // so releases its funds before later rows spend them.
+            let is_tied = self.clock.is_some() && batch.last().map(|last| last.transfer.timestamp) == next_at;
+            if batch.len() == EVENTS_MAX || ((!is_next || is_tied) && !batch.is_empty()) {
                 self.book_batch(&batch)?;
                 batch.clear();
             }
