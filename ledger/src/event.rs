@@ -4,9 +4,10 @@
 //! Tested in `ledger/tests/events.rs`.
 
 use crate::feed::Change;
-use crate::loan_postings::loan_posting;
+use crate::loan_postings::{control_role, loan_posting, loan_statement_entry};
 use fen_book::clearing::is_clearing;
 use fen_book::non_money::{LoanNoticeKind, NonMoneyRecord};
+use fen_book::reversal::reversed_payment_id;
 use fen_book::{AccountId, Amount, LedgerCode, LoanNumber, Timestamp, Transfer, TransferFlags, TransferId};
 
 fen_terms::named! {
@@ -18,14 +19,16 @@ fen_terms::named! {
         PaymentVoided = 1, "payment_voided";
         /// A reservation expired.
         PaymentExpired = 2, "payment_expired";
+        /// A payment was reversed, which refunds it in full.
+        PaymentRefunded = 3, "payment_refunded";
         /// A loan, or a further draw on one, was disbursed.
-        LoanDisbursed = 3, "loan_disbursed";
+        LoanDisbursed = 4, "loan_disbursed";
         /// Day-end could not collect all that was due on an instalment's due date.
-        LoanCollectionFailed = 4, "loan_collection_failed";
+        LoanCollectionFailed = 5, "loan_collection_failed";
         /// A loan that had no arrears has some.
-        LoanOverdue = 5, "loan_overdue";
+        LoanOverdue = 6, "loan_overdue";
         /// Nothing is owed on a loan any more.
-        LoanSettled = 6, "loan_settled";
+        LoanSettled = 7, "loan_settled";
     }
 }
 
@@ -40,12 +43,12 @@ pub struct BusinessEvent {
     pub ledger: LedgerCode,
     /// The payer's or the borrower's account.
     pub account_id: AccountId,
-    /// The amount that was captured or released, or that is past due. `None` for a disbursement, which can have several
-    /// postings, and for a settlement.
+    /// The amount that was captured, released or refunded, or that is past due. `None` for a disbursement, which can
+    /// have several postings, and for a settlement.
     pub amount: Option<Amount>,
-    /// The reservation, for an event of a payment.
+    /// The reservation or the refunded payment.
     pub payment_id: Option<TransferId>,
-    /// The payment's `user_data_128`.
+    /// The reservation's `user_data_128`.
     pub reference: Option<u128>,
     /// The loan, for an event of a loan.
     pub loan_id: Option<LoanNumber>,
@@ -61,7 +64,7 @@ impl BusinessEvent {
             Change::Transfer(record) if record.flags.contains(TransferFlags::VOID_PENDING_TRANSFER) => {
                 Self::of_payment(BusinessEventKind::PaymentVoided, record)
             }
-            Change::Transfer(record) => Self::of_disbursement(record),
+            Change::Transfer(record) => Self::of_refund(record).or_else(|| Self::of_disbursement(record)),
             Change::Expired(record) => Self::of_payment(BusinessEventKind::PaymentExpired, record),
             Change::Applied(record) => Self::of_notice(record),
             Change::Opened(_) | Change::Burned(_) => None,
@@ -96,10 +99,24 @@ impl BusinessEvent {
         })
     }
 
+    fn of_refund(record: &Transfer) -> Option<Self> {
+        let payment =
+            reversed_payment_id(record).filter(|_| !record.flags.contains(TransferFlags::PENDING))?;
+        let kind = BusinessEventKind::PaymentRefunded;
+        Some(Self {
+            amount: Some(record.amount),
+            payment_id: Some(payment),
+            ..Self::new(kind, record.timestamp, record.ledger, record.credit_account_id)
+        })
+    }
+
     fn of_disbursement(record: &Transfer) -> Option<Self> {
         // Only an event's first posting has the caller's id, and it credits the borrower.
         let is_first = record.id.get() != u128::MAX << 64 | u128::from(record.timestamp.get());
-        (is_first && loan_posting(record) == Some("disbursed")).then(|| Self {
+        let is_takings = loan_statement_entry(record) == Some("takings loan disbursed")
+            && control_role(record.debit_account_id) == Some("principal")
+            && control_role(record.credit_account_id).is_none();
+        (is_takings || (is_first && loan_posting(record) == Some("disbursed"))).then(|| Self {
             loan_id: Some(LoanNumber(record.user_data_128)),
             ..Self::new(
                 BusinessEventKind::LoanDisbursed,

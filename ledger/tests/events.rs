@@ -90,6 +90,19 @@ fn every_end_of_a_reservation_has_its_reference() {
 }
 
 #[test]
+fn reversal_refunds_the_payer() {
+    let (ledger, anna) = bank();
+    send(&ledger, pay(1, CASH, anna, 300));
+    // A payment that only names another is no refund.
+    send(&ledger, Transfer { user_data_128: 1, ..pay(2, CASH, anna, 5) });
+    let id = fen_book::reversal::reversal_id(TransferId::new(1));
+    send(&ledger, Transfer { user_data_128: 1, ..pay(id.get(), anna, CASH, 300) });
+    assert_eq!(kinds_and_amounts(&ledger), [("payment_refunded", 300)]);
+    let event = events(&ledger)[0];
+    assert_eq!((event.payment_id, event.account_id), (Some(TransferId::new(1)), CASH));
+}
+
+#[test]
 fn positions_do_not_depend_on_when_the_feed_is_read() {
     let (ledger, anna) = bank();
     send(&ledger, pay(1, CASH, anna, 5).reserved_for(TimeoutSeconds::new(1)));

@@ -194,6 +194,8 @@ type Change struct {
 	Kind     string    `json:"change"`
 	Account  *Account  `json:"account"`
 	Transfer *Transfer `json:"transfer"`
+	// Event is what the change means for a payment or a loan, if anything.
+	Event *BusinessEvent `json:"event"`
 }
 
 // Feed passes the changes after position ("" is the start) to each, until the context ends or each returns an error. It reconnects if the

@@ -138,7 +138,7 @@ fn transfer_event_fields(kind: &'static str, record: &Transfer) -> EventFields {
 fn business_event_fields(event: &BusinessEvent, change: &Change) -> EventFields {
     let mut accounts = vec![event.account_id.get()];
     if let Change::Transfer(record) | Change::Expired(record) = change {
-        accounts.push(record.credit_account_id.get());
+        accounts.extend([record.debit_account_id.get(), record.credit_account_id.get()]);
     }
     let payment = || format!("transfers/{}", event.payment_id.unwrap_or_default());
     EventFields {

@@ -129,6 +129,16 @@ func main() {
 	must(fen.Check(client.CreateTransfers(ctx, []fen.Transfer{large})) == nil, "a large payment")
 	found, err := client.LookupTransfers(ctx, []fen.Uint128{large.ID})
 	must(err == nil && found[0].Amount == large.Amount && found[0].UserData64 == large.UserData64, found, err)
+	reservation := pay(single+batch+1, payee)
+	reservation.Code, reservation.Flags, reservation.UserData128 = code+100, fen.Pending, fen.ToID(77)
+	void := fen.Transfer{ID: fen.ToID(first + 99), PendingID: reservation.ID, Flags: fen.VoidPendingTransfer}
+	must(fen.Check(client.CreateTransfers(ctx, []fen.Transfer{reservation, void})) == nil, "a void")
+	var events []*fen.BusinessEvent
+	err = client.Feed(ctx, "", fen.Fields{"follow": false, "code": reservation.Code}, func(change fen.Change) error {
+		events = append(events, change.Event)
+		return nil
+	})
+	must(err == nil && events[0] == nil && events[1].Kind == "payment_voided" && *events[1].Reference == fen.ToID(77), events, err)
 	offline, _ := fen.NewClient("127.0.0.1:1", fen.Options{Timeout: 200 * time.Millisecond})
 	_, err = offline.LookupAccounts(ctx, []fen.Uint128{payee})
 	var unreachable *fen.Unreachable

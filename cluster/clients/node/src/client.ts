@@ -1,6 +1,8 @@
+import { decode } from "./codec.js";
 import { REQUEST_ID_COMMANDS } from "./commands.js";
 import { FenError, RequestError, Unreachable } from "./errors.js";
 import { checkNumber, exactJson } from "./exact.js";
+import type { BusinessEvent } from "./models.js";
 import { Operations } from "./operations.js";
 import { ShardStatus, statusChanges } from "./outages.js";
 import { pack, read } from "./records.js";
@@ -69,6 +71,11 @@ export interface Change {
   position: string;
   change?: string;
   [field: string]: unknown;
+}
+
+/** What a change means for a payment or a loan, if anything. */
+export function eventOf(change: Change): BusinessEvent | null {
+  return decode(change.event ?? null, "BusinessEvent") as BusinessEvent | null;
 }
 
 type Json = Record<string, unknown>;

@@ -3,7 +3,7 @@
  *
  * Ids, amounts and timestamps are `bigint`, because a `number` is exact only up to 2^53. Amounts are in minor units.
  */
-export { Client } from "./client.js";
+export { Client, eventOf } from "./client.js";
 export type { AccountFilter, Change, ClientOptions, FeedOptions, QueryFilter, StatementOptions } from "./client.js";
 export { addDays } from "./codec.js";
 export type { Decimal, IsoDate } from "./codec.js";

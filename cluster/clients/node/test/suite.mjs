@@ -1,6 +1,6 @@
 // End-to-end test, run by check.py: suite.mjs ADDRESSES FIRST_ID [cost]. Prints "ready" when a node may be killed, and "right" on success.
 import assert from "node:assert/strict";
-import { Client, Refused, RequestError, Unreachable, fromMinor, toMinor } from "../dist/index.js";
+import { Client, Refused, RequestError, Unreachable, eventOf, fromMinor, toMinor } from "../dist/index.js";
 
 const [SINGLE, BATCH] = [1200, 500];
 const [addresses, first] = [process.argv[2], BigInt(process.argv[3])];
@@ -59,6 +59,11 @@ const large = { ...pay(0), id: 2n ** 127n + first, amount: 2n ** 100n, code: 9, 
 (await fen.createTransfers([large])).check();
 const [found] = await fen.lookupTransfers([large.id]);
 assert.deepEqual([found.amount, found.user_data_64], [large.amount, large.user_data_64]);
+const reservation = { ...pay(SINGLE + BATCH + 1), code: code + 100, flags: 2, user_data_128: 77n };
+(await fen.createTransfers([reservation, { id: reservation.id + 1n, pending_id: reservation.id, flags: 8 }])).check();
+const events = [];
+for await (const change of fen.feed({ follow: false, code: reservation.code })) events.push(eventOf(change));
+assert.deepEqual([events[0], events[1].kind, events[1].reference], [null, "payment_voided", 77n]);
 fen.close();
 await assert.rejects(new Client("127.0.0.1:1", { timeoutMs: 200 }).lookupAccounts([1n]), Unreachable);
 console.log("right");

@@ -9,7 +9,7 @@ from typing import Any
 
 sys.path.insert(0, str(Path(__file__).resolve().parent.parent / "src"))
 
-from fen_client import Client, customer_of, new_id, new_loan_id
+from fen_client import Client, customer_of, event_of, new_id, new_loan_id
 from fen_client.models import Period, PeriodUnit, TransferFlag
 from fen_client.testing import MemoryServer
 
@@ -21,7 +21,7 @@ def check(actual: object, expected: object) -> None:
 
 
 def events(fen: Client) -> list[str]:
-    return sorted(change["event"]["kind"] for change in fen.feed(follow=False) if "event" in change)
+    return sorted(event.kind.value for event in map(event_of, fen.feed(follow=False)) if event)
 
 
 def shop(fen: Client, server: MemoryServer) -> None:

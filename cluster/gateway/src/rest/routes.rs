@@ -191,7 +191,7 @@ pub(crate) const ROUTES: &[RestRoute] = &[
          ordered within each shard. Resuming from the position of the last processed line delivers \
          every change at least once; if the connection ends early, reconnect. Lines are {position, \
          change, account or transfer}, where change is opened, transfer, expired or burned; or \
-         {position, gap} for a range of history that cannot be read").requires(Op::ReadFeed).query(parameters::FEED_PARAMETERS).usage(GeneratedClientUsage::NoTypedMethod),
+         {position, gap} for a range of history that cannot be read. A line's optional `event` is a BusinessEvent").requires(Op::ReadFeed).query(parameters::FEED_PARAMETERS).usage(GeneratedClientUsage::NoTypedMethod),
     http_get_route("/v1/general-ledger", "getGeneralLedger", Object("TrialBalance"))
         .summary("Returns account totals by ledger and code over all shards, either now or at the end of a \
          business date").requires(Op::ReadSums).query(parameters::GENERAL_LEDGER_PARAMETERS),

@@ -14,7 +14,7 @@ requests, results and enums of the typed methods.
 
 from . import models
 from .aio import AsyncClient
-from .client import Client
+from .client import Client, event_of
 from .errors import FenError, Incomplete, Refused, RequestError, Unreachable
 from .ids import customer_of, new_id, new_loan_id
 from .money import from_minor, to_minor
@@ -39,6 +39,7 @@ __all__ = [
     "Unreachable",
     "WriteResult",
     "customer_of",
+    "event_of",
     "from_minor",
     "models",
     "new_id",

@@ -10,7 +10,7 @@ from types import TracebackType
 from typing import Any, TypeAlias, TypeVar
 from urllib.parse import quote, urlencode
 
-from . import typed
+from . import codec, models, typed
 from ._commands import REQUEST_ID_COMMANDS
 from .batching import ThreadBatcher
 from .errors import RequestError, Unreachable
@@ -28,6 +28,11 @@ _Query: TypeAlias = tuple[str, dict[str, Any]]
 _FeedItem: TypeAlias = ShardStatus | dict[str, Any]
 
 _FEED_RECONNECT_SECONDS = 60.0
+
+
+def event_of(change: dict[str, Any]) -> models.BusinessEvent | None:
+    """What a change of the feed means for a payment or a loan, if anything."""
+    return codec.decode(change["event"], models.BusinessEvent) if "event" in change else None
 
 
 class Client(Operations):

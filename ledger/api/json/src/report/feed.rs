@@ -29,11 +29,11 @@ responses! {
         ledger: u32,
         /// The payer's or the borrower's account
         account_id: Id,
-        /// The amount that was captured or released, or that is past due
+        /// The amount that was captured, released or refunded, or that is past due
         amount: Option<MinorUnits<u128>>,
-        /// The reservation
+        /// The reservation or the refunded payment
         payment_id: Option<Id>,
-        /// The payment's `user_data_128`
+        /// The reservation's `user_data_128`
         reference: Option<Id>,
         loan_id: Option<Id>,
     }

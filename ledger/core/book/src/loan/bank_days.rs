@@ -42,8 +42,7 @@ pub const OWN_MONTH_MARKER: u64 = u64::from_be_bytes(*b"ownmonth");
 
 /// Returns whether a transfer is the part of a backdated loan event that counts in the month of its value date.
 pub fn counts_in_own_month(record: &Transfer) -> bool {
-    use fen_loans::codes::{DAY_END_CODE, EVENT_CODE};
-    record.user_data_64 == OWN_MONTH_MARKER && (EVENT_CODE..DAY_END_CODE).contains(&record.code.get())
+    record.user_data_64 == OWN_MONTH_MARKER && record.is_loan_posting()
 }
 
 /// Returns a transfer's explicit value date. Loan transfers, backdated entries and cross-shard payments of

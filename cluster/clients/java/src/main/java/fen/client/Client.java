@@ -2,6 +2,7 @@ package fen.client;
 
 import fen.client.Records.Kind;
 import fen.client.Transport.Request;
+import fen.client.model.BusinessEvent;
 import java.io.BufferedReader;
 import java.io.IOException;
 import java.io.InputStreamReader;
@@ -244,6 +245,11 @@ public final class Client extends Operations implements AutoCloseable {
             lastContactNs = hasBegun ? System.nanoTime() : lastContactNs;
             transport.sleep(Math.max(100, picker.delayMsMin));
         }
+    }
+
+    /** What a change of the feed means for a payment or a loan, or null. */
+    public static BusinessEvent eventOf(Map<String, Object> change) {
+        return (BusinessEvent) Codec.decode(change.get("event"), BusinessEvent.class);
     }
 
     /** Reads one stream and advances {@code from} in the query. Returns false if {@code each} has ended the feed. */

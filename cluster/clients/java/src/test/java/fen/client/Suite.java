@@ -1,5 +1,7 @@
 package fen.client;
 
+import fen.client.model.BusinessEvent;
+import fen.client.model.BusinessEventKind;
 import fen.client.model.ErrorCause;
 import java.math.BigInteger;
 import java.time.Duration;
@@ -77,6 +79,12 @@ public final class Suite {
             Client.check(fen.createTransfers(List.of(large)));
             Transfer found = fen.lookupTransfers(List.of(large.id())).get(0);
             must(found.amount().equals(large.amount()) && found.userData64() == -1, found);
+            Transfer reservation = Transfer.of(large.id().shiftRight(1), payer, payee, BigInteger.ONE, 156, code + 100).pending(0);
+            Client.check(fen.createTransfers(List.of(reservation, Transfer.release(large.id().shiftRight(2), reservation.id()))));
+            List<BusinessEvent> events = new ArrayList<>();
+            fen.feed("", Map.of("follow", false, "code", code + 100), change -> events.add(Client.eventOf(change)));
+            must(events.get(0) == null && events.get(1).kind() == BusinessEventKind.PAYMENT_VOIDED, events);
+            must(events.get(1).paymentId().equals(reservation.id()), events);
         }
         try (Client fen = Client.to("127.0.0.1:1").timeout(Duration.ofMillis(200)).connect()) {
             fen.lookupAccounts(List.of(payee));
