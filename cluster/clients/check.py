@@ -2,7 +2,8 @@
 """Tests the client libraries. Each is installed once, with the commands of its README, and then goes through these stages:
 
     unit          the unit tests, against a mock node
-    examples      the README's first example, that of release 0.4.0, and the lending app, on three nodes
+    examples      the README's first example, that of release 0.4.0, and the lending app, on three nodes; and the marketplace, on
+                  three shards, while a node is killed
     suites        the end-to-end test, on the same nodes, while one of them is killed; and one on `fen dev --memory`
     conformance   the library guarantees (conformance/run.py)
 """
@@ -45,15 +46,26 @@ Instalment 3: principal 302.99, interest 3.03, outstanding 306.02
 Statement: +900.00 -900.00 +500.00 -297.02 -9.00
 """,
 }
+# Ada has 50.00 and borrows 200.00 for a lamp and a rug. The fee is 10 % of 80.00, and of 120.00 less a refund of 20.00. After the
+# down payment she has only that refund for the second instalment, until she tops up.
+MARKETPLACE = """\
+Instalments: 50.00 50.00 50.00 50.00
+Second refund: exceeds_credits
+Sellers and fees: 72.00 90.00 18.00
+Order: 8.00 10.00 20.00 72.00 80.00 90.00 120.00
+Loan: loan_disbursed loan_collection_failed loan_overdue loan_settled
+Ada: 50.00 200.00 -80.00 -120.00 20.00 -50.00 -20.00 130.00 -30.00 -50.00 -50.00
+"""
 
 
 class Nodes:
     """Three nodes of `fen dev`, which restarts a node that is killed."""
 
-    def __init__(self, fen: Path, work: Path) -> None:
+    def __init__(self, fen: Path, work: Path, shards: int = 1) -> None:
         self._port = free_ports([base + node for base in (0, 100, 200, 300) for node in range(3)])
-        self._command = [str(fen), "dev", "--plaintext", "--data", str(work / "cluster"), "--port", str(self._port)]
-        self._log = work / "cluster.log"
+        data = work / f"cluster-{shards}"
+        self._command = [str(fen), "dev", "--plaintext", "--data", str(data), "--port", str(self._port), "--shards", str(shards)]
+        self._log = data.with_suffix(".log")
         self._killed: set[str] = set()
         self.addresses = ",".join(f"127.0.0.1:{self._port + node}" for node in range(3))
 
@@ -111,6 +123,22 @@ def run_suite(command: list[str], nodes: Nodes, number: int) -> bool:
             suite.kill()
 
 
+def run_marketplace(fen: Path, work: Path) -> bool:
+    with Nodes(fen, work, shards=3).running() as nodes:
+        command = [*libraries.command(work, "python", "marketplace"), nodes.addresses]
+        with subprocess.Popen(command, stdout=subprocess.PIPE, bufsize=0) as example:
+            try:
+                assert example.stdout is not None
+                first_line = example.stdout.readline()
+                nodes.kill(1)
+                output = (first_line + example.communicate(timeout=PROGRAM_SECONDS_MAX)[0]).decode()
+            finally:
+                example.kill()
+    if output != MARKETPLACE:
+        print(f"expected:\n{MARKETPLACE}got:\n{output}")
+    return example.returncode == 0 and output == MARKETPLACE
+
+
 def step(title: str, run: Callable[[], object]) -> bool:
     """Runs a step, which fails by returning `False`, and prints its time."""
     before = os.times()
@@ -160,6 +188,8 @@ def check(options: argparse.Namespace, work: Path) -> list[bool]:
     if "suites" in stages and "python" in languages:
         os.environ["FEN"] = str(options.fen)
         passed.append(step("test server", partial(script, "python/tests/memory.py")))
+    if "examples" in stages and "python" in languages and not options.from_git:
+        passed.append(step("marketplace", partial(run_marketplace, options.fen, work)))
     if {"examples", "suites"} & set(stages):
         passed.append(step("examples and suites", partial(on_three_nodes, options, work)))
     if "conformance" in stages:

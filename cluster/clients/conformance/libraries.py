@@ -51,7 +51,8 @@ def command(work: Path, language: str, program: str) -> list[str]:
     """Runs a built program."""
     project, library = work / language, sources(work) / language
     if language == "python":
-        directories = {"readme": project, "released": project, "lending": library / "examples"}
+        examples = library / "examples"
+        directories = {"readme": project, "released": project, "lending": examples, "marketplace": examples}
         script = directories.get(program, library / "tests") / f"{program}.py"
         return ["env", f"PYTHONPATH={project / 'site'}", sys.executable, str(script)]
     if language == "node":
