@@ -104,6 +104,18 @@ def morning(clerk: Clerk, names: dict[str, str]) -> None:
         clerk.fill("staff.your_name", "anna")
         clerk.submit("people.standing_create")
         clerk.expect_confirmation("people.standing_created")
+    with clerk.task("block a customer"):
+        clerk.find(li)
+        clerk.open_account()
+        clerk.choose("people.set_state")
+        clerk.field("staff.state").select_option("blocked")
+        clerk.submit("people.set_state")
+        clerk.expect_confirmation("staff.agreement_done")
+    with clerk.task("unblock the customer"):
+        clerk.choose("people.set_state")
+        clerk.field("staff.state").select_option("active")
+        clerk.submit("people.set_state")
+        clerk.expect_confirmation("staff.agreement_done")
     with clerk.task("reverse a payment"):
         clerk.find(wang)
         clerk.open_account()

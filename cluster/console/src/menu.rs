@@ -42,6 +42,7 @@ fn menu_groups(messages: &MessageCatalog) -> [(&'static str, Vec<MenuEntry>); 6]
     let lending = vec![
         ("/console/collections", debt_collection.title, NEEDS_READ_CUSTOMERS),
         ("/console/suspense", debt_collection.suspense, NEEDS_READ_CUSTOMERS),
+        ("/console/corrections", messages.loan_servicing.corrections, &[Permission::Lend]),
         ("/console/portfolio", staff_pages.portfolio, NEEDS_READ_AGGREGATES),
         ("/console/reports", reports.portfolio_reports, NEEDS_READ_AGGREGATES),
         ("/console/products", staff_pages.products, NEEDS_READ_AGGREGATES),
@@ -52,6 +53,7 @@ fn menu_groups(messages: &MessageCatalog) -> [(&'static str, Vec<MenuEntry>); 6]
         ("/console/trial-balance", staff_pages.trial_balance, NEEDS_READ_AGGREGATES),
         ("/console/journal", reports.journal, NEEDS_READ_LEDGER),
         ("/console/vouchers", reports.vouchers, NEEDS_READ_CUSTOMERS),
+        ("/console/bank-accounts", messages.customer_pages.bank_accounts, NEEDS_READ_CUSTOMERS),
         ("/console/day-end", staff_pages.day_end, NEEDS_VIEW_PERMISSION),
     ];
     let controls = vec![

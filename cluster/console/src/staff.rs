@@ -11,6 +11,7 @@ mod background_jobs;
 mod calculator;
 mod cash;
 mod collections;
+mod corrections;
 mod customer;
 mod customer_changes;
 mod day_end;
@@ -83,6 +84,7 @@ pub(crate) fn routes() -> Router<ConsoleState> {
         .route("/console/customers/{customer}/loans", post(lending::disburse_loan))
         .route("/console/customers/{customer}/details", post(details::update_customer_details))
         .route("/console/customers/{customer}/erase", post(details::erase_customer))
+        .route("/console/bank-accounts", get(cash::bank_accounts_page).merge(post(cash::open_bank_account)))
         .route("/console/accounts", post(customer::open))
         .route("/console/accounts/{account}", get(account::account_page))
         .route("/console/accounts/{account}/pay", post(transfer::handle_payment_form))
@@ -114,6 +116,8 @@ pub(crate) fn routes() -> Router<ConsoleState> {
             "/console/files/{file}/{what}",
             get(documents::download_status_report).merge(post(files::handle_file_decision)),
         )
+        .route("/console/corrections", get(corrections::corrections_page))
+        .route("/console/corrections/{kind}", post(corrections::submit))
         .route("/console/suspense", get(suspense::suspense_page))
         .route("/console/suspense/{receipt}/{verb}", post(suspense::submit))
         .route("/console/day-end", get(day_end::day_end_page).merge(post(day_end::start_day_end)))

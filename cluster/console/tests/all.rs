@@ -7,6 +7,7 @@
 #[path = "../examples/small_bank/bank.rs"]
 mod bank;
 mod browser;
+mod counter;
 mod lending;
 mod review;
 mod security;

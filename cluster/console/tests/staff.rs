@@ -222,7 +222,11 @@ async fn invalid_loan_terms_are_reported() {
     let mut officer = Browser::for_ledger(bank());
     let customer = officer.open("/console/customers/1001").await;
     for (field, value, reason) in [
-        ("rate", "25", "The product does not allow this rate."),
+        (
+            "rate",
+            "25",
+            "does not allow this rate. The product allows: up to 50,000.00, CNY, up to 24 % a year.",
+        ),
         ("rate", "x", "percentage"),
         ("periods", "many", "Invalid whole number."),
         ("on", "2 March", "Invalid date"),
@@ -326,6 +330,8 @@ async fn payment_file_is_previewed_approved_and_reported() {
     assert!(status_report.text.contains("E1") && status_report.text.contains("AC"), "{}", status_report.text);
     let statement = teller.open("/console/accounts/1002").await;
     assert!(statement.text.contains("&lt;script&gt;") && !statement.text.contains("<script>alert"));
+    let payment = statement.text.split('"').find(|text| text.starts_with("/console/transfers/")).unwrap();
+    assert!(teller.open(payment).await.text.contains("&lt;script&gt;alert(1)"));
     let search_results = teller.open("/console/search?q=ALERT+script").await;
     assert!(search_results.text.contains("&lt;script&gt;alert(1)"), "{}", search_results.visible_text());
     assert_shows(&teller.open("/console/search?q=landlord").await, &["No results."]);

@@ -9,7 +9,7 @@ use super::show::format_timestamp;
 use super::show::{self, parse_path_id};
 use super::{proposals, standing};
 use crate::charts::{self, Chart, Series};
-use crate::components::render_toolbar;
+use crate::components::{StatusColour, render_badge, render_toolbar};
 use crate::error::Error;
 use crate::i18n::{Staff, fill};
 use crate::layout::{self, MessageSeverity, render_key_metrics};
@@ -99,9 +99,12 @@ async fn load_account_view(session: &Session, account: AccountId) -> Result<Opti
         session.query_ledger(move |connection| AccountAgreements::load(connection, account)),
         session.query_ledger(move |connection| Ok(connection.day_end_status()?.business_date)),
     )?;
-    let Some((account_position, (statement, next_page_cursor))) = account_state.zip(statement_page) else {
+    let Some((mut account_position, (statement, next_page_cursor))) = account_state.zip(statement_page)
+    else {
         return Ok(None);
     };
+    // Reservations of nothing only close accounts, and the bank's side has one for each.
+    account_position.pendings.retain(|pending| !pending.amount.is_zero());
     let reservations = load_reservations(session, &account_position).await?;
     let latest_entries = latest_entries.map(|(statement, _)| statement.lines).unwrap_or_default();
     Ok(Some(AccountView {
@@ -169,6 +172,7 @@ pub(super) async fn account_page(session: Session, Path(account_param): Path<Str
     let context = AccountContext {
         account: &account_param,
         ledger: view.account_position.account.ledger.get(),
+        flags: view.account_position.account.flags,
         overdraft_limit: view.account_position.limit.get(),
         agreements: &view.agreements,
         deposit_products: &products,
@@ -185,7 +189,7 @@ pub(super) async fn account_page(session: Session, Path(account_param): Path<Str
         p { (show::render_link(&format!("/console/audit?about={}", format_id(account.get())), strings.audit_history)) }
     }
     div #actions data-live=[is_cash_missing.then_some("soon")] { (layout::render_action_row(&html! {
-        @if session.has_permission(Permission::Pay) { (render_payment_forms(&session, &view.account_position, &cash)) }
+        @if !context.flags.contains(AccountFlags::CLOSED) { (render_payment_forms(&session, &view.account_position, &cash)) }
         (agreements::render_agreement_forms(&session, &context))
     })) }
     (waiting)
@@ -228,6 +232,7 @@ fn render_account_summary(
                 (strings.customer) " " (show::customer_link(customer))
             }
             @if has(AccountFlags::CLOSED) { ", " b { (strings.closed) } }
+            @if let Some(state) = &agreed.spending_restrictions.customer_state { " " (render_badge(StatusColour::Bad, &show::customer_state_name(state))) }
         }
         (render_key_metrics(&metrics))
     }
@@ -290,16 +295,16 @@ fn render_payment_forms(session: &Session, position: &AccountWithReservations, c
     let (account, ledger) = (format_id(position.account.id.get()), position.account.ledger.get());
     let is_internal = !position.account.flags.contains(AccountFlags::DEBITS_MUST_NOT_EXCEED_CREDITS);
     html! {
-        (layout::render_action(strings.pay, &render_payment_form(session, &account, ledger, FormInput::default())))
-        @for direction in ["in", "out"] {
-            @if !cash.is_empty() && !is_internal {
+        @if session.has_permission(Permission::Pay) {
+            (layout::render_action(strings.pay, &render_payment_form(session, &account, ledger, FormInput::default())))
+            @for direction in ["in", "out"] { @if !cash.is_empty() && !is_internal {
                 (layout::render_action(cash::cash_form_title(session, direction), &cash::render_cash_form(session, &account, ledger, direction, cash, FormInput::default())))
-            }
+            } }
+            (layout::render_action(strings.reserve, &render_reserve_funds_form(session, &account, ledger, FormInput::default())))
         }
         @if standing::may_create_standing_instructions(session) {
             (layout::render_action(session.messages().customer_pages.standing_new, &standing::render_standing_order_form(session, &account, ledger, FormInput::default())))
         }
-        (layout::render_action(strings.reserve, &render_reserve_funds_form(session, &account, ledger, FormInput::default())))
     }
 }
 
@@ -387,7 +392,7 @@ Cell::text(strings.booked, html! {
                     br; span.quiet { (strings.value) " " (show::render_date_cell(show::format_business_date(line.value_on))) }
                 }
             }),
-Cell::text(strings.what, html! { (show::describe_transfer(transfer)) @if let Some(reason) = reason { br; span.quiet { (reason) } } }),
+Cell::text(strings.what, html! { (cash::describe_transfer(transfer, cash)) @if let Some(reason) = reason { br; span.quiet { (reason) } } }),
 Cell::text(strings.payment, show::transfer_link(transfer)),
 Cell::text(strings.counterparty, cash::render_counterparty(counterparty, cash)),
 Cell::amount(strings.debit, debit),

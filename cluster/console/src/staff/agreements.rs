@@ -1,12 +1,11 @@
-//! An account's agreements: interest, overdraft limit, spending rule and holds.
+//! An account's agreements and state: interest, overdraft limit, spending rule, holds, blocking and closure.
 
-use super::deposit_products;
-use super::fields;
 use super::forms::{
     ActionError, Done, FormError, FormFieldKind, FormInput, PageResult, rejected_page, require_account,
     run_setting_form,
 };
 use super::show::{self, parse_path_id};
+use super::{cash, deposit_products, details, fields};
 use crate::i18n::{MessageCatalog, Staff, fill};
 use crate::layout::{self, render_key_metrics};
 use crate::named::Named;
@@ -16,14 +15,17 @@ use crate::table::{Cell, render_table};
 use axum::extract::Path;
 use fen_access::role::Permission;
 use fen_book::agreement::command::AgreementAction;
+use fen_book::customer::CustomerState;
 use fen_book::restriction::rule::SpendingRule;
-use fen_book::{AccountId, Amount, Code};
+use fen_book::{Account, AccountFlags, AccountId, Amount, Code, Transfer, TransferFlags};
 use fen_connection::{Connection, ConnectionError};
 use fen_json::agreement_reply::DepositProductResponse;
 use fen_terms::shown::{money, unsigned_money};
 use fen_workflows::agreement::{self, DepositResponse, HoldResponse, RuleResponse, SpendingRestrictions};
-use fen_workflows::formatting::{format_amount_for_input, format_id, parse_id};
+use fen_workflows::customer::{self, RecordChange, RecordChangeError};
+use fen_workflows::formatting::{format_amount_for_input, format_id, format_reference, parse_id};
 use fen_workflows::order::{self, CommandOutcome, short_number_from_id};
+use fen_workflows::payment;
 use maud::{Markup, html};
 
 /// The agreements on an account.
@@ -50,6 +52,7 @@ impl AccountAgreements {
 pub(super) struct AccountContext<'a> {
     pub(super) account: &'a str,
     pub(super) ledger: u32,
+    pub(super) flags: AccountFlags,
     /// The overdraft limit in minor units.
     pub(super) overdraft_limit: u128,
     pub(super) agreements: &'a AccountAgreements,
@@ -67,11 +70,14 @@ enum AgreementForm {
     EndSpendingRule,
     PlaceHold,
     ReleaseHold,
+    SetCustomerState,
+    CloseAccount,
+    ReopenAccount,
 }
 
 impl Named for AgreementForm {
     fn entries() -> Vec<(Self, &'static str, &'static str)> {
-        let strings = &MessageCatalog::current().staff_pages;
+        let MessageCatalog { staff_pages: strings, customer_pages: people, .. } = MessageCatalog::current();
         vec![
             (Self::OpenDeposit, "open_deposit", strings.open_deposit),
             (Self::CloseDeposit, "close_deposit", strings.close_deposit),
@@ -80,15 +86,26 @@ impl Named for AgreementForm {
             (Self::EndSpendingRule, "end_rule", strings.end_rule),
             (Self::PlaceHold, "hold", strings.hold),
             (Self::ReleaseHold, "release", strings.release_hold),
+            (Self::SetCustomerState, "set_customer", people.set_state),
+            (Self::CloseAccount, "close", people.close_account),
+            (Self::ReopenAccount, "reopen", people.reopen_account),
         ]
     }
 }
 
 impl AgreementForm {
-    fn is_offered(self, session: &Session, agreed: &AccountAgreements) -> bool {
+    fn is_offered(self, session: &Session, context: &AccountContext<'_>) -> bool {
+        let (agreed, flags) = (context.agreements, context.flags);
+        let is_customers = flags.contains(AccountFlags::DEBITS_MUST_NOT_EXCEED_CREDITS);
+        let (may_pay, is_closed) =
+            (session.has_permission(Permission::Pay), flags.contains(AccountFlags::CLOSED));
         let (may_open, may_lend) =
             (session.has_permission(Permission::OpenAccounts), session.has_permission(Permission::Lend));
         match self {
+            Self::SetCustomerState => may_open && is_customers,
+            Self::ReopenAccount => may_pay && is_closed,
+            _ if is_closed => false,
+            Self::CloseAccount => may_pay && is_customers,
             Self::OpenDeposit => may_open && !agreed.is_earning_interest(),
             Self::CloseDeposit => may_open && agreed.is_earning_interest(),
             Self::SetOverdraftLimit | Self::SetSpendingRule | Self::PlaceHold => may_lend,
@@ -103,7 +120,7 @@ impl AgreementForm {
 pub(super) fn render_agreement_forms(session: &Session, context: &AccountContext<'_>) -> Markup {
     html! {
         @for kind in AgreementForm::all() {
-            @if kind.is_offered(session, context.agreements) {
+            @if kind.is_offered(session, context) {
                 (layout::render_action(kind.title(), &render_agreement_form(session, context, kind, FormInput::default())))
             }
         }
@@ -135,9 +152,19 @@ fn render_agreement_form(
         AgreementForm::PlaceHold => html! {
             p.quiet { (strings.hold_help) }
             (input.render_optional_field(strings.amount_or_all, "amount", amount, ""))
-            (input.render_optional_field(strings.reference, "reference", FormFieldKind::Id, ""))
+            (input.render_optional_field(strings.reference, "reference", FormFieldKind::Text, ""))
         },
-        AgreementForm::ReleaseHold => html! {},
+        AgreementForm::SetCustomerState => {
+            let states = CustomerState::ALL.iter().map(|state| state.name());
+            let states: Vec<_> =
+                states.map(|name| (name.to_owned(), show::customer_state_name(name))).collect();
+            let current = context.agreements.spending_restrictions.customer_state.as_deref();
+            html! {
+                p.quiet { (session.messages().customer_pages.set_state_help) }
+                (input.render_select(strings.state, "state", &states, current.unwrap_or_default()))
+            }
+        }
+        AgreementForm::ReleaseHold | AgreementForm::CloseAccount | AgreementForm::ReopenAccount => html! {},
     };
     let body = html! { (fields) button { (kind.title()) } };
     layout::render_post_form(session, &form_action_url(context.account, kind), &body)
@@ -272,7 +299,7 @@ fn render_holds(session: &Session, context: &AccountContext<'_>, holds: &[HoldRe
             button.plain { (strings.release_hold) }
         };
         [
-            Cell::text(strings.reference, &hold.reference),
+            Cell::text(strings.reference, format_reference(parse_id(&hold.reference).unwrap_or_default())),
             Cell::number(strings.amount, amount.unwrap_or_else(|| strings.everything.to_owned())),
             Cell::text(
                 strings.action,
@@ -297,44 +324,84 @@ fn parse_spending_rule(form: &PostedForm, ledger: u32) -> Result<SpendingRule, F
     })
 }
 
-/// Submits a form's command to the ledger.
+fn set_customer_state(books: &dyn Connection, form: &PostedForm, account: u128) -> Result<(), ActionError> {
+    let state = Some(form.choice("state", CustomerState::ALL, CustomerState::name)?);
+    let accounts = customer::customer_accounts(books, customer::customer_number(account))?;
+    RecordChange { state, ..RecordChange::default() }.apply(books, &accounts).map_err(|error| match error {
+        RecordChangeError::Unsettled(obligation) => details::obligation_error(&obligation).into(),
+        RecordChangeError::Rejected(outcome) => FormError::for_status(&outcome.status).into(),
+        RecordChangeError::Read(error) => error.into(),
+        RecordChangeError::Command(error) => error.into(),
+        RecordChangeError::NoAccount
+        | RecordChangeError::SeveralCurrencies
+        | RecordChangeError::InvalidAmount { .. } => FormError::for_field("", error.to_string()).into(),
+    })
+}
+
+fn close_account(books: &dyn Connection, id: u128, account: &Account) -> Result<CommandOutcome, ActionError> {
+    let own = cash::internal_accounts(books)?.into_iter().find(|own| own.ledger == account.ledger);
+    let own = own
+        .ok_or_else(|| FormError::for_field("", MessageCatalog::current().customer_pages.no_bank_account))?;
+    Ok(payment::close_account(books, id, account, own.id)?
+        .map_err(|unsettled| details::obligation_error(&unsettled))?)
+}
+
+/// Releases the reservation that closed an account.
+fn reopen_account(books: &dyn Connection, account: AccountId) -> Result<CommandOutcome, ActionError> {
+    let pendings = books.account_position(account)?.into_iter().flat_map(|position| position.pendings);
+    let closes = |transfer: &Transfer| {
+        (transfer.debit_account_id == account && transfer.flags.contains(TransferFlags::CLOSING_DEBIT))
+            || (transfer.credit_account_id == account
+                && transfer.flags.contains(TransferFlags::CLOSING_CREDIT))
+    };
+    let closure =
+        books.transfers(pendings.map(|pending| pending.id).collect())?.into_iter().flatten().find(closes);
+    let closure = closure.ok_or_else(|| FormError::for_status("pending_transfer_already_voided"))?;
+    Ok(order::post_transfers(books, &[payment::build_void_transfer(closure.id.get()).1])?)
+}
+
+/// Submits a form's command to the ledger, and confirms it with `done`.
 fn submit(
     books: &dyn Connection,
     form: &PostedForm,
     kind: AgreementForm,
     account: u128,
-) -> Result<CommandOutcome, ActionError> {
-    let ledger = require_account(books, account, "")?.ledger.get();
+    done: Done,
+) -> Result<Done, ActionError> {
+    let found = require_account(books, account, "")?;
+    let ledger = found.ledger.get();
     let on = || form.optional("on", PostedForm::date);
-    let action = match kind {
+    let change =
+        |action| -> Result<_, ActionError> { Ok(order::change_agreement(books, account, on()?, action)?) };
+    let outcome = match kind {
+        AgreementForm::SetCustomerState => return set_customer_state(books, form, account).map(|()| done),
+        AgreementForm::CloseAccount => close_account(books, form.id()?, &found)?,
+        AgreementForm::ReopenAccount => reopen_account(books, found.id)?,
         AgreementForm::OpenDeposit => {
             let (product, renews) = (form.object_id("product_id")?, form.field_text("renews") == "yes");
-            return Ok(agreement::open_deposit(books, account, product, renews, on()?)?);
+            agreement::open_deposit(books, account, product, renews, on()?)?
         }
         AgreementForm::SetOverdraftLimit => {
-            return Ok(order::set_overdraft_limit(
-                books,
-                account,
-                form.amount_or_zero("limit", ledger)?.get(),
-            )?);
+            order::set_overdraft_limit(books, account, form.amount_or_zero("limit", ledger)?.get())?
         }
-        AgreementForm::CloseDeposit => AgreementAction::CloseDeposit,
-        AgreementForm::EndSpendingRule => AgreementAction::EndRule,
+        AgreementForm::CloseDeposit => change(AgreementAction::CloseDeposit)?,
+        AgreementForm::EndSpendingRule => change(AgreementAction::EndRule)?,
         AgreementForm::SetSpendingRule => {
-            AgreementAction::SetRule(Box::new(parse_spending_rule(form, ledger)?))
+            change(AgreementAction::SetRule(Box::new(parse_spending_rule(form, ledger)?)))?
         }
-        AgreementForm::PlaceHold => AgreementAction::Hold {
+        AgreementForm::PlaceHold => change(AgreementAction::Hold {
             reference: form
-                .optional("reference", PostedForm::object_id)?
+                .optional("reference", PostedForm::reference)?
                 .unwrap_or(short_number_from_id(form.id()?)),
             amount: form.optional_amount("amount", ledger)?.unwrap_or(Amount::MAX),
             released_by: Vec::new(),
-        },
+        })?,
         AgreementForm::ReleaseHold => {
-            AgreementAction::Release { reference: form.object_id("reference")?, left: Amount::ZERO, by: None }
+            let reference = form.object_id("reference")?;
+            change(AgreementAction::Release { reference, left: Amount::ZERO, by: None })?
         }
     };
-    Ok(order::change_agreement(books, account, on()?, action)?)
+    Done::of(outcome, done.page, &done.message)
 }
 
 /// Handles a form that creates or ends an agreement.
@@ -349,7 +416,7 @@ pub(super) async fn handle_agreement_form(
     let (page, title) = (back.clone(), chosen.title());
     let result = run_setting_form(&posted, &back, move |books, form| {
         let message = fill!(strings.agreement_done, chosen = title, account = show::name(number));
-        Done::of(submit(books, form, chosen, number)?, page, &message)
+        submit(books, form, chosen, number, Done { page, message })
     });
     let error = match result.await? {
         Ok(page) => return Ok(page),
@@ -359,10 +426,12 @@ pub(super) async fn handle_agreement_form(
     let lookup = session
         .query_ledger(move |books| Ok((books.account_position(id)?, AccountAgreements::load(books, id)?)));
     let (position, agreements) = &lookup.await?;
-    let (ledger, overdraft_limit) =
-        position.as_ref().map_or((0, 0), |position| (position.account.ledger.get(), position.limit.get()));
+    let (found, limit) =
+        position.as_ref().map(|position| (position.account, position.limit)).unwrap_or_default();
+    let (ledger, flags, overdraft_limit) = (found.ledger.get(), found.flags, limit.get());
     let deposit_products = &deposit_products::cached_deposit_products(session).await;
-    let context = AccountContext { account: &account, ledger, overdraft_limit, agreements, deposit_products };
+    let context =
+        AccountContext { account: &account, ledger, flags, overdraft_limit, agreements, deposit_products };
     let holder = show::render_holder_and_balance(session, number).await;
     Ok(rejected_page(&posted, title, &back, &error, |input| {
         html! { (holder) (render_agreement_form(session, &context, chosen, input)) }

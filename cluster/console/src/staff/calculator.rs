@@ -6,7 +6,7 @@ use super::loan_view::LoanWithCurrency;
 use super::products::load_product;
 use super::show;
 use crate::charts::{self, Chart, Series};
-use crate::i18n::{MessageCatalog, Staff, fill, rejection_field_and_message};
+use crate::i18n::{MessageCatalog, Staff, fill};
 use crate::layout::{self, MessageSeverity, render_key_metrics};
 use crate::session::Session;
 use fen_book::loan::product::{Product, SpecifiedTerms};
@@ -113,10 +113,8 @@ fn calculate(fields: &[Field], product: Option<Product>) -> Result<LoanWithCurre
         first_due_on: given("first_due_on").map(|_| day("first_due_on")).transpose()?,
         ..SpecifiedTerms::default()
     };
-    let loan = simulate_loan(product, terms, amount, day("disbursed_on")?).map_err(|rejected| {
-        let (field, message) = rejection_field_and_message(rejected.status);
-        FormError::for_field(field, message)
-    })?;
+    let loan = simulate_loan(product, terms, amount, day("disbursed_on")?)
+        .map_err(|rejected| FormError::for_status(rejected.status))?;
     Ok(LoanWithCurrency { loan, ledger })
 }
 

@@ -1,22 +1,31 @@
-//! Cash deposits and withdrawals. These are payments to or from one of the bank's own accounts, which is
-//! selected by its type.
+//! The bank's own accounts, and cash deposits and withdrawals, which are payments to or from one of them.
 
-use super::forms::{FormFieldKind, FormInput};
+use super::forms::{ActionError, Done, FormFieldKind, FormInput, PageResult, rejected_page, run_action};
 use super::picker::unambiguous_text;
 use super::show;
+use crate::bank_settings::BankSettings;
+use crate::i18n::{MessageCatalog, fill};
 use crate::layout;
+use crate::posted::{PostedForm, redirect_with_flash};
 use crate::session::Session;
 use crate::sum_cache::FreshnessPolicy;
+use crate::table::{Cell, render_cut_notice, render_table};
+use fen_access::role::Permission;
 use fen_book::clearing::is_clearing;
-use fen_book::{Account, AccountFlags, AccountId};
+use fen_book::microfinance::CASH_ACCOUNT_CODE;
+use fen_book::{Account, AccountFlags, AccountId, Code, LedgerCode, Transfer, TransferFlags};
 use fen_connection::{Connection, ConnectionError};
-use fen_ledger::{AccountSearch, Direction, Period};
+use fen_ledger::{AccountSearch, Direction, EntryKind, Period};
+use fen_terms::shown::currency;
 use fen_workflows::formatting::format_id;
+use fen_workflows::order::open_account;
 use maud::{Markup, html};
 use std::time::Duration;
 
 /// The maximum number of the bank's own accounts that are offered, oldest first.
 const INTERNAL_ACCOUNT_CHOICES_MAX: u32 = 200;
+
+const BANK_ACCOUNTS_PATH: &str = "/console/bank-accounts";
 
 /// How long the list is cached.
 const CACHE_TTL: Duration = Duration::from_mins(5);
@@ -68,6 +77,77 @@ pub(super) fn render_counterparty(party: AccountId, own: &[Account]) -> Markup {
         .map_or_else(|| show::render_counterparty(party), show::account_with_title)
 }
 
+/// Describes a transfer. A payment from or to the cash among the bank's `own` accounts is a deposit or a withdrawal.
+pub(super) fn describe_transfer(transfer: &Transfer, own: &[Account]) -> Markup {
+    let strings = &MessageCatalog::current().customer_pages;
+    let is_payment = EntryKind::of(transfer) == EntryKind::Payment && transfer.flags == TransferFlags::NONE;
+    let code = |id| own.iter().find(|account| account.id == id).map(|account| account.code.get());
+    match (code(transfer.debit_account_id), code(transfer.credit_account_id)) {
+        (Some(CASH_ACCOUNT_CODE), None) if is_payment => html! { (strings.cash_deposit) },
+        (None, Some(CASH_ACCOUNT_CODE)) if is_payment => html! { (strings.cash_withdrawal) },
+        _ => show::describe_transfer(transfer),
+    }
+}
+
+pub(super) async fn bank_accounts_page(session: Session) -> PageResult {
+    let (strings, staff) = (&session.messages().customer_pages, &session.messages().staff_pages);
+    let accounts = session.query_ledger(internal_accounts).await?;
+    let row = |account: &Account| {
+        [
+            Cell::text(staff.account, show::account_link(account.id)),
+            Cell::text(strings.chart_line, show::account_title(account)),
+            Cell::text(staff.currency, currency(account.ledger.get())),
+        ]
+    };
+    let is_used = |name: &String| accounts.iter().any(|account| show::name(account.id.get()) == *name);
+    let unused = (1..=accounts.len() + 1).map(|number| format!("bank/{number}")).find(|name| !is_used(name));
+    let body = html! {
+        (render_table(accounts.iter().map(row)))
+        (render_cut_notice(accounts.len() >= INTERNAL_ACCOUNT_CHOICES_MAX as usize))
+        @if session.has_permission(Permission::OpenAccounts) {
+            h2 { (staff.open_account) }
+            (render_opening_form(&session, &unused.unwrap_or_default(), FormInput::default()))
+        }
+    };
+    Ok(layout::page(&session, strings.bank_accounts, &body))
+}
+
+fn render_opening_form(session: &Session, number: &str, input: FormInput<'_>) -> Markup {
+    let (strings, staff) = (&session.messages().customer_pages, &session.messages().staff_pages);
+    let chart = BankSettings::current().chart_of_accounts.clone();
+    let mut codes = vec![(String::new(), staff.choose.to_owned())];
+    for line in chart.iter().flat_map(|chart| &chart.accounts) {
+        let choice = |code: &u16| (code.to_string(), format!("{} ({} {code})", line.title(), staff.code));
+        codes.extend(line.ledger_account_codes.iter().map(choice));
+    }
+    let currency = chart.as_ref().map(|chart| chart.currency.to_string());
+    let fields = html! {
+        (input.render_required_field(staff.account, "account", FormFieldKind::Id, number))
+        @if chart.is_some() { (input.render_select(strings.chart_line, "code", &codes, "")) }
+        @else { (input.render_required_field(staff.account_code, "code", FormFieldKind::Integer, "")) }
+        (input.render_required_field(staff.currency, "currency", FormFieldKind::Text, &currency.unwrap_or_default()))
+        button { (staff.open_account) }
+    };
+    layout::render_post_form(session, BANK_ACCOUNTS_PATH, &fields)
+}
+
+pub(super) async fn open_bank_account(posted: PostedForm) -> PageResult {
+    let (session, staff) = (&posted.session, &posted.session.messages().staff_pages);
+    let result = run_action(&posted, move |books, form| -> Result<Done, ActionError> {
+        let (id, code) = (AccountId::new(form.object_id("account")?), Code::new(form.count("code")?));
+        let ledger = LedgerCode::new(form.currency("currency")?.number());
+        let outcome = open_account(books, Account { id, ledger, code, ..Account::default() }, None)?;
+        form.session.memory.totals.clear();
+        Done::of(outcome, BANK_ACCOUNTS_PATH, &fill!(staff.opened, account = show::name(id.get())))
+    });
+    Ok(match result.await? {
+        Ok(done) => redirect_with_flash(session, &done.page, &done.message),
+        Err(error) => rejected_page(&posted, staff.open_account, BANK_ACCOUNTS_PATH, &error, |input| {
+            render_opening_form(session, "", input)
+        }),
+    })
+}
+
 /// Renders the form for a cash deposit or withdrawal. `direction` is `in` or `out`.
 pub(super) fn render_cash_form(
     session: &Session,
@@ -98,7 +178,6 @@ pub(super) fn cash_form_title(session: &Session, direction: &str) -> &'static st
 #[cfg(test)]
 mod tests {
     use super::*;
-    use fen_book::LedgerCode;
     use fen_book::clearing::clearing_account;
 
     #[test]

@@ -7,6 +7,7 @@ use super::forms::{
 use super::opening_form::render_account_opening_form;
 use super::show::{self, parse_path_id};
 use super::{customer_changes, deposit_products, details, lending, microfinance, products};
+use crate::components::{StatusColour, render_badge};
 use crate::error::Error;
 use crate::i18n::{MessageCatalog, fill};
 use crate::layout;
@@ -29,10 +30,14 @@ use maud::{Markup, html};
 pub(super) async fn customer_page(session: Session, Path(customer_id): Path<String>) -> PageResult {
     let strings = &session.messages().staff_pages;
     let customer_id = customer::customer_number(parse_path_id(&customer_id)?);
-    let (loans, accounts) = session
+    let (loans, agreements, accounts) = session
         .query_ledger(move |books| {
             let accounts = customer::customer_accounts(books, customer_id)?;
-            Ok((customer::loans_with_ledgers(books, &accounts)?, accounts))
+            Ok((
+                customer::loans_with_ledgers(books, &accounts)?,
+                customer::account_agreements(books, &accounts)?,
+                accounts,
+            ))
         })
         .await?;
     let details = session
@@ -54,6 +59,9 @@ pub(super) async fn customer_page(session: Session, Path(customer_id): Path<Stri
     let microfinance = microfinance::render_account_actions(&session, &accounts).await;
     let account_choices = lending::account_choices(&accounts);
     let body = html! {
+        @if let Some(record) = customer::find_record(&agreements).filter(|record| record.state != "active") {
+            p.badges { (render_badge(StatusColour::Bad, &show::customer_state_name(&record.state))) }
+        }
         (details::render(&session, customer_id, details.as_ref()))
         h2 { (strings.accounts) }
         (show::render_accounts(&accounts))

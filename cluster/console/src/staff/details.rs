@@ -18,7 +18,7 @@ use fen_customers::{
 };
 use fen_paper::SentStatementDirectory;
 use fen_workflows::customer::{self, UnsettledObligation};
-use fen_workflows::files::{PaymentFiles, PaymentFilesError};
+use fen_workflows::files::{EraseRemittanceTextsResult, PaymentFiles, PaymentFilesError};
 use maud::{Markup, html};
 
 /// The hidden field with the digest of the details that prefilled the form.
@@ -206,11 +206,23 @@ pub(super) fn erase_payment_texts(
     files: &PaymentFiles<'_>,
     customers: &dyn CustomerFile,
     customer: u64,
-) -> Result<Vec<String>, PaymentFilesError> {
+) -> Result<EraseRemittanceTextsResult, PaymentFilesError> {
     if !permissions.has(Operation::EraseCustomer.permission()) {
-        return Ok(Vec::new());
+        return Ok(EraseRemittanceTextsResult::default());
     }
-    Ok(files.erase_customer(customers, customer)?.unerased_nodes)
+    files.erase_customer(customers, customer)
+}
+
+/// Explains what prevents closing an account or erasing a customer.
+pub(super) fn obligation_error(obligation: &UnsettledObligation) -> FormError {
+    let strings = &MessageCatalog::current().customer_pages;
+    let reason = match obligation {
+        UnsettledObligation::Account(account) => {
+            fill!(strings.account_unsettled, account = show::name(account.get()))
+        }
+        UnsettledObligation::Loan(loan) => fill!(strings.loan_unsettled, loan),
+    };
+    FormError::for_field("", reason)
 }
 
 /// Erases a customer who has no remaining balances or loans at the bank.
@@ -223,30 +235,27 @@ pub(super) async fn erase_customer(Path(customer_param): Path<String>, posted: P
     }
     let (books, directory) = (session.ledger_connection.clone(), session.backend_host.files_directory());
     let obstacle = session.query_customer_file(move |file| customer::erasure_obstacle(&*books, file, number));
-    let reason = match obstacle.await?.ok_or_else(Error::page_not_found)? {
-        None => {
-            let facts = html! { p.request { b { (strings.erase) } " · " (show::customer_link(number)) } };
-            review::confirm(&posted, &back, &facts, || review::render_warning(strings.erase_help))?;
-            let (books, files) = (session.ledger_connection.clone(), directory.clone().unwrap_or_default());
-            let permissions = session.permissions;
-            let left = session.query_customer_file(move |file| {
-                let erased =
-                    erase_payment_texts(permissions, &PaymentFiles::new(&*books, files), file, number);
-                erased.map_err(|error| ConnectionError::Unreachable(error.to_string()))
-            });
-            let is_incomplete = left.await?.is_some_and(|left| !left.is_empty());
-            customer_changes::submit(&posted, CustomerRequest::Erase(number)).await?;
-            session
-                .query_customer_file(move |file| truncate_erased_documents(directory.as_deref(), file))
-                .await?;
-            posted.mark_processed();
-            let template = if is_incomplete { strings.erased_in_part } else { strings.erased };
-            return Ok(redirect_with_flash(session, &back, &fill!(template, customer = number)));
-        }
-        Some(UnsettledObligation::Account(account)) => {
-            fill!(strings.account_unsettled, account = show::name(account.get()))
-        }
-        Some(UnsettledObligation::Loan(loan)) => fill!(strings.loan_unsettled, loan),
-    };
-    Ok(rejected_page(&posted, strings.erase, &back, &FormError::for_field("", reason), |_| html! {}))
+    if let Some(obligation) = obstacle.await?.ok_or_else(Error::page_not_found)? {
+        return Ok(rejected_page(
+            &posted,
+            strings.erase,
+            &back,
+            &obligation_error(&obligation),
+            |_| html! {},
+        ));
+    }
+    let facts = html! { p.request { b { (strings.erase) } " · " (show::customer_link(number)) } };
+    review::confirm(&posted, &back, &facts, || review::render_warning(strings.erase_help))?;
+    let (books, files) = (session.ledger_connection.clone(), directory.clone().unwrap_or_default());
+    let permissions = session.permissions;
+    let left = session.query_customer_file(move |file| {
+        let erased = erase_payment_texts(permissions, &PaymentFiles::new(&*books, files), file, number);
+        erased.map_err(|error| ConnectionError::Unreachable(error.to_string()))
+    });
+    let is_incomplete = left.await?.is_some_and(|left| !left.unerased_nodes.is_empty());
+    customer_changes::submit(&posted, CustomerRequest::Erase(number)).await?;
+    session.query_customer_file(move |file| truncate_erased_documents(directory.as_deref(), file)).await?;
+    posted.mark_processed();
+    let template = if is_incomplete { strings.erased_in_part } else { strings.erased };
+    Ok(redirect_with_flash(session, &back, &fill!(template, customer = number)))
 }

@@ -7,7 +7,7 @@ use crate::posted::PostedForm;
 use fen_book::Amount;
 use fen_terms::shown::currency;
 use fen_terms::{Currency, Day};
-use fen_workflows::formatting::{example_amount, parse_grouped_amount};
+use fen_workflows::formatting::{example_amount, parse_grouped_amount, parse_reference};
 use std::str::FromStr;
 
 impl PostedForm {
@@ -23,6 +23,13 @@ impl PostedForm {
     /// Reads the id of an account, a loan or another object.
     pub(super) fn object_id(&self, field: &str) -> Result<u128, FormError> {
         parse_id(self.field_text(field), field)
+    }
+
+    /// Reads the reference of a payment or a hold.
+    pub(super) fn reference(&self, field: &str) -> Result<u128, FormError> {
+        parse_reference(self.field_text(field)).ok_or_else(|| {
+            FormError::for_field(field, MessageCatalog::current().staff_pages.invalid_reference)
+        })
     }
 
     /// Reads a date.

@@ -36,6 +36,12 @@ impl FormError {
     pub(super) fn for_field(field: &str, message: impl Into<String>) -> Self {
         Self { field: field.to_owned(), message: message.into(), choices: Vec::new() }
     }
+
+    /// Explains a status with which the ledger rejected a command.
+    pub(super) fn for_status(status: &str) -> Self {
+        let (field, message) = rejection_field_and_message(status);
+        Self::for_field(field, message)
+    }
 }
 
 /// The reason why an action failed.
@@ -181,11 +187,7 @@ pub(super) fn require_account(
 /// Accepts an outcome that succeeded now or earlier. Otherwise returns the field that the ledger rejected and
 /// the reason.
 pub(super) fn check_outcome(outcome: CommandOutcome) -> Result<CommandOutcome, FormError> {
-    if outcome.is_success() {
-        return Ok(outcome);
-    }
-    let (field, message) = rejection_field_and_message(&outcome.status);
-    Err(FormError::for_field(field, message))
+    if outcome.is_success() { Ok(outcome) } else { Err(FormError::for_status(&outcome.status)) }
 }
 
 /// Builds the confirmation message. For a resubmitted form, it adds that nothing was executed again.

@@ -120,10 +120,16 @@ pub(super) async fn disburse_loan(Path(customer_param): Path<String>, posted: Po
     let (session, strings) = (&posted.session, &posted.session.messages().staff_pages);
     let customer = customer::customer_number(parse_path_id(&customer_param)?);
     let back = format!("/console/customers/{customer}");
-    let error = match run_form(&posted, &back, disburse).await? {
+    let mut error = match run_form(&posted, &back, disburse).await? {
         Ok(page) => return Ok(page),
         Err(error) => error,
     };
+    if ["amount", "rate", "periods"].contains(&error.field.as_str())
+        && let Ok(product) = products::load_product(session, posted.field_text("product")).await
+    {
+        let terms = products::build_product_choice(strings, &product.version_and_terms_json).terms_summary;
+        error.message = format!("{} {}", error.message, fill!(strings.product_allows, terms));
+    }
     let accounts = session.query_ledger(move |books| customer::customer_accounts(books, customer)).await?;
     let (accounts, products) = (account_choices(&accounts), products::cached_product_choices(session).await);
     Ok(rejected_page(&posted, strings.disburse_loan, &back, &error, |input| {

@@ -114,6 +114,7 @@ fn render_loan_summary(strings: &Staff, view: &LoanWithCurrency) -> Markup {
         ),
         (strings.product, show::product_link(&loan.product_id)),
         (strings.rate, html! { (show::format_loan_price(loan)) }),
+        (servicing.rate_since, loan.rate_since.as_ref().map(show::render_date_cell).unwrap_or_default()),
         (strings.as_of, show::render_date_cell(&loan.as_of)),
         (strings.drawn, amount(loan.drawn)),
         (strings.paid_so_far, amount(loan.paid.total())),

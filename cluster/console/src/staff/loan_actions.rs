@@ -18,6 +18,7 @@ use fen_book::loan::event::{ChargeKind, WaivedDebtKind};
 use fen_book::loan::order::{LoanAction, LoanOperation, Reschedule};
 use fen_connection::Connection;
 use fen_ledger::{BusinessDate, LoanNumber};
+use fen_terms::Day;
 use fen_terms::shown::money;
 use fen_workflows::formatting::format_id;
 use fen_workflows::input;
@@ -229,18 +230,23 @@ pub(super) fn render_event_reversal_form(session: &Session, loan: &LoanResponse,
     layout::render_post_form(session, &form_action_url(loan, LoanForm::Reverse), &fields)
 }
 
-fn parse_reschedule(form: &PostedForm) -> Result<Reschedule, ActionError> {
+fn parse_reschedule(form: &PostedForm, loan: &LoanResponse) -> Result<Reschedule, ActionError> {
     let periods = form.optional("periods", PostedForm::count)?;
     let (from, to) =
         (form.optional("from_day", PostedForm::date)?, form.optional("to_day", PostedForm::date)?);
+    let rate =
+        form.optional("rate", |form, field| input::parse_percent_field(field, form.field_text(field)))?;
+    // A new rate with a new term is a new schedule, which needs a first due date.
+    let next =
+        loan.instalments.iter().find(|row| row.due_on > loan.as_of && rate.is_some() && periods.is_some());
+    let first_due_on = form.optional("first_due_on", PostedForm::date)?.or_else(|| Day::parse(&next?.due_on));
     Ok(Reschedule {
         periods,
         // The form's field names for the instalment dates differ from the command's.
         shift: input::due_date_shift(from, to)
             .map_err(|error| FormError::for_field(&(error.field + "_day"), error.reason))?,
-        rate: form
-            .optional("rate", |form, field| input::parse_percent_field(field, form.field_text(field)))?,
-        first_due_on: form.optional("first_due_on", PostedForm::date)?.map(BusinessDate::from),
+        rate,
+        first_due_on: first_due_on.map(BusinessDate::from),
         ..Reschedule::default()
     })
 }
@@ -301,7 +307,7 @@ fn submit(
         LoanForm::WaiveCharge => {
             LoanAction::Waive { event_id: 0, forgive: Some((charge_kind()?, amount()?)) }
         }
-        LoanForm::Reschedule => LoanAction::Reschedule(parse_reschedule(form)?),
+        LoanForm::Reschedule => LoanAction::Reschedule(parse_reschedule(form, &view.loan)?),
         LoanForm::WriteOff => LoanAction::WriteOff,
         LoanForm::Reverse => {
             let (_, reversal) = build_loan_event_reversal(form.object_id("event")?);

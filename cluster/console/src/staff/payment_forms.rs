@@ -48,7 +48,7 @@ fn payment_fields(session: &Session, ledger: u32, input: FormInput<'_>, has_purp
             (render_request_id_field(session))
             (input.render_optional_field(people.purpose, "purpose", FormFieldKind::Text, ""))
         }
-        (input.render_optional_field(strings.reference, "reference", FormFieldKind::Id, ""))
+        (input.render_optional_field(strings.reference, "reference", FormFieldKind::Text, ""))
     }
 }
 

@@ -112,7 +112,7 @@ fn format_period_range(strings: &Staff, product: &Value) -> String {
     if fixed.is_empty() { format_range(strings, ["periods_min", "periods_max"].map(count)) } else { fixed }
 }
 
-fn build_product_choice(strings: &Staff, product: &Value) -> ProductChoice {
+pub(super) fn build_product_choice(strings: &Staff, product: &Value) -> ProductChoice {
     let periods = format_period_range(strings, product);
     let periods = if periods.is_empty() { periods } else { format!("{periods} {}", strings.instalments_of) };
     let parts = [

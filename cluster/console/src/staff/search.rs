@@ -20,7 +20,7 @@ use fen_ledger::{Direction, LoanNumber, Period, TransferSearch};
 use fen_payments::texts::{RemittanceInfo, SearchCursor, SearchTerms};
 use fen_workflows::customer;
 use fen_workflows::files::{PaymentFiles, to_single_line};
-use fen_workflows::formatting::format_id;
+use fen_workflows::formatting::{format_id, parse_reference};
 use maud::{Markup, html};
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
@@ -109,7 +109,11 @@ async fn search_by_id(
         found.payment_files =
             session.query_ledger(move |connection| connection.batches(Some(message_id))).await?;
     }
-    let Some(number) = show::read(text).filter(|number| *number != 0) else { return Ok(found) };
+    // A text without a digit is taken for a name, which saves a search of every shard.
+    let reference = || parse_reference(text).filter(|_| text.contains(|next: char| next.is_ascii_digit()));
+    let Some(number) = show::read(text).or_else(reference).filter(|number| *number != 0) else {
+        return Ok(found);
+    };
     let is_outage = !missing_shards.is_empty();
     let (accounts, loan, transfer, references) = tokio::try_join!(
         lookup_unless_shard_down(session, is_outage, move |connection| find_accounts(connection, number)),
@@ -151,8 +155,7 @@ impl SearchResults {
     }
 
     fn is_empty(&self) -> bool {
-        self.single_result_url().is_none()
-            && self.accounts.is_empty()
+        self.accounts.is_empty()
             && self.loan.is_none()
             && self.transfer.is_none()
             && self.transfers_by_reference.is_empty()

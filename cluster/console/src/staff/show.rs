@@ -14,6 +14,7 @@ use fen_book::{Account, AccountFlags, AccountId, BusinessDate, LoanNumber, Trans
 use fen_ledger::EntryKind;
 use fen_terms::Day;
 use fen_terms::shown::{currency, unsigned_money};
+use fen_workflows::agreement::spending_restrictions;
 use fen_workflows::customer;
 pub(super) use fen_workflows::formatting::format_money as money;
 use fen_workflows::formatting::{format_balance, format_id, is_user_visible_id, parse_id};
@@ -110,13 +111,16 @@ pub(super) fn account_with_title(account: &Account) -> Markup {
 /// Renders an account's holder and balance, for rejection and confirmation pages. Empty if the account cannot
 /// be read.
 pub(super) async fn render_holder_and_balance(session: &Session, number: u128) -> Markup {
+    let (strings, id) = (&session.messages().staff_pages, AccountId::new(number));
     let found = session
-        .query_ledger(move |connection| connection.account(AccountId::new(number)))
-        .await
-        .ok()
-        .flatten();
-    html! { @if let Some(found) = found {
-        p { (account_with_holder(found.id)) ": " (session.messages().staff_pages.balance) " " b { (format_balance(&found)) " " (currency(found.ledger.get())) } }
+        .query_ledger(move |books| Ok((books.account_position(id)?, spending_restrictions(books, id)?)));
+    let Ok((Some(position), restrictions)) = found.await else { return html! {} };
+    let (account, ledger) = (&position.account, position.account.ledger.get());
+    html! { p {
+        (account_with_holder(id)) ": " (strings.balance) " " b { (format_balance(account)) " " (currency(ledger)) }
+        @if account.flags.contains(AccountFlags::DEBITS_MUST_NOT_EXCEED_CREDITS) {
+            " · " (strings.available) " " b { (money(ledger, restrictions.available_amount(&position))) }
+        }
     } }
 }
 
@@ -189,6 +193,11 @@ pub(super) fn render_settings_errors() -> Markup {
 /// Renders a risk class or another status of the API as a badge.
 pub(super) fn status_badge(name: &str) -> Markup {
     render_badge(StatusColour::from_status_name(name), &localized_ledger_term(name))
+}
+
+/// Translates a customer's state, such as `blocked`.
+pub(super) fn customer_state_name(state: &str) -> String {
+    MessageCatalog::current().language.message_for_code("customer-state", state).unwrap_or(state).to_owned()
 }
 
 /// Renders the days past due as a badge.
@@ -331,8 +340,10 @@ pub(super) fn describe_transfer(transfer: &Transfer) -> Markup {
         strings.reservation,
     );
     let is_payment = kind == EntryKind::Payment;
-    if flags.contains(TransferFlags::PENDING) {
-        html! { (strings.reserved) @if !is_payment { ": " (describe_entry_kind(transfer, kind)) } }
+    if flags.contains(TransferFlags::CLOSING_DEBIT) {
+        html! { (MessageCatalog::current().customer_pages.close_account) }
+    } else if flags.contains(TransferFlags::PENDING) {
+        html! { (strings.reservation) @if !is_payment { ": " (describe_entry_kind(transfer, kind)) } }
     } else if flags.contains(TransferFlags::VOID_PENDING_TRANSFER) {
         html! { (strings.released) " " (reservation) }
     } else if flags.contains(TransferFlags::POST_PENDING_TRANSFER) && is_payment {

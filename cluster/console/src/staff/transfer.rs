@@ -22,7 +22,8 @@ use fen_book::{Account, Transfer, TransferFlags, TransferId};
 use fen_connection::Connection;
 use fen_customers::{CustomerRequest, payment_purpose_key};
 use fen_workflows::customer::customer_number;
-use fen_workflows::formatting::format_id;
+use fen_workflows::files::{PaymentFiles, payment_narrative};
+use fen_workflows::formatting::{format_id, format_reference};
 use fen_workflows::order::{self, CommandOutcome};
 use fen_workflows::payment::{self, PaymentOrder};
 use fen_workflows::reversal::{find_reversal, find_transfer_to_reverse};
@@ -74,7 +75,7 @@ async fn send(
             amount: form.amount("amount", debited.ledger.get())?.get(),
             ledger: debited.ledger.get(),
             code: payment::DEFAULT_PAYMENT_CODE,
-            reference: form.optional("reference", PostedForm::object_id)?.unwrap_or(0),
+            reference: form.optional("reference", PostedForm::reference)?.unwrap_or(0),
         };
         let transfer = if is_reservation {
             let hours = form.optional("hours", PostedForm::count::<u32>)?.unwrap_or(0);
@@ -164,19 +165,23 @@ pub(super) async fn transfer_page(session: Session, Path(raw_id): Path<String>) 
     let started_at = Instant::now();
     let labels = &session.messages().staff_pages;
     let number = parse_path_id(&raw_id)?;
+    let directory = session.backend_host.files_directory();
     let found = session.query_ledger(move |connection| {
         let Some(transfer) = connection.transfer(TransferId::new(number))? else { return Ok(None) };
         let reversal = find_reversal(connection, &transfer)?;
         let is_reservation = transfer.flags.contains(TransferFlags::PENDING);
         let state = is_reservation.then(|| reservation_state(connection, &transfer)).transpose()?;
-        Ok(Some((transfer, reversal, state)))
+        let store = directory.map(|directory| PaymentFiles::new(connection, directory).remittance_store());
+        let file_purpose =
+            payment_narrative(store.and_then(|mut store| store.remittance_for_payment(&transfer)), false);
+        Ok(Some((transfer, reversal, state, file_purpose)))
     });
-    let Some((transfer, reversal, state)) = found.await? else {
+    let Some((transfer, reversal, state, file_purpose)) = found.await? else {
         return Err(Error::not_found(fill!(labels.no_payment, payment = raw_id)));
     };
     let purpose =
         session.query_customer_file(move |file| file.lookup_descriptions(&[number])).await.ok().flatten();
-    let purpose = purpose.unwrap_or_default().pop().flatten();
+    let purpose = purpose.unwrap_or_default().pop().flatten().or(file_purpose);
     let (details, requester) = tokio::join!(
         render_transfer_details(&session, &transfer, state),
         render_requester(&session, number, started_at)
@@ -222,7 +227,7 @@ async fn render_transfer_details(session: &Session, transfer: &Transfer, state: 
         (labels.from, cash::render_counterparty(transfer.debit_account_id, &cash)),
         (labels.to, cash::render_counterparty(transfer.credit_account_id, &cash)),
         state.map_or_else(
-            || (labels.what, show::describe_transfer(transfer)),
+            || (labels.what, cash::describe_transfer(transfer, &cash)),
             |state| (labels.state, show::status_badge(state)),
         ),
     ];
@@ -232,7 +237,7 @@ async fn render_transfer_details(session: &Session, transfer: &Transfer, state: 
         p.quiet {
             (labels.id) " " (format_id(transfer.id.get())) ", " (format_timestamp(transfer.timestamp.get()))
             @if reference != 0 && fen_ledger::loan_posting(transfer).is_none() {
-                ", " (labels.reference) " " (show::render_link(&format!("/console/search?q={}", format_id(reference)), &format_id(reference)))
+                ", " (labels.reference) " " (show::render_link(&format!("/console/search?q={}", format_id(reference)), &format_reference(reference)))
             }
         }
     }

@@ -2,7 +2,7 @@
 //!
 //! The journal is built from the day's individual records and then checked against the trial balances of that
 //! day and the previous day. **For every code and ledger they must agree to the last minor unit**; otherwise
-//! no journal is produced. Only closed days have a journal, so it never changes. [Backdated entries](crate::late)
+//! no journal is produced. Only closed days have a final journal, which never changes. [Backdated entries](crate::late)
 //! appear in the journal of their booking date, each with its effective date.
 //!
 //! Memory use: one small record per account that had an entry on the day, and one per cross-shard transfer of
@@ -166,6 +166,19 @@ pub fn build_day_journal(
         }
     }
     Ok(DayJournal { day, entries: tally.into_entries(chart) })
+}
+
+/// Sums the postings that the business date has so far. More may follow at any moment, so they cannot be checked against
+/// a trial balance and are not for export.
+///
+/// # Errors
+/// Returns an [`AccountingError`] if an account is not mapped in the chart or history is corrupt.
+pub fn build_provisional_journal(
+    books: &dyn Connection,
+    chart: &Chart,
+    day: Day,
+) -> Result<DayJournal, AccountingError> {
+    Ok(DayJournal { day, entries: sum_day_postings(books, chart, day, true)?.0.into_entries(chart) })
 }
 
 /// Returns whether the totals include clearing accounts, which the trial balance of the next day may net.

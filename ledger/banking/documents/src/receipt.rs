@@ -15,6 +15,7 @@ use fen_messages::labels::DocumentLabels;
 use fen_messages::{fill, message};
 use fen_terms::Day;
 use fen_workflows::customer;
+use fen_workflows::files::{PaymentFiles, payment_narrative};
 use fen_workflows::formatting::{format_id, format_money, is_first_posting_of_loan_event};
 use fen_workflows::language::format_day;
 use fen_workflows::language::spell_amount;
@@ -74,7 +75,10 @@ impl DocumentSource<'_> {
         document.add_summary_field(texts.from, self.format_party(from));
         document.add_summary_field(texts.to, self.format_party(to));
         let purpose = self.customers.and_then(|file| file.lookup_descriptions(&[payment.get()]).ok());
-        let purpose = purpose.and_then(|mut purposes| purposes.pop().flatten());
+        let purpose = purpose.and_then(|mut purposes| purposes.pop().flatten()).or_else(|| {
+            let mut texts = PaymentFiles::new(self.connection, self.payment_files_dir?).remittance_store();
+            payment_narrative(texts.remittance_for_payment(&transfer), !is_by_customer)
+        });
         if let Some(purpose) = purpose {
             document.add_summary_field(texts.purpose, purpose);
         } else if let Some(original) = reversed_payment_id(&transfer) {

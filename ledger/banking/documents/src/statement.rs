@@ -253,9 +253,11 @@ impl DocumentSource<'_> {
                 Some(fill!(DocumentLabels::of(self.language).loan_of, loan = id(), event = term(event)))
             }
             EntryKind::Interbank(name) => Some(format!("{} {}", term(name), id())),
-            EntryKind::Automatic(name) | EntryKind::Card(name) => Some(term(name)),
+            EntryKind::Automatic(name) | EntryKind::Card(name) | EntryKind::Accounting(name) => {
+                Some(term(name))
+            }
             EntryKind::Reversal => Some(term("reversed")),
-            EntryKind::Payment | EntryKind::Receivable(_) | EntryKind::Accounting(_) => None,
+            EntryKind::Payment | EntryKind::Receivable(_) => None,
         }
     }
 }

@@ -16,6 +16,8 @@ pub struct SpendingRestrictions {
     pub rule: Option<RuleResponse>,
     /// The holds, ordered by reference.
     pub holds: Vec<HoldResponse>,
+    /// The state of the account's holder, unless it is `active`.
+    pub customer_state: Option<String>,
 }
 
 impl SpendingRestrictions {
@@ -52,6 +54,7 @@ pub fn spending_restrictions(
     Ok(agreement.map_or_else(SpendingRestrictions::default, |agreement| SpendingRestrictions {
         rule: agreement.rule,
         holds: agreement.holds,
+        customer_state: agreement.customer.map(|record| record.state).filter(|state| state != "active"),
     }))
 }
 

@@ -67,6 +67,31 @@ pub fn format_id(id: u128) -> String {
     u64::try_from(id).map_or_else(|_| uuid::Uuid::from_u128(id).to_string(), |short| short.to_string())
 }
 
+/// The first byte of a reference that is a text. Its other 15 bytes are the text, padded with zeros.
+const TEXT_REFERENCE_MARK: u8 = 0xfe;
+
+/// Parses the reference of a payment or a hold: an id, or a text of up to 15 bytes such as `2027-CV-0017`. The ledger
+/// stores either as a number.
+pub fn parse_reference(text: &str) -> Option<u128> {
+    parse_id(text).ok().or_else(|| {
+        let mut bytes = [0; 16];
+        bytes[0] = TEXT_REFERENCE_MARK;
+        bytes.get_mut(1..=text.len())?.copy_from_slice(text.as_bytes());
+        (!text.is_empty() && !text.contains(char::is_control)).then_some(u128::from_be_bytes(bytes))
+    })
+}
+
+/// Formats a reference in the form that [`parse_reference`] parses.
+pub fn format_reference(reference: u128) -> String {
+    let text =
+        String::from_utf8_lossy(&reference.to_be_bytes()[1..]).trim_end_matches('\0').trim().to_owned();
+    if parse_id(&text).is_err() && parse_reference(&text) == Some(reference) {
+        text
+    } else {
+        format_id(reference)
+    }
+}
+
 /// Returns whether a transfer's id is meaningful to users. The ids of the bank's internal transfers are not.
 pub fn is_user_visible_id(id: TransferId) -> bool {
     id.get() >> 64 != u128::from(u64::MAX)
@@ -102,6 +127,17 @@ mod tests {
         assert_eq!(format_id(u128::from(u64::MAX) + 1), "00000000-0000-0001-0000-000000000000");
         assert_eq!(parse_id("0x1267").unwrap(), 4711);
         assert!(parse_id("anna").is_err());
+    }
+
+    #[test]
+    fn references_round_trip_as_texts_or_ids() {
+        for text in
+            ["2027-CV-0017", "123456789012-AB", "执17号", "4711", "fe000000-0000-0000-0000-000000000001"]
+        {
+            assert_eq!(parse_reference(text).map(format_reference).as_deref(), Some(text));
+        }
+        assert_eq!(parse_reference("4711"), Some(4_711));
+        assert_eq!(["", "123456789012-ABC", "a\nb"].map(parse_reference), [None; 3]);
     }
 
     #[test]

@@ -3,7 +3,8 @@
 //! **Invariant.** Every follow-up to a payment or reservation has an id derived from the original's id, so it
 //! executes once regardless of how often or by which client it is requested.
 
-use crate::customer::customer_number;
+use crate::agreement::latest_deposit;
+use crate::customer::{UnsettledObligation, customer_number, first_unsettled_obligation};
 use crate::order::{CommandError, CommandOutcome, execute_agreement_command, post_transfers};
 use fen_accounting::{AccountingError, exchange};
 use fen_book::agreement::command::{AgreementAction, AgreementOperation};
@@ -14,8 +15,8 @@ use fen_book::receivables::{CLAIM_DUE_PAYMENT_CODE, DISCOUNT_CODE, RECOURSE_CODE
 use fen_book::restriction::BACKDATED_ENTRY_CODE;
 use fen_book::reversal::{REVERSAL_ATTEMPTS_MAX, reversal_id_after_rejections, reversed_payment_id};
 use fen_book::{
-    AccountFlags, AccountId, Amount, BusinessDate, Code, LedgerCode, TimeoutSeconds, Transfer, TransferFlags,
-    TransferId,
+    Account, AccountFlags, AccountId, Amount, BusinessDate, Code, LedgerCode, TimeoutSeconds, Transfer,
+    TransferFlags, TransferId,
 };
 use fen_connection::{Connection, ConnectionError, report_query};
 use fen_ledger::{LoanNumber, Period, TransferSearch};
@@ -126,6 +127,28 @@ pub fn build_post_transfer(reservation: u128, minor: u128) -> (u128, Transfer) {
 /// Builds the transfer, with its id, that voids a reservation.
 pub fn build_void_transfer(reservation: u128) -> (u128, Transfer) {
     build_post_or_void_transfer(reservation, "void", TransferFlags::VOID_PENDING_TRANSFER, 0)
+}
+
+/// Closes an account that has no balance, reservation, loan or deposit. The closure is a reservation of nothing for one
+/// of the bank's accounts, so releasing it reopens the account.
+///
+/// # Errors
+/// Same as [`post_transfers`].
+pub fn close_account(
+    books: &dyn Connection,
+    id: u128,
+    account: &Account,
+    bank_account: AccountId,
+) -> Result<Result<CommandOutcome, UnsettledObligation>, CommandError> {
+    let has_deposit = latest_deposit(books, account.id)?.is_some_and(|deposit| deposit.closed_on.is_none());
+    let deposit = has_deposit.then_some(UnsettledObligation::Account(account.id));
+    if let Some(obligation) = first_unsettled_obligation(books, &[*account])?.or(deposit) {
+        return Ok(Err(obligation));
+    }
+    let payment =
+        Transfer::payment(TransferId::new(id), account.id, bank_account, Amount::ZERO, account.ledger);
+    let flags = TransferFlags::PENDING.with(TransferFlags::CLOSING_DEBIT);
+    post_transfers(books, &[Transfer { flags, ..payment }]).map(Ok)
 }
 
 /// Idempotently reverses the operation that a payment belongs to: all legs of an exchange or a voucher, both the share and

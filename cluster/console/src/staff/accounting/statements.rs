@@ -11,7 +11,7 @@ use crate::staff::show;
 use crate::sum_cache::FreshnessPolicy;
 use crate::table::{Cell, render_table};
 use fen_accounting::business_year::BusinessYear;
-use fen_accounting::journal::{DayJournal, JournalLine};
+use fen_accounting::journal::{DayJournal, JournalLine, build_day_journal, build_provisional_journal};
 use fen_accounting::named::{self, FinancialStatement, FinancialStatementLine};
 use fen_accounting::{AccountKind, AccountingError, Chart};
 use fen_connection::Connection;
@@ -97,12 +97,13 @@ pub(super) async fn journal_page(session: Session) -> PageResult {
     let Some(today) = show::fetch_business_date(&session).await? else {
         return Ok(render_no_data_page(&session, title));
     };
-    // Only closed days have a journal.
-    let day = session.date_parameter("day")?.or(today.plus_days(-1)).unwrap_or(today);
-    let load = move |books: &dyn Connection, chart: &Chart| {
-        fen_accounting::journal::build_day_journal(books, chart, day)
+    let day = session.date_parameter("day")?.unwrap_or(today);
+    let build = if day == today { build_provisional_journal } else { build_day_journal };
+    let load = move |books: &dyn Connection, chart: &Chart| build(books, chart, day);
+    let render = |chart: &Chart, journal: &DayJournal| {
+        html! { @if day == today { p.quiet { (session.messages().reports.day_is_open) } } (render_journal(chart, journal)) }
     };
-    report_page(&session, title, &[(staff.day, "day", day)], load, render_journal).await
+    report_page(&session, title, &[(staff.day, "day", day)], load, render).await
 }
 
 fn render_statements(

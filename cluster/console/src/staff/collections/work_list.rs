@@ -44,6 +44,11 @@ fn is_upcoming_dues_view(session: &Session) -> bool {
     session.parameter("view") == "due"
 }
 
+/// Returns whether the user may select the listed loans for reminders.
+fn is_selectable(session: &Session) -> bool {
+    session.parameter("view").is_empty() && session.has_permission(Operation::Remind.permission())
+}
+
 async fn load(session: &Session) -> Result<WorkList, Error> {
     let filter = loan_filter::parse(session)?;
     let after = session.optional_parameter("after");
@@ -57,8 +62,9 @@ async fn load(session: &Session) -> Result<WorkList, Error> {
         let request = LoansDueSoonQuery { filter, days_ahead, limit: LOANS_PER_PAGE, after_cursor: after };
         return session.query_ledger(move |books| collections::loans_due_soon(books, request)).await;
     }
+    let is_written_off = session.parameter("view") == "written-off";
     let range = DAYS_PAST_DUE_RANGES.into_iter().find(|(name, _, _)| *name == session.parameter("range"));
-    let (_, days_past_due_min, days_past_due_max) = range.unwrap_or(("", 1, None));
+    let (_, days_past_due_min, days_past_due_max) = range.unwrap_or(("", u32::from(!is_written_off), None));
     let sort = if session.parameter("sort") == "amount" {
         WorkListSortOrder::Amount
     } else {
@@ -69,7 +75,7 @@ async fn load(session: &Session) -> Result<WorkList, Error> {
         days_past_due_min,
         days_past_due_max,
         principal_min: 0,
-        is_written_off: false,
+        is_written_off,
         sort,
         limit: LOANS_PER_PAGE,
         after_cursor: after,
@@ -90,19 +96,30 @@ pub(super) async fn work_list_page(session: Session) -> PageResult {
     let contacts: Vec<CustomerDetails> =
         contacts.into_iter().map(|contact| contact.ok().flatten().flatten().unwrap_or_default()).collect();
     let is_dues = is_upcoming_dues_view(&session);
-    let view = |name: &str| session.address(&[("view", name), ("after", ""), ("before", "")]);
+    let views = [
+        ("", strings.overdue),
+        ("due", strings.falling_due),
+        ("written-off", session.messages().staff_pages.written_off),
+    ];
+    let tabs = views.map(|(name, title)| {
+        let address = session.address(&[("view", name), ("after", ""), ("before", "")]);
+        (address, title, name == session.parameter("view"))
+    });
     let filter = loan_filter::render_filter_fields(&session).await;
     let letters = percent_encode(session.parameter("letters"));
     let body = html! {
-        (render_tabs(strings.title, &[(view(""), strings.overdue, !is_dues), (view("due"), strings.falling_due, is_dues)]))
-        form method="get" action=(WORK_LIST_URL_PATH) { (render_work_list_filters(&session)) (filter) button.plain { (session.messages().staff_pages.show) } }
+        (render_tabs(strings.title, &tabs))
+        form method="get" action=(WORK_LIST_URL_PATH) {
+            input type="hidden" name="view" value=(session.parameter("view"));
+            (render_work_list_filters(&session)) (filter) button.plain { (session.messages().staff_pages.show) }
+        }
         @if let Some(missing) = missing { (missing) }
         @if list.loans.is_empty() {
             (layout::render_message(MessageSeverity::Success, &html! { p { (strings.none_match) } }))
         } @else {
             p.quiet { (fill!(strings.matching_loans, loans = count(list.total))) }
             (render_work_list(&session, &list, &contacts, is_dues))
-            @if !is_dues && session.has_permission(Operation::Remind.permission()) {
+            @if is_selectable(&session) {
                 (render_selection_form(&session, WORK_LIST_URL_PATH, strings.remind_selected))
             }
         }
@@ -119,10 +136,7 @@ fn render_work_list_filters(session: &Session) -> Markup {
     let (staff, strings) = (&session.messages().staff_pages, &session.messages().debt_collection);
     if is_upcoming_dues_view(session) {
         let choices = DAYS_AHEAD_CHOICES.map(|days| (days.to_string(), days.to_string()));
-        return html! {
-            input type="hidden" name="view" value="due";
-            (layout::render_select(strings.days_ahead, "days", &choices, session.parameter("days")))
-        };
+        return layout::render_select(strings.days_ahead, "days", &choices, session.parameter("days"));
     }
     let mut ranges = vec![(String::new(), strings.all.to_owned())];
     ranges.extend(DAYS_PAST_DUE_RANGES.map(|(name, _, _)| (name.to_owned(), name.to_owned())));
@@ -141,7 +155,6 @@ fn render_work_list(
     is_dues: bool,
 ) -> Markup {
     let (staff, strings) = (&session.messages().staff_pages, &session.messages().debt_collection);
-    let is_selectable = !is_dues && session.has_permission(Operation::Remind.permission());
     let row = |(case, contact): (&CollectionCase, &CustomerDetails)| {
         let (loan, phone) = (format_id(case.loan_id.0), contact.get(DetailField::Phone));
         let numbered = format!("{} {}", staff.customer, collections::borrower_customer_number(case));
@@ -151,7 +164,7 @@ fn render_work_list(
             Cell::text(
                 strings.borrower,
                 html! { div.lead {
-                    @if is_selectable {
+                    @if is_selectable(session) {
                         input type="checkbox" form="selection" name="loan" value=(case.loan_id.0) aria-label=(fill!(strings.select, name));
                     }
                     div { (show::render_link(&format!("{WORK_LIST_URL_PATH}/{loan}"), name)) br; small.quiet.day { (phone) } }

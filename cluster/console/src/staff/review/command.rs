@@ -12,7 +12,7 @@ use fen_book::{AccountId, Amount, BusinessDate, LoanNumber, Transfer, TransferFl
 use fen_connection::Connection;
 use fen_ledger::Body;
 use fen_terms::{Rate, RateBasis};
-use fen_workflows::formatting::parse_id;
+use fen_workflows::formatting::{format_reference, parse_id};
 use fen_workflows::loan::LoanResponse;
 use maud::{Markup, html};
 
@@ -126,7 +126,13 @@ fn format_date(date: BusinessDate) -> Option<String> {
 fn describe_transfer(books: &dyn Connection, transfer: &Transfer) -> Event {
     let staff = &MessageCatalog::current().staff_pages;
     let is_release = transfer.flags.contains(TransferFlags::VOID_PENDING_TRANSFER);
-    let mut event = Event::new(if is_release {
+    // A post or a release names only its reservation.
+    let reservation = Some(transfer.pending_id).filter(|id| !id.is_zero());
+    let parties = reservation.and_then(|id| books.transfer(id).ok().flatten()).unwrap_or(*transfer);
+    let people = &MessageCatalog::current().customer_pages;
+    let mut event = Event::new(if parties.flags.contains(TransferFlags::CLOSING_DEBIT) {
+        if is_release { people.reopen_account } else { people.close_account }
+    } else if is_release {
         staff.release
     } else if transfer.flags.contains(TransferFlags::PENDING) {
         staff.reservation
@@ -135,9 +141,6 @@ fn describe_transfer(books: &dyn Connection, transfer: &Transfer) -> Event {
     } else {
         staff.payment
     });
-    // A post or a release names only its reservation.
-    let reservation = Some(transfer.pending_id).filter(|id| !id.is_zero());
-    let parties = reservation.and_then(|id| books.transfer(id).ok().flatten()).unwrap_or(*transfer);
     let amount = if is_release { parties.amount } else { transfer.amount.min(parties.amount) };
     event.add(staff.amount, Some(show::money(parties.ledger.get(), amount.get())));
     event.add_account(staff.from, parties.debit_account_id);
@@ -188,8 +191,10 @@ fn describe_agreement(books: &dyn Connection, order: &AgreementOperation) -> Eve
     let mut amount = Some(Amount::new(act.amount_towards_limits()));
     if let AgreementAction::ClosePeriod { through, .. } = act {
         event.add(messages.customer_pages.close_month_through, Some(through.to_string()));
+    } else if let AgreementAction::SetCustomer(record) = act {
+        event.add(staff.state, Some(show::customer_state_name(record.state.name())));
     } else if let AgreementAction::Release { reference, .. } = act {
-        event.add(staff.reference, Some(reference.to_string()));
+        event.add(staff.reference, Some(format_reference(*reference)));
     } else if let Some(action) = act.as_microfinance() {
         event.add(staff.loan, action.loan_id().map(show::loan_link));
         event.add(staff.product, action.product_id().map(|id| show::product_link(&id.to_string())));

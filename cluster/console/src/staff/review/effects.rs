@@ -163,7 +163,9 @@ fn find_warning(books: &dyn Connection, command: &Body, accounts: &[Account]) ->
         let (from, to) = (transfer.debit_account_id, transfer.credit_account_id);
         let is_by_customer =
             accounts.iter().any(|account| account.id == from && is_customer_account(account));
-        let is_payment = is_by_customer && fen_book::reversal::reversed_payment_id(transfer).is_none();
+        let is_payment = is_by_customer
+            && !transfer.amount.is_zero()
+            && fen_book::reversal::reversed_payment_id(transfer).is_none();
         let is_new = is_payment && payment::is_new_payee(books, from.get(), to.get()).ok()?;
         return is_new.then(|| html! { (strings.new_payee) " " (show::account_with_holder(to)) });
     }

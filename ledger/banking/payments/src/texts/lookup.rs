@@ -68,11 +68,15 @@ impl RemittanceStore {
 
     /// Returns the texts of a statement line, or `None` if it is not from a known file or was erased.
     pub fn remittance_for_statement_line(&mut self, line: &StatementLine) -> Option<RemittanceInfo> {
-        let transfer = &line.transfer;
         // Plain payments carry their file's key, whereas loan postings carry the loan id.
-        if loan_posting(transfer).is_some() {
+        if loan_posting(&line.transfer).is_some() {
             return self.remittance_for_loan_posting(line);
         }
+        self.remittance_for_payment(&line.transfer)
+    }
+
+    /// Like [`Self::remittance_for_statement_line`], for a transfer that is not a loan posting.
+    pub fn remittance_for_payment(&mut self, transfer: &fen_book::Transfer) -> Option<RemittanceInfo> {
         let (key, id) = (transfer.user_data_128, transfer.id.get());
         if key == 0 || !self.file_has_remittance_texts(key) {
             return None;

@@ -19,8 +19,15 @@ console-people-erase = Erase name and contact details
 console-people-erase-help = Destroys the key to all personal data stored here for this customer. Accounts, payments and the customer number remain in the ledger. This cannot be undone.
 console-people-erased = Erased the name and contact details of customer { $customer }.
 console-people-erased-in-part = Erased the name and contact details of customer { $customer }, but not everywhere: texts in payment files may remain, and standing instructions may still run. Ask a user who manages payment files to erase and cancel them.
-console-people-account-unsettled = Account { $account } is not settled: pay out its balance first.
+console-people-account-unsettled = Account { $account } is not settled: close any deposit and pay out its balance first.
 console-people-loan-unsettled = Loan { $loan } has not been repaid.
+console-people-set-state = Block or unblock the customer
+console-people-set-state-help = The status applies to all of the customer's accounts.
+console-people-close-account = Close the account
+console-people-reopen-account = Reopen the account
+console-people-no-bank-account = The bank has no account of its own in this currency: an administrator must open one first.
+console-people-bank-accounts = The bank's accounts
+console-people-chart-line = Line of the chart
 
 ## Home pages and confirmation prompts.
 
@@ -74,6 +81,8 @@ console-people-no-matching-account = No open account in this currency matches "{
 console-people-purpose = Purpose (optional)
 console-people-cash-in = Deposit cash
 console-people-cash-out = Withdraw cash
+console-people-cash-deposit = Cash deposit
+console-people-cash-withdrawal = Cash withdrawal
 console-people-cash-account = The bank's account
 console-people-local-user = local user
 console-people-identity-exists = This identity number already belongs to a customer. Open a second customer only if this is another person:

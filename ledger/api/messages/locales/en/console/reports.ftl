@@ -41,6 +41,7 @@ console-reports-vintages-help = Each curve follows the loans disbursed in one mo
 console-reports-balance-sheet = Balance sheet
 console-reports-income-statement = Income statement
 console-reports-journal = Journal
+console-reports-day-is-open = This day is still open, so more entries may follow.
 console-reports-no-chart = This report needs the bank's chart of accounts. Ask an administrator to save it as chart.toml in the batches directory of each node.
 console-reports-dates-reversed = The start date is after the end date.
 console-reports-assets = Assets

@@ -33,6 +33,26 @@ console-servicing-unearned-fee = Unearned fees
 ## Repricing a product.
 
 console-servicing-reprice = Reprice open loans
+console-servicing-rate-since = Rate in force since
+console-servicing-corrections = Corrections
+console-servicing-corrections-help = Corrects an error of the bank from the day on which it was made. The loans are recalculated, and overpayments are refunded.
+console-servicing-wrong-rate = Correct a rate
+console-servicing-wrong-fee = Cancel a fee that was not owed
+console-servicing-wrong-payment = Move a repayment
+console-servicing-wrong-correction = Undo a correction
+console-servicing-repayment-id = Id of the repayment
+console-servicing-right-loan = Right loan, if it differs
+console-servicing-right-date = Right date, if it differs
+console-servicing-correction-number = Number of the correction
+console-servicing-affected-loans = Affected loans (default: all)
+console-servicing-disbursed-from = Disbursed on or after
+console-servicing-disbursed-to = Disbursed on or before
+console-servicing-preview-correction = Preview
+console-servicing-will-be-corrected = Will be corrected
+console-servicing-interest-change = Change in interest
+console-servicing-charges-change = Change in fees and penalties
+console-servicing-refund = Refund
+console-servicing-correction-result = This is correction { $number }. Note the number: undoing the correction needs it.
 console-servicing-reprice-fixed-help = Every open loan of this product gets the new rate from that date, within the product's minimum and maximum. The rate for new loans does not change.
 console-servicing-reprice-floating-help = Every open loan of this product gets the new reference rate from that date, and keeps its margin.
 console-servicing-new-reference-rate = Reference rate (% a year)

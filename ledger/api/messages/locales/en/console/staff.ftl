@@ -352,6 +352,7 @@ console-staff-results-ndjson = NDJSON (machine-readable)
 
 console-staff-business-date = Business date
 console-staff-closed-through = Closed through
+console-staff-months-closed-through = Months closed through
 console-staff-none-yet = none yet
 console-staff-day-end-effects = Effects of closing the day
 console-staff-day-end-bills = Instalments that fall due are billed and, if the product specifies it, collected from the borrowers' accounts.
@@ -432,6 +433,8 @@ console-staff-no-product = There is no product { $product }.
 console-staff-no-day-yet = The ledger has no business date yet: enter a date.
 console-staff-other-currency = This account is in another currency.
 console-staff-invalid-id = Invalid account, loan or payment number.
+console-staff-product-allows = The product allows: { $terms }.
+console-staff-invalid-reference = A reference is a number, or a text of up to 15 letters or 5 Chinese characters.
 console-staff-invalid-amount = Invalid amount in { $currency }: use the format { $example }.
 console-staff-zero-amount = The amount must be above 0.
 console-staff-invalid-date = Invalid date: use the format 2026-03-02.

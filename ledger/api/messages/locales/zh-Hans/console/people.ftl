@@ -19,8 +19,15 @@ console-people-erase = 删除姓名和联系方式
 console-people-erase-help = 销毁此客户全部资料的密钥。账户、付款和客户号仍保留在账簿中。此操作无法撤销。
 console-people-erased = 已删除客户 { $customer } 的姓名和联系方式。
 console-people-erased-in-part = 已删除客户 { $customer } 的姓名和联系方式，但未全部删除：付款文件中的文字可能仍然保留，定期付款可能仍在执行。请管理付款文件的人员删除并取消。
-console-people-account-unsettled = 账户 { $account } 尚未结清：请先付清余额。
+console-people-account-unsettled = 账户 { $account } 尚未结清：请先结清存款并付清余额。
 console-people-loan-unsettled = 贷款 { $loan } 尚未还清。
+console-people-set-state = 止付或解除止付
+console-people-set-state-help = 该状态适用于此客户的所有账户。
+console-people-close-account = 销户
+console-people-reopen-account = 恢复账户
+console-people-no-bank-account = 银行没有此币种的自有账户：请管理员先开立。
+console-people-bank-accounts = 银行自有账户
+console-people-chart-line = 会计科目
 
 ## Home pages and confirmation prompts.
 
@@ -74,6 +81,8 @@ console-people-no-matching-account = 该币种下没有与“{ $text }”匹配�
 console-people-purpose = 用途（可不填）
 console-people-cash-in = 现金存入
 console-people-cash-out = 现金支取
+console-people-cash-deposit = 现金存入
+console-people-cash-withdrawal = 现金支取
 console-people-cash-account = 本行账户
 console-people-local-user = 本机操作员
 console-people-identity-exists = 该证件号码已属于一位客户。仅当确为另一人时才新建客户：

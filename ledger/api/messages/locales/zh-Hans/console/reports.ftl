@@ -41,6 +41,7 @@ console-reports-vintages-help = 每条曲线跟踪同一个月发放的贷款，
 console-reports-balance-sheet = 资产负债表
 console-reports-income-statement = 利润表
 console-reports-journal = 日记账
+console-reports-day-is-open = 当日尚未日结，可能还会有新的分录。
 console-reports-no-chart = 此报表需要会计科目表。请管理员将其保存为各节点 batches 目录下的 chart.toml。
 console-reports-dates-reversed = 起始日期晚于截止日期。
 console-reports-assets = 资产

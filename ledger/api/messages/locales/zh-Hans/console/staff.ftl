@@ -352,6 +352,7 @@ console-staff-results-ndjson = NDJSON，供程序使用
 
 console-staff-business-date = 营业日期
 console-staff-closed-through = 已日结至
+console-staff-months-closed-through = 已月结至
 console-staff-none-yet = 尚无
 console-staff-day-end-effects = 日结会做什么
 console-staff-day-end-bills = 到期的分期会出账；产品有约定的，从借款人账户扣收。
@@ -432,6 +433,8 @@ console-staff-no-product = 没有产品 { $product }。
 console-staff-no-day-yet = 账务还没有营业日期：请输入日期。
 console-staff-other-currency = 此账户为其他币种。
 console-staff-invalid-id = 账户、贷款或付款的编号无效。
+console-staff-product-allows = 该产品允许：{ $terms }。
+console-staff-invalid-reference = 参考号须为数字，或不超过 15 个字母（5 个汉字）的文字。
 console-staff-invalid-amount = { $currency } 金额无效：请按此格式输入：{ $example }。
 console-staff-zero-amount = 金额必须大于 0。
 console-staff-invalid-date = 日期无效：请按 2026-03-02 的格式输入。
