@@ -5,6 +5,7 @@
 //! it was established with, and is notified if its peer's certificate is later revoked.
 
 use crate::NetError;
+use data_encoding::HEXLOWER;
 use rustls::client::WebPkiServerVerifier;
 use rustls::crypto::CryptoProvider;
 use rustls::pki_types::pem::PemObject;
@@ -13,7 +14,6 @@ use rustls::server::WebPkiClientVerifier;
 use rustls::server::danger::ClientCertVerifier;
 use rustls::{CertificateError, ClientConfig, RootCertStore, ServerConfig, SupportedProtocolVersion};
 use std::collections::{BTreeMap, BTreeSet};
-use std::fmt::Write as _;
 use std::sync::Arc;
 use tokio::sync::watch;
 use tokio_rustls::{TlsAcceptor, TlsConnector};
@@ -69,18 +69,11 @@ pub struct Credentials {
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub struct CertificateId(Arc<str>);
 
-fn encode_hex(bytes: &[u8]) -> String {
-    bytes.iter().fold(String::with_capacity(bytes.len() * 2), |mut out, byte| {
-        write!(out, "{byte:02x}").expect("writing to a string cannot fail");
-        out
-    })
-}
-
 impl CertificateId {
     fn new(issuer: &[u8], serial: &[u8]) -> Self {
         // Certificates and CRLs may pad a serial number with leading zeros differently.
         let serial = &serial[serial.iter().take_while(|byte| **byte == 0).count()..];
-        Self(format!("{}:{}", encode_hex(serial), encode_hex(issuer)).into())
+        Self(format!("{}:{}", HEXLOWER.encode(serial), HEXLOWER.encode(issuer)).into())
     }
 
     /// Returns the id of a DER certificate, or `None` if it cannot be parsed.

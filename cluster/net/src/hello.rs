@@ -5,13 +5,11 @@ use crate::error::{HelloRejection, RejectionKind};
 use crate::frame::{self, CoalescingFrameWriter, Frame, FrameBody, FrameKind, StreamKind};
 use crate::ids::{ClusterId, NodeId};
 use crate::known_peers::Incarnation;
-use crate::release::{HandshakeContext, ReleaseVersions};
+use crate::release::{HandshakeContext, HelloTrailer, ReleaseVersions};
 use crate::restore_origin::OriginError;
 use crate::{NetError, SecurityMode, node_name};
+use fen_primitives::codec::{FieldReader, FieldWriter};
 use tokio::io::{AsyncRead, AsyncWrite};
-
-/// Size of the fixed part of a hello. Later releases may append more fields.
-const HELLO_BYTES: usize = 40;
 
 /// The handshake message. See the module documentation.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -29,42 +27,36 @@ pub struct Hello {
 }
 
 impl Hello {
-    /// Encodes the hello and appends `introduction`, the sender's identity and disk state.
-    fn encode(self, introduction: &[u8]) -> Vec<u8> {
-        let mut bytes = Vec::with_capacity(HELLO_BYTES + introduction.len());
-        bytes.extend_from_slice(&self.supported_versions.protocol_version_max.to_le_bytes());
-        bytes.extend_from_slice(&[self.stream_kind as u8, 0]);
-        bytes.extend_from_slice(&self.cluster.0.to_le_bytes());
-        bytes.extend_from_slice(&self.from.0.to_le_bytes());
-        bytes.extend_from_slice(&self.to.0.to_le_bytes());
-        bytes.extend_from_slice(&self.supported_versions.protocol_version_min.to_le_bytes());
-        bytes.extend_from_slice(&self.supported_versions.behaviour_version_max.to_le_bytes());
-        assert_eq!(bytes.len(), HELLO_BYTES, "a hello has a fixed size");
-        bytes.extend_from_slice(introduction);
-        bytes
+    /// Encodes the hello and its trailer. The hello's layout is the same in every release.
+    fn to_frame(self, context: &HandshakeContext) -> Frame {
+        let (versions, mut writer) = (self.supported_versions, FieldWriter::default());
+        writer.put(&(versions.protocol_version_max, [self.stream_kind as u8, 0]));
+        writer.put(&(self.cluster.0, self.from.0, self.to.0));
+        writer.put(&(versions.protocol_version_min, versions.behaviour_version_max));
+        writer.put(&context.hello_trailer(self.to));
+        Frame { kind: FrameKind::HELLO, raft_group_id: 0, request_id: 0, body: FrameBody::from(writer.bytes) }
     }
 
-    fn decode(bytes: &[u8]) -> Result<Self, NetError> {
-        let bytes = bytes
-            .first_chunk::<HELLO_BYTES>()
-            .ok_or(NetError::MalformedFrame("the hello message is too short"))?;
-        let u16_at = |offset: usize| u16::from_le_bytes([bytes[offset], bytes[offset + 1]]);
-        let supported_versions = ReleaseVersions {
-            protocol_version_max: u16_at(0),
-            protocol_version_min: u16_at(36),
-            behaviour_version_max: u16_at(38),
+    /// Decodes a hello and checks the sender's release, without which its trailer cannot be read.
+    fn decode(bytes: &[u8], context: &HandshakeContext) -> Result<(Self, HelloTrailer), HelloRejection> {
+        let malformed = || NetError::MalformedFrame("the hello message is too short");
+        let mut reader = FieldReader::new(bytes);
+        let (protocol_version_max, [kind, _]): (u16, [u8; 2]) = reader.get().ok_or_else(malformed)?;
+        let (cluster, from, to) = reader.get().ok_or_else(malformed)?;
+        let (protocol_version_min, behaviour_version_max) = reader.get().ok_or_else(malformed)?;
+        let hello = Self {
+            cluster: ClusterId(cluster),
+            from: NodeId(from),
+            to: NodeId(to),
+            stream_kind: StreamKind::from_wire(kind)?,
+            supported_versions: ReleaseVersions {
+                protocol_version_min,
+                protocol_version_max,
+                behaviour_version_max,
+            },
         };
-        let (mut cluster, mut from, mut to) = ([0; 16], [0; 8], [0; 8]);
-        cluster.copy_from_slice(&bytes[4..20]);
-        from.copy_from_slice(&bytes[20..28]);
-        to.copy_from_slice(&bytes[28..36]);
-        Ok(Self {
-            cluster: ClusterId(u128::from_le_bytes(cluster)),
-            from: NodeId(u64::from_le_bytes(from)),
-            to: NodeId(u64::from_le_bytes(to)),
-            stream_kind: StreamKind::from_wire(bytes[2])?,
-            supported_versions,
-        })
+        context.check_release(hello.from, hello.supported_versions)?;
+        Ok((hello, reader.get().ok_or_else(malformed)?))
     }
 }
 
@@ -74,10 +66,8 @@ pub(crate) async fn client_handshake<S: AsyncRead + AsyncWrite + Unpin>(
     hello: Hello,
     peer_versions: &HandshakeContext,
 ) -> Result<(), NetError> {
-    let body = FrameBody::from(hello.encode(&peer_versions.hello_trailer(hello.to)));
-    let frame = Frame { kind: FrameKind::HELLO, raft_group_id: 0, request_id: 0, body };
     let mut writer = CoalescingFrameWriter::new(&mut *stream, StreamKind::Control);
-    writer.write(&frame).await?;
+    writer.write(&hello.to_frame(peer_versions)).await?;
     writer.flush().await?;
     let response = frame::read(stream, StreamKind::Control)
         .await?
@@ -88,21 +78,20 @@ pub(crate) async fn client_handshake<S: AsyncRead + AsyncWrite + Unpin>(
             (RejectionKind::from_number(response.request_id), String::from_utf8_lossy(&body));
         return Err(peer_versions.record_rejection(hello.to, kind, reason.into_owned()));
     }
-    let reply = Hello::decode(&body)?;
-    peer_versions.check_release(reply.from, reply.supported_versions).map_err(|rejection| rejection.error)?;
+    let (reply, trailer) = Hello::decode(&body, peer_versions).map_err(|rejection| rejection.error)?;
     if reply.from != hello.to || reply.cluster != hello.cluster {
         return Err(NetError::Rejected(format!(
             "the address belongs to {} of {}",
             reply.from, reply.cluster
         )));
     }
-    let incarnation = Incarnation::decode(&body[HELLO_BYTES..]);
+    let incarnation = trailer.incarnation;
     // The node that responds at its own address is authoritative for its start id, so skip that check.
     let admission = peer_versions.admit(reply.from, Incarnation { start_id: 0, ..incarnation });
     admission.map_err(|rejection| NetError::SecurityCheckFailed(rejection.error.reason()))?;
-    let origin_check = peer_versions.check_restore_origin(hello.from, reply.from, &body[HELLO_BYTES..]);
+    let origin_check = peer_versions.check_restore_origin(hello.from, reply.from, &trailer);
     origin_check.map_err(|error| NetError::SecurityCheckFailed(error.to_string()))?;
-    let disk_check = peer_versions.check_for_stale_disks(hello.from, reply.from, &body[HELLO_BYTES..], true);
+    let disk_check = peer_versions.check_for_stale_disks(hello.from, reply.from, &trailer, true);
     disk_check.map_err(|rejection| NetError::SecurityCheckFailed(rejection.error.reason()))?;
     peer_versions.record_response(reply.from, incarnation);
     Ok(())
@@ -122,14 +111,8 @@ pub(crate) async fn server_handshake<S: AsyncRead + AsyncWrite + Unpin>(
     let result = admit_caller(frame, local, certificate, peer_versions);
     let response = match &result {
         Ok(hello) => {
-            let reply = Hello {
-                from: local.1,
-                to: hello.from,
-                supported_versions: peer_versions.supported_versions(),
-                ..*hello
-            };
-            let body = FrameBody::from(reply.encode(&peer_versions.hello_trailer(hello.from)));
-            Frame { kind: FrameKind::HELLO, raft_group_id: 0, request_id: 0, body }
+            let supported_versions = peer_versions.supported_versions();
+            Hello { from: local.1, to: hello.from, supported_versions, ..*hello }.to_frame(peer_versions)
         }
         Err(HelloRejection { kind, error }) => Frame {
             kind: FrameKind::REJECTED,
@@ -154,12 +137,10 @@ fn admit_caller(
     if frame.kind != FrameKind::HELLO {
         return Err(NetError::MalformedFrame("the first frame is not a hello").into());
     }
-    let bytes = frame.body.into_bytes();
-    let hello = Hello::decode(&bytes)?;
-    context.check_release(hello.from, hello.supported_versions)?;
+    let (hello, trailer) = Hello::decode(&frame.body.into_bytes(), context)?;
     let hello = validate_hello(hello, local, certificate)?;
-    let ((_, node), trailer) = (local, &bytes[HELLO_BYTES..]);
-    context.admit(hello.from, Incarnation::decode(trailer))?;
+    let ((_, node), trailer) = (local, &trailer);
+    context.admit(hello.from, trailer.incarnation)?;
     context.check_restore_origin(node, hello.from, trailer).map_err(|error| match error {
         OriginError::Mismatch(_) => HelloRejection::new(RejectionKind::RestoreMismatch, error),
         OriginError::LocalMinority { .. } => HelloRejection::new(RejectionKind::Other, error),

@@ -9,6 +9,7 @@
 
 use crate::error::{HelloRejection, RejectionKind};
 use crate::{NetError, NodeId};
+use fen_primitives::layout;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 use thiserror::Error;
@@ -30,23 +31,7 @@ pub struct Incarnation {
     pub start_id: u64,
 }
 
-impl Incarnation {
-    pub(crate) const ENCODED_BYTES: usize = 16;
-
-    pub(crate) fn encode(self) -> [u8; Self::ENCODED_BYTES] {
-        let mut bytes = [0; Self::ENCODED_BYTES];
-        bytes[..8].copy_from_slice(&self.data_dir_id.to_le_bytes());
-        bytes[8..].copy_from_slice(&self.start_id.to_le_bytes());
-        bytes
-    }
-
-    /// Decodes the bytes that follow a hello.
-    pub(crate) fn decode(bytes: &[u8]) -> Self {
-        let u64_at = |offset: usize| bytes.get(offset..).and_then(<[u8]>::first_chunk::<8>);
-        let u64_at = |offset| u64_at(offset).map_or(0, |bytes| u64::from_le_bytes(*bytes));
-        Self { data_dir_id: u64_at(0), start_id: u64_at(8) }
-    }
-}
+layout!(Incarnation { data_dir_id, start_id });
 
 /// Returns the rejection message for a node that has lost its disk.
 pub(crate) fn data_dir_mismatch_message(node: NodeId) -> String {
@@ -305,12 +290,5 @@ mod tests {
             known.record_connection_result(peer, None);
             assert!(!known.has_failed_handshake(peer));
         }
-    }
-
-    #[test]
-    fn incarnation_round_trips() {
-        let incarnation = Incarnation { data_dir_id: 7, start_id: u64::MAX };
-        assert_eq!(Incarnation::decode(&incarnation.encode()), incarnation);
-        assert_eq!(Incarnation::decode(&[]), Incarnation::default());
     }
 }

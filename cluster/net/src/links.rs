@@ -15,10 +15,11 @@ use crate::{
     ClusterId, HandshakeContext, NetError, NodeId, RemoteIdentity, SecurityMode, node_name, security,
 };
 use bytes::Bytes;
+use parking_lot::Mutex;
 use rustls::pki_types::ServerName;
 use std::collections::HashMap;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 use thiserror::Error;
 use tokio::sync::{mpsc, oneshot};
@@ -46,7 +47,7 @@ struct PendingCallGuard<'a> {
 
 impl Drop for PendingCallGuard<'_> {
     fn drop(&mut self) {
-        self.pending_calls.lock().unwrap_or_else(PoisonError::into_inner).remove(&self.call_id);
+        self.pending_calls.lock().remove(&self.call_id);
     }
 }
 
@@ -132,7 +133,7 @@ impl LinkPool {
 
     /// Returns the connection to a peer. It is established lazily, on the first send.
     pub fn link_to(&self, to: NodeId, address: &str, stream_kind: StreamKind) -> Link {
-        let mut links = self.shared.links.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut links = self.shared.links.lock();
         let link = links.entry((to, address.to_owned(), stream_kind));
         link.or_insert_with(|| self.shared.start_link(to, address, stream_kind, false)).clone()
     }
@@ -195,7 +196,7 @@ impl Link {
     /// Adds a call to the pending calls and returns its new id.
     fn register_call(&self, sender: ResponseSender) -> u64 {
         let id = self.next_call_id.fetch_add(1, Ordering::Relaxed);
-        self.pending_calls.lock().unwrap_or_else(PoisonError::into_inner).insert(id, sender);
+        self.pending_calls.lock().insert(id, sender);
         id
     }
 
@@ -280,7 +281,7 @@ impl CallSender {
 
 impl Drop for LinkCall {
     fn drop(&mut self) {
-        self.link.pending_calls.lock().unwrap_or_else(PoisonError::into_inner).remove(&self.call_id);
+        self.link.pending_calls.lock().remove(&self.call_id);
         if self.sends_end_frame_on_drop {
             // If the queue is full, the end frame is dropped and the peer retains a little state until the
             // connection closes.
@@ -330,7 +331,7 @@ impl Dialler {
             }
             // Fail all pending calls. Frames that are still queued were never sent.
             while frames.try_recv().is_ok() {}
-            self.pending_calls.lock().unwrap_or_else(PoisonError::into_inner).clear();
+            self.pending_calls.lock().clear();
         }
     }
 
@@ -410,7 +411,7 @@ impl Dialler {
     }
 
     fn deliver_response(&self, frame: Frame) -> Result<(), TooManyResponses> {
-        let mut pending_calls = self.pending_calls.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut pending_calls = self.pending_calls.lock();
         let Some(ResponseSender::Stream(sender)) = pending_calls.get(&frame.request_id) else {
             if let Some(ResponseSender::Single(sender)) = pending_calls.remove(&frame.request_id) {
                 drop(sender.send(frame));

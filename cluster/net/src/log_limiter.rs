@@ -1,7 +1,7 @@
 //! Log rate limiting: a recurring error is reported once a minute, with its count.
 
+use parking_lot::Mutex;
 use std::collections::HashMap;
-use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 use tokio::time::Instant;
 
@@ -20,7 +20,7 @@ impl LogRateLimiter {
     /// Records an occurrence. If the error is due to be reported, returns the number of occurrences since its
     /// last report.
     pub fn record_occurrence(&self, kind: String) -> Option<u64> {
-        let mut reported = self.last_report_by_error.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut reported = self.last_report_by_error.lock();
         if reported.len() >= DISTINCT_ERRORS_MAX {
             reported.retain(|_, (reported_at, _)| reported_at.elapsed() < REPEATED_ERROR_LOG_INTERVAL);
         }

@@ -10,10 +10,12 @@
 use crate::error::{HelloRejection, RejectionKind};
 use crate::known_peers::{Incarnation, KnownPeers, PeerRecords, PeerRejection, data_dir_mismatch_message};
 use crate::restore_origin::{OriginError, RestoreOrigin};
-use crate::stale_disk::{DiskHistory, LocalDisk, StaleDiskError, StaleDiskSide, bytes_after_disk_state};
+use crate::stale_disk::{DiskHistory, DiskStateHelloTrailer, LocalDisk, StaleDiskError, StaleDiskSide};
 use crate::{NetError, NodeId};
+use fen_primitives::layout;
+use parking_lot::Mutex;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicU16, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use tokio::sync::watch;
 
 /// The versions that a binary supports.
@@ -42,6 +44,18 @@ impl ReleaseVersions {
 
 /// The behaviour version of a log that has activated none.
 pub const INITIAL_BEHAVIOUR: u16 = 1;
+
+/// What follows the fixed part of a hello. Only a peer with a common protocol version can read it. Later releases may
+/// append fields.
+#[derive(PartialEq, Eq, Debug)]
+pub(crate) struct HelloTrailer {
+    pub(crate) incarnation: Incarnation,
+    disk: DiskStateHelloTrailer,
+    /// Empty if the sender was not restored.
+    restore_origin: String,
+}
+
+layout!(HelloTrailer { incarnation, disk, restore_origin });
 
 /// The versions and identity that a node advertises in every hello and checks in its peers. Cheap to clone.
 #[derive(Clone, Debug)]
@@ -112,10 +126,14 @@ impl HandshakeContext {
         self.local_disk_state.start_raft_participation()
     }
 
-    /// Encodes the trailer of a hello to the given peer: this node's incarnation, disk state and restore origin.
-    pub(crate) fn hello_trailer(&self, to: NodeId) -> Vec<u8> {
-        let incarnation = self.local_incarnation.encode().to_vec();
-        [incarnation, self.local_disk_state.hello_trailer(to), self.restore_origin.encode()].concat()
+    /// Returns the trailer of a hello to the given peer.
+    pub(crate) fn hello_trailer(&self, to: NodeId) -> HelloTrailer {
+        let restore_origin = self.restore_origin.description.clone();
+        HelloTrailer {
+            incarnation: self.identity(),
+            disk: self.local_disk_state.hello_trailer(to),
+            restore_origin,
+        }
     }
 
     /// Uses the trailer of a peer's hello to check that this node and the peer were not restored differently.
@@ -123,9 +141,9 @@ impl HandshakeContext {
         &self,
         local: NodeId,
         peer: NodeId,
-        trailer: &[u8],
+        trailer: &HelloTrailer,
     ) -> Result<(), OriginError> {
-        self.restore_origin.check_peer(local, peer, bytes_after_disk_state(trailer))
+        self.restore_origin.check_peer(local, peer, &trailer.restore_origin)
     }
 
     /// Records that a peer rejected this node because they were restored differently, and returns the error.
@@ -145,16 +163,15 @@ impl HandshakeContext {
         &self,
         local: NodeId,
         peer: NodeId,
-        trailer: &[u8],
+        trailer: &HelloTrailer,
         has_responded: bool,
     ) -> Result<(), HelloRejection> {
-        let disk = trailer.get(Incarnation::ENCODED_BYTES..).unwrap_or_default();
         let start = self
             .local_disk_state
-            .check_peer_hello(local, peer, Incarnation::decode(trailer), disk)
+            .check_peer_hello(local, peer, trailer.incarnation, &trailer.disk)
             .map_err(|stale| self.reject_stale_disk(peer, stale))?;
-        self.lock_peers().clear_stale_disk_evidence(peer);
-        if self.local_disk_state.is_known_by_another_data_dir(self.local_incarnation, disk) {
+        self.known_peers.lock().clear_stale_disk_evidence(peer);
+        if self.local_disk_state.is_known_by_another_data_dir(self.local_incarnation, &trailer.disk) {
             let reason = data_dir_mismatch_message(local);
             let error = self.record_rejection(peer, RejectionKind::DifferentDataDirectory, reason);
             self.record_connect_result(peer, Some(&error));
@@ -176,11 +193,11 @@ impl HandshakeContext {
             }
             // The rejection is not specific to this node: the peer would reject any node.
             RejectionKind::StaleListener => {
-                self.lock_peers().mark_stale(peer, reason.clone());
+                self.known_peers.lock().mark_stale(peer, reason.clone());
                 NetError::SecurityCheckFailed(reason)
             }
             RejectionKind::DifferentDataDirectory => {
-                self.lock_peers().record_data_dir_rejection(peer);
+                self.known_peers.lock().record_data_dir_rejection(peer);
                 NetError::Rejected(reason)
             }
             RejectionKind::Other => NetError::Rejected(reason),
@@ -191,63 +208,59 @@ impl HandshakeContext {
         match stale {
             StaleDiskSide::Local(error) => HelloRejection::new(RejectionKind::StaleListener, error),
             StaleDiskSide::Peer(error) => {
-                self.lock_peers().mark_stale(peer, error.to_string());
+                self.known_peers.lock().mark_stale(peer, error.to_string());
                 HelloRejection::new(RejectionKind::StaleCaller, error)
             }
         }
     }
 
-    fn lock_peers(&self) -> MutexGuard<'_, KnownPeers> {
-        self.known_peers.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     /// Replaces the list of known peers.
     pub fn set_peers(&self, peers: PeerRecords) {
-        self.lock_peers().update(peers);
+        self.known_peers.lock().update(peers);
     }
 
     /// Returns a peer's address if the cluster directory has one.
     pub(crate) fn address_of(&self, node: NodeId) -> Option<String> {
-        self.lock_peers().address_of(node)
+        self.known_peers.lock().address_of(node)
     }
 
     /// Records the start id with which a peer responded at its own address, so that a second instance of it can be
     /// detected.
     pub fn record_response(&self, node: NodeId, identity: Incarnation) {
-        self.lock_peers().record_start_id(node, identity);
+        self.known_peers.lock().record_start_id(node, identity);
     }
 
     /// Records that a peer closed a connection, which may mean that it restarted.
     pub(crate) fn record_disconnect(&self, node: NodeId) {
-        self.lock_peers().forget_start_id(node);
+        self.known_peers.lock().forget_start_id(node);
     }
 
     /// Rejects a peer that was replaced or removed, has a different data directory than before, or is a second
     /// instance of a running node.
     pub(crate) fn admit(&self, node: NodeId, identity: Incarnation) -> Result<(), HelloRejection> {
-        self.lock_peers().admit(node, identity)
+        self.known_peers.lock().admit(node, identity)
     }
 
     /// Records the result of connecting to a peer: the error, or `None` if the peer accepted this node.
     pub(crate) fn record_connect_result(&self, peer: NodeId, error: Option<&NetError>) {
-        self.lock_peers().record_connection_result(peer, error);
+        self.known_peers.lock().record_connection_result(peer, error);
     }
 
     /// Returns the last connection error for a peer, or `None` if it has been reached since.
     pub fn last_error(&self, peer: NodeId) -> Option<String> {
-        self.lock_peers().last_error(peer)
+        self.known_peers.lock().last_error(peer)
     }
 
     /// Returns whether the last completed handshake with a peer ended in a rejection by either side, including one of a
     /// certificate. A later network error does not change the result.
     pub fn has_failed_handshake(&self, peer: NodeId) -> bool {
-        self.lock_peers().has_failed_handshake(peer)
+        self.known_peers.lock().has_failed_handshake(peer)
     }
 
     /// Returns the callers that recently failed the node identity check, and the members of the cluster that were
     /// restored differently, each with the cause and its message.
     pub fn rejected_callers(&self) -> Vec<(u64, PeerRejection, String)> {
-        let mut rejected = self.lock_peers().recently_rejected_peers();
+        let mut rejected = self.known_peers.lock().recently_rejected_peers();
         for (peer, reason) in self.restore_origin.mismatched_peers() {
             // A mismatch is remembered until the peer returns, which a node that has left the cluster never does.
             if self.address_of(peer).is_some() {
@@ -259,12 +272,12 @@ impl HandshakeContext {
 
     /// Returns the peers that reject this node, with the reasons.
     pub fn rejections_by_peers(&self) -> Vec<(u64, String)> {
-        self.lock_peers().rejections_by_peers()
+        self.known_peers.lock().rejections_by_peers()
     }
 
     /// Returns whether a peer rejects this node because it knows it by another data directory.
     pub fn is_data_dir_rejected_by(&self, peer: NodeId) -> bool {
-        self.lock_peers().is_data_dir_rejected_by(peer)
+        self.known_peers.lock().is_data_dir_rejected_by(peer)
     }
 
     /// Returns the versions that this node supports.
@@ -317,6 +330,24 @@ mod tests {
     use super::*;
 
     const PEER: NodeId = NodeId(2);
+
+    #[test]
+    fn trailer_round_trips_and_is_rejected_if_truncated() {
+        use fen_primitives::codec::{FieldReader, FieldWriter};
+        let context = HandshakeContext::default()
+            .with_identity(Incarnation { data_dir_id: 7, start_id: u64::MAX })
+            .with_restore_origin("backup 1".to_owned());
+        let mut writer = FieldWriter::default();
+        writer.put(&context.hello_trailer(PEER));
+        assert_eq!(FieldReader::new(&writer.bytes).get(), Some(context.hello_trailer(PEER)));
+        for length in 0..writer.bytes.len() {
+            assert_eq!(
+                FieldReader::new(&writer.bytes[..length]).get::<HelloTrailer>(),
+                None,
+                "{length} bytes"
+            );
+        }
+    }
 
     #[test]
     fn next_release_is_compatible_until_its_behaviour_is_activated() {

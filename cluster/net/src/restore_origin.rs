@@ -11,8 +11,9 @@
 //! **Limit.** A node knows only the origins of the peers that it has been in contact with since it started.
 
 use crate::NodeId;
+use parking_lot::Mutex;
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use thiserror::Error;
 
 const REMEDY: &str = "Stop the node that differs, empty its data directory, and restore it with the same \
@@ -33,7 +34,7 @@ pub(crate) enum OriginError {
 #[derive(Clone, Default, Debug)]
 pub(crate) struct RestoreOrigin {
     /// Empty if this node has no origin.
-    description: String,
+    pub(crate) description: String,
     /// How each peer's origin differs, or `None` if it is the same.
     mismatch_by_peer: Arc<Mutex<BTreeMap<NodeId, Option<String>>>>,
 }
@@ -43,13 +44,9 @@ impl RestoreOrigin {
         Self { description, mismatch_by_peer: Arc::default() }
     }
 
-    fn lock_peers(&self) -> MutexGuard<'_, BTreeMap<NodeId, Option<String>>> {
-        self.mismatch_by_peer.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     /// Returns the number of peers that are known to have the same origin, and another one.
     fn count_peers(&self) -> (usize, usize) {
-        let peers = self.lock_peers();
+        let peers = self.mismatch_by_peer.lock();
         let same = peers.values().filter(|mismatch| mismatch.is_none()).count();
         (same, peers.len() - same)
     }
@@ -66,39 +63,39 @@ impl RestoreOrigin {
         if self.is_in_minority() {
             return Vec::new();
         }
-        self.lock_peers().iter().filter_map(|(peer, mismatch)| Some((*peer, mismatch.clone()?))).collect()
+        self.mismatch_by_peer
+            .lock()
+            .iter()
+            .filter_map(|(peer, mismatch)| Some((*peer, mismatch.clone()?)))
+            .collect()
     }
 
-    /// Encodes the origin as its length and its text, or as nothing if there is none. Later releases may append more.
-    pub(crate) fn encode(&self) -> Vec<u8> {
-        if self.description.is_empty() {
-            return Vec::new();
-        }
-        [&(self.description.len() as u64).to_le_bytes()[..], self.description.as_bytes()].concat()
-    }
-
-    /// Compares the encoded origin of a peer with this node's.
-    pub(crate) fn check_peer(&self, local: NodeId, peer: NodeId, encoded: &[u8]) -> Result<(), OriginError> {
+    /// Compares the origin of a peer with this node's.
+    pub(crate) fn check_peer(
+        &self,
+        local: NodeId,
+        peer: NodeId,
+        peer_description: &str,
+    ) -> Result<(), OriginError> {
         let description = &self.description;
         if description.is_empty() {
             return Ok(());
         }
-        let Some(peer_description) = decode(encoded) else {
-            self.lock_peers().remove(&peer);
+        if peer_description.is_empty() {
+            self.mismatch_by_peer.lock().remove(&peer);
             let (same, different) = self.count_peers();
             if different <= same + 1 {
                 return Ok(());
             }
             return Err(OriginError::LocalMinority { local, description: description.clone() });
-        };
-        if peer_description == description.as_bytes() {
-            self.lock_peers().insert(peer, None);
+        }
+        if peer_description == description {
+            self.mismatch_by_peer.lock().insert(peer, None);
             return Ok(());
         }
         let reason = format!(
             "the nodes were restored differently, so their ledgers can differ: {local} from {description}; \
-             {peer} from {}. {REMEDY}",
-            String::from_utf8_lossy(peer_description)
+             {peer} from {peer_description}. {REMEDY}"
         );
         self.record_mismatch(peer, reason.clone());
         Err(OriginError::Mismatch(reason))
@@ -106,11 +103,6 @@ impl RestoreOrigin {
 
     /// Records that a peer has another origin.
     pub(crate) fn record_mismatch(&self, peer: NodeId, reason: String) {
-        self.lock_peers().insert(peer, Some(reason));
+        self.mismatch_by_peer.lock().insert(peer, Some(reason));
     }
-}
-
-fn decode(encoded: &[u8]) -> Option<&[u8]> {
-    let (length, text) = encoded.split_first_chunk::<8>()?;
-    text.get(..usize::try_from(u64::from_le_bytes(*length)).ok()?).filter(|text| !text.is_empty())
 }

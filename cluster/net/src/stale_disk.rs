@@ -12,16 +12,14 @@
 
 use crate::NodeId;
 use crate::known_peers::Incarnation;
+use fen_primitives::layout;
+use parking_lot::Mutex;
 use std::collections::BTreeMap;
 use std::fmt::Debug;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use thiserror::Error;
 use tokio::sync::watch;
-
-/// Maximum number of Raft groups whose log state a hello carries: the maximum number of shards, plus the cluster
-/// directory.
-const OBSERVED_LOGS_MAX: usize = 4_096;
 
 /// Identifies one process start of a node on its data directory.
 #[derive(Clone, Copy, Default, PartialEq, Eq, Debug)]
@@ -174,10 +172,6 @@ impl LocalDisk {
         stale.clone().map_or(Ok(()), Err)
     }
 
-    fn lock_peers(&self) -> MutexGuard<'_, BTreeMap<NodeId, PeerStartRollbackState>> {
-        self.rollback_state_by_peer.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     pub(crate) fn mark_stale(&self, reason: StaleDiskError) -> StaleDiskSide {
         self.stale_reason.send_if_modified(|known| {
             let is_new = known.is_none();
@@ -187,10 +181,10 @@ impl LocalDisk {
         StaleDiskSide::Local(reason)
     }
 
-    /// Encodes the data that follows [`Incarnation`] in a hello to this peer.
-    pub(crate) fn hello_trailer(&self, to: NodeId) -> Vec<u8> {
+    /// Returns the disk state for a hello to this peer.
+    pub(crate) fn hello_trailer(&self, to: NodeId) -> DiskStateHelloTrailer {
         let Some(history) = &self.start_and_log_history else {
-            return DiskStateHelloTrailer::default().encode();
+            return DiskStateHelloTrailer::default();
         };
         let is_disk_stale = self.stale_reason.borrow().is_some();
         let stale_before_participating =
@@ -201,7 +195,6 @@ impl LocalDisk {
             stale_before_participating,
             observed_peer_disk: history.observed(to),
         }
-        .encode()
     }
 
     /// Checks a peer's hello against the local disk history for a stale disk on either node, and returns the peer's
@@ -211,12 +204,11 @@ impl LocalDisk {
         local: NodeId,
         peer: NodeId,
         identity: Incarnation,
-        trailer: &[u8],
+        trailer: &DiskStateHelloTrailer,
     ) -> Result<NodeStart, StaleDiskSide> {
         if let Some(reason) = &*self.stale_reason.borrow() {
             return Err(StaleDiskSide::Local(reason.clone()));
         }
-        let trailer = DiskStateHelloTrailer::decode(trailer);
         let start = NodeStart {
             data_dir_id: identity.data_dir_id,
             start_counter: trailer.node_start_counter,
@@ -231,7 +223,7 @@ impl LocalDisk {
             }));
         }
         if trailer.stale_before_participating {
-            let mut peers = self.lock_peers();
+            let mut peers = self.rollback_state_by_peer.lock();
             let starts = peers.entry(peer).or_default();
             starts.discarded_start = start;
             if let Some(previous) =
@@ -259,9 +251,12 @@ impl LocalDisk {
 
     /// Returns whether the peer knows this node by a different data directory. The peer then rejects this
     /// node, even if this node sends it no requests.
-    pub(crate) fn is_known_by_another_data_dir(&self, identity: Incarnation, trailer: &[u8]) -> bool {
-        let observed =
-            DiskStateHelloTrailer::decode(trailer).observed_peer_disk.latest_node_start.data_dir_id;
+    pub(crate) fn is_known_by_another_data_dir(
+        &self,
+        identity: Incarnation,
+        trailer: &DiskStateHelloTrailer,
+    ) -> bool {
+        let observed = trailer.observed_peer_disk.latest_node_start.data_dir_id;
         self.start_and_log_history.is_some() && observed != 0 && observed != identity.data_dir_id
     }
 
@@ -271,7 +266,7 @@ impl LocalDisk {
         let Some(history) = self.start_and_log_history.as_ref().filter(|_| start.start_counter != 0) else {
             return;
         };
-        let mut peers = self.lock_peers();
+        let mut peers = self.rollback_state_by_peer.lock();
         let (starts, latest) = (peers.entry(peer).or_default(), history.observed(peer).latest_node_start);
         if start != latest && start != starts.discarded_start {
             starts.previous_start = Some(latest);
@@ -280,16 +275,9 @@ impl LocalDisk {
     }
 }
 
-/// Returns the bytes of a hello's trailer that follow the [`Incarnation`] and the disk state.
-pub(crate) fn bytes_after_disk_state(trailer: &[u8]) -> &[u8] {
-    let disk = trailer.get(Incarnation::ENCODED_BYTES..).unwrap_or_default();
-    disk.get(DiskStateHelloTrailer::decode(disk).encode().len()..).unwrap_or_default()
-}
-
-/// The sender's disk state and its observations of the recipient's disk, which follow [`Incarnation`] in a hello.
-/// The restore origin (`restore_origin.rs`) follows the disk state, so new fields must go after the origin.
+/// The sender's disk state and its observations of the recipient's disk.
 #[derive(Default, PartialEq, Eq, Debug)]
-struct DiskStateHelloTrailer {
+pub(crate) struct DiskStateHelloTrailer {
     node_start_counter: u64,
     is_disk_stale: bool,
     /// Whether the node is stale and detected this before it participated.
@@ -297,55 +285,15 @@ struct DiskStateHelloTrailer {
     observed_peer_disk: ObservedDiskState,
 }
 
-impl DiskStateHelloTrailer {
-    fn encode(&self) -> Vec<u8> {
-        let ObservedDiskState { latest_node_start, raft_log_states } = &self.observed_peer_disk;
-        let raft_log_states = &raft_log_states[..raft_log_states.len().min(OBSERVED_LOGS_MAX)];
-        let flags = u64::from(self.is_disk_stale) | u64::from(self.stale_before_participating) << 1;
-        let words = [
-            self.node_start_counter,
-            flags,
-            latest_node_start.data_dir_id,
-            latest_node_start.start_counter,
-            latest_node_start.nonce,
-        ];
-        let words = words.into_iter().chain([raft_log_states.len() as u64]);
-        let raft_log_states = raft_log_states.iter().flat_map(|log| {
-            [u64::from(log.group), log.last_acked_term, log.last_acked_index, log.voted_term]
-        });
-        words.chain(raft_log_states).flat_map(u64::to_le_bytes).collect()
-    }
-
-    /// Decodes the trailer. Returns the default if it is truncated.
-    fn decode(bytes: &[u8]) -> Self {
-        let mut words =
-            bytes.chunks_exact(8).filter_map(|word| word.first_chunk().copied().map(u64::from_le_bytes));
-        let mut read = || {
-            let mut next = || words.next();
-            let (node_start_counter, flags) = (next()?, next()?);
-            let latest_node_start =
-                NodeStart { data_dir_id: next()?, start_counter: next()?, nonce: next()? };
-            let count = usize::try_from(next()?).ok().filter(|count| *count <= OBSERVED_LOGS_MAX)?;
-            let mut raft_log_states = Vec::new();
-            for _log in 0..count {
-                let group = u32::try_from(next()?).ok()?;
-                raft_log_states.push(ObservedLogState {
-                    group,
-                    last_acked_term: next()?,
-                    last_acked_index: next()?,
-                    voted_term: next()?,
-                });
-            }
-            Some(Self {
-                node_start_counter,
-                is_disk_stale: flags & 1 != 0,
-                stale_before_participating: flags & 2 != 0,
-                observed_peer_disk: ObservedDiskState { latest_node_start, raft_log_states },
-            })
-        };
-        read().unwrap_or_default()
-    }
-}
+layout!(NodeStart { data_dir_id, start_counter, nonce });
+layout!(ObservedLogState { group, last_acked_term, last_acked_index, voted_term });
+layout!(ObservedDiskState { latest_node_start, raft_log_states });
+layout!(DiskStateHelloTrailer {
+    node_start_counter,
+    is_disk_stale,
+    stale_before_participating,
+    observed_peer_disk
+});
 
 #[cfg(test)]
 mod tests {
@@ -360,10 +308,10 @@ mod tests {
             self.0.start_counter
         }
         fn observed(&self, _peer: NodeId) -> ObservedDiskState {
-            ObservedDiskState { latest_node_start: *self.1.lock().unwrap(), raft_log_states: Vec::new() }
+            ObservedDiskState { latest_node_start: *self.1.lock(), raft_log_states: Vec::new() }
         }
         fn record_peer_start(&self, _peer: NodeId, start: NodeStart) {
-            *self.1.lock().unwrap() = start;
+            *self.1.lock() = start;
         }
         fn describe_state_missing_from_disk(&self, observed: &ObservedDiskState) -> Option<String> {
             (observed.latest_node_start.start_counter > self.0.start_counter)
@@ -457,28 +405,6 @@ mod tests {
             }
             let newest = test_local_disk(start(5, 50), NodeStart::default());
             assert_eq!(check_peer_hello(&local_disk, &newest, 50).is_err(), is_participating);
-        }
-    }
-
-    #[test]
-    fn trailer_round_trips_and_truncated_input_is_ignored() {
-        let raft_log_states = (1..4)
-            .map(|group| ObservedLogState { group, last_acked_term: 2, last_acked_index: 9, voted_term: 3 })
-            .collect();
-        let trailer = DiskStateHelloTrailer {
-            node_start_counter: 5,
-            is_disk_stale: true,
-            stale_before_participating: true,
-            observed_peer_disk: ObservedDiskState { latest_node_start: start(6, 60), raft_log_states },
-        };
-        let bytes = trailer.encode();
-        assert_eq!(DiskStateHelloTrailer::decode(&bytes), trailer);
-        for length in 0..bytes.len() {
-            assert_eq!(
-                DiskStateHelloTrailer::decode(&bytes[..length]),
-                DiskStateHelloTrailer::default(),
-                "{length} bytes"
-            );
         }
     }
 }
