@@ -33,19 +33,21 @@ pub struct ExportRequest {
     pub accounts: Vec<AccountId>,
 }
 
-/// The effect of a record.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum RecordKind {
-    /// Moves its amount.
-    Posted,
-    /// Reserves its amount.
-    Pending,
-    /// Moves its amount and resolves the reservation `pending_id`.
-    PostPending,
-    /// Voids the reservation `pending_id`.
-    VoidPending,
-    /// The reservation `pending_id` has expired.
-    Expired,
+fen_terms::named! {
+    /// The effect of a record.
+    #[derive(Clone, Copy, PartialEq, Eq, Debug)]
+    pub enum RecordKind {
+        /// Moves its amount.
+        Posted = "posted",
+        /// Reserves its amount.
+        Pending = "pending",
+        /// Moves its amount and resolves the reservation `pending_id`.
+        PostPending = "post_pending",
+        /// Voids the reservation `pending_id`.
+        VoidPending = "void_pending",
+        /// The reservation `pending_id` has expired.
+        Expired = "expired",
+    }
 }
 
 impl RecordKind {
@@ -62,17 +64,6 @@ impl RecordKind {
             Self::VoidPending
         } else {
             Self::Posted
-        }
-    }
-
-    /// Returns the name used in exports.
-    pub fn name(self) -> &'static str {
-        match self {
-            Self::Posted => "posted",
-            Self::Pending => "pending",
-            Self::PostPending => "post_pending",
-            Self::VoidPending => "void_pending",
-            Self::Expired => "expired",
         }
     }
 }

@@ -134,8 +134,9 @@ use crate::memory::MemoryBackend;
 use crate::stop::StopReason;
 use fen_lookup::Lookup;
 use fen_store::disk::{Disk, RealDisk};
+use parking_lot::{Mutex, MutexGuard};
 use std::path::Path;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 
 pub use actor::LOCAL_CALLER_NAME;
 pub use async_ledger::AsyncLedger;
@@ -201,7 +202,7 @@ pub struct Ledger {
 const SECONDARY_INDEX_DIRECTORY: &str = "lookup";
 
 fn lock_memory_backend(memory: &Mutex<MemoryBackend>) -> MutexGuard<'_, MemoryBackend> {
-    memory.lock().unwrap_or_else(PoisonError::into_inner)
+    memory.lock()
 }
 
 /// Locks the in-memory ledger and releases its expired pending transfers.

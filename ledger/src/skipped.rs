@@ -26,8 +26,9 @@ use fen_book::agreement::command::{AgreementAction, AgreementCommand};
 use fen_book::loan::command::LoanCommand;
 use fen_book::{Command, DayEndTask};
 use fen_store::disk::Disk;
+use parking_lot::Mutex;
 use sha2::{Digest, Sha256};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 
 const SKIPPED_LIST_FILE_NAME: &str = "PASSED_OVER";
 const SKIPPED_LIST_HEADER: &str = "fen passed over, format 1";
@@ -120,7 +121,7 @@ impl SkippedCommandList {
 
     /// Returns all skipped commands in log order.
     pub(crate) fn all(&self) -> Vec<SkippedCommand> {
-        self.commands.lock().unwrap_or_else(PoisonError::into_inner).clone()
+        self.commands.lock().clone()
     }
 
     /// Returns the skipped commands listed for a log index. A day-end may have several.
@@ -141,7 +142,7 @@ impl SkippedCommandList {
     /// Durably adds a command to the list of skipped commands.
     pub(crate) fn add(&self, command: SkippedCommand) -> LedgerResult<()> {
         let SkippedCommand { entry, op, reason, .. } = &command;
-        let mut listed = self.commands.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut listed = self.commands.lock();
         let is_known = |known: &SkippedCommand| {
             known.entry == *entry && known.quarantined_task == command.quarantined_task
         };

@@ -17,14 +17,5 @@ pub(crate) fn read(disk: &dyn Disk, name: &str, bytes_max: u64) -> io::Result<Op
 
 /// Creates or replaces a file, atomically and durably.
 pub(crate) fn replace(disk: &dyn Disk, name: &str, text: &str) -> io::Result<()> {
-    let temporary = Path::new(name).with_extension("new");
-    match disk.remove(&temporary) {
-        Err(error) if error.kind() != ErrorKind::NotFound => return Err(error),
-        Ok(()) | Err(_) => {}
-    }
-    let file = disk.create(&temporary)?;
-    file.write_at(text.as_bytes(), 0)?;
-    file.sync()?;
-    disk.rename(&temporary, Path::new(name))?;
-    disk.sync_dir(Path::new(""))
+    disk.replace(Path::new(name), &Path::new(name).with_extension("new"), text.as_bytes()).map(drop)
 }

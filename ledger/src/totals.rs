@@ -1,6 +1,7 @@
 //! Sums of amounts over many accounts.
 
 use fen_book::{Account, Amount};
+use num_bigint::BigUint;
 use std::fmt;
 
 /// A sum over all accounts of a ledger. It can exceed 2^128, unlike the balance of one account.
@@ -43,24 +44,7 @@ impl Total {
 impl fmt::Display for Total {
     /// Formats the sum as a decimal number of any length.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let mut limbs = [
-            self.high_bits >> 64,
-            self.high_bits & LOW_64_BITS_MASK,
-            self.low_bits >> 64,
-            self.low_bits & LOW_64_BITS_MASK,
-        ];
-        let mut digits = Vec::new();
-        while limbs.iter().any(|limb| *limb != 0) || digits.is_empty() {
-            let mut remainder = 0u128;
-            for limb in &mut limbs {
-                let value = (remainder << 64) | *limb;
-                *limb = value / 10;
-                remainder = value % 10;
-            }
-            digits.push(char::from(b'0' + u8::try_from(remainder).unwrap_or(0)));
-        }
-        let text: String = digits.iter().rev().collect();
-        f.pad_integral(true, "", &text)
+        fmt::Display::fmt(&((BigUint::from(self.high_bits) << 128_u32) + self.low_bits), f)
     }
 }
 
@@ -69,35 +53,13 @@ impl std::str::FromStr for Total {
 
     /// Parses decimal digits, as written by `Display`.
     fn from_str(text: &str) -> Result<Self, Self::Err> {
-        const TOTAL_OVERFLOW_MESSAGE: &str = "the total exceeds 256 bits";
-        if text.is_empty() || !text.bytes().all(|digit| digit.is_ascii_digit()) {
-            return Err("a total must consist of decimal digits");
-        }
-        let mut total = Self::default();
-        for digit in text.bytes() {
-            // Multiply by ten and add the digit, on 64-bit limbs.
-            let mut carry = u128::from(digit - b'0');
-            let mut limbs = [
-                total.low_bits & LOW_64_BITS_MASK,
-                total.low_bits >> 64,
-                total.high_bits & LOW_64_BITS_MASK,
-                total.high_bits >> 64,
-            ];
-            for limb in &mut limbs {
-                let value = *limb * 10 + carry;
-                *limb = value & LOW_64_BITS_MASK;
-                carry = value >> 64;
-            }
-            if carry > 0 {
-                return Err(TOTAL_OVERFLOW_MESSAGE);
-            }
-            total = Self { high_bits: limbs[3] << 64 | limbs[2], low_bits: limbs[1] << 64 | limbs[0] };
-        }
-        Ok(total)
+        let digits = Some(text).filter(|text| text.bytes().all(|digit| digit.is_ascii_digit()));
+        let number: BigUint =
+            digits.and_then(|digits| digits.parse().ok()).ok_or("a total must consist of decimal digits")?;
+        let half = |bits: BigUint| u128::try_from(bits).map_err(|_| "the total exceeds 256 bits");
+        Ok(Self { high_bits: half(&number >> 128_u32)?, low_bits: half(number & BigUint::from(u128::MAX))? })
     }
 }
-
-const LOW_64_BITS_MASK: u128 = 0xffff_ffff_ffff_ffff;
 
 /// The trial balance of one ledger.
 #[derive(Clone, Copy, PartialEq, Eq, Default, Debug)]

@@ -14,8 +14,8 @@ use crate::workload::account_id;
 use fen_api::Client;
 use fen_cluster::local::{LocalCluster, LocalClusterLayout, NodeIpAssignment};
 use fen_ledger::Ledger;
+use parking_lot::{Mutex, MutexGuard};
 use std::path::Path;
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 /// A factory for clients of an existing cluster.
@@ -74,7 +74,7 @@ pub(crate) fn loopback_layout(node_count: u16) -> LoadResult<LocalClusterLayout>
 }
 
 pub(crate) fn lock_cluster(processes: &Mutex<LocalCluster>) -> MutexGuard<'_, LocalCluster> {
-    processes.lock().unwrap_or_else(PoisonError::into_inner)
+    processes.lock()
 }
 
 impl Deployment {

@@ -38,57 +38,40 @@ pub enum GeneratedPaymentFileKind {
     CollectionPain008,
 }
 
-/// A benchmark scenario.
-#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
-pub enum Scenario {
-    /// Large batches of transfers at maximum throughput.
-    Transfers,
-    /// Many clients, each sending one transfer at a time.
-    SingleTransfers,
-    /// Concurrent transfers, two-phase transfers, lookups and statements.
-    Mixed,
-    /// Kills a process under load and reopens its ledger in another.
-    Restart,
-    /// Disburses loans.
-    Disburse,
-    /// Borrowers pay an instalment.
-    Repay,
-    /// Closes business days while transfers run.
-    DayEnd,
-    /// Processes one payment file, then another concurrently with single transfers.
-    PaymentFile,
-    /// Posts a quarter's interest to every account while transfers run.
-    InterestPosting,
-    /// Kills a cluster's leader under load.
-    Failover,
-    /// Simulates one month of salaries, loans, purchases and day-ends for Shenzhen's migrant population.
-    CityMonth,
-    /// Assigns parts of receivables between holders.
-    Receivables,
-    /// Makes a credit decision on a loan application and disburses the loan, one per call.
-    LoanDecisions,
+fen_terms::named! {
+    /// A benchmark scenario.
+    #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
+    pub enum Scenario {
+        /// Large batches of transfers at maximum throughput.
+        Transfers = "transfers",
+        /// Many clients, each sending one transfer at a time.
+        SingleTransfers = "singles",
+        /// Concurrent transfers, two-phase transfers, lookups and statements.
+        Mixed = "mixed",
+        /// Kills a process under load and reopens its ledger in another.
+        Restart = "restart",
+        /// Disburses loans.
+        Disburse = "disburse",
+        /// Borrowers pay an instalment.
+        Repay = "repay",
+        /// Closes business days while transfers run.
+        DayEnd = "day-end",
+        /// Processes one payment file, then another concurrently with single transfers.
+        PaymentFile = "batch",
+        /// Posts a quarter's interest to every account while transfers run.
+        InterestPosting = "interest",
+        /// Kills a cluster's leader under load.
+        Failover = "failover",
+        /// Simulates one month of salaries, loans, purchases and day-ends for Shenzhen's migrant population.
+        CityMonth = "shenzhen",
+        /// Assigns parts of receivables between holders.
+        Receivables = "receivables",
+        /// Makes a credit decision on a loan application and disburses the loan, one per call.
+        LoanDecisions = "decisions",
+    }
 }
 
 impl Scenario {
-    /// Returns the name used on the command line and in reports.
-    pub const fn name(self) -> &'static str {
-        match self {
-            Self::Transfers => "transfers",
-            Self::SingleTransfers => "singles",
-            Self::Mixed => "mixed",
-            Self::Restart => "restart",
-            Self::Disburse => "disburse",
-            Self::Repay => "repay",
-            Self::DayEnd => "day-end",
-            Self::PaymentFile => "batch",
-            Self::InterestPosting => "interest",
-            Self::Failover => "failover",
-            Self::CityMonth => "shenzhen",
-            Self::Receivables => "receivables",
-            Self::LoanDecisions => "decisions",
-        }
-    }
-
     /// Returns whether the scenario measures the transfers of a [`Workload`].
     pub const fn posts_transfers(self) -> bool {
         matches!(self, Self::Transfers | Self::SingleTransfers | Self::Mixed | Self::Restart | Self::Failover)

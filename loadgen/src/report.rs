@@ -237,15 +237,7 @@ impl RunReport {
 
 /// Formats a number with thousands separators: `1234567` becomes `1,234,567`.
 pub fn format_thousands(number: u64) -> String {
-    let digits = number.to_string();
-    let mut out = String::with_capacity(digits.len() + digits.len() / 3);
-    for (index, digit) in digits.chars().enumerate() {
-        if index > 0 && (digits.len() - index).is_multiple_of(3) {
-            out.push(',');
-        }
-        out.push(digit);
-    }
-    out
+    fen_terms::shown::group_thousands(&number.to_string())
 }
 
 /// Formats a byte count in MiB or GiB.

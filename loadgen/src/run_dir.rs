@@ -6,8 +6,9 @@
 
 use crate::error::{LoadError, LoadResult};
 use crate::machine::is_on_in_memory_file_system;
+use parking_lot::Mutex;
 use std::path::{Path, PathBuf};
-use std::sync::{Mutex, Once, PoisonError};
+use std::sync::Once;
 use tempfile::TempDir;
 use tokio::signal::unix::{SignalKind, signal};
 
@@ -72,7 +73,7 @@ impl RunDir {
             path: parent,
             message: format!("is not writable: {error}; specify a directory with --data"),
         })?;
-        TEMP_DIRS.lock().unwrap_or_else(PoisonError::into_inner).push(temp_dir.path().to_owned());
+        TEMP_DIRS.lock().push(temp_dir.path().to_owned());
         Ok(Self { path: temp_dir.path().to_owned(), temp_dir_guard: Some(temp_dir) })
     }
 
@@ -85,7 +86,7 @@ impl RunDir {
     pub fn keep_after_run(&mut self) {
         if let Some(temporary) = &mut self.temp_dir_guard {
             temporary.disable_cleanup(true);
-            TEMP_DIRS.lock().unwrap_or_else(PoisonError::into_inner).retain(|path| *path != self.path);
+            TEMP_DIRS.lock().retain(|path| *path != self.path);
         }
     }
 }
@@ -104,7 +105,7 @@ fn install_signal_handler() {
             // The lock is held until the exit, so that the run cannot create anything more.
             let mut resources = crate::teardown::lock_teardown_registry();
             resources.kill_processes_and_remove_cgroups();
-            for path in TEMP_DIRS.lock().unwrap_or_else(PoisonError::into_inner).iter() {
+            for path in TEMP_DIRS.lock().iter() {
                 let try_remove = |_: &usize| std::fs::remove_dir_all(path).is_ok() || !path.exists();
                 let _removal = (0..REMOVE_ATTEMPTS_MAX).find(try_remove);
             }

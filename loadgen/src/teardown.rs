@@ -5,9 +5,9 @@
 //! **Invariants.** A registered process is a child that has not been reaped, so its id cannot belong to another
 //! process. A registered cgroup was created by this process. At most one scale-out run is active at a time.
 
+use parking_lot::{Mutex, MutexGuard};
 use rustix::process::{Pid, Signal, kill_process};
 use std::path::PathBuf;
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
 /// How long a cgroup may stay busy after its process was killed.
@@ -25,7 +25,7 @@ pub(crate) struct TeardownRegistry {
 
 /// Locks the process-wide list of node processes and cgroups to clean up.
 pub(crate) fn lock_teardown_registry() -> MutexGuard<'static, TeardownRegistry> {
-    TEARDOWN_REGISTRY.lock().unwrap_or_else(PoisonError::into_inner)
+    TEARDOWN_REGISTRY.lock()
 }
 
 /// Sends a signal to a child process. The error for a process that has exited is ignored.

@@ -18,14 +18,15 @@ use crate::operation::Operation;
 use index::IndexEntry;
 use jiff::Timestamp;
 use memchr::memmem;
+use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use std::fs::{File, OpenOptions};
 use std::io::{self, BufRead, BufReader, BufWriter, Write};
 use std::os::unix::fs::{DirBuilderExt, FileExt as _, OpenOptionsExt};
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::mpsc::{Receiver, SyncSender, sync_channel};
-use std::sync::{Arc, Mutex, PoisonError};
 use std::thread::JoinHandle;
 
 /// The capacity of the queue of lines waiting to be written.
@@ -295,7 +296,7 @@ impl AuditLog {
 impl Drop for AuditLog {
     fn drop(&mut self) {
         drop(self.writer_queue.take());
-        if let Some(writer) = self.writer_thread.lock().unwrap_or_else(PoisonError::into_inner).take() {
+        if let Some(writer) = self.writer_thread.lock().take() {
             // The writer exits when its queue is closed.
             let _joined = writer.join();
         }

@@ -11,7 +11,6 @@
 use data_encoding::HEXLOWER;
 use serde::{Deserialize, Serialize};
 use sha2::{Digest as _, Sha256};
-use std::fmt;
 use std::str::FromStr;
 use thiserror::Error;
 use x509_parser::error::X509Error;
@@ -45,27 +44,16 @@ fn looks_like_oidc_subject(text: &str) -> bool {
         && (text.contains('|') || text.starts_with('_') || text.len() > PRINCIPAL_NAME_LEN_MAX)
 }
 
-/// The kind of a principal.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
-pub enum PrincipalKind {
-    /// A human user.
-    Person,
-    /// One of the bank's programs.
-    Service,
-    /// A node of the cluster.
-    Node,
-}
-
-impl PrincipalKind {
-    const ALL: [Self; 3] = [Self::Person, Self::Service, Self::Node];
-
-    /// Returns the kind's prefix in a qualified name, such as `person` in `person/li`.
-    pub const fn name(self) -> &'static str {
-        match self {
-            Self::Person => "person",
-            Self::Service => "service",
-            Self::Node => "node",
-        }
+fen_terms::named! {
+    /// The kind of a principal.
+    #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
+    pub enum PrincipalKind {
+        /// A human user.
+        Person = "person",
+        /// One of the bank's programs.
+        Service = "service",
+        /// A node of the cluster.
+        Node = "node",
     }
 }
 
@@ -107,8 +95,11 @@ pub enum CertificateIdentityError {
 }
 
 /// A caller's identity. A bare name such as `clerk-1` parses as a person.
-#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
+#[derive(
+    Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize, derive_more::Display,
+)]
 #[serde(try_from = "String", into = "String")]
+#[display("{}/{}", self.kind.name(), self.name)]
 pub struct Principal {
     kind: PrincipalKind,
     name: String,
@@ -225,12 +216,6 @@ impl Principal {
             }
         }
         Ok(named.or(by_host))
-    }
-}
-
-impl fmt::Display for Principal {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}/{}", self.kind.name(), self.name)
     }
 }
 

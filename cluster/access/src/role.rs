@@ -6,7 +6,6 @@
 //! exception: that role sets the bank up alone, and ends when the security officers take over.
 
 use serde::{Deserialize, Serialize};
-use std::fmt;
 use std::str::FromStr;
 use thiserror::Error;
 
@@ -95,82 +94,46 @@ impl Permissions {
     }
 }
 
-/// A job role in the bank.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
-#[serde(rename_all = "snake_case")]
-pub enum Role {
-    /// Looks up customers.
-    Reader,
-    /// Opens accounts, makes payments and collects repayments, between customers' accounts and cash.
-    Teller,
-    /// Originates and manages loans.
-    LoanOfficer,
-    /// Submits payment files.
-    #[serde(rename = "submitter")]
-    PaymentFileSubmitter,
-    /// Approves payment files and executes them.
-    #[serde(rename = "releaser")]
-    PaymentFileApprover,
-    /// Defines products.
-    ProductOwner,
-    /// Runs nodes and closes days, but cannot see customers.
-    Operator,
-    /// Reads everything and takes backups, but changes nothing.
-    Auditor,
-    /// Grants roles, but can neither pay nor see customers.
-    SecurityOfficer,
-    /// Forwards the change feed, but cannot look up customers.
-    #[serde(rename = "relay")]
-    ChangeFeedRelay,
-    /// Posts to the general ledger, with the approval of a second accountant.
-    Accountant,
-    /// A program that does what a teller does, on all of the bank's accounts, and opens such accounts.
-    PaymentService,
-    /// Reads the cluster status and metrics, and nothing else.
-    Monitor,
-    /// Does everything, without approval.
-    Administrator,
+fen_terms::named! {
+    /// A job role in the bank.
+    #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
+    #[serde(rename_all = "snake_case")]
+    pub enum Role {
+        /// Looks up customers.
+        Reader = "reader",
+        /// Opens accounts, makes payments and collects repayments, between customers' accounts and cash.
+        Teller = "teller",
+        /// Originates and manages loans.
+        LoanOfficer = "loan_officer",
+        /// Submits payment files.
+        #[serde(rename = "submitter")]
+        PaymentFileSubmitter = "submitter",
+        /// Approves payment files and executes them.
+        #[serde(rename = "releaser")]
+        PaymentFileApprover = "releaser",
+        /// Defines products.
+        ProductOwner = "product_owner",
+        /// Runs nodes and closes days, but cannot see customers.
+        Operator = "operator",
+        /// Reads everything and takes backups, but changes nothing.
+        Auditor = "auditor",
+        /// Grants roles, but can neither pay nor see customers.
+        SecurityOfficer = "security_officer",
+        /// Forwards the change feed, but cannot look up customers.
+        #[serde(rename = "relay")]
+        ChangeFeedRelay = "relay",
+        /// Posts to the general ledger, with the approval of a second accountant.
+        Accountant = "accountant",
+        /// A program that does what a teller does, on all of the bank's accounts, and opens such accounts.
+        PaymentService = "payment_service",
+        /// Reads the cluster status and metrics, and nothing else.
+        Monitor = "monitor",
+        /// Does everything, without approval.
+        Administrator = "administrator",
+    }
 }
 
 impl Role {
-    /// All roles.
-    pub const ALL: [Self; 14] = [
-        Self::Reader,
-        Self::Teller,
-        Self::LoanOfficer,
-        Self::PaymentFileSubmitter,
-        Self::PaymentFileApprover,
-        Self::ProductOwner,
-        Self::Operator,
-        Self::Auditor,
-        Self::SecurityOfficer,
-        Self::ChangeFeedRelay,
-        Self::Accountant,
-        Self::PaymentService,
-        Self::Monitor,
-        Self::Administrator,
-    ];
-
-    /// Returns the name used in commands and files.
-    pub const fn name(self) -> &'static str {
-        match self {
-            Self::Reader => "reader",
-            Self::Teller => "teller",
-            Self::LoanOfficer => "loan_officer",
-            Self::PaymentFileSubmitter => "submitter",
-            Self::PaymentFileApprover => "releaser",
-            Self::ProductOwner => "product_owner",
-            Self::Operator => "operator",
-            Self::Auditor => "auditor",
-            Self::SecurityOfficer => "security_officer",
-            Self::ChangeFeedRelay => "relay",
-            Self::Accountant => "accountant",
-            Self::PaymentService => "payment_service",
-            Self::Monitor => "monitor",
-            Self::Administrator => "administrator",
-        }
-    }
-
     /// Returns the role's permissions.
     pub const fn permissions(self) -> Permissions {
         use Permission as May;
@@ -270,12 +233,6 @@ impl Role {
     pub fn role_names_with_permission(permission: Permission) -> String {
         let matching = Self::ALL.into_iter().filter(|role| role.permissions().has(permission));
         matching.filter(|role| *role != Self::Administrator).map(Self::name).collect::<Vec<_>>().join(" or ")
-    }
-}
-
-impl fmt::Display for Role {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(self.name())
     }
 }
 

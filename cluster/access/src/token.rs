@@ -14,8 +14,8 @@ use crate::verifier::RING_CRYPTO_PROVIDER;
 use jsonwebtoken::errors::ErrorKind;
 use jsonwebtoken::jwk::{AlgorithmParameters, EllipticCurve, Jwk, JwkSet, KeyAlgorithm, PublicKeyUse};
 use jsonwebtoken::{Algorithm, DecodingKey, Validation, decode, decode_header, get_current_timestamp};
+use parking_lot::{Mutex, RwLock};
 use std::collections::{BTreeSet, HashMap};
-use std::sync::{Mutex, PoisonError, RwLock};
 use thiserror::Error;
 
 /// Maximum number of cached valid tokens.
@@ -151,7 +151,7 @@ impl TokenValidator {
 
     /// Returns whether any keys are loaded.
     pub fn has_keys(&self) -> bool {
-        !self.keys.read().unwrap_or_else(PoisonError::into_inner).is_empty()
+        !self.keys.read().is_empty()
     }
 
     /// Replaces the keys and clears the cache of tokens verified with the old ones.
@@ -164,8 +164,8 @@ impl TokenValidator {
         if keys.is_empty() {
             return Err(KeySetError::NoSupportedKey);
         }
-        *self.keys.write().unwrap_or_else(PoisonError::into_inner) = keys;
-        self.valid_token_cache.lock().unwrap_or_else(PoisonError::into_inner).clear();
+        *self.keys.write() = keys;
+        self.valid_token_cache.lock().clear();
         Ok(())
     }
 
@@ -175,7 +175,7 @@ impl TokenValidator {
     /// Returns the reason why the token is rejected.
     pub fn authenticate(&self, token: &str) -> Result<Principal, TokenError> {
         let now = get_current_timestamp();
-        let cache = || self.valid_token_cache.lock().unwrap_or_else(PoisonError::into_inner);
+        let cache = || self.valid_token_cache.lock();
         if let Some((principal, expires_at)) = cache().get(token)
             && now < *expires_at
         {
@@ -198,7 +198,7 @@ impl TokenValidator {
             return Err(TokenError::Malformed);
         }
         let header = decode_header(token).map_err(|_| TokenError::Malformed)?;
-        let keys = self.keys.read().unwrap_or_else(PoisonError::into_inner);
+        let keys = self.keys.read();
         // A token without a key id is tried against every key.
         let is_candidate = |key: &&VerificationKey| header.kid.is_none() || key.id == header.kid;
         let mut last_error = TokenError::UnknownKey;

@@ -15,8 +15,8 @@
 
 use crate::records::PackedResult;
 use fen_book::{EVENTS_MAX, Transfer, TransferFlags};
+use parking_lot::Mutex;
 use std::collections::VecDeque;
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 use tokio::sync::oneshot;
 use tokio::time::Instant;
@@ -128,18 +128,14 @@ impl CallQueue {
 }
 
 impl Batcher {
-    fn lock_queue(&self) -> MutexGuard<'_, CallQueue> {
-        self.unsent_calls.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     /// Makes calls be sent separately for at least this long.
     pub(crate) fn pause_merging(&self, period: Duration) {
-        let mut queue = self.lock_queue();
+        let mut queue = self.unsent_calls.lock();
         queue.merging_paused_until = queue.merging_paused_until.max(Some(Instant::now() + period));
     }
 
     pub(crate) fn is_merging_paused(&self) -> bool {
-        self.lock_queue().merging_paused_until.is_some_and(|until| Instant::now() < until)
+        self.unsent_calls.lock().merging_paused_until.is_some_and(|until| Instant::now() < until)
     }
 }
 
@@ -166,7 +162,7 @@ pub async fn merge_with_concurrent_calls(
 fn enqueue_call(client: &impl BatchSender, transfers: &[Transfer]) -> oneshot::Receiver<CallMergeOutcome> {
     let (outcome_sender, dispatched) = oneshot::channel();
     let needs_dispatcher = {
-        let mut queue = client.batcher().lock_queue();
+        let mut queue = client.batcher().unsent_calls.lock();
         queue.calls.push_back(QueuedCall { transfers: transfers.to_vec(), outcome_sender });
         !std::mem::replace(&mut queue.has_dispatcher, true)
     };
@@ -182,7 +178,7 @@ async fn send_queued_calls(client: impl BatchSender) {
     let batcher = client.batcher();
     loop {
         let mut calls = {
-            let mut queue = batcher.lock_queue();
+            let mut queue = batcher.unsent_calls.lock();
             let calls = queue.take_batch();
             if calls.is_empty() {
                 queue.has_dispatcher = false;

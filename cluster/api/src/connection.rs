@@ -11,9 +11,10 @@ use fen_connection::{
     RemoteReplyHandle, StoredProduct, TransferIdState,
 };
 use fen_ledger::Body;
+use parking_lot::Mutex;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::mpsc::{self, RecvTimeoutError};
-use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Instant;
 use tokio::runtime::{Handle, Runtime};
 use tokio::sync::oneshot;
@@ -240,7 +241,7 @@ impl Connection for ClusterConnection {
         let client = if is_small { self.clients[0].clone() } else { self.client().clone() };
         let ordering = self.previous_command_done.as_ref().map(|previous_done| {
             let (done, done_rx) = oneshot::channel();
-            (previous_done.lock().unwrap_or_else(PoisonError::into_inner).replace(done_rx), done)
+            (previous_done.lock().replace(done_rx), done)
         });
         self.runtime.spawn(async move {
             let (previous, done) = ordering.unzip();
@@ -292,13 +293,13 @@ impl Connection for ClusterConnection {
     }
 
     fn shard_count(&self) -> Option<usize> {
-        let mut cached = self.cached_shard_count.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut cached = self.cached_shard_count.lock();
         *cached = cached.or_else(|| self.fetch_shard_count());
         Some(cached.unwrap_or(1))
     }
 
     fn may_have_several_shards(&self) -> bool {
-        let mut cached = self.cached_shard_count.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut cached = self.cached_shard_count.lock();
         // Shards are never removed, so only a count of one can be outdated.
         if cached.is_some_and(|shards| shards > 1) {
             return true;

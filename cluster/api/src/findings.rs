@@ -13,66 +13,40 @@ pub const FINDINGS_METADATA_KEY: &str = "fen-findings";
 /// Maximum number of problem codes in the response metadata, which must stay well below the header limit of 16 KiB.
 const METADATA_FINDINGS_MAX: usize = 100;
 
-/// The kind of problem that a health check or a verification found. `docs/reference/error-codes.md` lists the codes.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum FindingCode {
-    /// The peer named by [`Finding::node`] rejects the reporting node.
-    RejectedByPeer,
-    /// The reporting node rejects the peer named by [`Finding::node`].
-    PeerRejectedByThisNode,
-    /// A replica has stopped.
-    ReplicaStopped,
-    /// A replica did not respond.
-    ReplicaUnresponsive,
-    /// Two replicas have applied the same commands but have different ledgers.
-    ReplicasDiverged,
-    /// Verification could not complete one of its comparisons. Run the verification again.
-    ComparisonIncomplete,
-    /// A replica found an inconsistency in its own ledger.
-    LedgerInconsistent,
-    /// The registry of payment files and standing instructions is inconsistent.
-    FileRegistryInconsistent,
-    /// Cross-shard transfers are booked on only one side.
-    ClearingUnbalanced,
-    /// A membership change was rejected because a node that it involves did not respond.
-    NodeUnresponsive,
-    /// The node's disk has not completed a log write for several seconds.
-    DiskStalled,
-    /// A replica cannot start, is waiting for archived history or has an unreadable page. Its node keeps retrying.
-    ReplicaBlocked,
-    /// Another shard lacks the forwarding record of one of this shard's ids, or the security of one of its loans.
-    ReferenceBroken,
-    /// No node has the keys of some customer records.
-    RecordsUnreadable,
-    /// The node sent no code, or one that this release does not know.
-    Other,
-}
-
-const FINDING_CODE_NAMES: [(FindingCode, &str); 14] = [
-    (FindingCode::RejectedByPeer, "rejected_by_peer"),
-    (FindingCode::PeerRejectedByThisNode, "peer_rejected"),
-    (FindingCode::ReplicaStopped, "replica_stopped"),
-    (FindingCode::ReplicaUnresponsive, "replica_unresponsive"),
-    (FindingCode::ReplicasDiverged, "replicas_diverged"),
-    (FindingCode::ComparisonIncomplete, "not_compared"),
-    (FindingCode::LedgerInconsistent, "ledger_inconsistent"),
-    (FindingCode::FileRegistryInconsistent, "registry_inconsistent"),
-    (FindingCode::ClearingUnbalanced, "clearing_unbalanced"),
-    (FindingCode::NodeUnresponsive, "node_unresponsive"),
-    (FindingCode::DiskStalled, "disk_stalled"),
-    (FindingCode::ReplicaBlocked, "replica_blocked"),
-    (FindingCode::ReferenceBroken, "reference_broken"),
-    (FindingCode::RecordsUnreadable, "records_unreadable"),
-];
-
-impl FindingCode {
-    /// Returns the name under which the code appears in metadata and JSON.
-    pub fn name(self) -> &'static str {
-        FINDING_CODE_NAMES.iter().find(|(code, _)| *code == self).map_or("other", |(_, name)| *name)
-    }
-
-    fn from_name(name: &str) -> Self {
-        FINDING_CODE_NAMES.iter().find(|(_, known)| *known == name).map_or(Self::Other, |(code, _)| *code)
+fen_terms::named! {
+    /// The kind of problem that a health check or a verification found. `docs/reference/error-codes.md` lists the codes.
+    #[derive(Clone, Copy, PartialEq, Eq, Debug)]
+    pub enum FindingCode {
+        /// The peer named by [`Finding::node`] rejects the reporting node.
+        RejectedByPeer = "rejected_by_peer",
+        /// The reporting node rejects the peer named by [`Finding::node`].
+        PeerRejectedByThisNode = "peer_rejected",
+        /// A replica has stopped.
+        ReplicaStopped = "replica_stopped",
+        /// A replica did not respond.
+        ReplicaUnresponsive = "replica_unresponsive",
+        /// Two replicas have applied the same commands but have different ledgers.
+        ReplicasDiverged = "replicas_diverged",
+        /// Verification could not complete one of its comparisons. Run the verification again.
+        ComparisonIncomplete = "not_compared",
+        /// A replica found an inconsistency in its own ledger.
+        LedgerInconsistent = "ledger_inconsistent",
+        /// The registry of payment files and standing instructions is inconsistent.
+        FileRegistryInconsistent = "registry_inconsistent",
+        /// Cross-shard transfers are booked on only one side.
+        ClearingUnbalanced = "clearing_unbalanced",
+        /// A membership change was rejected because a node that it involves did not respond.
+        NodeUnresponsive = "node_unresponsive",
+        /// The node's disk has not completed a log write for several seconds.
+        DiskStalled = "disk_stalled",
+        /// A replica cannot start, is waiting for archived history or has an unreadable page. Its node keeps retrying.
+        ReplicaBlocked = "replica_blocked",
+        /// Another shard lacks the forwarding record of one of this shard's ids, or the security of one of its loans.
+        ReferenceBroken = "reference_broken",
+        /// No node has the keys of some customer records.
+        RecordsUnreadable = "records_unreadable",
+        /// The node sent no code, or one that this release does not know.
+        Other = "other",
     }
 }
 
@@ -121,7 +95,8 @@ impl Finding {
     fn from_metadata_item(item: &str, message: &str) -> Self {
         let field = |prefix: &str| item.split(';').find_map(|part| part.strip_prefix(prefix));
         Self {
-            code: FindingCode::from_name(item.split(';').next().unwrap_or_default()),
+            code: FindingCode::from_name(item.split(';').next().unwrap_or_default())
+                .unwrap_or(FindingCode::Other),
             node: field("node=").and_then(|node| node.parse().ok()),
             shard: field("shard=").and_then(|shard| shard.parse().ok()),
             message: message.to_owned(),
@@ -214,8 +189,8 @@ mod tests {
     #[test]
     fn finding_code_node_and_shard_do_not_depend_on_the_message() {
         for message in ["", "clearing account 7", "node 9, shard 9; any wording"] {
-            let finding = |(code, _): &(FindingCode, &str)| Finding::new(*code, message.to_owned());
-            let mut sent: Vec<Finding> = FINDING_CODE_NAMES.iter().map(finding).collect();
+            let finding = |code| Finding::new(code, message.to_owned());
+            let mut sent: Vec<Finding> = FindingCode::ALL.map(finding).into();
             sent[2] = sent[2].clone().on_node(3).in_shard(0);
             let reply = wire::VerifyLedgerReply {
                 faults: vec![message.to_owned(); sent.len()],

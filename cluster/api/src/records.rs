@@ -2,6 +2,7 @@
 //! validates field values and returns a status. A value is rejected only if it cannot be represented in the record's
 //! field at all, or if it is an amount that a request must not omit.
 
+use crate::mapping::MessageField;
 pub use crate::mapping::{u128_from_wire, u128_to_wire};
 
 use crate::mapping::{FieldError, message_mappings};
@@ -10,7 +11,7 @@ use bytes::{Bytes, BytesMut};
 use fen_book::{
     Account, AccountFilter, AccountId, AccountOpening, AccountWithReservations, Amount, Balances,
     BalancesAfterEntry, ChainEnd, CreateAccountStatus, CreateTransferStatus, LimitChange, OpenPending,
-    QueryFilter, Timestamp, TimestampedStatus, Transfer, TransferId,
+    QueryFilter, Timestamp, TimestampedStatus, Transfer,
 };
 use fen_ledger::amounts::omitted_amount;
 use zerocopy::{FromBytes, IntoBytes};
@@ -63,6 +64,8 @@ message_mappings! {
     /// Encodes a request to post or void a linked chain of pending transfers.
     encode_chain_resolution: ChainEnd as PendingChainResolution { id, pending_id, flags } ..ChainEnd::default();
 
+    OpenPending as OpenPendingTransfer { id, amount, expires_at };
+
     Balances as Balances { debits_pending, debits_posted, credits_pending, credits_posted };
 }
 
@@ -100,29 +103,11 @@ pub fn decode_balance_history_entry(message: &wire::BalanceHistoryEntry) -> Bala
     }
 }
 
-/// Encodes a pending transfer that has not yet been posted or voided, and has not expired.
-pub fn encode_open_pending_transfer(pending: &OpenPending) -> wire::OpenPendingTransfer {
-    wire::OpenPendingTransfer {
-        id: u128_to_wire(pending.id.get()),
-        amount: u128_to_wire(pending.amount.get()),
-        expires_at: pending.expires_at.get(),
-    }
-}
-
-/// Decodes a pending transfer that has not yet been posted or voided, and has not expired.
-pub fn decode_open_pending_transfer(message: &wire::OpenPendingTransfer) -> OpenPending {
-    OpenPending {
-        id: TransferId::new(u128_from_wire(message.id)),
-        amount: Amount::new(u128_from_wire(message.amount)),
-        expires_at: Timestamp::new(message.expires_at),
-    }
-}
-
 /// Encodes an account with its overdraft limit and open pending transfers.
 pub fn encode_account_position(position: &AccountWithReservations) -> wire::AccountWithPendingTransfers {
     wire::AccountWithPendingTransfers {
         account: Some(encode_account(&position.account)),
-        pendings: position.pendings.iter().map(encode_open_pending_transfer).collect(),
+        pendings: position.pendings.to_wire(),
         limit: u128_to_wire(position.limit.get()),
     }
 }
@@ -133,7 +118,7 @@ pub fn decode_account_position(
     message: &wire::AccountWithPendingTransfers,
 ) -> Result<Option<AccountWithReservations>, FieldError> {
     let Some(found) = &message.account else { return Ok(None) };
-    let pendings = message.pendings.iter().map(decode_open_pending_transfer).collect();
+    let pendings = Vec::from_wire(&message.pendings)?;
     Ok(Some(AccountWithReservations {
         account: decode_account(found)?,
         limit: Amount::new(u128_from_wire(message.limit)),

@@ -4,13 +4,13 @@ use crate::client::{Client, call};
 use crate::error::ClientError;
 use crate::mapping::{FieldError, MessageField, decode_field, message_mappings};
 use crate::services::new_history_client;
-use crate::statements::{decode_period, encode_period};
+use crate::statements::{decode_period, encode_period, sort_direction};
 use crate::{records, wire};
 use fen_book::{Account, Code, LedgerCode, TimeoutSeconds};
 use fen_ledger::search::{Bounds, SEARCH_LIMIT_MAX};
 use fen_ledger::{
-    AccountSearch, Direction, FoundTransfers, Period, TransferSearch, Turnover, TurnoverGranularity,
-    TurnoverQuery, Turnovers,
+    AccountSearch, FoundTransfers, Period, TransferSearch, Turnover, TurnoverGranularity, TurnoverQuery,
+    Turnovers,
 };
 use std::sync::Arc;
 
@@ -92,10 +92,6 @@ impl<T: RangeFilterInteger> MessageField<Option<wire::Uint64Range>> for Bounds<T
             bounds.or(T::from_u64(1).zip(T::from_u64(0))).unwrap_or((T::MAX_VALUE, T::MAX_VALUE));
         Ok((min..=max).into())
     }
-}
-
-fn sort_direction(newest_first: bool) -> Direction {
-    if newest_first { Direction::NewestFirst } else { Direction::OldestFirst }
 }
 
 fn effective_search_limit(limit: u32) -> u32 {
@@ -239,7 +235,7 @@ mod tests {
             flags: TransferFlags::PENDING,
             flags_without: TransferFlags::LINKED,
             timestamp: Bounds::default(),
-            direction: Direction::NewestFirst,
+            direction: fen_ledger::Direction::NewestFirst,
             limit: 20,
         };
         let message = encode_transfer_search(&search, &period, "x");

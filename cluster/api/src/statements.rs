@@ -49,7 +49,7 @@ pub fn decode_period(message: Option<&wire::HistoryPeriod>) -> Period {
     }
 }
 
-fn sort_direction(newest_first: bool) -> Direction {
+pub(crate) fn sort_direction(newest_first: bool) -> Direction {
     if newest_first { Direction::NewestFirst } else { Direction::OldestFirst }
 }
 

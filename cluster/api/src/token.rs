@@ -7,9 +7,10 @@
 
 use crate::APPROVAL_REASON_METADATA_KEY;
 use crate::security::{ClientSecurity, ReadFileError, read_text_file};
+use parking_lot::Mutex;
 use std::fmt;
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::task::{Context, Poll};
 use std::time::{Duration, Instant};
 use tonic::body::Body;
@@ -115,7 +116,7 @@ impl Token {
     }
 
     fn current_bearer_header(&self) -> HeaderValue {
-        let mut state = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut state = self.0.lock();
         if let Some((file, read_at)) = state.token_file_and_read_time.take() {
             if read_at.elapsed() < TOKEN_FILE_RELOAD_INTERVAL {
                 state.token_file_and_read_time = Some((file, read_at));

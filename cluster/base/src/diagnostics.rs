@@ -7,10 +7,11 @@
 
 use crate::config::Config;
 use crate::error::BoxError;
+use parking_lot::Mutex;
 use serde_json::{Map, Value, json};
 use std::collections::VecDeque;
 use std::fmt::Debug;
-use std::sync::{Mutex, OnceLock, PoisonError};
+use std::sync::OnceLock;
 use std::time::Duration;
 use tracing::field::{Field, Visit};
 use tracing::{Event, Level};
@@ -106,7 +107,7 @@ pub fn retain_redacted_log_event(event: &Event<'_>) {
         "time": jiff::Timestamp::now().to_string(), "level": metadata.level().as_str(),
         "module": metadata.target(), "line": metadata.line(), "fields": visitor.fields,
     });
-    let mut log = LOG.lock().unwrap_or_else(PoisonError::into_inner);
+    let mut log = LOG.lock();
     if log.len() >= RETAINED_LOG_EVENTS_MAX {
         log.pop_front();
     }
@@ -115,7 +116,7 @@ pub fn retain_redacted_log_event(event: &Event<'_>) {
 
 /// Returns the retained log lines, oldest first.
 pub fn retained_log_lines() -> Vec<String> {
-    LOG.lock().unwrap_or_else(PoisonError::into_inner).iter().cloned().collect()
+    LOG.lock().iter().cloned().collect()
 }
 
 fn is_safe_field(module: &str, field: &str) -> bool {

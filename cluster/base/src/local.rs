@@ -18,6 +18,7 @@ use crate::config::{
 use crate::error::NodeError;
 use fen_api::{Client, ClientError, ClientOptions, ClientSecurity, wire};
 use fen_net::{CERTIFICATE_VALIDITY_DAYS, SHARED_NODE_DNS_NAME};
+use parking_lot::Mutex;
 use std::ffi::OsStr;
 use std::fs::File;
 use std::io;
@@ -25,7 +26,6 @@ use std::net::{IpAddr, Ipv4Addr, SocketAddr, TcpListener, UdpSocket};
 use std::ops::Range;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, ExitStatus, Stdio};
-use std::sync::{Mutex, PoisonError};
 use thiserror::Error;
 
 /// The offset of the peer ports from the client ports.
@@ -131,7 +131,7 @@ impl LocalClusterLayout {
                 })
                 .collect();
             if let Ok(claimed) = claimed {
-                RESERVED_PORTS.lock().unwrap_or_else(PoisonError::into_inner).extend(claimed);
+                RESERVED_PORTS.lock().extend(claimed);
                 return Ok(first);
             }
         }

@@ -19,24 +19,12 @@ use futures_util::future::BoxFuture;
 use zerocopy::{Immutable, IntoBytes};
 
 /// The reason why a command produced no reply.
-#[derive(Debug)]
+#[derive(Debug, derive_more::From)]
 pub(crate) enum ExecuteError {
     /// The input is not a valid command. Names the field and the reason.
     Invalid(FieldError),
     /// The cluster is unavailable or rejected the entire command.
     Serve(ServeError),
-}
-
-impl From<ServeError> for ExecuteError {
-    fn from(error: ServeError) -> Self {
-        Self::Serve(error)
-    }
-}
-
-impl From<FieldError> for ExecuteError {
-    fn from(invalid: FieldError) -> Self {
-        Self::Invalid(invalid)
-    }
 }
 
 fn pack_records<R: IntoBytes + Immutable>(records: &[R]) -> Bytes {

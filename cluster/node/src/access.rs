@@ -22,11 +22,12 @@ use fen_json::abbreviate;
 use fen_net::{CertificateId, LogRateLimiter};
 use fen_shard::caller::{AuditDetails, Caller};
 use fen_shard::skipped::FailedCommand;
+use parking_lot::Mutex;
 use std::borrow::Cow;
 use std::collections::HashMap;
 use std::io;
 use std::path::Path;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::{SystemTime, UNIX_EPOCH};
 use tokio::sync::OwnedMutexGuard;
 
@@ -129,7 +130,7 @@ impl NodeAccess {
     /// Locks a user's daily totals, so that only one call at a time checks them.
     pub async fn lock_daily_totals(&self, person: &Principal) -> OwnedMutexGuard<Vec<DailyTotal>> {
         let user_lock = {
-            let mut daily_totals = self.daily_totals.lock().unwrap_or_else(PoisonError::into_inner);
+            let mut daily_totals = self.daily_totals.lock();
             if daily_totals.len() >= CACHED_USERS_MAX {
                 daily_totals.retain(|_, user_lock| Arc::strong_count(user_lock) > 1);
             }

@@ -28,8 +28,9 @@ use fen_base::clock::ProposalClock;
 use fen_base::log_time::LogTime;
 use fen_base::poll_tick::PollTick;
 use fen_net::NodeId;
+use parking_lot::Mutex;
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::Notify;
 use tokio::time::Instant;
@@ -113,10 +114,6 @@ pub struct PeerClockMonitor {
     poll_tick: PollTick,
 }
 
-fn lock_ignoring_poison<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
-}
-
 pub(super) fn to_nanoseconds(duration: Duration) -> u64 {
     u64::try_from(duration.as_nanos()).unwrap_or(u64::MAX)
 }
@@ -169,14 +166,14 @@ impl PeerClockMonitor {
 
     /// Returns how far each recently sampled peer is ahead of this node, in milliseconds.
     pub fn peer_offsets_ms(&self) -> BTreeMap<u64, i64> {
-        let samples = lock_ignoring_poison(&self.samples);
+        let samples = self.samples.lock();
         let fresh = samples.iter().filter(|(_, samples)| samples.sampled_at.elapsed() < CLOCK_SAMPLE_AGE_MAX);
         fresh.map(|(node, samples)| (*node, samples.peer_clock_offset_ns / 1_000_000)).collect()
     }
 
     /// Returns the id of a peer's data directory, if the peer was sampled recently.
     pub(crate) fn peer_data_dir_id(&self, node: u64) -> Option<u64> {
-        let samples = lock_ignoring_poison(&self.samples);
+        let samples = self.samples.lock();
         samples
             .get(&node)
             .filter(|samples| samples.sampled_at.elapsed() < CLOCK_SAMPLE_AGE_MAX && samples.data_dir_id != 0)
@@ -210,7 +207,7 @@ impl PeerClockMonitor {
         is_member: impl Fn(u64) -> bool,
         new_samples: impl Iterator<Item = (u64, ClockSample)>,
     ) {
-        let mut samples = lock_ignoring_poison(&self.samples);
+        let mut samples = self.samples.lock();
         samples.retain(|node, _| is_member(*node));
         samples.extend(new_samples);
     }
@@ -218,9 +215,9 @@ impl PeerClockMonitor {
     /// Records whether a peer responded to a clock request.
     pub(super) fn record_probe(&self, node: u64, has_responded: bool) {
         if has_responded {
-            *lock_ignoring_poison(&self.last_response_at) = Some(Instant::now());
+            *self.last_response_at.lock() = Some(Instant::now());
         }
-        let mut missed = lock_ignoring_poison(&self.missed_responses_by_peer);
+        let mut missed = self.missed_responses_by_peer.lock();
         let missed = missed.entry(node).or_default();
         *missed = if has_responded { 0 } else { missed.saturating_add(1) };
         if !has_responded {
@@ -235,13 +232,14 @@ impl PeerClockMonitor {
 
     /// Returns whether a peer did not respond to its latest clock request.
     pub fn has_missed_probe(&self, node: u64) -> bool {
-        lock_ignoring_poison(&self.missed_responses_by_peer).get(&node).is_some_and(|missed| *missed > 0)
+        self.missed_responses_by_peer.lock().get(&node).is_some_and(|missed| *missed > 0)
     }
 
     /// Returns whether a peer has not responded for several seconds. A link that drops all packets breaks no
     /// connection, and is detected only here.
     pub fn is_unresponsive(&self, node: u64) -> bool {
-        lock_ignoring_poison(&self.missed_responses_by_peer)
+        self.missed_responses_by_peer
+            .lock()
             .get(&node)
             .is_some_and(|missed| *missed >= MISSED_CLOCK_SAMPLES_MAX)
     }
@@ -250,8 +248,7 @@ impl PeerClockMonitor {
     /// own load, and its requests must wait for all peers as usual.
     pub(crate) fn is_frozen(&self, node: u64) -> bool {
         self.is_unresponsive(node)
-            && lock_ignoring_poison(&self.last_response_at)
-                .is_some_and(|at| at.elapsed() <= OTHER_RESPONSE_AGE_MAX)
+            && self.last_response_at.lock().is_some_and(|at| at.elapsed() <= OTHER_RESPONSE_AGE_MAX)
     }
 
     /// Returns how long a broadcast waits for a peer: `usual`, or less if the peer is frozen.
@@ -266,20 +263,22 @@ impl PeerClockMonitor {
 
     /// Returns the reference time if the system clock's value `now` differs from it.
     fn time_without_jump(&self, now: u64) -> Option<u64> {
-        let expected = lock_ignoring_poison(&self.reference_time).now();
+        let expected = self.reference_time.lock().now();
         (!times_agree(now, expected)).then_some(expected)
     }
 
     /// Sets the reference time from the recent samples; see the module documentation. `has_peers` is whether the
     /// cluster has other nodes, which could confirm a jump later.
     pub(super) fn update_reference_time(&self, has_peers: bool) {
-        let peer_times_ns: Vec<u64> = lock_ignoring_poison(&self.samples)
+        let peer_times_ns: Vec<u64> = self
+            .samples
+            .lock()
             .values()
             .map(|sample| (sample.peer_time_ns, sample.sampled_at.elapsed()))
             .filter(|(_, age)| *age < CLOCK_SAMPLE_AGE_MAX)
             .map(|(time_ns, age)| time_ns.saturating_add(to_nanoseconds(age)))
             .collect();
-        let mut reference = lock_ignoring_poison(&self.reference_time);
+        let mut reference = self.reference_time.lock();
         let system_time_ns = self.system_clock.now();
         let is_confirmed = reference.is_confirmed && has_peers;
         if let Some(time_ns) = agreed_time(system_time_ns, peer_times_ns) {
@@ -341,7 +340,7 @@ mod tests {
                 data_dir_id: 0,
                 sampled_at: Instant::now(),
             };
-            lock_ignoring_poison(&clocks.samples).insert(*node, seen);
+            clocks.samples.lock().insert(*node, seen);
         }
         clocks
     }

@@ -54,11 +54,12 @@ use futures_util::future::BoxFuture;
 use key_archive_schedule::KeyArchiveSchedule;
 use key_ring::KeyRing;
 use name_search::CustomerNameIndex;
+use parking_lot::Mutex;
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::io;
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex, PoisonError};
 use tokio::sync::{Notify, Semaphore};
 use tokio::time::Instant;
 
@@ -117,12 +118,7 @@ impl NodeCustomerRecordState {
     }
 
     fn leader_state(&self, group: GroupId) -> Arc<CustomerLeaderState> {
-        self.leader_state_by_shard
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner)
-            .entry(group)
-            .or_default()
-            .clone()
+        self.leader_state_by_shard.lock().entry(group).or_default().clone()
     }
 
     /// Accesses the index of this node's keys, which is in memory. A blocking thread is used only if the keys are in use or
@@ -131,7 +127,7 @@ impl NodeCustomerRecordState {
         &self,
         operation: fn(&mut KeyRing) -> T,
     ) -> Result<T, ServeError> {
-        let result = self.key_ring.try_lock().ok().and_then(|mut loaded| loaded.as_mut().map(operation));
+        let result = self.key_ring.try_lock().and_then(|mut loaded| loaded.as_mut().map(operation));
         match result {
             Some(result) => Ok(result),
             None => self.run_with_key_ring(move |ring| Ok(operation(ring))).await,
@@ -145,7 +141,7 @@ impl NodeCustomerRecordState {
     ) -> Result<T, ServeError> {
         let (keys, dir) = (self.key_ring.clone(), self.encryption_keys_dir.clone());
         run_blocking(move || {
-            let mut loaded = keys.lock().unwrap_or_else(PoisonError::into_inner);
+            let mut loaded = keys.lock();
             let mut ring = loaded.take().map_or_else(|| KeyRing::load(&dir), Ok)?;
             let result = operation(&mut ring)?;
             *loaded = Some(ring);
@@ -180,7 +176,7 @@ fn file_error(error: &io::Error) -> ServeError {
 impl NodeContext {
     /// Returns the shards whose keys this node has failed to archive for some time, with the errors.
     pub fn key_archive_errors(&self) -> BTreeMap<GroupId, ServeError> {
-        self.customer_record_state.key_archive_errors.lock().unwrap_or_else(PoisonError::into_inner).clone()
+        self.customer_record_state.key_archive_errors.lock().clone()
     }
 
     /// Has a shard's archived keys written again if one of their files is missing.
@@ -212,8 +208,7 @@ impl NodeContext {
             Some((group, schedule.lasting_error(leader_term, Instant::now())?))
         });
         let errors: BTreeMap<GroupId, ServeError> = errors.collect();
-        *self.customer_record_state.key_archive_errors.lock().unwrap_or_else(PoisonError::into_inner) =
-            errors;
+        *self.customer_record_state.key_archive_errors.lock() = errors;
     }
 
     /// Performs a linearizable read of a shard's records. Fails unless this node is the shard's leader.

@@ -5,9 +5,10 @@
 use super::disk_reports::DiskUsage;
 use crate::directory::Directory;
 use fen_shard::shard_dir;
+use parking_lot::Mutex;
 use std::os::unix::fs::MetadataExt as _;
 use std::path::Path;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 const MEASUREMENT_INTERVAL_MIN: Duration = Duration::from_secs(2);
@@ -33,7 +34,7 @@ struct MonitorState {
 impl DiskMonitor {
     /// Returns the last measurement of the disk of `node`, and starts the next one if it is due.
     pub(crate) fn usage(&self, data_dir: &Path, directory: &Directory, node: u64) -> Option<DiskUsage> {
-        let mut state = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut state = self.0.lock();
         if !state.is_measuring && state.due_at.is_none_or(|at| at <= Instant::now()) {
             state.is_measuring = true;
             let assigned = directory.all_shard_entries().filter(|shard| shard.replica_nodes.contains(&node));
@@ -44,7 +45,7 @@ impl DiskMonitor {
                 let usage = measure(&data_dir, &groups);
                 let interval = started.elapsed().saturating_mul(MEASUREMENT_INTERVAL_FACTOR);
                 let interval = interval.clamp(MEASUREMENT_INTERVAL_MIN, MEASUREMENT_INTERVAL_MAX);
-                *shared.lock().unwrap_or_else(PoisonError::into_inner) =
+                *shared.lock() =
                     MonitorState { usage, due_at: Some(Instant::now() + interval), is_measuring: false };
             }));
         }

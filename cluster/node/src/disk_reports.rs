@@ -6,9 +6,10 @@
 //! when it restarts.
 
 use crate::directory::placement::DiskCapacity;
+use parking_lot::Mutex;
 use prost::Message;
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 /// A disk counts as stalled when one log write has taken this long.
@@ -116,12 +117,12 @@ pub struct PeerDiskReports(Arc<Mutex<BTreeMap<u64, DiskReport>>>);
 
 impl PeerDiskReports {
     pub(crate) fn record(&self, node: u64, report: DiskReport) {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner).insert(node, report);
+        self.0.lock().insert(node, report);
     }
 
     /// Returns a peer's latest report, or that of a healthy disk if there is none.
     pub(crate) fn latest(&self, node: u64) -> DiskReport {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner).get(&node).cloned().unwrap_or_default()
+        self.0.lock().get(&node).cloned().unwrap_or_default()
     }
 }
 

@@ -134,15 +134,8 @@ fn read_data_dir_id(file: &dyn File) -> io::Result<u64> {
 
 fn create_identity_file(disk: &dyn Disk) -> io::Result<(Arc<dyn File>, u64)> {
     let folder_id = random_id();
-    match disk.remove(Path::new(TEMP_FILE)) {
-        Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(error),
-        Ok(()) | Err(_) => {}
-    }
-    let file = disk.create(Path::new(TEMP_FILE))?;
-    file.write_at(&[folder_id.to_le_bytes(), (!folder_id).to_le_bytes()].concat(), 0)?;
-    file.sync()?;
-    disk.rename(Path::new(TEMP_FILE), Path::new(IDENTITY_FILE_NAME))?;
-    disk.sync_dir(Path::new(""))?;
+    let bytes = [folder_id.to_le_bytes(), (!folder_id).to_le_bytes()].concat();
+    let file = disk.replace(Path::new(IDENTITY_FILE_NAME), Path::new(TEMP_FILE), &bytes)?;
     Ok((file, folder_id))
 }
 

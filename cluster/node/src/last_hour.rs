@@ -7,8 +7,9 @@ use super::{NodeContext, payment_latency};
 use fen_api::node_reports::{EventKind, MetricsSample, NodeEvent, NodeReport};
 use fen_raft::GroupId;
 use futures_util::future::BoxFuture;
+use parking_lot::Mutex;
 use std::collections::{HashMap, VecDeque};
-use std::sync::{Arc, Mutex, OnceLock, PoisonError, Weak};
+use std::sync::{Arc, OnceLock, Weak};
 use std::time::Duration;
 use tokio::time::Instant;
 
@@ -31,7 +32,7 @@ pub struct RecentActivity {
 }
 
 fn push<T>(buffer: &Mutex<VecDeque<T>>, capacity: usize, item: T) {
-    let mut buffer = buffer.lock().unwrap_or_else(PoisonError::into_inner);
+    let mut buffer = buffer.lock();
     if buffer.len() >= capacity {
         buffer.pop_front();
     }
@@ -39,7 +40,7 @@ fn push<T>(buffer: &Mutex<VecDeque<T>>, capacity: usize, item: T) {
 }
 
 fn copy_buffer<T: Clone>(buffer: &Mutex<VecDeque<T>>) -> Vec<T> {
-    buffer.lock().unwrap_or_else(PoisonError::into_inner).iter().cloned().collect()
+    buffer.lock().iter().cloned().collect()
 }
 
 fn now_ms() -> u64 {

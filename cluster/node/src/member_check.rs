@@ -25,17 +25,13 @@ const QUORUM_TIMEOUT: Duration = Duration::from_secs(3);
 const RETRY_DELAY: Duration = Duration::from_millis(100);
 
 /// The reason why a membership change may not start.
+#[derive(derive_more::From)]
 pub enum MemberCheckError {
     /// A node that the change involves did not respond. The change can succeed once the node is running.
     Unresponsive(Finding),
     /// The check itself failed.
+    #[from]
     Other(ServeError),
-}
-
-impl From<ServeError> for MemberCheckError {
-    fn from(error: ServeError) -> Self {
-        Self::Other(error)
-    }
 }
 
 impl From<MemberCheckError> for ServeError {

@@ -34,10 +34,11 @@ use fen_raft::GroupId;
 use fen_shard::books::products::{ConditionalProduct, loan_or_agreement_kind};
 use fen_shard::kind;
 use fen_shard::membership::{self, MembershipStep, next_membership_step};
+use parking_lot::Mutex;
 use quorum_checks::QuorumChecks;
 use quorum_selection::{describe_blocked_change, find_shards_without_quorum};
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::watch;
 use tokio::time::Instant;
@@ -102,7 +103,7 @@ pub async fn run(
             ReconcilerRoundOutcome::default()
         };
         let ReconcilerRoundOutcome { pending_steps: steps, balancer_view, busy_interval } = outcome;
-        *plan.lock().unwrap_or_else(PoisonError::into_inner) = ReconcilerPlan {
+        *plan.lock() = ReconcilerPlan {
             compared_cluster_directory: is_leader.then_some(directory),
             remaining_steps: steps,
             balancer_view,
@@ -147,7 +148,7 @@ async fn wait_while_idle(
     while !wait_for_change(changes, poll_tick.deadline(RECONCILE_IDLE_INTERVAL.min)).await? {
         remaining = remaining.saturating_sub(RECONCILE_IDLE_INTERVAL.min);
         let needs_refresh = {
-            let plan = plan.lock().unwrap_or_else(PoisonError::into_inner);
+            let plan = plan.lock();
             plan.was_read_by_status_request || plan.compared_cluster_directory.is_none()
         };
         let has_unresponsive_node = directory.nodes.keys().any(|node| router.clocks().is_unresponsive(*node));

@@ -19,10 +19,11 @@ use fen_base::clock::ProposalClock as _;
 use fen_base::error::ServeError;
 use fen_raft::{GroupId, Replica};
 use futures_util::future::join_all;
+use parking_lot::Mutex;
 use prost::Message as _;
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::Notify;
 use tokio::task::spawn_blocking;
@@ -65,13 +66,9 @@ impl Restorability {
         Self { last_backup_file, findings: Mutex::new(findings), ..Self::default() }
     }
 
-    fn findings(&self) -> MutexGuard<'_, Findings> {
-        self.findings.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     /// Stores the result of a check, unless it is about a backup that has been superseded meanwhile.
     fn update(&self, checked: Option<&wire::BackupCompletedRequest>, change: impl FnOnce(&mut Findings)) {
-        let mut findings = self.findings();
+        let mut findings = self.findings.lock();
         if findings.backup.as_ref() == checked {
             change(&mut findings);
         }
@@ -79,12 +76,12 @@ impl Restorability {
 
     async fn store_backup(&self, backup: wire::BackupCompletedRequest) -> Result<(), ServeError> {
         let _recording = self.recording.lock().await;
-        if self.findings().backup.as_ref().is_some_and(|last| last.at_ms > backup.at_ms) {
+        if self.findings.lock().backup.as_ref().is_some_and(|last| last.at_ms > backup.at_ms) {
             return Ok(());
         }
         let text = HEXLOWER.encode(&backup.encode_to_vec());
         {
-            let mut findings = self.findings();
+            let mut findings = self.findings.lock();
             let archives = findings.archives.keys().map(|group| (*group, unchecked())).collect();
             *findings = Findings { backup: Some(backup), backup_fault: String::new(), archives };
         }
@@ -130,7 +127,7 @@ impl NodeContext {
     pub(crate) fn restorability_health(&self) -> wire::HealthReply {
         let statuses = self.log_archiver.as_ref().map(LogArchiver::statuses_by_group).unwrap_or_default();
         let (now_ms, findings) =
-            (self.shard_router.clocks().now() / 1_000_000, self.health_probe.restorability.findings());
+            (self.shard_router.clocks().now() / 1_000_000, self.health_probe.restorability.findings.lock());
         let logs = statuses.into_iter().filter(|(group, _)| self.needs_archive(GroupId(*group)));
         let logs =
             logs.map(|(group, status)| log_health(group, status, findings.archives.get(&group), now_ms));
@@ -164,9 +161,8 @@ impl NodeContext {
     ) {
         let Some(readable) = backup.filter(|backup| !backup.manifest.is_empty()) else { return };
         let scrub = scrub.clone();
-        let checked = self.read_backup_files(readable, move |dir, name| {
-            dir.check_restorable(name, &mut scrub.lock().unwrap_or_else(PoisonError::into_inner))
-        });
+        let checked =
+            self.read_backup_files(readable, move |dir, name| dir.check_restorable(name, &mut scrub.lock()));
         let fault = checked.await.err().map(|error| error.to_string()).unwrap_or_default();
         self.health_probe.restorability.update(backup, |findings| {
             if !fault.is_empty() && fault != findings.backup_fault {
@@ -179,7 +175,8 @@ impl NodeContext {
     async fn check_archive(&self, backup: Option<&wire::BackupCompletedRequest>, replica: &Replica) {
         let (group, state) = (replica.id(), &self.health_probe.restorability);
         let Some(archiver) = self.log_archiver.as_ref().filter(|_| self.needs_archive(group)) else { return };
-        let (since, previous) = state.findings().archives.entry(group.0).or_insert_with(unchecked).clone();
+        let (since, previous) =
+            state.findings.lock().archives.entry(group.0).or_insert_with(unchecked).clone();
         // The log of a shard that the backup lacks starts at its split.
         let last_backed_up = backup.map(|backup| {
             let log = backup.logs.iter().find(|log| log.group == group.0);
@@ -231,8 +228,12 @@ pub async fn run(context: Arc<NodeContext>) {
     let (state, scrub) = (&context.health_probe.restorability, Arc::default());
     loop {
         let (started, replicas) = (Instant::now(), context.shard_router.replicas());
-        let backup = state.findings().backup.clone();
-        state.findings().archives.retain(|group, _| replicas.iter().any(|replica| replica.id().0 == *group));
+        let backup = state.findings.lock().backup.clone();
+        state
+            .findings
+            .lock()
+            .archives
+            .retain(|group, _| replicas.iter().any(|replica| replica.id().0 == *group));
         let mut archives = Vec::new();
         for replica in &replicas {
             archives.push(context.check_archive(backup.as_ref(), replica));

@@ -42,9 +42,10 @@ use fen_shard::setting_order::SettingOrder;
 use fen_shard::skipped::FailureRegistry;
 use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
+use parking_lot::{Mutex, RwLock};
 use peers::late_commands::{delay_setting_after_pause, needs_ordering_token};
 use std::collections::{BTreeSet, HashMap};
-use std::sync::{Arc, Mutex, OnceLock, PoisonError, RwLock};
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 use timing::RequestTiming;
 use tokio::sync::watch;
@@ -216,17 +217,17 @@ impl ShardRouter {
 
     /// Stops serving a shard on this node. Its log and ledger files stay on disk.
     pub fn stop_serving_shard(&self, group: GroupId) -> Option<Proposer> {
-        self.proposers.write().unwrap_or_else(PoisonError::into_inner).remove(&group)
+        self.proposers.write().remove(&group)
     }
 
     /// Starts serving a shard on this node.
     pub fn start_serving_shard(&self, group: GroupId, proposer: Proposer) {
-        self.proposers.write().unwrap_or_else(PoisonError::into_inner).insert(group, proposer);
+        self.proposers.write().insert(group, proposer);
     }
 
     /// Returns the proposer of a shard, if this node holds it.
     pub fn proposer(&self, group: GroupId) -> Option<Proposer> {
-        self.proposers.read().unwrap_or_else(PoisonError::into_inner).get(&group).cloned()
+        self.proposers.read().get(&group).cloned()
     }
 
     /// Returns whether this proposer still serves its shard. It does not after the node stops, or the shard
@@ -237,22 +238,22 @@ impl ShardRouter {
 
     /// Registers the directory group that now runs on this node.
     pub fn set_directory_group(&self, group: ReplicationGroup<DirectoryMachine>) {
-        *self.cluster_directory_group.write().unwrap_or_else(PoisonError::into_inner) = Some(group);
+        *self.cluster_directory_group.write() = Some(group);
     }
 
     /// Returns the directory group, if it is running on this node.
     pub fn directory_group(&self) -> Option<ReplicationGroup<DirectoryMachine>> {
-        self.cluster_directory_group.read().unwrap_or_else(PoisonError::into_inner).clone()
+        self.cluster_directory_group.read().clone()
     }
 
     /// Stops all groups of this node.
     pub async fn close(&self) {
-        let proposers = std::mem::take(&mut *self.proposers.write().unwrap_or_else(PoisonError::into_inner));
+        let proposers = std::mem::take(&mut *self.proposers.write());
         for proposer in proposers.into_values() {
             proposer.page_scrub_signal().notify_one();
             proposer.group().stop().await;
         }
-        let directory = self.cluster_directory_group.write().unwrap_or_else(PoisonError::into_inner).take();
+        let directory = self.cluster_directory_group.write().take();
         if let Some(directory) = directory {
             directory.stop().await;
         }
@@ -266,7 +267,7 @@ impl ShardRouter {
 
     /// Returns all proposers on this node.
     pub fn proposers(&self) -> Vec<Proposer> {
-        self.proposers.read().unwrap_or_else(PoisonError::into_inner).values().cloned().collect()
+        self.proposers.read().values().cloned().collect()
     }
 
     /// Returns this node's replicas: the cluster directory's, then those of the shards.

@@ -3,10 +3,10 @@
 pub(crate) mod position;
 
 use crate::directory::SiteFence;
+use parking_lot::Mutex;
 use position::StandbyProgressReport;
 use std::path::PathBuf;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::sync::{Mutex, PoisonError};
 
 /// A node's two-site state that is not in the cluster directory.
 #[derive(Default)]
@@ -28,36 +28,36 @@ pub(crate) struct SiteFailoverState {
 impl SiteFailoverState {
     /// Returns the fence found in the archive, if any.
     pub(crate) fn fence_read_from_archive(&self) -> Option<SiteFence> {
-        self.fence_read_from_archive.lock().unwrap_or_else(PoisonError::into_inner).clone()
+        self.fence_read_from_archive.lock().clone()
     }
 
     pub(crate) fn set_archive_fence(&self, fence: SiteFence) {
-        *self.fence_read_from_archive.lock().unwrap_or_else(PoisonError::into_inner) = Some(fence);
+        *self.fence_read_from_archive.lock() = Some(fence);
     }
 
     /// Returns the current replication error.
     pub(crate) fn replication_error(&self) -> String {
-        self.replication_error.lock().unwrap_or_else(PoisonError::into_inner).clone()
+        self.replication_error.lock().clone()
     }
 
     pub(crate) fn set_replication_error(&self, error: String) {
-        *self.replication_error.lock().unwrap_or_else(PoisonError::into_inner) = error;
+        *self.replication_error.lock() = error;
     }
 
     pub(crate) fn data_loss_reason(&self) -> String {
-        self.data_loss_reason.lock().unwrap_or_else(PoisonError::into_inner).clone()
+        self.data_loss_reason.lock().clone()
     }
 
     pub(crate) fn set_data_loss(&self, reason: String) {
-        *self.data_loss_reason.lock().unwrap_or_else(PoisonError::into_inner) = reason;
+        *self.data_loss_reason.lock() = reason;
     }
 
     pub(crate) fn standby_reports(&self) -> Vec<StandbyProgressReport> {
-        self.standby_reports.lock().unwrap_or_else(PoisonError::into_inner).clone()
+        self.standby_reports.lock().clone()
     }
 
     pub(crate) fn set_standby_reports(&self, standbys: Vec<StandbyProgressReport>) {
-        *self.standby_reports.lock().unwrap_or_else(PoisonError::into_inner) = standbys;
+        *self.standby_reports.lock() = standbys;
     }
 
     pub(crate) fn is_fence_confirmed(&self) -> bool {

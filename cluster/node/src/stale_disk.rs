@@ -16,9 +16,10 @@ use fen_net::{
 };
 use fen_raft::{Executor, GroupId, LocalLogsView};
 use futures_util::future::join_all;
+use parking_lot::Mutex;
 use std::collections::BTreeMap;
 use std::fmt;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::{Notify, watch};
 use tokio::time::Instant;
@@ -76,9 +77,8 @@ impl DiskIdentityRecords {
             self.change_notifier.notified().await;
             let records = self.clone();
             let write = move || {
-                let peers =
-                    records.latest_start_by_peer.lock().unwrap_or_else(PoisonError::into_inner).clone();
-                records.identity_file.lock().unwrap_or_else(PoisonError::into_inner).write_peer_starts(peers)
+                let peers = records.latest_start_by_peer.lock().clone();
+                records.identity_file.lock().write_peer_starts(peers)
             };
             if let Err(error) = executor.run_blocking(write).await.flatten() {
                 tracing::warn!(%error, "failed to persist the latest starts of peers");
@@ -93,8 +93,7 @@ impl DiskHistory for DiskIdentityRecords {
     }
 
     fn observed(&self, peer: NodeId) -> ObservedDiskState {
-        let start =
-            self.latest_start_by_peer.lock().unwrap_or_else(PoisonError::into_inner).get(&peer.0).copied();
+        let start = self.latest_start_by_peer.lock().get(&peer.0).copied();
         ObservedDiskState {
             latest_node_start: start.unwrap_or_default(),
             raft_log_states: self.observed_log_states.observed_logs(peer),
@@ -102,8 +101,7 @@ impl DiskHistory for DiskIdentityRecords {
     }
 
     fn record_peer_start(&self, peer: NodeId, start: NodeStart) {
-        let previous =
-            self.latest_start_by_peer.lock().unwrap_or_else(PoisonError::into_inner).insert(peer.0, start);
+        let previous = self.latest_start_by_peer.lock().insert(peer.0, start);
         if previous != Some(start) {
             self.change_notifier.notify_one();
         }

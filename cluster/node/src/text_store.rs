@@ -24,14 +24,15 @@ use fen_base::error::{ErrorDetail, ServeError};
 use fen_base::peer_request::{RemittanceTextsRequest, Sha256Digest};
 use fen_raft::Executor;
 use fen_store::disk::{Disk, File};
+use parking_lot::Mutex;
 use prost::Message;
 use sha2::{Digest as _, Sha256};
 use std::collections::BTreeSet;
 use std::io;
 use std::ops::Bound;
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex, PoisonError};
 
 /// The subdirectory of the node's data directory that holds the texts.
 pub(crate) const REMITTANCE_TEXTS_DIR: &str = "texts";
@@ -74,7 +75,7 @@ pub(crate) struct Cached<T>(Arc<Mutex<Option<T>>>);
 impl<T: Clone> Cached<T> {
     /// The lock is held while the value is computed, so that an invalidation cannot be overwritten by an older value.
     fn get_or_compute(&self, compute: impl FnOnce() -> io::Result<T>) -> io::Result<T> {
-        let mut cached = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut cached = self.0.lock();
         let value = cached.take().map_or_else(compute, Ok)?;
         *cached = Some(value.clone());
         Ok(value)
@@ -82,7 +83,7 @@ impl<T: Clone> Cached<T> {
 
     /// Must follow every attempt to change the names, because a call that fails may have taken effect.
     pub(crate) fn invalidate(&self) {
-        *self.0.lock().unwrap_or_else(PoisonError::into_inner) = None;
+        *self.0.lock() = None;
     }
 }
 
@@ -217,7 +218,7 @@ impl RemittanceTextStore {
         if self.are_erasures_complete.load(Ordering::Acquire) {
             return Ok(());
         }
-        let _guard = self.write_lock.lock().unwrap_or_else(PoisonError::into_inner);
+        let _guard = self.write_lock.lock();
         let names = none_if_not_found(self.disk.list(Path::new(REMITTANCE_TEXTS_DIR)))?.unwrap_or_default();
         let files: BTreeSet<(u128, &str)> = names.iter().filter_map(|name| parse_file_name(name)).collect();
         for &(key, kind) in &files {
@@ -255,7 +256,7 @@ impl RemittanceTextStore {
     }
 
     fn write_chunk(&self, chunk: &wire::RemittanceTextChunk) -> io::Result<()> {
-        let _guard = self.write_lock.lock().unwrap_or_else(PoisonError::into_inner);
+        let _guard = self.write_lock.lock();
         let key = records::u128_from_wire(chunk.key);
         let end = chunk.offset + chunk.content.len() as u64;
         if key == 0 || chunk.content.is_empty() || chunk.content.len() > CHUNK_BYTES_MAX || end > chunk.size {
@@ -366,7 +367,7 @@ impl RemittanceTextStore {
     }
 
     fn erase(&self, query: &wire::RemittanceTextQuery) -> io::Result<()> {
-        let _guard = self.write_lock.lock().unwrap_or_else(PoisonError::into_inner);
+        let _guard = self.write_lock.lock();
         let key = records::u128_from_wire(query.key);
         if query.length > 0 {
             return self.erase_range(key, query.offset, query.length);

@@ -38,7 +38,6 @@ use crate::NodeContext;
 use crate::directory::{Directory, DirectoryChange};
 use fen_base::error::ServeError;
 use fen_book::Behaviour;
-use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::Instant;
@@ -54,23 +53,16 @@ const RETRY_DELAY: Duration = Duration::from_millis(100);
 const CLIENT_WAIT_MAX: Duration = Duration::from_secs(5);
 
 /// A step of the upgrade; see the module documentation.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+#[derive(Clone, Copy, PartialEq, Eq, Debug, derive_more::Display)]
 pub(crate) enum UpgradeStep {
+    #[display("raising the behaviour version")]
     RaiseVersion,
+    #[display("finishing the shard split in progress")]
     FinishSplit,
+    #[display("activating the behaviour version on every shard")]
     ActivateShards,
+    #[display("recording the ids of loans and importing the nodes' customer files")]
     ConvertData,
-}
-
-impl fmt::Display for UpgradeStep {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(match self {
-            Self::RaiseVersion => "raising the behaviour version",
-            Self::FinishSplit => "finishing the shard split in progress",
-            Self::ActivateShards => "activating the behaviour version on every shard",
-            Self::ConvertData => "recording the ids of loans and importing the nodes' customer files",
-        })
-    }
 }
 
 impl Directory {

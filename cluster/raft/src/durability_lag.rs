@@ -4,7 +4,8 @@
 //! only once the entry is on its own disk, so no other replica applies anything. A committed entry that the leader has
 //! not written shows that a quorum of other disks is faster. If all disks hang, nothing commits and there is no lag.
 
-use std::sync::{Arc, Mutex, PoisonError};
+use parking_lot::Mutex;
+use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::Instant;
 
@@ -52,11 +53,11 @@ pub(crate) struct LastSlowDiskTransfer(Arc<Mutex<Option<Instant>>>);
 
 impl LastSlowDiskTransfer {
     pub(crate) fn record(&self) {
-        *self.0.lock().unwrap_or_else(PoisonError::into_inner) = Some(Instant::now());
+        *self.0.lock() = Some(Instant::now());
     }
 
     pub(crate) fn elapsed(&self) -> Option<Duration> {
-        let transferred_at = *self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let transferred_at = *self.0.lock();
         transferred_at.map(|at| at.elapsed())
     }
 }

@@ -325,7 +325,7 @@ fn block_on(work: impl Future<Output = ()>) {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use std::sync::Mutex;
+    use parking_lot::Mutex;
 
     struct FixedLatencyModel;
 
@@ -346,7 +346,7 @@ mod tests {
             let worker = async move {
                 while let Ok(job) = queue.next_job_with_timeout(Duration::from_secs(1)).await {
                     worker_executor.simulate_delay("test").await;
-                    worker_done.lock().unwrap().extend(job);
+                    worker_done.lock().extend(job);
                 }
                 finished_tx.send(()).unwrap();
             };
@@ -356,7 +356,7 @@ mod tests {
             }
             drop(sender);
             finished_rx.await.unwrap();
-            assert_eq!(*done.lock().unwrap(), (0..10).collect::<Vec<_>>());
+            assert_eq!(*done.lock(), (0..10).collect::<Vec<_>>());
         });
     }
 

@@ -13,9 +13,10 @@
 use crate::codec;
 use crate::types::{GroupId, IdleGroup};
 use fen_net::{FrameKind, Link, NodeId};
+use parking_lot::{Mutex, MutexGuard};
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 use tokio::sync::watch;
 use tokio::time::Instant;
@@ -95,7 +96,7 @@ impl HeartbeatActivity {
 
     /// Records whether a follower's append stream has left its latest commit index to the next heartbeat.
     pub(crate) fn set_commit_deferred(&self, follower: u64, is_deferred: bool) {
-        let mut followers = self.0.followers_awaiting_commit.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut followers = self.0.followers_awaiting_commit.lock();
         if is_deferred {
             followers.insert(follower);
         } else {
@@ -105,7 +106,7 @@ impl HeartbeatActivity {
 
     /// Returns whether a commit index was left to the next heartbeat since the last call.
     pub(crate) fn take_deferred_commit(&self) -> bool {
-        let mut followers = self.0.followers_awaiting_commit.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut followers = self.0.followers_awaiting_commit.lock();
         !std::mem::take(&mut *followers).is_empty()
     }
 
@@ -203,7 +204,7 @@ impl IdleGroups {
     }
 
     fn lock(&self) -> MutexGuard<'_, BTreeMap<FollowerEndpoint, LocallyLedIdleGroups>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.lock()
     }
 }
 

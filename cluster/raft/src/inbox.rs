@@ -19,12 +19,13 @@ use crate::types::{GroupId, SnapshotPart};
 use bytes::Bytes;
 use data_encoding::HEXLOWER;
 use fen_store::disk::{Disk, File};
+use parking_lot::Mutex;
 use std::collections::{BTreeSet, HashMap, HashSet};
 use std::io;
 use std::ops::Range;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, PoisonError, Weak};
+use std::sync::{Arc, Weak};
 
 /// The maximum size of an accepted snapshot.
 const STATE_SNAPSHOT_BYTES_MAX: u64 = 1 << 40;
@@ -66,7 +67,7 @@ impl Drop for SnapshotPartsCleanupGuard {
         // The last reference may be dropped on an async worker. Taking the lock can block too, because the removal of
         // another group's parts holds it.
         block_outside_runtime(|| {
-            let guards = self.store.cleanup_guards_by_group.lock().unwrap_or_else(PoisonError::into_inner);
+            let guards = self.store.cleanup_guards_by_group.lock();
             let has_successor = guards.get(&self.group).is_some_and(|guard| guard.strong_count() > 0);
             if !has_successor {
                 // Files that cannot be removed now are removed before the next snapshot.
@@ -181,7 +182,7 @@ impl SnapshotInbox {
 
 impl SnapshotPartsCleanupGuard {
     fn acquire(store: &Arc<ReceivedSnapshotPartStore>, group: GroupId) -> Arc<Self> {
-        let mut guards = store.cleanup_guards_by_group.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut guards = store.cleanup_guards_by_group.lock();
         if let Some(guard) = guards.get(&group).and_then(Weak::upgrade) {
             return guard;
         }
@@ -235,7 +236,7 @@ impl IncomingSnapshot {
     ) -> io::Result<Self> {
         let cleanup_guard = SnapshotPartsCleanupGuard::acquire(&part_store, group);
         // A transfer that starts during the removal waits here, so that it relies on no part that is being removed.
-        let cleaning = cleanup_guard.cleanup_lock.lock().unwrap_or_else(PoisonError::into_inner);
+        let cleaning = cleanup_guard.cleanup_lock.lock();
         if Arc::strong_count(&cleanup_guard) == 1 {
             let needed: HashSet<String> = parts.iter().map(|part| part_file_name(group, part.hash)).collect();
             part_store.remove(group, |name| !needed.contains(name))?;
@@ -375,7 +376,7 @@ struct AssembledSnapshot {
 
 impl AssembledSnapshot {
     fn open_part_file(&self, part_index: usize) -> io::Result<Arc<dyn File>> {
-        let mut open = self.open_part_file.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut open = self.open_part_file.lock();
         if let Some((_, file)) = open.as_ref().filter(|(open_index, _)| *open_index == part_index) {
             return Ok(file.clone());
         }
@@ -521,7 +522,7 @@ mod tests {
             scope.spawn(|| drop(plan(2)));
             disk.1.wait();
             let guard = SnapshotPartsCleanupGuard::acquire(&store, GroupId(1));
-            let is_locked = guard.cleanup_lock.try_lock().is_err();
+            let is_locked = guard.cleanup_lock.try_lock().is_none();
             let second = scope.spawn(|| plan(1));
             disk.1.wait();
             assert!(is_locked);

@@ -14,7 +14,8 @@
 use crate::commit_notices::DeferCommitNotificationFn;
 use crate::types::RaftEntry;
 use openraft::EntryPayload;
-use std::sync::{Arc, Mutex, PoisonError};
+use parking_lot::Mutex;
+use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::watch;
 use tokio::time::Instant;
@@ -76,7 +77,7 @@ impl LearnerPacing {
 
     /// Returns whether a learner needs no heartbeat now.
     pub(crate) fn can_omit_heartbeat(&self, last: &LastHeartbeat) -> bool {
-        let last = *last.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let last = *last.0.lock();
         last.is_some_and(|(acknowledged_at, committed)| {
             acknowledged_at.elapsed() < LEARNER_INTERVAL && committed >= self.last_urgent_index()
         })
@@ -93,7 +94,7 @@ pub(crate) struct LastHeartbeat(Mutex<Option<(Instant, Option<u64>)>>);
 
 impl LastHeartbeat {
     pub(crate) fn record(&self, committed: Option<u64>) {
-        *self.0.lock().unwrap_or_else(PoisonError::into_inner) = Some((Instant::now(), committed));
+        *self.0.lock() = Some((Instant::now(), committed));
     }
 }
 

@@ -26,10 +26,11 @@ use fen_store::disk_space::DiskSpace;
 use fen_store::wal::{
     FramePosition, LogIndex, RecoveredFrame, SegmentNumber, Wal, WalControl, WalError, WalOptions, WalReader,
 };
+use parking_lot::Mutex;
 use std::collections::HashMap;
 use std::io;
 use std::path::Path;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use tokio::sync::watch;
 use worker::{COMMITTED_METADATA_KEY, LogWorker, VOTE_METADATA_KEY};
 
@@ -121,7 +122,7 @@ impl LogWriter {
 
     /// Returns a group's part of the log, which is empty if the group is new on this node.
     pub(crate) fn group_log(&self, group: GroupId) -> GroupLog {
-        let mut groups = self.log_tails_by_group.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut groups = self.log_tails_by_group.lock();
         let tail = groups
             .entry(group)
             .or_insert_with(|| Arc::new(SharedLogTail::new(LogTailState::default(), self.cache_bytes_max)))
@@ -181,7 +182,7 @@ impl LogWriter {
     /// Returns the index up to which a group's log is purged, if at all. Its state machine must have applied at least
     /// that far.
     pub fn last_purged_index(&self, group: GroupId) -> Option<u64> {
-        let groups = self.log_tails_by_group.lock().unwrap_or_else(PoisonError::into_inner);
+        let groups = self.log_tails_by_group.lock();
         groups.get(&group).and_then(|tail| tail.purged_and_last_positions().0).map(|position| position.index)
     }
 
@@ -194,7 +195,7 @@ impl LogWriter {
     /// purges such entries itself. `replay_bytes_max` is the log size between two checkpoints.
     pub fn pinning_groups(&self, replay_bytes_max: u64) -> Vec<GroupId> {
         let oldest_allowed = self.usage.borrow().oldest_allowed_segment(replay_bytes_max);
-        let groups = self.log_tails_by_group.lock().unwrap_or_else(PoisonError::into_inner);
+        let groups = self.log_tails_by_group.lock();
         let mut pinning: Vec<GroupId> = groups
             .iter()
             .filter(|(_, tail)| tail.lock_state().last_index_before_segment(oldest_allowed).is_some())

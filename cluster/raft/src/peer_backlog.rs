@@ -17,8 +17,9 @@
 
 use crate::types::RaftTypes;
 use openraft::raft::AppendEntriesRequest;
+use parking_lot::Mutex;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
-use std::sync::{Arc, Mutex, PoisonError};
 
 /// The total weight at which requests are rejected. With the default timing, a leader's retries reach it in about 9 seconds.
 const BACKLOG_WEIGHT_MAX: usize = 256;
@@ -74,7 +75,7 @@ impl PeerBacklog {
         let last_index = last.map(|id| id.index);
         let commit_index = request.leader_commit.map(|id| id.index).min(last_index);
         let progress = AppendProgress { term: request.vote.leader_id.term, last_index, commit_index };
-        let mut furthest = self.0.furthest_append.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut furthest = self.0.furthest_append.lock();
         let is_new = progress > *furthest;
         if is_new {
             *furthest = progress;

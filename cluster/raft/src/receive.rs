@@ -17,11 +17,12 @@ use openraft::async_runtime::WatchReceiver;
 use openraft::raft::{
     AppendEntriesRequest, StreamAppendError, StreamAppendResult, VoteRequest, VoteResponse,
 };
+use parking_lot::RwLock;
 use std::collections::HashMap;
 use std::future::Future;
 use std::io;
 use std::pin::{Pin, pin};
-use std::sync::{Arc, PoisonError, RwLock};
+use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::{Semaphore, mpsc};
 
@@ -94,20 +95,20 @@ impl GroupRegistry {
 
     /// Makes a group reachable by peers.
     pub fn add<M: StateMachine>(&self, group: ReplicationGroup<M>) {
-        let mut replicas = self.replicas.write().unwrap_or_else(PoisonError::into_inner);
+        let mut replicas = self.replicas.write();
         replicas.insert(group.id(), Arc::new(group.into_replica()));
     }
 
     /// Makes a group unreachable by peers.
     pub fn remove(&self, group: GroupId) {
-        self.replicas.write().unwrap_or_else(PoisonError::into_inner).remove(&group);
+        self.replicas.write().remove(&group);
     }
 
     /// Handles a leader's combined heartbeat for its idle groups. Returns the groups in which it must contact
     /// the local replica directly.
     fn out_of_sync_groups(&self, leader: NodeId, message: Bytes) -> io::Result<Vec<GroupId>> {
         let idle = codec::decode_idle_groups(message)?;
-        let replicas = self.replicas.read().unwrap_or_else(PoisonError::into_inner);
+        let replicas = self.replicas.read();
         let in_sync = |idle: &&IdleGroup| {
             replicas.get(&idle.group).is_some_and(|replica| replica.is_in_sync(leader, idle))
         };
@@ -115,7 +116,7 @@ impl GroupRegistry {
     }
 
     fn replica(&self, group: u32) -> Option<Arc<Replica>> {
-        self.replicas.read().unwrap_or_else(PoisonError::into_inner).get(&GroupId(group)).cloned()
+        self.replicas.read().get(&GroupId(group)).cloned()
     }
 }
 

@@ -15,9 +15,9 @@ use crate::term_starts::TermStartIndexes;
 use crate::types::{IdleGroup, LeaderId, LogPosition, RaftEntry, Vote};
 use bytes::Bytes;
 use fen_store::wal::{FramePosition, SegmentNumber};
+use parking_lot::{Mutex, MutexGuard};
 use std::collections::VecDeque;
 use std::io;
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 use tokio::time::Instant;
 
@@ -324,10 +324,9 @@ impl SharedLogTail {
         Self { state: Mutex::new(state), cache_bytes_max }
     }
 
-    /// Locks the state. Poisoning is ignored: a partial update by a panicking thread matters less than the
-    /// shutdown that the panic causes.
+    /// Locks the state.
     pub(crate) fn lock_state(&self) -> MutexGuard<'_, LogTailState> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+        self.state.lock()
     }
 
     /// Appends entries, which are readable immediately.

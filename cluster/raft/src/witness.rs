@@ -4,8 +4,9 @@
 use crate::tail::SharedLogTail;
 use crate::types::{GroupId, LogPosition};
 use fen_net::{NodeId, ObservedLogState};
+use parking_lot::Mutex;
 use std::collections::HashMap;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 
 /// A view of all groups' logs on this node, used to detect stale disk copies. Cheap to clone.
 #[derive(Clone)]
@@ -26,7 +27,7 @@ impl LocalLogsView {
 
     /// Returns the positions that a peer's logs are known to have reached.
     pub fn observed_logs(&self, peer: NodeId) -> Vec<ObservedLogState> {
-        let groups = self.log_tails_by_group.lock().unwrap_or_else(PoisonError::into_inner);
+        let groups = self.log_tails_by_group.lock();
         let observed = groups.iter().filter_map(|(group, tail)| {
             let log = tail.lock_state().peer_log_progress.get(peer.0)?;
             Some(ObservedLogState {
@@ -43,7 +44,7 @@ impl LocalLogsView {
 
     /// Describes what a peer has observed in this node's log that is now missing, if anything.
     pub fn describe_missing_log_state(&self, observed: &ObservedLogState) -> Option<String> {
-        let groups = self.log_tails_by_group.lock().unwrap_or_else(PoisonError::into_inner);
+        let groups = self.log_tails_by_group.lock();
         let tail = groups.get(&GroupId(observed.group));
         let (last, voted_term) = tail.map_or((None, 0), |tail| {
             let last = tail.purged_and_last_positions().1;

@@ -1,7 +1,8 @@
 //! A replica's cache of the totals of its sealed history, which audits compute (`reads/audit.rs`).
 
 use fen_ledger::SealedAudit;
-use std::sync::{Arc, Mutex};
+use parking_lot::Mutex;
+use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::Instant;
 

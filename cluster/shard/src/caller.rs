@@ -12,11 +12,12 @@ use fen_access::{Operation, Principal};
 use fen_book::home::SLOTS;
 use fen_net::CertificateId;
 use fen_raft::GroupId;
+use parking_lot::{Mutex, MutexGuard};
 use std::collections::BTreeMap;
 use std::future::Future;
 use std::net::IpAddr;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use tokio::time::{Instant, sleep_until};
 
 /// The maximum space that a caller takes in a log entry: one or two names, two headers, and padding to 16
@@ -232,19 +233,18 @@ impl Caller {
 
     /// Sets the descriptions that are logged with the request's transfers, on whichever shard and in whichever round.
     pub fn set_descriptions(&self, encoded: Bytes) {
-        *self.descriptions.lock().unwrap_or_else(PoisonError::into_inner) = encoded;
+        *self.descriptions.lock() = encoded;
     }
 
     /// Returns the descriptions of the current request. They are empty for most.
     pub fn current_descriptions() -> Bytes {
-        let read =
-            |caller: &Arc<Self>| caller.descriptions.lock().unwrap_or_else(PoisonError::into_inner).clone();
+        let read = |caller: &Arc<Self>| caller.descriptions.lock().clone();
         CALLER.try_with(read).unwrap_or_default()
     }
 
     /// Records the part of a daily limit that was allotted to the caller's next command.
     pub fn set_allowance(&self, allowance: Option<CommandDailyLimitShare>) {
-        *self.daily_allowance.lock().unwrap_or_else(PoisonError::into_inner) = allowance;
+        *self.daily_allowance.lock() = allowance;
     }
 
     /// Records whether the daily limit of the caller's next command is left to the cluster's only shard.
@@ -257,14 +257,11 @@ impl Caller {
         Self::current().is_some_and(|caller| caller.relies_on_single_shard.swap(false, Ordering::Relaxed))
     }
 
-    fn lock_assumed_slot_counts(&self) -> MutexGuard<'_, BTreeMap<GroupId, u32>> {
-        self.assumed_slot_counts.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     /// Records that the request's remaining commands for a shard are valid only while it has this number of slots.
     pub fn assume_slot_count(&self, group: GroupId, slot_count: u32) {
         // The larger count is the older one, so its check implies the other.
-        self.lock_assumed_slot_counts()
+        self.assumed_slot_counts
+            .lock()
             .entry(group)
             .and_modify(|assumed| *assumed = slot_count.max(*assumed))
             .or_insert(slot_count);
@@ -272,15 +269,15 @@ impl Caller {
 
     /// Copies the slot counts that the current task's caller has assumed.
     pub fn inherit_assumed_slot_counts(&self) {
-        let assumed = Self::current().map(|current| current.lock_assumed_slot_counts().clone());
-        *self.lock_assumed_slot_counts() = assumed.unwrap_or_default();
+        let assumed = Self::current().map(|current| current.assumed_slot_counts.lock().clone());
+        *self.assumed_slot_counts.lock() = assumed.unwrap_or_default();
     }
 
     /// Returns the slot count with which the current request must send a command to a shard, if any. A request that has
     /// assumed a single shard expects all slots everywhere, so a new shard rejects its commands too.
     pub fn current_assumed_slot_count(group: GroupId) -> Option<u32> {
         let lookup = CALLER.try_with(|caller| {
-            let assumed = caller.lock_assumed_slot_counts();
+            let assumed = caller.assumed_slot_counts.lock();
             assumed
                 .values()
                 .find(|count| **count == u32::from(SLOTS))
@@ -293,7 +290,7 @@ impl Caller {
     /// Records that a shard has executed a part of the caller's command, or may have.
     pub(crate) fn record_execution(&self) {
         self.has_executed.store(true, Ordering::Relaxed);
-        if let Some(allowance) = &mut *self.daily_allowance.lock().unwrap_or_else(PoisonError::into_inner) {
+        if let Some(allowance) = &mut *self.daily_allowance.lock() {
             allowance.may_have_executed = true;
         }
     }
@@ -315,7 +312,7 @@ impl Caller {
 
     /// Takes the recorded allotment, leaving none.
     pub fn take_allowance(&self) -> Option<CommandDailyLimitShare> {
-        self.daily_allowance.lock().unwrap_or_else(PoisonError::into_inner).take()
+        self.daily_allowance.lock().take()
     }
 
     /// Returns the cluster itself as a caller, for follow-up work that the original caller needs no
@@ -349,7 +346,7 @@ impl Caller {
     /// Records the grants version that authorised the caller's next request, and its approver if one was
     /// needed.
     pub fn record_authorisation(&self, grants: u32, approved_by: Option<&Principal>) {
-        let mut logged_identity = self.logged_identity.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut logged_identity = self.logged_identity.lock();
         let Some(logged_identity) = &mut *logged_identity else { return };
         logged_identity.grants_version = grants;
         if approved_by.is_some() || logged_identity.has_approver {
@@ -367,7 +364,7 @@ impl Caller {
 
     /// Returns the caller's identity for the ledger's log, if it is recorded there.
     pub fn logged_identity(&self) -> Option<LoggedIdentity> {
-        let logged_identity = self.logged_identity.lock().unwrap_or_else(PoisonError::into_inner).clone();
+        let logged_identity = self.logged_identity.lock().clone();
         logged_identity.filter(|logged_identity| logged_identity.name.len() <= LOGGED_NAME_BYTES_MAX)
     }
 
@@ -383,7 +380,7 @@ impl Caller {
 
     /// Returns the details collected about the call so far.
     pub fn lock_audit_details(&self) -> MutexGuard<'_, AuditDetails> {
-        self.audit_details.lock().unwrap_or_else(PoisonError::into_inner)
+        self.audit_details.lock()
     }
 
     /// Records the call's operation and subject.

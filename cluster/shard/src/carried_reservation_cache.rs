@@ -3,8 +3,9 @@
 //! The entries derive from immutable history, so they never become stale and are not part of the replicated state.
 
 use fen_book::{Timestamp, TransferId};
+use parking_lot::Mutex;
 use std::collections::{BTreeMap, VecDeque};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 
 /// The number of cached ids above which entries are evicted: about 30 MB. The newest entry always stays.
 const CACHED_IDS_MAX: usize = 1 << 19;
@@ -24,7 +25,7 @@ pub(crate) struct CarriedReservationCache {
 
 impl CarriedReservationCache {
     pub(crate) fn get(&self, opened_at: Timestamp) -> Option<Arc<OriginalIds>> {
-        let mut entries = self.entries.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut entries = self.entries.lock();
         let index = entries.iter().rposition(|(key, _)| *key == opened_at)?;
         let (_, originals) = entries.remove(index)?;
         entries.push_back((opened_at, Arc::clone(&originals)));
@@ -32,7 +33,7 @@ impl CarriedReservationCache {
     }
 
     pub(crate) fn insert(&self, opened_at: Timestamp, originals: Arc<OriginalIds>) {
-        let mut entries = self.entries.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut entries = self.entries.lock();
         entries.push_back((opened_at, originals));
         // An empty entry counts as one id.
         while entries.len() > 1

@@ -14,10 +14,11 @@ use fen_book::loan::order::LoanOperation;
 use fen_book::microfinance::MicrofinanceAction;
 use fen_book::receivables::order::ReceivableAction;
 use fen_book::{AccountId, Book, BusinessDate, EVENTS_MAX, LoanNumber};
+use parking_lot::Mutex;
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
 use std::ops::RangeInclusive;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 
 /// The kind of entity that an id identifies.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
@@ -199,13 +200,9 @@ impl IdAnnouncementGuard {
 }
 
 impl PendingCreationIds {
-    fn lock_ids(&self) -> MutexGuard<'_, BTreeMap<IdWithOwner, usize>> {
-        self.reference_counts_by_id.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     /// Announces ids on the leader of this term.
     pub fn announce(&self, ids: &[IdWithOwner], term: u64) -> IdAnnouncementGuard {
-        let mut announced = self.lock_ids();
+        let mut announced = self.reference_counts_by_id.lock();
         for id in ids {
             *announced.entry(*id).or_default() += 1;
         }
@@ -214,7 +211,7 @@ impl PendingCreationIds {
 
     /// Returns whether an id is announced for its owner's slot.
     pub(crate) fn contains(&self, object: &IdWithOwner) -> bool {
-        let announced = self.lock_ids();
+        let announced = self.reference_counts_by_id.lock();
         announced
             .range(all_owners_range(object.kind, object.id))
             .any(|(other, _)| other.owner.shares_slot(object.owner))
@@ -231,7 +228,7 @@ fn all_owners_range(kind: IdKind, id: u128) -> RangeInclusive<IdWithOwner> {
 
 impl Drop for IdAnnouncementGuard {
     fn drop(&mut self) {
-        let mut announced = self.announced_id_registry.lock_ids();
+        let mut announced = self.announced_id_registry.reference_counts_by_id.lock();
         for id in &self.ids {
             if let Entry::Occupied(mut count) = announced.entry(*id) {
                 *count.get_mut() -= 1;

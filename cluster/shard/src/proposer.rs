@@ -39,10 +39,11 @@ use fen_lookup::Lookup;
 use fen_net::NodeId;
 use fen_raft::{Executor, ReplicationGroup, StateSnapshot};
 use fen_store::disk_space::DiskSpace;
+use parking_lot::Mutex;
 use queue::CommandQueues;
 use snapshots::ShardSnapshotCoordinator;
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex, PoisonError, Weak};
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 use tokio::sync::{Notify, OwnedRwLockReadGuard, OwnedSemaphorePermit, Semaphore, mpsc, oneshot};
 use tokio::time::Instant;
@@ -230,6 +231,11 @@ impl Proposer {
     /// Returns whether the shard exceeds its share of a loan product's limits, as of the last applied entry.
     pub fn exceeds_lending_quota(&self) -> bool {
         self.state_machine_hints.exceeds_lending_quota()
+    }
+
+    /// Returns whether the shard has open claims, as of the last applied entry.
+    pub fn has_claims(&self) -> bool {
+        self.state_machine_hints.has_claims()
     }
 
     /// Returns whether the book's outbox may hold messages, as of the last applied entry.
@@ -449,8 +455,7 @@ impl Proposer {
 
     /// Retains a snapshot for the replica that fetches its chunks. Only one is retained, for a limited time.
     pub(crate) fn retain_snapshot(&self, state_snapshot: StateSnapshot) {
-        *self.retained_snapshot.lock().unwrap_or_else(PoisonError::into_inner) =
-            Some((Instant::now(), state_snapshot));
+        *self.retained_snapshot.lock() = Some((Instant::now(), state_snapshot));
     }
 
     /// Returns this replica's cached audit totals of its history.
@@ -465,7 +470,7 @@ impl Proposer {
 
     /// Returns the retained snapshot, if it is still in use, and extends its retention.
     pub(crate) fn retained_snapshot(&self) -> Option<StateSnapshot> {
-        let mut retained_snapshot = self.retained_snapshot.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut retained_snapshot = self.retained_snapshot.lock();
         let (requested_at, state_snapshot) = retained_snapshot.as_mut()?;
         *requested_at = Instant::now();
         Some(state_snapshot.clone())
@@ -501,7 +506,6 @@ impl ProposerState {
     fn evict_expired(&self) {
         self.retained_snapshot
             .lock()
-            .unwrap_or_else(PoisonError::into_inner)
             .take_if(|(requested_at, _)| requested_at.elapsed() > SNAPSHOT_RETENTION);
         self.audit_cache.evict_expired();
     }

@@ -34,9 +34,9 @@ use fen_book::LimitChange;
 use fen_book::agreement::command::{AgreementAction, AgreementCommand, AgreementOperation};
 use fen_book::microfinance::MicrofinanceAction;
 use fen_raft::GroupId;
+use parking_lot::{Mutex, MutexGuard};
 use std::collections::BTreeMap;
 use std::future::Future;
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 use tokio::sync::watch;
 use tokio::time::Instant;
@@ -250,7 +250,7 @@ impl SettingOrder {
     }
 
     fn lock(&self) -> MutexGuard<'_, TokenNumbers> {
-        self.numbers.lock().unwrap_or_else(PoisonError::into_inner)
+        self.numbers.lock()
     }
 }
 

@@ -78,15 +78,7 @@ impl ShardDir {
     /// Makes this directory the active one and clears the previous one.
     pub fn activate(&self, previous: &Self) -> io::Result<()> {
         let draft = self.base_path.join("CURRENT.draft");
-        match self.disk.remove(&draft) {
-            Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(error),
-            Ok(()) | Err(_) => {}
-        }
-        let file = self.disk.create(&draft)?;
-        file.write_at(&self.generation_number.to_le_bytes(), 0)?;
-        file.sync()?;
-        self.disk.rename(&draft, &self.base_path.join("CURRENT"))?;
-        self.disk.sync_dir(&self.base_path)?;
+        self.disk.replace(&self.base_path.join("CURRENT"), &draft, &self.generation_number.to_le_bytes())?;
         previous.clear()
     }
 
@@ -120,10 +112,7 @@ impl ShardDir {
         let dir = self.checkpoint_dir();
         self.disk.create_dir(&dir)?;
         for file in self.disk.list(&dir)? {
-            match self.disk.remove(&dir.join(file)) {
-                Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(error),
-                Ok(()) | Err(_) => {}
-            }
+            self.disk.remove_if_present(&dir.join(file))?;
         }
         Ok(())
     }

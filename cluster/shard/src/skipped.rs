@@ -22,11 +22,12 @@ use data_encoding::HEXLOWER;
 use fen_base::entry_batch::PackedCommand;
 use fen_book::{Book, Command, DayEndTask};
 use fen_ledger::skipped::op;
+use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
 use std::collections::HashMap;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use tokio::sync::watch;
 
 /// Maximum length of a reported reason.
@@ -171,14 +172,10 @@ struct ShardFailureState {
 }
 
 impl ShardFailures {
-    fn lock_state(&self) -> MutexGuard<'_, ShardFailureState> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     /// Replaces the skip list with that of the cluster directory.
     pub fn set_skip_list(&self, listed: Vec<FailedCommand>) {
         self.has_skipped_commands.store(!listed.is_empty(), Ordering::Release);
-        self.lock_state().skip_list = listed;
+        self.state.lock().skip_list = listed;
     }
 
     /// Records that the replica has stopped at a command.
@@ -189,18 +186,18 @@ impl ShardFailures {
             reason = failed.reason,
             "a command failed an assertion"
         );
-        self.lock_state().blocking_command = Some(failed);
+        self.state.lock().blocking_command = Some(failed);
         self.change_counter.send_modify(|count| *count += 1);
     }
 
     /// Returns the command at which the replica has stopped.
     pub fn failed_command(&self) -> Option<FailedCommand> {
-        self.lock_state().blocking_command.clone()
+        self.state.lock().blocking_command.clone()
     }
 
     /// Returns whether the replica stopped at a command that is now skipped, so that it can restart.
     pub fn can_restart(&self) -> bool {
-        let state = self.lock_state();
+        let state = self.state.lock();
         state
             .blocking_command
             .as_ref()
@@ -214,40 +211,40 @@ impl ShardFailures {
 
     /// Clears the failure when the replica restarts.
     pub(crate) fn clear_failure(&self) {
-        self.lock_state().blocking_command = None;
+        self.state.lock().blocking_command = None;
     }
 
     /// Sets or clears the reason why the replica makes no progress while its node retries. The health check prints it
     /// after the shard's name, as in "shard 1 cannot start".
     pub fn set_blocked_reason(&self, reason: Option<String>) {
-        self.lock_state().blocked_reason = reason;
+        self.state.lock().blocked_reason = reason;
     }
 
     /// Returns the reason that [`Self::set_blocked_reason`] has set.
     pub fn blocked_reason(&self) -> Option<String> {
-        self.lock_state().blocked_reason.clone()
+        self.state.lock().blocked_reason.clone()
     }
 
     /// Sets or clears the report of an unreadable checkpoint page. It is printed like a blocked reason, but the replica
     /// keeps running, so the balancer does not replace it.
     pub fn set_page_error(&self, error: Option<String>) {
-        self.lock_state().page_error = error;
+        self.state.lock().page_error = error;
     }
 
     /// Returns the report that [`Self::set_page_error`] has set.
     pub fn page_error(&self) -> Option<String> {
-        self.lock_state().page_error.clone()
+        self.state.lock().page_error.clone()
     }
 
     /// Makes the shard supervisor stop the replica and open it again.
     pub fn request_reopen(&self) {
-        self.lock_state().is_reopen_requested = true;
+        self.state.lock().is_reopen_requested = true;
         self.change_counter.send_modify(|count| *count += 1);
     }
 
     /// Clears the request to reopen the replica, and returns whether it applies. It does not to one that has halted at a command.
     pub fn take_reopen_request(&self) -> bool {
-        let mut state = self.lock_state();
+        let mut state = self.state.lock();
         std::mem::take(&mut state.is_reopen_requested) && state.blocking_command.is_none()
     }
 
@@ -257,7 +254,7 @@ impl ShardFailures {
         if !self.has_skipped_commands.load(Ordering::Acquire) {
             return Vec::new();
         }
-        let state = self.lock_state();
+        let state = self.state.lock();
         let is_match =
             |listed: &&FailedCommand| (listed.log_index, listed.index_in_entry) == (entry, command);
         state.skip_list.iter().filter(is_match).cloned().collect()
@@ -269,7 +266,7 @@ impl ShardFailures {
             return None;
         }
         let command_digest = packed_command_digest(packed);
-        let state = self.lock_state();
+        let state = self.state.lock();
         let skipped = state.skip_list.iter().find(|listed| listed.matches_digest(&command_digest))?;
         Some(format!(
             "{} fails an assertion of this release ({}); nothing was applied, and log entry {} is skipped",
@@ -295,7 +292,7 @@ pub struct FailureRegistry {
 impl FailureRegistry {
     /// Returns the failures of one shard.
     pub fn for_shard(&self, shard: u32) -> ShardFailures {
-        let mut shards = self.failures_by_shard.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut shards = self.failures_by_shard.lock();
         let new =
             || ShardFailures { change_counter: self.change_counter.clone(), ..ShardFailures::default() };
         shards.entry(shard).or_insert_with(new).clone()
@@ -303,7 +300,7 @@ impl FailureRegistry {
 
     /// Returns the shards whose local replicas have stopped, with the failing commands.
     pub fn failed_shards(&self) -> Vec<(u32, FailedCommand)> {
-        let shards = self.failures_by_shard.lock().unwrap_or_else(PoisonError::into_inner);
+        let shards = self.failures_by_shard.lock();
         let mut failed: Vec<_> = shards
             .iter()
             .filter_map(|(shard, failures)| Some((*shard, failures.failed_command()?)))
@@ -315,9 +312,9 @@ impl FailureRegistry {
     /// Returns the shards whose local replicas are blocked or have stopped at a command. A replica that moves away in
     /// that state stays listed until it runs here again or the node restarts.
     pub fn blocked_shards(&self) -> Vec<u32> {
-        let shards = self.failures_by_shard.lock().unwrap_or_else(PoisonError::into_inner);
+        let shards = self.failures_by_shard.lock();
         let blocked = shards.iter().filter(|(_, failures)| {
-            let state = failures.lock_state();
+            let state = failures.state.lock();
             state.blocked_reason.is_some() || state.blocking_command.is_some()
         });
         blocked.map(|(shard, _)| *shard).collect()

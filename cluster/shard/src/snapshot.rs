@@ -43,7 +43,8 @@ use fen_store::checkpoint::{CheckpointError, Generation, PAGE_BYTES, PageId};
 use fen_store::disk::Disk;
 use fen_store::journal::Journal;
 use fen_store::segment::{JournalError, Segment};
-use std::sync::{Arc, Mutex, PoisonError};
+use parking_lot::Mutex;
+use std::sync::Arc;
 use std::{io, iter};
 use tokio::sync::watch;
 
@@ -137,7 +138,7 @@ impl ShardSnapshot {
     }
 
     fn cached_contents(&self) -> io::Result<Arc<CachedSnapshotContents>> {
-        let mut listing = self.cached_table_of_contents.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut listing = self.cached_table_of_contents.lock();
         if let Some(listing) = &*listing {
             return Ok(listing.clone());
         }

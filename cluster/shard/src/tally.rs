@@ -9,9 +9,10 @@
 use fen_book::clearing::{Step, step_id};
 use fen_book::{AccountId, Amount, Timestamp, Transfer, TransferFlags, TransferId};
 use fen_ledger::Cursor;
+use parking_lot::{Mutex, MutexGuard};
 use sha2::{Digest, Sha256};
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 
 /// Returns the source and target shards of a clearing account.
 pub fn clearing_account_shards(account: u128) -> (u32, u32) {
@@ -93,7 +94,7 @@ pub(crate) struct ClearingTally(Arc<Mutex<ClearingTotalsByAccount>>);
 impl ClearingTally {
     /// Locks the totals. A concurrent caller waits and then finds the work already done.
     pub(crate) fn lock_sums(&self) -> MutexGuard<'_, ClearingTotalsByAccount> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.lock()
     }
 }
 

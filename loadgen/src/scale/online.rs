@@ -31,9 +31,10 @@ use crate::workload::WorkloadRng;
 use books::ExpectedBooks;
 use fen_api::Client;
 use fen_ledger::CreateTransferStatus;
+use parking_lot::Mutex;
 use std::collections::{BTreeMap, VecDeque};
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 use tokio::sync::Semaphore;
 use workload::{Operation, OperationGenerator};
@@ -178,7 +179,7 @@ impl ConnectionPool {
 
     /// Waits for an idle connection, and sends the operation's requests in turn until one is rejected.
     async fn execute(self: Arc<Self>, Operation { kind, requests }: Operation) -> LoadResult<Outcome> {
-        let idle = || self.idle.lock().unwrap_or_else(PoisonError::into_inner);
+        let idle = || self.idle.lock();
         let _permit = self.permits.acquire().await.expect("the semaphore is never closed");
         let client = idle().pop_front().expect("a permit stands for an idle connection");
         let outcome = Box::pin(send_in_turn(&client, kind, requests)).await;

@@ -9,7 +9,6 @@ use crate::measure::loopback_bytes_sent;
 use crate::overdrafts::open_accounts_with_limits;
 use crate::plan::BalanceRule;
 use crate::report::RunReport;
-use std::path::Path;
 
 /// Runs a transfer scenario, and returns the number of transfers in the ledger.
 pub(super) fn measure(run: ScenarioRun<'_>, report: &mut RunReport) -> LoadResult<u64> {

@@ -51,27 +51,20 @@ pub enum ColumnKind {
 }
 
 /// A cell of a table.
-#[derive(Clone, PartialEq, Eq, Debug)]
+#[derive(Clone, PartialEq, Eq, Debug, derive_more::Display)]
 pub enum TableCell {
     /// See [`ColumnKind::Text`].
+    #[display("{_0}")]
     Text(String),
     /// See [`ColumnKind::Amount`].
+    #[display("{_0}")]
     Amount(u128),
     /// See [`ColumnKind::Integer`].
+    #[display("{_0}")]
     Integer(u32),
     /// See [`ColumnKind::Date`].
+    #[display("{_0}")]
     Date(Day),
-}
-
-impl std::fmt::Display for TableCell {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        match self {
-            Self::Text(text) => f.write_str(text),
-            Self::Amount(amount) => amount.fmt(f),
-            Self::Integer(number) => number.fmt(f),
-            Self::Date(day) => day.fmt(f),
-        }
-    }
 }
 
 /// The columns of a loan row.

@@ -133,10 +133,7 @@ fn format_currency(ledger: u32) -> String {
 
 /// Formats minor units as a decimal amount in major units.
 fn major_units(amount: Amount, ledger: u32) -> String {
-    let decimals = usize::from(Currency::from_number(ledger).map_or(0, Currency::decimals));
-    let digits = format!("{:0>width$}", amount.get(), width = decimals + 1);
-    let (integer, fraction) = digits.split_at(digits.len() - decimals);
-    if fraction.is_empty() { integer.to_owned() } else { format!("{integer}.{fraction}") }
+    fen_terms::shown::plain_money(amount.get(), ledger)
 }
 
 #[cfg(test)]

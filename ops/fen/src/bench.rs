@@ -20,8 +20,9 @@ use fen_loadgen::scale::online::run_online_benchmark;
 use fen_loadgen::scenario::restart;
 use fen_loadgen::scenario::{self, BenchmarkPlan, Scenario};
 use fen_loadgen::workload::IdScheme;
-use fen_loadgen::{LoadError, ProgressObserver, clients, compare, cost, html};
+use fen_loadgen::{LoadError, ProgressObserver, compare, cost, html};
 use indicatif::ProgressBar;
+use parking_lot::Mutex;
 use plan::{
     AccountOptions, CommonOptions, DayEndOptions, LoanOptions, PaymentFileOptions, PlanOptions,
     ReceivableOptions, SizeOptions, ThroughputOptions, TransferOptions,
@@ -29,7 +30,6 @@ use plan::{
 use serde::Serialize;
 use std::fmt::Display;
 use std::path::{Path, PathBuf};
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 /// Run a load test: measure a ledger, then verify its contents.
@@ -307,12 +307,8 @@ impl From<LoadError> for Failure {
 struct StepProgress(Mutex<Option<ProgressBar>>);
 
 impl StepProgress {
-    fn lock_progress_bar(&self) -> MutexGuard<'_, Option<ProgressBar>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     fn clear_progress_bar(&self) {
-        if let Some(bar) = self.lock_progress_bar().take() {
+        if let Some(bar) = self.0.lock().take() {
             bar.finish_and_clear();
         }
     }
@@ -321,11 +317,11 @@ impl StepProgress {
 impl ProgressObserver for StepProgress {
     fn step(&self, name: &'static str, total: u64) {
         self.clear_progress_bar();
-        *self.lock_progress_bar() = Some(progress::items_progress_bar(name, total));
+        *self.0.lock() = Some(progress::items_progress_bar(name, total));
     }
 
     fn done(&self, count: u64) {
-        if let Some(bar) = &*self.lock_progress_bar() {
+        if let Some(bar) = &*self.0.lock() {
             bar.inc(count);
         }
     }

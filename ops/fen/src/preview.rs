@@ -10,8 +10,9 @@ use fen_book::{Account, Reply, Transfer};
 use fen_connection::{Connection, ConnectionError, Interceptor, Preview, check_preview_is_whole};
 use fen_ledger::Body;
 use fen_workflows::formatting::format_money;
+use parking_lot::Mutex;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex, PoisonError};
 
 static IS_REQUESTED: AtomicBool = AtomicBool::new(false);
 
@@ -34,7 +35,7 @@ pub(crate) fn run(command: impl FnOnce() -> Result<Exit, Failure>, json: bool) -
     IS_REQUESTED.store(true, Ordering::Relaxed);
     let result = command();
     set_muted(false);
-    match (&PREVIEWS.lock().unwrap_or_else(PoisonError::into_inner)[..], result) {
+    match (&PREVIEWS.lock()[..], result) {
         ([], result) => result,
         ([_], Err(failure)) if failure.is_rejected_event() => Err(failure),
         // Any other failure comes from reading what was not written.
@@ -73,6 +74,6 @@ fn preview_write(books: &dyn Connection, command: Body) -> Result<Reply, Connect
     // The command would go on to confirm the write.
     set_muted(true);
     let reply = preview.reply.clone();
-    PREVIEWS.lock().unwrap_or_else(PoisonError::into_inner).push(preview);
+    PREVIEWS.lock().push(preview);
     Ok(reply)
 }

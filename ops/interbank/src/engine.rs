@@ -35,14 +35,15 @@ use crate::payment::{PaymentReason, PaymentRecord, now_ms};
 use crate::position::PositionLimit;
 use crate::scheme;
 use crate::screening::{PaymentParties, ScreeningService, ScreeningVerdict};
-use crate::store::{PaymentStore, StoreTable, StoreWrite, lock_ignoring_poison};
+use crate::store::{PaymentStore, StoreTable, StoreWrite};
 use crate::tracker::{PaymentTracker, WorkList};
 use bytes::Bytes;
 use fen_book::AccountId;
+use parking_lot::Mutex;
 use std::collections::HashMap;
 use std::pin::Pin;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Mutex};
 use tokio::sync::{OwnedMutexGuard, RwLock, Semaphore, mpsc};
 
 /// The maximum number of messages, and of timers, that are processed at once.
@@ -101,7 +102,7 @@ struct PaymentLock<'a> {
 
 impl Drop for PaymentLock<'_> {
     fn drop(&mut self) {
-        let mut locks = lock_ignoring_poison(self.locks);
+        let mut locks = self.locks.lock();
         self.guard = None;
         if locks.get(&self.id).is_some_and(|lock| Arc::strong_count(lock) == 1) {
             locks.remove(&self.id);
@@ -182,7 +183,7 @@ impl PaymentEngine {
             if payment.state.phase == PaymentPhase::Reserving {
                 engine.position_limit.restore_admitted_payment(id, payment.terms.amount);
             }
-            lock_ignoring_poison(&engine.tracker).update(&payment, Some(0));
+            engine.tracker.lock().update(&payment, Some(0));
         }
         // A ledger outage must not stop the service. If this read fails, each order reads the position itself.
         let _unavailable = engine.position_limit.read(&engine.ledger).await;
@@ -222,7 +223,7 @@ impl PaymentEngine {
     }
 
     async fn lock_payment(&self, id: PaymentId) -> PaymentLock<'_> {
-        let lock = lock_ignoring_poison(&self.payment_locks).entry(id).or_default().clone();
+        let lock = self.payment_locks.lock().entry(id).or_default().clone();
         PaymentLock { locks: &self.payment_locks, id, guard: Some(lock.lock_owned().await) }
     }
 
@@ -272,7 +273,7 @@ impl PaymentEngine {
         staged.writes.push(encode(payment)?);
         let (table, key) = (StoreTable::TrackedPaymentIds, payment.id.to_bytes());
         let is_tracked = WorkList::is_on_any_work_list(payment);
-        if lock_ignoring_poison(&self.tracker).contains(payment.id) != is_tracked {
+        if self.tracker.lock().contains(payment.id) != is_tracked {
             staged.writes.push(if is_tracked {
                 table.build_put(&key, Vec::new())
             } else {
@@ -286,7 +287,7 @@ impl PaymentEngine {
 
     fn update_payment_tracker(&self, payment: &PaymentRecord) {
         let due_ms = self.next_deadline_ms(payment);
-        let mut tracker = lock_ignoring_poison(&self.tracker);
+        let mut tracker = self.tracker.lock();
         tracker.update(payment, due_ms);
         if let Some(original) = payment.follow_up.original_payment_id.filter(|_| payment.state.is_final()) {
             tracker.set_timer(original, Some(0));
@@ -314,12 +315,12 @@ impl PaymentEngine {
         self.store.commit(vec![StoreTable::Outbox.delete(message.hash.as_bytes())]);
         self.counters.outbox_length.fetch_sub(1, Ordering::Relaxed);
         self.counters.sent_messages.fetch_add(1, Ordering::Relaxed);
-        *lock_ignoring_poison(&self.transport_error) = None;
+        *self.transport_error.lock() = None;
     }
 
     /// Records that a delivery failed and will be retried.
     pub(crate) fn record_delivery_failure(&self, error: &str) {
-        if lock_ignoring_poison(&self.transport_error).replace(error.to_owned()).is_none() {
+        if self.transport_error.lock().replace(error.to_owned()).is_none() {
             tracing::warn!(error, "cannot deliver to the clearing house; retrying");
         }
     }
@@ -351,11 +352,7 @@ impl PaymentEngine {
                     None => return self.collect_from_returned_funds(&edit.payment).await,
                 };
                 if let Err(error) = result {
-                    lock_ignoring_poison(&self.tracker).record_failure(
-                        edit.payment.id,
-                        error.to_string(),
-                        now_ms(),
-                    );
+                    self.tracker.lock().record_failure(edit.payment.id, error.to_string(), now_ms());
                     return Err(error);
                 }
             }

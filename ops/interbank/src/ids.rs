@@ -6,7 +6,6 @@ use data_encoding::HEXLOWER;
 use fen_book::TransferId;
 use serde::{Deserialize, Serialize};
 use sha2::{Digest as _, Sha256};
-use std::fmt;
 use uuid::{Builder, Uuid};
 
 /// The number of attempts that [`PaymentId::identify_transfer`] searches. A stalled posting consumes an id every 30
@@ -15,8 +14,11 @@ const SEARCHED_ATTEMPTS_MAX: u32 = 100_000;
 
 /// The id of a payment: 32 hexadecimal digits. It is the id of the payment's reservation in the ledger and, for
 /// an outgoing payment, the message id and transaction id.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
+#[derive(
+    Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize, derive_more::Display,
+)]
 #[serde(into = "String", try_from = "String")]
+#[display("{_0:032x}")]
 pub(crate) struct PaymentId(u128);
 
 /// The number of ids that rejections have consumed, for each transfer between the bank's own accounts.
@@ -163,12 +165,6 @@ impl PaymentId {
 
     pub(crate) fn to_uetr(self) -> String {
         Uuid::from_u128(self.0).to_string()
-    }
-}
-
-impl fmt::Display for PaymentId {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{:032x}", self.0)
     }
 }
 

@@ -5,9 +5,9 @@
 
 use crate::error::InterbankError;
 use crate::ledger_client::LedgerCallFuture;
-use crate::store::lock_ignoring_poison;
+use parking_lot::Mutex;
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::OnceCell;
 use tokio::time::timeout;
@@ -47,8 +47,8 @@ impl<K: Copy + Ord, V: Clone> MergedLookup<K, V> {
         let batch = self.join_batch(key);
         let found = batch.found.get_or_init(|| async {
             let _in_flight = timeout(COLLECTION_TIME_MAX, self.in_flight.lock()).await;
-            lock_ignoring_poison(&self.open_batch).take_if(|open| Arc::ptr_eq(open, &batch));
-            let keys: Vec<K> = lock_ignoring_poison(&batch.keys).iter().copied().collect();
+            self.open_batch.lock().take_if(|open| Arc::ptr_eq(open, &batch));
+            let keys: Vec<K> = batch.keys.lock().iter().copied().collect();
             let values = timeout(MERGED_REQUEST_TIMEOUT, fetch(keys.clone())).await;
             keys.into_iter().zip(values.ok().and_then(Result::ok).unwrap_or_default()).collect()
         });
@@ -59,11 +59,11 @@ impl<K: Copy + Ord, V: Clone> MergedLookup<K, V> {
     }
 
     fn join_batch(&self, key: K) -> Arc<Batch<K, V>> {
-        let mut open = lock_ignoring_poison(&self.open_batch);
-        open.take_if(|batch| lock_ignoring_poison(&batch.keys).len() == KEYS_MAX);
+        let mut open = self.open_batch.lock();
+        open.take_if(|batch| batch.keys.lock().len() == KEYS_MAX);
         let batch =
             open.get_or_insert_with(|| Arc::new(Batch { keys: Mutex::default(), found: OnceCell::new() }));
-        lock_ignoring_poison(&batch.keys).insert(key);
+        batch.keys.lock().insert(key);
         batch.clone()
     }
 }
@@ -78,7 +78,7 @@ mod tests {
     async fn look_up(keys: impl Iterator<Item = u32>) -> (Vec<Option<u32>>, Vec<usize>) {
         let (lookup, sizes) = (MergedLookup::default(), Mutex::new(Vec::new()));
         let fetch = |keys: Vec<u32>| -> LedgerCallFuture<'static, Vec<Option<u32>>> {
-            sizes.lock().unwrap().push(keys.len());
+            sizes.lock().push(keys.len());
             Box::pin(async move {
                 let values = keys.iter().map(|key| (*key != 0).then_some(Some(key * 2)));
                 values.collect::<Option<_>>().ok_or(ClientError::Garbled("a shard is down"))
@@ -90,7 +90,7 @@ mod tests {
         assert!(futures_util::FutureExt::now_or_never(&mut all).is_none());
         drop(earlier);
         let values = all.await.into_iter().map(|value| value.ok().flatten()).collect();
-        let sizes = sizes.lock().unwrap().clone();
+        let sizes = sizes.lock().clone();
         (values, sizes)
     }
 

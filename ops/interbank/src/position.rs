@@ -9,9 +9,8 @@ use crate::error::InterbankError;
 use crate::ids::PaymentId;
 use crate::ledger::{SchemeLedger, SettlementPosition};
 use crate::payment::saturating_to_i128;
-use crate::store::lock_ignoring_poison;
+use parking_lot::Mutex;
 use std::collections::HashMap;
-use std::sync::Mutex;
 use std::time::Instant;
 
 #[derive(Default)]
@@ -61,7 +60,7 @@ impl PositionLimit {
         limit: u128,
     ) -> Result<bool, InterbankError> {
         let try_add = || {
-            lock_ignoring_poison(&self.admission_state).try_add_within_limit(
+            self.admission_state.lock().try_add_within_limit(
                 id,
                 saturating_to_i128(amount),
                 saturating_to_i128(limit),
@@ -76,12 +75,12 @@ impl PositionLimit {
 
     /// Counts a payment that was admitted before a restart.
     pub(crate) fn restore_admitted_payment(&self, id: PaymentId, amount: u128) {
-        lock_ignoring_poison(&self.admission_state).add_in_flight(id, saturating_to_i128(amount));
+        self.admission_state.lock().add_in_flight(id, saturating_to_i128(amount));
     }
 
     /// Records the result of a payment's reservation.
     pub(crate) fn finish(&self, id: PaymentId, is_reserved: bool) {
-        let mut admissions = lock_ignoring_poison(&self.admission_state);
+        let mut admissions = self.admission_state.lock();
         if let Some(amount) = admissions.in_flight_payments.remove(&id) {
             admissions.in_flight_sum -= amount;
             admissions.reserved_sum += if is_reserved { amount } else { 0 };
@@ -93,12 +92,12 @@ impl PositionLimit {
         let called = Instant::now();
         let _is_reading = self.position_read_lock.lock().await;
         let (reading, reserved_sum) = {
-            let admissions = lock_ignoring_poison(&self.admission_state);
+            let admissions = self.admission_state.lock();
             (admissions.last_position_reading, admissions.reserved_sum)
         };
         if reading.is_none_or(|(began, _)| began <= called) {
             let reading = (Instant::now(), ledger.fetch_settlement_position().await?);
-            let mut admissions = lock_ignoring_poison(&self.admission_state);
+            let mut admissions = self.admission_state.lock();
             (admissions.last_position_reading, admissions.reserved_sum_at_reading) =
                 (Some(reading), reserved_sum);
         }
@@ -107,9 +106,6 @@ impl PositionLimit {
 
     /// Returns the latest reading.
     pub(crate) fn latest_position(&self) -> SettlementPosition {
-        lock_ignoring_poison(&self.admission_state)
-            .last_position_reading
-            .map(|(_, position)| position)
-            .unwrap_or_default()
+        self.admission_state.lock().last_position_reading.map(|(_, position)| position).unwrap_or_default()
     }
 }

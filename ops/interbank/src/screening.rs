@@ -26,7 +26,6 @@ pub(crate) use routes::build_screening_request;
 use crate::cipher::StateCipher;
 use crate::error::InterbankError;
 use crate::record_log::account_customer_number;
-use crate::store::lock_ignoring_poison;
 use alerts::{AlertSubject, CustomerAlerts, alert_unless_clear, screen_customers};
 use cases::{Alert, CaseStore, ScreeningCase};
 use fen_book::AccountId;
@@ -35,11 +34,12 @@ use fen_customers::CustomerFile;
 use fen_screening::{PreparedName, SCORE_MAX, match_score};
 use jiff::Timestamp;
 use lists::{LoadedSanctionsLists, SanctionsListChange, SanctionsListRegistry};
+use parking_lot::Mutex;
 use serde::Deserialize;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 use std::path::Path;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 
 const DAY_SECONDS: i64 = 24 * 3_600;
 /// Published lists change every few days, and an old one clears everyone who has been listed since.
@@ -236,7 +236,7 @@ impl ScreeningService {
         now: Timestamp,
     ) -> Result<ScreeningVerdict, InterbankError> {
         let customer = parties.customer_account.map(|account| account_customer_number(account.get()));
-        let state = lock_ignoring_poison(&self.state);
+        let state = self.state.lock();
         let Ok(lists) = self.valid_sanctions_lists(&state, now) else {
             return Ok(ScreeningVerdict::SanctionsListUnavailable);
         };
@@ -260,7 +260,7 @@ impl ScreeningService {
             .iter()
             .filter_map(|name| alert_unless_clear(&lists, subject, name, &lists.screener.screen(name)))
             .collect();
-        let mut cases = lock_ignoring_poison(&self.cases);
+        let mut cases = self.cases.lock();
         let mut verdict = ScreeningVerdict::Clear;
         for own in customer.into_iter().flat_map(|customer| cases.cases_for_customer(customer)) {
             verdict = verdict.max(own.verdict());
@@ -280,7 +280,7 @@ impl ScreeningService {
         file_contents: Option<&[u8]>,
         caller: &str,
     ) -> Result<(), InterbankError> {
-        let registry = lock_ignoring_poison(&self.sanctions_list_registry);
+        let registry = self.sanctions_list_registry.lock();
         let may_reset_manifest = !self.config.required_lists.is_empty();
         let changed = registry.apply_list_change(
             &self.bank,
@@ -300,7 +300,7 @@ impl ScreeningService {
 
     fn reload_lists(&self, registry: &SanctionsListRegistry) {
         let lists = registry.load(&self.bank).map(Arc::new).map_err(Arc::new);
-        let mut state = lock_ignoring_poison(&self.state);
+        let mut state = self.state.lock();
         state.retry_at_seconds =
             if lists.is_ok() { 0 } else { Timestamp::now().as_second() + RETRY_DELAY_SECONDS };
         state.sanctions_lists = lists;
@@ -313,7 +313,7 @@ impl ScreeningService {
     }
 
     fn rescreen_if_due_at(&self, now: Timestamp) -> Result<(), InterbankError> {
-        let mut state = lock_ignoring_poison(&self.state);
+        let mut state = self.state.lock();
         let is_due = state.recent_rescreening(1, now).is_none() && now.as_second() >= state.retry_at_seconds;
         if !std::mem::take(&mut state.is_rescreening_requested) && !is_due {
             return Ok(());
@@ -321,7 +321,7 @@ impl ScreeningService {
         let lists = state.sanctions_lists.clone();
         drop(state);
         let Ok(lists) = lists else {
-            self.reload_lists(&lock_ignoring_poison(&self.sanctions_list_registry));
+            self.reload_lists(&self.sanctions_list_registry.lock());
             return Ok(());
         };
         let result = screen_customers(&lists, &*self.bank.customers).and_then(
@@ -332,10 +332,10 @@ impl ScreeningService {
                     customers,
                     alert_count: alerts.len(),
                 };
-                lock_ignoring_poison(&self.cases).replace_customer_alerts(alerts).map(|()| rescreening)
+                self.cases.lock().replace_customer_alerts(alerts).map(|()| rescreening)
             },
         );
-        let mut state = lock_ignoring_poison(&self.state);
+        let mut state = self.state.lock();
         state.rescreening_error = result.as_ref().err().map(ToString::to_string);
         state.retry_at_seconds = if result.is_ok() { 0 } else { now.as_second() + RETRY_DELAY_SECONDS };
         state.last_rescreening = Some(result?);
@@ -344,11 +344,11 @@ impl ScreeningService {
 
     /// Returns the lists in force, the last rescreening, and the number of cases that wait for a decision.
     pub(crate) fn status_json(&self) -> Value {
-        let cases = lock_ignoring_poison(&self.cases);
+        let cases = self.cases.lock();
         let open_cases =
             cases.all().filter(|case| matches!(cases.case_status(case), "open" | "proposed")).count();
         drop(cases);
-        let (state, now) = (lock_ignoring_poison(&self.state), Timestamp::now());
+        let (state, now) = (self.state.lock(), Timestamp::now());
         let problem = self.valid_sanctions_lists(&state, now).err().map(|error| error.to_string());
         let last = state.last_rescreening.as_ref();
         json!({

@@ -18,13 +18,14 @@ use crate::payment::now_ms;
 use crate::private_files;
 use fen_encryption::Keys;
 use journal::{KeyChange, ValueLocation};
+use parking_lot::Mutex;
 use segments::JournalSegments;
 use std::collections::BTreeMap;
 use std::fs::{self, File, OpenOptions, TryLockError};
 use std::io;
 use std::path::Path;
 use std::sync::mpsc::{self, RecvTimeoutError};
-use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
+use std::sync::{Arc, OnceLock};
 use std::thread::{self, JoinHandle};
 use std::time::Duration;
 use tokio::sync::oneshot;
@@ -39,11 +40,6 @@ const COMPACTION_BATCH_VALUES_MAX: usize = 256;
 
 /// The key in [`StoreTable::Settings`] of the settings that must not change.
 pub(crate) const SCHEME_SETTINGS_KEY: &[u8] = b"scheme";
-
-/// Locks a mutex whose data stays consistent if a holder panics.
-pub(crate) fn lock_ignoring_poison<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
-}
 
 /// A key space. The discriminants are stored on disk.
 #[derive(Clone, Copy, Debug)]
@@ -196,7 +192,7 @@ impl PaymentStore {
 
     /// Closes the index of the store in `directory` before the process exits. It blocks all later updates of the index.
     pub(crate) fn close_index(&self, directory: &Path) -> io::Result<()> {
-        std::mem::forget(lock_ignoring_poison(&self.files.indexed_journal_end));
+        std::mem::forget(self.files.indexed_journal_end.lock());
         index::close(&self.files.index, &directory.join("index"))
     }
 
@@ -222,7 +218,7 @@ impl PaymentStore {
         let (prefix, from) = (table.prefixed_key(prefix), table.prefixed_key(from.max(prefix)));
         let mut is_present = BTreeMap::new();
         {
-            let recent = lock_ignoring_poison(&self.files.unindexed_changes);
+            let recent = self.files.unindexed_changes.lock();
             for changes in [&*recent.changes_being_indexed, &recent.newest_changes] {
                 let range = changes.range(from.clone()..).take_while(|(key, _)| key.starts_with(&prefix));
                 is_present.extend(range.map(|(key, location)| (key.clone(), location.is_some())));
@@ -257,7 +253,7 @@ impl PaymentStore {
     pub(crate) fn expired_journal_end(&self, before_ms: i64, now_ms: i64) -> io::Result<Option<u64>> {
         // The empty append starts a new segment if the last one is old. Otherwise an idle service's last segment would
         // never expire.
-        self.files.append(&mut lock_ignoring_poison(&self.files.journal_end), &[], now_ms)?;
+        self.files.append(&mut self.files.journal_end.lock(), &[], now_ms)?;
         Ok(self.files.journal.expired_segments_end(before_ms))
     }
 
@@ -269,7 +265,7 @@ impl PaymentStore {
     ) -> io::Result<()> {
         let files = &*self.files;
         for keys in needed.chunks(COMPACTION_BATCH_VALUES_MAX) {
-            let (mut end, mut entries) = (lock_ignoring_poison(&files.journal_end), Vec::new());
+            let (mut end, mut entries) = (files.journal_end.lock(), Vec::new());
             for key in keys.iter().map(|(table, key)| table.prefixed_key(key)) {
                 if let Some(old) =
                     files.find_value_location(&key)?.filter(|location| location.position < expired_end)
@@ -281,7 +277,7 @@ impl PaymentStore {
         }
         files.update_index()?;
         let mut forget = |changes: Vec<KeyChange>| {
-            let _index = lock_ignoring_poison(&files.indexed_journal_end);
+            let _index = files.indexed_journal_end.lock();
             for (key, _) in changes {
                 if files.indexed_location(&key)?.is_some_and(|location| location.position < expired_end) {
                     files.index.remove(key)?;
@@ -330,7 +326,7 @@ impl StoreFiles {
 
     fn find_value_location(&self, key: &[u8]) -> io::Result<Option<ValueLocation>> {
         let recent = {
-            let recent = lock_ignoring_poison(&self.unindexed_changes);
+            let recent = self.unindexed_changes.lock();
             recent.newest_changes.get(key).or_else(|| recent.changes_being_indexed.get(key)).copied()
         };
         recent.map_or_else(|| self.indexed_location(key), Ok)
@@ -343,7 +339,7 @@ impl StoreFiles {
             if entries.is_empty() { Ok(Vec::new()) } else { journal::append(&segment, end, entries) }
         });
         let changes = changes.inspect_err(|error| drop(self.first_write_error.set(error.to_string())))?;
-        let mut recent = lock_ignoring_poison(&self.unindexed_changes);
+        let mut recent = self.unindexed_changes.lock();
         recent.newest_changes.extend(changes);
         recent.journal_end = *end;
         Ok(())
@@ -365,7 +361,7 @@ impl StoreFiles {
                     break;
                 }
             }
-            self.append(&mut lock_ignoring_poison(&self.journal_end), &entries, now_ms())?;
+            self.append(&mut self.journal_end.lock(), &entries, now_ms())?;
             for done in waiting {
                 let _nobody_waits = done.send(());
             }
@@ -382,10 +378,10 @@ impl StoreFiles {
 
     /// Moves the recent changes to the index. An error puts the store in its failed state.
     fn update_index(&self) -> io::Result<()> {
-        let mut indexed = lock_ignoring_poison(&self.indexed_journal_end);
+        let mut indexed = self.indexed_journal_end.lock();
         self.check_not_failed()?;
         let (moving, end) = {
-            let mut recent = lock_ignoring_poison(&self.unindexed_changes);
+            let mut recent = self.unindexed_changes.lock();
             if recent.journal_end == *indexed {
                 return Ok(());
             }
@@ -398,7 +394,7 @@ impl StoreFiles {
             Ok(self.index.flush().map(drop)?)
         };
         write().inspect_err(|error| drop(self.first_write_error.set(error.to_string())))?;
-        lock_ignoring_poison(&self.unindexed_changes).changes_being_indexed = Arc::default();
+        self.unindexed_changes.lock().changes_being_indexed = Arc::default();
         *indexed = end;
         Ok(())
     }

@@ -3,10 +3,11 @@
 //! A target's **lag** is the time since it was last caught up. It grows whenever events are delayed, whether
 //! by a dead endpoint, an unreachable cluster or more events than the endpoint can accept.
 
+use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 /// A target that was caught up within this many seconds is up to date. The cluster reports the end of the
@@ -64,10 +65,6 @@ pub(crate) struct RelayReport {
 /// Extracts a metric from a target's report.
 type TargetMetric = fn(&TargetReport) -> u64;
 
-fn lock_ignoring_poison<T>(state: &Mutex<T>) -> MutexGuard<'_, T> {
-    state.lock().unwrap_or_else(PoisonError::into_inner)
-}
-
 impl StatusRegistry {
     /// Sets whether this process is delivering.
     pub(crate) fn set_active(&self, is_active: bool) {
@@ -84,13 +81,13 @@ impl StatusRegistry {
             target_error: None,
         };
         let status = Arc::new(TargetStatus { name: name.to_owned(), state: Mutex::new(state) });
-        lock_ignoring_poison(&self.targets).push(status.clone());
+        self.targets.lock().push(status.clone());
         status
     }
 
     /// Returns the status of all targets.
     pub(crate) fn report(&self) -> RelayReport {
-        let targets = lock_ignoring_poison(&self.targets).iter().map(|target| target.report()).collect();
+        let targets = self.targets.lock().iter().map(|target| target.report()).collect();
         RelayReport { active: self.is_active.load(Ordering::Relaxed), targets }
     }
 
@@ -133,7 +130,7 @@ impl StatusRegistry {
 impl TargetStatus {
     /// Records that the target has accepted all events up to `position`.
     pub(crate) fn record_position(&self, position: &str, caught_up_at: Option<SystemTime>) {
-        let mut state = lock_ignoring_poison(&self.state);
+        let mut state = self.state.lock();
         position.clone_into(&mut state.report.position);
         if let Some(at) = caught_up_at {
             (state.has_caught_up, state.caught_up_at) = (true, at);
@@ -143,7 +140,7 @@ impl TargetStatus {
     /// Records the time of a pending event, in nanoseconds since the Unix epoch, so that a restarted relay
     /// reports the same lag as its predecessor.
     pub(crate) fn record_pending_event_time(&self, time: u64) {
-        let mut state = lock_ignoring_poison(&self.state);
+        let mut state = self.state.lock();
         if !state.has_caught_up && time > 0 {
             state.caught_up_at = state.caught_up_at.min(UNIX_EPOCH + Duration::from_nanos(time));
         }
@@ -151,24 +148,24 @@ impl TargetStatus {
 
     /// Records that the target accepted `events` events.
     pub(crate) fn record_delivered(&self, events: u64) {
-        lock_ignoring_poison(&self.state).report.delivered += events;
+        self.state.lock().report.delivered += events;
         self.set_target_error(None);
     }
 
     /// Sets the number of dead-lettered events.
     pub(crate) fn set_dead_lettered(&self, events: u64) {
-        lock_ignoring_poison(&self.state).report.dead_lettered_events = events;
+        self.state.lock().report.dead_lettered_events = events;
     }
 
     /// Records a failed attempt.
     pub(crate) fn record_failure(&self, error: String) {
-        lock_ignoring_poison(&self.state).report.failures += 1;
+        self.state.lock().report.failures += 1;
         self.set_target_error(Some(error));
     }
 
     /// Sets the target's current error, or clears it with `None`.
     pub(crate) fn set_target_error(&self, error: Option<String>) {
-        let mut state = lock_ignoring_poison(&self.state);
+        let mut state = self.state.lock();
         self.log_error_if_changed(
             state.target_error.as_deref(),
             error.as_deref(),
@@ -179,7 +176,7 @@ impl TargetStatus {
 
     /// Sets the cluster's current error, or clears it with `None`.
     pub(crate) fn set_cluster_error(&self, error: Option<String>) {
-        let mut state = lock_ignoring_poison(&self.state);
+        let mut state = self.state.lock();
         self.log_error_if_changed(
             state.cluster_error.as_deref(),
             error.as_deref(),
@@ -190,15 +187,12 @@ impl TargetStatus {
 
     /// Returns the shards that the target's reader is waiting for.
     pub(crate) fn unavailable_shards(&self) -> BTreeSet<u32> {
-        lock_ignoring_poison(&self.state).report.unavailable_shards.clone()
+        self.state.lock().report.unavailable_shards.clone()
     }
 
     /// Sets the shards that the target's reader is waiting for, and logs the start and the end of each outage.
     pub(crate) fn set_unavailable_shards(&self, shards: &BTreeSet<u32>) {
-        let previous = std::mem::replace(
-            &mut lock_ignoring_poison(&self.state).report.unavailable_shards,
-            shards.clone(),
-        );
+        let previous = std::mem::replace(&mut self.state.lock().report.unavailable_shards, shards.clone());
         for &shard in shards.difference(&previous) {
             tracing::warn!(
                 to = self.name,
@@ -221,7 +215,7 @@ impl TargetStatus {
     }
 
     fn report(&self) -> TargetReport {
-        let state = lock_ignoring_poison(&self.state);
+        let state = self.state.lock();
         let lag_seconds = state.caught_up_at.elapsed().unwrap_or_default().as_secs();
         let outages =
             state.report.unavailable_shards.iter().map(|shard| format!("shard {shard} is unavailable"));

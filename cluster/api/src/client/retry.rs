@@ -18,8 +18,8 @@ use crate::{
 };
 use futures_util::future::BoxFuture;
 use std::any::Any;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering};
-use std::sync::{Arc, PoisonError};
 use std::time::Duration;
 use tokio::time::Instant;
 use tonic::metadata::MetadataValue;
@@ -361,7 +361,7 @@ impl Client {
     }
 
     pub(super) fn with_node_pool<T>(&self, action: impl FnOnce(&mut NodePool) -> T) -> T {
-        action(&mut self.shared.nodes.lock().unwrap_or_else(PoisonError::into_inner))
+        action(&mut self.shared.nodes.lock())
     }
 
     pub(super) fn preferred_node(&self) -> (usize, AuthChannel) {

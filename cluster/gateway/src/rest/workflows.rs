@@ -58,21 +58,10 @@ pub(super) struct WorkflowRequest<'a> {
 }
 
 /// The reason why a workflow failed.
+#[derive(derive_more::From)]
 pub(super) enum WorkflowFailure {
     Request(ExecuteError),
     Service(ServiceError),
-}
-
-impl From<ExecuteError> for WorkflowFailure {
-    fn from(error: ExecuteError) -> Self {
-        Self::Request(error)
-    }
-}
-
-impl From<ServiceError> for WorkflowFailure {
-    fn from(error: ServiceError) -> Self {
-        Self::Service(error)
-    }
 }
 
 pub(super) type WorkflowResult = Result<Response, WorkflowFailure>;

@@ -14,10 +14,10 @@ use fen_shard::snapshot::{SnapshotContents, SnapshotPageEntry, SnapshotSegmentEn
 use fen_store::checkpoint::PAGE_BYTES;
 use fen_store::segment::{SegmentHash, file_name};
 use futures_util::future::try_join_all;
+use parking_lot::Mutex;
 use sha2::{Digest, Sha256};
 use std::collections::{BTreeSet, HashSet};
 use std::path::Path;
-use std::sync::{Mutex, PoisonError};
 
 /// The maximum number of snapshot attempts. A snapshot is lost when its shard's leader changes, but the data
 /// already fetched is reused.
@@ -129,7 +129,7 @@ impl<S: SnapshotSource> BackupFetcher<'_, S> {
         backup_directory.remove_unreferenced_personal_data()?;
         Ok(BackupOutcome {
             manifest_name,
-            progress: *self.progress.lock().unwrap_or_else(PoisonError::into_inner),
+            progress: *self.progress.lock(),
             shard_inconsistencies: started.faults,
             corrupt_files: defects.corrupt_files.iter().map(|path| path.display().to_string()).collect(),
             incomplete_backups: defects.incomplete_backups,
@@ -139,7 +139,7 @@ impl<S: SnapshotSource> BackupFetcher<'_, S> {
     }
 
     fn update_progress(&self, change: impl FnOnce(&mut BackupProgress)) {
-        let mut progress = self.progress.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut progress = self.progress.lock();
         change(&mut progress);
         (self.on_progress)(*progress);
     }

@@ -69,9 +69,7 @@ pub fn read_restore_origin(disk: &dyn Disk) -> io::Result<String> {
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(String::new()),
         opened => opened?,
     };
-    let mut bytes = vec![0; usize::try_from(file.size()?).map_err(io::Error::other)?];
-    file.read_at(&mut bytes, 0)?;
-    Ok(String::from_utf8_lossy(&bytes).trim_end().to_owned())
+    Ok(String::from_utf8_lossy(&file.read_all()?).trim_end().to_owned())
 }
 
 /// Describes the inputs that determine the restored state. A backup's name contains the hash of its manifest. Paths

@@ -12,7 +12,6 @@ use fen_customers::{CustomerSearchHit, SearchIndex};
 use fen_raft::GroupId;
 use fen_shard::customer_records::{CustomerRecordId, CustomerRecords};
 use std::collections::BTreeSet;
-use std::sync::PoisonError;
 use std::time::Duration;
 use tokio::time::Instant;
 
@@ -95,10 +94,7 @@ impl CustomerNameIndex {
 impl NodeCustomerRecordState {
     /// Drops the name indexes of the shards that this node no longer holds.
     pub(super) fn drop_leader_state_except(&self, groups: &[GroupId]) {
-        self.leader_state_by_shard
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner)
-            .retain(|group, _| groups.contains(group));
+        self.leader_state_by_shard.lock().retain(|group, _| groups.contains(group));
     }
 }
 

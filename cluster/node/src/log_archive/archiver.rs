@@ -31,11 +31,12 @@ use fen_shard::kind::PULSE;
 use fen_store::disk::Disk;
 use fen_store::log_archive::{self as files, ArchiveError, LogOwner, LogRange};
 use futures_util::future::join_all;
+use parking_lot::Mutex;
 use std::collections::BTreeMap;
 use std::io;
 use std::num::NonZeroU64;
 use std::path::PathBuf;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 use thiserror::Error;
 use tokio::time::Instant;
@@ -170,7 +171,7 @@ impl LogArchiver {
 
     /// Returns the archive status of each of this node's groups.
     pub(crate) fn statuses_by_group(&self) -> BTreeMap<u32, ArchiveStatus> {
-        self.status_by_group.lock().unwrap_or_else(PoisonError::into_inner).clone()
+        self.status_by_group.lock().clone()
     }
 
     /// Runs until the node stops.
@@ -190,7 +191,7 @@ impl LogArchiver {
             }
             states = join_all(rounds).await.into_iter().collect();
             let statuses = states.iter().map(|(group, state)| (*group, state.status.clone())).collect();
-            *self.status_by_group.lock().unwrap_or_else(PoisonError::into_inner) = statuses;
+            *self.status_by_group.lock() = statuses;
         }
     }
 

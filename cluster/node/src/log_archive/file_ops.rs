@@ -30,8 +30,5 @@ pub(crate) fn list_directory(disk: &dyn Disk, directory: &Path) -> Result<Vec<St
 
 /// Removes a file, unless it is already gone.
 pub(super) fn remove(disk: &dyn Disk, path: &Path) -> Result<(), ArchiveError> {
-    match disk.remove(path) {
-        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
-        removed => removed.map_err(wrap_io_error(path)),
-    }
+    disk.remove_if_present(path).map_err(wrap_io_error(path))
 }

@@ -12,7 +12,7 @@ use fen_base::peer_request::Sha256Digest;
 use fen_raft::GroupId;
 use std::io;
 use std::path::Path;
-use std::sync::{Arc, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::Instant;
 
@@ -89,7 +89,7 @@ async fn import_texts(
         if names.is_subset(&store.list_stored_names()?) {
             return Ok(());
         }
-        let _guard = store.write_lock.lock().unwrap_or_else(PoisonError::into_inner);
+        let _guard = store.write_lock.lock();
         let merged = TextDirectory::of_node(&*store.disk).merge(&names, &|name| source.read(name), 0);
         store.names_digest.invalidate();
         store.partial_erasures.invalidate();

@@ -23,27 +23,15 @@ use fen_shard::snapshot::CHUNK_BYTES_MAX;
 use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
 use prost::Message;
-use std::sync::PoisonError;
 use std::time::Duration;
 
 /// The reason why this node did not serve a request to the cluster directory.
+#[derive(derive_more::From)]
 pub(super) enum DirectoryRequestError {
     /// An error of the directory's Raft group. It may have the leader's address, which a [`ServeError`] lacks.
     Replication(GroupError),
     /// The request was rejected, before it reached the log or when it was applied.
     Rejected(ServeError),
-}
-
-impl From<GroupError> for DirectoryRequestError {
-    fn from(error: GroupError) -> Self {
-        Self::Replication(error)
-    }
-}
-
-impl From<ServeError> for DirectoryRequestError {
-    fn from(error: ServeError) -> Self {
-        Self::Rejected(error)
-    }
 }
 
 impl From<DirectoryRequestError> for ServeError {
@@ -219,21 +207,13 @@ impl ShardRouter {
                 // Only the leader has a plan. The read index confirms leadership or identifies the leader.
                 group.read_index().await?;
                 let directory = self.directory();
-                let steps = self
-                    .reconciler_plan
-                    .lock()
-                    .unwrap_or_else(PoisonError::into_inner)
-                    .pending_reconciler_steps(&directory);
+                let steps = self.reconciler_plan.lock().pending_reconciler_steps(&directory);
                 Ok(Bytes::from(wire::PendingClusterChanges { steps }.encode_to_vec()))
             }
             PeerRequest::RebalancePlan => {
                 group.read_index().await?;
                 let directory = self.directory();
-                let view = self
-                    .reconciler_plan
-                    .lock()
-                    .unwrap_or_else(PoisonError::into_inner)
-                    .current_balancer_view(&directory);
+                let view = self.reconciler_plan.lock().current_balancer_view(&directory);
                 // The caller retries until the reconciler has seen the latest change.
                 let view = view.ok_or(GroupError::NotLeader { leader: None })?;
                 Ok(Bytes::from(view.into_rebalance_plan(directory.balancer.is_automatic).encode_to_vec()))

@@ -22,8 +22,9 @@ use super::{PEER_TIMEOUT, ShardRouter};
 use fen_base::error::ServeError;
 use fen_raft::GroupId;
 use fen_shard::caller::Caller;
+use parking_lot::{Mutex, MutexGuard};
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::{Notify, Semaphore};
 use tokio::time::{Instant, sleep};
@@ -241,7 +242,7 @@ impl FailFastLimiter {
     }
 
     fn lock_probes(&self) -> MutexGuard<'_, BTreeMap<GroupId, ShardProbes>> {
-        self.probes_by_shard.lock().unwrap_or_else(PoisonError::into_inner)
+        self.probes_by_shard.lock()
     }
 }
 

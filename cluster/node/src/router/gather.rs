@@ -13,8 +13,9 @@ use fen_raft::GroupId;
 use futures_util::future::{BoxFuture, join_all};
 use futures_util::stream::FuturesUnordered;
 use futures_util::{FutureExt, StreamExt};
+use parking_lot::Mutex;
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::Instant;
 
@@ -49,19 +50,15 @@ enum ShardOutageKind {
 pub struct RecentShardOutages(Arc<Mutex<BTreeMap<(GroupId, ShardOutageKind), Instant>>>);
 
 impl RecentShardOutages {
-    fn lock_outages(&self) -> MutexGuard<'_, BTreeMap<(GroupId, ShardOutageKind), Instant>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     fn has_recent_outage(&self, group: GroupId, failure: ShardOutageKind) -> bool {
-        self.lock_outages().get(&(group, failure)).is_some_and(|at| at.elapsed() < SLOW_SHARD_RECORD_TTL)
+        self.0.lock().get(&(group, failure)).is_some_and(|at| at.elapsed() < SLOW_SHARD_RECORD_TTL)
     }
 
     /// Records a failure. It is not renewed before it expires, so that a shard that has recovered regularly
     /// gets the full grace period.
     fn record_outage(&self, group: GroupId, failure: ShardOutageKind) {
         if !self.has_recent_outage(group, failure) {
-            self.lock_outages().insert((group, failure), Instant::now());
+            self.0.lock().insert((group, failure), Instant::now());
         }
     }
 
@@ -72,7 +69,7 @@ impl RecentShardOutages {
 
     /// Records that a shard responded.
     pub fn record_response(&self, group: GroupId) {
-        self.lock_outages().retain(|(shard, _), _| *shard != group);
+        self.0.lock().retain(|(shard, _), _| *shard != group);
     }
 
     /// Returns how long to wait for a shard before trying to do without it.
@@ -89,7 +86,7 @@ impl RecentShardOutages {
     /// Returns how long to wait for a shard before checking its quorum, which is normally `usual`. The wait stays short from an
     /// outage until the shard's next response, because a shard that has recovered passes the check.
     fn quorum_check_delay(&self, group: GroupId, usual: Duration) -> Duration {
-        let was_down = self.lock_outages().contains_key(&(group, ShardOutageKind::Down));
+        let was_down = self.0.lock().contains_key(&(group, ShardOutageKind::Down));
         let is_suspected = was_down || self.has_recent_outage(group, ShardOutageKind::Slow);
         if is_suspected { SLOW_SHARD_RESPONSE_GRACE } else { usual }
     }

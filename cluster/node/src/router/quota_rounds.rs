@@ -19,8 +19,8 @@ use fen_shard::lending_quotas::{self, NEEDS_QUOTA_RESPONSE_TAG, QuotaCommand, Qu
 use fen_shard::proposer::Proposer;
 use fen_shard::slot_check::unwrap_command;
 use futures_util::future::{join_all, try_join_all};
-use std::collections::{BTreeSet, HashMap};
-use std::sync::{Arc, MutexGuard, PoisonError};
+use std::collections::BTreeSet;
+use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::Instant;
 
@@ -64,7 +64,8 @@ impl ShardRouter {
         };
         if proposer.exceeds_lending_quota() {
             let deadline = *self
-                .lock_correction_deadlines()
+                .quota_correction_deadlines
+                .lock()
                 .entry(proposer.group().id())
                 .or_insert_with(|| Instant::now() + QUOTA_CORRECTION_TIMEOUT);
             Box::pin(self.correct_quotas(proposer, deadline)).await;
@@ -80,17 +81,14 @@ impl ShardRouter {
             proposers
                 .retain(|proposer| proposer.exceeds_lending_quota() && proposer.group().status().is_leader);
             proposers.sort_by_key(|proposer| proposer.group().id());
-            self.lock_correction_deadlines()
+            self.quota_correction_deadlines
+                .lock()
                 .retain(|group, _| proposers.iter().any(|proposer| proposer.group().id() == *group));
             if self.read_only_reason().is_none() {
                 let deadline = Instant::now() + QUOTA_CORRECTION_TIMEOUT;
                 join_all(proposers.iter().map(|proposer| self.correct_quotas(proposer, deadline))).await;
             }
         }
-    }
-
-    fn lock_correction_deadlines(&self) -> MutexGuard<'_, HashMap<GroupId, Instant>> {
-        self.quota_correction_deadlines.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Retries a correction until it succeeds or the deadline passes.
@@ -109,7 +107,7 @@ impl ShardRouter {
         };
         let attempts = Arc::new(Caller::cluster_internal()).run_in_scope(attempts);
         if tokio::time::timeout_at(deadline, attempts).await.is_ok() {
-            self.lock_correction_deadlines().remove(&group);
+            self.quota_correction_deadlines.lock().remove(&group);
         }
     }
 

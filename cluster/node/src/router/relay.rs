@@ -30,8 +30,8 @@ use fen_base::peer_request::{self, PeerRequest};
 use fen_net::{Link, NetError, NodeId};
 use fen_raft::GroupId;
 use futures_util::future::join_all;
+use parking_lot::RwLock;
 use std::collections::BTreeMap;
-use std::sync::{PoisonError, RwLock};
 use std::time::Duration;
 use tokio::sync::Notify;
 use tokio::time::{Instant, sleep};
@@ -62,15 +62,12 @@ pub(super) struct RelayTable {
 
 impl RelayTable {
     fn relay_to(&self, peer: NodeId) -> Option<NodeId> {
-        self.relays_by_peer.read().unwrap_or_else(PoisonError::into_inner).get(&peer).copied()
+        self.relays_by_peer.read().get(&peer).copied()
     }
 
     /// Replaces all relays, and returns the previous ones.
     fn replace(&self, relays: &BTreeMap<NodeId, NodeId>) -> BTreeMap<NodeId, NodeId> {
-        let previous = std::mem::replace(
-            &mut *self.relays_by_peer.write().unwrap_or_else(PoisonError::into_inner),
-            relays.clone(),
-        );
+        let previous = std::mem::replace(&mut *self.relays_by_peer.write(), relays.clone());
         if previous != *relays {
             self.changed.notify_waiters();
         }

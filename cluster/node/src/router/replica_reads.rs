@@ -12,7 +12,7 @@ use fen_net::NodeId;
 use fen_raft::{GroupId, ReplicationGroup, StateMachine};
 use fen_shard::proposer::Proposer;
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Arc, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::Instant;
 
@@ -200,15 +200,14 @@ impl ShardRouter {
         group: GroupId,
         proposer: &Proposer,
     ) -> Result<(Instant, Duration), ServeError> {
-        let cached =
-            || self.last_caught_up_at.lock().unwrap_or_else(PoisonError::into_inner).get(&group).copied();
+        let cached = || self.last_caught_up_at.lock().get(&group).copied();
         if let Some(synced_at) = cached().filter(|synced_at| synced_at.elapsed() < STALE_READ_SYNC_TTL) {
             return Ok((synced_at, Duration::ZERO));
         }
         let started = Instant::now();
         match self.catch_up_with_leader(group, proposer).await {
             Ok(_leader) => {
-                self.last_caught_up_at.lock().unwrap_or_else(PoisonError::into_inner).insert(group, started);
+                self.last_caught_up_at.lock().insert(group, started);
                 Ok((started, Duration::ZERO))
             }
             Err(_no_leader) => {

@@ -22,7 +22,7 @@ impl Pipe {
     }
 
     fn take(&self) -> Option<DuplexStream> {
-        self.0.lock().unwrap().take()
+        self.0.lock().take()
     }
 }
 

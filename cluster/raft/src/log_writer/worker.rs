@@ -14,9 +14,10 @@ use crate::write_timer::WriteTimer;
 use fen_book::Timestamp;
 use fen_store::disk_space::{self, DiskSpace, WaitGuard};
 use fen_store::wal::{self, FramePosition, LogIndex, SegmentNumber, Wal, WalControl, WalError};
+use parking_lot::Mutex;
 use std::collections::HashMap;
 use std::io;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 use tokio::sync::watch;
 
@@ -30,7 +31,7 @@ pub(super) const VOTE_METADATA_KEY: u16 = 1;
 pub(super) const COMMITTED_METADATA_KEY: u16 = 2;
 
 fn retained_bytes(log_tails_by_group: &Mutex<HashMap<GroupId, Arc<SharedLogTail>>>) -> u64 {
-    let groups = log_tails_by_group.lock().unwrap_or_else(PoisonError::into_inner);
+    let groups = log_tails_by_group.lock();
     groups.values().map(|tail| tail.lock_state().retained_bytes()).sum()
 }
 
@@ -371,7 +372,7 @@ impl LogWorker {
         // go to this segment or a later one.
         self.commit()?;
         let oldest = {
-            let groups = self.log_tails_by_group.lock().unwrap_or_else(PoisonError::into_inner);
+            let groups = self.log_tails_by_group.lock();
             groups.values().filter_map(|tail| tail.oldest_segment()).min()
         };
         self.wal.release_segments(oldest.unwrap_or_else(|| self.wal.current_segment()))

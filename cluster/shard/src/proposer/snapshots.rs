@@ -14,9 +14,10 @@ use fen_base::error::ServeError;
 use fen_raft::ReplicationGroup;
 #[cfg(feature = "mutations")]
 use fen_raft::mutations::{self, InjectableBug};
+use parking_lot::Mutex;
 use prost::Message as _;
 use std::io;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 use tokio::sync::{OwnedRwLockReadGuard, OwnedRwLockWriteGuard, RwLock, watch};
 use tokio::time::Instant;
@@ -95,13 +96,9 @@ impl ShardSnapshotCoordinator {
         self.cross_shard_step_lock.clone().try_read_owned().map_err(|_paused| ServeError::Busy)
     }
 
-    fn lock_state(&self) -> MutexGuard<'_, SnapshotCoordinatorState> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     /// Returns the progress of the snapshot with this number.
     fn watch_snapshot_stage(&self, snapshot: u64) -> Option<watch::Receiver<CheckpointStage>> {
-        let mut state = self.lock_state();
+        let mut state = self.state.lock();
         let retained =
             state.retained_snapshot.as_mut().filter(|retained| retained.snapshot_id == snapshot)?;
         retained.accessed_at = Instant::now();
@@ -131,7 +128,7 @@ impl ShardSnapshotCoordinator {
             BackupSnapshotStep::GoOn => {
                 let confirmed = group.read_index().await;
                 let status = group.status();
-                let pause = self.lock_state().end_pause(request.picture);
+                let pause = self.state.lock().end_pause(request.picture);
                 let term = pause.map(|pause| pause.raft_term);
                 if confirmed.is_err() || !status.is_leader || term != Some(status.term) {
                     return Err(superseded_error());
@@ -155,7 +152,7 @@ impl ShardSnapshotCoordinator {
         snapshot_id: u64,
     ) -> Result<(), ServeError> {
         let (is_paused, has_resumed) = {
-            let state = self.lock_state();
+            let state = self.state.lock();
             let pause = state.cross_shard_pause.as_ref();
             (
                 pause.is_some_and(|pause| pause.snapshot_id == snapshot_id),
@@ -178,7 +175,7 @@ impl ShardSnapshotCoordinator {
         // The read index also covers steps whose response was lost with an earlier leader.
         let applied_index_at_pause = group.read_index().await?;
         let pause = CrossShardPause { snapshot_id, raft_term, applied_index_at_pause, _guard: guard };
-        self.lock_state().start_pause(pause)?;
+        self.state.lock().start_pause(pause)?;
         tokio::spawn(resume_after_timeout(Arc::downgrade(&self.state), snapshot_id));
         Ok(())
     }
@@ -193,7 +190,8 @@ impl ShardSnapshotCoordinator {
             return Ok(());
         }
         let paused_at = self
-            .lock_state()
+            .state
+            .lock()
             .cross_shard_pause
             .as_ref()
             .map(|pause| pause.applied_index_at_pause)
@@ -202,7 +200,7 @@ impl ShardSnapshotCoordinator {
         #[cfg(feature = "mutations")]
         let from = if mutations::is_injected(InjectableBug::InconsistentBackup) { 0 } else { from };
         let checkpoint_stage = start_checkpoint(group, from).await?;
-        let mut state = self.lock_state();
+        let mut state = self.state.lock();
         // A checkpoint that starts after the other shards have resumed would be inconsistent with theirs.
         if state.cross_shard_pause.as_ref().is_none_or(|pause| pause.snapshot_id != snapshot_id) {
             return Err(superseded_error());
@@ -265,7 +263,7 @@ async fn wait_until_complete(
 async fn resume_after_timeout(state: Weak<Mutex<SnapshotCoordinatorState>>, snapshot: u64) {
     tokio::time::sleep(CROSS_SHARD_PAUSE_MAX).await;
     let Some(state) = state.upgrade() else { return };
-    let mut state = state.lock().unwrap_or_else(PoisonError::into_inner);
+    let mut state = state.lock();
     if state.cross_shard_pause.take_if(|pause| pause.snapshot_id == snapshot).is_some() {
         state.last_resumed_snapshot_id = snapshot;
     }
@@ -276,7 +274,7 @@ async fn expire_when_idle(state: Weak<Mutex<SnapshotCoordinatorState>>, snapshot
     loop {
         tokio::time::sleep(EXPIRY_CHECK_INTERVAL).await;
         let Some(state) = state.upgrade() else { return };
-        let mut state = state.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut state = state.lock();
         let Some(retained) =
             state.retained_snapshot.as_ref().filter(|retained| retained.snapshot_id == snapshot)
         else {
@@ -300,9 +298,9 @@ mod tests {
             let guard = coordinator.cross_shard_step_lock.clone().try_write_owned().unwrap();
             let pause =
                 CrossShardPause { snapshot_id, raft_term: 1, applied_index_at_pause: 1, _guard: guard };
-            coordinator.lock_state().start_pause(pause)
+            coordinator.state.lock().start_pause(pause)
         };
-        assert!(coordinator.lock_state().end_pause(7).is_none());
+        assert!(coordinator.state.lock().end_pause(7).is_none());
         assert_eq!(start_pause(7), Err(superseded_error()));
         assert!(coordinator.admit_cross_shard_step().is_ok());
         assert_eq!(start_pause(8), Ok(()));

@@ -13,10 +13,10 @@ use fen_ledger::Period;
 use fen_ledger::past::HistorySource;
 use fen_ledger::search::booking_timestamp_bounds;
 use fen_store::journal::{ArchiveOutcome, Journal};
+use parking_lot::Mutex;
 use std::collections::BTreeSet;
 use std::os::unix::fs::{MetadataExt, symlink};
 use std::path::{Path, PathBuf};
-use std::sync::{Mutex, PoisonError};
 use std::{fs, io};
 use thiserror::Error;
 
@@ -92,15 +92,14 @@ struct ArchiveLock(PathBuf);
 
 impl ArchiveLock {
     fn try_acquire(archive: &Path) -> Result<Self, ArchiveError> {
-        let was_free =
-            LOCKED_ARCHIVES.lock().unwrap_or_else(PoisonError::into_inner).insert(archive.to_owned());
+        let was_free = LOCKED_ARCHIVES.lock().insert(archive.to_owned());
         if was_free { Ok(Self(archive.to_owned())) } else { Err(ArchiveError::InProgress) }
     }
 }
 
 impl Drop for ArchiveLock {
     fn drop(&mut self) {
-        LOCKED_ARCHIVES.lock().unwrap_or_else(PoisonError::into_inner).remove(&self.0);
+        LOCKED_ARCHIVES.lock().remove(&self.0);
     }
 }
 

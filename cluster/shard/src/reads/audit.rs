@@ -11,8 +11,9 @@ use bytes::Bytes;
 use fen_api::wire;
 use fen_base::error::ServeError;
 use fen_ledger::{AUDIT_BATCH_LOANS, Audit, LedgerTotals, SealedAudit};
+use parking_lot::Mutex;
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::oneshot;
 use tokio::time::Instant;
@@ -133,7 +134,7 @@ fn finish_replica_audit(
     machine: &ShardMachine,
     sealed: &SharedSealedHistoryAudit,
 ) -> wire::ReplicaVerification {
-    let audit = sealed.lock().unwrap_or_else(PoisonError::into_inner).finish(machine.shard());
+    let audit = sealed.lock().finish(machine.shard());
     build_replica_audit_report(machine.books(), &audit)
 }
 

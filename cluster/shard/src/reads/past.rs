@@ -16,7 +16,8 @@ use fen_ledger::search::booking_timestamp_bounds;
 use fen_ledger::{LedgerError, LedgerResult, Period, StorageError, lookup};
 use fen_lookup::{BrokenIndex, IndexUpdateError, Lookup};
 use fen_store::journal::Journal;
-use std::sync::{Arc, Mutex, PoisonError};
+use parking_lot::Mutex;
+use std::sync::Arc;
 use tokio::runtime::Handle;
 
 /// Access to a shard's history. See the module documentation.
@@ -46,7 +47,7 @@ impl HistorySource for ShardHistory<'_> {
         let result = runtime.block_on(reader.read_state(move |machine| look(machine.shard().book())));
         result.map_err(|error| {
             let message = Arc::from(error.to_string());
-            *self.read_error.lock().unwrap_or_else(PoisonError::into_inner) = Some(error);
+            *self.read_error.lock() = Some(error);
             LedgerError::Stopped(StorageError::UnreadableRecords(message))
         })
     }
@@ -77,7 +78,7 @@ pub(super) fn restrict_period(
 
 impl ShardHistory<'_> {
     fn to_serve_error(&self, error: &LedgerError) -> ServeError {
-        let read_error = self.read_error.lock().unwrap_or_else(PoisonError::into_inner).take();
+        let read_error = self.read_error.lock().take();
         let cause = match error {
             LedgerError::InvalidCursor(_) => ErrorCause::for_field_path("after"),
             LedgerError::CorruptHistory(_)

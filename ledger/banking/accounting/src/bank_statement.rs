@@ -13,7 +13,6 @@ pub use error::{BankStatementError, StatementContentError};
 use fen_tabular::{NotTextError, TextEncoding, TextReader};
 use fen_terms::{Currency, Day};
 use std::collections::HashSet;
-use std::fmt;
 use std::io;
 
 /// An entry on the other bank's statement.
@@ -32,21 +31,14 @@ pub struct BankStatementEntry {
 }
 
 /// The reason why an item in the file does not count as booked.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+#[derive(Clone, Copy, PartialEq, Eq, Debug, derive_more::Display)]
 pub enum UnbookedReason {
     /// The item is expected, pending or informational.
+    #[display("expected or pending, not booked")]
     Expected,
     /// The item appears in an interim report.
+    #[display("in an interim report")]
     Interim,
-}
-
-impl fmt::Display for UnbookedReason {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(match self {
-            Self::Expected => "expected or pending, not booked",
-            Self::Interim => "in an interim report",
-        })
-    }
 }
 
 /// A statement from the other bank, or one page of a statement.

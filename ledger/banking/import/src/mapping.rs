@@ -116,22 +116,15 @@ pub enum ImportedKind {
 }
 
 /// A column, identified by its header name or its 1-based number.
-#[derive(Deserialize, Clone, PartialEq, Eq, Debug)]
+#[derive(Deserialize, Clone, PartialEq, Eq, Debug, derive_more::Display)]
 #[serde(untagged)]
 pub(crate) enum ColumnRef {
     /// The 1-based column number.
+    #[display("{_0}")]
     Number(usize),
     /// The name in the header.
+    #[display("\"{_0}\"")]
     Name(String),
-}
-
-impl std::fmt::Display for ColumnRef {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        match self {
-            Self::Number(number) => write!(f, "{number}"),
-            Self::Name(name) => write!(f, "\"{name}\""),
-        }
-    }
 }
 
 /// The order of one account's rows within a day.

@@ -2,7 +2,6 @@
 
 use crate::date::{DateError, format_day_number};
 use fen_tabular::{AmountError, TableError};
-use std::fmt;
 use thiserror::Error;
 
 const CURRENCY_HELP: &str = "set ledger.column and .values, exclude such rows with [[skip]], or list the column \
@@ -56,24 +55,17 @@ pub struct AmbiguousMinusError {
 }
 
 /// The origin of an invalid value.
-#[derive(Clone, PartialEq, Eq, Debug)]
+#[derive(Clone, PartialEq, Eq, Debug, derive_more::Display)]
 pub enum CellLocation {
     /// The column with this header name.
+    #[display("column \"{_0}\"")]
     Named(String),
     /// The column with this 1-based number.
+    #[display("column {_0}")]
     Numbered(usize),
     /// The mapping's `account.name`, which applies to all rows.
+    #[display("account.name")]
     AccountName,
-}
-
-impl fmt::Display for CellLocation {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::Named(name) => write!(f, "column \"{name}\""),
-            Self::Numbered(number) => write!(f, "column {number}"),
-            Self::AccountName => f.write_str("account.name"),
-        }
-    }
 }
 
 /// The reason why a value is invalid.

@@ -24,15 +24,17 @@ pub struct RescheduledItems {
     pub reason: DateShiftReason,
 }
 
-/// The reason why a booking date is moved.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum DateShiftReason {
-    /// The date is in the past.
-    Past,
-    /// The cut-off time of that day has passed.
-    CutOff,
-    /// The date is not a business day.
-    NonBusinessDay,
+fen_terms::named! {
+    /// The reason why a booking date is moved.
+    #[derive(Clone, Copy, PartialEq, Eq, Debug)]
+    pub enum DateShiftReason {
+        /// The date is in the past.
+        Past = "past",
+        /// The cut-off time of that day has passed.
+        CutOff = "cut_off",
+        /// The date is not a business day.
+        NonBusinessDay = "day_off",
+    }
 }
 
 impl DateShiftReason {
@@ -42,15 +44,6 @@ impl DateShiftReason {
             Self::Past => "that day is in the past",
             Self::CutOff => "the cut-off of that day has passed",
             Self::NonBusinessDay => "that day is not a business day",
-        }
-    }
-
-    /// Returns a machine-readable name.
-    pub const fn name(self) -> &'static str {
-        match self {
-            Self::Past => "past",
-            Self::CutOff => "cut_off",
-            Self::NonBusinessDay => "day_off",
         }
     }
 }

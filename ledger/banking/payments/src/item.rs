@@ -7,10 +7,10 @@ use crate::suspense::suspense_account;
 use fen_book::loan::product::SpecifiedTerms;
 use fen_book::payment_files::BatchAcceptanceMode;
 use fen_terms::{Currency, Day};
-use std::fmt;
 
 /// Supported file formats.
-#[derive(Clone, Copy, PartialEq, Eq, Default, Debug)]
+#[derive(Clone, Copy, PartialEq, Eq, Default, Debug, derive_more::Display)]
+#[display("{}", self.name())]
 pub enum PaymentFileFormat {
     /// ISO 20022 customer credit transfer initiation, version 3, 9 or 11.
     CreditTransfer(u8),
@@ -36,12 +36,6 @@ impl PaymentFileFormat {
             Self::Csv => "csv",
             Self::Ndjson => "ndjson",
         }
-    }
-}
-
-impl fmt::Display for PaymentFileFormat {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.pad(self.name())
     }
 }
 
@@ -112,31 +106,17 @@ pub struct PaymentDetails {
     pub ultimate_creditor: String,
 }
 
-/// The operation that an item requests.
-#[derive(Clone, Copy, Default, PartialEq, Eq, Debug)]
-pub enum ItemOperation {
-    /// A transfer between two accounts.
-    #[default]
-    Transfer,
-    /// Disbursement of a loan, or a draw on one, to the credit account.
-    Disburse,
-    /// A repayment from the debit account.
-    Repay,
-}
-
-impl ItemOperation {
-    /// Returns the name used in CSV, NDJSON and results.
-    pub const fn name(self) -> &'static str {
-        match self {
-            Self::Transfer => "transfer",
-            Self::Disburse => "disburse",
-            Self::Repay => "repay",
-        }
-    }
-
-    /// Parses an operation name.
-    pub fn from_name(name: &str) -> Option<Self> {
-        [Self::Transfer, Self::Disburse, Self::Repay].into_iter().find(|operation| operation.name() == name)
+fen_terms::named! {
+    /// The operation that an item requests.
+    #[derive(Clone, Copy, Default, PartialEq, Eq, Debug)]
+    pub enum ItemOperation {
+        /// A transfer between two accounts.
+        #[default]
+        Transfer = "transfer",
+        /// Disbursement of a loan, or a draw on one, to the credit account.
+        Disburse = "disburse",
+        /// A repayment from the debit account.
+        Repay = "repay",
     }
 }
 

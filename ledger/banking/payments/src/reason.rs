@@ -116,7 +116,8 @@ impl fmt::Display for FileError {
 impl std::error::Error for FileError {}
 
 /// The reason why an item cannot be executed, found before it is sent to the ledger.
-#[derive(Clone, PartialEq, Eq, Debug)]
+#[derive(Clone, PartialEq, Eq, Debug, derive_more::Display)]
+#[display("{} ({})", self.message, self.reason.code())]
 pub struct ItemError {
     /// The reason code.
     pub reason: Reason,
@@ -128,12 +129,6 @@ impl ItemError {
     /// Creates an item error.
     pub fn new(reason: Reason, message: impl Into<LocalizableMessage>) -> Self {
         Self { reason, message: message.into() }
-    }
-}
-
-impl fmt::Display for ItemError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{} ({})", self.message, self.reason.code())
     }
 }
 

@@ -7,6 +7,8 @@ use fen_terms::Currency;
 use std::fmt::{self, Write as _};
 use uuid::Uuid;
 
+pub use fen_terms::shown::{plain_money as format_money, scaled_decimal as format_decimal};
+
 /// The maximum number of digits in an amount (ISO 20022 allows 18). It ensures that the sum of the largest
 /// possible file does not overflow.
 const AMOUNT_DIGITS_MAX: usize = 18;
@@ -170,20 +172,6 @@ impl AmountSeparators {
         let minor = self.amount_format(SUM_DECIMALS, text).read(text).ok()?;
         u128::try_from(minor).ok().map(ControlSum)
     }
-}
-
-/// Formats a scaled integer as a decimal with `decimals` decimal places.
-pub fn format_decimal(value: u128, decimals: u8) -> String {
-    let decimals = usize::from(decimals);
-    let digits = format!("{value:0>width$}", width = decimals + 1);
-    let (integer_part, fraction) = digits.split_at(digits.len() - decimals);
-    if fraction.is_empty() { integer_part.to_owned() } else { format!("{integer_part}.{fraction}") }
-}
-
-/// Formats minor units of a ledger's currency in major units. Prints the plain integer if the ledger is not a
-/// currency.
-pub fn format_money(minor: u128, ledger: u32) -> String {
-    format_decimal(minor, Currency::from_number(ledger).map_or(0, Currency::decimals))
 }
 
 /// Returns the alphabetic code of a ledger's currency, or `XXX` (no currency) for a bank-defined asset.

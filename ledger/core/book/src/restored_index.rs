@@ -16,31 +16,18 @@ const BLOCK_ENTRIES: usize = 1 << 13;
 /// The number of blocks by which that thread may lag behind.
 const QUEUED_BLOCKS_MAX: usize = 1_024;
 
-/// An index that a restart needs before it can apply a command.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum IdIndexKind {
-    /// Accounts by id.
-    Accounts,
-    /// The loans in memory, by id.
-    Loans,
-    /// Recent loan events by id.
-    LoanEvents,
-    /// Open loans by customer.
-    Borrowers,
-}
-
-impl IdIndexKind {
-    /// Every kind.
-    pub const ALL: [Self; 4] = [Self::Accounts, Self::Loans, Self::LoanEvents, Self::Borrowers];
-
-    /// Returns a name that is suitable for a file.
-    pub const fn name(self) -> &'static str {
-        match self {
-            Self::Accounts => "accounts",
-            Self::Loans => "loans",
-            Self::LoanEvents => "loan-events",
-            Self::Borrowers => "borrowers",
-        }
+fen_terms::named! {
+    /// An index that a restart needs before it can apply a command.
+    #[derive(Clone, Copy, PartialEq, Eq, Debug)]
+    pub enum IdIndexKind {
+        /// Accounts by id.
+        Accounts = "accounts",
+        /// The loans in memory, by id.
+        Loans = "loans",
+        /// Recent loan events by id.
+        LoanEvents = "loan-events",
+        /// Open loans by customer.
+        Borrowers = "borrowers",
     }
 }
 

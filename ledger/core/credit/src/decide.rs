@@ -11,43 +11,24 @@ use crate::policy::{Policy, PolicyOutcome, ScoreBand};
 use crate::schema::{FeatureKind, FeatureSchema, FeatureValues};
 use crate::shared::ConsentedRecord;
 use crate::value::Points;
-use core::fmt;
 use fen_terms::{Money, Percent};
 
-/// The reason for a decision's outcome.
-#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
-pub enum OutcomeCause {
-    /// The score band determined the outcome.
-    ScoreBand,
-    /// The stop switch is on.
-    AutoDecisionsStopped,
-    /// A feature value that the model did not encounter in training.
-    UnseenFeatureValue,
-    /// The requested amount exceeds the band's limit.
-    AboveBandLimit,
-    /// The requested amount exceeds the limit for automatic approval.
-    AboveAutoApprovalLimit,
-    /// The model is on trial and has reached its approval limit.
-    TrialLimitReached,
-}
-
-impl OutcomeCause {
-    /// Returns the name used in responses.
-    pub const fn name(self) -> &'static str {
-        match self {
-            Self::ScoreBand => "score",
-            Self::AutoDecisionsStopped => "stopped",
-            Self::UnseenFeatureValue => "unseen",
-            Self::AboveBandLimit => "above_limit",
-            Self::AboveAutoApprovalLimit => "above_automatic",
-            Self::TrialLimitReached => "sandbox",
-        }
-    }
-}
-
-impl fmt::Display for OutcomeCause {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.pad(self.name())
+fen_terms::named! {
+    /// The reason for a decision's outcome.
+    #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
+    pub enum OutcomeCause {
+        /// The score band determined the outcome.
+        ScoreBand = "score",
+        /// The stop switch is on.
+        AutoDecisionsStopped = "stopped",
+        /// A feature value that the model did not encounter in training.
+        UnseenFeatureValue = "unseen",
+        /// The requested amount exceeds the band's limit.
+        AboveBandLimit = "above_limit",
+        /// The requested amount exceeds the limit for automatic approval.
+        AboveAutoApprovalLimit = "above_automatic",
+        /// The model is on trial and has reached its approval limit.
+        TrialLimitReached = "sandbox",
     }
 }
 

@@ -11,25 +11,16 @@ use crate::{lightgbm, scorecard};
 /// The maximum file size, enough for 1,000 trees of 4,096 leaves.
 pub const FILE_BYTES_MAX: usize = 512 << 20;
 
-/// The scale of a model's scores.
-#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
-pub enum ModelScale {
-    /// A probability from 0 to 1.
-    Probability,
-    /// The points of a scorecard.
-    Points,
-    /// The sum of the trees.
-    Sum,
-}
-
-impl ModelScale {
-    /// Returns the name used in the decision log.
-    pub const fn name(self) -> &'static str {
-        match self {
-            Self::Probability => "probability",
-            Self::Points => "points",
-            Self::Sum => "sum",
-        }
+fen_terms::named! {
+    /// The scale of a model's scores.
+    #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
+    pub enum ModelScale {
+        /// A probability from 0 to 1.
+        Probability = "probability",
+        /// The points of a scorecard.
+        Points = "points",
+        /// The sum of the trees.
+        Sum = "sum",
     }
 }
 

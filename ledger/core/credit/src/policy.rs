@@ -37,7 +37,6 @@ use crate::error::FileError;
 use crate::hash::FileHash;
 use crate::shared::TrustedDataSource;
 use crate::value::{Points, parse_finite_double};
-use core::fmt;
 use data_encoding::BASE64URL_NOPAD;
 use fen_terms::{Currency, Day, Money, PERIODS_MAX, Percent};
 use serde::Deserialize;
@@ -46,16 +45,18 @@ use std::collections::BTreeMap;
 /// The maximum number of bands, and of reasons in a decision.
 pub const SCORE_BANDS_MAX: usize = 100;
 
-/// The outcome of a decision.
-#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Deserialize)]
-#[serde(rename_all = "snake_case")]
-pub enum PolicyOutcome {
-    /// The loan is approved.
-    Approve,
-    /// The application is referred for manual review.
-    Refer,
-    /// The loan is declined.
-    Refuse,
+fen_terms::named! {
+    /// The outcome of a decision.
+    #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Deserialize)]
+    #[serde(rename_all = "snake_case")]
+    pub enum PolicyOutcome {
+        /// The loan is approved.
+        Approve = "approve",
+        /// The application is referred for manual review.
+        Refer = "refer",
+        /// The loan is declined.
+        Refuse = "refuse",
+    }
 }
 
 impl PolicyOutcome {
@@ -66,21 +67,6 @@ impl PolicyOutcome {
             Self::Refer => 1,
             Self::Refuse => 2,
         }
-    }
-
-    /// Returns the name used in policies and responses.
-    pub const fn name(self) -> &'static str {
-        match self {
-            Self::Approve => "approve",
-            Self::Refer => "refer",
-            Self::Refuse => "refuse",
-        }
-    }
-}
-
-impl fmt::Display for PolicyOutcome {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.pad(self.name())
     }
 }
 
@@ -160,22 +146,15 @@ pub struct Policy {
 }
 
 /// A number, written either as a literal or as a string.
-#[derive(Deserialize)]
+#[derive(Deserialize, derive_more::Display)]
 #[serde(untagged)]
 enum NumberOrString {
+    #[display("{_0}")]
     Whole(i64),
+    #[display("{_0}")]
     Decimal(f64),
+    #[display("{_0}")]
     Text(String),
-}
-
-impl fmt::Display for NumberOrString {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::Whole(number) => write!(f, "{number}"),
-            Self::Decimal(number) => write!(f, "{number}"),
-            Self::Text(text) => f.write_str(text),
-        }
-    }
 }
 
 #[derive(Deserialize)]

@@ -106,18 +106,13 @@ impl fmt::Display for FeatureErrorKind {
 }
 
 /// A validation error for a named feature.
-#[derive(Clone, PartialEq, Eq, Debug)]
+#[derive(Clone, PartialEq, Eq, Debug, derive_more::Display)]
+#[display("{feature}: {kind}")]
 pub struct InvalidFeature {
     /// The feature's name.
     pub feature: String,
     /// The reason.
     pub kind: FeatureErrorKind,
-}
-
-impl fmt::Display for InvalidFeature {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}: {}", self.feature, self.kind)
-    }
 }
 
 /// The features that one or more models require, sorted by name.
@@ -129,28 +124,14 @@ pub struct FeatureSchema {
 }
 
 /// An error from combining the features of several models.
-#[derive(Clone, PartialEq, Eq, Debug)]
+#[derive(Clone, PartialEq, Eq, Debug, derive_more::Display)]
 pub enum SchemaError {
     /// The feature is a number in one model and a category in another.
+    #[display("{_0}: is a number for one model and a category for another")]
     KindMismatch(String),
     /// The models require more than [`FEATURES_MAX`] features in total.
+    #[display("the models require {_0} features in total; at most {FEATURES_MAX} are supported")]
     TooManyFeatures(usize),
-}
-
-impl fmt::Display for SchemaError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::KindMismatch(name) => {
-                write!(f, "{name}: is a number for one model and a category for another")
-            }
-            Self::TooManyFeatures(count) => {
-                write!(
-                    f,
-                    "the models require {count} features in total; at most {FEATURES_MAX} are supported"
-                )
-            }
-        }
-    }
 }
 
 impl FeatureSchema {

@@ -17,7 +17,6 @@
 
 use crate::hash::RecordHash;
 use crate::schema::{FeatureInput, FeatureReader};
-use core::fmt;
 use data_encoding::BASE64URL_NOPAD;
 use fen_terms::Day;
 use ring::signature::{ED25519, UnparsedPublicKey};
@@ -53,44 +52,29 @@ pub struct ConsentedRecord {
 }
 
 /// The reason why a record is rejected.
-#[derive(Clone, PartialEq, Eq, Debug)]
+#[derive(Clone, PartialEq, Eq, Debug, derive_more::Display)]
 pub enum SharedRecordError {
     /// The record is malformed or lacks a claim.
+    #[display("is not a valid signed record: {_0}")]
     Malformed(String),
     /// The policy does not trust the source.
+    #[display("the policy has no source '{_0}'")]
     UnknownSource(String),
     /// The record was signed with another key or has been modified.
+    #[display("the signature is not from '{_0}', or the record was modified")]
     InvalidSignature(String),
     /// The record is about a different customer.
+    #[display("is about '{_0}', not about the customer of this case")]
     OtherCustomer(String),
     /// The consent is for a different purpose.
+    #[display("the consent is for '{_0}', not for the purpose that the policy requires")]
     OtherPurpose(String),
     /// The consent has expired.
+    #[display("the consent expired on {_0}; omit the record or request a new one")]
     Expired(String),
     /// The source may not provide this feature.
+    #[display("contains '{_0}', which the policy does not accept from this source")]
     FeatureNotAllowed(String),
-}
-
-impl fmt::Display for SharedRecordError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::Malformed(reason) => write!(f, "is not a valid signed record: {reason}"),
-            Self::UnknownSource(name) => write!(f, "the policy has no source '{name}'"),
-            Self::InvalidSignature(name) => {
-                write!(f, "the signature is not from '{name}', or the record was modified")
-            }
-            Self::OtherCustomer(name) => write!(f, "is about '{name}', not about the customer of this case"),
-            Self::OtherPurpose(name) => {
-                write!(f, "the consent is for '{name}', not for the purpose that the policy requires")
-            }
-            Self::Expired(day) => {
-                write!(f, "the consent expired on {day}; omit the record or request a new one")
-            }
-            Self::FeatureNotAllowed(name) => {
-                write!(f, "contains '{name}', which the policy does not accept from this source")
-            }
-        }
-    }
 }
 
 #[derive(Deserialize)]

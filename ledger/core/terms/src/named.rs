@@ -9,10 +9,43 @@
 /// - After its own rows, an enum may have `others { Variant(Status) = 10_000; }`, which embeds all variants
 ///   of another enum, numbered from that offset. If there are several, list the one with the largest offset
 ///   first.
+/// - `enum Name { One = "one", ... }`, with its own derives, declares variants that have no number.
 /// - `Name [3] { One, "one"; ... }` declares three variants that are stored by index. The first is the
 ///   default.
 #[macro_export]
 macro_rules! named {
+    (
+        $(#[$attribute:meta])*
+        $visibility:vis enum $name:ident { $($(#[$variant_attribute:meta])* $variant:ident = $text:literal,)* }
+    ) => {
+        $(#[$attribute])*
+        $visibility enum $name {
+            $($(#[$variant_attribute])* $variant,)*
+        }
+
+        impl $name {
+            /// All variants, in declaration order.
+            pub const ALL: [Self; [$($text),*].len()] = [$(Self::$variant),*];
+
+            /// Returns the name used in APIs and output.
+            pub const fn name(self) -> &'static str {
+                match self {
+                    $(Self::$variant => $text,)*
+                }
+            }
+
+            /// Returns the variant with this name, or `None` if there is none.
+            pub fn from_name(name: &str) -> Option<Self> {
+                Self::ALL.into_iter().find(|variant| variant.name() == name)
+            }
+        }
+
+        impl core::fmt::Display for $name {
+            fn fmt(&self, f: &mut core::fmt::Formatter<'_>) -> core::fmt::Result {
+                f.pad(self.name())
+            }
+        }
+    };
     ($(#[$doc:meta])* $name:ident { $($rows:tt)* }) => {
         $crate::named! { $(#[$doc])* $name: u8 { $($rows)* } }
     };
@@ -66,31 +99,17 @@ macro_rules! named {
         $(#[$first_doc:meta])* $first:ident, $first_text:literal;
         $($(#[$variant_doc:meta])* $variant:ident, $text:literal;)*
     }) => {
-        $(#[$doc])*
-        #[derive(Clone, Copy, Default, PartialEq, Eq, Hash, Debug)]
-        pub enum $name {
-            $(#[$first_doc])*
-            #[default]
-            $first,
-            $($(#[$variant_doc])* $variant,)*
-        }
-
-        impl $name {
-            /// All variants.
-            pub const ALL: [Self; $count] = [Self::$first, $(Self::$variant),*];
-
-            /// Returns the name used in APIs and output.
-            pub const fn name(self) -> &'static str {
-                match self {
-                    Self::$first => $first_text,
-                    $(Self::$variant => $text,)*
-                }
-            }
-            /// Returns the variant with this name, or `None` if there is none.
-            pub fn from_name(name: &str) -> Option<Self> {
-                Self::ALL.into_iter().find(|choice| choice.name() == name)
+        $crate::named! {
+            $(#[$doc])*
+            #[derive(Clone, Copy, Default, PartialEq, Eq, Hash, Debug)]
+            pub enum $name {
+                $(#[$first_doc])*
+                #[default]
+                $first = $first_text,
+                $($(#[$variant_doc])* $variant = $text,)*
             }
         }
+        const _: [$name; $count] = $name::ALL;
     };
     ($(#[$doc:meta])* $name:ident: $stored:ident, $($accessor:ident),+ { $($(#[$variant_doc:meta])* $variant:ident = $number:literal, $text:literal, $($more:literal),+;)* }) => {
         $crate::named! {

@@ -7,7 +7,8 @@ pub fn count(number: impl Into<u128>) -> String {
     group_thousands(&number.into().to_string())
 }
 
-fn group_thousands(digits: &str) -> String {
+/// Inserts thousands separators: `1234567` becomes `1,234,567`.
+pub fn group_thousands(digits: &str) -> String {
     let mut out = String::with_capacity(digits.len() + digits.len() / 3);
     for (index, digit) in digits.chars().enumerate() {
         if index > 0 && (digits.len() - index).is_multiple_of(3) {
@@ -33,14 +34,23 @@ pub fn money(ledger: u32, minor: i128) -> String {
 
 /// Formats an unsigned amount like [`money`].
 pub fn unsigned_money(ledger: u32, minor: u128) -> String {
-    let decimals = usize::from(Currency::from_number(ledger).map_or(0, Currency::decimals));
-    let digits = format!("{minor:0>width$}", width = decimals + 1);
+    let text = plain_money(minor, ledger);
+    let (integer_part, fraction) = text.split_at(text.find('.').unwrap_or(text.len()));
+    group_thousands(integer_part) + fraction
+}
+
+/// Formats minor units of a ledger's currency in major units, without separators. Prints the plain integer if the ledger is
+/// not a currency.
+pub fn plain_money(minor: u128, ledger: u32) -> String {
+    scaled_decimal(minor, Currency::from_number(ledger).map_or(0, Currency::decimals))
+}
+
+/// Formats a scaled integer as a decimal with `decimals` decimal places.
+pub fn scaled_decimal(value: u128, decimals: u8) -> String {
+    let decimals = usize::from(decimals);
+    let digits = format!("{value:0>width$}", width = decimals + 1);
     let (integer_part, fraction) = digits.split_at(digits.len() - decimals);
-    if fraction.is_empty() {
-        group_thousands(integer_part)
-    } else {
-        format!("{}.{fraction}", group_thousands(integer_part))
-    }
+    if fraction.is_empty() { integer_part.to_owned() } else { format!("{integer_part}.{fraction}") }
 }
 
 /// Returns a ledger's currency code, or its number if it has none.

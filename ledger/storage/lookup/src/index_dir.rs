@@ -12,6 +12,7 @@ use crate::run::{
     runs_to_merge, sorted_by_hash,
 };
 use crate::{BrokenIndex, IndexKind, IndexSource, IndexUpdateError, run_file};
+use parking_lot::Mutex;
 use sha2::{Digest, Sha256};
 use std::fmt::Display;
 use std::fs;
@@ -19,7 +20,7 @@ use std::io;
 use std::ops::Range;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 
 /// The size of sled's cache.
 const SLED_CACHE_BYTES: u64 = 1 << 20;
@@ -188,10 +189,6 @@ fn source_error(error: &dyn Display) -> IndexUpdateError {
     IndexUpdateError::SourceReadFailed(Arc::from(error.to_string()))
 }
 
-fn lock_ignoring_poison<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
-}
-
 /// Returns the numbers of the index directories in ascending order.
 fn list_index_numbers(directory: &Path) -> io::Result<Vec<u64>> {
     let mut numbers = Vec::new();
@@ -216,7 +213,7 @@ impl Lookup {
     }
 
     fn current_open_index(&self) -> Result<Option<OpenIndex>, BrokenIndex> {
-        match &*lock_ignoring_poison(&self.state) {
+        match &*self.state.lock() {
             IndexState::Closed => Ok(None),
             IndexState::Open(open) => Ok(Some(OpenIndex::clone(open))),
             IndexState::Broken(reason) => Err(reason.clone()),
@@ -225,7 +222,7 @@ impl Lookup {
 
     /// Marks the index as broken. Until it is rebuilt, queries fall back to a full scan.
     fn mark_broken(&self, reason: BrokenIndex) -> BrokenIndex {
-        let mut state = lock_ignoring_poison(&self.state);
+        let mut state = self.state.lock();
         let previous = std::mem::replace(&mut *state, IndexState::Broken(reason.clone()));
         drop(state);
         // sled may panic again when it is closed.
@@ -235,7 +232,7 @@ impl Lookup {
 
     /// Returns the number of leading positions that are indexed.
     pub fn indexed_position_count(&self, kind: IndexKind) -> u64 {
-        match &*lock_ignoring_poison(&self.state) {
+        match &*self.state.lock() {
             IndexState::Open(open) => {
                 covered_position_count(open.indexes_by_kind[position_of_kind(kind)].queryable_runs())
             }
@@ -280,7 +277,7 @@ impl Lookup {
         source: &S,
         should_continue: &dyn Fn() -> bool,
     ) -> Result<(), IndexUpdateError> {
-        let _guard = lock_ignoring_poison(&self.update_lock);
+        let _guard = self.update_lock.lock();
         let result = self.index_missing_units(kind, source, should_continue);
         if let Err(IndexUpdateError::Broken(reason)) = &result {
             self.mark_broken(reason.clone());
@@ -391,7 +388,7 @@ impl Lookup {
     }
 
     fn publish_index(&self, kind: IndexKind, indexed: &SingleKindIndex) {
-        if let IndexState::Open(open) = &mut *lock_ignoring_poison(&self.state) {
+        if let IndexState::Open(open) = &mut *self.state.lock() {
             open.indexes_by_kind[position_of_kind(kind)] = indexed.clone();
         }
     }
@@ -420,7 +417,7 @@ impl Lookup {
         for old in existing.into_iter().filter(|old| *old != number) {
             fs::remove_dir_all(index_dir(old)).map_err(io_error)?;
         }
-        *lock_ignoring_poison(&self.state) = IndexState::Open(Box::new(open.clone()));
+        *self.state.lock() = IndexState::Open(Box::new(open.clone()));
         Ok(open)
     }
 }
@@ -493,7 +490,7 @@ impl KeyPositions<'_> {
     /// Returns whether the run is no longer in use, because it was merged or the index is closed or broken.
     fn is_run_replaced(&self, run: &IndexRun) -> bool {
         let Some(indexed) = &self.kind_index else { return false };
-        match &*lock_ignoring_poison(&self.lookup.state) {
+        match &*self.lookup.state.lock() {
             IndexState::Open(open) => open.indexes_by_kind.iter().any(|current| {
                 current.sled_tree.name() == indexed.sled_tree.name() && !current.runs.contains(run)
             }),

@@ -2,11 +2,11 @@
 #![allow(clippy::unwrap_used, reason = "tests report failures by panicking")]
 
 use crate::{IndexEntry, IndexKind, IndexSource, Lookup, POSITIONS_PER_UNIT, UnitFingerprint};
+use parking_lot::Mutex;
 use proptest::prelude::*;
 use std::collections::BTreeSet;
 use std::fs;
 use std::path::Path;
-use std::sync::Mutex;
 
 /// An in-memory source of units.
 #[derive(Default, Clone)]
@@ -251,11 +251,11 @@ fn index_resumes_after_a_crash_at_any_point() {
     let take_snapshot = || {
         let directory = tempfile::tempdir().unwrap();
         copy_directory(origin.path(), directory.path());
-        copies.lock().unwrap().push(directory);
+        copies.lock().push(directory);
         true
     };
     lookup.catch_up(TEST_INDEX_KIND, &units, &take_snapshot).unwrap();
-    for (snapshot_index, directory) in copies.into_inner().unwrap().into_iter().enumerate() {
+    for (snapshot_index, directory) in copies.into_inner().into_iter().enumerate() {
         if snapshot_index % 2 == 1 {
             // Simulate a torn in-flight write.
             for path in

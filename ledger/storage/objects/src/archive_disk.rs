@@ -17,10 +17,11 @@ use fen_encryption::Keys;
 use fen_encryption::keys::{ENCRYPTION_OVERHEAD_BYTES, has_encryption_header};
 use fen_store::disk::{Disk, File, RealDisk};
 use fen_store::log_archive::{self, ArchiveError};
+use parking_lot::Mutex;
 use std::collections::BTreeSet;
 use std::io;
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 
 /// Opens the log archive at a location, with the backup key. Does not access the location.
 pub fn open_archive(location: &Path, keys: Option<Keys>) -> io::Result<Arc<dyn Disk>> {
@@ -140,10 +141,7 @@ impl Disk for ArchiveDisk {
         match &self.backend {
             ArchiveBackend::Directory(disk) => disk.create_dir(path),
             ArchiveBackend::Bucket(_) => {
-                self.created_directories
-                    .lock()
-                    .unwrap_or_else(PoisonError::into_inner)
-                    .insert(path.to_owned());
+                self.created_directories.lock().insert(path.to_owned());
                 Ok(())
             }
         }
@@ -154,9 +152,7 @@ impl Disk for ArchiveDisk {
             ArchiveBackend::Directory(disk) => return disk.list(directory),
             ArchiveBackend::Bucket(bucket) => bucket.list(directory)?,
         };
-        if names.is_empty()
-            && !self.created_directories.lock().unwrap_or_else(PoisonError::into_inner).contains(directory)
-        {
+        if names.is_empty() && !self.created_directories.lock().contains(directory) {
             return Err(io::Error::new(
                 io::ErrorKind::NotFound,
                 "the bucket has no objects with this prefix",

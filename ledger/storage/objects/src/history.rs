@@ -20,11 +20,12 @@ use crate::{invalid_input, load_backup_key, missing_key_error};
 use fen_encryption::Keys;
 use fen_encryption::keys::ENCRYPTION_OVERHEAD_BYTES;
 use fen_store::disk::{Disk, File};
+use parking_lot::Mutex;
 use std::collections::BTreeMap;
 use std::fs;
 use std::io::{self, Write as _};
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 const ARCHIVE_DIRECTORY: &str = "journal/archive";
@@ -216,7 +217,7 @@ impl HistoryDisk {
         if !directory.ends_with(ARCHIVE_DIRECTORY) {
             return Ok(None);
         }
-        let mut remotes = self.buckets_by_directory.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut remotes = self.buckets_by_directory.lock();
         if let Some(remote) = remotes.get(directory) {
             return Ok(Some(remote.clone()));
         }

@@ -1,10 +1,11 @@
 //! Files that exist only in memory: an object that was downloaded, or one that has not been uploaded yet.
 
 use fen_store::disk::File;
+use parking_lot::{Mutex, MutexGuard};
 use std::collections::BTreeMap;
 use std::io;
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 
 /// Stores a file's content when the file is synced.
 pub(crate) type CommitCallback = Box<dyn Fn(&[u8]) -> io::Result<()> + Send + Sync>;
@@ -25,7 +26,7 @@ impl BufferedFile {
     }
 
     pub(crate) fn lock_bytes(&self) -> MutexGuard<'_, Vec<u8>> {
-        self.bytes.lock().unwrap_or_else(PoisonError::into_inner)
+        self.bytes.lock()
     }
 }
 
@@ -68,11 +69,11 @@ pub(crate) struct TemporaryFiles(Mutex<BTreeMap<PathBuf, Arc<BufferedFile>>>);
 impl TemporaryFiles {
     pub(crate) fn create(&self, path: &Path) -> Arc<BufferedFile> {
         let file = Arc::new(BufferedFile::default());
-        self.0.lock().unwrap_or_else(PoisonError::into_inner).insert(path.to_owned(), file.clone());
+        self.0.lock().insert(path.to_owned(), file.clone());
         file
     }
 
     pub(crate) fn take(&self, path: &Path) -> Option<Arc<BufferedFile>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner).remove(path)
+        self.0.lock().remove(path)
     }
 }

@@ -6,8 +6,9 @@
 //! **Invariants.** During an outage reads fail without a request, and one thread probes the server until it responds.
 //! A rejected read never reports `NotFound`.
 
+use parking_lot::{Mutex, MutexGuard};
 use std::io;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::thread;
 use std::time::Duration;
 
@@ -29,7 +30,7 @@ struct BreakerState {
 }
 
 fn lock_state(state: &Mutex<BreakerState>) -> MutexGuard<'_, BreakerState> {
-    state.lock().unwrap_or_else(PoisonError::into_inner)
+    state.lock()
 }
 
 /// Returns whether an error concerns the server. A missing or forbidden object is reported without a delay.

@@ -12,11 +12,12 @@ use crate::{ProbeError, create_exclusive, probe_storage_guarantees};
 use fen_encryption::Keys;
 use fen_store::disk::{Disk, MemoryDisk};
 use fen_store::log_archive::{read, write_file_atomically};
+use parking_lot::Mutex;
 use std::collections::BTreeMap;
 use std::io;
 use std::ops::Range;
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 
 #[derive(Default)]
 struct MemoryBucket {
@@ -26,7 +27,7 @@ struct MemoryBucket {
 
 impl Bucket for MemoryBucket {
     fn get(&self, path: &Path) -> io::Result<Vec<u8>> {
-        Ok(self.objects.lock().unwrap().get(path).ok_or(io::ErrorKind::NotFound)?.clone())
+        Ok(self.objects.lock().get(path).ok_or(io::ErrorKind::NotFound)?.clone())
     }
 
     fn get_range(&self, path: &Path, range: Range<u64>) -> io::Result<Vec<u8>> {
@@ -39,7 +40,7 @@ impl Bucket for MemoryBucket {
     }
 
     fn put(&self, path: &Path, bytes: &[u8]) -> io::Result<()> {
-        self.objects.lock().unwrap().insert(path.to_owned(), bytes.to_vec());
+        self.objects.lock().insert(path.to_owned(), bytes.to_vec());
         Ok(())
     }
 
@@ -53,11 +54,11 @@ impl Bucket for MemoryBucket {
     fn list(&self, directory: &Path) -> io::Result<Vec<String>> {
         let name =
             |path: &PathBuf| Some(path.strip_prefix(directory).ok()?.iter().next()?.to_str()?.to_owned());
-        Ok(self.objects.lock().unwrap().keys().filter_map(name).collect())
+        Ok(self.objects.lock().keys().filter_map(name).collect())
     }
 
     fn remove(&self, path: &Path) -> io::Result<()> {
-        self.objects.lock().unwrap().remove(path);
+        self.objects.lock().remove(path);
         Ok(())
     }
 }

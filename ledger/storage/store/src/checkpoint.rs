@@ -42,8 +42,9 @@ pub use page_location::PageLocation;
 
 use crate::disk::{BLOCK_BYTES, Disk, File};
 use manifest::{Manifest, manifest_file_name, parse_generation_number};
+use parking_lot::Mutex;
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex, PoisonError, Weak};
+use std::sync::{Arc, Weak};
 
 /// The size of every page.
 pub const PAGE_BYTES: usize = 65_536;
@@ -186,7 +187,7 @@ impl PageStore {
 
     /// Like [`Self::current`], through a shared reference.
     pub fn pin_current_generation(&self) -> Arc<Generation> {
-        let mut readers = self.generations_in_use.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut readers = self.generations_in_use.lock();
         readers.retain(|reader| reader.strong_count() > 0);
         readers.push(Arc::downgrade(&self.current_generation));
         Arc::clone(&self.current_generation)
@@ -252,7 +253,7 @@ impl PageStore {
     /// generation that still has a reader.
     fn slots_in_use(&self) -> Vec<bool> {
         let mut used = Vec::new();
-        let readers = self.generations_in_use.lock().unwrap_or_else(PoisonError::into_inner).clone();
+        let readers = self.generations_in_use.lock().clone();
         let readers: Vec<_> = readers.iter().filter_map(Weak::upgrade).collect();
         for generation in readers.iter().chain(&self.previous_generation).chain([&self.current_generation]) {
             for (_, location) in generation.pages() {

@@ -46,6 +46,17 @@ pub trait Disk: Send + Sync {
 
     /// Makes creations, renames and removals in a directory durable.
     fn sync_dir(&self, directory: &Path) -> io::Result<()>;
+
+    /// Creates or replaces a file, atomically and durably, through the file `draft` in the same directory. Returns the file.
+    fn replace(&self, path: &Path, draft: &Path, bytes: &[u8]) -> io::Result<Arc<dyn File>> {
+        self.remove_if_present(draft)?;
+        let file = self.create(draft)?;
+        file.write_at(bytes, 0)?;
+        file.sync()?;
+        self.rename(draft, path)?;
+        self.sync_dir(path.parent().unwrap_or(Path::new("")))?;
+        Ok(file)
+    }
 }
 
 /// An open file with positional reads and writes. It can be shared between threads.

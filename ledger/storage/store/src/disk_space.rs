@@ -3,9 +3,10 @@
 //! Blocked writers are counted, so that a node with a full disk can report it to clients instead of accepting
 //! their writes.
 
+use parking_lot::Mutex;
 use std::fmt::Display;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
-use std::sync::{Arc, Mutex, PoisonError};
 use std::task::{Poll, Waker};
 use std::time::Duration;
 
@@ -49,14 +50,14 @@ impl DiskSpace {
     /// Registers a blocked writer until the returned guard is dropped.
     pub fn wait(&self) -> WaitGuard {
         self.waiting_writer_count.fetch_add(1, Ordering::Relaxed);
-        self.observers.lock().unwrap_or_else(PoisonError::into_inner).drain(..).for_each(Waker::wake);
+        self.observers.lock().drain(..).for_each(Waker::wake);
         WaitGuard(self.waiting_writer_count.clone())
     }
 
     /// Completes once a writer is waiting for disk space.
     pub fn wait_until_full(&self) -> impl Future<Output = ()> {
         std::future::poll_fn(|context| {
-            let mut observers = self.observers.lock().unwrap_or_else(PoisonError::into_inner);
+            let mut observers = self.observers.lock();
             if self.has_waiters() {
                 return Poll::Ready(());
             }

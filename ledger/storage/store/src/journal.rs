@@ -48,10 +48,11 @@ use fen_book::{
     Transfer,
 };
 use files::{JournalFiles, OpenSegments};
+use parking_lot::{Mutex, RwLock};
 use std::ops::Range;
 use std::path::Path;
 use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError, RwLock};
+use std::sync::{Arc, OnceLock};
 
 pub use files::OPEN_SEGMENTS_MAX;
 
@@ -105,10 +106,6 @@ pub struct Journal {
     unreported_repairs: Mutex<Vec<JournalError>>,
     uses_id_ranges: AtomicBool,
     range_filters: Mutex<IdRangeFilterCache>,
-}
-
-fn lock_ignoring_poison<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 /// Returns a record's segment and its position within that segment.
@@ -170,12 +167,12 @@ impl Journal {
     }
 
     fn sealed_snapshot(&self) -> Arc<SealedSnapshot> {
-        Arc::clone(&self.sealed_snapshot.read().unwrap_or_else(PoisonError::into_inner))
+        Arc::clone(&self.sealed_snapshot.read())
     }
 
     /// Publishes a new snapshot to readers.
     fn publish_snapshot(&self, change: impl FnOnce(&mut SealedSnapshot)) {
-        let mut current = self.sealed_snapshot.write().unwrap_or_else(PoisonError::into_inner);
+        let mut current = self.sealed_snapshot.write();
         let mut next = SealedSnapshot::clone(&current);
         change(&mut next);
         *current = Arc::new(next);
@@ -304,7 +301,7 @@ impl Journal {
         pause: &mut dyn FnMut(),
     ) -> Result<SegmentHash, JournalError> {
         // The lock also keeps the ranges of all runs disjoint, because only sealing adds ranges.
-        let sealing = lock_ignoring_poison(&self.seal_lock);
+        let sealing = self.seal_lock.lock();
         let view = self.sealed_snapshot();
         let other_runs = self.uses_id_ranges.load(Ordering::Relaxed).then_some(&view.index_runs[..]);
         let mut entries = SegmentEntries::for_segment(chunk.number);
@@ -385,7 +382,7 @@ impl Journal {
             return Err(reject("its content belongs to a different segment number"));
         }
         {
-            let _guard = lock_ignoring_poison(&self.seal_lock);
+            let _guard = self.seal_lock.lock();
             let view = self.sealed_snapshot();
             match view.segments.get(u32_to_usize(number)) {
                 Some(Ok(segment_meta)) if segment_meta.hash != *hash => {
@@ -438,7 +435,7 @@ impl Journal {
     }
 
     fn merge_runs_if_due(&self, settled: u32) -> Result<bool, JournalError> {
-        let _guard = lock_ignoring_poison(&self.merge_lock);
+        let _guard = self.merge_lock.lock();
         let view = self.sealed_snapshot();
         let Some(runs) = next_merge_group(&view.index_runs, settled) else {
             return build_shared_filter(&view.index_runs);
@@ -474,7 +471,7 @@ impl Journal {
     /// Reads the whole index and rebuilds corrupt runs from the segments. Returns the number of corrupt runs.
     /// Each is replaced atomically, so concurrent queries never miss a record.
     pub fn repair_index(&self) -> Result<u32, JournalError> {
-        let _guard = lock_ignoring_poison(&self.merge_lock);
+        let _guard = self.merge_lock.lock();
         let view = self.sealed_snapshot();
         let mut count = 0;
         for run in &view.index_runs {
@@ -493,7 +490,7 @@ impl Journal {
             if !is_replaced {
                 self.files.remove(run.path())?;
             }
-            lock_ignoring_poison(&self.unreported_repairs).push(error);
+            self.unreported_repairs.lock().push(error);
             count += 1;
         }
         Ok(count)
@@ -501,14 +498,14 @@ impl Journal {
 
     /// Returns the index corruption that was repaired since the last call.
     pub fn take_repaired_errors(&self) -> Vec<JournalError> {
-        std::mem::take(&mut *lock_ignoring_poison(&self.unreported_repairs))
+        std::mem::take(&mut *self.unreported_repairs.lock())
     }
 
     /// Builds a run for every segment that has none, as after a failed installation. Returns an error if a run cannot
     /// be written. While a segment has no run, lookups return an error instead of "not found".
     pub fn index_missing_segments(&self) -> Result<(), JournalError> {
-        let _guard = lock_ignoring_poison(&self.merge_lock);
-        let _sealing_guard = lock_ignoring_poison(&self.seal_lock);
+        let _guard = self.merge_lock.lock();
+        let _sealing_guard = self.seal_lock.lock();
         let view = self.sealed_snapshot();
         let (mut unindexed, mut write_error) = (None, None);
         let mut new_runs = Vec::new();

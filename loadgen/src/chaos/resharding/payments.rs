@@ -11,9 +11,9 @@ use crate::workload::{Workload, build_account};
 use crate::{NoProgress, ProgressObserver};
 use fen_api::{Client, ClientError, wire};
 use fen_ledger::{Account, AccountId, Amount, CreateTransferStatus, Transfer};
+use parking_lot::Mutex;
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
 /// One of the bank's own accounts, of which every shard has a part.
@@ -106,10 +106,6 @@ impl Payments {
         Self { workload, accounts, next_batch_number: AtomicU64::new(0), oracle: Mutex::default() }
     }
 
-    fn oracle(&self) -> MutexGuard<'_, Oracle> {
-        self.oracle.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     fn account_ids(&self) -> Vec<AccountId> {
         self.accounts.iter().map(|account| account.id).collect()
     }
@@ -119,12 +115,12 @@ impl Payments {
     }
 
     pub(super) fn acknowledged_transfer_count(&self) -> u64 {
-        self.oracle().transfer_count
+        self.oracle.lock().transfer_count
     }
 
     /// Returns and clears the errors that the clients have found.
     pub(super) fn take_errors(&self) -> Vec<String> {
-        std::mem::take(&mut self.oracle().errors)
+        std::mem::take(&mut self.oracle.lock().errors)
     }
 
     /// Returns the next batch. The bank pays one transfer in ten and receives another. Batch sizes vary, so that
@@ -153,7 +149,7 @@ impl Payments {
     ) {
         while !stop.load(Ordering::Relaxed) {
             if let Err(error) = self.send_batch(cluster, &self.next_batch()) {
-                self.oracle().errors.push(format!("a batch of transfers failed: {error}"));
+                self.oracle.lock().errors.push(format!("a batch of transfers failed: {error}"));
                 return;
             }
             progress.batch_completed(0);
@@ -170,7 +166,7 @@ impl Payments {
                 result => break result?,
             }
         };
-        let mut oracle = self.oracle();
+        let mut oracle = self.oracle.lock();
         for (transfer, outcome) in transfers.iter().zip(outcomes) {
             oracle.record_outcome(transfer, outcome.status);
         }
@@ -187,7 +183,7 @@ impl Payments {
     ) -> u64 {
         let (ids, mut count) = (self.account_ids(), 0);
         while !stop.load(Ordering::Relaxed) {
-            let acknowledged_amount = self.oracle().total_amount;
+            let acknowledged_amount = self.oracle.lock().total_amount;
             let error = match cluster.block_on(client.lookup_accounts(&ids)) {
                 Ok(accounts) => {
                     count += 1;
@@ -196,11 +192,11 @@ impl Payments {
                 Err(error) if is_transient(&error) => None,
                 Err(error) => Some(format!("a snapshot read failed: {error}")),
             };
-            self.oracle().errors.extend(error);
+            self.oracle.lock().errors.extend(error);
             std::thread::sleep(REQUEST_INTERVAL);
         }
         if count == 0 {
-            self.oracle().errors.push("no snapshot read succeeded".to_owned());
+            self.oracle.lock().errors.push("no snapshot read succeeded".to_owned());
         }
         count
     }
@@ -212,7 +208,7 @@ impl Payments {
         let trial_balance = cluster.block_on(cluster.next_client().trial_balance())?;
         let mut mismatches = Vec::new();
         cluster.audit(&mut mismatches)?;
-        let oracle = self.oracle();
+        let oracle = self.oracle.lock();
         mismatches.extend(oracle.check_trial_balance(&trial_balance.ledgers));
         for (id, found) in ids.iter().zip(&accounts) {
             mismatches.extend(oracle.check_account(*id, found.as_ref()));

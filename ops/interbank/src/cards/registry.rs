@@ -11,12 +11,12 @@ use crate::error::InterbankError;
 use crate::record_log::{
     AppendOutcome, RecordLog, RecordLogLedger, account_customer_number, hash_fields, split_high_low,
 };
-use crate::store::lock_ignoring_poison;
 use fen_book::{Account, AccountId, Code, CreateAccountStatus, LedgerCode, Transfer};
 use fen_connection::Connection;
 use fen_terms::Currency;
+use parking_lot::Mutex;
 use std::collections::HashMap;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 
 const CARD_RECORD_CODE: u16 = 9_700;
 const SETTLEMENT_ACCOUNT_CODE: u16 = 9_700;
@@ -127,12 +127,12 @@ impl CardRegistry {
 
     /// Returns a card as it was registered.
     fn find_registration(&self, token: CardToken) -> Result<Option<CardState>, InterbankError> {
-        if let Some(card) = lock_ignoring_poison(&self.registrations).get(&token.0) {
+        if let Some(card) = self.registrations.lock().get(&token.0) {
             return Ok(Some(*card));
         }
         let records = Self::registration_log(token).read_from_single_shard(&*self.ledger)?;
         let card = records.first().and_then(|record| CardState::from_registration(token, record));
-        let mut registrations = lock_ignoring_poison(&self.registrations);
+        let mut registrations = self.registrations.lock();
         if registrations.len() == CACHED_CARDS_MAX {
             registrations.clear();
         }

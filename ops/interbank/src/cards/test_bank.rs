@@ -10,8 +10,9 @@ use fen_book::{
 use fen_connection::{Connection, ConnectionError, PendingReply, Query, QueryResponse};
 use fen_ledger::{Body, Ledger};
 use fen_terms::Currency;
+use parking_lot::Mutex;
 use serde_json::{Value, json};
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 
 const TEST_CONFIG_TOML: &str = r#"
 expiry_seconds = 100
@@ -63,7 +64,7 @@ impl Connection for FaultyConnection {
 
     fn execute(&self, command: Body) -> Result<Reply, ConnectionError> {
         let killed = Err(ConnectionError::Unreachable("killed".to_owned()));
-        let fault = self.faults.lock().unwrap().next();
+        let fault = self.faults.lock().next();
         match fault.unwrap_or(WriteFault::None) {
             WriteFault::None => {}
             WriteFault::KillBeforeWrite => return killed,
@@ -71,7 +72,7 @@ impl Connection for FaultyConnection {
             WriteFault::ResendAfterLostResponse => drop(self.submit(command.clone())?.wait()?),
             WriteFault::ServedByOtherInstance(message) => {
                 let (_, response) = send_to_new_instance(self.ledger.clone(), "POST", "/messages", &message);
-                self.other_instance_responses.lock().unwrap().push(response);
+                self.other_instance_responses.lock().push(response);
             }
         }
         self.submit(command)?.wait()
@@ -186,7 +187,7 @@ impl TestBank {
         let (status, response) = send_to_new_instance(connection.clone(), "POST", "/messages", message);
         let is_answered = status == 200 || (status == 409 && message["type"] == "reverse");
         assert!(is_answered || response["error"]["message"] == "killed", "{message}: {response}");
-        let overtaking = connection.other_instance_responses.lock().unwrap().clone();
+        let overtaking = connection.other_instance_responses.lock().clone();
         (is_answered.then_some(response), overtaking)
     }
 

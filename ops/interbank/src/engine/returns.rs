@@ -16,7 +16,6 @@ use crate::payment::{
     RecallStatus, now_ms, timestamp_from_ms,
 };
 use crate::scheme::ReturnSettlement;
-use crate::store::lock_ignoring_poison;
 use fen_book::Transfer;
 use jiff::civil::Date;
 
@@ -147,7 +146,7 @@ impl PaymentEngine {
         let mut sending = self.lock_payment(id).await.into_edit(payment);
         self.save_payment_and_return(edit, &mut sending).await?;
         // The caller may hold the reconciliation lock, which running the return here would take a second time.
-        lock_ignoring_poison(&self.tracker).set_timer(id, Some(0));
+        self.tracker.lock().set_timer(id, Some(0));
         Ok(())
     }
 

@@ -4,7 +4,7 @@ use super::PaymentEngine;
 use crate::error::InterbankError;
 use crate::ids::PaymentId;
 use crate::payment::{PaymentRecord, now_ms, saturating_to_i128};
-use crate::store::{StoreTable, lock_ignoring_poison};
+use crate::store::StoreTable;
 use crate::tracker::WorkList;
 use serde_json::{Value, json};
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -34,7 +34,7 @@ impl PaymentEngine {
         limit: usize,
     ) -> Result<Vec<PaymentRecord>, InterbankError> {
         let ids: Vec<PaymentId> = if let Some(list) = list {
-            let tracker = lock_ignoring_poison(&self.tracker);
+            let tracker = self.tracker.lock();
             tracker
                 .payments_on_work_list(list)
                 .map(|(id, _)| id)
@@ -65,7 +65,8 @@ impl PaymentEngine {
 
     /// Returns why a payment's next step keeps failing.
     pub(crate) fn step_failure_reason(&self, id: PaymentId) -> Option<String> {
-        lock_ignoring_poison(&self.tracker)
+        self.tracker
+            .lock()
             .failing_payments()
             .find(|(other, _)| *other == id)
             .map(|(_, problem)| problem.to_owned())
@@ -87,11 +88,11 @@ impl PaymentEngine {
             "inbox": count(&counters.inbox_length), "outbox": count(&counters.outbox_length),
             "messages_received": count(&counters.received_messages), "messages_sent": count(&counters.sent_messages),
             "messages_rejected": count(&counters.rejected_messages),
-            "transport_error": lock_ignoring_poison(&self.transport_error).clone(),
+            "transport_error": self.transport_error.lock().clone(),
             "last_statement": last["statement"], "differences": last["difference_count"].as_u64().unwrap_or(0),
             "screening": self.screening.as_ref().map(|screening| screening.status_json()),
         });
-        let tracker = lock_ignoring_poison(&self.tracker);
+        let tracker = self.tracker.lock();
         for (list, name, _) in WorkList::ALL {
             status[name] = tracker.payments_on_work_list(list).count().into();
         }

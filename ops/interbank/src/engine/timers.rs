@@ -8,7 +8,6 @@ use crate::ids::PaymentId;
 use crate::iso::reason;
 use crate::machine::{PaymentEvent, PaymentPhase};
 use crate::payment::{PaymentKind, PaymentRecord, now_ms, timestamp_from_ms};
-use crate::store::lock_ignoring_poison;
 use std::convert::Infallible;
 use std::sync::Arc;
 use std::time::Duration;
@@ -35,7 +34,7 @@ impl PaymentEngine {
     pub(crate) async fn run_timers(self: Arc<Self>) -> Infallible {
         let permits = Arc::new(Semaphore::new(CONCURRENT_TASKS_MAX));
         loop {
-            let due = lock_ignoring_poison(&self.tracker).pop_due_timer(now_ms());
+            let due = self.tracker.lock().pop_due_timer(now_ms());
             let Some(id) = due else {
                 tokio::time::sleep(TICK_INTERVAL).await;
                 continue;
@@ -43,7 +42,7 @@ impl PaymentEngine {
             let (engine, permit) = (self.clone(), permits.clone().acquire_owned().await);
             tokio::spawn(async move {
                 if let Err(error) = engine.on_timer(id).await {
-                    lock_ignoring_poison(&engine.tracker).record_failure(id, error.to_string(), now_ms());
+                    engine.tracker.lock().record_failure(id, error.to_string(), now_ms());
                 }
                 drop(permit);
             });
@@ -190,7 +189,7 @@ impl PaymentEngine {
             edit.payment.add_history_line("The scheme's time is up: the bank takes over the reservation");
             self.apply(edit, PaymentEvent::PayerFundsReleaseDue);
         } else if is_due(self.resend_deadline_ms(payment)) {
-            if lock_ignoring_poison(&self.transport_error).is_some() {
+            if self.transport_error.lock().is_some() {
                 // The previous request is probably still in the outbox.
                 edit.payment.last_inquiry_at_ms = now;
             } else if payment.state.is_in_doubt() {

@@ -3,7 +3,6 @@
 use fen_terms::Currency;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
-use std::fmt;
 
 /// The schemas allow 18 digits in an amount.
 pub(super) const AMOUNT_MINOR_UNITS_MAX: u128 = 999_999_999_999_999_999;
@@ -14,7 +13,8 @@ pub fn currency_decimals(currency: &str) -> u8 {
 }
 
 /// An exact amount.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, derive_more::Display)]
+#[display("{} {}", self.to_decimal_string(), self.currency)]
 pub struct CurrencyAmount {
     /// The amount in the currency's minor unit. See [`currency_decimals`].
     pub minor: u128,
@@ -43,12 +43,6 @@ impl CurrencyAmount {
     /// Returns the amount in major units with all the currency's decimals, such as `12.30`.
     pub fn to_decimal_string(&self) -> String {
         fen_payments::values::format_decimal(self.minor, currency_decimals(&self.currency))
-    }
-}
-
-impl fmt::Display for CurrencyAmount {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{} {}", self.to_decimal_string(), self.currency)
     }
 }
 

@@ -7,7 +7,6 @@ use crate::customer_account::is_customer_account;
 use crate::error::InterbankError;
 use crate::record_log::account_customer_number;
 use crate::request::{ApiRequest, check_identifier, to_response};
-use crate::store::lock_ignoring_poison;
 use fen_book::AccountFlags;
 use fen_customers::DetailField;
 use fen_screening::{PayeeMatch, PreparedName, match_score};
@@ -54,7 +53,7 @@ impl ScreeningService {
             ("GET", ["lists"]) => {}
             ("GET", ["history"]) => {
                 return Ok(
-                    json!({"history": lock_ignoring_poison(&self.sanctions_list_registry).manifest_history(&self.bank)?}),
+                    json!({"history": self.sanctions_list_registry.lock().manifest_history(&self.bank)?}),
                 );
             }
             ("POST", ["lists", name]) => {
@@ -62,7 +61,7 @@ impl ScreeningService {
                 self.update_sanctions_list(name, Some(request.body), request.caller)?;
             }
             ("POST", ["lists", name, "remove"]) => self.update_sanctions_list(name, None, request.caller)?,
-            ("POST", ["rescreen"]) => lock_ignoring_poison(&self.state).is_rescreening_requested = true,
+            ("POST", ["rescreen"]) => self.state.lock().is_rescreening_requested = true,
             ("GET", ["cases"]) => return self.list_cases(request),
             (_, ["cases", id, action @ ..]) => return self.handle_case_request(request, id, action),
             _ => return Err(InterbankError::not_found("route")),
@@ -80,8 +79,7 @@ impl ScreeningService {
         let is_wanted = |status: &str| {
             wanted.map_or(matches!(status, "open" | "proposed"), |wanted| wanted == "all" || wanted == status)
         };
-        let (after, cases) =
-            (request.query_parameter("after").unwrap_or_default(), lock_ignoring_poison(&self.cases));
+        let (after, cases) = (request.query_parameter("after").unwrap_or_default(), self.cases.lock());
         let mut found =
             cases.all().filter(|case| case.alert.id.as_str() > after && is_wanted(cases.case_status(case)));
         let page: Vec<Value> =
@@ -96,7 +94,7 @@ impl ScreeningService {
         id: &str,
         action: &[&str],
     ) -> Result<Value, InterbankError> {
-        let mut cases = lock_ignoring_poison(&self.cases);
+        let mut cases = self.cases.lock();
         match (request.method, action) {
             ("GET", []) => {}
             ("POST", ["propose"]) => {

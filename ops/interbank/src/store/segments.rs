@@ -4,12 +4,13 @@
 //! **Invariant.** The segments are contiguous, and only the last one is written.
 
 use super::journal::{self, FrameVisitor, JournalSegment, ValueLocation, corrupt_journal_error};
-use super::{lock_ignoring_poison, open_file};
+use super::open_file;
+use parking_lot::Mutex;
 use std::collections::BTreeMap;
 use std::fs::{self, File};
 use std::io;
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 
 /// The size and the age at which a segment takes no further frames.
 const SEGMENT_BYTES_MAX: u64 = 1 << 30;
@@ -62,15 +63,15 @@ impl JournalSegments {
 
     /// Returns the time at which the oldest segment was created.
     pub(super) fn oldest_created_ms(&self) -> i64 {
-        lock_ignoring_poison(&self.created_ms_by_start).values().next().copied().unwrap_or(i64::MAX)
+        self.created_ms_by_start.lock().values().next().copied().unwrap_or(i64::MAX)
     }
 
     fn segment_containing(&self, position: u64) -> io::Result<Arc<JournalSegment>> {
-        let last = lock_ignoring_poison(&self.last_segment).clone();
+        let last = self.last_segment.lock().clone();
         if position >= last.start_position {
             return Ok(last);
         }
-        let segments = lock_ignoring_poison(&self.created_ms_by_start);
+        let segments = self.created_ms_by_start.lock();
         let (&start_position, &created_ms) =
             segments.range(..=position).next_back().ok_or_else(|| corrupt_journal_error(position))?;
         let file = File::open(segment_path(&self.directory, start_position, created_ms))?;
@@ -83,24 +84,24 @@ impl JournalSegments {
 
     /// Returns the segment for a frame at `end`, which is a new one if the last is full or old.
     pub(super) fn writable_segment(&self, end: u64, now_ms: i64) -> io::Result<Arc<JournalSegment>> {
-        let last = lock_ignoring_poison(&self.last_segment).clone();
+        let last = self.last_segment.lock().clone();
         let (bytes, age_ms) = (end - last.start_position, now_ms.saturating_sub(last.created_ms));
         if bytes == 0 || (bytes < SEGMENT_BYTES_MAX && age_ms < SEGMENT_AGE_MS_MAX) {
             return Ok(last);
         }
         let next = open_for_writing(&self.directory, end, now_ms)?;
-        lock_ignoring_poison(&self.created_ms_by_start).insert(end, now_ms);
-        *lock_ignoring_poison(&self.last_segment) = next.clone();
+        self.created_ms_by_start.lock().insert(end, now_ms);
+        *self.last_segment.lock() = next.clone();
         Ok(next)
     }
 
     /// Visits all frames from `position`, cuts off a torn last frame, and returns the end.
     pub(super) fn replay(&self, position: u64, visit: FrameVisitor<'_>) -> io::Result<u64> {
-        let starts: Vec<u64> = lock_ignoring_poison(&self.created_ms_by_start).keys().copied().collect();
+        let starts: Vec<u64> = self.created_ms_by_start.lock().keys().copied().collect();
         for (&start, &next) in starts.iter().zip(&starts[1..]).filter(|(_, next)| **next > position) {
             self.scan_range(position.max(start), next, visit)?;
         }
-        let last = lock_ignoring_poison(&self.last_segment).clone();
+        let last = self.last_segment.lock().clone();
         let end = journal::scan_valid_frames(&last, position.max(last.start_position), visit)?;
         journal::truncate_torn_frame(&last, end)?;
         Ok(end)
@@ -114,7 +115,7 @@ impl JournalSegments {
 
     /// Returns the end of the leading segments that were complete at `before_ms`, if there are any.
     pub(super) fn expired_segments_end(&self, before_ms: i64) -> Option<u64> {
-        let segments = lock_ignoring_poison(&self.created_ms_by_start);
+        let segments = self.created_ms_by_start.lock();
         let successors = segments.iter().skip(1).take_while(|(_, created_ms)| **created_ms <= before_ms);
         successors.last().map(|(start, _)| *start)
     }
@@ -125,18 +126,15 @@ impl JournalSegments {
         visit: FrameVisitor<'_>,
         finish: &dyn Fn() -> io::Result<()>,
     ) -> io::Result<u64> {
-        let first_two: Vec<_> = lock_ignoring_poison(&self.created_ms_by_start)
-            .iter()
-            .take(2)
-            .map(|(start, ms)| (*start, *ms))
-            .collect();
+        let first_two: Vec<_> =
+            self.created_ms_by_start.lock().iter().take(2).map(|(start, ms)| (*start, *ms)).collect();
         let [(start, created_ms), (next, _)] = first_two[..] else {
             return Err(io::Error::other("the last segment cannot be deleted"));
         };
         self.scan_range(start, next, visit)?;
         finish()?;
         fs::remove_file(segment_path(&self.directory, start, created_ms))?;
-        lock_ignoring_poison(&self.created_ms_by_start).remove(&start);
+        self.created_ms_by_start.lock().remove(&start);
         File::open(&self.directory)?.sync_all()?;
         Ok(next)
     }

@@ -10,8 +10,8 @@
 use hyper::StatusCode;
 use jiff::civil::DateTime;
 use jiff::tz::TimeZone;
+use parking_lot::Mutex;
 use ring::rand::{SecureRandom as _, SystemRandom};
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, SystemTime};
 use tokio::time::Instant;
 
@@ -70,17 +70,13 @@ impl RequestPacer {
         Self { concurrency_max, state: Mutex::new(state) }
     }
 
-    fn lock_state(&self) -> MutexGuard<'_, PacingState> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     /// Returns how many events may be in flight.
     pub(super) fn concurrency_limit(&self) -> usize {
-        self.lock_state().concurrency_limit
+        self.state.lock().concurrency_limit
     }
 
     pub(super) fn is_disabled(&self) -> bool {
-        self.lock_state().is_endpoint_disabled
+        self.state.lock().is_endpoint_disabled
     }
 
     /// Waits until a request may be sent, which for a disabled endpoint is never.
@@ -89,7 +85,7 @@ impl RequestPacer {
             if self.is_disabled() {
                 return std::future::pending().await;
             }
-            let paused_until = self.lock_state().paused_until;
+            let paused_until = self.state.lock().paused_until;
             if paused_until <= Instant::now() {
                 return;
             }
@@ -98,23 +94,23 @@ impl RequestPacer {
     }
 
     pub(super) fn disable(&self) {
-        self.lock_state().is_endpoint_disabled = true;
+        self.state.lock().is_endpoint_disabled = true;
     }
 
     /// Pauses all requests.
     pub(super) fn pause(&self, delay: Duration) {
-        let mut state = self.lock_state();
+        let mut state = self.state.lock();
         let until = Instant::now().checked_add(delay).unwrap_or(state.paused_until);
         state.paused_until = state.paused_until.max(until);
     }
 
     pub(super) fn halve_concurrency(&self) {
-        let mut state = self.lock_state();
+        let mut state = self.state.lock();
         state.concurrency_limit = state.concurrency_limit.div_ceil(2);
     }
 
     pub(super) fn increment_concurrency(&self) {
-        let mut state = self.lock_state();
+        let mut state = self.state.lock();
         state.concurrency_limit = self.concurrency_max.min(state.concurrency_limit + 1);
     }
 }

@@ -56,17 +56,7 @@ impl DirectoryFile {
 
     /// Replaces the file atomically.
     pub(super) fn write(&self, json: &[u8]) -> io::Result<()> {
-        let temporary_path = self.path.with_extension("draft");
-        if let Err(error) = self.disk.remove(&temporary_path)
-            && error.kind() != io::ErrorKind::NotFound
-        {
-            return Err(error);
-        }
-        let file = self.disk.create(&temporary_path)?;
-        file.write_at(&with_checksum(json), 0)?;
-        file.sync()?;
-        self.disk.rename(&temporary_path, &self.path)?;
-        self.disk.sync_dir(self.path.parent().unwrap_or(Path::new("")))
+        self.disk.replace(&self.path, &self.path.with_extension("draft"), &with_checksum(json)).map(drop)
     }
 }
 

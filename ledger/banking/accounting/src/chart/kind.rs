@@ -2,37 +2,25 @@
 
 use fen_book::loan::control::Role;
 
-/// The type of a chart account.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, serde::Deserialize)]
-#[serde(rename_all = "lowercase")]
-pub enum AccountKind {
-    /// Resources that the bank owns.
-    Asset,
-    /// Amounts that the bank owes.
-    Liability,
-    /// The owners' share.
-    Equity,
-    /// The bank's earnings.
-    Income,
-    /// The bank's costs.
-    Expense,
+fen_terms::named! {
+    /// The type of a chart account.
+    #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, serde::Deserialize)]
+    #[serde(rename_all = "lowercase")]
+    pub enum AccountKind {
+        /// Resources that the bank owns.
+        Asset = "asset",
+        /// Amounts that the bank owes.
+        Liability = "liability",
+        /// The owners' share.
+        Equity = "equity",
+        /// The bank's earnings.
+        Income = "income",
+        /// The bank's costs.
+        Expense = "expense",
+    }
 }
 
 impl AccountKind {
-    /// All kinds, in the order of the financial statements.
-    pub const ALL: [Self; 5] = [Self::Asset, Self::Liability, Self::Equity, Self::Income, Self::Expense];
-
-    /// Returns the name used in files.
-    pub const fn name(self) -> &'static str {
-        match self {
-            Self::Asset => "asset",
-            Self::Liability => "liability",
-            Self::Equity => "equity",
-            Self::Income => "income",
-            Self::Expense => "expense",
-        }
-    }
-
     /// Returns whether this is an income statement account, which is closed at year end and is not on the
     /// balance sheet.
     pub const fn is_profit_and_loss(self) -> bool {

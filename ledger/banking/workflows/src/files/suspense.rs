@@ -38,28 +38,18 @@ pub struct Receipt {
     pub texts: RemittanceInfo,
 }
 
-/// What connects a receipt with a loan.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum Clue {
-    /// The reference, or the whole remittance text, is the id of the loan or of its account.
-    Reference,
-    /// The receipt has the borrower's telephone or identity number.
-    Phone,
-    /// A number within a text is the id of the loan or of its account.
-    Number,
-    /// The payer has the borrower's name.
-    Name,
-}
-
-impl Clue {
-    /// Returns the name used in machine-readable output.
-    pub const fn name(self) -> &'static str {
-        match self {
-            Self::Reference => "reference",
-            Self::Phone => "phone",
-            Self::Number => "number",
-            Self::Name => "name",
-        }
+fen_terms::named! {
+    /// What connects a receipt with a loan.
+    #[derive(Clone, Copy, PartialEq, Eq, Debug)]
+    pub enum Clue {
+        /// The reference, or the whole remittance text, is the id of the loan or of its account.
+        Reference = "reference",
+        /// The receipt has the borrower's telephone or identity number.
+        Phone = "phone",
+        /// A number within a text is the id of the loan or of its account.
+        Number = "number",
+        /// The payer has the borrower's name.
+        Name = "name",
     }
 }
 

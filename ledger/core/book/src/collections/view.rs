@@ -49,32 +49,19 @@ impl WorkListSortOrder {
     }
 }
 
-/// The breakdown of a report. Currencies are always kept apart.
-#[derive(Clone, Copy, Default, PartialEq, Eq, Debug)]
-pub enum GroupBy {
-    /// The report has no breakdown.
-    #[default]
-    Total,
-    /// The report is broken down by product.
-    Product,
-    /// The report is broken down by loan officer.
-    Officer,
-    /// The report is broken down by branch.
-    Branch,
-}
-
-impl GroupBy {
-    /// All variants.
-    pub const ALL: [Self; 4] = [Self::Total, Self::Product, Self::Officer, Self::Branch];
-
-    /// Returns the name used in APIs.
-    pub const fn name(self) -> &'static str {
-        match self {
-            Self::Total => "total",
-            Self::Product => "product",
-            Self::Officer => "officer",
-            Self::Branch => "branch",
-        }
+fen_terms::named! {
+    /// The breakdown of a report. Currencies are always kept apart.
+    #[derive(Clone, Copy, Default, PartialEq, Eq, Debug)]
+    pub enum GroupBy {
+        /// The report has no breakdown.
+        #[default]
+        Total = "total",
+        /// The report is broken down by product.
+        Product = "product",
+        /// The report is broken down by loan officer.
+        Officer = "officer",
+        /// The report is broken down by branch.
+        Branch = "branch",
     }
 }
 

@@ -116,34 +116,26 @@ pub struct DepositProduct {
     pub dormant_after: u16,
 }
 
-/// A control account of a deposit product. As with loan products, each shard keeps its own share.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum DepositRole {
-    /// Expense: posted interest.
-    InterestExpense,
-    /// Income: interest on overdrafts, negative rates, penalties.
-    InterestIncome,
-    /// Liability: withholding tax.
-    TaxPayable,
-    /// Liability: accrued interest that has not been posted yet.
-    InterestPayable,
-    /// Asset: accrued overdraft interest that has not been posted yet.
-    InterestReceivable,
-    /// Income: charges.
-    FeeIncome,
+fen_terms::named! {
+    /// A control account of a deposit product. As with loan products, each shard keeps its own share.
+    #[derive(Clone, Copy, PartialEq, Eq, Debug)]
+    pub enum DepositRole {
+        /// Expense: posted interest.
+        InterestExpense = "deposit_interest_expense",
+        /// Income: interest on overdrafts, negative rates, penalties.
+        InterestIncome = "deposit_interest_income",
+        /// Liability: withholding tax.
+        TaxPayable = "withholding_tax_payable",
+        /// Liability: accrued interest that has not been posted yet.
+        InterestPayable = "deposit_interest_payable",
+        /// Asset: accrued overdraft interest that has not been posted yet.
+        InterestReceivable = "deposit_interest_receivable",
+        /// Income: charges.
+        FeeIncome = "deposit_fee_income",
+    }
 }
 
 impl DepositRole {
-    /// All roles.
-    pub const ALL: [Self; 6] = [
-        Self::InterestExpense,
-        Self::InterestIncome,
-        Self::TaxPayable,
-        Self::InterestPayable,
-        Self::InterestReceivable,
-        Self::FeeIncome,
-    ];
-
     /// Returns the role's number within the account id. Loan roles use the lower numbers.
     pub const fn number(self) -> u8 {
         match self {
@@ -165,18 +157,6 @@ impl DepositRole {
             Self::InterestPayable => 9_053,
             Self::InterestReceivable => 9_054,
             Self::FeeIncome => 9_055,
-        }
-    }
-
-    /// Returns the display name.
-    pub const fn name(self) -> &'static str {
-        match self {
-            Self::InterestExpense => "deposit_interest_expense",
-            Self::InterestIncome => "deposit_interest_income",
-            Self::TaxPayable => "withholding_tax_payable",
-            Self::InterestPayable => "deposit_interest_payable",
-            Self::InterestReceivable => "deposit_interest_receivable",
-            Self::FeeIncome => "deposit_fee_income",
         }
     }
 }

@@ -16,10 +16,11 @@ mod content;
 
 use super::{Disk, File};
 use content::{MemoryFileContent, SeededRng};
+use parking_lot::{Mutex, MutexGuard};
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 
 /// The kinds of call into which a fault can be injected.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
@@ -208,15 +209,10 @@ impl MemoryDisk {
         Self::default()
     }
 
-    fn lock_state(&self) -> MutexGuard<'_, MemoryDiskState> {
-        // A poisoned lock is safe to use, because nothing here panics in the middle of an update.
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     /// Simulates a power loss and restart. The seed determines which non-durable data survives. Open handles
     /// become invalid, and pending faults are cleared.
     pub fn simulate_power_loss(&self, seed: u64) {
-        let state = &mut *self.lock_state();
+        let state = &mut *self.state.lock();
         let mut rng = SeededRng::new(seed);
         let surviving = rng.next_below(state.unsynced_name_changes.len() as u64 + 1);
         for change in
@@ -236,7 +232,7 @@ impl MemoryDisk {
     /// Simulates killing the process but not the machine. All written data survives, and open handles become
     /// invalid.
     pub fn simulate_process_kill(&self) {
-        let state = &mut *self.lock_state();
+        let state = &mut *self.state.lock();
         state.pending_faults.clear();
         state.is_halted = false;
         state.crash_count += 1;
@@ -245,7 +241,7 @@ impl MemoryDisk {
     /// Returns an independent disk with the same contents, like a machine image.
     #[must_use]
     pub fn durable_copy(&self) -> Self {
-        let state = self.lock_state();
+        let state = self.state.lock();
         let image = MemoryDiskState {
             directories: state.directories.clone(),
             files_by_path: state.files_by_path.clone(),
@@ -258,32 +254,32 @@ impl MemoryDisk {
 
     /// Schedules a fault.
     pub fn inject_fault(&self, injection: InjectedFault) {
-        self.lock_state().pending_faults.push(injection);
+        self.state.lock().pending_faults.push(injection);
     }
 
     /// Clears all pending faults.
     pub fn clear_faults(&self) {
-        self.lock_state().pending_faults.clear();
+        self.state.lock().pending_faults.clear();
     }
 
     /// Returns the number of calls so far, excluding opens and listings.
     pub fn call_count(&self) -> u64 {
-        self.lock_state().call_count
+        self.state.lock().call_count
     }
 
     /// Limits the total size of all files. `None` removes the limit.
     pub fn set_capacity(&self, bytes: Option<u64>) {
-        self.lock_state().capacity = bytes;
+        self.state.lock().capacity = bytes;
     }
 
     /// Returns the total size of all files, as counted against the limit.
     pub fn used_bytes(&self) -> u64 {
-        self.lock_state().used_bytes()
+        self.state.lock().used_bytes()
     }
 
     /// Durably inverts bit `bit` (0 to 7) of the byte at `offset`. Returns `false` if there is no such byte.
     pub fn flip_bit(&self, path: &Path, offset: u64, bit: u8) -> bool {
-        let state = &mut *self.lock_state();
+        let state = &mut *self.state.lock();
         match state.files_by_path.get(path) {
             Some(&content) => state.contents[content].flip_bit(offset, bit),
             None => false,
@@ -293,7 +289,7 @@ impl MemoryDisk {
 
 impl Disk for MemoryDisk {
     fn open(&self, path: &Path) -> io::Result<Arc<dyn File>> {
-        let state = self.lock_state();
+        let state = self.state.lock();
         if state.is_halted {
             return Err(halted_error());
         }
@@ -302,7 +298,7 @@ impl Disk for MemoryDisk {
     }
 
     fn create(&self, path: &Path) -> io::Result<Arc<dyn File>> {
-        let state = &mut *self.lock_state();
+        let state = &mut *self.state.lock();
         state.check_directory(path)?;
         if state.files_by_path.contains_key(path) || state.directories.contains(path) {
             return Err(io::ErrorKind::AlreadyExists.into());
@@ -314,7 +310,7 @@ impl Disk for MemoryDisk {
     }
 
     fn create_dir(&self, path: &Path) -> io::Result<()> {
-        let state = &mut *self.lock_state();
+        let state = &mut *self.state.lock();
         if state.is_halted {
             return Err(halted_error());
         }
@@ -328,7 +324,7 @@ impl Disk for MemoryDisk {
     }
 
     fn list(&self, directory: &Path) -> io::Result<Vec<String>> {
-        let state = self.lock_state();
+        let state = self.state.lock();
         if state.is_halted {
             return Err(halted_error());
         }
@@ -343,7 +339,7 @@ impl Disk for MemoryDisk {
     }
 
     fn rename(&self, from: &Path, to: &Path) -> io::Result<()> {
-        let state = &mut *self.lock_state();
+        let state = &mut *self.state.lock();
         state.check_directory(to)?;
         if !state.files_by_path.contains_key(from) {
             return Err(io::ErrorKind::NotFound.into());
@@ -352,7 +348,7 @@ impl Disk for MemoryDisk {
     }
 
     fn remove(&self, path: &Path) -> io::Result<()> {
-        let state = &mut *self.lock_state();
+        let state = &mut *self.state.lock();
         if !state.files_by_path.contains_key(path) {
             return Err(io::ErrorKind::NotFound.into());
         }
@@ -360,7 +356,7 @@ impl Disk for MemoryDisk {
     }
 
     fn sync_dir(&self, directory: &Path) -> io::Result<()> {
-        let state = &mut *self.lock_state();
+        let state = &mut *self.state.lock();
         finish(&state.register_call(DiskCallKind::Sync)?)?;
         let (synced, rest): (Vec<_>, Vec<_>) = state
             .unsynced_name_changes
@@ -382,7 +378,7 @@ struct MemoryFile {
 
 impl MemoryFile {
     fn state(&self) -> io::Result<MutexGuard<'_, MemoryDiskState>> {
-        let state = self.disk.lock_state();
+        let state = self.disk.state.lock();
         if state.crash_count == self.crash_count_at_open && !state.is_halted {
             Ok(state)
         } else {

@@ -21,9 +21,10 @@ use crate::segment::{
     encode_columns, first_record, put_varint, seal, u32_to_usize, usize_to_u32,
 };
 use fen_book::{CHUNK_RECORDS, RecordNumber};
+use parking_lot::Mutex;
 use std::ops::{Range, RangeInclusive};
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex, OnceLock, PoisonError};
+use std::sync::{Arc, OnceLock};
 use zerocopy::{FromBytes, Immutable, IntoBytes};
 
 /// The format version that this release writes in the header, and the newest that it reads.
@@ -338,7 +339,7 @@ impl JournalIndexRun {
 
     /// Returns the filter, loading it unless it is in memory.
     pub(super) fn load_filter(&self) -> Result<Arc<RunBloomFilter>, JournalError> {
-        let mut cached = self.filter.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut cached = self.filter.lock();
         if let Some(filter) = &*cached {
             return Ok(Arc::clone(filter));
         }
@@ -347,7 +348,7 @@ impl JournalIndexRun {
 
     /// Frees the filter.
     pub(super) fn release_filter(&self) {
-        *self.filter.lock().unwrap_or_else(PoisonError::into_inner) = None;
+        *self.filter.lock() = None;
     }
 
     /// Returns the filter shared with adjacent runs, if any. A key that fails it is in none of them.

@@ -9,7 +9,7 @@
 //! **Invariants.** Nothing is rewritten: the archived file has the same bytes and name. A corrupt segment is
 //! not moved, because it can still be compared and repaired in place.
 
-use super::{Journal, JournalError, lock_ignoring_poison};
+use super::{Journal, JournalError};
 use crate::index::{KeyKind, candidate_ranges, for_each_candidate, may_contain_any};
 use crate::segment::{first_record, parse_file_name};
 use fen_book::{RecordNumber, Timestamp, TransferId};
@@ -30,7 +30,7 @@ pub enum ArchiveOutcome {
 impl Journal {
     /// Moves a segment to the archive if all its records have timestamps before `before`.
     pub fn archive_segment(&self, number: u32, before: Timestamp) -> Result<ArchiveOutcome, JournalError> {
-        let _guard = lock_ignoring_poison(&self.archive_lock);
+        let _guard = self.archive_lock.lock();
         let view = self.sealed_snapshot();
         let meta = self.segment_meta(&view, number)?;
         if meta.zone_map.timestamps.max >= before {
@@ -82,7 +82,7 @@ impl Journal {
             archived.push(ids[index]);
         });
         for (range, index) in candidate_ranges(&view.index_runs, ids, below) {
-            let filter = lock_ignoring_poison(&self.range_filters).get(range);
+            let filter = self.range_filters.lock().get(range);
             if filter.is_none_or(|filter| filter.may_contain(ids[index])) {
                 archived.push(ids[index]);
             }

@@ -1,16 +1,17 @@
 //! The journal's files. Each is written in full under a temporary name and then renamed, and is opened on
 //! demand.
 
-use super::{JournalError, SegmentMeta, lock_ignoring_poison};
+use super::{JournalError, SegmentMeta};
 use crate::background::WRITE_CHUNK_BYTES;
 use crate::disk::Disk;
 use crate::index::{JournalIndexRun, SegmentEntries, parse_run_name, run_name};
 use crate::segment::{Segment, SegmentHash, file_name, parse_file_name, u32_to_usize};
+use parking_lot::Mutex;
 use std::collections::BTreeMap;
 use std::io;
 use std::ops::RangeInclusive;
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 
 /// Maximum number of open segments. Beyond that, the least recently used one is closed.
 pub const OPEN_SEGMENTS_MAX: usize = 256;
@@ -348,22 +349,22 @@ impl OpenSegments {
         number: u32,
         open: impl FnOnce() -> Result<Arc<Segment>, JournalError>,
     ) -> Result<Arc<Segment>, JournalError> {
-        if let Some(segment) = lock_ignoring_poison(&self.cache).find(number) {
+        if let Some(segment) = self.cache.lock().find(number) {
             return Ok(segment);
         }
         let segment = open()?;
-        lock_ignoring_poison(&self.cache).insert(number, Arc::clone(&segment));
+        self.cache.lock().insert(number, Arc::clone(&segment));
         Ok(segment)
     }
 
     /// Closes a segment whose file has been replaced.
     pub(super) fn evict(&self, number: u32) {
-        lock_ignoring_poison(&self.cache).segments.remove(&number);
+        self.cache.lock().segments.remove(&number);
     }
 
     /// Closes all segments.
     pub(super) fn clear(&self) {
-        lock_ignoring_poison(&self.cache).segments.clear();
+        self.cache.lock().segments.clear();
     }
 }
 

@@ -1,6 +1,6 @@
 //! Finds sealed records by id, and the records that resolved pending transfers.
 
-use super::{FoundRecord, Journal, JournalError, SealedSnapshot, locate_record, lock_ignoring_poison};
+use super::{FoundRecord, Journal, JournalError, SealedSnapshot, locate_record};
 use crate::index::{IdRange, IdRangeFilter, KeyKind, candidate_ranges, for_each_candidate};
 use crate::segment::{SegmentReader, field, from_halves};
 use fen_book::{RecordNumber, TransferId};
@@ -108,7 +108,7 @@ impl Journal {
     ) -> Result<(), JournalError> {
         for group in candidate_ranges(&view.index_runs, ids, below).chunk_by(|one, other| one.0 == other.0) {
             let range = group[0].0;
-            let filter = lock_ignoring_poison(&self.range_filters).get(range);
+            let filter = self.range_filters.lock().get(range);
             let passes = |id| filter.as_ref().is_none_or(|filter| filter.may_contain(id));
             if !group.iter().any(|(_, index)| passes(ids[*index])) {
                 continue;
@@ -125,7 +125,7 @@ impl Journal {
             }
             if has_absent_id && filter.is_none() {
                 let filter = IdRangeFilter::from_ids(&stored);
-                lock_ignoring_poison(&self.range_filters).insert(*range, filter);
+                self.range_filters.lock().insert(*range, filter);
             }
         }
         Ok(())

@@ -10,7 +10,7 @@
 //! The file is only a cache, and is rebuilt if it is corrupt, foreign or lost. Tested in `journal/tests` and
 //! by every proof.
 
-use super::{Journal, JournalError, lock_ignoring_poison};
+use super::{Journal, JournalError};
 use crate::segment::{RECORDS_PER_BLOCK, SegmentHash, SegmentReader, block_and_row, usize_to_u32};
 use fen_book::CHUNK_RECORDS;
 use fen_proof::TreeHash;
@@ -82,7 +82,7 @@ impl Journal {
     /// Returns the Merkle root of one segment's records. It is computed once per segment.
     pub fn record_root(&self, number: u32) -> Result<TreeHash, JournalError> {
         let hash = self.segment_meta(&self.sealed_snapshot(), number)?.hash;
-        let mut roots = lock_ignoring_poison(&self.merkle_root_cache);
+        let mut roots = self.merkle_root_cache.lock();
         if !roots.is_loaded {
             let bytes = self.files.read(ROOTS_FILE_NAME)?;
             roots.by_segment =
@@ -102,7 +102,7 @@ impl Journal {
 
     /// Persists the computed roots, so that later callers need not recompute them.
     pub fn persist_record_roots(&self) -> Result<(), JournalError> {
-        let mut roots = lock_ignoring_poison(&self.merkle_root_cache);
+        let mut roots = self.merkle_root_cache.lock();
         if roots.is_dirty {
             let bytes = roots.to_bytes();
             self.files.write(ROOTS_FILE_NAME, |write| write(&bytes))?;

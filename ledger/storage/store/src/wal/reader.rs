@@ -4,8 +4,9 @@ use super::frame::{HEADER_BYTES, WalFrameHeader, compute_body_checksum};
 use super::segment::segment_file_name;
 use super::{FramePosition, RecoveredFrame, SegmentNumber, WalEntry, WalError};
 use crate::disk::{BlockAlignedBuffer, File};
+use parking_lot::RwLock;
 use std::collections::BTreeMap;
-use std::sync::{Arc, PoisonError, RwLock};
+use std::sync::Arc;
 
 /// The open segments of a log, shared between its writer and its readers.
 #[derive(Clone, Default)]
@@ -13,16 +14,16 @@ pub(super) struct WalSegmentFiles(Arc<RwLock<BTreeMap<SegmentNumber, Arc<dyn Fil
 
 impl WalSegmentFiles {
     pub(super) fn insert(&self, segment: SegmentNumber, file: Arc<dyn File>) {
-        self.0.write().unwrap_or_else(PoisonError::into_inner).insert(segment, file);
+        self.0.write().insert(segment, file);
     }
 
     fn get(&self, segment: SegmentNumber) -> Option<Arc<dyn File>> {
-        self.0.read().unwrap_or_else(PoisonError::into_inner).get(&segment).cloned()
+        self.0.read().get(&segment).cloned()
     }
 
     /// Removes and returns the oldest segment if it is below `before`.
     pub(super) fn pop_below(&self, before: SegmentNumber) -> Option<(SegmentNumber, Arc<dyn File>)> {
-        let mut segments = self.0.write().unwrap_or_else(PoisonError::into_inner);
+        let mut segments = self.0.write();
         let oldest = segments.first_entry()?;
         (*oldest.key() < before).then(|| oldest.remove_entry())
     }

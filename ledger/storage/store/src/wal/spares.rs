@@ -8,9 +8,10 @@
 use super::{WalError, WalOptions};
 use crate::background::{WRITE_CHUNK_BYTES, write_throttled};
 use crate::disk::{BlockAlignedBuffer, Disk, File};
+use parking_lot::{Mutex, MutexGuard};
 use std::io;
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 
 const SPARE_NAME_PREFIX: &str = "spare-";
 
@@ -77,7 +78,7 @@ impl SpareFilePool {
 
     fn lock_pool(&self) -> MutexGuard<'_, SparePoolState> {
         // No thread panics while holding the lock.
-        self.pool.lock().unwrap_or_else(PoisonError::into_inner)
+        self.pool.lock()
     }
 
     /// Returns the number of spare files.

@@ -20,21 +20,23 @@ use std::ops::Range;
 /// The codes of the transfers that the ledger posts for loans, deposits, receivables and day-end.
 const AUTOMATIC_POSTING_CODES: Range<u16> = 9_100..9_500;
 
-/// The kind of a lost record.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-enum LostRecordKind {
-    /// A transfer that posted at once.
-    Payment,
-    /// A pending transfer that is still open or was posted.
-    Reservation,
-    /// The post of a pending transfer.
-    ReservationPost,
-    /// The void of a pending transfer that the successor still has.
-    ReservationVoid,
-    /// A posting that the ledger made for another command.
-    GeneratedPosting,
-    /// A cross-shard transfer that its payee's shard rejected or never decided.
-    IncompleteCrossShard,
+fen_terms::named! {
+    /// The kind of a lost record.
+    #[derive(Clone, Copy, PartialEq, Eq, Debug)]
+    enum LostRecordKind {
+        /// A transfer that posted at once.
+        Payment = "payment",
+        /// A pending transfer that is still open or was posted.
+        Reservation = "reservation",
+        /// The post of a pending transfer.
+        ReservationPost = "post",
+        /// The void of a pending transfer that the successor still has.
+        ReservationVoid = "void",
+        /// A posting that the ledger made for another command.
+        GeneratedPosting = "ledger_posting",
+        /// A cross-shard transfer that its payee's shard rejected or never decided.
+        IncompleteCrossShard = "incomplete",
+    }
 }
 
 impl LostRecordKind {
@@ -51,17 +53,6 @@ impl LostRecordKind {
             Self::Reservation
         } else {
             Self::Payment
-        }
-    }
-
-    fn name(self) -> &'static str {
-        match self {
-            Self::Payment => "payment",
-            Self::Reservation => "reservation",
-            Self::ReservationPost => "post",
-            Self::ReservationVoid => "void",
-            Self::GeneratedPosting => "ledger_posting",
-            Self::IncompleteCrossShard => "incomplete",
         }
     }
 }

@@ -18,11 +18,12 @@ use fen_book::{
 };
 use fen_connection::Connection;
 use fen_ledger::{Ledger, LoanNumber};
+use parking_lot::Mutex;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 use std::path::Path;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
-use std::sync::{Arc, Mutex};
 use tempfile::TempDir;
 use tokio::sync::mpsc::UnboundedReceiver;
 
@@ -65,7 +66,7 @@ impl ShardModel {
         let (id, pending_id) = (transfer.id.get(), transfer.pending_id.get());
         let (key, account) =
             (if pending_id == 0 { id } else { pending_id }, transfer.credit_account_id.get());
-        let first_account = *self.first_credited_accounts.lock().unwrap().entry(key).or_insert(account);
+        let first_account = *self.first_credited_accounts.lock().entry(key).or_insert(account);
         if first_account == account || !self.has_shard_per_account.load(Ordering::Relaxed) {
             return transfer;
         }
@@ -151,7 +152,7 @@ impl LedgerClient for FailingLedger {
     }
 
     fn lookup_customer_names(&self, customers: Vec<u64>) -> LedgerCallFuture<'_, Vec<Option<String>>> {
-        let names = self.customer_names.lock().unwrap();
+        let names = self.customer_names.lock();
         self.shards.read(false, customers.iter().map(|customer| names.get(customer).cloned()).collect())
     }
 }
@@ -248,7 +249,7 @@ impl TestSchemeBank {
 
     pub(super) fn set_customer_name(&self, account: u128, name: &str) {
         let customer = crate::record_log::account_customer_number(account);
-        self.ledger.customer_names.lock().unwrap().insert(customer, name.to_owned());
+        self.ledger.customer_names.lock().insert(customer, name.to_owned());
     }
 
     pub(super) fn execute_ledger_command(&self, command: &Value) {

@@ -120,7 +120,7 @@ fn sealing_and_new_ids_do_not_depend_on_the_archive() {
     let is_sealing_blocked = std::thread::scope(|scope| {
         scope.spawn(|| journal.archive_segment(0, Timestamp::MAX).unwrap());
         disk.barrier.wait();
-        let is_locked = journal.seal_lock.try_lock().is_err();
+        let is_locked = journal.seal_lock.try_lock().is_none();
         disk.barrier.wait();
         is_locked
     });
