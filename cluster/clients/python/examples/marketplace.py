@@ -68,9 +68,9 @@ def finance(fen: Client, key: int, order: int, buyer: int, cents: int, today: da
 def main(fen: Client) -> None:
     for own in (BANK, FEES):
         fen.create_account(id=own, ledger=USD, code=OWN).check()
-    period, quarter = Period(unit=PeriodUnit.WEEK, every=2), Decimal(25)
+    period, down = Period(unit=PeriodUnit.WEEK, every=2), Decimal(25)
     fen.put_product(
-        id=PAY_IN_FOUR, ledger=USD, annual_rate=Decimal(0), down_payment_percent=quarter, periods=3, period=period, auto_debit=True
+        id=PAY_IN_FOUR, ledger=USD, annual_rate=Decimal(0), down_payment_percent=down, periods=3, period=period, auto_debit=True
     ).check()
     ada, lamps, rugs = (sign_up(fen, new_id(), name) for name in ("Ada Byrne", "Lamp Works", "Rug Loft"))
     pay(fen, new_id(), 0, (BANK, ada, 50_00))
