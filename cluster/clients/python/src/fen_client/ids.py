@@ -27,8 +27,8 @@ def new_id(payer: int | None = None) -> int:
 
     Each id is greater than the last, also in its upper half, which is an account's customer number.
 
-    For a transfer or a loan event, pass the account of the customer who pays or borrows, or the payee's if the bank pays. The id's
-    home is then that customer's slot, which saves a sharded cluster a round trip to another shard.
+    For a transfer or a loan event, pass the account of the customer who pays or borrows, or the payee's if the bank pays.
+    The id's home is then that customer's slot, which saves a sharded cluster a round trip to another shard.
     """
     fresh = (time.time_ns() // 1_000_000) << 80 | secrets.randbits(80)
     sequence = _sequence.get()
