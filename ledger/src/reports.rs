@@ -64,6 +64,8 @@ pub struct DayEndStatus {
     pub business_date: Option<BusinessDate>,
     /// The last closed day and the timestamp of its last chunk.
     pub last_closed: Option<(BusinessDate, Timestamp)>,
+    /// The last day of the last closed accounting period.
+    pub closed_period_end: Option<BusinessDate>,
 }
 
 impl Ledger {
@@ -116,6 +118,7 @@ pub fn day_end_status(book: &Book) -> DayEndStatus {
     DayEndStatus {
         business_date: book.loans().business_date(),
         last_closed: last.map(|(day, timestamp)| (BusinessDate::new(day.number() - 1), *timestamp)),
+        closed_period_end: book.account_restrictions().closed_period_end().map(BusinessDate::from),
     }
 }
 

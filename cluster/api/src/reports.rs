@@ -110,6 +110,7 @@ pub fn encode_day_end_status(status: &DayEndStatus) -> wire::DayEndStatus {
         business_date: status.business_date.map(BusinessDate::get),
         last_closed: status.last_closed.map(|(day, _)| day.get()),
         last_closed_at: status.last_closed.map_or(0, |(_, timestamp)| timestamp.get()),
+        closed_period_end: status.closed_period_end.map(BusinessDate::get),
     }
 }
 
@@ -119,6 +120,7 @@ pub fn decode_day_end_status(message: &wire::DayEndStatus) -> DayEndStatus {
     DayEndStatus {
         business_date: message.business_date.map(BusinessDate::new),
         last_closed: message.last_closed.map(|day| (BusinessDate::new(day), at)),
+        closed_period_end: message.closed_period_end.map(BusinessDate::new),
     }
 }
 
@@ -126,6 +128,7 @@ pub fn decode_day_end_status(message: &wire::DayEndStatus) -> DayEndStatus {
 /// once the last shard has closed it.
 pub fn merge_day_end_status(sum: &mut DayEndStatus, part: &DayEndStatus) {
     sum.business_date = sum.business_date.min(part.business_date);
+    sum.closed_period_end = sum.closed_period_end.min(part.closed_period_end);
     sum.last_closed = match (sum.last_closed, part.last_closed) {
         (Some(one), Some(other)) if one.0 == other.0 => Some((one.0, one.1.max(other.1))),
         (one, other) => one.min(other),
@@ -283,6 +286,7 @@ mod tests {
         let at = |day: i32, timestamp: u64| DayEndStatus {
             business_date: Some(BusinessDate::new(day + 1)),
             last_closed: Some((BusinessDate::new(day), Timestamp::new(timestamp))),
+            closed_period_end: Some(BusinessDate::new(day)),
         };
         for (one, other, both) in [(at(5, 9), at(5, 7), at(5, 9)), (at(6, 9), at(5, 7), at(5, 7))] {
             let mut sum = one;

@@ -89,13 +89,14 @@ pub(crate) fn render_toolbar(links: &[(String, &str)]) -> Markup {
     html! { div.toolbar { @for (address, label) in links { a.button.plain href=(address) { (label) } } } }
 }
 
-/// Returns the business date and the last closed day, as key figures.
+/// Returns the business date, the last closed day and the last closed month, as key figures.
 pub(crate) fn business_date_metrics(status: &DayEndStatus) -> Vec<(&'static str, Markup)> {
     let strings = &MessageCatalog::current().staff_pages;
     let date = |date: Option<BusinessDate>| html! { @match date.and_then(BusinessDate::day) { Some(day) => (day), None => (strings.none_yet) } };
     vec![
         (strings.business_date, date(status.business_date)),
         (strings.closed_through, date(status.last_closed.map(|(day, _)| day))),
+        (strings.months_closed_through, date(status.closed_period_end)),
     ]
 }
 

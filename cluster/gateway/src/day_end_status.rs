@@ -48,7 +48,7 @@ impl DayEndStatusCache {
         statuses: &[DayEndStatus],
     ) -> Result<DayEndStatus, ServeError> {
         let merged = merge_statuses(statuses)?;
-        let current = statuses.iter().filter(|status| status.business_date == merged.business_date);
+        let current = statuses.iter().filter(|status| has_same_dates(status, &merged));
         if directory.shards.len() > 1 && current.count() == directory.shards.len() {
             *self.0.agreed_status.lock().unwrap_or_else(PoisonError::into_inner) = Some((directory, merged));
         }
@@ -77,7 +77,7 @@ impl Gateway {
     ) -> Result<DayEndStatus, ServeError> {
         let directory = self.directory();
         if let Some(cached) = self.day_end_status_cache.get(&directory)
-            && self.one_shard_confirms_date(cached.business_date, call).await?
+            && self.one_shard_confirms(&cached, call).await?
         {
             return Ok(cached);
         }
@@ -99,7 +99,7 @@ impl Gateway {
         // One shard cannot confirm that no other has received the first date.
         if let Some(cached) = self.day_end_status_cache.get(&directory)
             && cached.business_date.is_some()
-            && self.one_shard_confirms_date(cached.business_date, call).await?
+            && self.one_shard_confirms(&cached, call).await?
         {
             return Ok(cached.business_date);
         }
@@ -109,10 +109,11 @@ impl Gateway {
         Ok(self.day_end_status_cache.merge_and_record(directory, &statuses)?.business_date)
     }
 
-    /// Returns whether a shard that this node leads, or else the first, reports `date`. Returns `false` if that shard is down.
-    async fn one_shard_confirms_date(
+    /// Returns whether a shard that this node leads, or else the first, reports the cached business date and closed period.
+    /// Returns `false` if that shard is down.
+    async fn one_shard_confirms(
         &self,
-        date: Option<BusinessDate>,
+        cached: &DayEndStatus,
         call: &CallContext,
     ) -> Result<bool, ServeError> {
         let router = self.router();
@@ -124,8 +125,12 @@ impl Gateway {
         let group = led.filter(is_serving).unwrap_or(GroupId(1));
         let read = self.read_shard(group, &ShardQuery::DayEndStatus, call).boxed();
         let Some(response) = router.read_unless_shard_down((group, read)).await else { return Ok(false) };
-        Ok(decode_status(response?)?.business_date == date)
+        Ok(has_same_dates(&decode_status(response?)?, cached))
     }
+}
+
+fn has_same_dates(one: &DayEndStatus, other: &DayEndStatus) -> bool {
+    (one.business_date, one.closed_period_end) == (other.business_date, other.closed_period_end)
 }
 
 fn decode_status(response: Bytes) -> Result<DayEndStatus, ServeError> {
@@ -169,8 +174,10 @@ mod tests {
 
     #[test]
     fn shard_dated_by_a_later_day_end_does_not_hide_the_closed_day() {
-        let first =
-            |day: i32| DayEndStatus { business_date: Some(BusinessDate::new(day)), last_closed: None };
+        let first = |day: i32| DayEndStatus {
+            business_date: Some(BusinessDate::new(day)),
+            ..DayEndStatus::default()
+        };
         let closed = |day: i32, timestamp: u64| DayEndStatus {
             last_closed: Some((BusinessDate::new(day), Timestamp::new(timestamp))),
             ..first(day + 1)
@@ -188,8 +195,10 @@ mod tests {
 
     #[test]
     fn shard_that_missed_the_first_date_does_not_hide_it() {
-        let status =
-            |day: Option<i32>| DayEndStatus { business_date: day.map(BusinessDate::new), last_closed: None };
+        let status = |day: Option<i32>| DayEndStatus {
+            business_date: day.map(BusinessDate::new),
+            ..DayEndStatus::default()
+        };
         for (days, expected) in [([None, Some(8), Some(7)], Some(7)), ([None; 3], None)] {
             let mut statuses = Vec::from(days.map(status));
             omit_undated_shards(&mut statuses);

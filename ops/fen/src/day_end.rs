@@ -212,7 +212,7 @@ mod tests {
     #[test]
     fn first_day_has_no_closed_day() {
         let today = BusinessDate::new(Day::parse("2026-12-20").unwrap().number());
-        let first = format_status(&DayEndStatus { business_date: Some(today), last_closed: None });
+        let first = format_status(&DayEndStatus { business_date: Some(today), ..DayEndStatus::default() });
         assert_eq!(first, "The business date is 2026-12-20, the first day of this ledger.\n");
     }
 }
