@@ -104,7 +104,7 @@ mod tests {
                 data_dir: Some(data_dir.path().to_owned()),
                 ..BenchmarkPlan::for_scenario(scenario)
             };
-            let host = RunEnvironment { fen_binary: Path::new("fen"), external_cluster: None };
+            let host = RunEnvironment { fen_binary: std::path::Path::new("fen"), external_cluster: None };
             let report = run_scenario(&plan, host, &NoProgress).unwrap();
             assert_eq!(report.verification_errors, Vec::<String>::new());
             assert!(report.verified && report.measured_transfers > 0 && report.disk_bytes > 0);
