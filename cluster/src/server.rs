@@ -13,7 +13,7 @@ mod shard_supervisor;
 use fen_base::config::Config;
 use fen_base::environment::{ClientListenerMode, NodeEnvironment};
 use fen_base::error::{FatalError, NodeError};
-use fen_coordination::security_courier;
+use fen_coordination::{security_courier, transactions};
 use fen_gateway::listener::GatewayListener;
 use fen_gateway::{CallContext, Gateway};
 use fen_net::{
@@ -305,6 +305,7 @@ impl ShardStarter {
             .boxed(),
             zone::report_node_zone(router.clone(), config.zone.clone()).boxed(),
             after_upgrade(router, security_courier::run_outbox_delivery(router.clone())),
+            transactions::run_claim_recovery(router.clone()).boxed(),
             day_end_payments,
             after_upgrade(router, router.clone().run_quota_corrections()),
             router.clone().maintain_relays().boxed(),

@@ -130,8 +130,8 @@ async fn cross_shard_transfer_behaves_like_a_local_one() {
     assert_eq!(post(client, pay(6_001, anna, missing_account, 1)).await, Status::IdAlreadyFailed);
     assert_eq!(client.lookup_transfers(&[TransferId::new(6_001)]).await.unwrap(), [None]);
     let linked = Transfer { flags: TransferFlags::LINKED, ..pay(6_002, anna, bea, 1) };
-    let chain = client.create_transfers(&[linked, pay(6_003, anna, BANK, 1)]).await.unwrap();
-    assert!(chain.iter().all(|outcome| outcome.status == Status::LinkedEventsCrossShards));
+    let chain = client.create_transfers(&[linked, pay(6_003, anna, BANK, 100_000)]).await.unwrap();
+    assert_eq!([chain[0].status, chain[1].status], [Status::LinkedEventFailed, Status::ExceedsCredits]);
     let clearing = clearing_account(1, 2, CNY).unwrap();
     let to_clearing = client.create_transfers(&[pay(6_004, anna, clearing, 1)]).await;
     assert!(

@@ -352,7 +352,7 @@ impl BalanceRecount {
                 );
                 self.record_error(message);
             }
-            self.check_balance_limits(book, slot, account);
+            self.check_balance_limits(book, slot, account, [debits, credits]);
             self.add_to_ledger_totals(account);
         }
         self.audit.accounts = u64::try_from(book.accounts().len()).unwrap_or(u64::MAX);
@@ -369,7 +369,14 @@ impl BalanceRecount {
         std::mem::take(&mut self.audit)
     }
 
-    fn check_balance_limits(&mut self, book: &Book, slot: AccountSlot, account: &Account) {
+    /// Checks an account's limit. A claimed chain may spend what it credits, so the amounts in flight extend the limit.
+    fn check_balance_limits(
+        &mut self,
+        book: &Book,
+        slot: AccountSlot,
+        account: &Account,
+        [debits_in_flight, credits_in_flight]: [Amount; 2],
+    ) {
         let limit = book.accounts().limit(slot);
         let within = |used: [Amount; 2], bound: Amount| {
             let used = used[0].get().saturating_add(used[1].get());
@@ -378,12 +385,12 @@ impl BalanceRecount {
         let debits = [account.debits_pending, account.debits_posted];
         let credits = [account.credits_pending, account.credits_posted];
         if account.flags.contains(AccountFlags::DEBITS_MUST_NOT_EXCEED_CREDITS)
-            && !within(debits, account.credits_posted)
+            && !within(debits, account.credits_posted.saturating_add(credits_in_flight))
         {
             self.record_error(format!("account {}: debits exceed credits", account.id));
         }
         if account.flags.contains(AccountFlags::CREDITS_MUST_NOT_EXCEED_DEBITS)
-            && !within(credits, account.debits_posted)
+            && !within(credits, account.debits_posted.saturating_add(debits_in_flight))
         {
             self.record_error(format!("account {}: credits exceed debits", account.id));
         }

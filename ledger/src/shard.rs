@@ -12,6 +12,7 @@ use fen_book::id_homes::{IdOwner, IdRegistration};
 use fen_book::loan::command::LoanReply;
 use fen_book::loan::day_end::DayEndReply;
 use fen_book::pages::LoadedPage;
+use fen_book::side::{SideAction, SideResult};
 use fen_book::snapshot::{Header, Restore, StoredIndexSource, Table, TablePage};
 use fen_book::{
     AccountId, Behaviour, Book, Chunk, Command, CrossShardFacts, DayEndTask, Prefetch, QueryFilter,
@@ -285,6 +286,29 @@ impl Shard {
         self.book.free_temporary_record_copies();
         self.last_applied_index = LogIndex::new(self.last_applied_index.get() + 1);
         Ok(owners)
+    }
+
+    /// Applies an entry with a side of a chain. See [`Book::apply_side`].
+    ///
+    /// # Errors
+    /// See [`Shard::apply`].
+    pub fn apply_side(
+        &mut self,
+        side: (SideAction, &[Transfer]),
+        last: Timestamp,
+        facts: &CrossShardFacts,
+    ) -> LedgerResult<SideResult> {
+        let prefetch = self.prefetch(&Command::CreateTransfers(side.1), facts)?;
+        let result =
+            self.catch_storage_failure(|shard| shard.book.apply_side(side, last, &prefetch, facts))?;
+        self.last_applied_index = LogIndex::new(self.last_applied_index.get() + 1);
+        Ok(result)
+    }
+
+    /// Applies an entry that stores a marker. See [`Book::push_marker`].
+    pub fn push_marker(&mut self, id: TransferId, value: u64) {
+        self.book.push_marker(id, value);
+        self.last_applied_index = LogIndex::new(self.last_applied_index.get() + 1);
     }
 
     fn assert_is_next_entry(&self, index: LogIndex) {

@@ -5,6 +5,8 @@
 //! |---|---|
 //! | [`cross_shard_driver`] | drives cross-shard transfers to their next step |
 //! | [`security_courier`] | delivers messages about guarantees, pledges and groups between shards |
+//! | [`transactions`] | posts linked chains that span shards, and resolves abandoned claims |
 
 pub mod cross_shard_driver;
 pub mod security_courier;
+pub mod transactions;

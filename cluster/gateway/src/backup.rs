@@ -126,8 +126,10 @@ impl Gateway {
         previous_imbalance: &mut Option<ClearingImbalances>,
         call: &CallContext,
     ) -> Result<wire::BackupReply, ServeError> {
-        let (reply, cuts) = self.take_snapshot(call.deadline).await?;
-        let imbalance = find_imbalances(&cuts, &self.fetch_unacknowledged_steps(&cuts, call).await?);
+        let (reply, mut cuts) = self.take_snapshot(call.deadline).await?;
+        let parts = cuts.iter_mut().map(|(group, cut)| (*group, cut)).collect();
+        let applied_steps = self.fetch_unacknowledged_steps(parts, call).await?;
+        let imbalance = find_imbalances(&cuts, &applied_steps);
         #[cfg(feature = "mutations")]
         if fen_raft::mutations::is_injected(fen_raft::mutations::InjectableBug::InconsistentBackup) {
             return Ok(reply);

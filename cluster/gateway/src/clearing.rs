@@ -5,7 +5,7 @@
 //! their states at that cut are compared. Payments continue. Each clearing account's running total is cached,
 //! so the check does not slow down as history grows.
 
-use super::clearing_check::{AppliedCrossShardSteps, ConsistentCutsByShard};
+use super::clearing_check::AppliedCrossShardSteps;
 use super::scatter::decode_by_shard;
 use super::{CallContext, Gateway};
 use fen_api::findings::{Finding, FindingCode};
@@ -92,16 +92,10 @@ impl Gateway {
         let pause = self.resume_guard(cut_id);
         let result = async {
             self.run_snapshot_step_on_shards(cut_id, BackupSnapshotStep::StandStill, cut_deadline).await?;
-            let parts = self.fetch_clearing_totals(&cut_call).await?;
-            let cut = |(group, part): &(GroupId, wire::ShardClearingState)| {
-                (*group, part.cut.clone().unwrap_or_default())
-            };
-            let applied_steps = self
-                .fetch_unacknowledged_steps(
-                    &parts.iter().map(cut).collect::<ConsistentCutsByShard>(),
-                    &cut_call,
-                )
-                .await?;
+            let mut parts = self.fetch_clearing_totals(&cut_call).await?;
+            let cuts =
+                parts.iter_mut().filter_map(|(group, part)| Some((*group, part.cut.as_mut()?))).collect();
+            let applied_steps = self.fetch_unacknowledged_steps(cuts, &cut_call).await?;
             Ok::<_, ServeError>((parts, applied_steps))
         };
         let result = result.await;

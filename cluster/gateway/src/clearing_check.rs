@@ -9,8 +9,8 @@ use super::transfer_search::read_records;
 use super::{CallContext, Gateway};
 use fen_api::{records, wire};
 use fen_base::error::ServeError;
-use fen_book::EVENTS_MAX;
 use fen_book::clearing::is_clearing;
+use fen_book::{EVENTS_MAX, TransferFlags};
 use fen_raft::GroupId;
 use fen_shard::tally::clearing_account_shards;
 use std::collections::BTreeMap;
@@ -26,27 +26,35 @@ pub(super) type AppliedCrossShardSteps = BTreeMap<u128, u128>;
 pub(super) type ConsistentCutsByShard = Vec<(GroupId, wire::ClearingSnapshot)>;
 
 impl Gateway {
-    /// Returns the steps that were applied but not yet acknowledged to the requesting side.
+    /// Returns the steps that were applied but not yet acknowledged to the requesting side. The step of a payee's claim
+    /// gets its `posted` amount here, if the payer's side is posted.
     pub(super) async fn fetch_unacknowledged_steps(
         &self,
-        cuts: &ConsistentCutsByShard,
+        mut cuts: Vec<(GroupId, &mut wire::ClearingSnapshot)>,
         call: &CallContext,
     ) -> Result<AppliedCrossShardSteps, ServeError> {
-        let steps = || cuts.iter().flat_map(|(_, cut)| &cut.steps);
-        let record_ids: Vec<wire::Uint128> = steps().filter_map(|step| step.record).collect();
-        let mut applied_steps = AppliedCrossShardSteps::new();
-        for (group, cut) in cuts {
+        let steps = cuts.iter().flat_map(|(_, cut)| &cut.steps);
+        let record_ids: Vec<wire::Uint128> = steps.filter_map(|step| step.record).collect();
+        let (mut applied_steps, mut sent) = (AppliedCrossShardSteps::new(), BTreeMap::new());
+        for (group, cut) in &cuts {
             for ids in record_ids.chunks(EVENTS_MAX) {
                 let found =
                     read_records(self.router(), *group, wire::Ids { ids: ids.to_vec() }, call.deadline)
                         .await?;
                 // A payment has the same id on both sides. The payee's record is the applied step.
-                for record in found.into_iter().flatten() {
-                    if is_clearing(record.debit_account_id) && record.timestamp.get() <= cut.clock {
+                for record in found.into_iter().flatten().filter(|record| record.timestamp.get() <= cut.clock)
+                {
+                    if is_clearing(record.debit_account_id) {
                         applied_steps.insert(record.id.get(), record.amount.get());
+                    } else if record.flags.contains(TransferFlags::TO_OTHER_SHARD) {
+                        sent.insert([record.id.get(), record.credit_account_id.get()], record.amount.get());
                     }
                 }
             }
+        }
+        for step in cuts.iter_mut().flat_map(|(_, cut)| &mut cut.steps) {
+            let amount = sent.get(&[step.record, step.account].map(records::u128_from_wire));
+            step.posted = step.posted.or(amount.map(|amount| wire::Uint128::from(*amount)));
         }
         Ok(applied_steps)
     }

@@ -17,7 +17,8 @@
 //! transfers in flight, the gateway looks up their payees' side as of the cut, and the payer's account is
 //! shown as the payee's shard has it. Each transfer thus appears on both sides or on neither, and clearing
 //! accounts are not needed to balance the result. A client's transfer is acknowledged only when both sides
-//! agree, so no acknowledged transfer is hidden.
+//! agree, so no acknowledged transfer is hidden. Likewise, a claimed chain is shown as posted if any shard in the cut has
+//! posted its side, and is otherwise left out.
 //!
 //! **Who pays.** A client's read gets a cut unless it opts out. The gateway's own lookups read each shard separately.
 //!
@@ -49,7 +50,7 @@ use fen_raft::GroupId;
 use fen_shard::books::cut::sum_by_ledger;
 use fen_shard::kind;
 use futures_util::future::{BoxFuture, try_join_all};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 use tokio::time::Instant;
 use zerocopy::IntoBytes;
@@ -299,6 +300,7 @@ impl Gateway {
                 let mut cut = self.try_read_consistent_cut(read, directory, lead, call).await?;
                 if cut.values().all(|part| !part.is_missed) {
                     self.align_in_flight_transfer_sides(&mut cut, directory, call).await?;
+                    self.resolve_claims_in_cut(&mut cut, call).await?;
                     return Ok(cut);
                 }
                 tokio::time::sleep(ACCOUNT_CUT_LEAD_TIME).await;
@@ -399,6 +401,45 @@ impl Gateway {
                 replace_balance_component(payer.debits_pending, at_payer.pending, at_payee.pending)?;
             payer.debits_posted =
                 replace_balance_component(payer.debits_posted, at_payer.posted, at_payee.posted)?;
+        }
+        Ok(())
+    }
+
+    /// Replaces the pending amounts of claims with their outcome as of the cut.
+    async fn resolve_claims_in_cut(
+        &self,
+        cut: &mut ShardStatesAtCut,
+        call: &CallContext,
+    ) -> Result<(), ServeError> {
+        let claims = cut.values().flat_map(|part| &part.claims);
+        let attempts: BTreeMap<u128, InFlightTransfer> = claims
+            .filter(|claim| claim.pending.is_some())
+            .map(|claim| (u128_from_wire(claim.id), *claim))
+            .collect();
+        let lookups = cut.iter().map(|(group, part)| {
+            self.pair_payer_and_payee_sides(*group, part.clock, attempts.values().copied().collect(), call)
+        });
+        let sides = try_join_all(lookups).await?.into_iter().flatten();
+        let posted: BTreeSet<u128> = sides
+            .filter(|(_, found)| found.posted.is_some())
+            .map(|(claim, _)| u128_from_wire(claim.id))
+            .collect();
+        for part in cut.values_mut().filter(|part| !part.claims.is_empty()) {
+            let mut accounts: BTreeMap<u128, &mut wire::Account> =
+                part.accounts.iter_mut().map(|account| (u128_from_wire(account.id), account)).collect();
+            for claim in &part.claims {
+                let amount = claim.pending.filter(|_| posted.contains(&u128_from_wire(claim.id)));
+                if let Some(payer) = accounts.get_mut(&u128_from_wire(claim.payer)) {
+                    payer.debits_pending =
+                        replace_balance_component(payer.debits_pending, claim.pending, None)?;
+                    payer.debits_posted = replace_balance_component(payer.debits_posted, None, amount)?;
+                }
+                if let Some(payee) = accounts.get_mut(&u128_from_wire(claim.payee)) {
+                    payee.credits_pending =
+                        replace_balance_component(payee.credits_pending, claim.pending, None)?;
+                    payee.credits_posted = replace_balance_component(payee.credits_posted, None, amount)?;
+                }
+            }
         }
         Ok(())
     }

@@ -1,6 +1,7 @@
 //! Command submission: splits a command by shard, forwards each part to its leader and merges the responses.
 
 mod chain_ends;
+mod chains;
 mod merging;
 mod retries;
 mod reversals;
@@ -8,6 +9,7 @@ mod reversals;
 pub(super) use merging::TransferMerger;
 
 use super::new_shards::check_daily_limit_covers_shards;
+use super::pending_routes::ReservationRoutes;
 use super::shard_parts::{RoutedOperation, ShardPart, encode_by_shard};
 use super::{CallContext, Gateway, as_current_caller, malformed_response};
 use crate::cross_shard_transfers;
@@ -27,7 +29,7 @@ use fen_book::{
 };
 use fen_node::access::record_rejection;
 use fen_node::directory::Directory;
-use fen_node::directory::batch_split::{self, BatchError, SubBatchesByShard};
+use fen_node::directory::batch_split::{self, BatchError, SplitTransferBatch, SubBatchesByShard};
 use fen_node::directory::command_content::CommandContent;
 use fen_raft::GroupId;
 use fen_shard::caller::Caller;
@@ -141,23 +143,13 @@ impl Gateway {
                 batch_split::merge_results(events, &responses).ok_or_else(malformed_response)?
             }
             _several => {
-                let routes = self.route_posts_and_voids(&directory, &records, call).await?;
-                let rejected = self.invalid_sale_payment_reversals(&directory, &records, call).await?;
-                let mut split = routes.split_by_shard(&directory, &records, &rejected)?;
-                self.mark_reversed_reservations(&mut split.sub_batches_by_shard, call).await?;
-                let existing = self.look_up_unrouted_transfers(&split, call).await?;
-                let mut responses =
-                    self.submit_sub_batches(kind_number, split.sub_batches_by_shard, call).await?;
-                responses
-                    .push(batch_split::results_for_unrouted_transfers(&split.unrouted_transfers, &existing));
-                let results =
-                    batch_split::merge_results(events, &responses).ok_or_else(malformed_response)?;
-                let statuses = || {
-                    let results = records::unpack_results(&results).unwrap_or_default();
-                    results.iter().map(|result| u32::from(result.status)).collect()
-                };
-                self.consume_unmatched_event_ids(&routes, statuses, call).await?;
-                results
+                let batch = self.route_transfers(&directory, &records, call).await?;
+                match chains::plan_transactions(&directory, &records, &batch.split) {
+                    None => self.submit_routed_transfers(batch, call).await?,
+                    Some(runs) => {
+                        Box::pin(self.submit_with_transactions(&directory, batch, runs, call)).await?
+                    }
+                }
             }
         };
         if creates_bank_account {
@@ -170,6 +162,36 @@ impl Gateway {
             }
         }
         Ok(reply)
+    }
+
+    async fn route_transfers<'a>(
+        &self,
+        directory: &Directory,
+        records: &'a [u8],
+        call: &CallContext,
+    ) -> Result<RoutedTransfers<'a>, ServeError> {
+        let routes = self.route_posts_and_voids(directory, records, call).await?;
+        let rejected = self.invalid_sale_payment_reversals(directory, records, call).await?;
+        let split = routes.split_by_shard(directory, records, &rejected)?;
+        Ok(RoutedTransfers { records, routes, split })
+    }
+
+    /// Submits each shard's part of a batch, and returns the packed results. Chains that span shards are rejected.
+    async fn submit_routed_transfers(
+        &self,
+        batch: RoutedTransfers<'_>,
+        call: &CallContext,
+    ) -> Result<Bytes, ServeError> {
+        let RoutedTransfers { records, routes, mut split } = batch;
+        self.mark_reversed_reservations(&mut split.sub_batches_by_shard, call).await?;
+        let existing = self.look_up_unrouted_transfers(&split, call).await?;
+        let mut responses =
+            self.submit_sub_batches(kind::CREATE_TRANSFERS, split.sub_batches_by_shard, call).await?;
+        responses.push(batch_split::results_for_unrouted_transfers(&split.unrouted_transfers, &existing));
+        let results = batch_split::merge_results(records.len() / RECORD_BYTES, &responses)
+            .ok_or_else(malformed_response)?;
+        self.consume_unmatched_event_ids(&routes, || status_numbers(&results), call).await?;
+        Ok(results)
     }
 
     /// Submits a command to one shard.
@@ -395,6 +417,21 @@ impl Gateway {
             join_all(tasks).await.into_iter().collect::<Result<_, ServeError>>()?;
         merge_loan_results(count, &responses)
     }
+}
+
+/// A batch of transfers with the shards of its events.
+struct RoutedTransfers<'a> {
+    records: &'a [u8],
+    routes: ReservationRoutes,
+    split: SplitTransferBatch,
+}
+
+fn status_numbers(packed: &[u8]) -> Vec<u32> {
+    records::unpack_results(packed)
+        .unwrap_or_default()
+        .iter()
+        .map(|result| u32::from(result.status))
+        .collect()
 }
 
 /// When a batch of transfers needs a confirmation that the only shard has not been split.

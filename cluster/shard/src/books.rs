@@ -27,7 +27,9 @@ mod target;
 #[cfg(test)]
 mod tests;
 mod time;
+mod transactions;
 
+pub(crate) use amount_limit::CROSS_SHARD_AMOUNT_MAX;
 pub use customers::CustomerRecordsView;
 pub(crate) use time::ClockSlew;
 
@@ -42,6 +44,7 @@ use crate::kind;
 use crate::lending_quotas::LendingQuotas;
 use crate::setting_requests::SettingResults;
 use crate::slot_ownership::SlotOwnership;
+use crate::transaction::claims::Claims;
 use bytes::Bytes;
 use command::{CrossShardStep, LedgerCommand, ShardCommand};
 use fen_access::ShardGrants;
@@ -63,6 +66,7 @@ use fen_net::{INITIAL_BEHAVIOUR, ReleaseVersions};
 use fen_store::wal::LogIndex;
 use sha2::{Digest, Sha256};
 use source::CrossShardFlags;
+use split_command::SplitStep;
 use std::collections::BTreeMap;
 use std::io;
 use zerocopy::FromBytes as _;
@@ -82,6 +86,7 @@ pub struct ShardLedger {
     shard_number: u32,
     storage: Shard,
     cross_shard_transfers: CrossShardTable,
+    claims: Claims,
     customer_records: CustomerRecords,
     /// The slots that this shard serves, if its ledger also holds customers that it does not serve.
     slot_ownership: Option<SlotOwnership>,
@@ -131,6 +136,7 @@ impl ShardLedger {
             shard_number,
             storage,
             cross_shard_transfers,
+            claims: Claims::default(),
             customer_records: CustomerRecords::default(),
             slot_ownership,
             id_forwarding_records: ForwardingRecords::default(),
@@ -284,6 +290,7 @@ impl ShardLedger {
         for transfer in self.cross_shard_transfers().by_id() {
             hasher.update(transfer.as_bytes());
         }
+        hasher.update(self.claims.to_json_bytes());
         hasher.update(self.customer_records.encode_for_digest());
         if let Some(slot_ownership) = &self.slot_ownership {
             hasher.update(slot_ownership.to_json_bytes());
@@ -333,6 +340,11 @@ impl ShardLedger {
             ShardCommand::ConditionalProduct(product) => {
                 self.apply_conditional_product(proposed_time_ns, &product)
             }
+            ShardCommand::Split(SplitStep::ReleaseSlots, _)
+                if !self.claims.make_way_for_split(proposed_time_ns) =>
+            {
+                Ok(Err(ServeError::Busy))
+            }
             ShardCommand::Split(step, command) => {
                 self.apply_split_command(proposed_time_ns, step, &command).map(Ok)
             }
@@ -344,6 +356,11 @@ impl ShardLedger {
                     Transfer::read_from_bytes(body).map_err(|_| invalid_entry_error("malformed payment"))?;
                 self.storage.record_recovered_receivable_payment(&payment);
                 Ok(Ok(Bytes::new()))
+            }
+            ShardCommand::RecoveredReservation => {
+                let (command, facts) =
+                    (LedgerCommand::CrossShard(CrossShardStep::Reserve), CrossShardFacts::default());
+                self.apply_admitted_command(proposed_time_ns, command, kind::RESERVE_ON_SOURCE, body, &facts)
             }
             ShardCommand::SetCaller => self.apply_set_caller_command(body).map(|()| Ok(Bytes::new())),
             ShardCommand::ChangeForwardingRecords
@@ -370,7 +387,7 @@ impl ShardLedger {
         Ok(!self.serves_all_customers(number, body)? || !self.admits_new_ids(number, body))
     }
 
-    /// Applies a command that this shard serves, unless its caller's grants, an outstanding payment or a quota prevent it.
+    /// Applies a command that this shard serves, unless its caller's grants, a claim, an outstanding payment or a quota prevent it.
     fn apply_ledger_command(
         &mut self,
         proposed_time_ns: u64,
@@ -381,6 +398,9 @@ impl ShardLedger {
     ) -> io::Result<CommandOutcome> {
         if let Some(rejection) = self.access_rejection(proposed_time_ns, number, body)? {
             return Ok(Err(rejection));
+        }
+        if self.must_wait_for_claims(number, body)? {
+            return Ok(Err(ServeError::Busy));
         }
         if let Some(response) = self.deferred_day_end_response(number, body) {
             return Ok(Ok(response));
@@ -406,6 +426,7 @@ impl ShardLedger {
             LedgerCommand::CrossShard(step) => {
                 Ok(self.apply_cross_shard_step(proposed_time_ns, step, body)?)
             }
+            LedgerCommand::Transactions => self.apply_transaction_steps(proposed_time_ns, body)?,
             LedgerCommand::ActivateBehaviour => {
                 let version = <[u8; 2]>::try_from(body)
                     .map_err(|_| invalid_entry_error("a behaviour version must be two bytes"))?;

@@ -9,6 +9,7 @@ use crate::lending_quotas;
 use crate::setting_requests::SETTING_RESULTS_TABLE_ID;
 use crate::shard_dir::CorruptionError;
 use crate::slot_ownership::{self, OwnershipPages};
+use crate::transaction::claims::Claims;
 use fen_ledger::LedgerError;
 use fen_ledger::shard::Shard;
 use fen_ledger::spill_file::SpillFile;
@@ -29,6 +30,9 @@ const GRANTS_TABLE: u16 = 259;
 
 /// The checkpoint table with the initiators of open cross-shard payments. Present from behaviour version 5.
 const INITIATORS_TABLE: u16 = 260;
+
+/// The checkpoint table with the open claims. Present from behaviour version 7.
+const CLAIMS_TABLE: u16 = 261;
 
 /// Encodes a [`CHECKPOINT_TIME_PAGE`], leaving a standby's position in the primary's log unset.
 pub(super) fn encode_time_page(books: &ShardLedger, latest_log_time: u64) -> Vec<u8> {
@@ -65,6 +69,7 @@ pub(super) fn encode_cluster_table_pages(
     if books.behaviour() > INITIAL_BEHAVIOUR {
         pages.push((CHECKPOINT_TIME_PAGE, time_page));
     }
+    pages.extend(paged(CLAIMS_TABLE, slot_ownership::split_into_pages(&books.claims().to_json_bytes())));
     let quotas = slot_ownership::split_into_pages(&books.lending_quotas().to_json_bytes());
     pages.extend(paged(lending_quotas::QUOTAS_TABLE_ID, quotas));
     let setting_results = slot_ownership::split_into_pages(&books.setting_results().to_json_bytes());
@@ -86,7 +91,7 @@ pub fn restore_ledger(
     let mut pace = ClockSlew::default();
     let mut forwarding_records = ForwardingRecords::default();
     let (mut record_pages, mut quotas) = (RecordPages::default(), OwnershipPages::default());
-    let mut setting_results = OwnershipPages::default();
+    let (mut setting_results, mut claims) = (OwnershipPages::default(), OwnershipPages::default());
     let mut restore_page = |page: PageId, bytes: &[u8]| match page.table {
         table::CROSS_SHARD_TABLE_ID => cross_shard_table.restore(bytes),
         customer_records::CUSTOMER_RECORDS_TABLE_ID => record_pages.push_page(bytes),
@@ -95,6 +100,7 @@ pub fn restore_ledger(
         id_records::FORWARDING_RECORDS_TABLE_ID => forwarding_records.restore(bytes),
         lending_quotas::QUOTAS_TABLE_ID => quotas.push_page(bytes),
         SETTING_RESULTS_TABLE_ID => setting_results.push_page(bytes),
+        CLAIMS_TABLE => claims.push_page(bytes),
         GRANTS_TABLE => grants.push_page(bytes),
         INITIATORS_TABLE => initiators.push_page(bytes),
         CHECKPOINT_TIME_TABLE_ID => {
@@ -120,6 +126,9 @@ pub fn restore_ledger(
     if !table::OpenTransfers::new(&cross_shard_table, shard.book()).has_all_reservations() {
         return Err(io::Error::other(CheckpointTableError::CorruptCrossShardTransfers));
     }
+    let claims = claims.decode("the claims table").map_err(io::Error::other)?;
+    let claims = Claims::restore(number, claims.unwrap_or_default())
+        .ok_or_else(|| io::Error::other(CheckpointTableError::CorruptCrossShardTransfers))?;
     if let Some(file) = spill_file {
         shard.set_spill_storage(Box::new(file));
     }
@@ -127,6 +136,7 @@ pub fn restore_ledger(
     records.attach_checkpoint(store.pin_current_generation());
     let behaviour = shard.book().behaviour().get();
     Ok(ShardLedger::new(number, shard, cross_shard_table, slot_ownership)
+        .with_claims(claims)
         .with_customer_records(records)
         .with_behaviour(behaviour, behaviour_max)?
         .with_forwarding_records(forwarding_records)

@@ -33,8 +33,8 @@
 //! retry returns `exists` after success, `id_already_failed` after a rejection that burns the id, and the
 //! same status after any other rejection. `balancing_debit` takes the payer's available funds;
 //! `balancing_credit` reserves the full requested amount, which must be available, and moves as much as the
-//! payee's side allows. Linked events that span shards and imported cross-shard events are rejected with
-//! dedicated statuses and have no effect. A post or void of a transfer that is still in flight waits for it.
+//! payee's side allows. An imported cross-shard event is rejected with a dedicated status and has no
+//! effect. A post or void of a transfer that is still in flight waits for it.
 //! If it is in the same batch as that transfer, it is resubmitted on its own once the transfer is decided, in
 //! this attempt or an earlier one.
 //!
@@ -43,7 +43,7 @@
 //! are admitted regardless, and reservations that wait for their client do not count. The amount of a transfer is
 //! limited too (`books/amount_limit.rs`).
 //!
-//! Deliberately not implemented: chains that span shards, and ending a cross-shard reservation with
+//! Chains that span shards are in `transaction.rs`. A cross-shard reservation cannot be ended with
 //! receipts. The gateway turns `end_chains` for one into a post or void.
 //!
 //! Tested by `cross_shard_transfer/tests.rs` (three books with repeated, lost and reordered steps) and

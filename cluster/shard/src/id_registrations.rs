@@ -3,6 +3,8 @@
 use crate::command_subjects::iter_packed_records;
 use crate::cross_shard_transfer::steps::LEDGER_INITIATED_FLAG;
 use crate::kind;
+use crate::transaction::decode_steps;
+use crate::transaction::events_in_steps;
 use fen_book::agreement::command::AgreementCommand;
 use fen_book::id_homes::IdRegistration;
 use fen_book::loan::command::LoanCommand;
@@ -15,6 +17,11 @@ pub fn registrations_of_command(number: u16, body: &[u8]) -> Vec<IdRegistration>
         kind::CREATE_TRANSFERS | kind::CREATE_TRANSFERS_WITH_BALANCES | kind::RESERVE_ON_SOURCE => {
             let events = iter_packed_records::<Transfer>(body);
             events.filter(|event| !event.flags.contains(LEDGER_INITIATED_FLAG)).map(of_transfer).collect()
+        }
+        kind::START_TRANSACTIONS => events_in_steps(body).into_iter().map(of_transfer).collect(),
+        kind::TRANSACTION_STEPS => {
+            let steps = decode_steps(body).unwrap_or_default().into_iter();
+            steps.flat_map(|(_, chain)| chain.events).map(|event| of_transfer(event.transfer)).collect()
         }
         kind::END_CHAINS => {
             iter_packed_records::<ChainEnd>(body).map(|end| of_transfer(end.to_transfer())).collect()

@@ -24,6 +24,13 @@ pub const ABANDON_LEG_ON_TARGET: u16 = 261;
 /// On the source: post ranges of payments. Since behaviour version 6.
 pub const ACCEPT_RANGES_ON_SOURCE: u16 = 262;
 
+// The steps of transactions: see `transaction.rs`. Since behaviour version 7.
+
+/// The first round, which results from a client's request alone.
+pub const START_TRANSACTIONS: u16 = 263;
+/// Any later round.
+pub const TRANSACTION_STEPS: u16 = 264;
+
 // The steps of a shard split: see `books/split_command.rs`.
 
 /// On the parent: releases the customers that will move to the other shard.
@@ -71,16 +78,18 @@ pub const CUSTOMER_RECORDS: u16 = 360;
 /// Records a receivable's payment in a recovered ledger. The body is the transfer. It is applied offline and never
 /// logged.
 pub const RECOVERED_RECEIVABLE_PAYMENT: u16 = 390;
+/// Like [`RESERVE_ON_SOURCE`], for a step that a lost shard had authorised and taken. It is never logged either.
+pub const RECOVERED_RESERVATION: u16 = 391;
 
 /// Returns whether a kind number is a cross-shard step.
 pub fn is_cross_shard_step_kind(number: u16) -> bool {
-    (RESERVE_ON_SOURCE..=ACCEPT_RANGES_ON_SOURCE).contains(&number)
+    (RESERVE_ON_SOURCE..=TRANSACTION_STEPS).contains(&number)
 }
 
 /// Returns whether the command results from a step in another shard's log. All others result from a
 /// client request.
 pub fn is_from_another_shard(number: u16) -> bool {
-    is_cross_shard_step_kind(number) && number != RESERVE_ON_SOURCE
+    is_cross_shard_step_kind(number) && !matches!(number, RESERVE_ON_SOURCE | START_TRANSACTIONS)
 }
 
 /// The layout of a command's body.

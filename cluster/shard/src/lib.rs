@@ -7,6 +7,7 @@
 //! | [`books`] | accounts, transfers, history and in-flight cross-shard transfers |
 //! | [`kind`] | the numbers of the commands in the log |
 //! | [`cross_shard_transfer`] | the steps of a cross-shard transfer |
+//! | [`transaction`] | claim, decide, resolve: a linked chain on several shards |
 //! | `customer_records` | names, addresses and payment texts, as ciphertext |
 //! | [`skipped`] | commands that fail an assertion, and how replicas agree to skip them |
 //! | `new_ids` | ids of loans, receivables and decisions that the leader is about to accept |
@@ -53,6 +54,7 @@ pub mod snapshot;
 pub mod tally;
 #[cfg(any(test, feature = "testing"))]
 pub mod testing;
+pub mod transaction;
 
 pub use checkpoint_tables::{CHECKPOINT_TIME_PAGE, decode_latest_log_time, restore_ledger};
 pub use machine::ShardMachine;

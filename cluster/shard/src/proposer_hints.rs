@@ -11,6 +11,7 @@ pub struct ProposerHints {
     next_reservation_expiry: AtomicU64,
     exceeds_lending_quota: AtomicBool,
     may_have_security_messages: AtomicBool,
+    has_claims: AtomicBool,
     /// Published with each checkpoint instead of each entry.
     has_payment_texts: AtomicBool,
     fence_error: OnceLock<ServeError>,
@@ -44,6 +45,14 @@ impl ProposerHints {
 
     pub(super) fn has_payment_texts(&self) -> bool {
         self.has_payment_texts.load(Ordering::Relaxed)
+    }
+
+    pub(super) fn set_has_claims(&self, has_claims: bool) {
+        self.has_claims.store(has_claims, Ordering::Relaxed);
+    }
+
+    pub(super) fn has_claims(&self) -> bool {
+        self.has_claims.load(Ordering::Relaxed)
     }
 
     pub(super) fn set_fence_error(&self, error: &ServeError) {

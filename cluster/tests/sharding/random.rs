@@ -1,8 +1,8 @@
 //! Random requests on one shard and on two to four. `FEN_SHARDING_SEEDS` sets the number of seeds.
 //!
-//! The requests avoid the documented exceptions: ids are unique, chains stay with one customer, the events of a
-//! batch share no account, an account that gets closed has no cross-shard reservation, and a payment that both
-//! sides would reject may get either status.
+//! The requests avoid the documented exceptions: ids are unique, the events of a batch without chains share no
+//! account, an account that gets closed has no cross-shard reservation, and a single payment that both sides would
+//! reject may get either status.
 
 use super::cluster_pair::{Request, SingleAndShardedClusters, linked, post_of_reservation, reserve};
 use crate::test_cluster::{BANK, customer, pay};
@@ -67,10 +67,22 @@ impl RandomRequestGenerator {
         }
     }
 
+    /// Returns a chain among three customers and the bank, whose first event may balance.
+    fn chain(&mut self) -> Vec<Transfer> {
+        let [payer, first, second] = self.customers()[..3].try_into().unwrap();
+        let flags = if self.below(4) == 0 { TransferFlags::BALANCING_DEBIT } else { TransferFlags::NONE };
+        let next_payer = if self.below(2) == 0 { payer } else { first };
+        vec![
+            linked(Transfer { flags, ..pay(self.id(), payer, first, self.amount()) }),
+            linked(pay(self.id(), next_payer, second, self.amount() / 2)),
+            pay(self.id(), payer, BANK, 1),
+        ]
+    }
+
     fn transfers(&mut self) -> Vec<Transfer> {
         let customers = self.customers();
         let (payer, payee, amount) = (customers[0], customers[1], self.amount());
-        match self.below(12) {
+        match self.below(15) {
             0..=2 => {
                 let id = self.future_reservation_ids.pop().unwrap_or_else(|| self.id());
                 let mut open =
@@ -93,6 +105,7 @@ impl RandomRequestGenerator {
                 ..pay(self.id(), payer, payee, amount)
             }],
             9 => customers.chunks(2).map(|pair| pay(self.id(), pair[0], pair[1], self.amount())).collect(),
+            10..=12 => (0..=self.below(3)).flat_map(|_| self.chain()).collect(),
             _ => vec![pay(self.id(), payer, payee, amount)],
         }
     }

@@ -219,12 +219,12 @@ fn online_payments_are_rejected_only_without_funds() {
 }
 
 #[test]
-fn online_smallbank_reports_the_chains_that_shards_reject() {
+fn online_smallbank_does_the_same_work_on_shards() {
     let report = run_online("smallbank");
     assert_eq!(report["operations"].as_object().expect("operations").len(), 6);
-    assert_eq!(rejections(&report), [("amalgamate", "linked_events_cross_shards", 6)]);
+    assert_eq!(rejections(&report), []);
     assert_eq!(rejections(&report["baseline"]), []);
-    assert!(report["capacity_ratio"].is_null(), "the clusters did different work: {report}");
+    assert!(report["capacity_ratio"].is_f64(), "{report}");
 }
 
 #[test]

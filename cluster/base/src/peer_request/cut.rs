@@ -45,7 +45,7 @@ pub struct ShardStateAtCut {
     #[prost(uint64, tag = "2")]
     pub clock: u64,
     /// The requested accounts. For a trial balance, the accounts that it does not sum: the bank's own and the
-    /// payers in `in_flight`.
+    /// payers in `in_flight` and the accounts in `claims`.
     #[prost(message, repeated, tag = "3")]
     pub accounts: Vec<wire::Account>,
     /// The transfers from those accounts whose two sides may disagree.
@@ -57,6 +57,9 @@ pub struct ShardStateAtCut {
     /// The sums of all other accounts by ledger, if requested.
     #[prost(message, repeated, tag = "6")]
     pub totals: Vec<wire::LedgerTotals>,
+    /// The claimed events of those accounts. Each has the id of its attempt, and the accounts of this shard's side.
+    #[prost(message, repeated, tag = "7")]
+    pub claims: Vec<InFlightTransfer>,
 }
 
 /// A cross-shard transfer that is waiting for a step.
@@ -80,6 +83,9 @@ pub struct InFlightTransfer {
     /// The amount that is posted on the reporting shard.
     #[prost(message, optional, tag = "6")]
     pub posted: Option<wire::Uint128>,
+    /// Whether it is a claimed event. Any shard that has posted its side of the attempt reports it as posted.
+    #[prost(bool, tag = "7")]
+    pub is_claim: bool,
 }
 
 /// Transfers in flight. As a query, it asks the payees' shard for its amounts of each as of `clock`; the

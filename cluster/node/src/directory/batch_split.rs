@@ -1,7 +1,7 @@
 //! Splits a client's batch into per-shard parts and merges their results.
 //!
 //! Event order is preserved within each shard. A cross-shard transfer is ordered on its payer's shard. A
-//! linked chain is never split, so all its events must belong to one shard. With a single shard, nothing is
+//! linked chain that spans shards is in no part, because it needs a transaction. With a single shard, nothing is
 //! split or copied.
 
 mod error;
@@ -210,6 +210,9 @@ pub struct SplitTransferBatch {
     pub sub_batches_by_shard: SubBatchesByShard,
     /// The events that are sent to no shard.
     pub unrouted_transfers: Vec<UnroutedTransfers>,
+    /// If a chain spans shards, the payer's and the payee's shard of every event. An event has none if it is rejected
+    /// or ends a cross-shard reservation of the batch.
+    pub shards_by_event: Vec<Option<(GroupId, GroupId)>>,
 }
 
 /// Splits a batch of transfers. `found` gives the shards of the pending transfers that the batch resolves
@@ -279,6 +282,17 @@ pub fn split_transfers_by_shard(
             split.route_chain(&events, chain.clone());
         }
         next = chain.end;
+    }
+    let spans_shards =
+        |one: &UnroutedTransfers| one.rejection_status == CreateTransferStatus::LinkedEventsCrossShards;
+    if split.unrouted_transfers.iter().any(spans_shards) {
+        let shards = events.iter().enumerate().map(|(index, (_, route))| match *route {
+            _ if rejected.contains(&index) => None,
+            TransferRoute::Local(shard) => Some((shard, shard)),
+            TransferRoute::CrossShard(source, target) => Some((source, target)),
+            TransferRoute::AfterDecision(_) => None,
+        });
+        split.shards_by_event = shards.collect();
     }
     Ok(split)
 }

@@ -10,7 +10,7 @@ use std::borrow::Cow;
 use std::io;
 
 /// The maximum amount of one cross-shard transfer, from behaviour version 6.
-const CROSS_SHARD_AMOUNT_MAX: Amount = Amount::new(1 << 80);
+pub(crate) const CROSS_SHARD_AMOUNT_MAX: Amount = Amount::new(1 << 80);
 
 const _: () =
     assert!(fen_book::loan::money::MONEY_MAX < 1 << 80, "the ledger's own payments are never limited");

@@ -25,6 +25,7 @@ pub(crate) enum ShardCommand<'a> {
     Split(SplitStep, Box<SplitCommand>),
     CustomerRecords(Box<CustomerRecordsCommand>),
     RecoveredReceivablePayment,
+    RecoveredReservation,
     SetCaller,
     ChangeForwardingRecords,
     AdvanceBackfillStage,
@@ -37,6 +38,7 @@ pub(crate) enum ShardCommand<'a> {
 #[derive(Clone, Copy)]
 pub(crate) enum LedgerCommand {
     CrossShard(CrossShardStep),
+    Transactions,
     ActivateBehaviour,
     ReplaceGrants,
     DailyAllowance,
@@ -89,6 +91,7 @@ impl<'a> ShardCommand<'a> {
                 CustomerRecordsCommand::decode(body).ok_or(MalformedCommand("customer command"))?,
             )),
             kind::RECOVERED_RECEIVABLE_PAYMENT => Self::RecoveredReceivablePayment,
+            kind::RECOVERED_RESERVATION => Self::RecoveredReservation,
             kind::SET_CALLER => Self::SetCaller,
             kind::CHANGE_FORWARDING_RECORDS => Self::ChangeForwardingRecords,
             kind::ADVANCE_BACKFILL_STAGE => Self::AdvanceBackfillStage,
@@ -101,6 +104,7 @@ impl<'a> ShardCommand<'a> {
             kind::ACCEPT_RANGES_ON_SOURCE => cross_shard(CrossShardStep::AcceptRanges),
             kind::END_LEG_ON_TARGET => cross_shard(CrossShardStep::EndLeg),
             kind::RECORD_LEG_END_ON_SOURCE => cross_shard(CrossShardStep::RecordLegEnd),
+            kind::START_TRANSACTIONS | kind::TRANSACTION_STEPS => Self::Ledger(LedgerCommand::Transactions),
             kind::ACTIVATE_BEHAVIOUR => Self::Ledger(LedgerCommand::ActivateBehaviour),
             kind::REPLACE_GRANTS => Self::Ledger(LedgerCommand::ReplaceGrants),
             kind::DAILY_ALLOWANCE => Self::Ledger(LedgerCommand::DailyAllowance),

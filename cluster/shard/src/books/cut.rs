@@ -3,6 +3,7 @@
 
 use super::ShardLedger;
 use crate::cross_shard_transfer::table::{CrossShardStage, CrossShardTransfer};
+use crate::transaction::Transaction;
 use fen_api::records::{self, u128_from_wire, u128_to_wire};
 use fen_api::{reports, wire};
 use fen_base::peer_request::cut::{CutRequest, InFlightTransfer, ShardStateAtCut};
@@ -48,11 +49,17 @@ impl ShardLedger {
         } else {
             open.due_after(0).map(|(_, open)| self.with_payer_amounts(&open)).collect()
         };
-        let payers: BTreeSet<u128> =
-            in_flight.iter().map(|transfer| u128_from_wire(transfer.payer)).collect();
+        let mut claims = self.claimed_events();
+        let accounts_of = |claim: &InFlightTransfer| [claim.payer, claim.payee].map(u128_from_wire);
+        if content == ConsistentReadContent::RequestedAccounts {
+            claims
+                .retain(|claim| accounts_of(claim).iter().any(|id| requested.contains(&AccountId::new(*id))));
+        }
+        let payers = in_flight.iter().map(|transfer| u128_from_wire(transfer.payer));
+        let adjusted: BTreeSet<u128> = payers.chain(claims.iter().flat_map(accounts_of)).collect();
         let mut listed = Vec::new();
         let is_summed = |account: &Account| {
-            let is_listed = home(account.id) == Home::Everywhere || payers.contains(&account.id.get());
+            let is_listed = home(account.id) == Home::Everywhere || adjusted.contains(&account.id.get());
             if is_listed && !is_clearing(account.id) {
                 listed.push(*account);
             }
@@ -61,6 +68,7 @@ impl ShardLedger {
         let mut part = ShardStateAtCut {
             clock: self.storage.book().clock().get(),
             in_flight,
+            claims,
             ..ShardStateAtCut::default()
         };
         match content {
@@ -78,6 +86,21 @@ impl ShardLedger {
         }
         part.accounts = listed.iter().map(records::encode_account).collect();
         Some(part)
+    }
+
+    fn claimed_events(&self) -> Vec<InFlightTransfer> {
+        let of_claim = |claim: &Transaction| {
+            let events = claim.side(self.shard_number).map(|(index, event)| InFlightTransfer {
+                id: u128_to_wire(claim.attempt.get()),
+                payer: u128_to_wire(event.debit_account_id.get()),
+                payee: u128_to_wire(event.credit_account_id.get()),
+                pending: u128_to_wire(claim.events[index].amount.get()),
+                is_claim: true,
+                ..InFlightTransfer::default()
+            });
+            events.collect::<Vec<_>>()
+        };
+        self.claims.transactions().flat_map(of_claim).collect()
     }
 
     /// Returns whether the two sides of a transfer between these accounts may disagree. On one shard, that happens only to a
@@ -103,6 +126,7 @@ impl ShardLedger {
             pending: hold.and_then(|hold| u128_to_wire(hold.transfer.amount.get())),
             posted: u128_to_wire(open.posted_amount_or_initiator.get())
                 .filter(|_| open.stage() == CrossShardStage::Posting),
+            is_claim: false,
         }
     }
 
@@ -122,6 +146,14 @@ impl ShardLedger {
             ..*transfer
         };
         let id = TransferId::new(u128_from_wire(transfer.id));
+        if transfer.is_claim {
+            let is_posted = self.commit_time(id)?.is_some_and(|time| time.get() <= clock);
+            return Ok(InFlightTransfer {
+                pending: None,
+                posted: transfer.pending.filter(|_| is_posted),
+                ..*transfer
+            });
+        }
         // The id may belong to an unrelated transfer, in which case this one was rejected.
         let is_leg = |record: &Transfer| {
             record.is_money_transfer()

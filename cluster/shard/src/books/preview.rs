@@ -25,7 +25,9 @@ impl ShardLedger {
         proposed_time_ns: u64,
     ) -> Result<Preview, ServeError> {
         let (number, body) = command.encode();
-        if !self.serves_all_customers(number, body).map_err(ServeError::unreadable)? {
+        if !self.serves_all_customers(number, body).map_err(ServeError::unreadable)?
+            || self.must_wait_for_claims(number, body).map_err(ServeError::unreadable)?
+        {
             return Err(ServeError::Busy);
         }
         // The shard handles these itself, around the book.

@@ -398,7 +398,7 @@ impl ShardLedger {
     }
 
     /// Returns whether the payer's rule needs the code of the payee's account to allow the payment.
-    fn needs_payee_code(&self, requested: &Transfer) -> bool {
+    pub(super) fn needs_payee_code(&self, requested: &Transfer) -> bool {
         let payee = requested.credit_account_id;
         self.spending_rule_of(requested.debit_account_id)
             .filter(|_| !steps::pays_due_receivable(requested))
@@ -418,7 +418,7 @@ impl ShardLedger {
     }
 
     /// Returns the id of the reservation that replaced this one when a split separated payer and payee.
-    fn reservation_id_after_split(&self, pending: TransferId) -> io::Result<TransferId> {
+    pub(super) fn reservation_id_after_split(&self, pending: TransferId) -> io::Result<TransferId> {
         if self.slot_ownership.is_none() || self.storage.book().pendings().get(pending).is_some() {
             return Ok(pending);
         }

@@ -16,6 +16,7 @@ use crate::command_subjects::iter_packed_records;
 use crate::id_registrations::registrations_of_command;
 use crate::kind;
 use crate::slot_check::unwrap_command;
+use crate::transaction::events_in_steps;
 use fen_base::entry_batch::PackedCommand;
 use fen_base::error::ServeError;
 use fen_book::id_homes::IdRegistration;
@@ -108,6 +109,9 @@ fn referenced_keys(command: &PackedCommand) -> Option<ReferencedKeys> {
     if number == kind::REGISTER_IDS {
         let ids = iter_packed_records::<IdRegistration>(body).flat_map(|one| one.record_ids()).collect();
         return Some(ReferencedKeys { ids, ..ReferencedKeys::default() });
+    }
+    if number == kind::START_TRANSACTIONS {
+        return Some(ReferencedKeys::by(&Command::CreateTransfers(&events_in_steps(body))));
     }
     let book_kind = if number == kind::RESERVE_ON_SOURCE { kind::CREATE_TRANSFERS } else { number };
     kind::body_layout(book_kind)?;

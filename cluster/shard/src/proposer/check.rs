@@ -13,6 +13,7 @@ use crate::id_entries::{
 use crate::kind::{self, BodyLayout};
 use crate::lending_quotas::QuotaCommand;
 use crate::slot_check::TRAILER_BYTES;
+use crate::transaction::{Step, decode_steps};
 use fen_access::allowed_sums::DailyLimitCommand;
 use fen_access::shard_grants::GrantsUpdate;
 use fen_api::records::RECORD_BYTES;
@@ -49,10 +50,10 @@ pub(super) fn check_command_decodes(command: &PackedCommand) -> Result<(), Serve
         ShardCommand::CustomerRecords(_) => {
             require(body.len() <= BODY_BYTES_MAX, "malformed customer command")
         }
-        // The first is never logged, and only the batcher adds the second.
-        ShardCommand::RecoveredReceivablePayment | ShardCommand::SetCaller => {
-            Err(unknown_kind_error(command.kind))
-        }
+        // The first two are never logged, and only the batcher adds the third.
+        ShardCommand::RecoveredReceivablePayment
+        | ShardCommand::RecoveredReservation
+        | ShardCommand::SetCaller => Err(unknown_kind_error(command.kind)),
         ShardCommand::ChangeForwardingRecords => require(
             body.len() <= EVENTS_MAX * ID_ENTRY_BYTES
                 && id_entries::decode::<ForwardingRecordChange>(body).is_some(),
@@ -72,6 +73,12 @@ pub(super) fn check_command_decodes(command: &PackedCommand) -> Result<(), Serve
         ShardCommand::Ledger(LedgerCommand::CrossShard(step)) => {
             check_cross_shard_step_decodes(step, command).map_err(ServeError::invalid_input)
         }
+        ShardCommand::Ledger(LedgerCommand::Transactions) => require(
+            body.len() <= BODY_BYTES_MAX
+                && decode_steps(body)
+                    .is_some_and(|steps| steps.iter().all(|(step, _)| *step != Step::Repeat)),
+            "malformed transaction",
+        ),
         ShardCommand::Ledger(LedgerCommand::ActivateBehaviour) => {
             require(body.len() == 2, "a behaviour version must be two bytes")
         }

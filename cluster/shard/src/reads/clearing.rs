@@ -73,7 +73,11 @@ impl ShardReader<'_> {
             .proposer
             .group()
             .read_local(|machine| {
-                (machine.books().cross_shard_transfers().due_len(), machine.cross_shard_cut())
+                (
+                    machine.books().cross_shard_transfers().due_len()
+                        + machine.books().claims().transactions().count(),
+                    machine.cross_shard_cut(),
+                )
             })
             .await?;
         let range = (self.own_history_start().await?, Timestamp::new(cut.clock));

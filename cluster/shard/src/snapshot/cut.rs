@@ -32,11 +32,18 @@ impl ClearingAccountIndex {
         let mut due: Vec<CrossShardTransfer> =
             books.cross_shard_transfers().due_after(0).map(|(_, open)| open).collect();
         due.sort_unstable_by_key(|open| open.transfer.id);
+        let transfers = due.iter().filter_map(|transfer| in_flight_cut_step(transfer, books.number()));
+        let claimed = books.claims().transactions().flat_map(|claim| &claim.events);
+        let claims = claimed.filter(|event| event.side(books.number()).is_some()).filter_map(|event| {
+            let account = records::u128_to_wire(event.clearing_account()?.get());
+            let record = records::u128_to_wire(event.transfer.id.get());
+            Some(wire::InFlightTransferStep { account, record, posted: None, leg: record })
+        });
         wire::ClearingSnapshot {
             // The clock is at least 1, because zero means that no data is reported.
             clock: books.shard().book().clock().get().max(1),
             accounts: self.account_table_positions.iter().map(part).collect(),
-            steps: due.iter().filter_map(|transfer| in_flight_cut_step(transfer, books.number())).collect(),
+            steps: transfers.chain(claims).collect(),
         }
     }
 }

@@ -1,5 +1,5 @@
 //! The specification of **claim, decide, resolve**, the protocol for transactions across shards, as a model
-//! that stateright checks exhaustively. The protocol is not built yet.
+//! that stateright checks exhaustively. Decision 0036 lists how the built protocol differs.
 //!
 //! # The protocol
 //!

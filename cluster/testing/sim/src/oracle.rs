@@ -213,7 +213,7 @@ pub async fn check_stored_transfers(
                 }
                 (Some(Err(error)), _) => fail(&format!("exists but cannot be decoded: {error}")),
                 (Some(Ok(found)), Some(timestamp)) => {
-                    if found.timestamp != *timestamp {
+                    if ![found.timestamp, trail::UNKNOWN_TIME].contains(timestamp) {
                         fail(&format!(
                             "has the response {:?} but is stored with a different timestamp: {found:?}",
                             request.response

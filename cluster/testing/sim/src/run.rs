@@ -425,6 +425,9 @@ impl SimRun {
             let Some((node, _)) = &host.running_node else { continue };
             for shard in 1..=self.sim_cluster.highest_shard_number {
                 let Some(proposer) = node.context().shard_router.proposer(GroupId(shard)) else { continue };
+                if proposer.has_claims() {
+                    return Some(format!("node {}, shard {shard}: an open claim", host.node_id));
+                }
                 let group = proposer.group();
                 let open =
                     group.read_local(|machine| machine.books().cross_shard_transfers().by_id().next()).await;

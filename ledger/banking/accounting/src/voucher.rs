@@ -8,7 +8,7 @@
 //! customer's account, if there is one, and the id of any other leg without a customer routes it to the same slot.
 //!
 //! **Limits.** The narrative is free text that may name people, so it is stored in the customer file like the
-//! purpose of a payment. Like any chain, a voucher with more than two lines cannot span shards.
+//! purpose of a payment.
 
 use crate::internal::{account_in_slot_of, colocated_transfer_id, customer_account};
 use crate::sum::PostingSide;

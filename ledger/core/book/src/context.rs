@@ -5,7 +5,7 @@
 //! are derived from the log, apply to one command, and are never part of a checkpoint.
 
 use crate::prefetch::Prefetch;
-use crate::quantity::{AccountId, Code, Timestamp, TransferId};
+use crate::quantity::{AccountId, Amount, Code, Timestamp, TransferId};
 use crate::{LoanNumber, ProductNumber};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -21,6 +21,9 @@ pub(crate) struct CommandContext<'a> {
 pub struct CrossShardFacts {
     /// Whether the transfers may be steps of cross-shard payments, as built by [`clearing`](crate::clearing).
     pub allows_steps: bool,
+    /// Present if the transfers are a [side of a chain](crate::side). It has the amounts that all sides assume for the
+    /// balancing transfers between shards.
+    pub chain_amounts: Option<BTreeMap<TransferId, Amount>>,
     /// The transfers that continue, reverse or abandon an earlier payment.
     pub payment_steps: BTreeMap<TransferId, PaymentStep>,
     /// The payees on other shards, for the transfers whose payer has a spending rule.
@@ -46,6 +49,11 @@ impl CrossShardFacts {
             PaymentStep::TakesBack(payment) => Some(*payment),
             PaymentStep::CarriesOver(_) | PaymentStep::GivenUp => None,
         })
+    }
+
+    /// Returns the entry of a transfer in [`Self::chain_amounts`].
+    pub(crate) fn assumed_amount(&self, id: TransferId) -> Option<Amount> {
+        self.chain_amounts.as_ref()?.get(&id).copied()
     }
 
     /// Returns the part of a product's or a sandbox's limits that other shards hold.

@@ -211,7 +211,7 @@ pub fn id_at_home(id: u128, payer: AccountId) -> u128 {
 
 /// Returns the customer of an account: the upper half of its id, or the entire id if that half is zero.
 #[inline]
-pub(crate) fn customer_id_of(account: AccountId) -> u128 {
+pub fn customer_id_of(account: AccountId) -> u128 {
     let upper = account.get() >> 64;
     if upper == 0 { account.get() } else { upper }
 }

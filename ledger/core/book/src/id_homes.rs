@@ -165,15 +165,19 @@ impl Book {
         if self.has_event_with_id(registration, prefetch) {
             return IdOwner::NOBODY;
         }
-        self.journal_tail.reserve_record_space();
-        let record =
-            rejected_id_record(registration.marker_id(), self.journal_tail.last_transfer_timestamp());
-        // Like that of a burned id, the clock places the marker among the accounts in the change feed.
-        let (user_data_128, user_data_64) = (registration.owner.0.into(), self.clock.get());
-        let marker = Transfer { user_data_128, user_data_64, user_data_32: MARKER_TAG, ..record };
-        self.journal_tail.push(&marker, [NO_SLOT, NO_SLOT]);
+        self.push_marker(registration.marker_id(), registration.owner.0);
         self.highest_registered_id = self.highest_registered_id.max(registration.id);
         registration.owner
+    }
+
+    /// Stores a value permanently under an unused id, in the `user_data_128` of a marker. Like that of a rejected id, its
+    /// `user_data_64` is the time that places it in the change feed.
+    pub fn push_marker(&mut self, id: TransferId, value: u64) {
+        self.journal_tail.reserve_record_space();
+        let record = rejected_id_record(id, self.journal_tail.last_transfer_timestamp());
+        let (user_data_128, user_data_64) = (u128::from(value), self.clock.get());
+        let marker = Transfer { user_data_128, user_data_64, user_data_32: MARKER_TAG, ..record };
+        self.journal_tail.push(&marker, [NO_SLOT, NO_SLOT]);
     }
 
     /// Returns the markers that storage must prefetch for a command that refers to these ids.

@@ -58,6 +58,8 @@ impl TransferFlags {
     pub const FROM_OTHER_SHARD: Self = Self(1 << 10);
     /// Both cross-shard flags.
     pub const CROSS_SHARD: Self = Self(Self::TO_OTHER_SHARD.0 | Self::FROM_OTHER_SHARD.0);
+    /// The flags of a reservation that a [side of a chain](crate::side) has claimed. No record has them.
+    pub const CLAIMED: Self = Self(Self::TO_OTHER_SHARD.0 | 1 << 12);
     /// Only in the journal: the record is part of a [non-money record](crate::non_money), not a transfer.
     pub const NON_MONEY: Self = Self(1 << 13);
     /// Only in the journal: the record marks a permanently rejected id and is not a transfer.

@@ -86,7 +86,7 @@ named! {
         LinkedEventFailed = 10, "linked_event_failed";
         /// The last event of a command has the `linked` flag, leaving the chain unterminated.
         LinkedEventChainOpen = 20, "linked_event_chain_open";
-        /// A chain that completes immediately must have all its accounts on one shard.
+        /// The chain spans shards, and has an event that needs them to be one, such as a reservation between them.
         LinkedEventsCrossShards = 22, "linked_events_cross_shards";
         /// An imported event must have both accounts on the same shard.
         ImportedEventCrossesShards = 24, "imported_event_crosses_shards";

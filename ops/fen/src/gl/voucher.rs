@@ -22,7 +22,7 @@ use serde_json::{Value, json};
   fen reverse 700 --data ./books
 
 All lines are posted on the business date, or none. `fen reverse` with the voucher's id reverses all of them. If roles are enforced, both need
-maker-checker approval. On a cluster, the accounts of a voucher with more than two lines must be on one shard.
+maker-checker approval.
 Exit codes: 0 posted, 1 rejected.")]
 pub(super) struct PostVoucherArguments {
     /// An account to debit and the amount, such as 53=800.00; repeat it for each line.

@@ -26,6 +26,7 @@ use fen_shard::books::ShardLedger;
 use fen_shard::cross_shard_transfer::steps::{self, EventDisposition, LegDecision, LegEnd};
 use fen_shard::cross_shard_transfer::table::{CrossShardStage, CrossShardTransfer};
 use fen_shard::kind;
+use fen_shard::transaction::{self, Transaction, Verdict, View};
 use std::collections::BTreeMap;
 use std::io;
 use thiserror::Error;
@@ -230,6 +231,10 @@ impl ReconciliationAttempt<'_> {
                 self.replay_outgoing_transfer(target, &transfer, amount, reversed_post.as_ref())
             }
             LostShardStep::PostedOrVoidedReservation(end) => self.end_reservation(end),
+            LostShardStep::CommittedChain(ref chain) => {
+                self.apply_step(transaction::Step::Commit, chain).map(drop)
+            }
+            LostShardStep::PostedChainEvent(ref event) => self.replay_chain_event(event.clone()),
             LostShardStep::OrderedDayEndPayment { payment, is_posted } => {
                 if is_posted || has_posted(&self.shard_ledger, payment.id)? {
                     self.apply(
@@ -243,6 +248,55 @@ impl ReconciliationAttempt<'_> {
                 self.apply(command.kind, command.body.clone()).map(drop)
             }
         }
+    }
+
+    fn apply_step(&mut self, step: transaction::Step, transaction: &Transaction) -> io::Result<Verdict> {
+        let mut body = Vec::new();
+        transaction.encode(step, &mut body);
+        let views: Vec<View> = serde_json::from_slice(&self.apply(kind::TRANSACTION_STEPS, body.into())?)?;
+        let view = views.into_iter().next();
+        view.map(|view| view.verdict)
+            .ok_or_else(|| rejected_step_error("chain", transaction.events[0].transfer.id))
+    }
+
+    /// Repeats the only event of a transaction. One within this shard is lost if it is rejected, like any local transfer.
+    fn replay_chain_event(&mut self, mut transaction: Transaction) -> io::Result<()> {
+        let placed = transaction.events[0];
+        let (id, is_outgoing) = (placed.transfer.id, placed.payer_shard == self.shard_ledger.number());
+        if self.has_record(id)? {
+            return Ok(());
+        }
+        // Another attempt has committed with this id, so a claim on it has been aborted.
+        let has_id = |claim: &&Transaction| claim.events.iter().any(|event| event.transfer.id == id);
+        let aborted: Vec<Transaction> =
+            self.shard_ledger.claims().transactions().filter(has_id).cloned().collect();
+        for claim in &aborted {
+            self.apply_step(transaction::Step::Release { consumed: None }, claim)?;
+        }
+        if !placed.is_cross_shard() {
+            return self.apply_step(transaction::Step::Repeat, &transaction).map(drop);
+        }
+        let transfer = with_fixed_amount(&placed.transfer, placed.amount);
+        let suspense_substitution = self.suspense_substitutions.get(&id).copied();
+        transaction.events[0].transfer = match suspense_substitution {
+            Some((debit_account_id, _)) if is_outgoing => Transfer { debit_account_id, ..transfer },
+            Some((credit_account_id, _)) => Transfer { credit_account_id, ..transfer },
+            None => transfer,
+        };
+        if is_outgoing {
+            self.reject_lost_attempts(placed.payee_shard, &transfer)?;
+        }
+        let status = match self.apply_step(transaction::Step::Repeat, &transaction)? {
+            Verdict::Rejected(rejection) => Status::from_number(rejection.status),
+            Verdict::Passed => Some(Status::Created),
+            Verdict::Waits | Verdict::OtherAmounts(_) | Verdict::Committed(_) | Verdict::Aborted => None,
+        };
+        let status = status.ok_or_else(|| rejected_step_error("chain", id))?;
+        self.record_transfer_outcome(
+            RecoveredTransfer { transfer, is_outgoing, suspense_substitution },
+            status,
+        );
+        Ok(())
     }
 
     fn replay_incoming_transfer(
@@ -315,7 +369,7 @@ impl ReconciliationAttempt<'_> {
         if let Some(post) = reversed_post.filter(|_| suspense_substitution.is_none()) {
             marked = steps::with_reversed_reservation(&marked, post);
         }
-        let response = self.apply(kind::RESERVE_ON_SOURCE, Bytes::copy_from_slice(marked.as_bytes()))?;
+        let response = self.apply(kind::RECOVERED_RESERVATION, Bytes::copy_from_slice(marked.as_bytes()))?;
         let result = steps::decode_step_results(&response).and_then(|results| results.first().copied());
         let (result, disposition) = result.ok_or_else(|| rejected_step_error("out", transfer.id))?;
         let status =
@@ -385,7 +439,7 @@ impl ReconciliationAttempt<'_> {
             flags,
             ..Transfer::default()
         };
-        self.apply(kind::RESERVE_ON_SOURCE, Bytes::copy_from_slice(event.as_bytes()))?;
+        self.apply(kind::RECOVERED_RESERVATION, Bytes::copy_from_slice(event.as_bytes()))?;
         let expected = if end.is_post() { CrossShardStage::Posting } else { CrossShardStage::Voiding };
         if self.shard_ledger.cross_shard_transfers().get(end.transfer_id).map(|open| open.stage())
             != Some(expected)

@@ -6,6 +6,7 @@
 //! | `end` | posted or voided its reservation |
 //! | `decide`, accepted | received the transfer |
 //! | `ended` | posted or voided the leg of that shard's reservation |
+//! | a committed transaction | posted its side |
 //! | an event whose id has its home on the lost shard | registered that id |
 //! | a payment for one of its receivables | ordered that payment at a day-end |
 //!
@@ -28,6 +29,7 @@ use fen_shard::cross_shard_transfer::table::{CrossShardStage, CrossShardTransfer
 use fen_shard::id_registrations::registrations_of_command;
 use fen_shard::kind;
 use fen_shard::slot_check::unwrap_command;
+use fen_shard::transaction::{Step, Transaction, decode_steps};
 use std::io;
 use zerocopy::{FromBytes, IntoBytes};
 
@@ -44,6 +46,10 @@ pub(super) enum LostShardStep {
     SentTransfer { target: u32, transfer: Transfer, amount: Amount, reversed_post: Option<Transfer> },
     /// The lost shard posted or voided a reservation, if the id belongs to one of its own.
     PostedOrVoidedReservation(LegEnd),
+    /// A transaction has committed, so the lost shard's claim must be posted, if it still has one.
+    CommittedChain(Transaction),
+    /// A committed transaction had this one event on the lost shard.
+    PostedChainEvent(Transaction),
     /// The lost shard changed lending state or id markers that this command restores.
     ChangedState(PackedCommand),
     /// A day-end, possibly the lost shard's, ordered a payment. Unless another shard has posted it, the lost shard decides it.
@@ -143,7 +149,19 @@ impl<'a> LostShardStepCollector<'a> {
         let responses = split_outcomes(machine.apply(position, batch, ResponseRecipient::Client)?.0);
         for (command, response) in commands.iter().zip(responses.unwrap_or_default()) {
             let body = command.body.get(steps::STEP_HEADER_BYTES..).unwrap_or_default();
-            if command.kind == kind::END_LEG_ON_TARGET {
+            if command.kind == kind::TRANSACTION_STEPS {
+                for (step, transaction) in self.steps_with_lost_shard(command) {
+                    if machine.books().commit_time(transaction.attempt)?.is_some() {
+                        self.add_committed_chain(transaction, time);
+                    } else if matches!(step, Step::Release { .. }) && transaction.decider == self.lost_shard {
+                        // A late `Decide` must not credit the funds that were released.
+                        let mut body = Vec::new();
+                        transaction.encode(Step::Abort, &mut body);
+                        let abort = PackedCommand { kind: kind::TRANSACTION_STEPS, body: body.into() };
+                        self.steps.push((time, LostShardStep::ChangedState(abort)));
+                    }
+                }
+            } else if command.kind == kind::END_LEG_ON_TARGET {
                 self.steps.extend(
                     decode_unaligned_records::<LegEnd>(body)
                         .into_iter()
@@ -170,6 +188,21 @@ impl<'a> LostShardStepCollector<'a> {
         Ok(())
     }
 
+    /// Returns a command's steps after the first round, of the transactions in which the lost shard takes part.
+    fn steps_with_lost_shard(&self, command: &PackedCommand) -> Vec<(Step, Transaction)> {
+        let body = Some(&command.body).filter(|_| command.kind == kind::TRANSACTION_STEPS);
+        let mut steps = body.and_then(|body| decode_steps(body)).unwrap_or_default();
+        steps.retain(|(_, transaction)| transaction.participants().contains(&self.lost_shard));
+        steps
+    }
+
+    fn add_committed_chain(&mut self, transaction: Transaction, time: u64) {
+        let own = transaction.events.iter().filter(|event| event.side(self.lost_shard).is_some());
+        let events: Vec<_> = own.map(|event| Transaction { events: vec![*event], ..transaction }).collect();
+        self.steps.push((time, LostShardStep::CommittedChain(transaction)));
+        self.steps.extend(events.into_iter().map(|event| (time, LostShardStep::PostedChainEvent(event))));
+    }
+
     /// Returns whether an entry that is about to be applied to `books` may be the result of a step of the lost shard.
     pub(super) fn may_prove_step(mut self, books: &ShardLedger, batch: &EntryBatch) -> io::Result<bool> {
         let time = entry_batch::entry_batch_log_time(&batch.body);
@@ -180,6 +213,10 @@ impl<'a> LostShardStepCollector<'a> {
             let is_leg = [kind::APPLY_LEG_ON_TARGET, kind::ABANDON_LEG_ON_TARGET].contains(&command.kind);
             // An `end` names the shard on which its reservation started, which a split may have changed.
             if command.kind == kind::END_LEG_ON_TARGET
+                || self
+                    .steps_with_lost_shard(&command)
+                    .iter()
+                    .any(|(step, _)| matches!(step, Step::Decide | Step::Commit))
                 || is_leg && steps::decode_source_and_target(&command.body).0 == self.lost_shard
             {
                 return Ok(true);
@@ -262,11 +299,16 @@ impl<'a> LostShardStepCollector<'a> {
         self.steps.extend(
             lending_commands.into_iter().map(|command| (u64::MAX, LostShardStep::ChangedState(command))),
         );
+        let lost_shard = self.lost_shard;
         let phase = |step: &LostShardStep| match step {
-            LostShardStep::ReceivedTransfer { .. } | LostShardStep::PostedOrVoidedIncomingLeg { .. } => 0,
-            LostShardStep::ChangedState(_) => 1,
-            LostShardStep::SentTransfer { .. } | LostShardStep::PostedOrVoidedReservation(_) => 2,
-            LostShardStep::OrderedDayEndPayment { .. } => 3,
+            LostShardStep::CommittedChain(_) => 0,
+            LostShardStep::PostedChainEvent(one) if one.events[0].payer_shard != lost_shard => 1,
+            LostShardStep::ReceivedTransfer { .. } | LostShardStep::PostedOrVoidedIncomingLeg { .. } => 1,
+            LostShardStep::ChangedState(_) => 2,
+            LostShardStep::SentTransfer { .. }
+            | LostShardStep::PostedOrVoidedReservation(_)
+            | LostShardStep::PostedChainEvent(_) => 3,
+            LostShardStep::OrderedDayEndPayment { .. } => 4,
         };
         self.steps.sort_by_key(|(time, step)| (phase(step), *time));
         // Markers come last, because one for an event that had lost its id must not reject the winner.

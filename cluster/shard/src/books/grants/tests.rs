@@ -643,3 +643,28 @@ fn caller_entry_round_trips() {
     assert_eq!(CallerEntry::decode(&CallerEntry::encode(7, "")), Ok(CallerEntry::default()));
     assert!(CallerEntry::decode(b"li").is_err());
 }
+
+#[test]
+fn transactions_need_a_role_and_recovered_steps_do_not() {
+    use crate::transaction::{PlacedTransfer, Step, Transaction};
+    let mut bank = GrantsFixture::with_behaviour(Behaviour::NEWEST.get());
+    bank.grant_role("clerk", Role::Teller, Scope::default());
+    bank.access_control
+        .apply_change(AccessChange::EnforceGrants { by: parse_principal("sun"), at: 2 })
+        .unwrap();
+    bank.sync_grants();
+    let events = vec![PlacedTransfer::new(bank.next_sample_transfer(5), 1, 2)];
+    let mut claim = Vec::new();
+    Transaction::new(events, |_| fen_book::home::Slot::from_number(0))
+        .unwrap()
+        .encode(Step::Claim, &mut claim);
+    assert!(denial_message(&bank.submit("person/stranger", 0, (kind::START_TRANSACTIONS, &claim))).is_some());
+    assert!(bank.ledger.claims().is_empty());
+    bank.submit("person/clerk", 0, (kind::START_TRANSACTIONS, &claim)).unwrap();
+    assert!(!bank.ledger.claims().is_empty());
+
+    let lost = steps::mark_cross_shard(&bank.next_sample_transfer(5), 2);
+    assert!(denial_message(&bank.apply(kind::RESERVE_ON_SOURCE, lost.as_bytes())).is_some());
+    bank.apply(kind::RECOVERED_RESERVATION, lost.as_bytes()).unwrap();
+    assert!(bank.ledger.cross_shard_transfers().get(lost.id).is_some());
+}

@@ -13,6 +13,7 @@ use fen_cluster::shard::books::ShardLedger;
 use fen_cluster::shard::cross_shard_transfer::steps::{self, LegEnd};
 use fen_cluster::shard::cross_shard_transfer::table::{CrossShardStage, CrossShardTransfer};
 use fen_cluster::shard::kind;
+use fen_cluster::shard::transaction::Step;
 use fen_net::ReleaseVersions;
 use std::collections::BTreeMap;
 use tonic::Request;
@@ -45,6 +46,9 @@ pub fn check_restored_ledgers(mut shards: Vec<ShardLedger>, trace: &RunTrace) {
     if shards.iter().any(|books| books.slot_ownership().is_some()) {
         return;
     }
+    if let Err(fault) = (0..shards.len()).try_for_each(|shard| resolve_claims(&mut shards, shard)) {
+        return trace.record_failure(&format!("restored backup: {fault}"));
+    }
     for source in 0..shards.len() {
         for _step in 0..SETTLEMENT_STEPS_MAX {
             let Some((_, transfer)) = shards[source].due_transfers_after(0, 1).pop() else { break };
@@ -73,6 +77,25 @@ pub fn check_restored_ledgers(mut shards: Vec<ShardLedger>, trace: &RunTrace) {
             ));
         }
     }
+}
+
+/// Resolves a shard's claims, as its leader would.
+fn resolve_claims(shards: &mut [ShardLedger], shard: usize) -> Result<(), String> {
+    for claim in shards[shard].claims().transactions().cloned().collect::<Vec<_>>() {
+        let apply_step = |books: &mut ShardLedger, step| {
+            let mut body = Vec::new();
+            claim.encode(step, &mut body);
+            apply(books, kind::TRANSACTION_STEPS, &body)
+        };
+        let decider = shards.iter_mut().find(|books| books.number() == claim.decider).ok_or("no decider")?;
+        apply_step(decider, Step::Abort)?;
+        let has_committed = decider.commit_time(claim.attempt).map_err(|error| error.to_string())?.is_some();
+        apply_step(
+            &mut shards[shard],
+            if has_committed { Step::Commit } else { Step::Release { consumed: None } },
+        )?;
+    }
+    Ok(())
 }
 
 /// Applies the next step of a cross-shard transfer to both shards' ledgers, as their leaders would.

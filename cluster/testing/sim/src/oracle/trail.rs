@@ -23,6 +23,9 @@ use std::time::Duration;
 /// Timeout for inspecting a node's state machine.
 const INSPECT_TIMEOUT: Duration = Duration::from_secs(10);
 
+/// The time of a transfer that is known to be posted, although no response has its timestamp.
+pub const UNKNOWN_TIME: Timestamp = Timestamp::ZERO;
+
 /// A request to one shard's ledger and its expected result.
 #[derive(Clone, Debug)]
 pub struct ReconstructedEvent {
@@ -71,6 +74,37 @@ enum TransferRoute {
     CrossShard(u32, u32),
 }
 
+impl TransferRoute {
+    /// Returns the payer's and the payee's shard.
+    fn shards(self) -> [u32; 2] {
+        match self {
+            Self::SingleShard(shard) => [shard; 2],
+            Self::CrossShard(source, target) => [source, target],
+        }
+    }
+
+    /// Returns a transfer as one of its shards records it.
+    fn side(self, shard: u32, transfer: &Transfer) -> Transfer {
+        let Self::CrossShard(source, target) = self else { return *transfer };
+        let clearing = clearing_account_of(source, target, transfer);
+        if shard == source {
+            Transfer { credit_account_id: clearing, ..*transfer }
+        } else {
+            Transfer { debit_account_id: clearing, ..*transfer }
+        }
+    }
+
+    /// Returns the shard that finds a rejection.
+    fn rejecting_shard(self, status: Status) -> u32 {
+        self.shards()[usize::from(status == Status::CreditAccountNotFound)]
+    }
+}
+
+/// Returns whether the events with these routes are a chain on several shards.
+fn spans_shards(routes: &[TransferRoute]) -> bool {
+    routes.len() > 1 && routes.iter().any(|route| route.shards() != [routes[0].shards()[0]; 2])
+}
+
 fn clearing_account_of(source: u32, target: u32, transfer: &Transfer) -> AccountId {
     clearing_account(source, target, transfer.ledger).unwrap_or(AccountId::ZERO)
 }
@@ -115,6 +149,8 @@ pub async fn reconstruct_history(
             let id = request.transfer.id;
             steps.extend([(source, id), (source, step_id(id, Step::Settle)), (target, id)]);
             steps.extend([(target, step_id(id, Step::Leg)), (target, step_id(id, Step::LegEnd))]);
+        } else if let Some(TransferRoute::SingleShard(shard)) = tracer.transfer_route(&request.transfer) {
+            steps.extend((request.linked_chain_indices.len() > 1).then_some((shard, request.transfer.id)));
         }
     }
     tracer.stored_transfers = read_cross_shard_step_records(sim_cluster, &steps).await;
@@ -210,6 +246,18 @@ impl HistoryReconstructor<'_> {
                 self.report_violation(&request.transfer, "no response, or an invalid status");
             } else if results.iter().all(|(_, status)| *status != Status::LinkedEventsCrossShards) {
                 self.reconstruct_local_transfer(0, requests, first, &results, (0, u64::MAX));
+                let routes: Vec<_> =
+                    requests.iter().filter_map(|one| self.transfer_route(&one.transfer)).collect();
+                if spans_shards(&routes) {
+                    // Each shard has assigned timestamps of its own, and a retry reports only the first.
+                    let posted = self.reconstructed_history.posted_at_by_request[first..].iter_mut();
+                    for (posted, (timestamp, status)) in
+                        posted.zip(results).filter(|(posted, _)| posted.is_some())
+                    {
+                        *posted =
+                            Some(if status == Status::LinkedEventFailed { UNKNOWN_TIME } else { timestamp });
+                    }
+                }
             }
         }
         self.reconstructed_history.events_by_shard.clear();
@@ -233,17 +281,11 @@ impl HistoryReconstructor<'_> {
         }
         let (responded_ms, result, status) = responses[0];
         let window = (requests[0].requested_at_ms, responded_ms);
-        let spans_shards =
-            routes.iter().any(|route| *route != routes[0] || matches!(route, TransferRoute::CrossShard(..)));
         match routes[0] {
-            _ if requests.len() > 1 && spans_shards => {
-                self.run_trace.record_coverage("cross-shard chain rejected");
-                if responses.iter().any(|(_, _, status)| *status != Status::LinkedEventsCrossShards) {
-                    self.report_violation(
-                        &requests[0].transfer,
-                        "a cross-shard chain was not rejected as such",
-                    );
-                }
+            _ if spans_shards(&routes) => {
+                let results: Vec<_> =
+                    responses.iter().map(|(_, result, status)| (result.timestamp, *status)).collect();
+                self.reconstruct_cross_shard_chain(requests, &routes, first, &results, window);
             }
             TransferRoute::SingleShard(shard) => {
                 let results: Vec<(Timestamp, Status)> =
@@ -275,6 +317,93 @@ impl HistoryReconstructor<'_> {
                     window,
                 );
             }
+        }
+    }
+
+    /// Traces a chain on several shards. Either every side has its records, or none has and the model of one shard confirms
+    /// the rejection.
+    fn reconstruct_cross_shard_chain(
+        &mut self,
+        requests: &[SubmittedTransfer],
+        routes: &[TransferRoute],
+        first: usize,
+        results: &[(Timestamp, Status)],
+        window: (u64, u64),
+    ) {
+        let members = || requests.iter().map(|request| &request.transfer).zip(routes.iter().copied());
+        let reservations = members().filter(|(transfer, _)| transfer.flags.contains(TransferFlags::PENDING));
+        let is_supported =
+            reservations.flat_map(|(_, route)| route.shards()).collect::<BTreeSet<u32>>().len() < 2;
+        if results.iter().any(|(_, status)| (*status == Status::LinkedEventsCrossShards) == is_supported) {
+            return self.report_violation(
+                &requests[0].transfer,
+                "only reservations on two shards reject a chain as such",
+            );
+        }
+        let is_posted = matches!(results[0].1, Status::Created | Status::Exists);
+        self.run_trace.record_coverage(if is_posted {
+            "cross-shard chain posted"
+        } else {
+            "cross-shard chain rejected"
+        });
+        let event = |timestamp, transfers, expected_statuses| ReconstructedEvent {
+            timestamp,
+            transfers,
+            expected_statuses,
+            request_interval_ms: Some(window),
+            is_stored_as_marker: false,
+        };
+        let unlinked = |transfer: Transfer| Transfer {
+            flags: transfer.flags.without(TransferFlags::LINKED),
+            ..transfer
+        };
+        for (member, (transfer, route)) in members().enumerate() {
+            for shard in BTreeSet::from(route.shards()) {
+                let record = self
+                    .stored_transfers
+                    .get(&(shard, transfer.id))
+                    .copied()
+                    .filter(Transfer::is_money_transfer);
+                if record.map(|record| record.amount) != is_posted.then_some(transfer.amount) {
+                    return self.report_violation(
+                        transfer,
+                        &format!("shard {shard} has {record:?} after {results:?}"),
+                    );
+                }
+                let Some(Transfer { timestamp, .. }) = record else { continue };
+                self.add_event(
+                    shard,
+                    event(timestamp, vec![unlinked(route.side(shard, transfer))], vec![Status::Created]),
+                );
+                if shard == route.shards()[0] {
+                    let (reported, status) = results[member];
+                    let reported = if status == Status::LinkedEventFailed { timestamp } else { reported };
+                    self.reconstructed_history.posted_at_by_request[first + member] = Some(reported);
+                }
+            }
+            let (payer, amount) = (transfer.debit_account_id, transfer.amount.get());
+            let posted_at = self.reconstructed_history.posted_at_by_request[first + member];
+            let sent =
+                self.reconstructed_history.sent_cross_shard_payments.entry(route.shards()[0]).or_default();
+            sent.extend(posted_at.map(|_| SentPayment {
+                payer,
+                amount,
+                request_interval_ms: window,
+                posted_at,
+            }));
+        }
+        let failed = results.iter().position(|(_, status)| *status != Status::LinkedEventFailed);
+        let Some(failed) = failed.filter(|_| is_supported && !is_posted) else { return };
+        let (timestamp, status) = results[failed];
+        if status != Status::IdAlreadyFailed {
+            let shard = routes[failed].rejecting_shard(status);
+            let earlier = members().take(failed).filter(|(_, route)| route.shards().contains(&shard));
+            let mut transfers: Vec<Transfer> =
+                earlier.map(|(transfer, route)| route.side(shard, transfer)).collect();
+            let mut statuses = vec![Status::LinkedEventFailed; transfers.len()];
+            transfers.push(unlinked(routes[failed].side(shard, &requests[failed].transfer)));
+            statuses.push(status);
+            self.add_event(shard, event(timestamp, transfers, statuses));
         }
     }
 
@@ -513,9 +642,13 @@ impl HistoryReconstructor<'_> {
                 }
                 self.run_trace.record_coverage("cross-shard transfer rejected by the payer's shard");
                 if client_status != Status::IdAlreadyFailed {
+                    // In a batch with a chain on several shards, the payee's shard leaves no marker.
+                    let route = TransferRoute::CrossShard(source, target);
+                    let shard = route.rejecting_shard(client_status);
+                    let side = route.side(shard, &requested);
                     self.add_event(
-                        source,
-                        single_event(client_timestamp, outgoing, client_status, Some(request_interval_ms)),
+                        shard,
+                        single_event(client_timestamp, side, client_status, Some(request_interval_ms)),
                     );
                 }
                 return;

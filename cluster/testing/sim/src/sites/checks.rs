@@ -78,7 +78,7 @@ impl TwoSiteRun {
                     .group()
                     .read_local(|machine| machine.books().cross_shard_transfers().len())
                     .await;
-                if !in_flight.is_ok_and(|in_flight| in_flight == 0) {
+                if proposer.has_claims() || !in_flight.is_ok_and(|in_flight| in_flight == 0) {
                     return false;
                 }
             }

@@ -1034,7 +1034,7 @@ help-fen-gl-post = 录入有多行分录和摘要的手工记账凭证
           fen gl post --debit 53=800.00 --debit 54=200.00 --credit 1=1000.00 --narrative "Rent and power for March" --id 700 --data ./books
           fen reverse 700 --data ./books
 
-        各行在营业日期全部入账或全部不入账。`fen reverse` 加凭证编号可整笔冲正。权限启用时，两者都由第二人审批。在集群上，超过两行的凭证的账户须在同一分片。
+        各行在营业日期全部入账或全部不入账。`fen reverse` 加凭证编号可整笔冲正。权限启用时，两者都由第二人审批。
         退出码：0 已入账，1 被拒绝。
     .arg-debit = 借记的账户和金额，如 53=800.00；每行指定一次
     .arg-credit = 贷记的账户和金额；每行指定一次

@@ -101,6 +101,8 @@ pub enum Step {
     Release = 4,
     /// The step that replaces a reservation ended by [`Step::Release`] with a reservation against a clearing account.
     Hold = 5,
+    /// The marker with the outcome of an attempt to post a chain that spans shards.
+    Outcome = 6,
 }
 
 /// The steps that change a customer's posted balance.
@@ -121,6 +123,7 @@ pub fn step_id(transfer: TransferId, step: Step) -> TransferId {
         Step::LegEnd => 3,
         Step::Release => 4,
         Step::Hold => 5,
+        Step::Outcome => 6,
     };
     let mut hasher = Sha256::new();
     hasher.update(b"fen clearing 2");

@@ -19,5 +19,6 @@ pub(crate) mod plan;
 mod post;
 mod recorded;
 pub mod reversal;
+pub mod side;
 
 pub use chain_ends::ChainEnd;

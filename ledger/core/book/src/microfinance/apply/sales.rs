@@ -28,7 +28,9 @@ use crate::payment::plan::{
     BalanceEffect, PlannedChainChanges, PlanningView, SpendingKind, TransferPlan, TransferRequest,
 };
 use crate::payment::reversal::reversed_payment_id;
+use crate::payment::side::{SideAction, SideResult, run_side};
 use crate::quantity::{AccountSlot, Timestamp};
+use crate::status::CreateTransferStatus as Status;
 use crate::transfer::{Transfer, TransferFlags};
 use core::marker::PhantomData;
 use fen_loans::money::Money;
@@ -54,6 +56,12 @@ struct SalePlan {
     refund: Option<Box<SaleReversalRefund>>,
     /// Whether the transfer credits a borrower, and its chain does not reverse it.
     may_repay: bool,
+}
+
+impl AsRef<TransferPlan> for SalePlan {
+    fn as_ref(&self) -> &TransferPlan {
+        &self.plan
+    }
 }
 
 /// A batch of transfers, extended by the repayments and refunds that they cause.
@@ -247,6 +255,23 @@ impl Book {
         }
         let shifted = last.plus(REFUND_TIMESTAMP_COUNT);
         run::<BatchWithSalesRepayments<B>>(self, events, shifted, context)
+    }
+
+    /// Like [`Book::apply_client_transfers`], for a side of a chain.
+    pub(crate) fn run_client_side<
+        B: BatchProcessor<Event = Transfer, Plan = TransferPlan, Status = Status>,
+    >(
+        &mut self,
+        events: &[Transfer],
+        action: SideAction,
+        last: Timestamp,
+        context: &CommandContext<'_>,
+    ) -> SideResult {
+        if !self.microfinance.has_takings_loans() {
+            return run_side::<B>(self, events, action, last, context);
+        }
+        let shifted = last.plus(REFUND_TIMESTAMP_COUNT);
+        run_side::<BatchWithSalesRepayments<B>>(self, events, action, shifted, context)
     }
 
     #[inline(never)]

@@ -161,44 +161,28 @@ fn run_linked_chain<B: BatchProcessor>(
     results: &mut Vec<B::Output>,
 ) {
     let chain = LinkedChainExtent::starting_at::<B>(events, start.index);
-    match plan_linked_chain::<B>(book, events, start, &chain, context) {
-        Ok(plans) => results.extend(plans.iter().map(|plan| B::post(book, plan))),
-        Err(failure) => {
-            B::record_rejection(book, &events[failure.failed_event_index], failure.rejection.status);
-            let outcomes =
-                (start.index..chain.end).map(|index| failure.chain_member_outcome::<B>(index, start, &chain));
-            results.extend(outcomes.map(B::rejected));
-        }
+    let (plans, rejection) = plan_linked_chain::<B>(book, events, start, &chain, context);
+    let Some(rejection) = rejection else {
+        return results.extend(plans.iter().map(|plan| B::post(book, plan)));
+    };
+    let failed_index = start.index.saturating_add(plans.len());
+    B::record_rejection(book, &events[failed_index], rejection.status);
+    for (member, index) in (start.index..chain.end).enumerate() {
+        // The other members get the timestamps that they would have had, which differ only for imported events.
+        let timestamp = plans.get(member).map_or(start.timestamps.for_event(index), B::timestamp);
+        results.push(B::rejected(if index == failed_index {
+            rejection
+        } else if chain.is_unterminated(index) {
+            reject(B::LINKED_EVENT_CHAIN_OPEN, timestamp)
+        } else {
+            reject(B::LINKED_EVENT_FAILED, timestamp)
+        }));
     }
 }
 
-/// The member that failed a chain, and the timestamps planned for the members before it.
-struct ChainFailure<S> {
-    failed_event_index: usize,
-    rejection: TimestampedStatus<S>,
-    planned_timestamps: Vec<Timestamp>,
-}
-
-impl<S: Copy> ChainFailure<S> {
-    /// Returns the outcome of chain member `index`. A member that was not itself rejected gets the timestamp
-    /// that it would have had, which differs only for imported events.
-    fn chain_member_outcome<B: BatchProcessor<Status = S>>(
-        &self,
-        index: usize,
-        start: EventPosition,
-        chain: &LinkedChainExtent,
-    ) -> TimestampedStatus<S> {
-        if index == self.failed_event_index {
-            return self.rejection;
-        }
-        let timestamp = start.timestamps.for_event(index);
-        if chain.is_unterminated(index) {
-            return reject(B::LINKED_EVENT_CHAIN_OPEN, timestamp);
-        }
-        let planned = self.planned_timestamps.get(index.saturating_sub(start.index));
-        reject(B::LINKED_EVENT_FAILED, *planned.unwrap_or(&timestamp))
-    }
-}
+/// The plans of a chain's members up to the first that is rejected, and that rejection.
+type PlannedChain<B> =
+    (Vec<<B as BatchProcessor>::Plan>, Option<TimestampedStatus<<B as BatchProcessor>::Status>>);
 
 /// Plans a batch as a single chain. Returns `None` if any member is rejected.
 pub(crate) fn plan_as_one_chain<B: BatchProcessor>(
@@ -207,21 +191,31 @@ pub(crate) fn plan_as_one_chain<B: BatchProcessor>(
     last: Timestamp,
     context: &CommandContext<'_>,
 ) -> Option<Vec<B::Plan>> {
+    let (plans, rejection) = plan_until_rejection::<B>(book, events, last, context);
+    rejection.is_none().then_some(plans)
+}
+
+/// Plans a batch as a single chain, whatever its flags.
+pub(crate) fn plan_until_rejection<B: BatchProcessor>(
+    book: &Book,
+    events: &[B::Event],
+    last: Timestamp,
+    context: &CommandContext<'_>,
+) -> PlannedChain<B> {
     let timestamps = BatchTimestamps::ending_at(events.len(), B::TIMESTAMPS_PER_EVENT, last);
     let start = EventPosition { index: 0, timestamps, chain_start_timestamp: Timestamp::ZERO };
     let chain = LinkedChainExtent { end: events.len(), is_unterminated: false };
-    plan_linked_chain::<B>(book, events, start, &chain, context).ok()
+    plan_linked_chain::<B>(book, events, start, &chain, context)
 }
 
-/// Plans each member against the planned effects of the previous ones, or returns the member that fails the
-/// chain and why.
+/// Plans each member against the planned effects of the previous ones.
 fn plan_linked_chain<B: BatchProcessor>(
     book: &Book,
     events: &[B::Event],
     start: EventPosition,
     chain: &LinkedChainExtent,
     context: &CommandContext<'_>,
-) -> Result<Vec<B::Plan>, ChainFailure<B::Status>> {
+) -> PlannedChain<B> {
     let mut overlay = PlannedChainChanges::default();
     let mut plans: Vec<B::Plan> = Vec::with_capacity(chain.end.saturating_sub(start.index));
     for index in start.index..chain.end {
@@ -237,14 +231,8 @@ fn plan_linked_chain<B: BatchProcessor>(
                 B::preview(&mut overlay, book, &plan);
                 plans.push(plan);
             }
-            Err(rejection) => {
-                return Err(ChainFailure {
-                    failed_event_index: index,
-                    rejection,
-                    planned_timestamps: plans.iter().map(B::timestamp).collect(),
-                });
-            }
+            Err(rejection) => return (plans, Some(rejection)),
         }
     }
-    Ok(plans)
+    (plans, None)
 }

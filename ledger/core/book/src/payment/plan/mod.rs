@@ -47,6 +47,12 @@ pub(crate) struct TransferPlan {
     pub(crate) spending_kind: SpendingKind,
 }
 
+impl AsRef<Self> for TransferPlan {
+    fn as_ref(&self) -> &Self {
+        self
+    }
+}
+
 impl TransferPlan {
     /// Returns the account whose spending is affected. For a reversal, this is the original payer.
     #[inline]

@@ -4,6 +4,7 @@ use super::request::TransferRequest;
 use super::{BalanceEffect, SpendingKind, TransferPlan, TransferRejection};
 use crate::account::{Account, AccountFlags};
 use crate::bank_ids::Originator;
+use crate::context::CrossShardFacts;
 use crate::payment::clearing::is_clearing;
 use crate::payment::plan::PlanningView;
 use crate::payment::reversal::reversed_payment_id;
@@ -88,12 +89,13 @@ impl PlanningView<'_> {
         {
             return request.reject_with(status);
         }
-        let amount = amount_after_balancing(request, sides);
+        let amount = amount_after_balancing(request, sides, self.context.cross_shard);
         let spending_kind = self.check_balances(request, sides, timestamp, amount)?;
         let record = Transfer { amount, timestamp, ..*transfer };
         // Funds stay reserved until the other shard has decided.
-        let reserves = TransferFlags::PENDING.with(TransferFlags::TO_OTHER_SHARD);
-        let effect = if transfer.flags.intersects(reserves) {
+        let awaits_decision = transfer.flags.contains(TransferFlags::TO_OTHER_SHARD)
+            && self.context.cross_shard.chain_amounts.is_none();
+        let effect = if awaits_decision || transfer.flags.contains(TransferFlags::PENDING) {
             BalanceEffect::Reserve(transfer.flags)
         } else {
             BalanceEffect::Post
@@ -135,7 +137,8 @@ impl PlanningView<'_> {
             return request.reject_with(Status::TransferMustHaveTheSameLedgerAsAccounts);
         }
         let is_reservation = request.has_flags(TransferFlags::PENDING);
-        let mimics_loan = transfer.has_loan_code() && self.book.behaviour().reserves_loan_codes_on_control_accounts();
+        let mimics_loan =
+            transfer.has_loan_code() && self.book.behaviour().reserves_loan_codes_on_control_accounts();
         let is_control_account = |account| {
             request.initiator == Originator::Client
                 && self.book.loans.is_restricted_control_account(account, is_reservation || mimics_loan)
@@ -303,16 +306,27 @@ impl PlanningView<'_> {
 
 /// Returns the amount to move: the requested amount, reduced by any balancing flags.
 #[inline(always)]
-fn amount_after_balancing(request: TransferRequest<'_>, sides: TransferAccounts<'_>) -> Amount {
+fn amount_after_balancing(
+    request: TransferRequest<'_>,
+    sides: TransferAccounts<'_>,
+    facts: &CrossShardFacts,
+) -> Amount {
     let mut amount = request.transfer.amount;
-    // A clearing account never caps a balancing amount: the other shard checks the balance of the account it represents.
-    if request.has_flags(TransferFlags::BALANCING_DEBIT) && !is_clearing(sides.debit.id) {
+    // The other shard checks the balance of the account that a clearing account represents.
+    let cap = |account: &Account, available: Amount| {
+        if is_clearing(account.id) {
+            facts.assumed_amount(request.transfer.id).unwrap_or(Amount::MAX)
+        } else {
+            available
+        }
+    };
+    if request.has_flags(TransferFlags::BALANCING_DEBIT) {
         let available = sides.debit.credits_posted.saturating_sub(pending_plus_posted_debits(sides.debit));
-        amount = amount.min(available);
+        amount = amount.min(cap(sides.debit, available));
     }
-    if request.has_flags(TransferFlags::BALANCING_CREDIT) && !is_clearing(sides.credit.id) {
+    if request.has_flags(TransferFlags::BALANCING_CREDIT) {
         let available = sides.credit.debits_posted.saturating_sub(pending_plus_posted_credits(sides.credit));
-        amount = amount.min(available);
+        amount = amount.min(cap(sides.credit, available));
     }
     amount
 }

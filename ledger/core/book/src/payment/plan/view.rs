@@ -62,7 +62,7 @@ impl PlannedChainChanges {
 
     /// Counts a planned transfer's spending in the same way as posting will.
     fn add_planned_spending(&mut self, book: &Book, plan: &TransferPlan) {
-        let pending_id = plan.record.pending_id;
+        let pending_id = plan.record.ended_pending_id();
         let reserved = self.pendings.get(&pending_id).or_else(|| book.pendings.get(pending_id));
         let Some(change) = book.spending_change(plan, reserved) else { return };
         if let Some(account_restrictions) = book.account_restrictions.get(change.account_slot) {
@@ -116,7 +116,7 @@ impl PlannedChainChanges {
         if plan.record.flags.contains(TransferFlags::PENDING) {
             self.pendings.insert(plan.record.id, plan.build_pending());
         }
-        if !plan.record.pending_id.is_zero() {
+        if !plan.record.ended_pending_id().is_zero() {
             self.pendings.remove(&plan.record.pending_id);
             self.resolving_transfers.insert(plan.record.pending_id, plan.record);
         }

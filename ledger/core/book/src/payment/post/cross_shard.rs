@@ -13,7 +13,7 @@ use crate::transfer::TransferFlags;
 impl Book {
     /// Reserves the funds of an outgoing payment.
     #[inline(always)]
-    pub(super) fn reserve_outgoing_payment(&mut self, plan: &TransferPlan) {
+    pub(in crate::payment) fn reserve_outgoing_payment(&mut self, plan: &TransferPlan) {
         self.record_outgoing_spending(plan);
         if !self.account_restrictions.cross_shard_remainders.is_empty()
             && self.behaviour().counts_queued_remainders()
@@ -62,10 +62,15 @@ impl Book {
     /// Releases the reserved funds. The id is burned, and its marker stores the other shard's rejection
     /// reason.
     pub(super) fn void_outgoing_payment(&mut self, plan: &TransferPlan) {
+        self.release_outgoing_payment(plan);
+        self.mark_id_rejected_with_reason(plan.record.id, plan.record.user_data_32);
+    }
+
+    /// Releases the reserved funds, and leaves no record.
+    pub(in crate::payment) fn release_outgoing_payment(&mut self, plan: &TransferPlan) {
         self.record_outgoing_spending(plan);
         self.update_pending_balances(plan.effect, plan.record.amount, [plan.debit, plan.credit]);
         self.remove_open_pending(plan.record.id);
-        self.mark_id_rejected_with_reason(plan.record.id, plan.record.user_data_32);
     }
 
     /// Drops an outgoing payment that has moved to another shard together with its payer, leaving no trace

@@ -47,7 +47,8 @@ impl Book {
                 self.remove_open_pending(plan.record.id);
             }
             BalanceEffect::Release { .. } => self.void_outgoing_payment(plan),
-            BalanceEffect::Reserve(_) | BalanceEffect::Post => self.reserve_outgoing_payment(plan),
+            BalanceEffect::Reserve(_) => self.reserve_outgoing_payment(plan),
+            BalanceEffect::Post => self.post_recorded_transfer(plan),
         }
     }
 
@@ -117,8 +118,7 @@ impl Book {
         }
     }
 
-    /// Releases an expired pending transfer. The journal marker has the last transfer's timestamp, so that
-    /// timestamps never decrease along the journal, and stores the release time in `user_data_64`.
+    /// Releases an expired pending transfer. Like a void, the journal marker has the reservation's user data.
     pub(crate) fn post_expiry(&mut self, pending: &Pending, now: Timestamp) {
         let reserved = &pending.transfer;
         let effect = BalanceEffect::Release { reserved: reserved.amount, flags: reserved.flags };
@@ -129,12 +129,17 @@ impl Book {
             credit_account_id: reserved.credit_account_id,
             amount: reserved.amount,
             pending_id: reserved.id,
-            user_data_64: now.get(),
             ledger: reserved.ledger,
             code: reserved.code,
             flags: TransferFlags::EXPIRY,
-            timestamp: self.journal_tail.last_transfer_timestamp(),
             ..Transfer::default()
+        };
+        let record = if self.behaviour().dates_expiries_and_rejections() {
+            let Transfer { user_data_128, user_data_64, user_data_32, .. } = *reserved;
+            Transfer { user_data_128, user_data_64, user_data_32, timestamp: now, ..record }
+        } else {
+            let timestamp = self.journal_tail.last_transfer_timestamp();
+            Transfer { user_data_64: now.get(), timestamp, ..record }
         };
         if self.accounts.get(pending.debit).flags.contains(AccountFlags::RESTRICTED) {
             let record = Transfer { timestamp: now, ..record };
@@ -168,6 +173,8 @@ impl Book {
     fn mark_id_rejected_with_reason(&mut self, id: TransferId, reason: u32) {
         self.journal_tail.reserve_record_space();
         let record = Transfer {
+            // The change feed places the marker after the accounts that were open then.
+            user_data_64: if self.behaviour().dates_expiries_and_rejections() { self.clock.get() } else { 0 },
             user_data_32: reason,
             ..rejected_id_record(id, self.journal_tail.last_transfer_timestamp())
         };
