@@ -648,7 +648,7 @@ fn caller_entry_round_trips() {
 fn transactions_need_a_role_and_recovered_steps_do_not() {
     use crate::transaction::{PlacedTransfer, Step, Transaction};
     let mut bank = GrantsFixture::with_behaviour(Behaviour::NEWEST.get());
-    bank.grant_role("clerk", Role::Teller, Scope::default());
+    bank.grant_role("clerk", Role::PaymentService, Scope::default());
     bank.access_control
         .apply_change(AccessChange::EnforceGrants { by: parse_principal("sun"), at: 2 })
         .unwrap();
