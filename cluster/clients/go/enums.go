@@ -240,6 +240,7 @@ const (
 	AgreementStatusExistsWithDifferentUserData32                   AgreementStatus = "exists_with_different_user_data_32"
 	AgreementStatusExistsWithDifferentLedger                       AgreementStatus = "exists_with_different_ledger"
 	AgreementStatusExistsWithDifferentCode                         AgreementStatus = "exists_with_different_code"
+	AgreementStatusIDUsedByAnotherPayer                            AgreementStatus = "id_used_by_another_payer"
 	AgreementStatusFlagsAreMutuallyExclusive                       AgreementStatus = "flags_are_mutually_exclusive"
 	AgreementStatusDebitAccountIDMustNotBeZero                     AgreementStatus = "debit_account_id_must_not_be_zero"
 	AgreementStatusDebitAccountIDMustNotBeIntMax                   AgreementStatus = "debit_account_id_must_not_be_int_max"
@@ -330,6 +331,7 @@ const (
 	AgreementStatusLoanAlreadyChargedOff                           AgreementStatus = "loan_already_charged_off"
 	AgreementStatusLoanSold                                        AgreementStatus = "loan_sold"
 	AgreementStatusLoanHasFunders                                  AgreementStatus = "loan_has_funders"
+	AgreementStatusNotForTakingsLoans                              AgreementStatus = "not_for_takings_loans"
 	AgreementStatusEventNotFound                                   AgreementStatus = "event_not_found"
 	AgreementStatusEventHasDifferentLoan                           AgreementStatus = "event_has_different_loan"
 	AgreementStatusEventNotReversible                              AgreementStatus = "event_not_reversible"
@@ -473,6 +475,20 @@ const (
 	BalanceRuleAverage        BalanceRule = "average"
 	BalanceRuleLowestFrom10th BalanceRule = "lowest_from_10th"
 	BalanceRuleHalfMonths     BalanceRule = "half_months"
+)
+
+type BusinessEventKind string
+
+// The values of BusinessEventKind.
+const (
+	BusinessEventKindPaymentCaptured      BusinessEventKind = "payment_captured"
+	BusinessEventKindPaymentVoided        BusinessEventKind = "payment_voided"
+	BusinessEventKindPaymentExpired       BusinessEventKind = "payment_expired"
+	BusinessEventKindPaymentRefunded      BusinessEventKind = "payment_refunded"
+	BusinessEventKindLoanDisbursed        BusinessEventKind = "loan_disbursed"
+	BusinessEventKindLoanCollectionFailed BusinessEventKind = "loan_collection_failed"
+	BusinessEventKindLoanOverdue          BusinessEventKind = "loan_overdue"
+	BusinessEventKindLoanSettled          BusinessEventKind = "loan_settled"
 )
 
 type ChangeRule string
@@ -640,6 +656,29 @@ const (
 	EarlyWithdrawalMethodLostDays       EarlyWithdrawalMethod = "lost_days"
 	EarlyWithdrawalMethodRateCut        EarlyWithdrawalMethod = "rate_cut"
 	EarlyWithdrawalMethodRateOfTimeHeld EarlyWithdrawalMethod = "rate_of_time_held"
+)
+
+type EntryKind string
+
+// The values of EntryKind.
+const (
+	EntryKindPayment    EntryKind = "payment"
+	EntryKindReversal   EntryKind = "reversal"
+	EntryKindLoan       EntryKind = "loan"
+	EntryKindAutomatic  EntryKind = "automatic"
+	EntryKindReceivable EntryKind = "receivable"
+	EntryKindInterbank  EntryKind = "interbank"
+	EntryKindCard       EntryKind = "card"
+	EntryKindAccounting EntryKind = "accounting"
+)
+
+type EntryState string
+
+// The values of EntryState.
+const (
+	EntryStatePosted   EntryState = "posted"
+	EntryStateReserved EntryState = "reserved"
+	EntryStateReleased EntryState = "released"
 )
 
 type ErrorCode string
@@ -839,6 +878,7 @@ const (
 	LoanStatusLoanAlreadyChargedOff                           LoanStatus = "loan_already_charged_off"
 	LoanStatusLoanSold                                        LoanStatus = "loan_sold"
 	LoanStatusLoanHasFunders                                  LoanStatus = "loan_has_funders"
+	LoanStatusNotForTakingsLoans                              LoanStatus = "not_for_takings_loans"
 	LoanStatusEventNotFound                                   LoanStatus = "event_not_found"
 	LoanStatusEventHasDifferentLoan                           LoanStatus = "event_has_different_loan"
 	LoanStatusEventNotReversible                              LoanStatus = "event_not_reversible"
@@ -927,6 +967,7 @@ const (
 	LoanStatusExistsWithDifferentUserData32                   LoanStatus = "exists_with_different_user_data_32"
 	LoanStatusExistsWithDifferentLedger                       LoanStatus = "exists_with_different_ledger"
 	LoanStatusExistsWithDifferentCode                         LoanStatus = "exists_with_different_code"
+	LoanStatusIDUsedByAnotherPayer                            LoanStatus = "id_used_by_another_payer"
 	LoanStatusFlagsAreMutuallyExclusive                       LoanStatus = "flags_are_mutually_exclusive"
 	LoanStatusDebitAccountIDMustNotBeZero                     LoanStatus = "debit_account_id_must_not_be_zero"
 	LoanStatusDebitAccountIDMustNotBeIntMax                   LoanStatus = "debit_account_id_must_not_be_int_max"
@@ -1137,6 +1178,16 @@ const (
 	RatePerDay  RatePer = "day"
 )
 
+type ReservationState string
+
+// The values of ReservationState.
+const (
+	ReservationStateOpen     ReservationState = "open"
+	ReservationStateCaptured ReservationState = "captured"
+	ReservationStateVoided   ReservationState = "voided"
+	ReservationStateExpired  ReservationState = "expired"
+)
+
 type Role string
 
 // The values of Role.
@@ -1254,6 +1305,7 @@ const (
 	TransferStatusExistsWithDifferentLedger                       TransferStatus = "exists_with_different_ledger"
 	TransferStatusExistsWithDifferentCode                         TransferStatus = "exists_with_different_code"
 	TransferStatusExists                                          TransferStatus = "exists"
+	TransferStatusIDUsedByAnotherPayer                            TransferStatus = "id_used_by_another_payer"
 	TransferStatusIDAlreadyFailed                                 TransferStatus = "id_already_failed"
 	TransferStatusFlagsAreMutuallyExclusive                       TransferStatus = "flags_are_mutually_exclusive"
 	TransferStatusDebitAccountIDMustNotBeZero                     TransferStatus = "debit_account_id_must_not_be_zero"

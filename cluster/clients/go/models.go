@@ -308,6 +308,30 @@ type BandReport struct {
 	Bad BigAmount `json:"bad"`
 }
 
+// Something that happened to a payment or a loan: the `event` of a line of the change feed.
+type BusinessEvent struct {
+	Kind BusinessEventKind `json:"kind"`
+
+	// Nanoseconds since the Unix epoch.
+	Timestamp uint64 `json:"timestamp"`
+
+	Ledger int64 `json:"ledger"`
+
+	// The payer's or the borrower's account.
+	AccountID Uint128 `json:"account_id"`
+
+	// The amount that was captured, released or refunded, or that is past due.
+	Amount *Uint128 `json:"amount,omitempty"`
+
+	// The reservation or the refunded payment.
+	PaymentID *Uint128 `json:"payment_id,omitempty"`
+
+	// The reservation's `user_data_128`.
+	Reference *Uint128 `json:"reference,omitempty"`
+
+	LoanID *Uint128 `json:"loan_id,omitempty"`
+}
+
 // The fields of `call_group`.
 type CallGroupRequest struct {
 	// The account.
@@ -646,6 +670,9 @@ type CreateTransferRequest struct {
 
 	DebitAccountID *Uint128 `json:"debit_account_id,omitempty"`
 
+	// What the payment is for, in at most 2,000 bytes. It is stored encrypted, and only if the transfer is created.
+	Description *string `json:"description,omitempty"`
+
 	Flags []TransferFlag `json:"flags,omitempty"`
 
 	Ledger *int64 `json:"ledger,omitempty"`
@@ -664,9 +691,6 @@ type CreateTransferRequest struct {
 	UserData32 *int64 `json:"user_data_32,omitempty"`
 
 	UserData64 *uint64 `json:"user_data_64,omitempty"`
-
-	// What the payment is for. It is stored encrypted, and needs `debit_account_id`.
-	Description *string `json:"description,omitempty"`
 }
 
 // A customer's personal data. Fields that are not set are absent.
@@ -1151,6 +1175,13 @@ type GetAccountStatementRequest struct {
 
 	// Adds asked_by: the caller who submitted each transfer and the one who approved it.
 	Who *bool `json:"who,omitempty"`
+
+	// Instead of dates: ends the period at this time, in nanoseconds since the Unix epoch.
+	TimestampMax *uint64 `json:"timestamp_max,omitempty"`
+
+	// Adds each entry's description and counterparty, and what has become of each reservation. It needs the right to read
+	// customers.
+	Details *bool `json:"details,omitempty"`
 }
 
 // The arguments of `getBalanceSheet`.
@@ -1807,6 +1838,9 @@ type Loan struct {
 	// The margin over the reference rate, in percentage points. It may be negative.
 	Margin Decimal `json:"margin,omitempty"`
 
+	// The date on which the old system disbursed a migrated loan.
+	MigratedDrawOn *Date `json:"migrated_draw_on,omitempty"`
+
 	// The part of `balances` that is owed today.
 	OwedToday *ComponentAmounts `json:"owed_today,omitempty"`
 
@@ -1830,6 +1864,9 @@ type Loan struct {
 
 	// The price for which the loan was sold.
 	SalePrice *BigAmount `json:"sale_price,omitempty"`
+
+	// The terms and the cost of a loan that is repaid from takings. Elsewhere its fee is shown as interest.
+	Takings *TakingsLoan `json:"takings,omitempty"`
 
 	// The amortised disbursement fees that are not income yet.
 	UnearnedFee *BigAmount `json:"unearned_fee,omitempty"`
@@ -3806,6 +3843,12 @@ type Statement struct {
 
 	Closing *Balances `json:"closing,omitempty"`
 
+	// Posted credits minus posted debits at the end of the period.
+	Balance *BigAmount `json:"balance,omitempty"`
+
+	// The balance minus reserved debits at the end of the period.
+	Available *BigAmount `json:"available,omitempty"`
+
 	Lines []StatementRow `json:"lines"`
 
 	// The cursor of the next page.
@@ -3824,6 +3867,23 @@ type StatementRow struct {
 
 	ValueOn Date `json:"value_on"`
 
+	// The operation that made the entry.
+	Kind EntryKind `json:"kind"`
+
+	// Only a posted entry changes the balance.
+	State EntryState `json:"state"`
+
+	// Positive if the account is credited, negative if it is debited.
+	Amount BigAmount `json:"amount"`
+
+	// Posted credits minus posted debits after the entry.
+	Balance BigAmount `json:"balance"`
+
+	// The balance minus reserved debits. It ignores holds and the overdraft limit.
+	Available BigAmount `json:"available"`
+
+	CounterpartyAccountID Uint128 `json:"counterparty_account_id"`
+
 	Transfer Transfer `json:"transfer"`
 
 	// The balances after the entry.
@@ -3831,6 +3891,15 @@ type StatementRow struct {
 
 	// The requester and the approver, present only on request; null if they were not recorded.
 	AskedBy *string `json:"asked_by,omitempty"`
+
+	// The name of the other account's customer, with `details`.
+	Counterparty *string `json:"counterparty,omitempty"`
+
+	// The payment's description, with `details`.
+	Description *string `json:"description,omitempty"`
+
+	// What has become of a reserved entry, with `details`.
+	Reservation ReservationState `json:"reservation,omitempty"`
 }
 
 // The arguments of `submitPaymentFile`.
@@ -3898,10 +3967,10 @@ type TakingsLoan struct {
 
 	Repaid BigAmount `json:"repaid"`
 
-	// The amount plus the fee, less the total repaid. A write-off does not change it.
+	// The amount plus the fee, less the totals repaid and waived. A write-off does not change it.
 	Owed BigAmount `json:"owed"`
 
-	// The amount owed less the unearned fee, or zero after a write-off.
+	// The amount owed less the unearned fee, or zero after a write-off or sale.
 	Principal BigAmount `json:"principal"`
 
 	FeeEarned BigAmount `json:"fee_earned"`

@@ -32,7 +32,7 @@ func (client *Client) CreateAccount(ctx context.Context, request CreateAccountRe
 	return write[AccountOutcome](ctx, client, route, args)
 }
 
-// GetAccountLoans: The loans and credit lines of an account, in order of creation.
+// GetAccountLoans: The loans and credit lines of an account in order of creation, and then its takings loans.
 func (client *Client) GetAccountLoans(ctx context.Context, id Uint128) ([]LoanSummary, error) {
 	route := route{method: "GET", path: "/v1/accounts/{}/loans", result: "list"}
 	args := invocation{arguments: []any{id}}

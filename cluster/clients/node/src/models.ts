@@ -220,6 +220,7 @@ export const AgreementStatus = {
   exists_with_different_user_data_32: "exists_with_different_user_data_32",
   exists_with_different_ledger: "exists_with_different_ledger",
   exists_with_different_code: "exists_with_different_code",
+  id_used_by_another_payer: "id_used_by_another_payer",
   flags_are_mutually_exclusive: "flags_are_mutually_exclusive",
   debit_account_id_must_not_be_zero: "debit_account_id_must_not_be_zero",
   debit_account_id_must_not_be_int_max: "debit_account_id_must_not_be_int_max",
@@ -310,6 +311,7 @@ export const AgreementStatus = {
   loan_already_charged_off: "loan_already_charged_off",
   loan_sold: "loan_sold",
   loan_has_funders: "loan_has_funders",
+  not_for_takings_loans: "not_for_takings_loans",
   event_not_found: "event_not_found",
   event_has_different_loan: "event_has_different_loan",
   event_not_reversible: "event_not_reversible",
@@ -436,6 +438,18 @@ export const BalanceRule = {
   half_months: "half_months",
 } as const;
 export type BalanceRule = (typeof BalanceRule)[keyof typeof BalanceRule];
+
+export const BusinessEventKind = {
+  payment_captured: "payment_captured",
+  payment_voided: "payment_voided",
+  payment_expired: "payment_expired",
+  payment_refunded: "payment_refunded",
+  loan_disbursed: "loan_disbursed",
+  loan_collection_failed: "loan_collection_failed",
+  loan_overdue: "loan_overdue",
+  loan_settled: "loan_settled",
+} as const;
+export type BusinessEventKind = (typeof BusinessEventKind)[keyof typeof BusinessEventKind];
 
 export const ChangeRule = {
   by_days: "by_days",
@@ -569,6 +583,25 @@ export const EarlyWithdrawalMethod = {
   rate_of_time_held: "rate_of_time_held",
 } as const;
 export type EarlyWithdrawalMethod = (typeof EarlyWithdrawalMethod)[keyof typeof EarlyWithdrawalMethod];
+
+export const EntryKind = {
+  payment: "payment",
+  reversal: "reversal",
+  loan: "loan",
+  automatic: "automatic",
+  receivable: "receivable",
+  interbank: "interbank",
+  card: "card",
+  accounting: "accounting",
+} as const;
+export type EntryKind = (typeof EntryKind)[keyof typeof EntryKind];
+
+export const EntryState = {
+  posted: "posted",
+  reserved: "reserved",
+  released: "released",
+} as const;
+export type EntryState = (typeof EntryState)[keyof typeof EntryState];
 
 export const ErrorCode = {
   invalid_request: "invalid_request",
@@ -731,6 +764,7 @@ export const LoanStatus = {
   loan_already_charged_off: "loan_already_charged_off",
   loan_sold: "loan_sold",
   loan_has_funders: "loan_has_funders",
+  not_for_takings_loans: "not_for_takings_loans",
   event_not_found: "event_not_found",
   event_has_different_loan: "event_has_different_loan",
   event_not_reversible: "event_not_reversible",
@@ -819,6 +853,7 @@ export const LoanStatus = {
   exists_with_different_user_data_32: "exists_with_different_user_data_32",
   exists_with_different_ledger: "exists_with_different_ledger",
   exists_with_different_code: "exists_with_different_code",
+  id_used_by_another_payer: "id_used_by_another_payer",
   flags_are_mutually_exclusive: "flags_are_mutually_exclusive",
   debit_account_id_must_not_be_zero: "debit_account_id_must_not_be_zero",
   debit_account_id_must_not_be_int_max: "debit_account_id_must_not_be_int_max",
@@ -1000,6 +1035,14 @@ export const RatePer = {
 } as const;
 export type RatePer = (typeof RatePer)[keyof typeof RatePer];
 
+export const ReservationState = {
+  open: "open",
+  captured: "captured",
+  voided: "voided",
+  expired: "expired",
+} as const;
+export type ReservationState = (typeof ReservationState)[keyof typeof ReservationState];
+
 export const Role = {
   reader: "reader",
   teller: "teller",
@@ -1098,6 +1141,7 @@ export const TransferStatus = {
   exists_with_different_ledger: "exists_with_different_ledger",
   exists_with_different_code: "exists_with_different_code",
   exists: "exists",
+  id_used_by_another_payer: "id_used_by_another_payer",
   id_already_failed: "id_already_failed",
   flags_are_mutually_exclusive: "flags_are_mutually_exclusive",
   debit_account_id_must_not_be_zero: "debit_account_id_must_not_be_zero",
@@ -1404,6 +1448,23 @@ export interface BandReport {
   bad: bigint;
 }
 
+/** Something that happened to a payment or a loan: the `event` of a line of the change feed. */
+export interface BusinessEvent {
+  kind: BusinessEventKind;
+  /** Nanoseconds since the Unix epoch. */
+  timestamp: bigint;
+  ledger: number;
+  /** The payer's or the borrower's account. */
+  account_id: bigint;
+  /** The amount that was captured, released or refunded, or that is past due. */
+  amount: bigint | null;
+  /** The reservation or the refunded payment. */
+  payment_id: bigint | null;
+  /** The reservation's `user_data_128`. */
+  reference: bigint | null;
+  loan_id: bigint | null;
+}
+
 /** The fields of `call_group`. */
 export interface CallGroupRequest {
   /** The account. */
@@ -1662,6 +1723,8 @@ export interface CreateTransferRequest {
   code?: number;
   credit_account_id?: bigint;
   debit_account_id?: bigint;
+  /** What the payment is for, in at most 2,000 bytes. It is stored encrypted, and only if the transfer is created. */
+  description?: string;
   flags?: TransferFlag[];
   ledger?: number;
   /** The pending transfer to post or void. */
@@ -1673,8 +1736,6 @@ export interface CreateTransferRequest {
   user_data_128?: bigint;
   user_data_32?: number;
   user_data_64?: bigint;
-  /** What the payment is for. It is stored encrypted, and needs `debit_account_id`. */
-  description?: string;
 }
 
 /** A customer's personal data. Fields that are not set are absent. */
@@ -2028,6 +2089,13 @@ export interface GetAccountStatementRequest {
   after?: string;
   /** Adds asked_by: the caller who submitted each transfer and the one who approved it. */
   who?: boolean;
+  /** Instead of dates: ends the period at this time, in nanoseconds since the Unix epoch. */
+  timestamp_max?: bigint;
+  /**
+   * Adds each entry's description and counterparty, and what has become of each reservation. It needs the right to read
+   * customers.
+   */
+  details?: boolean;
 }
 
 /** The arguments of `getBalanceSheet`. */
@@ -2523,6 +2591,8 @@ export interface Loan {
   given_up_on?: IsoDate | null;
   /** The margin over the reference rate, in percentage points. It may be negative. */
   margin?: Decimal | null;
+  /** The date on which the old system disbursed a migrated loan. */
+  migrated_draw_on?: IsoDate | null;
   /** The part of `balances` that is owed today. */
   owed_today?: ComponentAmounts | null;
   rate?: Decimal | null;
@@ -2538,6 +2608,8 @@ export interface Loan {
   sale_gain?: bigint | null;
   /** The price for which the loan was sold. */
   sale_price?: bigint | null;
+  /** The terms and the cost of a loan that is repaid from takings. Elsewhere its fee is shown as interest. */
+  takings?: TakingsLoan | null;
   /** The amortised disbursement fees that are not income yet. */
   unearned_fee?: bigint | null;
   watched_until?: IsoDate | null;
@@ -3940,6 +4012,10 @@ export interface Statement {
   code: number;
   opening: Balances | null;
   closing: Balances | null;
+  /** Posted credits minus posted debits at the end of the period. */
+  balance: bigint | null;
+  /** The balance minus reserved debits at the end of the period. */
+  available: bigint | null;
   lines: StatementRow[];
   /** The cursor of the next page. */
   next: string | null;
@@ -3953,11 +4029,28 @@ export interface StatementRow {
   record: number;
   booked_on: IsoDate;
   value_on: IsoDate;
+  /** The operation that made the entry. */
+  kind: EntryKind;
+  /** Only a posted entry changes the balance. */
+  state: EntryState;
+  /** Positive if the account is credited, negative if it is debited. */
+  amount: bigint;
+  /** Posted credits minus posted debits after the entry. */
+  balance: bigint;
+  /** The balance minus reserved debits. It ignores holds and the overdraft limit. */
+  available: bigint;
+  counterparty_account_id: bigint;
   transfer: Transfer;
   /** The balances after the entry. */
   balances: Balances | null;
   /** The requester and the approver, present only on request; null if they were not recorded. */
   asked_by?: string | null;
+  /** The name of the other account's customer, with `details`. */
+  counterparty?: string | null;
+  /** The payment's description, with `details`. */
+  description?: string | null;
+  /** What has become of a reserved entry, with `details`. */
+  reservation?: ReservationState | null;
 }
 
 /** The arguments of `submitPaymentFile`. */
@@ -4005,9 +4098,9 @@ export interface TakingsLoan {
   minimum: bigint;
   period_days: number;
   repaid: bigint;
-  /** The amount plus the fee, less the total repaid. A write-off does not change it. */
+  /** The amount plus the fee, less the totals repaid and waived. A write-off does not change it. */
   owed: bigint;
-  /** The amount owed less the unearned fee, or zero after a write-off. */
+  /** The amount owed less the unearned fee, or zero after a write-off or sale. */
   principal: bigint;
   fee_earned: bigint;
   overdue: bigint;

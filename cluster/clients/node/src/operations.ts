@@ -43,7 +43,7 @@ export abstract class Operations {
     );
   }
 
-  /** The loans and credit lines of an account, in order of creation. */
+  /** The loans and credit lines of an account in order of creation, and then its takings loans. */
   getAccountLoans(id: bigint, options: CallOptions = {}): Promise<models.LoanSummary[]> {
     return this.#calls.read(
       { method: "GET", path: "/v1/accounts/{}/loans", result: "list", response: "LoanSummary[]" },

@@ -133,7 +133,7 @@ class AsyncOperations(ABC):
         self,
         id: Id,
     ) -> list[models.LoanSummary]:
-        """The loans and credit lines of an account, in order of creation."""
+        """The loans and credit lines of an account in order of creation, and then its takings loans."""
         invocation = Invocation(
             Route("GET", "/v1/accounts/{}/loans", "list"),
             arguments=(id,),
@@ -173,6 +173,8 @@ class AsyncOperations(ABC):
         limit: int | None = None,
         after: str | None = None,
         who: bool | None = None,
+        timestamp_max: UInt64 | None = None,
+        details: bool | None = None,
     ) -> models.Statement:
         """Returns a page of an account's statement: entries with the balance after each. For an internal bank account, the
         parts on all shards are merged in timestamp order.
@@ -184,12 +186,16 @@ class AsyncOperations(ABC):
         limit: Maximum number of results; defaults to 100.
         after: The `next` cursor of the previous page.
         who: Adds asked_by: the caller who submitted each transfer and the one who approved it.
+        timestamp_max: Instead of dates: ends the period at this time, in nanoseconds since the Unix epoch.
+        details: Adds each entry's description and counterparty, and what has become of each reservation. It needs the right
+            to read customers.
         """
         invocation = Invocation(
             Route("GET", "/v1/accounts/{}/statement", "body"),
             arguments=(id,),
             request=models.GetAccountStatementRequest(
-                from_=from_, to=to, by=by, newest=newest, limit=limit, after=after, who=who
+                from_=from_, to=to, by=by, newest=newest, limit=limit, after=after, who=who, timestamp_max=timestamp_max,
+                details=details
             ),
         )
         return await self._read(invocation, models.Statement)
@@ -205,6 +211,8 @@ class AsyncOperations(ABC):
         limit: int | None = None,
         after: str | None = None,
         who: bool | None = None,
+        timestamp_max: UInt64 | None = None,
+        details: bool | None = None,
     ) -> AsyncIterator[models.StatementRow]:
         """Iterates over the lines of all pages, with one request per page. Returns a page of an account's statement: entries
         with the balance after each. For an internal bank account, the parts on all shards are merged in timestamp order.
@@ -216,12 +224,16 @@ class AsyncOperations(ABC):
         limit: Maximum number of results; defaults to 100.
         after: The `next` cursor of the previous page.
         who: Adds asked_by: the caller who submitted each transfer and the one who approved it.
+        timestamp_max: Instead of dates: ends the period at this time, in nanoseconds since the Unix epoch.
+        details: Adds each entry's description and counterparty, and what has become of each reservation. It needs the right
+            to read customers.
         """
         invocation = Invocation(
             Route("GET", "/v1/accounts/{}/statement", "body"),
             arguments=(id,),
             request=models.GetAccountStatementRequest(
-                from_=from_, to=to, by=by, newest=newest, limit=limit, after=after, who=who
+                from_=from_, to=to, by=by, newest=newest, limit=limit, after=after, who=who, timestamp_max=timestamp_max,
+                details=details
             ),
         )
         return self._paged(invocation, models.Statement, "lines")
@@ -3170,6 +3182,7 @@ class AsyncOperations(ABC):
         code: int | None = None,
         credit_account_id: Id | None = None,
         debit_account_id: Id | None = None,
+        description: str | None = None,
         flags: list[models.TransferFlag] | None = None,
         ledger: int | None = None,
         pending_id: Id | None = None,
@@ -3178,7 +3191,6 @@ class AsyncOperations(ABC):
         user_data_128: Id | None = None,
         user_data_32: int | None = None,
         user_data_64: UInt64 | None = None,
-        description: str | None = None,
         reason: str | None = None,
     ) -> WriteResult[models.TransferOutcome]:
         """Posts, reserves, or resolves one transfer.
@@ -3186,17 +3198,18 @@ class AsyncOperations(ABC):
         id: The idempotency key.
         amount: Required, except that a post pays in full without it and a void needs none. `max` moves all that a balancing
             transfer can.
+        description: What the payment is for, in at most 2,000 bytes. It is stored encrypted, and only if the transfer is
+            created.
         pending_id: The pending transfer to post or void.
         timeout: Seconds until a pending transfer expires; 0 for never.
         timestamp: Nanoseconds since 1970; only for an imported transfer.
-        description: What the payment is for. It is stored encrypted, and needs `debit_account_id`.
         """
         invocation = Invocation(
             Route("POST", "/v1/transfers", "first", ("status",), ("created", "exists",), is_event=True),
             request=models.CreateTransferRequest(
                 id=id, amount=amount, code=code, credit_account_id=credit_account_id, debit_account_id=debit_account_id,
-                flags=flags, ledger=ledger, pending_id=pending_id, timeout=timeout, timestamp=timestamp,
-                user_data_128=user_data_128, user_data_32=user_data_32, user_data_64=user_data_64, description=description
+                description=description, flags=flags, ledger=ledger, pending_id=pending_id, timeout=timeout,
+                timestamp=timestamp, user_data_128=user_data_128, user_data_32=user_data_32, user_data_64=user_data_64
             ),
             reason=reason,
         )

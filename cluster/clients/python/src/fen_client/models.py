@@ -231,6 +231,7 @@ class AgreementStatus(OpenEnum):
     EXISTS_WITH_DIFFERENT_USER_DATA_32 = "exists_with_different_user_data_32"
     EXISTS_WITH_DIFFERENT_LEDGER = "exists_with_different_ledger"
     EXISTS_WITH_DIFFERENT_CODE = "exists_with_different_code"
+    ID_USED_BY_ANOTHER_PAYER = "id_used_by_another_payer"
     FLAGS_ARE_MUTUALLY_EXCLUSIVE = "flags_are_mutually_exclusive"
     DEBIT_ACCOUNT_ID_MUST_NOT_BE_ZERO = "debit_account_id_must_not_be_zero"
     DEBIT_ACCOUNT_ID_MUST_NOT_BE_INT_MAX = "debit_account_id_must_not_be_int_max"
@@ -321,6 +322,7 @@ class AgreementStatus(OpenEnum):
     LOAN_ALREADY_CHARGED_OFF = "loan_already_charged_off"
     LOAN_SOLD = "loan_sold"
     LOAN_HAS_FUNDERS = "loan_has_funders"
+    NOT_FOR_TAKINGS_LOANS = "not_for_takings_loans"
     EVENT_NOT_FOUND = "event_not_found"
     EVENT_HAS_DIFFERENT_LOAN = "event_has_different_loan"
     EVENT_NOT_REVERSIBLE = "event_not_reversible"
@@ -440,6 +442,17 @@ class BalanceRule(OpenEnum):
     HALF_MONTHS = "half_months"
 
 
+class BusinessEventKind(OpenEnum):
+    PAYMENT_CAPTURED = "payment_captured"
+    PAYMENT_VOIDED = "payment_voided"
+    PAYMENT_EXPIRED = "payment_expired"
+    PAYMENT_REFUNDED = "payment_refunded"
+    LOAN_DISBURSED = "loan_disbursed"
+    LOAN_COLLECTION_FAILED = "loan_collection_failed"
+    LOAN_OVERDUE = "loan_overdue"
+    LOAN_SETTLED = "loan_settled"
+
+
 class ChangeRule(OpenEnum):
     BY_DAYS = "by_days"
     RATE_OF_POSTING_DAY = "rate_of_posting_day"
@@ -554,6 +567,23 @@ class EarlyWithdrawalMethod(OpenEnum):
     LOST_DAYS = "lost_days"
     RATE_CUT = "rate_cut"
     RATE_OF_TIME_HELD = "rate_of_time_held"
+
+
+class EntryKind(OpenEnum):
+    PAYMENT = "payment"
+    REVERSAL = "reversal"
+    LOAN = "loan"
+    AUTOMATIC = "automatic"
+    RECEIVABLE = "receivable"
+    INTERBANK = "interbank"
+    CARD = "card"
+    ACCOUNTING = "accounting"
+
+
+class EntryState(OpenEnum):
+    POSTED = "posted"
+    RESERVED = "reserved"
+    RELEASED = "released"
 
 
 class ErrorCode(OpenEnum):
@@ -703,6 +733,7 @@ class LoanStatus(OpenEnum):
     LOAN_ALREADY_CHARGED_OFF = "loan_already_charged_off"
     LOAN_SOLD = "loan_sold"
     LOAN_HAS_FUNDERS = "loan_has_funders"
+    NOT_FOR_TAKINGS_LOANS = "not_for_takings_loans"
     EVENT_NOT_FOUND = "event_not_found"
     EVENT_HAS_DIFFERENT_LOAN = "event_has_different_loan"
     EVENT_NOT_REVERSIBLE = "event_not_reversible"
@@ -791,6 +822,7 @@ class LoanStatus(OpenEnum):
     EXISTS_WITH_DIFFERENT_USER_DATA_32 = "exists_with_different_user_data_32"
     EXISTS_WITH_DIFFERENT_LEDGER = "exists_with_different_ledger"
     EXISTS_WITH_DIFFERENT_CODE = "exists_with_different_code"
+    ID_USED_BY_ANOTHER_PAYER = "id_used_by_another_payer"
     FLAGS_ARE_MUTUALLY_EXCLUSIVE = "flags_are_mutually_exclusive"
     DEBIT_ACCOUNT_ID_MUST_NOT_BE_ZERO = "debit_account_id_must_not_be_zero"
     DEBIT_ACCOUNT_ID_MUST_NOT_BE_INT_MAX = "debit_account_id_must_not_be_int_max"
@@ -961,6 +993,13 @@ class RatePer(OpenEnum):
     DAY = "day"
 
 
+class ReservationState(OpenEnum):
+    OPEN = "open"
+    CAPTURED = "captured"
+    VOIDED = "voided"
+    EXPIRED = "expired"
+
+
 class Role(OpenEnum):
     READER = "reader"
     TELLER = "teller"
@@ -1051,6 +1090,7 @@ class TransferStatus(OpenEnum):
     EXISTS_WITH_DIFFERENT_LEDGER = "exists_with_different_ledger"
     EXISTS_WITH_DIFFERENT_CODE = "exists_with_different_code"
     EXISTS = "exists"
+    ID_USED_BY_ANOTHER_PAYER = "id_used_by_another_payer"
     ID_ALREADY_FAILED = "id_already_failed"
     FLAGS_ARE_MUTUALLY_EXCLUSIVE = "flags_are_mutually_exclusive"
     DEBIT_ACCOUNT_ID_MUST_NOT_BE_ZERO = "debit_account_id_must_not_be_zero"
@@ -1376,6 +1416,24 @@ class BandReport:
 
 
 @dataclass(kw_only=True)
+class BusinessEvent:
+    """Something that happened to a payment or a loan: the `event` of a line of the change feed."""
+    kind: BusinessEventKind
+    timestamp: UInt64
+    """Nanoseconds since the Unix epoch."""
+    ledger: int
+    account_id: Id
+    """The payer's or the borrower's account."""
+    amount: Amount | None
+    """The amount that was captured, released or refunded, or that is past due."""
+    payment_id: Id | None
+    """The reservation or the refunded payment."""
+    reference: Id | None
+    """The reservation's `user_data_128`."""
+    loan_id: Id | None
+
+
+@dataclass(kw_only=True)
 class CallGroupRequest:
     """The fields of `call_group`."""
     account_id: Id
@@ -1654,6 +1712,8 @@ class CreateTransferRequest:
     code: int | None = None
     credit_account_id: Id | None = None
     debit_account_id: Id | None = None
+    description: str | None = None
+    """What the payment is for, in at most 2,000 bytes. It is stored encrypted, and only if the transfer is created."""
     flags: list[TransferFlag] | None = None
     ledger: int | None = None
     pending_id: Id | None = None
@@ -1665,8 +1725,6 @@ class CreateTransferRequest:
     user_data_128: Id | None = None
     user_data_32: int | None = None
     user_data_64: UInt64 | None = None
-    description: str | None = None
-    """What the payment is for. It is stored encrypted, and needs `debit_account_id`."""
 
 
 @dataclass(kw_only=True)
@@ -2047,6 +2105,12 @@ class GetAccountStatementRequest:
     """The `next` cursor of the previous page."""
     who: bool | None = None
     """Adds asked_by: the caller who submitted each transfer and the one who approved it."""
+    timestamp_max: UInt64 | None = None
+    """Instead of dates: ends the period at this time, in nanoseconds since the Unix epoch."""
+    details: bool | None = None
+    """Adds each entry's description and counterparty, and what has become of each reservation. It needs the right to read
+    customers.
+    """
 
 
 @dataclass(kw_only=True)
@@ -2585,6 +2649,8 @@ class Loan:
     given_up_on: datetime.date | None = None
     margin: Decimal | None = None
     """The margin over the reference rate, in percentage points. It may be negative."""
+    migrated_draw_on: datetime.date | None = None
+    """The date on which the old system disbursed a migrated loan."""
     owed_today: ComponentAmounts | None = None
     """The part of `balances` that is owed today."""
     rate: Decimal | None = None
@@ -2600,6 +2666,8 @@ class Loan:
     """The price less the carrying amount before provisions. A loss is negative."""
     sale_price: Amount | None = None
     """The price for which the loan was sold."""
+    takings: TakingsLoan | None = None
+    """The terms and the cost of a loan that is repaid from takings. Elsewhere its fee is shown as interest."""
     unearned_fee: Amount | None = None
     """The amortised disbursement fees that are not income yet."""
     watched_until: datetime.date | None = None
@@ -4089,6 +4157,10 @@ class Statement:
     code: int
     opening: Balances | None
     closing: Balances | None
+    balance: Amount | None
+    """Posted credits minus posted debits at the end of the period."""
+    available: Amount | None
+    """The balance minus reserved debits at the end of the period."""
     lines: list[StatementRow]
     next: str | None
     """The cursor of the next page."""
@@ -4103,11 +4175,28 @@ class StatementRow:
     """The entry's position in its shard's journal."""
     booked_on: datetime.date
     value_on: datetime.date
+    kind: EntryKind
+    """The operation that made the entry."""
+    state: EntryState
+    """Only a posted entry changes the balance."""
+    amount: Amount
+    """Positive if the account is credited, negative if it is debited."""
+    balance: Amount
+    """Posted credits minus posted debits after the entry."""
+    available: Amount
+    """The balance minus reserved debits. It ignores holds and the overdraft limit."""
+    counterparty_account_id: Id
     transfer: Transfer
     balances: Balances | None
     """The balances after the entry."""
     asked_by: str | None = None
     """The requester and the approver, present only on request; null if they were not recorded."""
+    counterparty: str | None = None
+    """The name of the other account's customer, with `details`."""
+    description: str | None = None
+    """The payment's description, with `details`."""
+    reservation: ReservationState | None = None
+    """What has become of a reserved entry, with `details`."""
 
 
 @dataclass(kw_only=True)
@@ -4160,9 +4249,9 @@ class TakingsLoan:
     period_days: int
     repaid: Amount
     owed: Amount
-    """The amount plus the fee, less the total repaid. A write-off does not change it."""
+    """The amount plus the fee, less the totals repaid and waived. A write-off does not change it."""
     principal: Amount
-    """The amount owed less the unearned fee, or zero after a write-off."""
+    """The amount owed less the unearned fee, or zero after a write-off or sale."""
     fee_earned: Amount
     overdue: Amount
     days_past_due: int

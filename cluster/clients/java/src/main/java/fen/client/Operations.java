@@ -46,7 +46,7 @@ public abstract class Operations {
         return Invocation.write(() -> call.first(AccountOutcome.class));
     }
 
-    /** The loans and credit lines of an account, in order of creation. */
+    /** The loans and credit lines of an account in order of creation, and then its takings loans. */
     public List<LoanSummary> getAccountLoans(BigInteger id) {
         Invocation call = new Invocation(transport, "GET", "/v1/accounts/{}/loans", id);
         return call.list(LoanSummary.class);

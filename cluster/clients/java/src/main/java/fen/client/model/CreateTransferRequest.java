@@ -15,6 +15,8 @@ import java.util.Objects;
  * @param code May be null.
  * @param creditAccountId May be null.
  * @param debitAccountId May be null.
+ * @param description What the payment is for, in at most 2,000 bytes. It is stored encrypted, and only if the transfer is
+ *     created. May be null.
  * @param flags May be null.
  * @param ledger May be null.
  * @param pendingId The pending transfer to post or void. May be null.
@@ -23,7 +25,6 @@ import java.util.Objects;
  * @param userData128 May be null.
  * @param userData32 May be null.
  * @param userData64 May be null.
- * @param description What the payment is for. It is stored encrypted, and needs <code>debit_account_id</code>. May be null.
  */
 public record CreateTransferRequest(
         BigInteger id,
@@ -31,6 +32,7 @@ public record CreateTransferRequest(
         Integer code,
         @Wire("credit_account_id") BigInteger creditAccountId,
         @Wire("debit_account_id") BigInteger debitAccountId,
+        String description,
         List<TransferFlag> flags,
         Long ledger,
         @Wire("pending_id") BigInteger pendingId,
@@ -38,8 +40,7 @@ public record CreateTransferRequest(
         Long timestamp,
         @Wire("user_data_128") BigInteger userData128,
         @Wire("user_data_32") Long userData32,
-        @Wire("user_data_64") BigInteger userData64,
-        String description) {
+        @Wire("user_data_64") BigInteger userData64) {
     /** Starts with no field set. */
     public static Builder builder() {
         return new Builder();
@@ -52,6 +53,7 @@ public record CreateTransferRequest(
         private Integer code;
         private BigInteger creditAccountId;
         private BigInteger debitAccountId;
+        private String description;
         private List<TransferFlag> flags;
         private Long ledger;
         private BigInteger pendingId;
@@ -60,7 +62,6 @@ public record CreateTransferRequest(
         private BigInteger userData128;
         private Long userData32;
         private BigInteger userData64;
-        private String description;
 
         private Builder() {}
 
@@ -97,6 +98,12 @@ public record CreateTransferRequest(
 
         public Builder debitAccountId(BigInteger value) {
             this.debitAccountId = value;
+            return this;
+        }
+
+        /** What the payment is for, in at most 2,000 bytes. It is stored encrypted, and only if the transfer is created. */
+        public Builder description(String value) {
+            this.description = value;
             return this;
         }
 
@@ -143,17 +150,11 @@ public record CreateTransferRequest(
             return this;
         }
 
-        /** What the payment is for. It is stored encrypted, and needs <code>debit_account_id</code>. */
-        public Builder description(String value) {
-            this.description = value;
-            return this;
-        }
-
         /** Throws if a required field is not set. */
         public CreateTransferRequest build() {
             Objects.requireNonNull(id, "id is required");
-            return new CreateTransferRequest(id, amount, code, creditAccountId, debitAccountId, flags, ledger, pendingId,
-                    timeout, timestamp, userData128, userData32, userData64, description);
+            return new CreateTransferRequest(id, amount, code, creditAccountId, debitAccountId, description, flags, ledger,
+                    pendingId, timeout, timestamp, userData128, userData32, userData64);
         }
     }
 }

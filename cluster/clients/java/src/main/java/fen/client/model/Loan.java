@@ -20,6 +20,7 @@ import java.util.List;
  * @param givenUp May be null.
  * @param givenUpOn May be null.
  * @param margin The margin over the reference rate, in percentage points. It may be negative. May be null.
+ * @param migratedDrawOn The date on which the old system disbursed a migrated loan. May be null.
  * @param owedToday The part of <code>balances</code> that is owed today. May be null.
  * @param rate May be null.
  * @param ratePer May be null.
@@ -29,6 +30,8 @@ import java.util.List;
  * @param referenceRate The reference of a floating rate, in percent a year. May be null.
  * @param saleGain The price less the carrying amount before provisions. A loss is negative. May be null.
  * @param salePrice The price for which the loan was sold. May be null.
+ * @param takings The terms and the cost of a loan that is repaid from takings. Elsewhere its fee is shown as interest. May
+ *     be null.
  * @param unearnedFee The amortised disbursement fees that are not income yet. May be null.
  * @param watchedUntil May be null.
  */
@@ -64,6 +67,7 @@ public record Loan(
         @Wire("given_up") ComponentAmounts givenUp,
         @Wire("given_up_on") LocalDate givenUpOn,
         BigDecimal margin,
+        @Wire("migrated_draw_on") LocalDate migratedDrawOn,
         @Wire("owed_today") ComponentAmounts owedToday,
         BigDecimal rate,
         @Wire("rate_per") RatePer ratePer,
@@ -73,6 +77,7 @@ public record Loan(
         @Wire("reference_rate") BigDecimal referenceRate,
         @Wire("sale_gain") BigInteger saleGain,
         @Wire("sale_price") BigInteger salePrice,
+        TakingsLoan takings,
         @Wire("unearned_fee") BigInteger unearnedFee,
         @Wire("watched_until") LocalDate watchedUntil) {
 }

@@ -9,6 +9,8 @@ import java.util.List;
  * A page of an account's statement.
  * @param opening May be null.
  * @param closing May be null.
+ * @param balance Posted credits minus posted debits at the end of the period. May be null.
+ * @param available The balance minus reserved debits at the end of the period. May be null.
  * @param next The cursor of the next page. May be null.
  * @param faults One error for each part of the history that could not be read.
  */
@@ -18,6 +20,8 @@ public record Statement(
         int code,
         Balances opening,
         Balances closing,
+        BigInteger balance,
+        BigInteger available,
         List<StatementRow> lines,
         String next,
         List<String> faults) {

@@ -3,19 +3,37 @@ package fen.client.model;
 
 import fen.client.Transfer;
 import fen.client.Wire;
+import java.math.BigInteger;
 import java.time.LocalDate;
 
 /**
  * An entry on an account.
  * @param record The entry's position in its shard's journal.
+ * @param kind The operation that made the entry.
+ * @param state Only a posted entry changes the balance.
+ * @param amount Positive if the account is credited, negative if it is debited.
+ * @param balance Posted credits minus posted debits after the entry.
+ * @param available The balance minus reserved debits. It ignores holds and the overdraft limit.
  * @param balances The balances after the entry. May be null.
  * @param askedBy The requester and the approver, present only on request; null if they were not recorded. May be null.
+ * @param counterparty The name of the other account's customer, with <code>details</code>. May be null.
+ * @param description The payment's description, with <code>details</code>. May be null.
+ * @param reservation What has become of a reserved entry, with <code>details</code>. May be null.
  */
 public record StatementRow(
         long record,
         @Wire("booked_on") LocalDate bookedOn,
         @Wire("value_on") LocalDate valueOn,
+        EntryKind kind,
+        EntryState state,
+        BigInteger amount,
+        BigInteger balance,
+        BigInteger available,
+        @Wire("counterparty_account_id") BigInteger counterpartyAccountId,
         Transfer transfer,
         Balances balances,
-        @Wire("asked_by") String askedBy) {
+        @Wire("asked_by") String askedBy,
+        String counterparty,
+        String description,
+        ReservationState reservation) {
 }

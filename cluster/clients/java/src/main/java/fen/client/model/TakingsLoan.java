@@ -10,8 +10,8 @@ import java.time.LocalDate;
  * A loan that is repaid from takings, as of the business date.
  * @param share The share of each sale, in percent.
  * @param minimum The minimum repayment per period.
- * @param owed The amount plus the fee, less the total repaid. A write-off does not change it.
- * @param principal The amount owed less the unearned fee, or zero after a write-off.
+ * @param owed The amount plus the fee, less the totals repaid and waived. A write-off does not change it.
+ * @param principal The amount owed less the unearned fee, or zero after a write-off or sale.
  * @param provision The provision before any relief from cover.
  * @param writtenOff The amount that was owed at the write-off.
  * @param nextDueOn May be null.

@@ -29,6 +29,7 @@ public enum TransferStatus implements WireEnum {
     EXISTS_WITH_DIFFERENT_LEDGER("exists_with_different_ledger"),
     EXISTS_WITH_DIFFERENT_CODE("exists_with_different_code"),
     EXISTS("exists"),
+    ID_USED_BY_ANOTHER_PAYER("id_used_by_another_payer"),
     ID_ALREADY_FAILED("id_already_failed"),
     FLAGS_ARE_MUTUALLY_EXCLUSIVE("flags_are_mutually_exclusive"),
     DEBIT_ACCOUNT_ID_MUST_NOT_BE_ZERO("debit_account_id_must_not_be_zero"),
