@@ -474,14 +474,15 @@ fn takings_loan_appears_wherever_loans_do() {
         ("loan list 1002", "1,000.00"),
         ("customer 1002", "400"),
         ("statement --loan 400", "takings loan disbursed"),
-        (
-            "export --what loans",
-            "400,1002,120,1,156,2026-03-02,2026-03-02,2027-03-01,active,100000,100000,14000",
-        ),
     ] {
         let printed = fixture.run_ok(command);
         assert!(printed.contains(shown), "{command}: {printed}");
     }
+    let table = fixture.run_ok("export --what loans --as-of 2026-03-02");
+    assert!(
+        table.contains("400,1002,120,1,156,2026-03-02,2026-03-02,2027-03-01,active,100000,100000,14000"),
+        "{table}"
+    );
     assert_eq!(fixture.run_json("customer 1002")["takings_loans"][0]["owed"], "114000");
     for (command, reason) in [("loan recover 400 5.00", "written"), ("customer erase 1002", "400")] {
         let (exit, printed) = fixture.try_run(command);
@@ -495,4 +496,8 @@ fn takings_loan_appears_wherever_loans_do() {
     assert_eq!(fixture.run_json("loan 400")["payoff"], "110000");
     fixture.run_ok("reverse 77");
     assert_eq!(fixture.run_json("takings show 400")["owed"], "112700");
+    // The second minimum is collected when its due date is closed.
+    fixture.run_ok("day-end run --through 2026-05-03");
+    let statement = fixture.run_ok("statement --loan 400");
+    assert!(statement.contains("2026-05-01  takings loan repayment"), "{statement}");
 }

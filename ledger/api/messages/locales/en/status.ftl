@@ -57,6 +57,7 @@ status-term_missing = The product requires terms for each loan: enter the number
 status-term_fixed_by_product = The product fixes a term that you entered: leave it empty.
 status-account_not_found = There is no such account.
 status-raises_billed_instalments = This would raise instalments that have already fallen due. Date the change on or after the last of them.
+status-not_for_takings_loans = A takings loan has no charges or rate. Waive its fee or principal, or change its number of periods or its final date.
 status-exceeds_owed = This exceeds the amount owed.
 status-charge_not_found = There is no charge of this kind.
 status-submitter_must_be_named = Enter your name.

@@ -57,6 +57,7 @@ status-term_missing = 产品把条款留给每笔贷款：请输入期数和利�
 status-term_fixed_by_product = 您输入的条款已由产品规定：请留空。
 status-account_not_found = 没有这个账户。
 status-raises_billed_instalments = 此变更会提高已到期的分期金额。生效日不能早于最近一个还款日。
+status-not_for_takings_loans = 流水贷款没有另收的费用或利率。可减免其固定费用或本金，或更改期数或最终到期日。
 status-exceeds_owed = 超出所欠金额。
 status-charge_not_found = 没有收取过此类费用。
 status-submitter_must_be_named = 请输入您的姓名。

@@ -75,6 +75,8 @@ rules! {
     repays_only_from_real_sales since V7;
     /// A takings loan accepts the events of other loans, and records the date of its write-off.
     applies_loan_events_to_takings_loans since V7;
+    /// Day-end's postings for takings loans and provision relief have the date of the day that it closes.
+    dates_microfinance_postings_when_booked since V7;
     /// A customer's loans on credit decisions use up the limit that an approval states.
     uses_up_approved_limits since V7;
     /// A customer who owes a loan that was written off or charged off cannot borrow until that is allowed.

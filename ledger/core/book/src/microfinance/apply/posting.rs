@@ -69,6 +69,10 @@ impl Book {
         change: &Position,
         details: PostingDetails,
     ) -> Timestamp {
+        // Day-end evaluates a loan as of the next day, but posts on the day that it closes.
+        let is_booking_date = self.behaviour().dates_microfinance_postings_when_booked();
+        let value_date =
+            details.evaluation_date.min(if is_booking_date { self.loans.today() } else { Day::MAX });
         let versions = self.loans.products.get_mut(&product_id).expect("a loan's product is in the catalog");
         // Add the change to `settled`, so that the audit of the loan register expects it in the control accounts.
         versions.third_party_settlements.add(change);
@@ -91,7 +95,7 @@ impl Book {
                 credit_account_id: self.accounts.get(leg.credit).id,
                 amount: leg.amount.to_amount(),
                 user_data_128: loan_id.get(),
-                user_data_32: details.evaluation_date.number().cast_unsigned(),
+                user_data_32: value_date.number().cast_unsigned(),
                 ledger,
                 code: Code::new(details.transfer_code),
                 flags: if is_last { TransferFlags::NONE } else { TransferFlags::LINKED },
