@@ -218,8 +218,8 @@ impl Bank {
         for (method, path, body) in [
             ("GET", "/v1/customers/1001", ""),
             ("GET", "/v1/customers/1001/contact-notes", ""),
-            ("GET", "/v1/accounts/1001/statement", ""),
-            ("GET", "/v1/accounts/1002/statement", ""),
+            ("GET", "/v1/accounts/1001/statement?details=true", ""),
+            ("GET", "/v1/accounts/1002/statement?details=true", ""),
             ("GET", "/v1/transfers/2/documents/receipt?format=csv", ""),
             ("POST", "/v1/customers/search", &search),
         ] {
@@ -249,7 +249,7 @@ impl Bank {
         let mut planted = vec!["statement 1003", "customer 1001", "batch standing list --json"];
         planted.extend(["description 1", "description 2", "description 7", "description 17"]);
         if self.location[0] == "--endpoint" {
-            planted.extend(["/v1/customers/1001/contact-notes", "/v1/accounts/1002/statement"]);
+            planted.extend(["/v1/customers/1001/contact-notes", "/v1/accounts/1002/statement?details=true"]);
             planted.extend(["/v1/transfers/2/documents/receipt?format=csv", "/v1/customers/search"]);
         }
         for query in planted {
