@@ -205,8 +205,11 @@ async fn marker_rejects_other_payers_after_its_segment_is_sealed() {
         cluster.client.create_transfers(batch).await.unwrap();
     }
     let proposer = cluster.node.context().shard_router.proposer(GroupId(1)).unwrap();
-    let is_sealed =
-        async || proposer.group().read_local(|machine| machine.shard().tail_start().get() > 0).await.unwrap();
+    let is_sealed = async || {
+        // A shard releases a sealed chunk with its next command.
+        cluster.client.create_transfers(&filler[..1]).await.unwrap();
+        proposer.group().read_local(|machine| machine.shard().tail_start().get() > 0).await.unwrap()
+    };
     crate::test_cluster::wait_until("the first segment has left memory", is_sealed).await;
     for (payer, status) in [(anna, TAKEN), (carl, TAKEN), (bea, "exists")] {
         assert_eq!(cluster.send(&transfer(pay(id, payer, BANK, 1))).await.unwrap(), [status]);
