@@ -192,4 +192,8 @@ fn wrong_fee_is_refunded_to_a_borrower_who_has_settled() {
         ["2 0 -2000 2000 created"]
     );
     assert_eq!(bank.loan(2)["state"], "closed");
+    // Half of a charge is waived, and the waiver can be taken back.
+    bank.fen("loan charge 1 20.00");
+    assert_eq!(bank.correct("--loan 1 --fee 10.00 --from 2026-02-25 --approve 2"), ["1 0 -1000 0 created"]);
+    assert_eq!(bank.correct("--reverse 2 --approve 3"), ["1 0 1000 0 created"]);
 }

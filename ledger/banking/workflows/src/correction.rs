@@ -11,7 +11,7 @@
 
 use crate::formatting::{format_id, parse_amount};
 use crate::loan::{ComponentAmounts, LoanResponse};
-use crate::loan_history::group_postings_into_events;
+use crate::loan_history::{PostedLoanEvent, group_postings_into_events};
 use fen_book::home::id_at_home;
 use fen_book::loan::bank_days::explicit_value_date;
 use fen_book::loan::codes::EVENT_CODE;
@@ -83,7 +83,7 @@ pub enum Mistake {
         /// The right value date, if it differs.
         on: Option<Day>,
     },
-    /// The correction of a rate or a fee with this number was itself wrong.
+    /// The correction of a rate or a waived fee with this number was itself wrong.
     Correction(NonZeroU64),
 }
 
@@ -167,7 +167,7 @@ fn run(
         let mut drafts = Vec::new();
         for (mut draft, (_, opened_on)) in read_loans(books, &ids, number)?.into_iter().zip(batch) {
             if correction.loans.includes(&draft, *opened_on) {
-                draft.remove_error(&correction.mistake, *opened_on)?;
+                draft.remove_error(books, &correction.mistake, *opened_on)?;
                 drafts.push(draft);
             }
         }
@@ -263,6 +263,12 @@ fn read_loans(
     drafts.collect()
 }
 
+fn recent_events(books: &dyn Connection, loan: LoanNumber) -> Result<Vec<PostedLoanEvent>, ConnectionError> {
+    let mut postings = books.loan_postings(loan, Direction::NewestFirst, LINES_MAX)?;
+    postings.reverse();
+    Ok(group_postings_into_events(postings))
+}
+
 /// Drafts the reversal of a repayment, and the same payment from the same account with the right loan and date.
 fn draft_moved_payment(
     books: &dyn Connection,
@@ -277,10 +283,7 @@ fn draft_moved_payment(
     let kind =
         loan_posting(&first).filter(|kind| ["repaid", "prepaid"].contains(kind)).ok_or_else(missing)?;
     let wrong = LoanNumber(first.user_data_128);
-    let mut postings = books.loan_postings(wrong, Direction::NewestFirst, LINES_MAX)?;
-    postings.reverse();
-    let paid =
-        group_postings_into_events(postings).into_iter().find(|paid| paid.id == event).ok_or_else(missing)?;
+    let paid = recent_events(books, wrong)?.into_iter().find(|paid| paid.id == event).ok_or_else(missing)?;
     let mut debited = paid.postings.iter().map(|posting| posting.debit_account_id);
     let account_id = debited.find(|account| control_role(*account).is_none()).ok_or_else(missing)?;
     let amount = Amount::new(paid.paid_amount());
@@ -346,7 +349,12 @@ impl Draft {
         self.events.push(DraftEvent { step, operation, status: None });
     }
 
-    fn remove_error(&mut self, mistake: &Mistake, opened_on: Day) -> Result<(), ConnectionError> {
+    fn remove_error(
+        &mut self,
+        books: &dyn Connection,
+        mistake: &Mistake,
+        opened_on: Day,
+    ) -> Result<(), ConnectionError> {
         match mistake {
             Mistake::Rate { rate, from } => {
                 let basis = if rate.basis == RateBasis::Daily { "day" } else { "year" };
@@ -360,8 +368,7 @@ impl Draft {
             Mistake::Fee { amount, on } if opened_on <= *on => {
                 let invalid = || ConnectionError::invalid_request(format!("fee: {amount} is not an amount"));
                 let amount = Amount::new(parse_amount(amount, self.ledger).ok_or_else(invalid)?);
-                let waiver = LoanAction::Waive { event_id: 0, forgive: Some((ChargeKind::Fee, amount)) };
-                self.add(Step::RemoveError, Some(*on), waiver);
+                self.remove_fee(&recent_events(books, self.loan)?, amount, *on);
             }
             Mistake::Correction(wrong) => {
                 self.is_reversal = true;
@@ -378,6 +385,23 @@ impl Draft {
             Mistake::Fee { .. } | Mistake::Payment { .. } => {}
         }
         Ok(())
+    }
+
+    /// Reverses the charge of that amount and date. A part of a charge, or a fee that the product charged, is waived.
+    fn remove_fee(&mut self, events: &[PostedLoanEvent], amount: Amount, on: Day) {
+        let day = on.to_string();
+        let is_charge = |event: &&PostedLoanEvent| {
+            let mut legs = event.postings.iter().map(|leg| (control_role(leg.debit_account_id), leg.amount));
+            event.name == "charged"
+                && event.value_date == day
+                && legs.any(|leg| leg == (Some("fee_receivable"), amount))
+        };
+        if let Some(charge) = events.iter().rfind(is_charge) {
+            self.add(Step::RemoveError, None, LoanAction::Reverse { event_id: charge.id });
+        } else if self.before.payoff.0 > 0 || events.iter().any(|event| event.value_date >= day) {
+            let waiver = LoanAction::Waive { event_id: 0, forgive: Some((ChargeKind::Fee, amount)) };
+            self.add(Step::RemoveError, Some(on), waiver);
+        }
     }
 
     /// Omits the reversals of events that the loan never got, and starts a higher rate after the billed instalments.
@@ -399,11 +423,11 @@ impl Draft {
         }
     }
 
-    /// Returns whether the loan had ended before the error, never had it, or was settled for too little.
+    /// Returns whether the loan had ended before a wrong rate, never had it, or was settled for too little.
     fn is_unaffected(&self) -> bool {
         let (before, after) = (&self.before, &self.after);
         let [DraftEvent { operation, status: Some(status), .. }] = &self.events[..] else { return false };
-        if !matches!(operation.act, LoanAction::Reschedule(_) | LoanAction::Waive { .. }) {
+        if !matches!(operation.act, LoanAction::Reschedule(_)) {
             return false;
         }
         // A negotiated settlement has this status too, whatever its date.
