@@ -210,14 +210,16 @@ fn audit_table(messages: &Staff, lines: &[AuditEntry]) -> Markup {
         let outcome = match (is_answered && entry.rejection_reason.is_empty(), entry.is_change()) {
             (true, true) => render_badge(StatusColour::Good, messages.audit_change),
             (true, false) => render_badge(StatusColour::Neutral, messages.audit_read),
-            (false, _) if is_answered || entry.outcome == "refused" => {
-                render_badge(StatusColour::Bad, messages.rejected)
+            (false, _) if is_answered => render_badge(StatusColour::Bad, messages.rejected),
+            // The call was denied, or became a proposal.
+            (false, _) if entry.outcome == "refused" => {
+                render_badge(StatusColour::Severe, messages.audit_not_executed)
             }
             (false, _) => render_badge(StatusColour::Warning, messages.audit_unknown),
         };
         let reason = MessageCatalog::current().language.message_for_code("status", &entry.rejection_reason);
         [
-            Cell::text(messages.when, at),
+            Cell::text(messages.when, show::render_date_cell(at)),
             Cell::text(messages.user, &entry.principal),
             Cell::text(messages.operation, show::localized_ledger_term(&entry.operation)),
             Cell::text(messages.about, show::message_with_customer_names(&entry.subject)),

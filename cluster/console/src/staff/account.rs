@@ -159,7 +159,7 @@ pub(super) async fn account_page(session: Session, Path(account_param): Path<Str
         lookup.as_ref().and_then(|lookup| lookup.value_with_age.as_ref()).map(|(callers, _)| &**callers);
     let refresh = lookup.as_ref().filter(|lookup| lookup.is_refreshing).map(|_| "soon");
     let (entries, waiting, instructions) = tokio::join!(
-        render_statement(&session, &view.statement, &cash, callers),
+        render_statement(&session, &view, &cash, callers),
         proposals::render_waiting_payments(&session, account),
         standing::active_instructions(&session, account)
     );
@@ -366,11 +366,11 @@ fn statement_download_links(session: &Session, account: &str) -> [(String, &'sta
 
 async fn render_statement(
     session: &Session,
-    statement: &Statement,
+    view: &AccountView,
     cash: &[Account],
     callers: Option<&OpenerAndRequesters>,
 ) -> Result<Markup, Error> {
-    let strings = &session.messages().staff_pages;
+    let (strings, statement) = (&session.messages().staff_pages, &view.statement);
     let account = statement.account;
     let ledger = account.ledger.get();
     let is_asset = account.flags.contains(AccountFlags::CREDITS_MUST_NOT_EXCEED_DEBITS);
@@ -404,7 +404,8 @@ Cell::number(strings.requested_by, requesters(index).map_or("…", |name| show::
     let opening = statement.opening.map(|balances| money(ledger, signed_balance(is_asset, &balances)));
     Ok(html! {
         (render_table(rows))
-        @if let Some(opening) = opening { p.quiet { (strings.opening) ": " (opening) } }
+        // The period's opening balance precedes only its oldest lines.
+        @if let Some(opening) = opening.filter(|_| view.next_page_cursor.is_none()) { p.quiet { (strings.opening) ": " (opening) } }
     })
 }
 

@@ -9,6 +9,7 @@ use crate::posted::PostedForm;
 use crate::session::Session;
 use crate::table::{Cell, render_table};
 use axum::extract::Path;
+use fen_access::role::Permission;
 use fen_book::{LoanNumber, ProductNumber};
 use fen_connection::Connection;
 use fen_terms::Rate;
@@ -151,7 +152,15 @@ fn correct(books: &dyn Connection, form: &PostedForm, kind: CorrectionForm) -> R
         return Err(FormError::for_field("", MessageCatalog::current().debt_collection.none_match).into());
     }
     let facts = html! { p.request { b { (kind.title()) } } (render_effects(&preview)) };
-    review::confirm(form, CORRECTIONS_PATH, &facts, Markup::default)?;
+    let needs_approval =
+        !form.session.has_permission(Permission::ActAlone) && form.session.cluster_client.is_some();
+    let notice = strings.correction_needs_approval;
+    review::confirm(
+        form,
+        CORRECTIONS_PATH,
+        &facts,
+        || html! { @if needs_approval { (review::render_warning(notice)) } },
+    )?;
     // The form's id gives the number, so a resubmission completes the same correction.
     let number = u64::try_from(short_number_from_id(form.id()?))
         .ok()

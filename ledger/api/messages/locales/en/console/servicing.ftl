@@ -53,6 +53,7 @@ console-servicing-interest-change = Change in interest
 console-servicing-charges-change = Change in fees and penalties
 console-servicing-refund = Refund
 console-servicing-correction-result = This is correction { $number }. Note the number: undoing the correction needs it.
+console-servicing-correction-needs-approval = Another user must approve this, so confirming only submits it.
 console-servicing-reprice-fixed-help = Every open loan of this product gets the new rate from that date, within the product's minimum and maximum. The rate for new loans does not change.
 console-servicing-reprice-floating-help = Every open loan of this product gets the new reference rate from that date, and keeps its margin.
 console-servicing-new-reference-rate = Reference rate (% a year)

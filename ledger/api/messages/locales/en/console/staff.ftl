@@ -407,6 +407,7 @@ console-staff-audit-changes = Changes and rejections
 console-staff-audit-all = All calls, including reads
 console-staff-audit-change = change
 console-staff-audit-read = read
+console-staff-audit-not-executed = Not executed
 console-staff-audit-unknown = outcome unknown
 console-staff-audit-subject = Customer, account, loan, file or certificate
 console-staff-audit-unresponsive = These nodes are not responding, so their calls are missing:

@@ -15,7 +15,7 @@ console-servicing-new-schedule = 新还款计划
 console-servicing-open-instalments = 剩余期数
 console-servicing-last-due-on = 最后还款日
 console-servicing-interest-to-pay = 待还利息
-console-servicing-total-to-pay = 待还总额
+console-servicing-total-to-pay = 按计划待还本息合计
 
 ## Waivers, settlements and sales.
 
@@ -49,6 +49,7 @@ console-servicing-interest-change = 利息变动
 console-servicing-charges-change = 费用和罚息变动
 console-servicing-refund = 退款
 console-servicing-correction-result = 更正编号为 { $number }。请记下：撤销更正时需要此编号。
+console-servicing-correction-needs-approval = 此更正须由另一位用户审批，确认后仅提交申请。
 console-servicing-reprice-fixed-help = 本产品所有未结清贷款自该日起执行新利率，且不超出产品的利率上下限。新发放贷款的利率不变。
 console-servicing-reprice-floating-help = 本产品所有未结清贷款自该日起执行新的基准利率，加点不变。
 console-servicing-new-reference-rate = 基准利率（年利率，%）

@@ -407,6 +407,7 @@ console-staff-audit-changes = 变更或被拒绝的操作
 console-staff-audit-all = 全部调用（含查看）
 console-staff-audit-change = 变更
 console-staff-audit-read = 查看
+console-staff-audit-not-executed = 未执行
 console-staff-audit-unknown = 结果未知
 console-staff-audit-subject = 客户、账户、贷款、文件或证书
 console-staff-audit-unresponsive = 以下节点无应答；缺少它们的记录：
