@@ -3,11 +3,11 @@
 //!
 //! The human-readable table is in `docs/storage.md`.
 
-use fen_book::Behaviour;
 use fen_book::loan::command::LoanCommand;
 use fen_book::loan::order::{LoanAction, LoanOperation, Opening};
 use fen_book::loan::product::{Product, SpecifiedTerms};
 use fen_book::snapshot::SNAPSHOT_VERSION;
+use fen_book::{Behaviour, Command};
 use fen_ledger::shard::CHECKPOINT_VERSION;
 use fen_ledger::{
     Account, AccountId, Amount, BusinessDate, Clock, Code, Ledger, LedgerCode, LoanNumber, Options,
@@ -15,7 +15,7 @@ use fen_ledger::{
 };
 use fen_ledger::{Timestamp, Transfer, TransferFlags, TransferId};
 use fen_store::disk::{Disk, MemoryDisk};
-use fen_store::wal::{RecoveredFrame, SegmentNumber, Wal, WalOptions};
+use fen_store::wal::{RecoveredFrame, SegmentNumber, Wal, WalEntry, WalOptions};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -103,16 +103,33 @@ fn format_version(bytes: &[u8]) -> u32 {
     u32::from_le_bytes(*bytes[8..].first_chunk().unwrap())
 }
 
-/// Rewrites the ledger's log with one entry per write, because the original batching depends on timing.
-fn normalised_log(disk: &Arc<dyn Disk>) -> Vec<u8> {
+/// Returns a disk with a ledger that has no commands.
+fn empty_ledger() -> Arc<dyn Disk> {
+    let disk: Arc<dyn Disk> = Arc::new(MemoryDisk::new());
+    let format_file = format!("fen ledger, format {}\nidentity {IDENTITY:016x}\n", fen_ledger::DATA_FORMAT);
+    let file = disk.create(Path::new("FORMAT")).unwrap();
+    file.write_at(format_file.as_bytes(), 0).unwrap();
+    file.sync().unwrap();
+    disk.sync_dir(Path::new("")).unwrap();
+    disk
+}
+
+/// Returns a ledger with only a copy of the log, which activates `behaviour`. The copy has one entry per write, because
+/// the original batching depends on timing.
+fn copy_log(disk: &Arc<dyn Disk>, behaviour: Behaviour) -> Arc<dyn Disk> {
     let (directory, options) = (Path::new("log"), WalOptions::new(IDENTITY));
-    let scratch_disk: Arc<dyn Disk> = Arc::new(MemoryDisk::new());
+    let scratch_disk = empty_ledger();
+    let activation = Command::Behave(&behaviour);
+    let (kind, body) = activation.encode();
     let ignore_frame = &mut |_, _: RecoveredFrame<'_>| Ok(());
     let (mut wal, _) =
         Wal::open(Arc::clone(&scratch_disk), directory, &options, SegmentNumber::FIRST, ignore_frame)
             .unwrap();
     let mut copy = |_, found: RecoveredFrame<'_>| {
         match found {
+            RecoveredFrame::Entry(entry) if entry.kind == kind => {
+                wal.append(&WalEntry { body, ..entry }).unwrap()
+            }
             RecoveredFrame::Entry(entry) => wal.append(&entry).unwrap(),
             RecoveredFrame::Control(control) => wal.append_control(&control).unwrap(),
         };
@@ -120,19 +137,22 @@ fn normalised_log(disk: &Arc<dyn Disk>) -> Vec<u8> {
     };
     Wal::open(Arc::clone(disk), directory, &options, SegmentNumber::FIRST, &mut copy).unwrap();
     drop(wal);
-    bytes(&*scratch_disk, &wait_for(&*scratch_disk, "log", |name| name.ends_with("1.wal")))
+    scratch_disk
+}
+
+/// Returns the first segment and its id index, as the rules of the last release fill them. Later rules record more in
+/// the same format.
+fn released_journal(disk: &Arc<dyn Disk>) -> [Vec<u8>; 2] {
+    let disk = copy_log(disk, Behaviour::V6);
+    let ledger = Ledger::open_on(&disk, Arc::new(FixedClock), &Options::default()).unwrap();
+    ledger.create_transfers(&[transfer(TRANSFERS)]).unwrap();
+    ["seg", "run"]
+        .map(|extension| bytes(&*disk, &wait_for(&*disk, "journal", |name| has_extension(name, extension))))
 }
 
 /// Returns each file format with its version number, and its bytes.
 fn written_formats() -> Vec<(String, Vec<u8>)> {
-    let memory = MemoryDisk::new();
-    let disk: Arc<dyn Disk> = Arc::new(memory);
-    let format_file = format!("fen ledger, format {}\nidentity {IDENTITY:016x}\n", fen_ledger::DATA_FORMAT);
-    let file = disk.create(Path::new("FORMAT")).unwrap();
-    file.write_at(format_file.as_bytes(), 0).unwrap();
-    file.sync().unwrap();
-    disk.sync_dir(Path::new("")).unwrap();
-
+    let disk = empty_ledger();
     let ledger = Ledger::open_on(&disk, Arc::new(FixedClock), &Options::default()).unwrap();
     let account =
         |id| Account { id: AccountId::new(id), ledger: CNY, code: Code::new(1), ..Account::default() };
@@ -142,9 +162,10 @@ fn written_formats() -> Vec<(String, Vec<u8>)> {
         let transfers: Vec<Transfer> = (first..TRANSFERS.min(first + 8_000)).map(transfer).collect();
         ledger.create_transfers(&transfers).unwrap();
     }
-    let segment = bytes(&*disk, &wait_for(&*disk, "journal", |name| has_extension(name, "seg")));
-    let run = bytes(&*disk, &wait_for(&*disk, "journal", |name| has_extension(name, "run")));
+    wait_for(&*disk, "journal", |name| has_extension(name, "seg"));
+    wait_for(&*disk, "journal", |name| has_extension(name, "run"));
     drop(ledger);
+    let [segment, run] = released_journal(&disk);
     // Which of a segment's records a checkpoint contains depends on when the book evicts them. After
     // reopening, they are evicted.
     let eager_checkpoint = Options { checkpoint_bytes: 1, ..Options::default() };
@@ -153,7 +174,8 @@ fn written_formats() -> Vec<(String, Vec<u8>)> {
     let manifest = bytes(&*disk, &wait_for(&*disk, "checkpoint", |name| name.starts_with("MANIFEST-")));
     let pages = bytes(&*disk, Path::new("checkpoint/pages"));
     drop(ledger);
-    let log = normalised_log(&disk);
+    let copy = copy_log(&disk, Behaviour::NEWEST);
+    let log = bytes(&*copy, &wait_for(&*copy, "log", |name| name.ends_with("1.wal")));
 
     // A behaviour version is activated by a log entry and stored in checkpoints.
     let behaviour = Behaviour::NEWEST;
