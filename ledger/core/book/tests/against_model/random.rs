@@ -272,6 +272,24 @@ impl Scenario {
         self.sent_transfers.extend(events);
     }
 
+    /// Imports a transfer from between the openings of its two accounts, which random timestamps rarely hit.
+    fn import_between_openings(&mut self) {
+        let [payer, payee] = [1_001, 1_002].map(AccountId::new);
+        let (ledger, code) = (LedgerCode::new(156), Code::new(1));
+        for id in [payer, payee] {
+            self.book_and_model.tick(10);
+            self.book_and_model.create_accounts(&[Account { id, ledger, code, ..Account::default() }]);
+        }
+        let transfer = Transfer {
+            flags: TransferFlags::IMPORTED,
+            timestamp: Timestamp::new(self.book_and_model.clock.get() - 1),
+            ..Transfer::payment(TransferId::new(1_000_000), payer, payee, Amount::new(1), ledger)
+        };
+        for outcome in self.send(&[transfer]) {
+            *self.status_counts.entry(outcome.status).or_default() += 1;
+        }
+    }
+
     /// Sends a batch, occasionally requesting the balances after each transfer.
     fn send(&mut self, events: &[Transfer]) -> Vec<TimestampedStatus<CreateTransferStatus>> {
         if self.rng.once_in(4) {
@@ -604,6 +622,7 @@ fn random_commands_match_the_model() {
             scenario.checkpoint_or_crash(15);
         }
         scenario.compare_queries();
+        scenario.import_between_openings();
         multi_member_chain_ends += scenario.multi_member_chain_ends;
         for (status, count) in &scenario.status_counts {
             *statuses.entry(*status).or_default() += count;
