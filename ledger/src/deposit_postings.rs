@@ -35,6 +35,18 @@ const POSTING_DESCRIPTIONS: [(u16, &str); 16] = [
     (CROSS_SHARD_REFUND_CODE, "loan repayment refunded"),
 ];
 
+/// Returns the number of a bank account that an import opened through its mapping, or `None` for any other
+/// account.
+///
+/// Such an id contains the ledger number and this number, where a control account's id contains its product
+/// and role.
+pub fn bank_account(id: AccountId) -> Option<u32> {
+    let lower = u64::try_from(id.get() & u128::from(u64::MAX)).ok()?;
+    let (ledger, number) = (lower >> 32, u32::try_from(lower & u64::from(u32::MAX)).ok()?);
+    let is_bank_account = id.get() >> 64 == u128::from(u64::MAX) && (1..1_000).contains(&ledger);
+    (is_bank_account && u16::try_from(number).is_ok()).then_some(number)
+}
+
 /// Returns the description of a bank posting to a deposit, or `None` for a client's transfer.
 pub(crate) fn deposit_posting(transfer: &Transfer) -> Option<&'static str> {
     let is_bank_posting = transfer.id.get() >> 64 == u128::from(u64::MAX);
@@ -67,6 +79,6 @@ pub fn deposit_role(id: AccountId) -> Option<&'static str> {
     let [number, ..] = id.get().to_le_bytes();
     let found = DepositRole::ALL.iter().find(|role| role.number() == number);
     found
-        .filter(|_| id.get() >> 64 == u128::from(u64::MAX) && crate::bank_account(id).is_none())
+        .filter(|_| id.get() >> 64 == u128::from(u64::MAX) && bank_account(id).is_none())
         .map(|role| role.name())
 }

@@ -14,6 +14,8 @@ use fen_book::operations::WriteOperation;
 use fen_book::{AccountId, QueryFilter, Timestamp, Transfer};
 use fen_terms::Day;
 
+pub use crate::deposit_postings::bank_account;
+
 /// Returns the name of the loan event or day-end that posted a transfer, or `None` if the transfer is
 /// unrelated to loans.
 pub fn loan_posting(transfer: &Transfer) -> Option<&'static str> {
@@ -35,18 +37,6 @@ pub fn loan_statement_entry(transfer: &Transfer) -> Option<&'static str> {
 /// Returns the value date of a posting on a loan's statement.
 pub fn loan_statement_date(posting: &Transfer) -> Option<Day> {
     Day::from_number(posting.user_data_32.cast_signed()).filter(|_| posting.user_data_32 != 0)
-}
-
-/// Returns the number of a bank account that an import opened through its mapping, or `None` for any other
-/// account.
-///
-/// Such an id contains the ledger number and this number, where a control account's id contains its product
-/// and role.
-pub fn bank_account(id: AccountId) -> Option<u32> {
-    let lower = u64::try_from(id.get() & u128::from(u64::MAX)).ok()?;
-    let (ledger, number) = (lower >> 32, u32::try_from(lower & u64::from(u32::MAX)).ok()?);
-    let is_bank_account = id.get() >> 64 == u128::from(u64::MAX) && (1..1_000).contains(&ledger);
-    (is_bank_account && u16::try_from(number).is_ok()).then_some(number)
 }
 
 /// Returns the role of a product's control account, or `None` for any other account.
