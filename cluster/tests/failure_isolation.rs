@@ -428,12 +428,11 @@ async fn check_isolation(fails_fast: bool) {
 #[tokio::test(flavor = "multi_thread")]
 async fn payment_whose_id_has_its_home_on_a_lost_shard_fails_fast_and_posts_nothing() {
     let cluster = TestCluster::bootstrap(2, None).await;
-    let [payer, payee] =
-        [100, 200].map(|first| ids_homed_on_shard(&cluster, HEALTHY_SHARD, first).next().unwrap());
-    cluster.open_accounts(&[payer, payee].map(AccountId::new)).await;
+    let payee = ids_homed_on_shard(&cluster, HEALTHY_SHARD, 100).next().unwrap();
+    cluster.open_accounts(&[BANK, AccountId::new(payee)]).await;
     stop_shard(&cluster, LOST_SHARD).await;
     let payment = |id: u128| {
-        json!({"op": "create_transfers", "events": [{"id": id.to_string(), "debit_account_id": payer.to_string(),
+        json!({"op": "create_transfers", "events": [{"id": id.to_string(), "debit_account_id": BANK.to_string(),
             "credit_account_id": payee.to_string(), "amount": "1", "ledger": 156, "code": 1}]})
     };
     // The first shard is the home of small ids.
@@ -441,8 +440,8 @@ async fn payment_whose_id_has_its_home_on_a_lost_shard_fails_fast_and_posts_noth
     let _waiting = exhaust_waiting_limit(address, |number| payment(u128::from(number) + 1)).await;
     let at_home = send(&cluster, 2, &payment(healthy_id(1_u8)), EXPECTED_SUCCESS_TIMEOUT).await;
     assert_eq!(at_home.unwrap()["status"], "created");
-    let lookup = json!({"op": "lookup_accounts", "ids": [payer.to_string()]});
-    assert_eq!(send(&cluster, 2, &lookup, EXPECTED_SUCCESS_TIMEOUT).await.unwrap()["debits_posted"], "1");
+    let lookup = json!({"op": "lookup_accounts", "ids": [payee.to_string()]});
+    assert_eq!(send(&cluster, 2, &lookup, EXPECTED_SUCCESS_TIMEOUT).await.unwrap()["credits_posted"], "1");
 }
 
 #[tokio::test(flavor = "multi_thread")]
