@@ -62,6 +62,8 @@ const UNREACHABLE_STATUSES: [&str; 12] = [
     // Scripts cannot migrate loans. The tests of `fen_import::loans` reach these two.
     "migration_account_must_be_internal",
     "balances_do_not_fit_schedule",
+    // `agreements/takings-loan.fen` reaches this one.
+    "not_for_takings_loans",
 ];
 
 #[test]

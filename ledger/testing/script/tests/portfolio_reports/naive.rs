@@ -99,17 +99,22 @@ fn month_end_from_loan_view(view: &LoanView, first_drawn_on: Day, sold_on: Optio
 fn month_end_from_takings_loan(loan: &TakingsLoanSummary) -> MonthEndLoan {
     MonthEndLoan {
         product: loan.product_id.get(),
-        bucket_or_exit_reason: if loan.owed.is_zero() {
-            "repaid"
-        } else {
-            days_past_due_bucket(loan.days_past_due)
+        bucket_or_exit_reason: match loan.state {
+            LoanState::Active => days_past_due_bucket(loan.days_past_due),
+            LoanState::Closed => "repaid",
+            LoanState::Sold => "sold",
+            LoanState::WrittenOff => "written_off",
+            LoanState::Approved | LoanState::Cancelled | LoanState::Overpaid | LoanState::ChargedOff => {
+                panic!("unexpected state: {loan:?}")
+            }
         },
         days_past_due: loan.days_past_due,
         principal: loan.principal.get(),
-        overdue: loan.overdue.get(),
+        overdue: if loan.state == LoanState::Active { loan.overdue.get() } else { 0 },
         vintage: loan.disbursed_on.to_string()[..7].to_owned(),
         drawn: loan.amount.get(),
-        paid: loan.repaid.get(),
+        principal_written_off: loan.lost_principal.unwrap_or_default().get(),
+        paid: (loan.repaid - loan.recovered).get(),
         ..MonthEndLoan::default()
     }
 }
@@ -140,12 +145,18 @@ pub(super) fn capture_month_end_loans(book: &Book, known: &BTreeMap<u128, Expect
 
 /// Returns the amount that fell due from `first` to `last`.
 fn due(before: &MonthEndLoan, now: &MonthEndLoan, (first, last): (Day, Day)) -> i128 {
-    let Some(instalments) = &now.instalments else {
-        return (now.paid + now.overdue) - (before.paid + before.overdue);
-    };
     if !before.bucket_or_exit_reason.is_empty() && !before.is_open() && !now.is_open() {
         return 0;
     }
+    let Some(instalments) = &now.instalments else {
+        let change = (now.paid + now.overdue) - (before.paid + before.overdue);
+        // Arrears that leave the portfolio unpaid have still been due.
+        return if ["written_off", "sold"].contains(&now.bucket_or_exit_reason) {
+            change.max(0)
+        } else {
+            change
+        };
+    };
     let counts = |day: Day| {
         day >= first
             && (day <= last || now.bucket_or_exit_reason == "repaid")
