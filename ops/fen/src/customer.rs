@@ -10,7 +10,6 @@ use crate::books::LedgerArguments;
 use crate::exit::{Exit, Failure, print_text};
 use crate::i18n;
 use crate::ids::{parse_currency, parse_id_or_iban};
-use crate::loan::{LoanResponse, format_rate_and_annual_cost};
 use crate::order::{invalid_amount_failure, rejection_failure};
 use crate::print::{self, Table};
 use clap::{Args, Subcommand};
@@ -23,7 +22,7 @@ use fen_json::responses::MinorUnits;
 use fen_ledger::Account;
 use fen_terms::Currency;
 use fen_workflows::customer::{self, RecordChange, RecordChangeError};
-use fen_workflows::loan::next_due_date_and_amount;
+use fen_workflows::loan::{LoanResponse, next_due_date_and_amount};
 use serde_json::{Value, json};
 
 /// Show a customer's name, accounts, deposits, loans and limits. Options change name, contacts, status and limits first.
@@ -301,7 +300,7 @@ impl CustomerReport {
             .text(text!("cli-common-product"), |(_, loan)| &loan.product_id)
             .text(text!("cli-common-state"), |(_, loan)| i18n::display_name(&loan.state))
             .text(text!("cli-customer-rate"), |(_, loan)| {
-                format_rate_and_annual_cost(loan).unwrap_or_default()
+                print::format_rate_and_annual_cost(loan).unwrap_or_default()
             })
             .number(text!("cli-common-drawn"), |(ledger, loan)| print::money(*ledger, loan.drawn.0))
             .number(text!("cli-common-principal-owed"), |(ledger, loan)| {

@@ -6,8 +6,6 @@ mod correct;
 mod operations;
 mod pricing;
 
-pub(crate) use fen_workflows::loan::LoanResponse;
-
 use crate::books::LedgerArguments;
 use crate::exit::{Exit, Failure, print_json, print_text};
 use crate::i18n;
@@ -17,7 +15,7 @@ use crate::print::{self, Table};
 use clap::{Args, Subcommand};
 use fen_book::{AccountId, LoanNumber};
 use fen_connection::{Connection, report_query};
-use fen_workflows::loan::{InstalmentView, MinorUnits};
+use fen_workflows::loan::{InstalmentView, LoanResponse, MinorUnits};
 
 /// Show a loan: status, risk class, amount owed and instalments.
 #[derive(Args, Debug)]
@@ -153,7 +151,7 @@ fn format_loan(loan: &LoanResponse, ledger: u32) -> String {
         account = loan.account_id,
         as_of = loan.as_of
     );
-    let price = format_rate_and_annual_cost(loan).map(|price| price + "\n").unwrap_or_default();
+    let price = print::format_rate_and_annual_cost(loan).map(|price| price + "\n").unwrap_or_default();
     let state = translate_line!(
         "cli-loan-status-amounts-in-currency-price",
         status = format_status(loan),
@@ -201,21 +199,6 @@ fn labelled_loan_amounts(loan: &LoanResponse) -> Vec<(&'static str, MinorUnits)>
     amounts.extend(loan.sale_price.map(|price| (text!("cli-loan-sale-price"), price)));
     amounts.extend(loan.sale_gain.map(|gain| (text!("cli-loan-sale-gain"), gain)));
     amounts
-}
-
-/// Formats the loan's rate and its cost including all fees, or returns `None` if the loan does not report its
-/// rate.
-pub(crate) fn format_rate_and_annual_cost(loan: &LoanResponse) -> Option<String> {
-    let (rate, per) = (loan.rate.as_ref()?, loan.rate_per.as_ref()?);
-    let cost = loan.annual_cost.as_ref().map(|cost| translate!("cli-loan-annualised-cost-cost", cost));
-    let floating = loan.reference_rate.as_ref().zip(loan.margin.as_ref());
-    let floating =
-        floating.map(|(reference, margin)| translate!("cli-loan-reference-and-margin", reference, margin));
-    Some(
-        translate!("cli-loan-rate-per-period", rate, per = i18n::translate_name(per))
-            + &floating.unwrap_or_default()
-            + &cost.unwrap_or_default(),
-    )
 }
 
 /// Formats the loan's status, including the write-off date if it was written off.

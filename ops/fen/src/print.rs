@@ -6,7 +6,7 @@ use comfy_table::{Cell, CellAlignment, ContentArrangement, presets};
 use fen_book::AccountId;
 pub(crate) use fen_terms::shown::{count, currency, decimal, money, plural, unsigned_money};
 pub(crate) use fen_workflows::formatting::{format_balance, format_id, format_total};
-use fen_workflows::loan::LoanComponent;
+use fen_workflows::loan::{LoanComponent, LoanResponse};
 use std::fmt::Display;
 
 /// A table with one row for each item, built column by column. The header is omitted if all column names are empty.
@@ -112,6 +112,21 @@ fn labelled_values(
 /// Formats an id that a response has in decimal.
 pub(crate) fn display_id(id: &str) -> String {
     id.parse().map_or_else(|_| id.to_owned(), format_id)
+}
+
+/// Formats the loan's rate and its cost including all fees, or returns `None` if the loan does not report its
+/// rate.
+pub(crate) fn format_rate_and_annual_cost(loan: &LoanResponse) -> Option<String> {
+    let (rate, per) = (loan.rate.as_ref()?, loan.rate_per.as_ref()?);
+    let cost = loan.annual_cost.as_ref().map(|cost| translate!("cli-loan-annualised-cost-cost", cost));
+    let floating = loan.reference_rate.as_ref().zip(loan.margin.as_ref());
+    let floating =
+        floating.map(|(reference, margin)| translate!("cli-loan-reference-and-margin", reference, margin));
+    Some(
+        translate!("cli-loan-rate-per-period", rate, per = i18n::translate_name(per))
+            + &floating.unwrap_or_default()
+            + &cost.unwrap_or_default(),
+    )
 }
 
 /// Returns the name of a part of what is paid on a loan.

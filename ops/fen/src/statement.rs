@@ -365,8 +365,7 @@ fn loan_statement(
         })
         .text(text!("cli-common-requested-by"), |(index, _)| requester_at(&requester_names, index))
         .only_if(!requester_names.is_empty());
-    let price =
-        crate::loan::format_rate_and_annual_cost(&loan_view).map(|price| price + "\n").unwrap_or_default();
+    let price = print::format_rate_and_annual_cost(&loan_view).map(|price| price + "\n").unwrap_or_default();
     let state = i18n::display_name(&loan_view.state);
     let title = translate_line!(
         "cli-statement-loan-account-on",

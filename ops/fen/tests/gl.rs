@@ -323,10 +323,10 @@ fn funder_has_a_statement_by_loan_and_pays_a_servicing_fee() {
     let mut sides: Vec<String> =
         figures.map(|line| format!("{} {}", line["kind"], line["balance"]).replace('"', "")).collect();
     sides.sort();
-    assert_eq!(
-        (sides, balance(&sheet, "4100")),
-        (vec!["asset 50000".to_owned(), "liability 5488".to_owned()], 112)
-    );
+    assert_eq!(sides, ["asset 50000", "liability 5488"]);
+    let income = bank.gl_json(&["income", "2026-12-01", "2026-12-31"]);
+    let mut lines = income["statements"][0]["figures"].as_array().unwrap().iter();
+    assert_eq!(lines.find(|line| line["account"] == "4100").unwrap()["balance"], "112", "{income}");
     let detail = bank.gl_json(&["balance-sheet", "2026-12-31", "--detail", "2200"]);
     assert_eq!(detail["accounts"].as_array().unwrap().len(), 2, "{detail}");
 }

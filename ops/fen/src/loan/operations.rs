@@ -256,7 +256,7 @@ pub(crate) fn disburse_loan(arguments: &DisburseLoanArguments, json: bool) -> Re
             amount = format_money(ledger, amount),
             account = print::format_id(account),
             loan = name,
-            price = super::format_rate_and_annual_cost(&fetch_loan(connection, LoanNumber(loan))?)
+            price = print::format_rate_and_annual_cost(&fetch_loan(connection, LoanNumber(loan))?)
                 .unwrap_or_default(),
             event,
             next_step = view_hint(&format!("loan {name}"), books),
