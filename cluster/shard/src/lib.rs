@@ -7,7 +7,7 @@
 //! | [`books`] | accounts, transfers, history and in-flight cross-shard transfers |
 //! | [`kind`] | the numbers of the commands in the log |
 //! | [`cross_shard_transfer`] | the steps of a cross-shard transfer |
-//! | [`transaction`] | claim, decide, resolve: a linked chain on several shards |
+//! | [`transaction`], [`coordinator`] | claim, decide, resolve: a linked chain on several shards |
 //! | `customer_records` | names, addresses and payment texts, as ciphertext |
 //! | [`skipped`] | commands that fail an assertion, and how replicas agree to skip them |
 //! | `new_ids` | ids of loans, receivables and decisions that the leader is about to accept |
@@ -27,6 +27,7 @@ mod carried_reservation_cache;
 mod checkpoint_tables;
 pub mod command_subjects;
 pub mod conversion_ids;
+pub mod coordinator;
 pub mod copy_start;
 pub mod cross_shard_transfer;
 pub mod customer_records;

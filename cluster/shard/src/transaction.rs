@@ -5,7 +5,7 @@
 //!             --Decide-->  the decider                   checks its side, posts it, and stores the outcome
 //!             --Commit-->  the other shards              post their sides, or with Release free them
 //! ```
-//! Each step is a log entry with the whole transaction, and its response is a [`View`]. The [`coordinator`] runs in the
+//! Each step is a log entry with the whole transaction, and its response is a [`View`]. The [`coordinator`](crate::coordinator) runs in the
 //! gateway and keeps nothing on disk. A shard that is left with a claim sends `Abort` to the decider, and follows the response.
 //!
 //! **Invariants.**
@@ -20,8 +20,7 @@
 //! one shard, which then decides. See [`Transaction::new`].
 
 pub mod claims;
-pub mod coordinator;
-mod order;
+pub(crate) mod order;
 #[cfg(test)]
 mod tests;
 
@@ -120,6 +119,10 @@ impl PlacedTransfer {
     /// Returns the code of the payee's account, once its shard has reported it.
     pub(crate) fn payee_code(&self) -> Option<Code> {
         u16::try_from(self.payee_code).ok().filter(|_| self.has_payee_code != 0).map(Code::new)
+    }
+
+    pub(crate) fn set_payee_code(&mut self, code: u16) {
+        (self.has_payee_code, self.payee_code) = (1, code.into());
     }
 
     /// Returns the shards on which the event's effect depends on more than its checks.

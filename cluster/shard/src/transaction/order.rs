@@ -49,7 +49,7 @@ fn uses_of(transaction: &Transaction) -> BTreeMap<Subject, Use> {
 }
 
 /// Returns how many of the first transactions can run together. That is at least one.
-pub(super) fn independent_prefix(transactions: &[Transaction]) -> usize {
+pub(crate) fn independent_prefix(transactions: &[Transaction]) -> usize {
     let (mut all, mut event_count) = (BTreeMap::new(), 0);
     let is_independent = |transaction: &&Transaction| {
         event_count += transaction.events.len();

@@ -4,10 +4,10 @@
 #![allow(clippy::unwrap_used, reason = "a test reports failure by panicking")]
 
 use super::claims::Claims;
-use super::coordinator::{Shards, post_chains, resolve_claims};
 use super::{PlacedTransfer, Step, Transaction, Verdict, View};
 use crate::books::ShardLedger;
 use crate::books::split_command::SplitCommand;
+use crate::coordinator::{Shards, post_chains, resolve_claims};
 use crate::cross_shard_transfer::table::CrossShardTable;
 use crate::kind;
 use crate::shard_dir::ShardDir;

@@ -3,8 +3,7 @@
 //! A receipt is an ordinary transfer to such an account, so it is booked whatever it quotes. Its `user_data_32` is the
 //! number of the day on which the money was received.
 
-use crate::ids::FileIds;
-use fen_book::{Account, AccountId, Code, LedgerCode, Transfer, TransferId};
+use fen_book::{Account, AccountId, Code, LedgerCode};
 
 /// The account code of other liabilities in the sample charts of accounts.
 const ACCOUNT_CODE: u16 = 2_801;
@@ -20,9 +19,4 @@ pub fn suspense_account(ledger: u32) -> Account {
         code: Code::new(ACCOUNT_CODE),
         ..Account::default()
     }
-}
-
-/// Returns the id under which a receipt is assigned or returned.
-pub fn resolution_id(receipt: &Transfer) -> TransferId {
-    TransferId::new(FileIds::derive_id(receipt.id.get(), "suspense"))
 }

@@ -20,8 +20,9 @@ use fen_book::{
 };
 use fen_connection::{Connection, ConnectionError, report_query};
 use fen_ledger::{LoanNumber, Period, TransferSearch};
+use fen_payments::ids::resolution_id;
 use fen_payments::ids::{FileIds, derive_reversal_id};
-use fen_payments::suspense::{resolution_id, suspense_account};
+use fen_payments::suspense::suspense_account;
 
 /// The transfer code of an ordinary payment.
 pub const DEFAULT_PAYMENT_CODE: u16 = 1;

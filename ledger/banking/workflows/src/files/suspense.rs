@@ -13,7 +13,8 @@ use fen_book::{Account, AccountId, BusinessDate, Code, LoanNumber, Transfer, Tra
 use fen_connection::ConnectionError;
 use fen_ledger::StatementLine;
 use fen_payments::ids::is_reversal;
-use fen_payments::suspense::{resolution_id, suspense_account};
+use fen_payments::ids::resolution_id;
+use fen_payments::suspense::suspense_account;
 use fen_payments::texts::RemittanceInfo;
 use fen_payments::values::parse_id;
 use fen_terms::Day;

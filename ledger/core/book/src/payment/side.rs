@@ -9,7 +9,6 @@
 
 use crate::Book;
 use crate::bank_ids::Originator;
-use crate::command::Command;
 use crate::context::{CommandContext, CrossShardFacts};
 use crate::outcome::TimestampedStatus;
 use crate::payment::batch::{BatchProcessor, EventPosition, TransferBatch, plan_until_rejection};
@@ -61,7 +60,8 @@ impl Book {
         facts: &CrossShardFacts,
     ) -> SideResult {
         let context = &CommandContext { prefetch, cross_shard: facts };
-        let now = self.begin_command(self.timestamp_count(&Command::CreateTransfers(events)), last);
+        let per_event = usize::try_from(self.timestamps_per_transfer()).unwrap_or(usize::MAX);
+        let now = self.begin_command(events.len().saturating_mul(per_event), last);
         self.expire_pending_transfers(now);
         if matches!(action, SideAction::Post | SideAction::PostClaimed) {
             self.record_caller();

@@ -1,10 +1,10 @@
-//! Takes transactions through their steps. All transactions of a round share one command for each shard.
+//! Takes [transactions](crate::transaction) through their steps. All transactions of a round share one command for each shard.
 
-use super::order::independent_prefix;
-use super::{Rejection, Step, TRANSACTION_EVENTS_MAX, Transaction, Verdict, View};
 use crate::books::CROSS_SHARD_AMOUNT_MAX;
 use crate::caller::Caller;
 use crate::kind;
+use crate::transaction::order::independent_prefix;
+use crate::transaction::{Rejection, Step, TRANSACTION_EVENTS_MAX, Transaction, Verdict, View};
 use bytes::Bytes;
 use fen_base::entry_batch::PackedCommand;
 use fen_base::error::{ServeError, malformed_response};
@@ -231,7 +231,7 @@ impl Attempt {
     fn learn(&mut self, view: &View) {
         let events = &mut self.transaction.events;
         for (index, code) in &view.payee_codes {
-            (events[*index].has_payee_code, events[*index].payee_code) = (1, u32::from(*code));
+            events[*index].set_payee_code(*code);
         }
         if let Verdict::OtherAmounts(amounts) = &view.verdict {
             for (index, amount) in amounts {
