@@ -47,7 +47,7 @@ fn book_matches_golden_output_for_loans_agreements_and_deposits() {
 /// Statuses that no script can reach: loan events are never linked, a well-formed date is never out of range,
 /// and no scripted balance overflows 128 bits. The book's own tests cover customer records, closed
 /// periods, credit decisions and the override of a write-off.
-const UNREACHABLE_STATUSES: [&str; 12] = [
+const UNREACHABLE_STATUSES: [&str; 13] = [
     // A script pays its standing orders before it closes their day.
     "standing_instructions_due",
     "linked_event_failed",
