@@ -37,7 +37,7 @@ impl QueryPool {
     fn submit(&self, query_fn: QueuedQuery) -> LedgerResult<()> {
         let in_flight = self.in_flight.fetch_add(1, Ordering::AcqRel) + 1;
         let grow = |threads: usize| (threads < in_flight.min(QUERY_THREADS_MAX)).then_some(threads + 1);
-        if let Ok(threads) = self.thread_count.fetch_update(Ordering::AcqRel, Ordering::Acquire, grow) {
+        if let Ok(threads) = self.thread_count.try_update(Ordering::AcqRel, Ordering::Acquire, grow) {
             let (receiver, in_flight) = (self.receiver.clone(), self.in_flight.clone());
             let worker = move || {
                 for query_fn in receiver {

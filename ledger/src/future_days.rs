@@ -33,7 +33,7 @@ pub fn are_future_days_allowed() -> bool {
 /// # Errors
 /// Returns [`InvalidRequest::FutureDay`] for a day after today, unless future days are allowed.
 pub fn check_day_to_close(through: BusinessDate) -> Result<(), InvalidRequest> {
-    if are_future_days_allowed() { Ok(()) } else { check_day_at(through, &jiff::Zoned::now()) }
+    if are_future_days_allowed() { Ok(()) } else { check_day_at(through, &jiff::ZonedDateTime::now()) }
 }
 
 /// Checks the dates of operations, any of which would become the business date of a ledger that has none.
@@ -57,7 +57,7 @@ pub fn deposit_opening_dates(operations: &[AgreementOperation]) -> impl Iterator
     openings.map(|operation| operation.effective_on)
 }
 
-fn check_day_at(through: BusinessDate, now: &jiff::Zoned) -> Result<(), InvalidRequest> {
+fn check_day_at(through: BusinessDate, now: &jiff::ZonedDateTime) -> Result<(), InvalidRequest> {
     let (month, day) = (now.month().cast_unsigned(), now.day().cast_unsigned());
     let today = Day::from_ymd(now.year().into(), month.into(), day.into()).unwrap_or(Day::MAX);
     if through.get() <= today.number() {
@@ -77,7 +77,7 @@ mod tests {
         let now = jiff::Timestamp::from_second(1_767_567_600).unwrap();
         let may_close = |day, hours| {
             let through = BusinessDate::new(Day::parse(day).unwrap().number());
-            check_day_at(through, &now.to_zoned(TimeZone::fixed(offset(hours)))).is_ok()
+            check_day_at(through, &now.to_zoned_datetime(TimeZone::fixed(offset(hours)))).is_ok()
         };
         assert!(may_close("2026-01-04", 0) && !may_close("2026-01-05", 0));
         assert!(may_close("2026-01-05", 8) && !may_close("2026-01-06", 8));

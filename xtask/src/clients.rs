@@ -11,7 +11,7 @@ const GO_CLIENT_DIR: &str = "cluster/clients/go";
 const TYPESCRIPT_CLIENT_DIR: &str = "cluster/clients/node";
 /// The TypeScript linter. It is not a dependency of the package, so that users who build the package do not
 /// download it.
-const BIOME_LINTER_PACKAGE: &str = "@biomejs/biome@2.6.11";
+const BIOME_LINTER_PACKAGE: &str = "@biomejs/biome@2.6.13";
 const NPM_TOOLS_DIR: &str = "target/node-tools";
 /// The example of `fen-api` that connects the Rust client to the conformance suite.
 pub(crate) const RUST_CONFORMANCE_DRIVER: &str = "conformance_driver";

@@ -302,7 +302,7 @@ fn print_results(arguments: &Arguments, version: &str, results: &[Comparison]) {
         return;
     }
     let mut table = Table::new();
-    table.load_preset(presets::ASCII_MARKDOWN);
+    table.load_style(presets::ASCII_MARKDOWN);
     table.set_header(["", "unit", "Fen", "PostgreSQL", "times"]);
     for result in results {
         let decimals = usize::from(result.benchmark_name == Benchmark::DayEnd.name());

@@ -196,7 +196,7 @@ fn print_results(options: &CompareOptions<'_>, version: &str, results: &[TigerBe
         return;
     }
     let mut table = Table::new();
-    table.load_preset(presets::ASCII_MARKDOWN);
+    table.load_style(presets::ASCII_MARKDOWN);
     table.set_header([
         "transfers/s",
         "Fen",

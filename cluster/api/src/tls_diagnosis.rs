@@ -55,6 +55,7 @@ fn build_tls_connector(security: &ClientSecurity) -> Option<(TlsConnector, Serve
     let chain =
         CertificateDer::pem_slice_iter(security.certificate.as_bytes()).collect::<Result<_, _>>().ok()?;
     let key = PrivateKeyDer::from_pem_slice(security.key.as_bytes()).ok()?;
+    #[expect(deprecated, reason = "ring lacks post-quantum key exchange, but the alternative needs CMake")]
     let config = ClientConfig::builder_with_provider(Arc::new(ring::default_provider()))
         .with_safe_default_protocol_versions()
         .ok()?

@@ -44,7 +44,7 @@ impl LogTime {
             return now;
         }
         let next = |latest: u64| now.max(latest.saturating_add(1));
-        let before = self.0.fetch_update(Ordering::AcqRel, Ordering::Acquire, |latest| Some(next(latest)));
+        let before = self.0.try_update(Ordering::AcqRel, Ordering::Acquire, |latest| Some(next(latest)));
         next(before.unwrap_or_else(|latest| latest))
     }
 }

@@ -134,7 +134,7 @@ def _build_steps(language: str, project: Path, library: Path, only_readme: bool)
     if language == "node" and not only_readme:
         shutil.copy(library / "examples/lending.mts", project)
         shutil.copy(library / "test/unit.mts", project)
-        options = ["--strict", "--skipLibCheck", "--target", "es2022", "--module", "nodenext", "--lib", "es2022"]
+        options = ["--strict", "--skipLibCheck", "--target", "es2025", "--module", "nodenext", "--lib", "es2025"]
         modules = library / "node_modules"
         options += ["--typeRoots", str(modules / "@types"), "--types", "node"]
         return [[str(modules / ".bin/tsc"), *options, "lending.mts", "unit.mts"]]

@@ -29,7 +29,7 @@ use axum::http::{Method, StatusCode};
 use axum::middleware::Next;
 use axum::response::{IntoResponse, Redirect, Response};
 use axum::routing::{get, post};
-use maud::{DOCTYPE, Markup, html};
+use maud::{DOCTYPE, Html, html};
 use sha2::{Digest, Sha256};
 use std::ops::ControlFlow;
 use std::sync::Arc;
@@ -248,7 +248,7 @@ fn wrap_error_page(session: &Session, response: Response) -> Response {
 }
 
 /// Renders an error with its remedy, or a notice that the request awaits maker-checker approval.
-fn error_page(session: &Session, error: &Error) -> Markup {
+fn error_page(session: &Session, error: &Error) -> Html {
     let words = session.messages();
     if let Some(id) = error.proposal {
         let body = html! {
@@ -292,7 +292,7 @@ async fn require_login(
 
 /// Renders a form that was submitted without a login, so that it can be resent. It keeps the token of its
 /// original page, so only the user who opened that page can resend it.
-fn form_resubmission_page(action: &str, fields: &[(String, String)]) -> Markup {
+fn form_resubmission_page(action: &str, fields: &[(String, String)]) -> Html {
     let words = MessageCatalog::current();
     let body = html! {
         h1 { (words.page_layout.logged_out) }
@@ -315,7 +315,7 @@ pub(crate) fn routes() -> Router<ConsoleState> {
 }
 
 /// Renders the login page with the available login methods.
-fn login_page(site: &ConsoleState, token: &str, reason: Option<&str>) -> Markup {
+fn login_page(site: &ConsoleState, token: &str, reason: Option<&str>) -> Html {
     let words = MessageCatalog::current();
     let body = html! {
         h1 { "Fen" }

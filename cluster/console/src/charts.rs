@@ -6,7 +6,7 @@
 use crate::i18n::MessageCatalog;
 use crate::table::{Cell, render_table};
 use fen_terms::Day;
-use maud::{Markup, html};
+use maud::{Html, html};
 use std::fmt::Write as _;
 
 /// The width of the plot area, which is stretched to the available width. Text is placed outside it and keeps
@@ -58,17 +58,17 @@ enum ChartKind {
 }
 
 /// Renders a line for each series.
-pub(crate) fn render_line_chart(chart: &Chart<'_>) -> Markup {
+pub(crate) fn render_line_chart(chart: &Chart<'_>) -> Html {
     render_chart(chart, ChartKind::Line)
 }
 
 /// Renders grouped bars.
-pub(crate) fn render_bar_chart(chart: &Chart<'_>) -> Markup {
+pub(crate) fn render_bar_chart(chart: &Chart<'_>) -> Html {
     render_chart(chart, ChartKind::Bars)
 }
 
 /// Renders stacked bars. No value may be negative.
-pub(crate) fn render_stacked_chart(chart: &Chart<'_>) -> Markup {
+pub(crate) fn render_stacked_chart(chart: &Chart<'_>) -> Html {
     render_chart(chart, ChartKind::StackedBars)
 }
 
@@ -192,7 +192,7 @@ fn series_value_or_zero(series: &Series, index: usize) -> i128 {
     series.values.get(index).copied().unwrap_or(0)
 }
 
-fn render_chart(chart: &Chart<'_>, shape: ChartKind) -> Markup {
+fn render_chart(chart: &Chart<'_>, shape: ChartKind) -> Html {
     let (indexes, bounds) = (0..chart.x_axis_labels.len(), column_bounds(chart.x_axis_labels));
     // A line needs two points.
     let shape =
@@ -247,7 +247,7 @@ fn render_chart(chart: &Chart<'_>, shape: ChartKind) -> Markup {
 
 /// Renders the x-axis labels: a subset if there are many, or all of them on two lines if there are a few long
 /// ones.
-fn render_x_axis(chart: &Chart<'_>, bounds: &[LabelColumn]) -> Markup {
+fn render_x_axis(chart: &Chart<'_>, bounds: &[LabelColumn]) -> Html {
     let labels = axis_labels(chart.x_axis_labels, &non_overlapping_label_indices(bounds));
     let char_count: usize = labels.iter().map(|(_, label)| label.chars().count()).sum();
     let uses_two_lines =
@@ -271,7 +271,7 @@ fn render_series_line(
     index: usize,
     series: &Series,
     scale: AxisScale,
-) -> Markup {
+) -> Html {
     let line = svg_path_data(bounds, series, scale);
     let column = |index: usize| bounds.get(index).copied().unwrap_or_default();
     let (first, last) = (column(0), column(series.values.len().min(bounds.len()).saturating_sub(1)));
@@ -301,7 +301,7 @@ fn render_series_bars(
     series: usize,
     scale: AxisScale,
     shape: ChartKind,
-) -> Markup {
+) -> Html {
     let (series_count, class) =
         (saturating_to_i128(chart.series.len().max(1)), format!("bar s{}", series % SERIES_COLOUR_COUNT));
     html! {
@@ -329,7 +329,7 @@ fn tooltip_text(chart: &Chart<'_>, index: usize) -> String {
     out
 }
 
-fn render_data_table(chart: &Chart<'_>) -> Markup {
+fn render_data_table(chart: &Chart<'_>) -> Html {
     render_table(chart.x_axis_labels.iter().enumerate().map(|(index, label)| {
         let value = |series: &Series| series.values.get(index).map(|value| (chart.format_value)(*value));
         let mut row = vec![Cell::text(MessageCatalog::current().page_layout.at, label)];

@@ -6,7 +6,7 @@
 use crate::i18n::MessageCatalog;
 use fen_book::BusinessDate;
 use fen_ledger::reports::DayEndStatus;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 /// The colour of a status, from harmless to worst.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -52,12 +52,12 @@ impl StatusColour {
 }
 
 /// Renders a status as a coloured label.
-pub(crate) fn render_badge(tone: StatusColour, text: &str) -> Markup {
+pub(crate) fn render_badge(tone: StatusColour, text: &str) -> Html {
     html! { span class=(format!("badge {}", tone.css_class())) { (text) } }
 }
 
 /// Renders a share of a whole as a horizontal bar. A share above zero is always visible.
-pub(crate) fn render_share_bar(tone: StatusColour, part: i128, whole: i128) -> Markup {
+pub(crate) fn render_share_bar(tone: StatusColour, part: i128, whole: i128) -> Html {
     let percent = part.saturating_mul(100).checked_div(whole).unwrap_or(0).clamp(i128::from(part > 0), 100);
     html! {
         svg class=(format!("meter {}", tone.css_class())) aria-hidden="true" {
@@ -67,7 +67,7 @@ pub(crate) fn render_share_bar(tone: StatusColour, part: i128, whole: i128) -> M
 }
 
 /// Renders links to sibling pages. Each tab is an address, a label and whether it is the current page.
-pub(crate) fn render_tabs(label: &str, tabs: &[(String, &str, bool)]) -> Markup {
+pub(crate) fn render_tabs(label: &str, tabs: &[(String, &str, bool)]) -> Html {
     html! {
         ul.jobs aria-label=(label) { @for (address, name, is_current) in tabs {
             li { a href=(address) aria-current=[is_current.then_some("true")] { (name) } }
@@ -75,22 +75,27 @@ pub(crate) fn render_tabs(label: &str, tabs: &[(String, &str, bool)]) -> Markup 
     }
 }
 
+/// Whether nothing was rendered.
+pub(crate) fn is_blank(fragment: &Html) -> bool {
+    fragment.clone().into_string().is_empty()
+}
+
 /// Renders labelled values in ordinary type. Empty values are left out.
-pub(crate) fn render_labelled_values(facts: &[(&str, Markup)]) -> Markup {
+pub(crate) fn render_labelled_values(facts: &[(&str, Html)]) -> Html {
     html! {
         dl.details { @for (name, value) in facts {
-            @if !value.0.is_empty() { div { dt { (name) } dd { (value) } } }
+            @if !is_blank(value) { div { dt { (name) } dd { (value) } } }
         } }
     }
 }
 
 /// Renders a row of links that look like secondary buttons, from (address, label) pairs.
-pub(crate) fn render_toolbar(links: &[(String, &str)]) -> Markup {
+pub(crate) fn render_toolbar(links: &[(String, &str)]) -> Html {
     html! { div.toolbar { @for (address, label) in links { a.button.plain href=(address) { (label) } } } }
 }
 
 /// Returns the business date, the last closed day and the last closed month, as key figures.
-pub(crate) fn business_date_metrics(status: &DayEndStatus) -> Vec<(&'static str, Markup)> {
+pub(crate) fn business_date_metrics(status: &DayEndStatus) -> Vec<(&'static str, Html)> {
     let strings = &MessageCatalog::current().staff_pages;
     let date = |date: Option<BusinessDate>| html! { @match date.and_then(BusinessDate::day) { Some(day) => (day), None => (strings.none_yet) } };
     vec![

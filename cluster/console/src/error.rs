@@ -10,7 +10,7 @@ use fen_api::ClientError;
 use fen_connection::{ConnectionError, ErrorCode, RejectedRequest};
 use fen_json::abbreviate;
 use fen_ledger::LedgerError;
-use maud::Markup;
+use maud::Html;
 
 /// An error message with a suggested remedy.
 #[derive(Clone, Debug)]
@@ -23,7 +23,7 @@ pub(crate) struct Error {
     /// The proposal that the request was stored as, if it awaits maker-checker approval.
     pub(crate) proposal: Option<u64>,
     /// The complete page, if the request is only interrupted.
-    page: Option<Markup>,
+    page: Option<Html>,
 }
 
 /// Selects a remedy among the messages.
@@ -36,7 +36,7 @@ impl Error {
     }
 
     /// Interrupts a request with a page that asks the user to confirm it.
-    pub(crate) fn interruption(page: Markup) -> Self {
+    pub(crate) fn interruption(page: Html) -> Self {
         Self { page: Some(page), ..Self::new(StatusCode::OK, "", |texts| texts.hint_reload) }
     }
 

@@ -5,7 +5,7 @@ use crate::i18n::MessageCatalog;
 use crate::named::Named;
 use crate::session::Session;
 use fen_access::role::Permission;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 /// A job at the bank. See the module documentation.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -69,7 +69,7 @@ impl StaffJobFunction {
     }
 
     /// Renders links to the start pages of the user's other jobs.
-    pub(crate) fn render_job_function_switcher(session: &Session, current: Self) -> Markup {
+    pub(crate) fn render_job_function_switcher(session: &Session, current: Self) -> Html {
         let all = Self::all_for_user(session);
         let messages = session.messages();
         let tab = |job: &Self| (format!("/console/?as={}", job.name()), job.title(), *job == current);

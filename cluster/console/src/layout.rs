@@ -12,11 +12,11 @@ use fen_access::role::Permission;
 use fen_messages::Language;
 use fen_workflows::formatting::parse_id;
 use fen_workflows::order::new_id_for;
-use maud::{DOCTYPE, Markup, html};
+use maud::{DOCTYPE, Html, html};
 use uuid::Uuid;
 
 /// Renders the head of every page. Asset URLs include the release version to invalidate browser caches.
-fn render_html_head(title: &str) -> Markup {
+fn render_html_head(title: &str) -> Html {
     const STYLESHEET_URL: &str = concat!("/console/style.css?", env!("CARGO_PKG_VERSION"));
     const LIVE_UPDATE_SCRIPT_URL: &str = concat!("/console/live.js?", env!("CARGO_PKG_VERSION"));
     html! {
@@ -32,13 +32,13 @@ fn render_html_head(title: &str) -> Markup {
 }
 
 /// Renders a page without a menu, for a user who is not logged in.
-pub(crate) fn render_bare_page(title: &str, body: &Markup) -> Markup {
+pub(crate) fn render_bare_page(title: &str, body: &Html) -> Html {
     html! { (DOCTYPE) html lang=(MessageCatalog::current().language.tag()) { (render_html_head(title)) body { main #main { (body) } } } }
 }
 
 /// Renders a complete page. The menu is a sidebar; on narrow screens, a link opens it.
-pub(crate) fn render_page(session: &Session, title: &str, body: &Markup) -> Markup {
-    let (messages, is_live) = (session.messages(), body.0.contains("data-live"));
+pub(crate) fn render_page(session: &Session, title: &str, body: &Html) -> Html {
+    let (messages, is_live) = (session.messages(), body.clone().into_string().contains("data-live"));
     html! {
         (DOCTYPE)
         html lang=(messages.language.tag()) {
@@ -81,12 +81,12 @@ pub(crate) fn render_page(session: &Session, title: &str, body: &Markup) -> Mark
 }
 
 /// Responds with a complete page.
-pub(crate) fn page(session: &Session, title: &str, body: &Markup) -> Response {
+pub(crate) fn page(session: &Session, title: &str, body: &Html) -> Response {
     render_page(session, title, body).into_response()
 }
 
 /// Renders links to the page in the other languages.
-pub(crate) fn render_language_links(current: &MessageCatalog) -> Markup {
+pub(crate) fn render_language_links(current: &MessageCatalog) -> Html {
     let others = Language::ALL.into_iter().filter(|language| *language != current.language);
     html! {
         p.quiet { @for language in others {
@@ -99,7 +99,7 @@ pub(crate) fn render_language_links(current: &MessageCatalog) -> Markup {
 
 /// Renders a state-changing form. It includes the required CSRF token, and an id that makes resubmission
 /// idempotent.
-pub(crate) fn render_post_form(session: &Session, action: &str, body: &Markup) -> Markup {
+pub(crate) fn render_post_form(session: &Session, action: &str, body: &Html) -> Html {
     html! {
         form method="post" action=(action) {
             (hidden_fields(session, action))
@@ -109,7 +109,7 @@ pub(crate) fn render_post_form(session: &Session, action: &str, body: &Markup) -
 }
 
 /// Like [`form`], with file uploads.
-pub(crate) fn render_multipart_form(session: &Session, action: &str, body: &Markup) -> Markup {
+pub(crate) fn render_multipart_form(session: &Session, action: &str, body: &Html) -> Html {
     html! {
         form method="post" action=(action) enctype="multipart/form-data" {
             (hidden_fields(session, action))
@@ -120,7 +120,7 @@ pub(crate) fn render_multipart_form(session: &Session, action: &str, body: &Mark
 
 /// Renders the CSRF token and a new id. Its home is that of the account or loan in the form's path, so that the form needs
 /// no other shard.
-pub(crate) fn hidden_fields(session: &Session, action: &str) -> Markup {
+pub(crate) fn hidden_fields(session: &Session, action: &str) -> Html {
     let subjects: Vec<u128> = action.split('/').filter_map(|segment| parse_id(segment).ok()).collect();
     html! {
         input type="hidden" name="form" value=(session.csrf_token());
@@ -129,21 +129,21 @@ pub(crate) fn hidden_fields(session: &Session, action: &str) -> Markup {
 }
 
 /// Renders a labelled, required field. `kind` is the HTML input type: `text`, `number` or `date`.
-pub(crate) fn render_required_field(label: &str, name: &str, kind: &str, value: &str) -> Markup {
+pub(crate) fn render_required_field(label: &str, name: &str, kind: &str, value: &str) -> Html {
     html! {
         label { span { (label) } input type=(kind) name=(name) value=(value) required; }
     }
 }
 
 /// Renders an optional field.
-pub(crate) fn render_optional_field(label: &str, name: &str, kind: &str, value: &str) -> Markup {
+pub(crate) fn render_optional_field(label: &str, name: &str, kind: &str, value: &str) -> Html {
     html! {
         label { span { (label) } input type=(kind) name=(name) value=(value); }
     }
 }
 
 /// Renders a select box. Each choice is a value and its label.
-pub(crate) fn render_select(label: &str, name: &str, choices: &[(String, String)], selected: &str) -> Markup {
+pub(crate) fn render_select(label: &str, name: &str, choices: &[(String, String)], selected: &str) -> Html {
     html! {
         label { span { (label) }
             select name=(name) {
@@ -156,7 +156,7 @@ pub(crate) fn render_select(label: &str, name: &str, choices: &[(String, String)
 }
 
 /// Renders a few labelled key metrics in large type.
-pub(crate) fn render_key_metrics(items: &[(&str, Markup)]) -> Markup {
+pub(crate) fn render_key_metrics(items: &[(&str, Html)]) -> Html {
     html! {
         dl.figures { @for (name, value) in items {
             div { dt { (name) } dd class=[contains_long_number(value).then_some("long")] { (value) } }
@@ -165,21 +165,21 @@ pub(crate) fn render_key_metrics(items: &[(&str, Markup)]) -> Markup {
 }
 
 /// Returns whether a value contains a number too long for large type, such as an amount of many millions.
-fn contains_long_number(value: &Markup) -> bool {
+fn contains_long_number(value: &Html) -> bool {
     const LARGE_FONT_CHARS_MAX: usize = 15;
-    value.0.split(['<', '>', ' ']).any(|token| {
+    value.clone().into_string().split(['<', '>', ' ']).any(|token| {
         token.len() > LARGE_FONT_CHARS_MAX
             && token.starts_with(|character: char| character.is_ascii_digit() || character == '-')
     })
 }
 
 /// Renders the available actions. Each action's name expands to its form.
-pub(crate) fn render_action_row(content: &Markup) -> Markup {
+pub(crate) fn render_action_row(content: &Html) -> Html {
     html! { div.acts { (content) } }
 }
 
 /// Renders one action of such a row.
-pub(crate) fn render_action(title: &str, form: &Markup) -> Markup {
+pub(crate) fn render_action(title: &str, form: &Html) -> Html {
     html! { details name="act" { summary { (title) } (form) } }
 }
 
@@ -192,7 +192,7 @@ pub(crate) enum MessageSeverity {
 }
 
 /// Renders a prominent message.
-pub(crate) fn render_message(severity: MessageSeverity, text: &Markup) -> Markup {
+pub(crate) fn render_message(severity: MessageSeverity, text: &Html) -> Html {
     let class = match severity {
         MessageSeverity::Success => "message good",
         MessageSeverity::Warning => "message careful",

@@ -4,7 +4,7 @@ use crate::bank_settings::BankSettings;
 use crate::i18n::MessageCatalog;
 use crate::session::Session;
 use fen_access::role::Permission;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 /// A menu entry: its path, its name, and the permissions that it requires.
 type MenuEntry = (&'static str, &'static str, &'static [Permission]);
@@ -76,7 +76,7 @@ fn menu_groups(messages: &MessageCatalog) -> [(&'static str, Vec<MenuEntry>); 6]
     ]
 }
 
-pub(crate) fn render_menu(session: &Session) -> Markup {
+pub(crate) fn render_menu(session: &Session) -> Html {
     let messages = session.messages();
     let mut groups = menu_groups(messages);
     for (_, entries) in &mut groups {
@@ -102,7 +102,7 @@ pub(crate) fn render_menu(session: &Session) -> Markup {
 }
 
 /// Renders the links to the pages of `fen-interbank`, which checks its own roles.
-fn render_interbank_menu(session: &Session) -> Markup {
+fn render_interbank_menu(session: &Session) -> Html {
     let (settings, frame) = (BankSettings::current(), &session.messages().page_layout);
     let entries = [
         ("/", frame.interbank_payments),

@@ -9,15 +9,15 @@
 
 use crate::session::Session;
 use fen_access::role::Permission;
-use maud::{Markup, PreEscaped, html};
+use maud::{Html, html};
 use std::collections::{BTreeSet, HashMap};
 
 const PLACEHOLDER_START: &str = "<!--customer ";
 const PLACEHOLDER_END: &str = "-->";
 
 /// Returns the placeholder for a customer's name.
-pub(crate) fn customer_name_placeholder(customer: u64) -> Markup {
-    PreEscaped(format!("{PLACEHOLDER_START}{customer}{PLACEHOLDER_END}"))
+pub(crate) fn customer_name_placeholder(customer: u64) -> Html {
+    Html::from_already_escaped(format!("{PLACEHOLDER_START}{customer}{PLACEHOLDER_END}"))
 }
 
 /// Returns the customer numbers in a page's placeholders.

@@ -9,7 +9,7 @@ use axum::body::Bytes;
 use axum::extract::{Form, FromRequest, Multipart, Request};
 use axum::http::header;
 use axum::response::{IntoResponse, Redirect, Response};
-use maud::{Markup, html};
+use maud::{Html, html};
 use uuid::Uuid;
 
 /// The field in which a form confirms a review.
@@ -52,7 +52,7 @@ impl PostedForm {
     }
 
     /// Renders hidden fields that submit the same input again, without a confirmation.
-    pub(crate) fn render_hidden_copy(&self) -> Markup {
+    pub(crate) fn render_hidden_copy(&self) -> Html {
         html! {
             @for (name, value) in self.raw_fields().filter(|(name, _)| *name != REVIEWED_FIELD) {
                 input type="hidden" name=(name) value=(value);

@@ -3,7 +3,7 @@
 //! Any handler can take a [`Session`] as an extractor:
 //!
 //! ```ignore
-//! async fn account(session: Session, Path(id): Path<String>) -> Result<Markup, Error> {
+//! async fn account(session: Session, Path(id): Path<String>) -> Result<Html, Error> {
 //!     let found = session.query(move |books| books.account(id)).await?;
 //!     ...
 //!     Ok(layout::page(&session, "Account", &body))

@@ -56,10 +56,10 @@ use crate::session::{ConsoleState, Session};
 use axum::extract::Path;
 use axum::routing::{get, post};
 use axum::{Extension, Router};
-use maud::{Markup, html};
+use maud::{Html, html};
 use serde_json::Value;
 
-fn render_product_actions(session: &Session, product: &Value) -> Markup {
+fn render_product_actions(session: &Session, product: &Value) -> Html {
     let id = product["id"].as_str().unwrap_or_default();
     layout::render_action_row(
         &html! { (repricing::render_form_if_permitted(session, product)) (microfinance::provision_relief_policy_form(session, id)) },

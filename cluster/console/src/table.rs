@@ -12,11 +12,12 @@ mod spreadsheet;
 
 pub(crate) use controls::complete_tables;
 
+use crate::components::is_blank;
 use crate::i18n::MessageCatalog;
 use crate::layout;
 use crate::posted::PostedForm;
 use crate::session::Session;
-use maud::{Markup, PreEscaped, Render, html};
+use maud::{Html, ToHtml, html};
 
 /// Stands before and after each table. Templates escape text, so nothing else contains it.
 const TABLE_MARK: &str = "<!--table-->";
@@ -28,24 +29,24 @@ pub(crate) const ROWS_PER_PAGE: usize = 100;
 pub(crate) struct Cell {
     column: String,
     css_class: Option<&'static str>,
-    content: Markup,
+    content: Html,
     needs_column: bool,
 }
 
 impl Cell {
     /// Creates a cell with left-aligned text.
-    pub(crate) fn text(column: &str, content: impl Render) -> Self {
-        Self { column: column.to_owned(), css_class: None, content: content.render(), needs_column: true }
+    pub(crate) fn text(column: &str, content: impl ToHtml) -> Self {
+        Self { column: column.to_owned(), css_class: None, content: content.to_html(), needs_column: true }
     }
 
     /// Creates a cell with a right-aligned number.
-    pub(crate) fn number(column: &str, content: impl Render) -> Self {
+    pub(crate) fn number(column: &str, content: impl ToHtml) -> Self {
         Self { css_class: Some("figure"), ..Self::text(column, content) }
     }
 
     /// Creates a cell with a number that counts towards its column's total, unless it is in parentheses. If the column
     /// can have several currencies, the currency must follow the number.
-    pub(crate) fn amount(column: &str, content: impl Render) -> Self {
+    pub(crate) fn amount(column: &str, content: impl ToHtml) -> Self {
         Self { css_class: Some("figure sum"), ..Self::text(column, content) }
     }
 
@@ -57,7 +58,7 @@ impl Cell {
     /// Links the cell, unless it is empty, to the page that shows what is behind it.
     pub(crate) fn link(self, address: &str) -> Self {
         Self {
-            content: html! { @if !self.content.0.is_empty() { a href=(address) { (self.content) } } },
+            content: html! { @if !is_blank(&self.content) { a href=(address) { (self.content) } } },
             ..self
         }
     }
@@ -65,7 +66,7 @@ impl Cell {
 
 /// Renders a table. On a narrow screen, one with several columns of text shows each row as a block, and any other
 /// scrolls horizontally.
-pub(crate) fn render_table(rows: impl IntoIterator<Item = impl Into<Vec<Cell>>>) -> Markup {
+pub(crate) fn render_table(rows: impl IntoIterator<Item = impl Into<Vec<Cell>>>) -> Html {
     let rows: Vec<Vec<Cell>> = rows.into_iter().map(Into::into).collect();
     let Some(first) = rows.first() else {
         return html! { p.quiet { (MessageCatalog::current().page_layout.empty_list) } };
@@ -74,7 +75,7 @@ pub(crate) fn render_table(rows: impl IntoIterator<Item = impl Into<Vec<Cell>>>)
         (0..first.len()).filter(|index| rows.iter().any(|row| row[*index].needs_column)).collect();
     let is_list = first.iter().filter(|cell| cell.css_class.is_none()).count() > 1;
     html! {
-        (PreEscaped(TABLE_MARK))
+        (Html::from_already_escaped_const(TABLE_MARK))
         table class=[is_list.then_some("rows")] {
             thead { tr { @for cell in shown.iter().map(|index| &first[*index]) { th class=[cell.css_class] { (cell.column) } } } }
             tbody { @for row in &rows {
@@ -83,18 +84,18 @@ pub(crate) fn render_table(rows: impl IntoIterator<Item = impl Into<Vec<Cell>>>)
                 } }
             } }
         }
-        (PreEscaped(TABLE_MARK))
+        (Html::from_already_escaped_const(TABLE_MARK))
     }
 }
 
 /// Renders the notice that the table before it lacks some results, if it does.
-pub(crate) fn render_cut_notice(is_cut: bool) -> Markup {
+pub(crate) fn render_cut_notice(is_cut: bool) -> Html {
     html! { @if is_cut { p.message.careful { (MessageCatalog::current().page_layout.results_cut) } } }
 }
 
 /// Renders the links of a table whose page loads one part of the results, from the cursor in the parameter `after`.
 /// Cursors only lead forwards, so the parameter `before` keeps those of the earlier parts.
-pub(crate) fn render_cursor_links(session: &Session, next: Option<&str>) -> Markup {
+pub(crate) fn render_cursor_links(session: &Session, next: Option<&str>) -> Html {
     let (current, earlier) = (session.parameter("after"), session.parameter("before"));
     let (rest, last) = earlier.rsplit_once('\n').unwrap_or(("", earlier));
     let trail = format!("{earlier}\n{current}");
@@ -106,7 +107,7 @@ pub(crate) fn render_cursor_links(session: &Session, next: Option<&str>) -> Mark
 }
 
 /// Renders the form that submits the checkboxes of a table, which have the attribute `form="selection"`.
-pub(crate) fn render_selection_form(session: &Session, action: &str, label: &str) -> Markup {
+pub(crate) fn render_selection_form(session: &Session, action: &str, label: &str) -> Html {
     html! { form #selection method="post" action=(action) {
         (layout::hidden_fields(session, action))
         input type="hidden" name="back" value=(session.address(&[]));
@@ -120,7 +121,7 @@ pub(crate) fn selection_query(posted: &PostedForm) -> &str {
     if query.bytes().all(|byte| byte.is_ascii_graphic()) { query } else { "" }
 }
 
-fn render_page_links(previous: Option<String>, next: Option<String>) -> Markup {
+fn render_page_links(previous: Option<String>, next: Option<String>) -> Html {
     let strings = &MessageCatalog::current().page_layout;
     html! {
         @if let Some(address) = previous { a href=(address) rel="prev" { (strings.previous) } " " }

@@ -5,7 +5,7 @@
 //! needs it, `fen start` does not.
 
 use crate::NetError;
-use crate::credentials::{crl_number, security_error};
+use crate::credentials::{crl_number, crypto_provider, security_error};
 use rcgen::{
     BasicConstraints, CertificateParams, CertificateRevocationListParams, CertificateSigningRequestParams,
     DnType, ExtendedKeyUsagePurpose, IsCa, Issuer, KeyIdMethod, KeyPair, KeyUsagePurpose, RevokedCertParams,
@@ -51,8 +51,8 @@ fn set_validity(params: &mut CertificateParams, days: i64) {
 /// be revoked separately.
 fn new_serial() -> Result<SerialNumber, NetError> {
     let mut serial = [0; 16];
-    let random = rustls::crypto::ring::default_provider().secure_random;
-    random
+    crypto_provider()
+        .secure_random
         .fill(&mut serial)
         .map_err(|_| security_error("generating a serial number", "the random number generator failed"))?;
     // Make the number nonzero, positive and of fixed length.

@@ -21,6 +21,12 @@ use x509_parser::num_bigint::BigUint;
 use x509_parser::parse_x509_crl;
 use x509_parser::revocation_list::CertificateRevocationList;
 
+/// Returns the cryptography for TLS.
+#[expect(deprecated, reason = "ring lacks post-quantum key exchange, but the alternative needs CMake")]
+pub fn crypto_provider() -> Arc<rustls::crypto::CryptoProvider> {
+    Arc::new(rustls::crypto::ring::default_provider())
+}
+
 pub(crate) fn security_error(context: &str, cause: impl std::fmt::Display) -> NetError {
     NetError::SecurityCheckFailed(format!("{context}: {cause}"))
 }
@@ -252,7 +258,7 @@ impl TlsState {
             return Err(security_error("revoked certificates", "there is no X509 CRL in the file"));
         }
         let listed = revoked_certificates(&newest_crls(&pem.revocation_lists)?)?;
-        let crypto_provider = Arc::new(rustls::crypto::ring::default_provider());
+        let crypto_provider = crypto_provider();
         let parsed = ParsedCredentials {
             crypto_provider,
             root_certificates: Arc::new(roots),

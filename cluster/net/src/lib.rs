@@ -35,6 +35,7 @@ mod transport;
 
 pub use authority::{CERTIFICATE_VALIDITY_DAYS, CertificateAuthority};
 pub use credentials::{
+    crypto_provider,
     CertificateId, ClientAuth, Credentials, PemBundle, certificate_expiry, newest_crls, revoked_certificates,
 };
 pub use error::NetError;

@@ -1,18 +1,17 @@
-//! A replica's timer: sends heartbeats while it is leader, enables the Raft library's ticks while it has no
-//! contact with a leader, and otherwise sleeps.
+//! A replica's timer: sends heartbeats while it is leader, allows elections while it has no contact with a leader, and
+//! otherwise sleeps.
 //!
-//! By default the library ticks every few milliseconds on every replica of every group. Ticks serve only
-//! heartbeats and elections: a leader needs only heartbeats, and no election is due while a leader is in
+//! The Raft library's own timers would wake every replica of every group. But no election is due while a leader is in
 //! contact. A node with idle groups therefore uses almost no CPU. All groups on a node send their heartbeats
 //! at the same instants, and groups without traffic delegate them to the node ([`IdleGroups`]).
 //! A busy group omits a heartbeat if all its followers have just acknowledged other requests.
 //!
-//! Learners hold no elections, so they need no ticks and get no coalesced heartbeats. Every node is a learner of the
+//! Learners hold no elections, so they get no coalesced heartbeats. Every node is a learner of the
 //! cluster directory, whose leader would otherwise exchange messages with all nodes at the heartbeat rate.
 //! It also omits most of the library's heartbeats to them ([`crate::learner_pacing`]).
 //!
-//! **Invariants.** Ticks resume before the earliest time at which the library would start an election, so no
-//! election is later than with continuous ticks, unless the replica is blocked on its disk. The library makes that
+//! **Invariants.** Elections are allowed from the earliest time at which the library would start one, so none
+//! is delayed, unless the replica is blocked on its disk. The library makes that
 //! decision using its own timers. A leader that gets no response from a quorum for a second periodically suspends its
 //! heartbeats. Omitting heartbeats leaves no follower without contact for longer than a group without writes does. A leader
 //! whose disk falls a second behind a quorum of followers transfers its leadership ([`DurabilityLag`]).
@@ -60,6 +59,7 @@ pub(crate) struct HeartbeatTimer {
     pub(crate) peer_connections: LinkPool,
     pub(crate) timing: RaftTiming,
     pub(crate) disk_stalled: watch::Receiver<bool>,
+    pub(crate) is_election_enabled: watch::Receiver<bool>,
     pub(crate) disk_space: DiskSpace,
     pub(crate) log_tail: Arc<SharedLogTail>,
     pub(crate) durability_lag: DurabilityLag,
@@ -108,15 +108,18 @@ impl HeartbeatTimer {
             let since_contact = self.leader_contact.time_since_contact();
             if since_contact.is_some_and(|since_contact| since_contact < lease) {
                 election_timeout =
-                    self.leader_contact.election_tick_delay(election_timeouts[0], election_timeouts[1]);
+                    self.leader_contact.election_delay(election_timeouts[0], election_timeouts[1]);
             }
             let since_contact = since_contact.filter(|since_contact| *since_contact < election_timeout);
             // A replica with a full backlog rejects heartbeats, so their absence does not mean that its leader is gone.
             let may_campaign =
                 is_voter && !is_leader && since_contact.is_none() && !self.leader_contact.backlog.is_full();
-            // Pause ticks while the group is blocked on the disk. Otherwise they would fill the queue until
-            // the library cannot send a message to itself, which would deadlock it.
-            self.raft.runtime_config().tick(may_campaign && !is_disk_stalled);
+            // A replica that is blocked on its disk cannot store its own vote.
+            let may_campaign = *self.is_election_enabled.borrow_and_update() && may_campaign && !is_disk_stalled;
+            // Each call wakes the library.
+            if self.raft.runtime_config().is_elect_enabled() != may_campaign {
+                self.raft.runtime_config().elect(may_campaign);
+            }
             let is_disk_behind = is_leader && self.yield_leadership_if_disk_lags().await;
             if is_leader && !is_disk_stalled {
                 if is_idle
@@ -152,6 +155,7 @@ impl HeartbeatTimer {
             tokio::select! {
                 changed = server.changed() => if changed.is_err() { return },
                 changed = self.disk_stalled.changed() => if changed.is_err() { return },
+                Ok(()) = self.is_election_enabled.changed() => {}
                 () = tokio::time::sleep(pause) => {}
             }
         }

@@ -10,7 +10,7 @@ use bytes::{Buf, Bytes};
 use fen_net::FrameBody;
 use openraft::EntryPayload;
 use openraft::raft::{
-    AppendEntriesRequest, StreamAppendError, StreamAppendResult, TransferLeaderRequest, VoteRequest,
+    AppendEntriesRequest, AppendError, AppendResult, TransferLeaderRequest, VoteRequest,
     VoteResponse,
 };
 use std::collections::{BTreeMap, BTreeSet};
@@ -301,22 +301,23 @@ pub(crate) fn decode_append_request(message: Bytes) -> io::Result<AppendEntriesR
     Ok(AppendEntriesRequest { vote, prev_log_id, entries, leader_commit })
 }
 
-pub(crate) fn encode_append_result(result: &StreamAppendResult<RaftTypes>) -> FrameBody {
+pub(crate) fn encode_append_result(result: &AppendResult<RaftTypes>) -> FrameBody {
     let mut writer = BytesWriter::default();
     match result {
         Ok(matching) => writer.u8(0).optional_log_id(matching.as_ref()),
-        Err(StreamAppendError::Conflict(at)) => writer.u8(1).log_id(at),
-        Err(StreamAppendError::HigherVote(vote)) => writer.u8(2).vote(vote),
+        // Without the hint, the leader finds the common prefix by bisection.
+        Err(AppendError::Conflict { log_id, hint: _ }) => writer.u8(1).log_id(log_id),
+        Err(AppendError::HigherVote(vote)) => writer.u8(2).vote(vote),
     };
     FrameBody::from(writer.finish())
 }
 
-pub(crate) fn decode_append_result(message: Bytes) -> io::Result<StreamAppendResult<RaftTypes>> {
+pub(crate) fn decode_append_result(message: Bytes) -> io::Result<AppendResult<RaftTypes>> {
     let mut reader = BytesReader(message);
     let result = match reader.u8()? {
         0 => Ok(reader.optional_log_id()?),
-        1 => Err(StreamAppendError::Conflict(reader.log_id()?)),
-        2 => Err(StreamAppendError::HigherVote(reader.vote()?)),
+        1 => Err(AppendError::Conflict { log_id: reader.log_id()?, hint: None }),
+        2 => Err(AppendError::HigherVote(reader.vote()?)),
         _other => return Err(malformed_message_error("unknown append response type")),
     };
     reader.expect_end()?;
@@ -369,14 +370,17 @@ pub(crate) fn encode_vote_request(request: &VoteRequest<RaftTypes>) -> FrameBody
     writer
         .vote(&request.vote)
         .optional_log_id(request.last_log_id.as_ref())
-        .u8(u8::from(request.leadership_transfer));
+        .u8(u8::from(request.leadership_transfer_from.is_some()));
+    if let Some(leader) = &request.leadership_transfer_from {
+        writer.vote(leader);
+    }
     FrameBody::from(writer.finish())
 }
 
 pub(crate) fn decode_vote_request(message: Bytes) -> io::Result<VoteRequest<RaftTypes>> {
     let mut reader = BytesReader(message);
     let mut request = VoteRequest::new(reader.vote()?, reader.optional_log_id()?);
-    request.leadership_transfer = reader.u8()? != 0;
+    request.leadership_transfer_from = (reader.u8()? != 0).then(|| reader.vote()).transpose()?;
     reader.expect_end()?;
     Ok(request)
 }

@@ -67,10 +67,10 @@ impl LeaderContact {
             && self.time_since_contact().is_some_and(|elapsed| elapsed < self.lease_duration)
     }
 
-    /// Returns how long after the last leader contact to tick this replica's Raft library. The library
+    /// Returns how long after the last leader contact this replica may start an election. The library
     /// randomises its own delay after a lease that it knows of. For other leases the delay is randomised
     /// here, so that replicas do not all start elections at once.
-    pub(crate) fn election_tick_delay(&self, wait_min: Duration, wait_max: Duration) -> Duration {
+    pub(crate) fn election_delay(&self, wait_min: Duration, wait_max: Duration) -> Duration {
         if !self.last_contact_bypassed_raft() {
             return self.lease_duration;
         }
@@ -102,7 +102,7 @@ mod tests {
     use super::*;
 
     const TEST_LEASE: Duration = Duration::from_millis(130);
-    const TICK_DELAY_BOUNDS: [Duration; 2] = [Duration::from_millis(60), Duration::from_millis(130)];
+    const DELAY_BOUNDS: [Duration; 2] = [Duration::from_millis(60), Duration::from_millis(130)];
 
     #[tokio::test(start_paused = true)]
     async fn idle_heartbeat_extends_lease_and_adds_election_jitter() {
@@ -111,18 +111,18 @@ mod tests {
         assert!(!contact.record_idle_heartbeat(), "the Raft library must have seen the leader first");
         contact.record_leader();
         assert!(!contact.withholds_vote(), "the Raft library tracks this lease itself");
-        assert_eq!(contact.election_tick_delay(TICK_DELAY_BOUNDS[0], TICK_DELAY_BOUNDS[1]), TEST_LEASE);
+        assert_eq!(contact.election_delay(DELAY_BOUNDS[0], DELAY_BOUNDS[1]), TEST_LEASE);
         advance(100).await;
         assert!(contact.record_idle_heartbeat() && contact.withholds_vote());
         let jitter: Vec<Duration> = (0..20)
             .map(|_| {
                 contact
-                    .election_tick_delay(TICK_DELAY_BOUNDS[0], TICK_DELAY_BOUNDS[1])
+                    .election_delay(DELAY_BOUNDS[0], DELAY_BOUNDS[1])
                     .saturating_sub(TEST_LEASE)
             })
             .collect();
         assert!(
-            jitter.iter().all(|wait| (TICK_DELAY_BOUNDS[0]..TICK_DELAY_BOUNDS[1]).contains(wait)),
+            jitter.iter().all(|wait| (DELAY_BOUNDS[0]..DELAY_BOUNDS[1]).contains(wait)),
             "{jitter:?}"
         );
         assert!(jitter.iter().any(|wait| *wait != jitter[0]), "{jitter:?}");

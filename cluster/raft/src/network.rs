@@ -24,7 +24,7 @@ use openraft::network::{
     RaftNetworkFactory,
 };
 use openraft::raft::{
-    AppendEntriesRequest, SnapshotResponse, StreamAppendResult, TransferLeaderError, TransferLeaderRequest,
+    AppendEntriesRequest, SnapshotResponse, AppendResult, TransferLeaderError, TransferLeaderRequest,
     TransferLeaderResponse, VoteRequest, VoteResponse,
 };
 use openraft::type_config::alias::WatchReceiverOf;
@@ -201,7 +201,7 @@ impl PeerClient {
     async fn send_heartbeat(
         &self,
         request: AppendEntriesRequest<RaftTypes>,
-    ) -> Result<StreamAppendResult<RaftTypes>, RemoteError> {
+    ) -> Result<AppendResult<RaftTypes>, RemoteError> {
         let pacing = self.follower.pacing_if_learner();
         if pacing.is_some_and(|pacing| pacing.can_omit_heartbeat(&self.last_heartbeat)) {
             // The library ignores a failed heartbeat. A success would count towards a quorum if the learner has just
@@ -224,7 +224,7 @@ impl NetStreamAppend<RaftTypes> for PeerClient {
         &'s mut self,
         input: S,
         _option: RPCOption,
-    ) -> BoxFuture<'s, Result<BoxStream<'s, Result<StreamAppendResult<RaftTypes>, RemoteError>>, RemoteError>>
+    ) -> BoxFuture<'s, Result<BoxStream<'s, Result<AppendResult<RaftTypes>, RemoteError>>, RemoteError>>
     where
         S: Stream<Item = AppendEntriesRequest<RaftTypes>> + OptionalSend + Unpin + 'static,
     {

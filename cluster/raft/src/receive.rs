@@ -15,7 +15,7 @@ use fen_net::{Frame, FrameBody, FrameKind, Hello, NodeId, ResponseQueue, Session
 use futures_util::{StreamExt, stream};
 use openraft::async_runtime::WatchReceiver;
 use openraft::raft::{
-    AppendEntriesRequest, StreamAppendError, StreamAppendResult, VoteRequest, VoteResponse,
+    AppendEntriesRequest, AppendError, AppendResult, VoteRequest, VoteResponse,
 };
 use parking_lot::RwLock;
 use std::collections::HashMap;
@@ -429,8 +429,8 @@ impl Replica {
     }
 
     /// Records contact with a leader, unless this replica has seen a higher vote.
-    fn record_leader_contact(&self, result: &StreamAppendResult<RaftTypes>) {
-        if !matches!(result, Err(StreamAppendError::HigherVote(_))) {
+    fn record_leader_contact(&self, result: &AppendResult<RaftTypes>) {
+        if !matches!(result, Err(AppendError::HigherVote(_))) {
             self.leader_contact.record_leader();
         }
     }
@@ -447,12 +447,11 @@ impl Replica {
     /// sent a heartbeat or received a response.
     fn vote_rejection(&self, request: &VoteRequest<RaftTypes>) -> Option<VoteResponse<RaftTypes>> {
         let has_leader = self.leader_contact.withholds_vote() || !self.heartbeat_activity.is_awake();
-        if !has_leader || request.leadership_transfer {
-            return None;
-        }
         let tail = self.log.tail();
+        // Only the current leader can give up its lease.
+        let vote = tail.vote().filter(|vote| has_leader && request.leadership_transfer_from != Some(*vote))?;
         Some(VoteResponse::new(
-            tail.vote()?,
+            vote,
             tail.purged_and_last_positions().1.map(LogPosition::log_id),
             false,
         ))
@@ -470,9 +469,7 @@ impl Replica {
                 if self.raft.metrics().borrow_watched().running_state.is_err() {
                     return Err(io::Error::other("this replica has stopped"));
                 }
-                let matching = request.prev_log_id;
-                let response = self.raft.append_entries(request).await.map_err(io::Error::other)?;
-                let result = response.into_stream_result(matching, matching);
+                let result = self.raft.append_entries(request).await.map_err(io::Error::other)?;
                 self.record_leader_contact(&result);
                 Ok(codec::encode_append_result(&result))
             }

@@ -59,6 +59,7 @@ pub struct Replica {
     pub(crate) state_machine_handle: StateMachineHandle,
     /// Whether the replica is stalled by a full or hung disk.
     pub(crate) disk_stalled: watch::Receiver<bool>,
+    is_election_enabled: watch::Sender<bool>,
     disk_space: DiskSpace,
     write_timer: WriteTimer,
     pub(crate) last_slow_disk_transfer: LastSlowDiskTransfer,
@@ -120,6 +121,7 @@ impl Replica {
             let lease = Duration::from_millis(context.timing.election_timeout_ms_max);
             let leader_contact = LeaderContact::new(context.log_writer.opened_at(), lease);
             let last_slow_disk_transfer = context.log_writer.last_slow_disk_transfer().clone();
+            let is_election_enabled = watch::Sender::new(true);
             let clock = HeartbeatTimer {
                 group: group_id,
                 raft: raft.clone(),
@@ -129,6 +131,7 @@ impl Replica {
                 peer_connections,
                 timing: context.timing,
                 disk_stalled: stalled.clone(),
+                is_election_enabled: is_election_enabled.subscribe(),
                 disk_space: context.log_writer.disk_space().clone(),
                 log_tail: log.tail(),
                 durability_lag: DurabilityLag::default(),
@@ -142,6 +145,7 @@ impl Replica {
                 raft,
                 state_machine_handle,
                 disk_stalled: stalled,
+                is_election_enabled,
                 disk_space: context.log_writer.disk_space().clone(),
                 write_timer: context.log_writer.write_timer().clone(),
                 last_slow_disk_transfer,
@@ -376,7 +380,7 @@ impl Replica {
 
     /// Sets whether this replica may start elections. It follows and votes regardless.
     pub fn set_election_enabled(&self, enabled: bool) {
-        self.raft.runtime_config().elect(enabled);
+        self.is_election_enabled.send_if_modified(|current| std::mem::replace(current, enabled) != enabled);
     }
 
     /// Returns consecutive committed entries starting at `from`, up to the limit of one read, or none if
@@ -583,6 +587,9 @@ fn build_raft_config(context: &GroupContext<'_>) -> Result<Config, GroupError> {
         max_in_snapshot_log_to_keep: context.retained_log_entries,
         purge_batch_size: 1,
         enable_pre_vote: Some(true),
+        // The heartbeat clock sends the heartbeats, and allows elections when they can be due.
+        enable_tick: false,
+        enable_elect: false,
         // The heartbeat clock handles this. The library does not see the responses to an idle group's
         // heartbeats, and would pause on waking.
         quorum_loss_probe_interval: None,
@@ -633,7 +640,7 @@ fn status_from_metrics(metrics: &RaftMetrics<RaftTypes>) -> GroupStatus {
             .map(|next| next.iter().copied().map(NodeId).collect()),
         is_membership_committed: metrics.membership_config.log_id()
             == metrics.committed_membership_config.log_id(),
-        learners: membership.learner_ids().map(NodeId).collect(),
+        learners: membership.non_write_voter_ids().map(NodeId).collect(),
         lag_entries_by_replica: lag.collect(),
         replicas_without_ack: unacknowledged.map(|(node, _)| NodeId(*node)).collect(),
     }

@@ -130,7 +130,9 @@ impl RaftTypeConfig for RaftTypes {
     type Term = u64;
     type LeaderId = leader_id_std::LeaderId<u64, u64>;
     type Vote = openraft::impls::Vote<Self::LeaderId>;
-    type Payload = EntryPayload<EntryBatch, u64, Peer>;
+    type Membership = Membership;
+    type MembershipEdit = openraft::impls::ChangeMembers<u64, Peer>;
+    type Payload = EntryPayload<EntryBatch, Membership>;
     type Entry =
         openraft::impls::Entry<openraft::type_config::alias::CommittedLeaderIdOf<Self>, Self::Payload>;
     type AsyncRuntime = TokioRuntime;

@@ -300,7 +300,7 @@ fn format_bottlenecks_by_bank_size(scales: &[CostEstimateAtBankSize]) -> String 
 fn format_days_and_end_date(days: f64) -> [String; 2] {
     const CENTURY_DAYS: f64 = 36_525.0;
     let time = jiff::SignedDuration::try_from_secs_f64(days * 86_400.0).ok().filter(|_| days < CENTURY_DAYS);
-    match time.and_then(|time| jiff::Zoned::now().checked_add(time).ok()) {
+    match time.and_then(|time| jiff::ZonedDateTime::now().checked_add(time).ok()) {
         Some(end) => [format!("{:.0}", days.floor()), end.date().to_string()],
         None => ["over 100 years".to_owned(), String::new()],
     }

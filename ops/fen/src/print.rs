@@ -68,7 +68,7 @@ impl<T: Copy> Table<T> {
 fn render_columns(columns: &[Column], row_count: usize) -> String {
     let cell = |column: &Column, text: &str| Cell::new(text).set_alignment(column.alignment);
     let mut table = comfy_table::Table::new();
-    table.load_preset(presets::NOTHING).set_content_arrangement(ContentArrangement::Disabled);
+    table.load_style(presets::NOTHING).set_content_arrangement(ContentArrangement::Disabled);
     if columns.iter().any(|column| !column.name.is_empty()) {
         table.set_header(columns.iter().map(|column| cell(column, &column.name)));
     }

@@ -300,7 +300,7 @@ pub(crate) fn connect_over_tls(address: &str, security: &ClientSecurity) -> impl
     for root in CertificateDer::pem_slice_iter(security.authority.as_bytes()) {
         roots.add(root.unwrap()).unwrap();
     }
-    let config = ClientConfig::builder_with_provider(Arc::new(rustls::crypto::ring::default_provider()))
+    let config = ClientConfig::builder_with_provider(fen_net::crypto_provider())
         .with_safe_default_protocol_versions()
         .unwrap()
         .with_root_certificates(roots);

@@ -38,7 +38,7 @@ fn run_in_zone(zone: &str, arguments: &[&str], line: &str) -> Output {
 
 fn date_in_hours(hours: i64) -> String {
     let time = jiff::Timestamp::now() + jiff::SignedDuration::from_hours(hours);
-    time.to_zoned(jiff::tz::TimeZone::UTC).date().to_string()
+    time.to_zoned_datetime(jiff::tz::TimeZone::UTC).date().to_string()
 }
 
 #[test]

@@ -3,11 +3,11 @@
 use crate::error::InterbankError;
 use axum::Router;
 use fen_http::{HttpClient, PemFileError, read_certificates, root_certificates};
+use fen_net::crypto_provider;
 use hyper::server::conn::http1;
 use hyper_util::rt::{TokioIo, TokioTimer};
 use hyper_util::service::TowerToHyperService;
 use rustls::client::verify_server_name;
-use rustls::crypto::CryptoProvider;
 use rustls::pki_types::pem::PemObject as _;
 use rustls::pki_types::{PrivateKeyDer, ServerName};
 use rustls::server::{ParsedCertificate, WebPkiClientVerifier};
@@ -31,10 +31,6 @@ pub(crate) const RESPONSE_BYTES_MAX: usize = 1 << 30;
 pub(crate) struct TlsIdentity<'a> {
     pub(crate) certificate: &'a Path,
     pub(crate) key: &'a Path,
-}
-
-fn crypto_provider() -> Arc<CryptoProvider> {
-    Arc::new(rustls::crypto::ring::default_provider())
 }
 
 fn tls_error(error: impl std::fmt::Display) -> InterbankError {

@@ -7,7 +7,7 @@ use crate::table::{Cell, render_table};
 use fen_access::audit::format_timestamp;
 use fen_api::node_reports::{MetricsSample, NodeReport};
 use fen_terms::shown::count;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 const DAY_MS: u64 = 86_400_000;
 /// The minimum observation time. A shorter one is dominated by log files being created and deleted.
@@ -58,7 +58,7 @@ fn extrapolate_to_day(report: &NodeReport, metric: impl Fn(&MetricsSample) -> u6
 }
 
 /// Renders one row per node.
-pub(super) fn render_capacity_table(messages: &Operators, reports: &[(u64, NodeReport)]) -> Markup {
+pub(super) fn render_capacity_table(messages: &Operators, reports: &[(u64, NodeReport)]) -> Html {
     let row = |(node, report): &(u64, NodeReport)| {
         let cpu_hundredths = extrapolate_to_day(report, |sample| sample.processor_ms) / (DAY_MS / 100);
         let growth = DiskGrowth::from_report(report);

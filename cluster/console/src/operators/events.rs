@@ -9,7 +9,7 @@ use crate::table::{Cell, render_table};
 use fen_access::audit::format_timestamp;
 use fen_access::role::Permission;
 use fen_api::node_reports::{ClusterReport, EventKind, NodeEvent};
-use maud::{Markup, html};
+use maud::{Html, html};
 use std::collections::BTreeSet;
 
 /// Identical events from several nodes within this window are merged.
@@ -33,7 +33,7 @@ fn name(messages: &Operators, kind: EventKind) -> &'static str {
     }
 }
 
-pub(super) async fn events_page(session: Session) -> Result<Markup, Error> {
+pub(super) async fn events_page(session: Session) -> Result<Html, Error> {
     let messages = &session.messages().operator_pages;
     // Rejection events identify users.
     if !session.has_permission(Permission::OperateCluster)

@@ -3,7 +3,7 @@
 use crate::charts::{Chart, Series, render_line_chart};
 use fen_api::node_reports::{MetricsSample, NodeReport};
 use fen_terms::shown::count;
-use maud::Markup;
+use maud::Html;
 
 const CHART_SPAN_MINUTES: u64 = 60;
 const MINUTE_MS: u64 = 60_000;
@@ -65,7 +65,7 @@ pub(super) fn render_all_nodes_chart(
     reports: &[(u64, NodeReport)],
     extract: impl Fn(&[MetricsSample]) -> u64,
     join: impl Fn(u64, u64) -> u64,
-) -> Markup {
+) -> Html {
     let minutes = displayed_minutes(reports);
     let combined_value = |minute: &u64| {
         i128::from(
@@ -83,7 +83,7 @@ pub(super) fn per_node_chart(
     node: &str,
     reports: &[(u64, NodeReport)],
     extract: impl Fn(&[MetricsSample]) -> u64,
-) -> Markup {
+) -> Html {
     let minutes = displayed_minutes(reports);
     let node_series = |(id, report): &(u64, NodeReport)| Series {
         name: format!("{node} {id}"),
@@ -100,7 +100,7 @@ fn render_minute_chart(
     format_value: MetricFormatter,
     minutes: &[u64],
     series: &[Series],
-) -> Markup {
+) -> Html {
     let labels: Vec<String> = minutes.iter().copied().map(format_minute).collect();
     let format_value = |value: i128| format_value(u64::try_from(value).unwrap_or(0));
     render_line_chart(&Chart {

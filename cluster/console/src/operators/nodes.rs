@@ -14,9 +14,9 @@ use fen_api::cluster_status::group_display_name;
 use fen_api::node_reports::ClusterReport;
 use fen_api::wire;
 use fen_terms::shown::count;
-use maud::{Markup, html};
+use maud::{Html, html};
 
-pub(super) async fn nodes_page(session: Session) -> Markup {
+pub(super) async fn nodes_page(session: Session) -> Html {
     let messages = &session.messages().operator_pages;
     let body = match session.backend_host.cluster_report().await {
         None => html! { p { (messages.local_ledger) } },
@@ -40,7 +40,7 @@ pub(super) async fn nodes_page(session: Session) -> Markup {
     layout::render_page(&session, messages.nodes, &body)
 }
 
-fn render_nodes_table(messages: &Operators, cluster_status: &ClusterStatus) -> Markup {
+fn render_nodes_table(messages: &Operators, cluster_status: &ClusterStatus) -> Html {
     let rows = cluster_status.reply.nodes.iter().map(|node| {
         let health = cluster_status.healths.iter().find(|health| health.node == node.id);
         let error = cluster_status.silent.iter().find(|(unresponsive, _)| *unresponsive == node.id);
@@ -87,7 +87,7 @@ fn render_nodes_table(messages: &Operators, cluster_status: &ClusterStatus) -> M
     render_table(rows)
 }
 
-fn render_shards_table(messages: &Operators, cluster_status: &ClusterStatus) -> Markup {
+fn render_shards_table(messages: &Operators, cluster_status: &ClusterStatus) -> Html {
     let rows = cluster_status.groups.iter().map(|group| {
         let max_lag = group.lags.iter().filter(|lag| lag.entries > 0).max_by_key(|lag| lag.entries);
         [
@@ -113,7 +113,7 @@ fn format_node_ids(nodes: &[u64]) -> String {
     nodes.iter().map(u64::to_string).collect::<Vec<_>>().join(", ")
 }
 
-fn render_last_hour_charts(messages: &Operators, cluster_report: &ClusterReport) -> Markup {
+fn render_last_hour_charts(messages: &Operators, cluster_report: &ClusterReport) -> Html {
     let (reports, node) = (&cluster_report.reports, messages.node);
     html! {
         (hour::per_node_chart(messages.memory_hour, count, node, reports, |samples| hour::max_over_samples(samples, |sample| sample.memory_bytes >> 20)))
@@ -126,8 +126,8 @@ fn render_operator_actions(
     session: &Session,
     messages: &Operators,
     cluster_status: &ClusterStatus,
-) -> Markup {
-    let action = |title: &str, help: &str, address: &str, fields: &Markup| {
+) -> Html {
+    let action = |title: &str, help: &str, address: &str, fields: &Html| {
         let form = render_post_form(session, address, fields);
         layout::render_action(title, &html! { @if !help.is_empty() { p.quiet { (help) } } (form) })
     };

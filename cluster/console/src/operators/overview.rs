@@ -14,15 +14,15 @@ use fen_api::cluster_status::ClusterStatus;
 use fen_api::node_reports::{ClusterReport, NodeReport};
 use fen_book::payment_files::{BatchEntry, BatchState};
 use fen_terms::shown::count;
-use maud::{Markup, html};
+use maud::{Html, html};
 
-pub(super) async fn overview_page(session: Session) -> Result<Markup, Error> {
+pub(super) async fn overview_page(session: Session) -> Result<Html, Error> {
     let body = render_overview(&session).await?;
     Ok(layout::render_page(&session, session.messages().operator_pages.overview, &body))
 }
 
 /// Lists what the cluster lacks for production, as `fen cluster check` does.
-pub(super) async fn readiness_page(session: Session) -> Result<Markup, Error> {
+pub(super) async fn readiness_page(session: Session) -> Result<Html, Error> {
     let (messages, report) =
         (&session.messages().operator_pages, session.backend_host.cluster_report().await);
     let (report, client) =
@@ -47,7 +47,7 @@ pub(super) async fn readiness_page(session: Session) -> Result<Markup, Error> {
     Ok(layout::render_page(&session, messages.readiness, &body))
 }
 
-fn render_restorable_time(messages: &Operators, cluster_status: &ClusterStatus) -> Markup {
+fn render_restorable_time(messages: &Operators, cluster_status: &ClusterStatus) -> Html {
     html! { @match cluster_status.restorable_until_ms() {
         Some(at) => { (format_timestamp(at).get(..16).unwrap_or_default().replace('T', " ")) " " small { "UTC" } },
         None => span.bad-word { (messages.backup_none) },
@@ -55,7 +55,7 @@ fn render_restorable_time(messages: &Operators, cluster_status: &ClusterStatus) 
 }
 
 /// Renders the overview without the page layout, for the start page.
-pub(crate) async fn render_overview(session: &Session) -> Result<Markup, Error> {
+pub(crate) async fn render_overview(session: &Session) -> Result<Html, Error> {
     let messages = &session.messages().operator_pages;
     match session.backend_host.cluster_report().await {
         Some(cluster_report) => Ok(cluster_overview(session, messages, &cluster_report)),
@@ -63,7 +63,7 @@ pub(crate) async fn render_overview(session: &Session) -> Result<Markup, Error> 
     }
 }
 
-fn cluster_overview(session: &Session, messages: &Operators, cluster_report: &ClusterReport) -> Markup {
+fn cluster_overview(session: &Session, messages: &Operators, cluster_report: &ClusterReport) -> Html {
     let cluster_status = &cluster_report.standing;
     html! {
         div #now data-live {
@@ -106,7 +106,7 @@ fn render_alerts(
     messages: &Operators,
     cluster_status: &ClusterStatus,
     disk_soon: Option<u64>,
-) -> Markup {
+) -> Html {
     let problems = cluster_status.diagnoses();
     html! {
         @if cluster_status.reply.nodes.is_empty() && problems.is_empty() {
@@ -147,7 +147,7 @@ fn latest_samples(
     reports.iter().filter_map(|(_, report)| report.samples.last())
 }
 
-fn current_metrics<'a>(messages: &'a Operators, cluster_report: &ClusterReport) -> Vec<(&'a str, Markup)> {
+fn current_metrics<'a>(messages: &'a Operators, cluster_report: &ClusterReport) -> Vec<(&'a str, Html)> {
     let cluster_status = &cluster_report.standing;
     let shards = cluster_status
         .groups
@@ -195,7 +195,7 @@ fn format_us_as_ms(us: u64) -> String {
     format!("{}.{}", count(tenths / 10), tenths % 10)
 }
 
-async fn embedded_overview(session: &Session, messages: &Operators) -> Result<Markup, Error> {
+async fn embedded_overview(session: &Session, messages: &Operators) -> Result<Html, Error> {
     let query = session.query_ledger(|books| Ok((books.day_end_status()?, books.batches(None)?)));
     let (day, files) = query.await?;
     let is_open = |entry: &&BatchEntry| !matches!(entry.state, BatchState::Done | BatchState::Cancelled);

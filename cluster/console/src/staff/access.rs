@@ -15,7 +15,7 @@ use fen_access::audit::{AuditEntry, AuditQuery, format_timestamp};
 use fen_access::proposal::ProposalState;
 use fen_access::request::{AccessControlRequest, AccessReply, ProposalEffect, ProposalView};
 use fen_access::{Operation, Principal};
-use maud::{Markup, html};
+use maud::{Html, html};
 use std::cmp::Reverse;
 
 pub(super) async fn proposals_page(session: Session) -> PageResult {
@@ -38,7 +38,7 @@ pub(super) async fn proposals_page(session: Session) -> PageResult {
 }
 
 /// Renders a proposal that awaits approval, or whose execution is unfinished.
-fn render_open_proposal(session: &Session, view: &ProposalView, description: &Markup) -> Markup {
+fn render_open_proposal(session: &Session, view: &ProposalView, description: &Html) -> Html {
     let (messages, proposal) = (&session.messages().staff_pages, &view.proposal);
     let principal = proposal.requester.to_string();
     let is_unfinished = matches!(proposal.state, ProposalState::Approved { .. });
@@ -70,7 +70,7 @@ fn render_open_proposal(session: &Session, view: &ProposalView, description: &Ma
 }
 
 /// Renders a form that prompts the proposal's author for a reason.
-pub(crate) fn proposal_reason_form(session: &Session, proposal: u64) -> Markup {
+pub(crate) fn proposal_reason_form(session: &Session, proposal: u64) -> Html {
     let messages = &session.messages().staff_pages;
     let fields = html! {
         (layout::render_required_field(messages.reason, "reason", "text", ""))
@@ -80,7 +80,7 @@ pub(crate) fn proposal_reason_form(session: &Session, proposal: u64) -> Markup {
 }
 
 /// Renders the changes that the proposal would make to the current state.
-fn render_proposal_effects(messages: &Staff, effects: &[ProposalEffect]) -> Markup {
+fn render_proposal_effects(messages: &Staff, effects: &[ProposalEffect]) -> Html {
     let row = |effect: &ProposalEffect| {
         [
             Cell::text(messages.what, show::message_with_customer_names(&effect.subject)),
@@ -96,8 +96,8 @@ fn truncate_to_minute(timestamp: &str) -> String {
     timestamp.get(..16).unwrap_or(timestamp).replace('T', " ")
 }
 
-fn render_closed_proposals(messages: &Staff, proposals: &[(&ProposalView, &Markup)], now: u64) -> Markup {
-    let row = |&(view, description): &(&ProposalView, &Markup)| {
+fn render_closed_proposals(messages: &Staff, proposals: &[(&ProposalView, &Html)], now: u64) -> Html {
+    let row = |&(view, description): &(&ProposalView, &Html)| {
         let proposal = &view.proposal;
         let reason = proposal.rejection_reason().filter(|reason| !reason.is_empty());
         [
@@ -202,7 +202,7 @@ pub(super) async fn audit_page(session: Session) -> PageResult {
     Ok(layout::page(&session, messages.audit, &body))
 }
 
-fn audit_table(messages: &Staff, lines: &[AuditEntry]) -> Markup {
+fn audit_table(messages: &Staff, lines: &[AuditEntry]) -> Html {
     let row = |entry: &AuditEntry| {
         let at = entry.timestamp.get(..19).unwrap_or(&entry.timestamp).replace('T', " ");
         // The ledger's rejection of a command that was authorised is an answer with a reason.

@@ -26,7 +26,7 @@ use fen_terms::shown::{currency, money, unsigned_money};
 use fen_workflows::calendar::booking_period;
 use fen_workflows::customer;
 use fen_workflows::formatting::{format_balance, format_id};
-use maud::{Markup, html};
+use maud::{Html, html};
 use std::time::{Duration, Instant};
 
 /// The number of statement lines per page.
@@ -211,7 +211,7 @@ fn render_account_summary(
     strings: &Staff,
     position: &AccountWithReservations,
     agreed: &AccountAgreements,
-) -> Markup {
+) -> Html {
     let account = &position.account;
     let ledger = account.ledger.get();
     let money = |minor: u128| html! { (unsigned_money(ledger, minor)) };
@@ -246,7 +246,7 @@ fn signed_balance(is_asset: bool, balances: &Balances) -> i128 {
 }
 
 /// Renders the end-of-day balances, as far back as the recent entries and the chart's range allow.
-fn balance_chart(strings: &Staff, view: &AccountView) -> Markup {
+fn balance_chart(strings: &Staff, view: &AccountView) -> Html {
     let account = &view.account_position.account;
     let (ledger, is_asset) =
         (account.ledger.get(), account.flags.contains(AccountFlags::CREDITS_MUST_NOT_EXCEED_DEBITS));
@@ -290,7 +290,7 @@ fn daily_closing_balances(
     (labels, values)
 }
 
-fn render_payment_forms(session: &Session, position: &AccountWithReservations, cash: &[Account]) -> Markup {
+fn render_payment_forms(session: &Session, position: &AccountWithReservations, cash: &[Account]) -> Html {
     let strings = &session.messages().staff_pages;
     let (account, ledger) = (format_id(position.account.id.get()), position.account.ledger.get());
     let is_internal = !position.account.flags.contains(AccountFlags::DEBITS_MUST_NOT_EXCEED_CREDITS);
@@ -308,7 +308,7 @@ fn render_payment_forms(session: &Session, position: &AccountWithReservations, c
     }
 }
 
-fn render_reservations(session: &Session, view: &AccountView) -> Markup {
+fn render_reservations(session: &Session, view: &AccountView) -> Html {
     let strings = &session.messages().staff_pages;
     let pendings = &view.account_position.pendings;
     if pendings.is_empty() {
@@ -344,7 +344,7 @@ fn render_reservations(session: &Session, view: &AccountView) -> Markup {
     html! { h2 { (strings.reservations) } (render_table(rows)) }
 }
 
-fn period_form(session: &Session) -> Markup {
+fn period_form(session: &Session) -> Html {
     let strings = &session.messages().staff_pages;
     html! {
         form method="get" action=(session.request_path) {
@@ -369,7 +369,7 @@ async fn render_statement(
     view: &AccountView,
     cash: &[Account],
     callers: Option<&OpenerAndRequesters>,
-) -> Result<Markup, Error> {
+) -> Result<Html, Error> {
     let (strings, statement) = (&session.messages().staff_pages, &view.statement);
     let account = statement.account;
     let ledger = account.ledger.get();

@@ -14,7 +14,7 @@ use axum::Router;
 use axum::routing::{get, post};
 use fen_accounting::{AccountingError, Chart};
 use fen_connection::ConnectionError;
-use maud::{Markup, html};
+use maud::{Html, html};
 use std::sync::Arc;
 
 pub(super) fn routes() -> Router<ConsoleState> {
@@ -27,7 +27,7 @@ pub(super) fn routes() -> Router<ConsoleState> {
 }
 
 /// Returns the chart of accounts, or a notice that explains how to provide one.
-fn chart_of_accounts_or_notice() -> Result<Arc<Chart>, Markup> {
+fn chart_of_accounts_or_notice() -> Result<Arc<Chart>, Html> {
     BankSettings::current().chart_of_accounts.clone().ok_or_else(|| {
         let notice = html! { p { (MessageCatalog::current().reports.no_chart) } };
         html! { (layout::render_message(MessageSeverity::Warning, &notice)) (show::render_settings_errors()) }
@@ -45,7 +45,7 @@ fn propagate_connection_error<T>(
 }
 
 /// Renders the reason why a report cannot be produced.
-fn render_accounting_error(error: &AccountingError) -> Markup {
+fn render_accounting_error(error: &AccountingError) -> Html {
     let language = MessageCatalog::current().language;
     let text = match error {
         AccountingError::Rejected { message, .. } => message.render(language, str::to_owned),

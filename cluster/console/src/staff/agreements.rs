@@ -26,7 +26,7 @@ use fen_workflows::customer::{self, RecordChange, RecordChangeError};
 use fen_workflows::formatting::{format_amount_for_input, format_id, format_reference, parse_id};
 use fen_workflows::order::{self, CommandOutcome, short_number_from_id};
 use fen_workflows::payment;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 /// The agreements on an account.
 pub(super) struct AccountAgreements {
@@ -117,7 +117,7 @@ impl AgreementForm {
 }
 
 /// Renders the forms that are available for an account.
-pub(super) fn render_agreement_forms(session: &Session, context: &AccountContext<'_>) -> Markup {
+pub(super) fn render_agreement_forms(session: &Session, context: &AccountContext<'_>) -> Html {
     html! {
         @for kind in AgreementForm::all() {
             @if kind.is_offered(session, context) {
@@ -132,7 +132,7 @@ fn render_agreement_form(
     context: &AccountContext<'_>,
     kind: AgreementForm,
     previous_input: FormInput<'_>,
-) -> Markup {
+) -> Html {
     let (strings, input) = (&session.messages().staff_pages, previous_input);
     let amount = FormFieldKind::Amount(context.ledger);
     let fields = match kind {
@@ -171,7 +171,7 @@ fn render_agreement_form(
 }
 
 /// Renders a list of products with their rates, or an id field if no list is available.
-fn product_field(strings: &Staff, context: &AccountContext<'_>, input: FormInput<'_>) -> Markup {
+fn product_field(strings: &Staff, context: &AccountContext<'_>, input: FormInput<'_>) -> Html {
     let choices = deposit_products::deposit_product_choices(
         context.deposit_products,
         Some(context.ledger),
@@ -192,7 +192,7 @@ fn render_spending_rule_fields(
     strings: &Staff,
     context: &AccountContext<'_>,
     input: FormInput<'_>,
-) -> Markup {
+) -> Html {
     let rule = context.agreements.spending_restrictions.rule.as_ref();
     let sum = |getter: fn(&RuleResponse) -> Option<fen_workflows::loan::MinorUnits<u128>>| {
         let minor = rule.and_then(getter).map(|minor| minor.0);
@@ -220,7 +220,7 @@ fn format_payee_codes(rule: &RuleResponse) -> String {
 }
 
 /// Renders an account's agreements. Empty if it has none.
-pub(super) fn render(session: &Session, context: &AccountContext<'_>) -> Markup {
+pub(super) fn render(session: &Session, context: &AccountContext<'_>) -> Html {
     let (strings, purpose) = (&session.messages().staff_pages, &context.agreements.spending_restrictions);
     html! {
         @if let Some(deposit) = &context.agreements.deposit { (render_deposit(strings, context.ledger, deposit)) }
@@ -229,7 +229,7 @@ pub(super) fn render(session: &Session, context: &AccountContext<'_>) -> Markup 
     }
 }
 
-fn render_deposit(strings: &Staff, ledger: u32, deposit: &DepositResponse) -> Markup {
+fn render_deposit(strings: &Staff, ledger: u32, deposit: &DepositResponse) -> Html {
     let sum = |minor: fen_workflows::loan::MinorUnits| html! { (money(ledger, minor.0)) };
     let mut metrics = vec![
         (strings.interest_bearing_balance, sum(deposit.earning)),
@@ -256,7 +256,7 @@ fn render_deposit(strings: &Staff, ledger: u32, deposit: &DepositResponse) -> Ma
     }
 }
 
-fn render_spending_rule(strings: &Staff, ledger: u32, rule: &RuleResponse) -> Markup {
+fn render_spending_rule(strings: &Staff, ledger: u32, rule: &RuleResponse) -> Html {
     let maximum = |name: &'static str, minor: Option<fen_workflows::loan::MinorUnits<u128>>| {
         minor.map(|minor| (name, html! { (unsigned_money(ledger, minor.0)) }))
     };
@@ -288,7 +288,7 @@ fn render_spending_rule(strings: &Staff, ledger: u32, rule: &RuleResponse) -> Ma
     }
 }
 
-fn render_holds(session: &Session, context: &AccountContext<'_>, holds: &[HoldResponse]) -> Markup {
+fn render_holds(session: &Session, context: &AccountContext<'_>, holds: &[HoldResponse]) -> Html {
     let strings = &session.messages().staff_pages;
     let row = |hold: &HoldResponse| {
         let amount = hold

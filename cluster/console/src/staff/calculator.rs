@@ -17,7 +17,7 @@ use fen_terms::{Accrual, Amortisation, Currency, Day, DayCount, InterestMethod, 
 use fen_workflows::formatting::{example_amount, format_amount_for_input, parse_grouped_amount};
 use fen_workflows::loan::{InstalmentView, simulate_loan};
 use fen_workflows::{calendar, input};
-use maud::{Markup, html};
+use maud::{Html, html};
 use serde_json::json;
 
 /// A field of the form.
@@ -149,7 +149,7 @@ pub(super) async fn calculator_page(session: Session) -> PageResult {
     Ok(layout::page(&session, staff.calculator, &body))
 }
 
-fn render_field(Field { name, label, value, choices }: &Field) -> Markup {
+fn render_field(Field { name, label, value, choices }: &Field) -> Html {
     if choices.is_empty() {
         return layout::render_optional_field(
             label,
@@ -163,7 +163,7 @@ fn render_field(Field { name, label, value, choices }: &Field) -> Markup {
     layout::render_select(label, name, &choices, value)
 }
 
-fn render_schedule(staff: &Staff, view: &LoanWithCurrency) -> Markup {
+fn render_schedule(staff: &Staff, view: &LoanWithCurrency) -> Html {
     let (rows, ledger) = (&view.loan.instalments, view.ledger);
     let part = |name: &str, of: fn(&InstalmentView) -> i128| Series {
         name: name.to_owned(),

@@ -19,7 +19,7 @@ use fen_ledger::{AccountSearch, Direction, EntryKind, Period};
 use fen_terms::shown::currency;
 use fen_workflows::formatting::format_id;
 use fen_workflows::order::open_account;
-use maud::{Markup, html};
+use maud::{Html, html};
 use std::time::Duration;
 
 /// The maximum number of the bank's own accounts that are offered, oldest first.
@@ -71,14 +71,14 @@ pub(super) async fn internal_account_choices(session: &Session, ledger: u32) -> 
 }
 
 /// Renders a payment's counterparty, with its title if it is one of the bank's `own` accounts.
-pub(super) fn render_counterparty(party: AccountId, own: &[Account]) -> Markup {
+pub(super) fn render_counterparty(party: AccountId, own: &[Account]) -> Html {
     own.iter()
         .find(|account| account.id == party)
         .map_or_else(|| show::render_counterparty(party), show::account_with_title)
 }
 
 /// Describes a transfer. A payment from or to the cash among the bank's `own` accounts is a deposit or a withdrawal.
-pub(super) fn describe_transfer(transfer: &Transfer, own: &[Account]) -> Markup {
+pub(super) fn describe_transfer(transfer: &Transfer, own: &[Account]) -> Html {
     let strings = &MessageCatalog::current().customer_pages;
     let is_payment = EntryKind::of(transfer) == EntryKind::Payment && transfer.flags == TransferFlags::NONE;
     let code = |id| own.iter().find(|account| account.id == id).map(|account| account.code.get());
@@ -112,7 +112,7 @@ pub(super) async fn bank_accounts_page(session: Session) -> PageResult {
     Ok(layout::page(&session, strings.bank_accounts, &body))
 }
 
-fn render_opening_form(session: &Session, number: &str, input: FormInput<'_>) -> Markup {
+fn render_opening_form(session: &Session, number: &str, input: FormInput<'_>) -> Html {
     let (strings, staff) = (&session.messages().customer_pages, &session.messages().staff_pages);
     let chart = BankSettings::current().chart_of_accounts.clone();
     let mut codes = vec![(String::new(), staff.choose.to_owned())];
@@ -156,7 +156,7 @@ pub(super) fn render_cash_form(
     direction: &str,
     own: &[Account],
     input: FormInput<'_>,
-) -> Markup {
+) -> Html {
     let (strings, staff) = (&session.messages().customer_pages, &session.messages().staff_pages);
     let label = |account: &Account| unambiguous_text(&show::account_title(account), account.id);
     let choices: Vec<_> = own.iter().map(|account| (format_id(account.id.get()), label(account))).collect();

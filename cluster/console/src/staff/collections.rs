@@ -10,7 +10,7 @@ use crate::session::ConsoleState;
 use axum::Router;
 use axum::routing::{get, post};
 use fen_json::collections::PaymentPromise;
-use maud::Markup;
+use maud::Html;
 
 pub(super) fn routes() -> Router<ConsoleState> {
     Router::new()
@@ -24,7 +24,7 @@ pub(super) fn routes() -> Router<ConsoleState> {
 }
 
 /// Renders the state of a promise to pay as a badge.
-fn promise_state_badge(promise: &PaymentPromise) -> Markup {
+fn promise_state_badge(promise: &PaymentPromise) -> Html {
     let strings = &MessageCatalog::current().debt_collection;
     let text = match promise.state.as_str() {
         "open" => strings.promise_open,

@@ -17,7 +17,7 @@ use fen_terms::shown::{currency, money};
 use fen_workflows::correction::{self, CorrectedLoan, Correction, Mistake, Outcome, Selection};
 use fen_workflows::input;
 use fen_workflows::order::short_number_from_id;
-use maud::{Markup, html};
+use maud::{Html, html};
 use std::num::NonZeroU64;
 
 const CORRECTIONS_PATH: &str = "/console/corrections";
@@ -42,7 +42,7 @@ impl Named for CorrectionForm {
     }
 }
 
-pub(super) async fn corrections_page(session: Session) -> Markup {
+pub(super) async fn corrections_page(session: Session) -> Html {
     let strings = &session.messages().loan_servicing;
     let action = |kind: CorrectionForm| {
         layout::render_action(kind.title(), &render_form(&session, kind, FormInput::default()))
@@ -55,7 +55,7 @@ pub(super) async fn corrections_page(session: Session) -> Markup {
     )
 }
 
-fn render_form(session: &Session, kind: CorrectionForm, input: FormInput<'_>) -> Markup {
+fn render_form(session: &Session, kind: CorrectionForm, input: FormInput<'_>) -> Html {
     use FormFieldKind::{Date, Decimal, Id, Integer, Text};
     let (staff, strings) = (&session.messages().staff_pages, &session.messages().loan_servicing);
     let required = |label, name, kind| input.render_required_field(label, name, kind, "");
@@ -118,7 +118,7 @@ fn parse_correction(form: &PostedForm, kind: CorrectionForm) -> Result<Correctio
     Ok(Correction { loans, mistake })
 }
 
-fn render_effects(loans: &[CorrectedLoan]) -> Markup {
+fn render_effects(loans: &[CorrectedLoan]) -> Html {
     let (staff, strings) =
         (&MessageCatalog::current().staff_pages, &MessageCatalog::current().loan_servicing);
     render_table(loans.iter().map(|loan| {
@@ -145,7 +145,7 @@ fn render_effects(loans: &[CorrectedLoan]) -> Markup {
 }
 
 /// Has the preview reviewed, posts the correction, and renders its result.
-fn correct(books: &dyn Connection, form: &PostedForm, kind: CorrectionForm) -> Result<Markup, ActionError> {
+fn correct(books: &dyn Connection, form: &PostedForm, kind: CorrectionForm) -> Result<Html, ActionError> {
     let (strings, correction) = (&MessageCatalog::current().loan_servicing, parse_correction(form, kind)?);
     let preview = correction::preview(books, &correction)?;
     if preview.is_empty() {

@@ -25,7 +25,7 @@ use fen_workflows::formatting::format_id;
 use fen_workflows::loan::{LoanResponse, next_due_date_and_amount};
 use fen_workflows::order::{CommandOutcome, set_overdraft_limit, short_number_from_id};
 use fen_workflows::{agreement, customer};
-use maud::{Markup, html};
+use maud::{Html, html};
 
 pub(super) async fn customer_page(session: Session, Path(customer_id): Path<String>) -> PageResult {
     let strings = &session.messages().staff_pages;
@@ -79,7 +79,7 @@ pub(super) async fn customer_page(session: Session, Path(customer_id): Path<Stri
     Ok(layout::page(&session, &title, &body))
 }
 
-fn loan_table(strings: &crate::i18n::Staff, loans: &[(u32, LoanResponse)]) -> Markup {
+fn loan_table(strings: &crate::i18n::Staff, loans: &[(u32, LoanResponse)]) -> Html {
     let row = |(ledger, loan): &(u32, LoanResponse)| {
         let money = |minor: i128| html! { (money(*ledger, minor)) };
         let number = fen_workflows::formatting::parse_id(&loan.id).unwrap_or_default();
@@ -204,7 +204,7 @@ pub(super) async fn open(posted: PostedForm) -> PageResult {
 }
 
 /// Renders the customers page before any search.
-pub(super) async fn customers_start_page(session: Session) -> Markup {
+pub(super) async fn customers_start_page(session: Session) -> Html {
     let body = super::search::render_customers_start(&session).await;
     layout::render_page(&session, session.messages().staff_pages.customers, &body)
 }

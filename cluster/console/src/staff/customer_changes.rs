@@ -12,13 +12,13 @@ use crate::submitted_forms::FormState;
 use fen_api::request_id::RequestId;
 use fen_connection::{ConnectionError, ErrorCause};
 use fen_customers::{CustomerFile, CustomerReply, CustomerRequest, ErasureGuard};
-use maud::{Markup, html};
+use maud::{Html, html};
 use sha2::{Digest as _, Sha256};
 
 const REQUEST_ID_FIELD: &str = "request_id";
 
 /// Renders the hidden field of a form that changes customer records. An embedded ledger needs none.
-pub(super) fn render_request_id_field(session: &Session) -> Markup {
+pub(super) fn render_request_id_field(session: &Session) -> Html {
     html! {
         @if let Some(id) = session.backend_host.issue_request_id() {
             input type="hidden" name=(REQUEST_ID_FIELD) value=(id.to_string());

@@ -18,7 +18,7 @@ use fen_ledger::InvalidRequest;
 use fen_ledger::future_days::check_day_to_close;
 use fen_terms::shown::count;
 use fen_workflows::files::is_runnable;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 pub(super) async fn day_end_page(session: Session, Extension(jobs): Extension<BackgroundJobs>) -> PageResult {
     let strings = &session.messages().staff_pages;
@@ -51,7 +51,7 @@ pub(super) async fn day_end_page(session: Session, Extension(jobs): Extension<Ba
 }
 
 /// Renders a preview of what closing the business date does.
-fn render_day_end_preview(session: &Session, today: Option<BusinessDate>, files: &[BatchEntry]) -> Markup {
+fn render_day_end_preview(session: &Session, today: Option<BusinessDate>, files: &[BatchEntry]) -> Html {
     let strings = &session.messages().staff_pages;
     let is_due = |entry: &&BatchEntry| is_runnable(entry) && today.is_none_or(|today| entry.next_on <= today);
     let due: Vec<BatchEntry> = files.iter().filter(is_due).cloned().collect();
@@ -75,7 +75,7 @@ fn render_day_end_preview(session: &Session, today: Option<BusinessDate>, files:
     }
 }
 
-fn render_day_end_form(session: &Session, today: Option<BusinessDate>, entered: &str) -> Markup {
+fn render_day_end_form(session: &Session, today: Option<BusinessDate>, entered: &str) -> Html {
     let strings = &session.messages().staff_pages;
     let today = today.map(show::format_business_date).unwrap_or_default();
     let initial = if entered.is_empty() { &today } else { entered };
@@ -87,7 +87,7 @@ fn render_day_end_form(session: &Session, today: Option<BusinessDate>, entered: 
 }
 
 /// Renders what has been done so far and what was skipped.
-fn render_progress(strings: &Staff, closing: &DayEndJob) -> Markup {
+fn render_progress(strings: &Staff, closing: &DayEndJob) -> Html {
     let progress = &closing.progress;
     let (through, today) = (
         show::format_business_date(closing.last_date_to_close),

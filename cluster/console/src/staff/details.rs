@@ -19,7 +19,7 @@ use fen_customers::{
 use fen_paper::SentStatementDirectory;
 use fen_workflows::customer::{self, UnsettledObligation};
 use fen_workflows::files::{EraseRemittanceTextsResult, PaymentFiles, PaymentFilesError};
-use maud::{Markup, html};
+use maud::{Html, html};
 
 /// The hidden field with the digest of the details that prefilled the form.
 const DETAILS_DIGEST_FIELD: &str = "details_digest";
@@ -42,7 +42,7 @@ pub(super) fn render_detail_fields(
     strings: &People,
     details: &CustomerDetails,
     input: FormInput<'_>,
-) -> Markup {
+) -> Html {
     html! {
         @for field in DetailField::ALL {
             @let (label, initial) = (field_label(strings, field), details.get(field));
@@ -81,7 +81,7 @@ pub(super) async fn confirm_duplicate_identity(
             (review::render_warning(html! { (session.messages().customer_pages.identity_exists) " " (show::customer_link(other.customer)) }))
         }
     };
-    if others.is_empty() { Ok(()) } else { review::confirm(posted, back, &facts, Markup::default) }
+    if others.is_empty() { Ok(()) } else { review::confirm(posted, back, &facts, Html::default) }
 }
 
 /// Parses the input of [`render_detail_fields`]. An empty field clears its value.
@@ -112,7 +112,7 @@ async fn save_customer_details(
 }
 
 /// Renders a customer's details and the forms that change them.
-pub(super) fn render(session: &Session, customer: u64, details: Option<&CustomerDetails>) -> Markup {
+pub(super) fn render(session: &Session, customer: u64, details: Option<&CustomerDetails>) -> Html {
     let strings = &session.messages().customer_pages;
     if session.customer_file.is_none() {
         return html! {};
@@ -141,7 +141,7 @@ fn render_details_form(
     customer: u64,
     details: &CustomerDetails,
     input: FormInput<'_>,
-) -> Markup {
+) -> Html {
     let strings = &session.messages().customer_pages;
     let digest = details.fields_digest().to_string();
     let body = html! {
@@ -153,7 +153,7 @@ fn render_details_form(
     layout::render_post_form(session, &format!("/console/customers/{customer}/details"), &body)
 }
 
-fn render_erase_customer_form(session: &Session, customer: u64) -> Markup {
+fn render_erase_customer_form(session: &Session, customer: u64) -> Html {
     let strings = &session.messages().customer_pages;
     let body = html! {
         (render_request_id_field(session))

@@ -42,7 +42,7 @@ use fen_workflows::files::{
 };
 use fen_workflows::formatting::format_percentage;
 use fen_workflows::order::new_id;
-use maud::{Markup, html};
+use maud::{Html, html};
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
@@ -176,7 +176,7 @@ pub(super) async fn files_page(session: Session) -> PageResult {
     Ok(layout::page(&session, strings.files, &body))
 }
 
-pub(super) fn render_upload_form(session: &Session) -> Markup {
+pub(super) fn render_upload_form(session: &Session) -> Html {
     let strings = &session.messages().staff_pages;
     let rules = session
         .backend_host
@@ -197,7 +197,7 @@ pub(super) fn render_upload_form(session: &Session) -> Markup {
 }
 
 /// Renders files as a table.
-pub(super) fn render_files_table(session: &Session, entries: &[BatchEntry]) -> Markup {
+pub(super) fn render_files_table(session: &Session, entries: &[BatchEntry]) -> Html {
     let strings = &session.messages().staff_pages;
     let row = |entry: &BatchEntry| {
         let (file, progress) = (&entry.file, &entry.progress);
@@ -308,7 +308,7 @@ pub(super) fn acting_user(posted: &PostedForm) -> String {
 }
 
 /// Renders a name field if no named user is logged in.
-pub(super) fn render_name_field_if_anonymous(session: &Session) -> Markup {
+pub(super) fn render_name_field_if_anonymous(session: &Session) -> Html {
     html! {
         @if session.principal.is_empty() { (layout::render_required_field(session.messages().staff_pages.your_name, "by", "text", "")) }
     }
@@ -468,7 +468,7 @@ pub(super) async fn file_page(
 }
 
 /// Renders a file's payers and payees if it awaits approval.
-async fn render_parties_for_approval(session: &Session, entry: &BatchEntry) -> Result<Markup, Error> {
+async fn render_parties_for_approval(session: &Session, entry: &BatchEntry) -> Result<Html, Error> {
     // The file is stored locally, so the ledger does not check read permission for it.
     if entry.state != BatchState::AwaitsRelease || !session.has_permission(Permission::ReadPaymentFiles) {
         return Ok(html! {});
@@ -495,7 +495,7 @@ fn render_decision_forms(
     entry: &BatchEntry,
     file_param: &str,
     job_state: Option<&JobState>,
-) -> Markup {
+) -> Html {
     let strings = &session.messages().staff_pages;
     let action = |operation: &str| format!("/console/files/{file_param}/{operation}");
     let is_own = !session.principal.is_empty() && session.principal == entry.file.submitted_by;
@@ -532,7 +532,7 @@ pub(super) async fn handle_file_decision(
     if operation == "cancel" {
         let name = find_file_entry(session, &file_param).await?.file.message_id;
         let facts = html! { p.request { b { (strings.cancel_rest) } " · " (name) } };
-        super::review::confirm(&posted, &format!("/console/files/{file_param}"), &facts, Markup::default)?;
+        super::review::confirm(&posted, &format!("/console/files/{file_param}"), &facts, Html::default)?;
     }
     let decided = with_payment_files(session, directory.clone(), move |payment_files| {
         let entry = match &order {

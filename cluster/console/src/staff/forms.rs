@@ -17,7 +17,7 @@ use fen_terms::Day;
 use fen_terms::shown::currency;
 use fen_workflows::formatting::format_id;
 use fen_workflows::order::{CommandError, CommandOutcome};
-use maud::{Markup, html};
+use maud::{Html, html};
 
 /// The result of a page or form handler.
 pub(super) type PageResult = Result<Response, Error>;
@@ -240,7 +240,7 @@ impl<'a> FormInput<'a> {
     }
 
     /// Renders the matches of an ambiguous field, if it has any. None is preselected.
-    pub(super) fn render_choices(&self, name: &str, label: &str) -> Option<Markup> {
+    pub(super) fn render_choices(&self, name: &str, label: &str) -> Option<Html> {
         let (_, error) =
             self.rejected_submission.filter(|(_, error)| error.field == name && !error.choices.is_empty())?;
         Some(html! { select name=(name) aria-label=(label) required aria-invalid="true" {
@@ -256,7 +256,7 @@ impl<'a> FormInput<'a> {
         name: &str,
         kind: FormFieldKind,
         initial: &str,
-    ) -> Markup {
+    ) -> Html {
         self.render_input(label, name, kind, initial, true)
     }
 
@@ -267,7 +267,7 @@ impl<'a> FormInput<'a> {
         name: &str,
         kind: FormFieldKind,
         initial: &str,
-    ) -> Markup {
+    ) -> Html {
         self.render_input(label, name, kind, initial, false)
     }
 
@@ -278,7 +278,7 @@ impl<'a> FormInput<'a> {
         kind: FormFieldKind,
         initial: &str,
         is_required: bool,
-    ) -> Markup {
+    ) -> Html {
         let value = self.rejected_submission.map_or(initial, |(posted, _)| posted.field_text(name));
         let mode = match kind {
             FormFieldKind::Text | FormFieldKind::Id | FormFieldKind::Date => None,
@@ -313,7 +313,7 @@ impl<'a> FormInput<'a> {
         name: &str,
         choices: &[(String, String)],
         initial: &str,
-    ) -> Markup {
+    ) -> Html {
         let chosen = self.rejected_submission.map_or(initial, |(posted, _)| posted.field_text(name));
         html! {
             (layout::render_select(label, name, choices, chosen))
@@ -328,7 +328,7 @@ pub(super) fn rejected_page(
     title: &str,
     back: &str,
     error: &FormError,
-    form: impl FnOnce(FormInput<'_>) -> Markup,
+    form: impl FnOnce(FormInput<'_>) -> Html,
 ) -> Response {
     let (session, form) = (&posted.session, form(FormInput::rejected(posted, error)));
     let strings = &session.messages().staff_pages;

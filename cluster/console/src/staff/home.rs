@@ -4,7 +4,7 @@ use super::forms::{FormFieldKind, FormInput, PageResult};
 use super::proposals::render_open_proposals;
 use super::show;
 use super::{files, period, portfolio, setup};
-use crate::components::{business_date_metrics, render_toolbar};
+use crate::components::{business_date_metrics, is_blank, render_toolbar};
 use crate::error::Error;
 use crate::i18n::fill;
 use crate::jobs::StaffJobFunction;
@@ -23,7 +23,7 @@ use fen_json::report::totals_by_ledger;
 use fen_terms::shown::money;
 use fen_workflows::customer::customer_number as customer_of;
 use fen_workflows::formatting::parse_id;
-use maud::{Markup, html};
+use maud::{Html, html};
 use std::cmp::Reverse;
 
 /// The number of files shown in addition to those that await approval.
@@ -53,7 +53,7 @@ pub(super) async fn home_page(session: Session) -> PageResult {
 }
 
 /// Renders the proposals and the payment files that the user can approve.
-async fn render_pending_approvals(session: &Session) -> Result<Markup, Error> {
+async fn render_pending_approvals(session: &Session) -> Result<Html, Error> {
     let labels = &session.messages().customer_pages;
     let proposals = render_open_proposals(session, |view| view.may_approve).await?;
     let may_approve_files = session.has_permission(Permission::ApprovePaymentFiles);
@@ -62,7 +62,7 @@ async fn render_pending_approvals(session: &Session) -> Result<Markup, Error> {
     let files = files.iter().filter(|entry| awaits_approval(entry)).count();
     Ok(html! {
         h2 { (labels.awaiting_your_approval) }
-        @if proposals.0.is_empty() && files == 0 { p.quiet { (labels.nothing_pending) } }
+        @if is_blank(&proposals) && files == 0 { p.quiet { (labels.nothing_pending) } }
         ul.people {
             (proposals)
             @if files > 0 { li { a href="/console/files" { (fill!(labels.files_pending, files)) } } }
@@ -74,7 +74,7 @@ fn awaits_approval(entry: &BatchEntry) -> bool {
     entry.state == BatchState::AwaitsRelease
 }
 
-async fn render_teller_home(session: &Session) -> Result<Markup, Error> {
+async fn render_teller_home(session: &Session) -> Result<Html, Error> {
     let labels = &session.messages().customer_pages;
     let pending = render_pending_approvals(session).await?;
     let recent_customers = session.memory.recent_customers.for_user(&session.principal);
@@ -93,7 +93,7 @@ async fn render_teller_home(session: &Session) -> Result<Markup, Error> {
     })
 }
 
-async fn render_credit_officer_home(session: &Session) -> Result<Markup, Error> {
+async fn render_credit_officer_home(session: &Session) -> Result<Html, Error> {
     let labels = &session.messages().customer_pages;
     let pending = render_pending_approvals(session).await?;
     let (overdue, applications) =
@@ -122,7 +122,7 @@ async fn referred_applications(session: &Session) -> Vec<DecisionResponse> {
     found
 }
 
-fn applications_table(session: &Session, applications: &[DecisionResponse]) -> Markup {
+fn applications_table(session: &Session, applications: &[DecisionResponse]) -> Html {
     let (labels, staff) = (&session.messages().customer_pages, &session.messages().staff_pages);
     let row = |decision: &DecisionResponse| {
         let account = parse_id(&decision.account_id).unwrap_or_default();
@@ -149,7 +149,7 @@ fn fetch_watch_list_loans(connection: &dyn Connection) -> Result<Vec<(u32, LoanS
     Ok(ledgers.zip(loans).collect())
 }
 
-async fn watch_list_section(session: &Session) -> Result<Markup, Error> {
+async fn watch_list_section(session: &Session) -> Result<Html, Error> {
     let (labels, staff) = (&session.messages().customer_pages, &session.messages().staff_pages);
     let sum = session
         .cached_aggregate("loan watch list", FreshnessPolicy::UntilChanged, fetch_watch_list_loans)
@@ -175,7 +175,7 @@ async fn watch_list_section(session: &Session) -> Result<Markup, Error> {
     }))
 }
 
-async fn render_accounting_home(session: &Session) -> Result<Markup, Error> {
+async fn render_accounting_home(session: &Session) -> Result<Html, Error> {
     let (labels, staff) = (&session.messages().customer_pages, &session.messages().staff_pages);
     let day = session.query_ledger(|connection| connection.day_end_status()).await?;
     let sum = session
@@ -197,7 +197,7 @@ async fn render_accounting_home(session: &Session) -> Result<Markup, Error> {
     })
 }
 
-async fn render_payment_files(session: &Session) -> Result<Markup, Error> {
+async fn render_payment_files(session: &Session) -> Result<Html, Error> {
     let labels = &session.messages().customer_pages;
     let mut entries = session.query_ledger(|connection| connection.batches(None)).await?;
     entries.sort_by_key(|entry| Reverse(entry.submitted_at));

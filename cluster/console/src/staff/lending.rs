@@ -20,7 +20,7 @@ use fen_workflows::first_day::{FirstDateProblem, check_first_date};
 use fen_workflows::formatting::{format_balance, format_id, parse_id};
 use fen_workflows::loan::LoanResponse;
 use fen_workflows::{customer, input};
-use maud::{Markup, html};
+use maud::{Html, html};
 
 /// The maximum number of products in a selection list. With more, the user enters the id.
 const PRODUCT_CHOICES_MAX: usize = 50;
@@ -41,7 +41,7 @@ pub(super) fn render_disbursement_form(
     accounts: &[(String, String)],
     products: &[ProductChoice],
     input: FormInput<'_>,
-) -> Markup {
+) -> Html {
     let strings = &session.messages().staff_pages;
     let initial = products.first().filter(|_| products.len() == 1).map_or("", |product| product.id.as_str());
     let chosen = input.submitted_or_initial_value("product", initial);

@@ -22,7 +22,7 @@ use fen_workflows::formatting::{format_id, parse_id};
 use fen_workflows::loan::{InstalmentView, MinorUnits, next_due_date_and_amount};
 use fen_workflows::loan_history::{PostedLoanEvent, daily_outstanding_principal, group_postings_into_events};
 use fen_workflows::state::{amount_owed, instalment_state};
-use maud::{Markup, html};
+use maud::{Html, html};
 use std::time::Instant;
 
 /// The maximum number of postings displayed.
@@ -87,7 +87,7 @@ fn document_links(session: &Session, view: &LoanWithCurrency, loan: &str) -> Vec
 }
 
 /// Renders the loan's status, its key figures and its terms.
-fn render_loan_summary(strings: &Staff, view: &LoanWithCurrency) -> Markup {
+fn render_loan_summary(strings: &Staff, view: &LoanWithCurrency) -> Html {
     let LoanWithCurrency { loan, ledger } = view;
     let amount = |sum: MinorUnits| html! { (money(*ledger, sum.0)) };
     let owed = loan.owed_today.as_ref().unwrap_or(&loan.balances);
@@ -146,7 +146,7 @@ fn render_loan_summary(strings: &Staff, view: &LoanWithCurrency) -> Markup {
 }
 
 /// Renders the outstanding principal: actual values up to today, then scheduled ones.
-fn principal_chart(strings: &Staff, view: &LoanWithCurrency, events: &[PostedLoanEvent]) -> Markup {
+fn principal_chart(strings: &Staff, view: &LoanWithCurrency, events: &[PostedLoanEvent]) -> Html {
     let ledger = view.ledger;
     let points = daily_outstanding_principal(&view.loan, events);
     if points.len() < 2 {
@@ -179,7 +179,7 @@ fn resample_at_equal_intervals(changes: &[(String, i128)]) -> Vec<(String, i128)
     (0..=days.div_ceil(step)).filter_map(sample).collect()
 }
 
-pub(super) fn render_instalments(strings: &Staff, view: &LoanWithCurrency) -> Markup {
+pub(super) fn render_instalments(strings: &Staff, view: &LoanWithCurrency) -> Html {
     let LoanWithCurrency { loan, ledger } = view;
     let sum = |minor: MinorUnits| money(*ledger, minor.0);
     let row = |row: &InstalmentView| {
@@ -216,7 +216,7 @@ fn render_event_timeline(
     events: &[PostedLoanEvent],
     moved: &LoanEventAmounts,
     requesters: Option<&[Option<String>]>,
-) -> Markup {
+) -> Html {
     let strings = &session.messages().staff_pages;
     let rows = events.iter().enumerate().rev().map(|(index, event)| {
         let written_off = moved.amounts.get(index).copied().flatten();
@@ -241,7 +241,7 @@ fn posting_loan_component(debit: AccountId, credit: AccountId) -> Option<&'stati
 }
 
 /// Renders the purpose of each posting. The borrower's account is implied, and any other payer or payee is named.
-fn render_postings(view: &LoanWithCurrency, postings: &[Transfer]) -> Markup {
+fn render_postings(view: &LoanWithCurrency, postings: &[Transfer]) -> Html {
     let (ledger, borrower) = (view.ledger, parse_id(&view.loan.account_id).unwrap_or_default());
     let is_other =
         |account: AccountId| account.get() != borrower && fen_ledger::control_role(account).is_none();

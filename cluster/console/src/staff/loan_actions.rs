@@ -27,7 +27,7 @@ use fen_workflows::order::{CommandOutcome, execute_loan_command, submit_loan_eve
 use fen_workflows::payment::build_loan_event_reversal;
 use fen_workflows::repayment::{Repayment, RepaymentAmount};
 use fen_workflows::state::amount_owed;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 /// The available actions.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -94,7 +94,7 @@ impl LoanForm {
 }
 
 /// Renders the forms that are available for a loan.
-pub(super) fn render_loan_forms(session: &Session, view: &LoanWithCurrency) -> Markup {
+pub(super) fn render_loan_forms(session: &Session, view: &LoanWithCurrency) -> Html {
     let loan = super::lending::loan_id(&view.loan);
     layout::render_action_row(&html! {
         @for kind in LoanForm::all() {
@@ -118,7 +118,7 @@ fn render_loan_form(
     view: &LoanWithCurrency,
     kind: LoanForm,
     input: FormInput<'_>,
-) -> Markup {
+) -> Html {
     let strings = &session.messages().staff_pages;
     let (loan, ledger, servicing) = (&view.loan, view.ledger, &session.messages().loan_servicing);
     let reason = || input.render_optional_field(strings.reason, "reason", FormFieldKind::Text, "");
@@ -198,7 +198,7 @@ fn render_loan_form(
     layout::render_post_form(session, &form_action_url(loan, kind), &body)
 }
 
-fn render_repayment_form(session: &Session, view: &LoanWithCurrency, input: FormInput<'_>) -> Markup {
+fn render_repayment_form(session: &Session, view: &LoanWithCurrency, input: FormInput<'_>) -> Html {
     let strings = &session.messages().staff_pages;
     let (loan, ledger) = (&view.loan, view.ledger);
     let all = fill!(strings.settle_all, payoff = money(ledger, loan.payoff.0));
@@ -218,7 +218,7 @@ fn form_action_url(loan: &LoanResponse, kind: LoanForm) -> String {
 }
 
 /// Renders the form that reverses an event.
-pub(super) fn render_event_reversal_form(session: &Session, loan: &LoanResponse, event: u128) -> Markup {
+pub(super) fn render_event_reversal_form(session: &Session, loan: &LoanResponse, event: u128) -> Html {
     if !session.has_permission(Permission::Lend) {
         return html! {};
     }

@@ -8,7 +8,7 @@ use crate::layout;
 use crate::session::Session;
 use fen_book::collections::LoanFilter;
 use fen_ledger::ProductNumber;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 /// Parses the filter. An empty field selects all loans.
 pub(super) fn parse(session: &Session) -> Result<LoanFilter, Error> {
@@ -22,7 +22,7 @@ pub(super) fn parse(session: &Session) -> Result<LoanFilter, Error> {
 }
 
 /// Renders the filter's fields.
-pub(super) async fn render_filter_fields(session: &Session) -> Markup {
+pub(super) async fn render_filter_fields(session: &Session) -> Html {
     let (staff, strings) = (&session.messages().staff_pages, &session.messages().debt_collection);
     let selected = session.parameter("product");
     let mut ids: Vec<String> =

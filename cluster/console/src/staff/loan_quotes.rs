@@ -14,10 +14,10 @@ use fen_json::loan_queries::{LoanQuoteResponse, PayoffQuoteRequest};
 use fen_ledger::LoanNumber;
 use fen_terms::shown::{currency, money};
 use fen_workflows::formatting::format_id;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 /// Renders the form that requests a payoff quote.
-pub(super) fn render_payoff_quote_form(loan: LoanNumber, on: &str) -> Markup {
+pub(super) fn render_payoff_quote_form(loan: LoanNumber, on: &str) -> Html {
     let strings = &MessageCatalog::current().loan_servicing;
     html! {
         form method="get" action=(format!("/console/loans/{}/quote", format_id(loan.get()))) {
@@ -55,7 +55,7 @@ pub(super) async fn payoff_quote_page(session: Session, Path(loan_param): Path<S
     Ok(layout::page(&session, strings.payoff_quote, &body))
 }
 
-fn render_payoff_amounts(ledger: u32, quote: &LoanQuoteResponse) -> Markup {
+fn render_payoff_amounts(ledger: u32, quote: &LoanQuoteResponse) -> Html {
     let (staff, strings) =
         (&MessageCatalog::current().staff_pages, &MessageCatalog::current().loan_servicing);
     let parts = [

@@ -8,14 +8,14 @@ use crate::layout;
 use crate::session::Session;
 use fen_access::role::Permission;
 use fen_customers::CustomerDetails;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 /// Renders the form that opens an account for an existing or a new customer.
 pub(super) async fn render_account_opening_form(
     session: &Session,
     customer: Option<u64>,
     input: FormInput<'_>,
-) -> Markup {
+) -> Html {
     let (strings, people) = (&session.messages().staff_pages, &session.messages().customer_pages);
     if !session.has_permission(Permission::OpenAccounts) {
         return html! {};

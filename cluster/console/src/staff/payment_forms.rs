@@ -5,7 +5,7 @@ use super::forms::{FormFieldKind, FormInput};
 use crate::layout;
 use crate::session::Session;
 use fen_access::role::Permission;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 /// Renders the form for paying from an account.
 pub(super) fn render_payment_form(
@@ -13,7 +13,7 @@ pub(super) fn render_payment_form(
     account: &str,
     ledger: u32,
     input: FormInput<'_>,
-) -> Markup {
+) -> Html {
     let strings = &session.messages().staff_pages;
     let fields = html! {
         (payment_fields(session, ledger, input, session.customer_file.is_some()))
@@ -28,7 +28,7 @@ pub(super) fn render_reserve_funds_form(
     account: &str,
     ledger: u32,
     input: FormInput<'_>,
-) -> Markup {
+) -> Html {
     let strings = &session.messages().staff_pages;
     let fields = html! {
         (payment_fields(session, ledger, input, false))
@@ -38,7 +38,7 @@ pub(super) fn render_reserve_funds_form(
     layout::render_post_form(session, &format!("/console/accounts/{account}/reserve"), &fields)
 }
 
-fn payment_fields(session: &Session, ledger: u32, input: FormInput<'_>, has_purpose: bool) -> Markup {
+fn payment_fields(session: &Session, ledger: u32, input: FormInput<'_>, has_purpose: bool) -> Html {
     let (strings, people) = (&session.messages().staff_pages, &session.messages().customer_pages);
     html! {
         input type="hidden" name="ledger" value=(ledger);
@@ -53,7 +53,7 @@ fn payment_fields(session: &Session, ledger: u32, input: FormInput<'_>, has_purp
 }
 
 /// Renders the forms that post or release a reservation.
-pub(super) fn render_post_and_void_forms(session: &Session, reservation: &str) -> Markup {
+pub(super) fn render_post_and_void_forms(session: &Session, reservation: &str) -> Html {
     let labels = &session.messages().staff_pages;
     if !session.has_permission(Permission::Pay) {
         return html! {};

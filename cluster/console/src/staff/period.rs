@@ -16,14 +16,14 @@ use fen_book::BusinessDate;
 use fen_connection::Connection;
 use fen_terms::Day;
 use fen_workflows::period::{CloseError, PeriodEnd};
-use maud::{Markup, html};
+use maud::{Html, html};
 
 /// Renders the form, prefilled with the last completed month.
 pub(super) fn render_close_month_form(
     session: &Session,
     today: Option<BusinessDate>,
     input: FormInput<'_>,
-) -> Markup {
+) -> Html {
     let strings = &session.messages().customer_pages;
     if !session.has_permission(Permission::OperateCluster) {
         return html! {};

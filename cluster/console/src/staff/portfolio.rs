@@ -22,7 +22,7 @@ use fen_workflows::customer;
 use fen_workflows::formatting::format_percentage;
 use fen_workflows::portfolio::{LoanTotalsInCurrency, totals_by_currency};
 use futures_util::future::try_join;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 /// The number of recent disbursements that are listed.
 const RECENT_DISBURSEMENTS_MAX: u32 = 10;
@@ -62,7 +62,7 @@ pub(super) async fn portfolio_page(session: Session) -> PageResult {
 }
 
 /// Renders the ageing of each currency that has overdue loans.
-pub(super) async fn render_overdue_counts(session: &Session) -> Result<Markup, Error> {
+pub(super) async fn render_overdue_counts(session: &Session) -> Result<Html, Error> {
     let strings = &session.messages().staff_pages;
     let sum = session
         .cached_totals("portfolio", FreshnessPolicy::UntilChanged, |connection| connection.portfolio())
@@ -77,14 +77,14 @@ pub(super) async fn render_overdue_counts(session: &Session) -> Result<Markup, E
     }))
 }
 
-fn render_ageing(strings: &Staff, title: &str, totals: &LoanTotalsInCurrency) -> Markup {
+fn render_ageing(strings: &Staff, title: &str, totals: &LoanTotalsInCurrency) -> Html {
     let ageing = AGEING_BUCKETS.map(|(name, days)| (name, StatusColour::of_days_past_due(days)));
     let headings = (title, strings.days_past_due_column);
     render_portfolio_breakdown(strings, totals.ledger, headings, &ageing, &totals.by_days_past_due)
 }
 
 /// Renders the portfolio of one product or of all products.
-fn render_portfolio(strings: &Staff, portfolio: &Portfolio, selected: Option<u128>) -> Markup {
+fn render_portfolio(strings: &Staff, portfolio: &Portfolio, selected: Option<u128>) -> Html {
     let is_selected = |product: &&ProductPortfolio| {
         selected.is_none_or(|selected| product.product_id == ProductNumber(selected))
     };
@@ -100,7 +100,7 @@ fn render_portfolio(strings: &Staff, portfolio: &Portfolio, selected: Option<u12
     }
 }
 
-fn disbursements_table(strings: &Staff, transfers: &[Transfer]) -> Markup {
+fn disbursements_table(strings: &Staff, transfers: &[Transfer]) -> Html {
     let row = |transfer: &Transfer| {
         let day = explicit_value_date(transfer).map_or_else(String::new, |day| day.to_string());
         [
@@ -113,7 +113,7 @@ fn disbursements_table(strings: &Staff, transfers: &[Transfer]) -> Markup {
     render_table(transfers.iter().map(row))
 }
 
-fn render_totals(strings: &Staff, totals: &LoanTotalsInCurrency) -> Markup {
+fn render_totals(strings: &Staff, totals: &LoanTotalsInCurrency) -> Html {
     let ledger = totals.ledger;
     let money = |sum: Money| html! { (money(ledger, sum.get())) };
     let metrics = [
@@ -150,7 +150,7 @@ fn render_portfolio_breakdown(
     (title, head): (&str, &str),
     groups: &[(&str, StatusColour)],
     slices: &[LoanGroupTotals],
-) -> Markup {
+) -> Html {
     let total: i128 = slices.iter().map(|slice| slice.principal.get()).sum();
     let rows = groups.iter().zip(slices).map(|((name, tone), slice)| {
         [
@@ -165,7 +165,7 @@ Cell::amount(strings.provisions, money(ledger, slice.provision.get())),
 }
 
 /// Renders loans by the month of their first draw, with the share of the drawn amount that is now overdue.
-fn render_vintages(strings: &Staff, totals: &LoanTotalsInCurrency) -> Markup {
+fn render_vintages(strings: &Staff, totals: &LoanTotalsInCurrency) -> Html {
     if totals.vintages.is_empty() {
         return html! {};
     }
@@ -204,7 +204,7 @@ fn render_vintages(strings: &Staff, totals: &LoanTotalsInCurrency) -> Markup {
     }
 }
 
-fn render_products_table(strings: &Staff, products: &[ProductPortfolio]) -> Markup {
+fn render_products_table(strings: &Staff, products: &[ProductPortfolio]) -> Html {
     let row = |product: &ProductPortfolio| {
         let (id, ledger) = (product.product_id.to_string(), product.ledger.get());
         let open = &product.open;

@@ -15,7 +15,7 @@ use fen_ledger::ProductNumber;
 use fen_connection::{Connection, ConnectionError, StoredProduct};
 use fen_terms::shown::{currency, unsigned_money};
 use fen_workflows::formatting::format_id;
-use maud::{Markup, html};
+use maud::{Html, html};
 use serde_json::{Value, json};
 use std::time::Duration;
 
@@ -176,7 +176,7 @@ pub(super) async fn load_product(session: &Session, product_param: &str) -> Resu
 pub(super) async fn product_page(
     session: Session,
     product_param: String,
-    actions: fn(&Session, &Value) -> Markup,
+    actions: fn(&Session, &Value) -> Html,
 ) -> PageResult {
     let strings = &session.messages().staff_pages;
     let product = load_product(&session, &product_param).await?.version_and_terms_json;

@@ -1,5 +1,6 @@
 //! Requests to the cluster's access control, such as those about proposals.
 
+use crate::components::is_blank;
 use super::{review, show};
 use crate::error::Error;
 use crate::i18n::MessageCatalog;
@@ -12,7 +13,7 @@ use fen_api::Client;
 use fen_api::preview::decode_proposed_command;
 use fen_book::{AccountId, Transfer};
 use fen_ledger::Body;
-use maud::{Markup, html};
+use maud::{Html, html};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 use tokio::time::timeout;
 
@@ -26,7 +27,7 @@ const WAITING_LOOKUP_TIMEOUT: Duration = Duration::from_secs(2);
 pub(super) async fn describe_proposals(
     session: &Session,
     views: &[ProposalView],
-) -> Result<Vec<Markup>, Error> {
+) -> Result<Vec<Html>, Error> {
     let proposals: Vec<_> = views.iter().map(|view| view.proposal.clone()).collect();
     let described = session.query_ledger(move |books| {
         let described = proposals.iter().enumerate().map(|(index, proposal)| {
@@ -34,7 +35,7 @@ pub(super) async fn describe_proposals(
                 .filter(|_| index < DESCRIBED_PROPOSALS_MAX);
             let lines = command
                 .map(|command| review::render_command(books, &command))
-                .filter(|lines| !lines.0.is_empty());
+                .filter(|lines| !is_blank(lines));
             lines
                 .unwrap_or_else(|| html! { p { (show::message_with_customer_names(&proposal.description)) } })
         });
@@ -66,7 +67,7 @@ pub(super) async fn list_proposals(client: &Client) -> Result<Vec<ProposalView>,
 pub(super) async fn render_open_proposals(
     session: &Session,
     wanted: impl Fn(&ProposalView) -> bool,
-) -> Result<Markup, Error> {
+) -> Result<Html, Error> {
     let client = session
         .cluster_client
         .as_ref()
@@ -81,7 +82,7 @@ pub(super) async fn render_open_proposals(
 }
 
 /// Renders an account's payments that await approval. The account's page stays usable without them.
-pub(super) async fn render_waiting_payments(session: &Session, account: AccountId) -> Markup {
+pub(super) async fn render_waiting_payments(session: &Session, account: AccountId) -> Html {
     let is_party =
         move |payment: &Transfer| [payment.debit_account_id, payment.credit_account_id].contains(&account);
     let open = render_open_proposals(session, move |view| {
@@ -89,7 +90,7 @@ pub(super) async fn render_waiting_payments(session: &Session, account: AccountI
         matches!(command, Some(Body::Transfers(payments)) if payments.iter().any(is_party))
     });
     let items = timeout(WAITING_LOOKUP_TIMEOUT, open).await.ok().and_then(Result::ok).unwrap_or_default();
-    html! { @if !items.0.is_empty() { h2 { (session.messages().errors.awaiting_approval_title) } ul.people { (items) } } }
+    html! { @if !is_blank(&items) { h2 { (session.messages().errors.awaiting_approval_title) } ul.people { (items) } } }
 }
 
 pub(super) fn now_ms() -> u64 {

@@ -23,7 +23,7 @@ use fen_json::collections::PortfolioQuery;
 use fen_terms::Day;
 use fen_terms::shown::{currency, decimal};
 use fen_workflows::collections;
-use maud::{Markup, html};
+use maud::{Html, html};
 use std::collections::BTreeMap;
 
 const REPORTS_URL_PATH: &str = "/console/reports";
@@ -86,7 +86,7 @@ async fn reports_page(session: Session) -> PageResult {
 }
 
 /// Runs and renders a report.
-async fn render(session: &Session, report: RiskReport, request: PortfolioQuery) -> Result<Markup, Error> {
+async fn render(session: &Session, report: RiskReport, request: PortfolioQuery) -> Result<Html, Error> {
     let key = format!("{report:?} {request:?}");
     let (by, freshness) = (request.group_by, FreshnessPolicy::UntilChanged);
     Ok(match report {
@@ -161,8 +161,8 @@ fn render_report_sections<Row>(
     by: GroupBy,
     rows: &[Row],
     key: fn(&Row) -> (u32, &str),
-    render: fn(u32, &[&Row]) -> Markup,
-) -> Markup {
+    render: fn(u32, &[&Row]) -> Html,
+) -> Html {
     let mut groups: BTreeMap<(u32, &str), Vec<&Row>> = BTreeMap::new();
     for row in rows {
         groups.entry(key(row)).or_default().push(row);

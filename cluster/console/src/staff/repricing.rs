@@ -15,14 +15,14 @@ use fen_ledger::ProductNumber;
 use fen_terms::Rate;
 use fen_workflows::input;
 use fen_workflows::repricing::{self, NewRate, RepricingError};
-use maud::{Markup, html};
+use maud::{Html, html};
 use serde_json::Value;
 
 /// The basis of a new reference rate. A fixed rate has the basis `year` or `day`.
 const REFERENCE_RATE_BASIS: &str = "reference";
 
 /// Renders the form as an action on a product's page, if the user may submit it.
-pub(super) fn render_form_if_permitted(session: &Session, product: &Value) -> Markup {
+pub(super) fn render_form_if_permitted(session: &Session, product: &Value) -> Html {
     let basis = if product["floating"].is_object() {
         REFERENCE_RATE_BASIS
     } else if product["daily_rate"].is_string() || product["rate_per"] == "day" {
@@ -36,7 +36,7 @@ pub(super) fn render_form_if_permitted(session: &Session, product: &Value) -> Ma
     } }
 }
 
-fn render_repricing_form(session: &Session, product: &str, basis: &str, input: FormInput<'_>) -> Markup {
+fn render_repricing_form(session: &Session, product: &str, basis: &str, input: FormInput<'_>) -> Html {
     let (staff, strings) = (&session.messages().staff_pages, &session.messages().loan_servicing);
     let bases = [("year", staff.a_year), ("day", staff.a_day)];
     let bases = bases.map(|(name, label)| (name.to_owned(), label.to_owned()));

@@ -24,7 +24,7 @@ use fen_book::loan::command::LoanReply;
 use fen_book::{Reply, TimestampedStatus};
 use fen_connection::{Connection, ConnectionError, ErrorCause, ErrorCode, Interceptor, Preview};
 use fen_ledger::Body;
-use maud::{Markup, html};
+use maud::{Html, html};
 use sha2::{Digest as _, Sha256};
 use std::sync::OnceLock;
 
@@ -37,10 +37,10 @@ fn digest(bytes: &[u8]) -> String {
 pub(super) fn confirm(
     posted: &PostedForm,
     back: &str,
-    facts: &Markup,
-    context: impl FnOnce() -> Markup,
+    facts: &Html,
+    context: impl FnOnce() -> Html,
 ) -> Result<(), Error> {
-    let (reviewed, current) = (posted.field_text(REVIEWED_FIELD), digest(facts.0.as_bytes()));
+    let (reviewed, current) = (posted.field_text(REVIEWED_FIELD), digest(facts.clone().into_string().as_bytes()));
     if reviewed == current {
         return Ok(());
     }
@@ -60,7 +60,7 @@ pub(super) fn confirm(
 }
 
 /// Renders something that the user should notice before confirming.
-pub(super) fn render_warning(text: impl maud::Render) -> Markup {
+pub(super) fn render_warning(text: impl maud::ToHtml) -> Html {
     layout::render_message(MessageSeverity::Warning, &html! { p role="alert" { (text) } })
 }
 

@@ -21,7 +21,7 @@ use fen_payments::texts::{RemittanceInfo, SearchCursor, SearchTerms};
 use fen_workflows::customer;
 use fen_workflows::files::{PaymentFiles, to_single_line};
 use fen_workflows::formatting::{format_id, parse_reference};
-use maud::{Markup, html};
+use maud::{Html, html};
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -222,7 +222,7 @@ async fn search_customers(session: &Session, text: &str) -> CustomerMatches {
     found.ok().flatten().unwrap_or_default()
 }
 
-fn customers_table(session: &Session, customers: &[CustomerSearchHit]) -> Markup {
+fn customers_table(session: &Session, customers: &[CustomerSearchHit]) -> Html {
     let strings = &session.messages().customer_pages;
     let fields =
         [DetailField::OtherName, DetailField::IdentityNumber, DetailField::Phone, DetailField::Address];
@@ -279,7 +279,7 @@ fn remittance_line(remittance: &RemittanceInfo) -> String {
 }
 
 /// Renders the customers page before any search.
-pub(super) async fn render_customers_start(session: &Session) -> Markup {
+pub(super) async fn render_customers_start(session: &Session) -> Html {
     let strings = &session.messages().staff_pages;
     let opening =
         super::opening_form::render_account_opening_form(session, None, super::forms::FormInput::default())
@@ -294,7 +294,7 @@ pub(super) async fn render_customers_start(session: &Session) -> Markup {
     }
 }
 
-fn render_search_results(session: &Session, found: &SearchResults) -> Markup {
+fn render_search_results(session: &Session, found: &SearchResults) -> Html {
     let strings = &session.messages().staff_pages;
     html! {
         @if !found.accounts.is_empty() {
@@ -310,7 +310,7 @@ fn render_search_results(session: &Session, found: &SearchResults) -> Markup {
 }
 
 /// Renders payments, each with its remittance text if it was found by that.
-fn render_payments<'a>(payments: impl Iterator<Item = (&'a Transfer, &'a str)>) -> Markup {
+fn render_payments<'a>(payments: impl Iterator<Item = (&'a Transfer, &'a str)>) -> Html {
     let strings = &MessageCatalog::current().staff_pages;
     let row = |(transfer, text): (&Transfer, &str)| {
         [

@@ -10,10 +10,10 @@ use crate::sum_cache::FreshnessPolicy;
 use fen_access::role::Permission;
 use fen_workflows::calendar;
 use fen_workflows::starter::{self, StarterError};
-use maud::{Markup, html};
+use maud::{Html, html};
 
 /// Renders the form if the user is an administrator and this node lacks the starter bank.
-pub(super) async fn render_offer(session: &Session) -> Markup {
+pub(super) async fn render_offer(session: &Session) -> Html {
     let directory =
         session.backend_host.files_directory().filter(|_| session.has_permission(Permission::ActAlone));
     let Some(directory) = directory else { return html! {} };
@@ -28,7 +28,7 @@ pub(super) async fn render_offer(session: &Session) -> Markup {
     } }
 }
 
-fn render_form(session: &Session, input: FormInput<'_>) -> Markup {
+fn render_form(session: &Session, input: FormInput<'_>) -> Html {
     let strings = &session.messages().customer_pages;
     let fields = html! {
         p { (strings.set_up_help) }
@@ -46,7 +46,7 @@ pub(super) async fn submit(posted: PostedForm) -> PageResult {
         let day = super::show::format_business_date(today);
         let facts =
             html! { p { (strings.set_up_help) } p.request { (fill!(strings.set_up_facts, currency, day)) } };
-        review::confirm(form, "/console/", &facts, Markup::default)?;
+        review::confirm(form, "/console/", &facts, Html::default)?;
         starter::set_up_bank(books, currency, today, &[directory]).map_err(|error| match error {
             StarterError::Command(error) => error.into(),
             StarterError::NotEmpty => FormError::for_field("", strings.set_up_not_empty).into(),

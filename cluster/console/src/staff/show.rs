@@ -20,7 +20,7 @@ pub(super) use fen_workflows::formatting::format_money as money;
 use fen_workflows::formatting::{format_balance, format_id, is_user_visible_id, parse_id};
 use fen_workflows::language::localize_term;
 use fen_workflows::loan::{LoanComponent, LoanResponse};
-use maud::{Markup, html};
+use maud::{Html, html};
 use uuid::Uuid;
 
 /// The highest account suffix that gets a short name.
@@ -75,12 +75,12 @@ pub(super) fn read(text: &str) -> Option<u128> {
     }
 }
 
-pub(super) fn render_link(to: &str, label: &str) -> Markup {
+pub(super) fn render_link(to: &str, label: &str) -> Html {
     html! { a href=(to) { (label) } }
 }
 
 /// Renders an account with its holder's name, or the role of a control account.
-pub(super) fn account_with_holder(account: AccountId) -> Markup {
+pub(super) fn account_with_holder(account: AccountId) -> Html {
     let holder = customer::customer_number(account.get());
     let is_customer_account =
         fen_ledger::control_role(account).or(fen_ledger::deposit_role(account)).is_none();
@@ -103,14 +103,14 @@ pub(super) fn account_title(account: &Account) -> String {
 }
 
 /// Renders an account with its holder's name, or with its title if it is one of the bank's own.
-pub(super) fn account_with_title(account: &Account) -> Markup {
+pub(super) fn account_with_title(account: &Account) -> Html {
     let is_own = !account.flags.contains(AccountFlags::DEBITS_MUST_NOT_EXCEED_CREDITS);
     html! { (account_with_holder(account.id)) @if is_own { " " span.person { (account_title(account)) } } }
 }
 
 /// Renders an account's holder and balance, for rejection and confirmation pages. Empty if the account cannot
 /// be read.
-pub(super) async fn render_holder_and_balance(session: &Session, number: u128) -> Markup {
+pub(super) async fn render_holder_and_balance(session: &Session, number: u128) -> Html {
     let (strings, id) = (&session.messages().staff_pages, AccountId::new(number));
     let found = session
         .query_ledger(move |books| Ok((books.account_position(id)?, spending_restrictions(books, id)?)));
@@ -126,7 +126,7 @@ pub(super) async fn render_holder_and_balance(session: &Session, number: u128) -
 
 /// Renders a message from the cluster, such as `payment of 5.00 CNY from account 1001 to account 1002`,
 /// with the short names of the accounts that it mentions, and their holders.
-pub(super) fn message_with_customer_names(message: &str) -> Markup {
+pub(super) fn message_with_customer_names(message: &str) -> Html {
     let tokens: Vec<&str> = message.split(' ').collect();
     html! { @for (index, token) in tokens.iter().enumerate() {
         @let (before, digits) = (index.checked_sub(1).map(|before| tokens[before]), token.trim_end_matches([',', ';', ':', '.']));
@@ -139,7 +139,7 @@ pub(super) fn message_with_customer_names(message: &str) -> Markup {
 }
 
 /// Renders an account without its holder's name, for contexts in which the holder is obvious.
-pub(super) fn account_link(account: AccountId) -> Markup {
+pub(super) fn account_link(account: AccountId) -> Html {
     match fen_ledger::control_role(account).or(fen_ledger::deposit_role(account)) {
         Some(role) => html! { (localized_ledger_term(role)) },
         None => render_link(&format!("/console/accounts/{}", format_id(account.get())), &name(account.get())),
@@ -147,7 +147,7 @@ pub(super) fn account_link(account: AccountId) -> Markup {
 }
 
 /// Renders a customer's accounts with their balances.
-pub(super) fn render_accounts(accounts: &[Account]) -> Markup {
+pub(super) fn render_accounts(accounts: &[Account]) -> Html {
     let strings = &MessageCatalog::current().staff_pages;
     let row = |account: &Account| {
         let ledger = account.ledger.get();
@@ -163,11 +163,11 @@ pub(super) fn render_accounts(accounts: &[Account]) -> Markup {
 }
 
 /// Renders a customer with their name.
-pub(super) fn customer_link(number: u64) -> Markup {
+pub(super) fn customer_link(number: u64) -> Html {
     html! { (render_link(&format!("/console/customers/{number}"), &number.to_string())) (customer_name_placeholder(number)) }
 }
 
-pub(super) fn loan_link(loan: LoanNumber) -> Markup {
+pub(super) fn loan_link(loan: LoanNumber) -> Html {
     render_link(&format!("/console/loans/{}", format_id(loan.get())), &format_id(loan.get()))
 }
 
@@ -178,12 +178,12 @@ pub(super) fn product_name(product: &str) -> String {
 }
 
 /// Renders a link to a loan product.
-pub(super) fn product_link(product: &str) -> Markup {
+pub(super) fn product_link(product: &str) -> Html {
     render_link(&format!("/console/products/{product}"), &product_name(product))
 }
 
 /// Renders the problems in the bank's settings files, if there are any.
-pub(super) fn render_settings_errors() -> Markup {
+pub(super) fn render_settings_errors() -> Html {
     let settings = BankSettings::current();
     html! { @if !settings.load_errors.is_empty() {
         (layout::render_message(MessageSeverity::Warning, &html! { @for error in &settings.load_errors { p { (error) } } }))
@@ -191,7 +191,7 @@ pub(super) fn render_settings_errors() -> Markup {
 }
 
 /// Renders a risk class or another status of the API as a badge.
-pub(super) fn status_badge(name: &str) -> Markup {
+pub(super) fn status_badge(name: &str) -> Html {
     render_badge(StatusColour::from_status_name(name), &localized_ledger_term(name))
 }
 
@@ -201,7 +201,7 @@ pub(super) fn customer_state_name(state: &str) -> String {
 }
 
 /// Renders the days past due as a badge.
-pub(super) fn arrears_badge(days_past_due: u32) -> Markup {
+pub(super) fn arrears_badge(days_past_due: u32) -> Html {
     let strings = &MessageCatalog::current().staff_pages;
     let text = match days_past_due {
         0 => strings.up_to_date.to_owned(),
@@ -212,17 +212,17 @@ pub(super) fn arrears_badge(days_past_due: u32) -> Markup {
 }
 
 /// Renders a loan's status as a badge: its arrears while it is active, and otherwise its state.
-pub(super) fn loan_status_badge(loan: &LoanResponse) -> Markup {
+pub(super) fn loan_status_badge(loan: &LoanResponse) -> Html {
     if loan.state == "active" { arrears_badge(loan.days_past_due) } else { status_badge(&loan.state) }
 }
 
 /// Renders a section that could not be loaded, so that the rest of its page remains usable.
-pub(super) fn unavailable_section(error: &Error) -> Markup {
+pub(super) fn unavailable_section(error: &Error) -> Html {
     layout::render_message(MessageSeverity::Warning, &html! { p { (error.message) } })
 }
 
 /// Renders a link to a transfer. Empty for the bank's internal transfers, whose ids mean nothing to users.
-pub(super) fn transfer_link(transfer: &Transfer) -> Markup {
+pub(super) fn transfer_link(transfer: &Transfer) -> Html {
     let name = format_id(transfer.id.get());
     // Long ids are not useful to display.
     let strings = &MessageCatalog::current().staff_pages;
@@ -242,12 +242,12 @@ pub(super) fn format_business_date(date: BusinessDate) -> String {
 }
 
 /// Renders a date in a table column, without line breaks on narrow screens.
-pub(super) fn render_date_cell(day: impl std::fmt::Display) -> Markup {
+pub(super) fn render_date_cell(day: impl std::fmt::Display) -> Html {
     html! { span.day { (day) } }
 }
 
 /// Renders a payment's counterparty. For a loan payment this is the bank.
-pub(super) fn render_counterparty(party: AccountId) -> Markup {
+pub(super) fn render_counterparty(party: AccountId) -> Html {
     if fen_ledger::control_role(party).is_some() {
         return html! { (MessageCatalog::current().staff_pages.banks_loans) };
     }
@@ -259,8 +259,8 @@ pub(super) fn render_counterparty(party: AccountId) -> Markup {
 pub(super) fn render_cached_aggregate<T>(
     id: &str,
     sum: &CachedAggregate<T>,
-    render: impl FnOnce(&T) -> Markup,
-) -> Markup {
+    render: impl FnOnce(&T) -> Html,
+) -> Html {
     let strings = &MessageCatalog::current().staff_pages;
     let seconds = sum.value_with_age.as_ref().map_or(0, |(_, age)| age.as_secs());
     html! {
@@ -298,7 +298,7 @@ pub(super) fn format_loan_price(loan: &LoanResponse) -> String {
 }
 
 /// Renders the operation that made a transfer. For a loan posting, it includes the loan and the component that was paid.
-fn describe_entry_kind(transfer: &Transfer, kind: EntryKind) -> Markup {
+fn describe_entry_kind(transfer: &Transfer, kind: EntryKind) -> Html {
     let (strings, subject) = (&MessageCatalog::current().staff_pages, transfer.user_data_128);
     let component =
         [transfer.debit_account_id, transfer.credit_account_id].into_iter().find_map(loan_component_label);
@@ -332,7 +332,7 @@ fn describe_entry_kind(transfer: &Transfer, kind: EntryKind) -> Markup {
 }
 
 /// Renders a short description of a transfer.
-pub(super) fn describe_transfer(transfer: &Transfer) -> Markup {
+pub(super) fn describe_transfer(transfer: &Transfer) -> Html {
     let (flags, kind, strings) =
         (transfer.flags, EntryKind::of(transfer), &MessageCatalog::current().staff_pages);
     let reservation = render_link(

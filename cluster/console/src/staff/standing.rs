@@ -21,7 +21,7 @@ use fen_terms::{Day, Period, PeriodUnit};
 use fen_workflows::files::{PaymentFilesError, Recurrence};
 use fen_workflows::formatting::{format_amount_for_input, format_id};
 use fen_workflows::order::short_number_from_id;
-use maud::{Markup, html};
+use maud::{Html, html};
 use serde_json::json;
 
 /// Payment frequencies: the form value and the corresponding period.
@@ -64,7 +64,7 @@ pub(super) async fn active_instructions(session: &Session, account: AccountId) -
         .collect()
 }
 
-pub(super) fn instructions_table(session: &Session, instructions: &[Instruction]) -> Markup {
+pub(super) fn instructions_table(session: &Session, instructions: &[Instruction]) -> Html {
     let (labels, staff) = (&session.messages().customer_pages, &session.messages().staff_pages);
     if instructions.is_empty() {
         return html! {};
@@ -103,7 +103,7 @@ pub(super) fn render_standing_order_form(
     account: &str,
     ledger: u32,
     input: FormInput<'_>,
-) -> Markup {
+) -> Html {
     let (labels, staff) = (&session.messages().customer_pages, &session.messages().staff_pages);
     let choices = FREQUENCIES.map(|(name, ..)| (name.to_owned(), frequency_label(labels, name).to_owned()));
     let fields = html! {
@@ -161,7 +161,7 @@ pub(super) async fn create_standing_order(Path(account): Path<String>, posted: P
                 @if let Some(day) = day { p { (label) " " (day) } }
             }
         };
-        review::confirm(form, &back, &facts, Markup::default)?;
+        review::confirm(form, &back, &facts, Html::default)?;
         Ok((to.get(), (text, recurring)))
     })
     .await?;

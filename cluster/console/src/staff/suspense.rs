@@ -16,7 +16,7 @@ use fen_book::LoanNumber;
 use fen_connection::Connection;
 use fen_workflows::files::{PaymentFiles, Receipt, to_single_line};
 use fen_workflows::formatting::format_id;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 const SUSPENSE_PATH: &str = "/console/suspense";
 
@@ -59,9 +59,9 @@ pub(super) async fn suspense_page(session: Session) -> PageResult {
     ))
 }
 
-fn render_forms(session: &Session, receipt: u128, loan: &str, input: FormInput<'_>) -> Markup {
+fn render_forms(session: &Session, receipt: u128, loan: &str, input: FormInput<'_>) -> Html {
     let (staff, strings) = (&session.messages().staff_pages, &session.messages().debt_collection);
-    let form = |verb: &str, fields: Markup| {
+    let form = |verb: &str, fields: Html| {
         layout::render_post_form(session, &format!("{SUSPENSE_PATH}/{}/{verb}", format_id(receipt)), &fields)
     };
     let loan = input.render_required_field(staff.loan, "loan", FormFieldKind::Text, loan);

@@ -28,7 +28,7 @@ use fen_workflows::order::{self, CommandOutcome};
 use fen_workflows::payment::{self, PaymentOrder};
 use fen_workflows::reversal::{find_reversal, find_transfer_to_reverse};
 use fen_workflows::state::reservation_state;
-use maud::{Markup, html};
+use maud::{Html, html};
 use std::time::Instant;
 
 /// Returns the payer and the payee of a form on the page of an account.
@@ -138,7 +138,7 @@ async fn respond_to_payment_form(
     from: &str,
     result: Result<(PaymentOrder, CommandOutcome), FormError>,
     template: MessageTemplate,
-    form: impl for<'t> FnOnce(FormInput<'t>, u32) -> (&'static str, Markup),
+    form: impl for<'t> FnOnce(FormInput<'t>, u32) -> (&'static str, Html),
 ) -> PageResult {
     match result {
         Ok((payment, outcome)) => {
@@ -204,7 +204,7 @@ pub(super) async fn transfer_page(session: Session, Path(raw_id): Path<String>) 
 
 /// Renders the user who requested a payment. The lookup may scan far back in history, so the page does not
 /// wait for it.
-async fn render_requester(session: &Session, number: u128, started_at: Instant) -> Markup {
+async fn render_requester(session: &Session, number: u128, started_at: Instant) -> Html {
     let lookup =
         session.cached_history_lookup(format!("requester of {number}"), started_at, move |connection| {
             Ok(connection.requested_by(vec![TransferId::new(number)])?.pop().flatten())
@@ -219,7 +219,7 @@ async fn render_requester(session: &Session, number: u128, started_at: Instant) 
 }
 
 /// Renders the parties and the amount, and the `state` of a reservation.
-async fn render_transfer_details(session: &Session, transfer: &Transfer, state: Option<&str>) -> Markup {
+async fn render_transfer_details(session: &Session, transfer: &Transfer, state: Option<&str>) -> Html {
     let labels = &session.messages().staff_pages;
     let (cash, _) = cash::internal_account_choices(session, transfer.ledger.get()).await;
     let rows = [
@@ -244,7 +244,7 @@ async fn render_transfer_details(session: &Session, transfer: &Transfer, state: 
 }
 
 /// Renders the form that reverses a payment. Loan events are reversed on the loan's page instead.
-fn render_payment_reversal_form(session: &Session, transfer: &Transfer) -> Markup {
+fn render_payment_reversal_form(session: &Session, transfer: &Transfer) -> Html {
     let labels = &session.messages().staff_pages;
     let is_plain = fen_ledger::loan_posting(transfer).is_none()
         && !transfer.flags.intersects(TransferFlags::PENDING.with(TransferFlags::VOID_PENDING_TRANSFER));

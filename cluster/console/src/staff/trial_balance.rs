@@ -23,7 +23,7 @@ use fen_ledger::{AccountSearch, BusinessDate, Direction, Period, StatementQuery,
 use fen_terms::Day;
 use fen_terms::shown::{count, currency, unsigned_money};
 use fen_workflows::formatting::{format_id, format_total};
-use maud::{Markup, html};
+use maud::{Html, html};
 
 /// Accounts per page. Each one requires a balance lookup.
 const ACCOUNTS_PER_PAGE: u32 = 50;
@@ -78,7 +78,7 @@ fn is_part_of(line: &TrialBalanceLine, number: &str) -> bool {
 }
 
 /// Renders all lines, or those behind the account of the chart in the parameter `line`.
-fn render_trial_balance(session: &Session, lines: &[TrialBalanceLine]) -> Markup {
+fn render_trial_balance(session: &Session, lines: &[TrialBalanceLine]) -> Html {
     let (labels, as_of, number) =
         (&session.messages().staff_pages, session.parameter("as_of"), session.parameter("line"));
     let sums = totals_by_ledger(lines);

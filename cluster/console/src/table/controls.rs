@@ -8,7 +8,7 @@ use crate::i18n::fill;
 use crate::session::Session;
 use axum::response::Response;
 use fen_terms::shown::decimal;
-use maud::{Markup, PreEscaped, Render as _, html};
+use maud::{Html, ToHtml as _, html};
 use std::collections::BTreeMap;
 use std::ops::ControlFlow;
 
@@ -29,7 +29,7 @@ pub(crate) fn complete_tables(session: &Session, page: &str) -> ControlFlow<Resp
         if session.parameter("table") == table.number.to_string() {
             return ControlFlow::Break(spreadsheet::download(&table.columns, &table.rows));
         }
-        out.push_str(&table.render().0);
+        out.push_str(&table.render().into_string());
     }
     ControlFlow::Continue(out)
 }
@@ -79,7 +79,7 @@ impl<'a> Table<'a> {
         )
     }
 
-    fn render(&self) -> Markup {
+    fn render(&self) -> Html {
         let (session, strings, count) = (self.session, &self.session.messages().page_layout, self.rows.len());
         let per_page = if session.is_form_response { count.max(1) } else { ROWS_PER_PAGE };
         let pages = count.div_ceil(per_page).max(1);
@@ -94,11 +94,11 @@ impl<'a> Table<'a> {
         html! {
             @if self.has_controls { (self.render_filter()) }
             div.wide id={ "table-" (self.number) } tabindex="0" {
-                (PreEscaped(self.start_tag))
+                (Html::from_already_escaped(self.start_tag.to_owned()))
                 thead { tr { @for (index, column) in self.columns.iter().enumerate() { (self.render_heading(index + 1, column)) } } }
-                tbody { (PreEscaped(&body)) }
+                tbody { (Html::from_already_escaped(body.clone())) }
                 @if count > 1 && self.columns.iter().any(|column| column.has_total) { (self.render_totals()) }
-                (PreEscaped("</table>"))
+                (Html::from_already_escaped_const("</table>"))
             }
             @if !session.is_form_response { p.download {
                 @if count == 0 { (strings.empty_list) " " }
@@ -110,7 +110,7 @@ impl<'a> Table<'a> {
         }
     }
 
-    fn render_filter(&self) -> Markup {
+    fn render_filter(&self) -> Html {
         let (session, label) = (self.session, self.session.messages().page_layout.filter);
         let (filter, page) = (format!("filter{}", self.number), format!("page{}", self.number));
         html! { form.filter method="get" action={ (session.request_path) "#table-" (self.number) } {
@@ -123,24 +123,24 @@ impl<'a> Table<'a> {
     }
 
     /// Renders a heading, which sorts by its column, or reverses that order.
-    fn render_heading(&self, position: usize, column: &Column) -> Markup {
+    fn render_heading(&self, position: usize, column: &Column) -> Html {
         let (sort, ascending, descending) =
             (self.parameter("sort"), position.to_string(), format!("-{position}"));
         let order =
             (sort == ascending).then_some("ascending").or((sort == descending).then_some("descending"));
         let (name, next) =
-            (PreEscaped(&column.name), if sort == ascending { &descending } else { &ascending });
+            (Html::from_already_escaped(column.name.clone()), if sort == ascending { &descending } else { &ascending });
         html! { th scope="col" class=[column.is_figure.then_some("figure")] aria-sort=[order] {
             @if self.has_controls && !column.name.is_empty() { a href=(self.address("sort", next)) { (name) } } @else { (name) }
         } }
     }
 
     /// Renders the totals of all rows that pass the filter, on whichever page they are.
-    fn render_totals(&self) -> Markup {
+    fn render_totals(&self) -> Html {
         html! { tfoot { tr { @for (index, column) in self.columns.iter().enumerate() {
-            td class=[column.is_figure.then_some("figure")] data-name=[column.has_total.then_some(PreEscaped(&column.name))] {
+            td class=[column.is_figure.then_some("figure")] data-name=[column.has_total.then_some(Html::from_already_escaped(column.name.clone()))] {
                 @if column.has_total {
-                    @for sum in totals(self.rows.iter().map(|row| row.texts[index].as_str())).unwrap_or_default() { div { (PreEscaped(sum)) } }
+                    @for sum in totals(self.rows.iter().map(|row| row.texts[index].as_str())).unwrap_or_default() { div { (Html::from_already_escaped(sum)) } }
                 } @else if index == 0 { (self.session.messages().staff_pages.total) }
             }
         } } } }
@@ -150,7 +150,7 @@ impl<'a> Table<'a> {
 /// Keeps the rows that contain every word of a filter, whatever its case and its thousands separators.
 fn filter_rows(rows: &mut Vec<Row<'_>>, filter: &str) {
     let normalise = |text: &str| text.to_lowercase().replace(',', "");
-    let words = normalise(&filter.render().0);
+    let words = normalise(&filter.to_html().into_string());
     rows.retain(|row| {
         let text = normalise(&row.texts.join(" "));
         words.split_whitespace().all(|word| text.contains(word))

@@ -6,7 +6,7 @@
 use super::{Column, Row};
 use axum::http::header;
 use axum::response::{IntoResponse, Response};
-use maud::{PreEscaped, html};
+use maud::{Html, html};
 
 /// The maximum length of a number. Spreadsheets round those with more than 15 digits.
 const NUMBER_CHARS_MAX: usize = 15;
@@ -18,7 +18,7 @@ pub(super) fn download(columns: &[Column], rows: &[Row<'_>]) -> Response {
         let is_number =
             is_figure && plain.len() <= NUMBER_CHARS_MAX && plain.parse().is_ok_and(f64::is_finite);
         let (kind, value) = if is_number { ("Number", plain.as_str()) } else { ("String", text) };
-        PreEscaped(format!("<Cell><Data ss:Type=\"{kind}\">{value}</Data></Cell>"))
+        Html::from_already_escaped(format!("<Cell><Data ss:Type=\"{kind}\">{value}</Data></Cell>"))
     };
     let rows = html! {
         Row { @for column in columns { (cell(&column.name, false)) } }
@@ -29,7 +29,7 @@ pub(super) fn download(columns: &[Column], rows: &[Row<'_>]) -> Response {
          <Workbook xmlns=\"urn:schemas-microsoft-com:office:spreadsheet\" \
          xmlns:ss=\"urn:schemas-microsoft-com:office:spreadsheet\">\n\
          <Worksheet ss:Name=\"Fen\"><Table>\n{}</Table></Worksheet></Workbook>\n",
-        rows.0
+        rows.into_string()
     );
     let disposition = (header::CONTENT_DISPOSITION, "attachment; filename=\"table.xml\"");
     ([(header::CONTENT_TYPE, "application/vnd.ms-excel"), disposition], workbook).into_response()

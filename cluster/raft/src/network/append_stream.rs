@@ -16,7 +16,7 @@ use fen_net::{CallSender, LinkCall, NetError};
 use futures_util::{FutureExt, Stream, StreamExt, stream};
 use openraft::EntryPayload;
 use openraft::base::BoxStream;
-use openraft::raft::{AppendEntriesRequest, StreamAppendResult};
+use openraft::raft::{AppendEntriesRequest, AppendResult};
 use tokio::sync::mpsc;
 use tokio::time::{Instant, timeout_at};
 
@@ -24,7 +24,7 @@ use tokio::time::{Instant, timeout_at};
 const IN_FLIGHT_APPENDS_MAX: usize = 16;
 
 type AppendRequest = AppendEntriesRequest<RaftTypes>;
-type AppendResponse = Result<StreamAppendResult<RaftTypes>, RemoteError>;
+type AppendResponse = Result<AppendResult<RaftTypes>, RemoteError>;
 
 /// Sends the library's requests and returns the responses, which the peer sends in request order. They end after the first failure.
 pub(super) fn open(

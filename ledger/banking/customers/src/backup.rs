@@ -49,7 +49,7 @@ fn list_backups(dir: &Path, extension: &str) -> io::Result<Vec<(Timestamp, PathB
         let time = name.strip_prefix(FILE_PREFIX).and_then(|rest| rest.strip_suffix(extension));
         let time =
             time.and_then(|time| jiff::fmt::strtime::parse(TIME_FORMAT, time).ok()?.to_datetime().ok());
-        let time = time.and_then(|time| time.to_zoned(jiff::tz::TimeZone::UTC).ok());
+        let time = time.and_then(|time| time.to_zoned_datetime(jiff::tz::TimeZone::UTC).ok());
         backups.extend(time.map(|time| (time.timestamp(), path)));
     }
     backups.sort();

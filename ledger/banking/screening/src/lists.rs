@@ -6,6 +6,7 @@ mod annotations;
 mod csv;
 mod xml;
 
+use data_encoding::HEXLOWER;
 use fen_tabular::{EncodingError, TableError, TextEncoding, TextReader};
 use serde::Serialize;
 use sha2::{Digest as _, Sha256};
@@ -144,7 +145,7 @@ impl SanctionsList {
     /// See [`parse`](Self::parse).
     pub fn parse_stored(file: &[u8]) -> Result<Self, ListError> {
         let list = Self::parse(&[fen_tabular::missing_byte_order_mark(file, None), file].concat())?;
-        Ok(Self { hash: format!("{:x}", Sha256::digest(file)), ..list })
+        Ok(Self { hash: HEXLOWER.encode(&Sha256::digest(file)), ..list })
     }
 
     /// Like [`parse`](Self::parse), with the encoding of a bank's own list. The default is UTF-8, and a legacy
@@ -166,7 +167,7 @@ impl SanctionsList {
         if entries.is_empty() {
             return Err(ListError::Empty);
         }
-        Ok(Self { hash: format!("{:x}", Sha256::digest(file)), format, entries })
+        Ok(Self { hash: HEXLOWER.encode(&Sha256::digest(file)), format, entries })
     }
 
     /// Returns the number of names and aliases in all entries.

@@ -5,7 +5,7 @@ use fen_book::{BusinessDate, Timestamp};
 use fen_connection::{Connection, ConnectionError};
 use fen_ledger::Period;
 use fen_terms::Day;
-use jiff::Zoned;
+use jiff::ZonedDateTime;
 use jiff::civil::Date;
 use jiff::tz::TimeZone;
 
@@ -17,7 +17,7 @@ fn business_date(date: Date) -> BusinessDate {
 
 /// Returns today's local date.
 pub fn today() -> BusinessDate {
-    business_date(Zoned::now().date())
+    business_date(ZonedDateTime::now().date())
 }
 
 /// Returns the ledger's business date, or today's local date if it has none yet.
@@ -32,7 +32,7 @@ pub fn local_date_of(timestamp: Timestamp) -> BusinessDate {
 
 fn date_in_zone(timestamp: Timestamp, zone: &TimeZone) -> BusinessDate {
     let instant = jiff::Timestamp::from_nanosecond(timestamp.get().into()).unwrap_or(jiff::Timestamp::MAX);
-    business_date(instant.to_zoned(zone.clone()).date())
+    business_date(instant.to_zoned_datetime(zone.clone()).date())
 }
 
 /// Returns the period of the entries that were booked from one day up to and including another. Either end may be open.
@@ -49,7 +49,7 @@ pub fn timestamp_range(first: BusinessDate, last: BusinessDate) -> (Timestamp, T
     let start_of = |date: BusinessDate| {
         let (year, month, day) = date.day()?.ymd();
         let date = Date::new(year.try_into().ok()?, month.try_into().ok()?, day.try_into().ok()?).ok()?;
-        let start_ns = date.to_zoned(TimeZone::system()).ok()?.timestamp().as_nanosecond();
+        let start_ns = date.to_zoned_datetime(TimeZone::system()).ok()?.timestamp().as_nanosecond();
         u64::try_from(start_ns).ok()
     };
     let end = start_of(BusinessDate::new(last.get().saturating_add(1)));

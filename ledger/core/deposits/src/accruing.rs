@@ -17,12 +17,12 @@ use crate::rate::RATE_UNITS_PER_PERCENT;
 use crate::terms::{Booked, ChargedOverdraft, DepositTerms, MinimumBy, Tier, TierRule};
 use fen_terms::{Day, DayCount};
 use num_bigint::{BigInt, BigUint, Sign};
-use smallvec::{SmallVec, smallvec};
+use smallvec::SmallVec;
 
 /// The total balances of any number of accounts, by the tier whose rate applies.
 #[derive(Clone, Default, PartialEq, Eq, Debug)]
 pub struct BalancesByTier {
-    tiers: SmallVec<[i128; 2]>,
+    tiers: SmallVec<i128, 2>,
     /// The overdrawn total. It is never positive.
     overdrawn: i128,
 }
@@ -97,7 +97,7 @@ impl AccrualCalculator<'_> {
         let Some(reached) = rates.iter().rposition(|tier| balance > signed(tier.above)) else {
             return BalancesByTier::default();
         };
-        let mut tiers = smallvec![0; reached.saturating_add(1)];
+        let mut tiers: SmallVec<i128, 2> = std::iter::repeat_n(0, reached.saturating_add(1)).collect();
         match self.terms.tier_rule {
             TierRule::WholeBalance => tiers[reached] = balance,
             TierRule::ByParts => {

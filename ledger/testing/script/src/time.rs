@@ -17,7 +17,7 @@ pub(crate) fn parse_timestamp(text: &str) -> Result<Timestamp, String> {
         Ok(date) if !base.contains('T') => date.to_datetime(jiff::civil::Time::midnight()),
         _ => base.parse::<DateTime>().map_err(|_| format!("`{base}` is not a day such as 2026-03-02"))?,
     };
-    let start = start.to_zoned(TimeZone::UTC).map_err(|error| error.to_string())?;
+    let start = start.to_zoned_datetime(TimeZone::UTC).map_err(|error| error.to_string())?;
     let nanoseconds = u64::try_from(start.timestamp().as_nanosecond())
         .map_err(|_| format!("`{text}` is before 1970 or after 2554"))?;
     Ok(Timestamp::new(nanoseconds + offset))
@@ -54,7 +54,7 @@ pub(crate) fn parse_duration_seconds(text: &str) -> Result<u32, String> {
 pub(crate) fn format_timestamp(timestamp: Timestamp) -> String {
     let since = SignedDuration::from_nanos_i128(i128::from(timestamp.get()));
     let Ok(time) = jiff::Timestamp::from_duration(since) else { return format!("stamp {timestamp}") };
-    let time = time.to_zoned(TimeZone::UTC);
+    let time = time.to_zoned_datetime(TimeZone::UTC);
     if timestamp.get() % DAY_NS < SECOND_NS {
         time.strftime("%F").to_string()
     } else {

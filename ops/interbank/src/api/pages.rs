@@ -18,11 +18,11 @@ use axum::body::Body;
 use axum::http::request::Parts;
 use axum::http::{HeaderValue, header};
 use axum::response::{IntoResponse as _, Redirect, Response};
-use maud::{DOCTYPE, Markup, PreEscaped, html};
+use maud::{DOCTYPE, Html, html};
 
 const FORM_BYTES_MAX: usize = 16 << 10;
 
-fn render_page(status: u16, title: &str, content: &Markup) -> Response {
+fn render_page(status: u16, title: &str, content: &Html) -> Response {
     let markup = html! {
         (DOCTYPE)
         html lang="en" {
@@ -30,7 +30,7 @@ fn render_page(status: u16, title: &str, content: &Markup) -> Response {
                 meta charset="utf-8";
                 meta name="viewport" content="width=device-width, initial-scale=1";
                 title { (title) " · Fen" }
-                style { (PreEscaped(include_str!("pages.css"))) }
+                style { (Html::from_already_escaped_const(include_str!("pages.css"))) }
             }
             body {
                 nav {

@@ -30,7 +30,7 @@ pub(super) fn original_time_ms(
     settlement_date: Option<Date>,
 ) -> i64 {
     // A repeated message can have a new creation time. A transaction can arrive on the day before its settlement date.
-    let day_before = || settlement_date?.yesterday().ok()?.to_zoned(TimeZone::UTC).ok();
+    let day_before = || settlement_date?.yesterday().ok()?.to_zoned_datetime(TimeZone::UTC).ok();
     let sent_at = accepted_at.or_else(|| day_before().map(|day| day.timestamp()));
     sent_at.map_or(source.created_ms, |at| at.as_millisecond().min(source.created_ms))
 }

@@ -26,7 +26,7 @@ pub(super) fn parse_retry_after(value: &str, now: SystemTime) -> Option<Duration
         return Some(Duration::from_secs(value.parse().unwrap_or(u64::MAX)));
     }
     let date = DATE_FORMATS.into_iter().find_map(|format| DateTime::strptime(format, value).ok())?;
-    let time = SystemTime::from(date.to_zoned(TimeZone::UTC).ok()?.timestamp());
+    let time = SystemTime::try_from(date.to_zoned_datetime(TimeZone::UTC).ok()?.timestamp()).ok()?;
     Some(time.duration_since(now).unwrap_or_default())
 }
 

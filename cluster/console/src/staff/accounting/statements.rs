@@ -19,7 +19,7 @@ use fen_ledger::Total;
 use fen_terms::Day;
 use fen_terms::shown::{count, currency, money};
 use fen_workflows::formatting::format_total;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 /// A date field of a report: its label, its parameter and its value.
 type DateField = (&'static str, &'static str, Day);
@@ -30,7 +30,7 @@ async fn report_page<T: Send + Sync + 'static>(
     title: &str,
     dates: &[DateField],
     load: impl Fn(&dyn Connection, &Chart) -> Result<T, AccountingError> + Send + Sync + 'static,
-    render: impl Fn(&Chart, &T) -> Markup,
+    render: impl Fn(&Chart, &T) -> Html,
 ) -> PageResult {
     let chart = match chart_of_accounts_or_notice() {
         Ok(chart) => chart,
@@ -109,8 +109,8 @@ pub(super) async fn journal_page(session: Session) -> PageResult {
 fn render_statements(
     statements: &[FinancialStatement],
     day: Day,
-    render: fn(&FinancialStatement, Day) -> Markup,
-) -> Markup {
+    render: fn(&FinancialStatement, Day) -> Html,
+) -> Html {
     html! {
         @if statements.is_empty() { p.quiet { (MessageCatalog::current().reports.no_data) } }
         @for statement in statements { h2 { (currency(statement.ledger)) } (render(statement, day)) }
@@ -122,7 +122,7 @@ fn section_total(statement: &FinancialStatement, kind: AccountKind) -> i128 {
 }
 
 /// Renders the accounts of one kind with their total. Equity includes the result that is not yet closed.
-fn render_account_kind_section(statement: &FinancialStatement, day: Day, kind: AccountKind) -> Markup {
+fn render_account_kind_section(statement: &FinancialStatement, day: Day, kind: AccountKind) -> Html {
     let (staff, strings) = (&MessageCatalog::current().staff_pages, &MessageCatalog::current().reports);
     let title = match kind {
         AccountKind::Asset => strings.assets,
@@ -152,7 +152,7 @@ fn accounts_address(number: &str, day: Day) -> String {
     format!("/console/trial-balance?as_of={day}&line={}", percent_encode(number))
 }
 
-fn render_balance_sheet(sheet: &FinancialStatement, day: Day) -> Markup {
+fn render_balance_sheet(sheet: &FinancialStatement, day: Day) -> Html {
     let (staff, strings) = (&MessageCatalog::current().staff_pages, &MessageCatalog::current().reports);
     let (assets, liabilities) =
         (section_total(sheet, AccountKind::Asset), section_total(sheet, AccountKind::Liability));
@@ -168,7 +168,7 @@ fn render_balance_sheet(sheet: &FinancialStatement, day: Day) -> Markup {
     }
 }
 
-fn render_income_statement(statement: &FinancialStatement, day: Day) -> Markup {
+fn render_income_statement(statement: &FinancialStatement, day: Day) -> Html {
     let strings = &MessageCatalog::current().reports;
     let amount = |minor: i128| html! { (money(statement.ledger, minor)) };
     html! {
@@ -181,7 +181,7 @@ fn render_income_statement(statement: &FinancialStatement, day: Day) -> Markup {
     }
 }
 
-fn render_journal(chart: &Chart, journal: &DayJournal) -> Markup {
+fn render_journal(chart: &Chart, journal: &DayJournal) -> Html {
     let (staff, strings) = (&MessageCatalog::current().staff_pages, &MessageCatalog::current().reports);
     let row = |line: &JournalLine<'_>| {
         let to = accounts_address(line.account_number, journal.day);

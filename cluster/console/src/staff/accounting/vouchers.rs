@@ -24,7 +24,7 @@ use fen_customers::{CustomerFile, CustomerReply, CustomerRequest};
 use fen_terms::shown::unsigned_money;
 use fen_workflows::formatting::format_id;
 use fen_workflows::voucher::{self, PostedVoucher};
-use maud::{Markup, html};
+use maud::{Html, html};
 
 const VOUCHERS_URL_PATH: &str = "/console/vouchers";
 
@@ -81,7 +81,7 @@ fn render_voucher_form(
     accounts: &[Account],
     refresh: Option<&str>,
     input: FormInput<'_>,
-) -> Markup {
+) -> Html {
     let (staff, strings) = (&session.messages().staff_pages, &session.messages().reports);
     let row = |line: usize| {
         let cell = |(field, label): (&str, &str)| {
@@ -107,7 +107,7 @@ fn render_voucher_form(
     layout::render_post_form(session, VOUCHERS_URL_PATH, &fields)
 }
 
-fn render_posted_vouchers(session: &Session, vouchers: &[PostedVoucher], accounts: &[Account]) -> Markup {
+fn render_posted_vouchers(session: &Session, vouchers: &[PostedVoucher], accounts: &[Account]) -> Html {
     let (staff, strings) = (&session.messages().staff_pages, &session.messages().reports);
     let row = |posted: &PostedVoucher| {
         let voucher = &posted.voucher;

@@ -24,7 +24,7 @@ use fen_ledger::LoanNumber;
 use fen_terms::shown::{currency, money};
 use fen_workflows::collections;
 use fen_workflows::formatting::{format_amount_for_input, format_id};
-use maud::{Markup, html};
+use maud::{Html, html};
 
 /// The actions on a case.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -119,7 +119,7 @@ pub(super) async fn case_page(session: Session, Path(loan_param): Path<String>) 
     Ok(layout::page(&session, &fill!(strings.case_of, loan), &body))
 }
 
-fn render_promises(case: &CollectionCase) -> Markup {
+fn render_promises(case: &CollectionCase) -> Html {
     let (staff, strings) =
         (&MessageCatalog::current().staff_pages, &MessageCatalog::current().debt_collection);
     let row = |promise: &PaymentPromise| {
@@ -135,7 +135,7 @@ fn render_promises(case: &CollectionCase) -> Markup {
 }
 
 /// Renders the borrower's contact notes, including those on their other loans.
-fn render_contact_notes(details: &CustomerDetails) -> Markup {
+fn render_contact_notes(details: &CustomerDetails) -> Html {
     let (staff, strings) =
         (&MessageCatalog::current().staff_pages, &MessageCatalog::current().debt_collection);
     let row = |note: &ContactNote| {
@@ -154,7 +154,7 @@ fn render_case_form(
     case: &CollectionCase,
     kind: CollectionCaseForm,
     input: FormInput<'_>,
-) -> Markup {
+) -> Html {
     let (staff, strings) = (&session.messages().staff_pages, &session.messages().debt_collection);
     let fields = match kind {
         CollectionCaseForm::AddContactNote => html! {

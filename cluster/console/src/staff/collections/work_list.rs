@@ -21,7 +21,7 @@ use fen_terms::shown::{count, currency, money};
 use fen_workflows::collections;
 use fen_workflows::formatting::format_id;
 use futures_util::future::join_all;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 const WORK_LIST_URL_PATH: &str = "/console/collections";
 
@@ -132,7 +132,7 @@ pub(super) async fn work_list_page(session: Session) -> PageResult {
 }
 
 /// Renders the fields that differ between the two lists.
-fn render_work_list_filters(session: &Session) -> Markup {
+fn render_work_list_filters(session: &Session) -> Html {
     let (staff, strings) = (&session.messages().staff_pages, &session.messages().debt_collection);
     if is_upcoming_dues_view(session) {
         let choices = DAYS_AHEAD_CHOICES.map(|days| (days.to_string(), days.to_string()));
@@ -153,7 +153,7 @@ fn render_work_list(
     list: &WorkList,
     contacts: &[CustomerDetails],
     is_dues: bool,
-) -> Markup {
+) -> Html {
     let (staff, strings) = (&session.messages().staff_pages, &session.messages().debt_collection);
     let row = |(case, contact): (&CollectionCase, &CustomerDetails)| {
         let (loan, phone) = (format_id(case.loan_id.0), contact.get(DetailField::Phone));
@@ -197,7 +197,7 @@ fn render_work_list(
 }
 
 /// Renders a case's latest promise and reminder.
-fn render_last_promise_and_reminder(session: &Session, case: &CollectionCase) -> Markup {
+fn render_last_promise_and_reminder(session: &Session, case: &CollectionCase) -> Html {
     let strings = &session.messages().debt_collection;
     html! {
         @if let Some(promise) = case.promises.last() {

@@ -1,5 +1,6 @@
 //! The result page of a file check: the findings of `fen batch check`, and the form that submits the file.
 
+use crate::components::is_blank;
 use crate::i18n::{MessageTemplate, Staff, fill};
 use crate::layout::{self, MessageSeverity, render_key_metrics};
 use crate::posted::PostedForm;
@@ -9,14 +10,14 @@ use fen_payments::repeats::{DuplicateItem, NonDuplicatePayment};
 use fen_payments::values::{currency_code, format_money};
 use fen_terms::shown::{count, decimal};
 use fen_workflows::files::FileCheckResult;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 pub(super) fn render_payment_file_check_page(
     posted: &PostedForm,
     check: &FileCheckResult,
     upload: u128,
-    payee_check: &Markup,
-) -> Markup {
+    payee_check: &Html,
+) -> Html {
     let strings = &posted.session.messages().staff_pages;
     let (checked, file) = (&check.inspection.validation_summary, &check.inspection.registry_record);
     let [transfers, disbursements, repayments] = checked.action_counts;
@@ -37,12 +38,12 @@ pub(super) fn render_payment_file_check_page(
         (strings.repayments, repayments),
     ];
     let kinds = kinds.into_iter().filter(|(_, items)| *items > 0);
-    let metrics: Vec<(&str, Markup)> =
+    let metrics: Vec<(&str, Html)> =
         metrics.into_iter().chain(kinds.map(|(name, items)| (name, html! { (count(items)) }))).collect();
     html! {
         p.quiet { (file.format) }
         (render_key_metrics(&metrics))
-        @if !check.needs_review() && payee_check.0.is_empty() { (layout::render_message(MessageSeverity::Success, &html! { p { (strings.no_errors) } })) }
+        @if !check.needs_review() && is_blank(&payee_check) { (layout::render_message(MessageSeverity::Success, &html! { p { (strings.no_errors) } })) }
         (render_warnings(strings, check))
         (payee_check)
         (render_item_errors(strings, checked.invalid_item_count, strings.rejected_as_invalid, &checked.error_samples))
@@ -53,7 +54,7 @@ pub(super) fn render_payment_file_check_page(
 }
 
 /// Renders warnings about behaviour that the user may not expect.
-fn render_warnings(strings: &Staff, check: &FileCheckResult) -> Markup {
+fn render_warnings(strings: &Staff, check: &FileCheckResult) -> Html {
     let (inspection, file) = (&check.inspection, &check.inspection.registry_record);
     let mut notes: Vec<String> = Vec::new();
     if let Some(state) = check.existing_state {
@@ -96,7 +97,7 @@ fn render_item_errors(
     total: u64,
     title: MessageTemplate,
     listed: &[(u64, String, ItemError)],
-) -> Markup {
+) -> Html {
     if total == 0 {
         return html! {};
     }
@@ -113,7 +114,7 @@ fn render_item_errors(
     }
 }
 
-fn render_duplicate_items(strings: &Staff, check: &FileCheckResult) -> Markup {
+fn render_duplicate_items(strings: &Staff, check: &FileCheckResult) -> Html {
     if check.duplicates.count == 0 {
         return html! {};
     }
@@ -143,7 +144,7 @@ fn render_duplicate_items(strings: &Staff, check: &FileCheckResult) -> Markup {
     }
 }
 
-fn render_submit_form(posted: &PostedForm, check: &FileCheckResult, upload: u128) -> Markup {
+fn render_submit_form(posted: &PostedForm, check: &FileCheckResult, upload: u128) -> Html {
     let strings = &posted.session.messages().staff_pages;
     let fields = html! {
         input type="hidden" name="upload" value=(format!("{upload:x}"));

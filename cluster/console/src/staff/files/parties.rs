@@ -8,13 +8,13 @@ use fen_book::AccountId;
 use fen_payments::values::{currency_code, format_money};
 use fen_terms::shown::{count, decimal};
 use fen_workflows::files::{FileParties, PartyTotal};
-use maud::{Markup, html};
+use maud::{Html, html};
 
 /// The maximum number of accounts per table.
 const ROWS_MAX: usize = 2_000;
 
 /// Renders the parties, or a warning if this console cannot read the file.
-pub(super) fn render_parties_section(session: &Session, parties: Option<&FileParties>) -> Markup {
+pub(super) fn render_parties_section(session: &Session, parties: Option<&FileParties>) -> Html {
     let strings = &session.messages().staff_pages;
     let Some(parties) = parties else {
         return layout::render_message(
@@ -30,7 +30,7 @@ pub(super) fn render_parties_section(session: &Session, parties: Option<&FilePar
     }
 }
 
-fn render_party_totals(session: &Session, totals: &[PartyTotal]) -> Markup {
+fn render_party_totals(session: &Session, totals: &[PartyTotal]) -> Html {
     let strings = &session.messages().staff_pages;
     let row = |total: &PartyTotal| {
         [

@@ -10,7 +10,7 @@ use fen_connection::ConnectionError;
 use fen_customers::{CustomerFile, DetailField};
 use fen_workflows::customer;
 use fen_workflows::files::{NAMED_PAYEES_MAX, NamedPayees};
-use maud::{Markup, html};
+use maud::{Html, html};
 
 /// The maximum number of differences that are listed.
 const ROWS_MAX: usize = 50;
@@ -55,7 +55,7 @@ fn find_payee_name_mismatches(
 }
 
 /// Renders the differences, if there are any.
-pub(super) async fn render_payee_name_mismatches(session: &Session, payees: NamedPayees) -> Markup {
+pub(super) async fn render_payee_name_mismatches(session: &Session, payees: NamedPayees) -> Html {
     let strings = &session.messages().staff_pages;
     if payees.is_empty() {
         return html! {};

@@ -8,7 +8,7 @@ use crate::session::Session;
 use axum::extract::Path;
 use axum::http::header;
 use axum::response::IntoResponse;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 /// The byte-order mark, by which spreadsheets recognise UTF-8.
 const BYTE_ORDER_MARK: &str = "\u{feff}";
@@ -37,7 +37,7 @@ fn template_title(strings: &People, name: &str) -> &'static str {
 }
 
 /// Renders the download links.
-pub(super) fn render_template_links(session: &Session) -> Markup {
+pub(super) fn render_template_links(session: &Session) -> Html {
     let strings = &session.messages().customer_pages;
     html! {
         p { (strings.templates) " "

@@ -20,7 +20,7 @@ use fen_book::{AccountId, LoanNumber};
 use fen_connection::Connection;
 use fen_workflows::formatting::format_id;
 use fen_workflows::order::change_agreement;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 /// The fields that can identify a form's subject.
 const TARGET_ID_FIELDS: [&str; 6] =
@@ -120,7 +120,7 @@ fn render_command_form(
     subject: PresetFields<'_>,
     products: &[(String, String)],
     input: FormInput<'_>,
-) -> Markup {
+) -> Html {
     let ((title, help), fields) = (title_and_explanation(command), visible_fields(command));
     let kinds: Vec<(String, String)> = CollateralKind::ALL
         .iter()
@@ -157,7 +157,7 @@ pub(super) fn render_permitted_forms(
     commands: &[MicrofinanceForm],
     subject: PresetFields<'_>,
     products: &[(String, String)],
-) -> Markup {
+) -> Html {
     html! { @for command in commands.iter().copied() {
         @if session.has_permission(command.operation().permission()) {
             details name="act" { summary { (title_and_explanation(command).0) } (render_command_form(session, command, subject, products, FormInput::default())) }
@@ -170,7 +170,7 @@ pub(super) fn render_row_action(
     session: &Session,
     command: MicrofinanceForm,
     subject: PresetFields<'_>,
-) -> Markup {
+) -> Html {
     html! { @if session.has_permission(command.operation().permission()) {
         (layout::render_post_form(session, &format!("/console/microfinance/{}", command.operation().name()), &html! {
             @for (name, value) in subject { input type="hidden" name=(name) value=(value); }
@@ -181,7 +181,7 @@ pub(super) fn render_row_action(
 }
 
 /// Renders the form that sets how cover lowers a product's provisions.
-pub(in crate::staff) fn provision_relief_policy_form(session: &Session, product: &str) -> Markup {
+pub(in crate::staff) fn provision_relief_policy_form(session: &Session, product: &str) -> Html {
     render_permitted_forms(
         session,
         &[MicrofinanceForm::SetCoverPolicy],

@@ -17,13 +17,13 @@ use fen_json::microfinance::{CollateralResponse, GuaranteeResponse, LoanSecurity
 use fen_json::responses::{Id, MinorUnits};
 use fen_terms::shown::{currency, decimal, money};
 use fen_workflows::formatting::format_id;
-use maud::{Markup, html};
+use maud::{Html, html};
 
-fn render_account_link(account: Id) -> Markup {
+fn render_account_link(account: Id) -> Html {
     show::account_with_holder(AccountId::new(account.0))
 }
 
-fn account_collateral_link(account: Id, label: &str) -> Markup {
+fn account_collateral_link(account: Id, label: &str) -> Html {
     show::render_link(&format!("/console/accounts/{}/security", format_id(account.0)), label)
 }
 
@@ -79,7 +79,7 @@ fn loan_preset_fields(security: &LoanSecurityResponse) -> Vec<(&'static str, Str
     vec![("account_id", format_id(security.account_id.0)), ("loan_id", format_id(security.loan_id.0))]
 }
 
-fn render_guarantors(session: &Session, security: &LoanSecurityResponse) -> Markup {
+fn render_guarantors(session: &Session, security: &LoanSecurityResponse) -> Html {
     let (staff, strings) = (&session.messages().staff_pages, &session.messages().loan_servicing);
     let row = |guarantee: &GuaranteeResponse| {
         let mut subject = loan_preset_fields(security);
@@ -99,7 +99,7 @@ fn render_guarantors(session: &Session, security: &LoanSecurityResponse) -> Mark
     render_table(security.guarantees.iter().map(row))
 }
 
-fn render_pledges(session: &Session, security: &LoanSecurityResponse) -> Markup {
+fn render_pledges(session: &Session, security: &LoanSecurityResponse) -> Html {
     let (staff, strings) = (&session.messages().staff_pages, &session.messages().loan_servicing);
     let row = |pledge: &PledgeResponse| {
         let mut subject = loan_preset_fields(security);
@@ -167,7 +167,7 @@ pub(super) async fn account_collateral_page(
     Ok(layout::page(&session, strings.account_security, &body))
 }
 
-fn render_collateral_register(session: &Session, ledger: u32, collateral: &[CollateralResponse]) -> Markup {
+fn render_collateral_register(session: &Session, ledger: u32, collateral: &[CollateralResponse]) -> Html {
     let (staff, strings) = (&session.messages().staff_pages, &session.messages().loan_servicing);
     let row = |item: &CollateralResponse| {
         [

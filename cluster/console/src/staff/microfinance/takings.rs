@@ -12,9 +12,9 @@ use fen_json::microfinance::TakingsLoanResponse;
 use fen_json::responses::MinorUnits;
 use fen_terms::shown::{decimal, money};
 use fen_workflows::formatting::format_id;
-use maud::{Markup, html};
+use maud::{Html, html};
 
-pub(in crate::staff) fn render_takings_terms(loan: &TakingsLoanResponse) -> Markup {
+pub(in crate::staff) fn render_takings_terms(loan: &TakingsLoanResponse) -> Html {
     let (staff, strings) =
         (&MessageCatalog::current().staff_pages, &MessageCatalog::current().loan_servicing);
     let amount = |sum: MinorUnits| html! { (money(loan.ledger, sum.0)) };
@@ -34,7 +34,7 @@ pub(in crate::staff) fn render_takings_terms(loan: &TakingsLoanResponse) -> Mark
 }
 
 /// Renders for each account the form for a new takings loan, and a link to the account's security.
-pub(in crate::staff) async fn render_account_actions(session: &Session, accounts: &[Account]) -> Markup {
+pub(in crate::staff) async fn render_account_actions(session: &Session, accounts: &[Account]) -> Html {
     let strings = &session.messages().loan_servicing;
     let may_lend = session.has_permission(MicrofinanceForm::Disburse.operation().permission());
     let products = if may_lend { product_choices(session).await } else { Vec::new() };

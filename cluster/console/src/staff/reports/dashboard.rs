@@ -20,7 +20,7 @@ use fen_ledger::reports::Portfolio;
 use fen_terms::shown::{count, currency, money};
 use fen_workflows::collections;
 use fen_workflows::formatting::format_percentage;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 /// The tone of each of the [`DAYS_PAST_DUE_BUCKETS`].
 const AGEING_BUCKET_COLOURS: [StatusColour; 6] = [
@@ -67,7 +67,7 @@ pub(super) async fn dashboard_page(session: Session) -> PageResult {
     Ok(layout::page(&session, strings.dashboard, &html! { (body) (render_toolbar(&links)) }))
 }
 
-fn currency_section(dashboard: &DashboardReports, ledger: u32) -> Markup {
+fn currency_section(dashboard: &DashboardReports, ledger: u32) -> Html {
     let (staff, strings) = (&MessageCatalog::current().staff_pages, &MessageCatalog::current().reports);
     let rows = rows_by_date(&dashboard.monthly_quality_history, ledger);
     let Some((now, earlier)) = rows.split_last() else { return html! {} };
@@ -89,13 +89,13 @@ fn currency_section(dashboard: &DashboardReports, ledger: u32) -> Markup {
 }
 
 /// Renders today's figures, each compared with the last month-end if there is one.
-fn key_figures(portfolio: &Portfolio, now: &QualityRow, before: Option<&QualityRow>) -> Markup {
+fn key_figures(portfolio: &Portfolio, now: &QualityRow, before: Option<&QualityRow>) -> Html {
     let (staff, strings) = (&MessageCatalog::current().staff_pages, &MessageCatalog::current().reports);
     let ledger = now.ledger;
     let products = || portfolio.products.iter().filter(|product| product.ledger.get() == ledger);
     let non_performing: i128 = products().map(|product| product.non_performing().get()).sum();
     let provisions: i128 = products().map(|product| product.open.provision.get()).sum();
-    let noted = |value: &str, note: Option<Markup>| html! { (value) @if let Some(note) = note { " " small.note { (note) } } };
+    let noted = |value: &str, note: Option<Html>| html! { (value) @if let Some(note) = note { " " small.note { (note) } } };
     let change = |tone: StatusColour, difference: i128, size: &str| {
         let sign = if difference < 0 { "−" } else { "+" };
         html! { (render_badge(if difference == 0 { StatusColour::Neutral } else { tone }, &format!("{sign}{size}"))) " " (strings.since_month_end) }
@@ -142,7 +142,7 @@ fn key_figures(portfolio: &Portfolio, now: &QualityRow, before: Option<&QualityR
     ])
 }
 
-fn render_ageing_table(now: &QualityRow) -> Markup {
+fn render_ageing_table(now: &QualityRow) -> Html {
     let staff = &MessageCatalog::current().staff_pages;
     let rows = DAYS_PAST_DUE_BUCKETS.iter().zip(AGEING_BUCKET_COLOURS).zip(&now.ageing).map(|((name, tone), principal)| {
         [

@@ -10,10 +10,10 @@ use crate::table::{Cell, render_table};
 use fen_book::collections::GroupBy;
 use fen_json::collections::{PortfolioQuality, QualityRow};
 use fen_terms::shown::{count, currency, money};
-use maud::{Markup, html};
+use maud::{Html, html};
 use std::collections::BTreeSet;
 
-pub(super) fn render(by: GroupBy, groups: &PortfolioQuality, history: &PortfolioQuality) -> Markup {
+pub(super) fn render(by: GroupBy, groups: &PortfolioQuality, history: &PortfolioQuality) -> Html {
     let strings = &MessageCatalog::current().reports;
     html! {
         @if groups.rows.is_empty() { p.quiet { (strings.no_data) } }
@@ -38,7 +38,7 @@ pub(super) fn rows_by_date(report: &PortfolioQuality, ledger: u32) -> Vec<&Quali
     rows
 }
 
-pub(super) fn render_quality_by_group(by: GroupBy, report: &PortfolioQuality, ledger: u32) -> Markup {
+pub(super) fn render_quality_by_group(by: GroupBy, report: &PortfolioQuality, ledger: u32) -> Html {
     let (staff, strings) = (&MessageCatalog::current().staff_pages, &MessageCatalog::current().reports);
     let row = |row: &QualityRow| {
         [
@@ -59,7 +59,7 @@ pub(super) fn render_quality_by_group(by: GroupBy, report: &PortfolioQuality, le
 }
 
 /// Renders the portfolio's size, risk, disbursements and collections over time.
-pub(super) fn render_trend_charts(history: &PortfolioQuality, ledger: u32) -> Markup {
+pub(super) fn render_trend_charts(history: &PortfolioQuality, ledger: u32) -> Html {
     let (staff, strings) = (&MessageCatalog::current().staff_pages, &MessageCatalog::current().reports);
     let (rows, today) = (rows_by_date(history, ledger), history.business_date.map(|date| date.0));
     let days: Vec<String> =

@@ -7,9 +7,9 @@ use crate::table::{Cell, render_table};
 use fen_book::collections::{DAYS_PAST_DUE_BUCKETS, GroupBy, ROLL_RATE_STATES};
 use fen_json::collections::{RollRates, RollRow};
 use fen_terms::shown::money;
-use maud::{Markup, html};
+use maud::{Html, html};
 
-pub(super) fn render(by: GroupBy, rates: &RollRates) -> Markup {
+pub(super) fn render(by: GroupBy, rates: &RollRates) -> Html {
     html! {
         (render_report_sections(by, &rates.rows, |row| (row.ledger, row.group.as_str()), render_roll_rate_matrix))
         p.quiet { (MessageCatalog::current().reports.roll_rates_help) }
@@ -27,7 +27,7 @@ fn roll_rate_cell_colour(from: &str, to: &str) -> StatusColour {
     }
 }
 
-fn render_roll_rate_matrix(ledger: u32, moves: &[&RollRow]) -> Markup {
+fn render_roll_rate_matrix(ledger: u32, moves: &[&RollRow]) -> Html {
     let (staff, strings) = (&MessageCatalog::current().staff_pages, &MessageCatalog::current().reports);
     let row = |from: &str| -> Vec<Cell> {
         let outgoing = || moves.iter().filter(move |row| row.from == from);

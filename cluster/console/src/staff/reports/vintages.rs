@@ -10,20 +10,20 @@ use crate::table::{Cell, render_table};
 use fen_book::collections::GroupBy;
 use fen_json::collections::{VintageCurves, VintagePoint};
 use fen_terms::shown::money;
-use maud::{Markup, html};
+use maud::{Html, html};
 use std::collections::BTreeMap;
 
 /// The maximum number of curves in the chart. With more vintages, it shows an even selection.
 const VINTAGE_CURVES_MAX: usize = 6;
 
-pub(super) fn render(by: GroupBy, curves: &VintageCurves) -> Markup {
+pub(super) fn render(by: GroupBy, curves: &VintageCurves) -> Html {
     html! {
         (render_report_sections(by, &curves.rows, |point| (point.ledger, point.group.as_str()), render_vintage_section))
         p.quiet { (MessageCatalog::current().reports.vintages_help) }
     }
 }
 
-fn render_vintage_section(ledger: u32, points: &[&VintagePoint]) -> Markup {
+fn render_vintage_section(ledger: u32, points: &[&VintagePoint]) -> Html {
     let (staff, strings) = (&MessageCatalog::current().staff_pages, &MessageCatalog::current().reports);
     let mut vintages: BTreeMap<&str, BTreeMap<u32, &VintagePoint>> = BTreeMap::new();
     for point in points {

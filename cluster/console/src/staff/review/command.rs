@@ -14,14 +14,14 @@ use fen_ledger::Body;
 use fen_terms::{Rate, RateBasis};
 use fen_workflows::formatting::{format_reference, parse_id};
 use fen_workflows::loan::LoanResponse;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 /// One event of a command.
 pub(super) struct Event {
     name: String,
     /// The accounts that it names.
     pub(super) accounts: Vec<AccountId>,
-    details: Vec<(&'static str, Markup)>,
+    details: Vec<(&'static str, Html)>,
 }
 
 impl Event {
@@ -29,8 +29,8 @@ impl Event {
         Self { name: name.to_owned(), accounts: Vec::new(), details: Vec::new() }
     }
 
-    fn add(&mut self, label: &'static str, value: Option<impl maud::Render>) {
-        self.details.extend(value.map(|value| (label, value.render())));
+    fn add(&mut self, label: &'static str, value: Option<impl maud::ToHtml>) {
+        self.details.extend(value.map(|value| (label, value.to_html())));
     }
 
     fn add_account(&mut self, label: &'static str, account: AccountId) {
@@ -78,7 +78,7 @@ pub(super) fn agreement_operations(command: &Body) -> Vec<AgreementOperation> {
 }
 
 /// Renders a line for each event of a command. It is empty for a kind of command that no form sends.
-pub(in crate::staff) fn render_command(books: &dyn Connection, command: &Body) -> Markup {
+pub(in crate::staff) fn render_command(books: &dyn Connection, command: &Body) -> Html {
     html! { @for event in describe_events(books, command) {
         p { b { (event.name) } @for (label, value) in &event.details { " · " span.quiet { (label) } " " (value) } }
     } }

@@ -17,7 +17,7 @@ use fen_terms::shown::{currency, money};
 use fen_workflows::formatting::{format_balance, parse_id};
 use fen_workflows::loan::{InstalmentView, LoanResponse, next_due_date_and_amount};
 use fen_workflows::{payment, state};
-use maud::{Markup, html};
+use maud::{Html, html};
 use std::collections::BTreeSet;
 
 fn is_customer_account(account: &Account) -> bool {
@@ -29,7 +29,7 @@ fn format_balance_in_currency(account: &Account) -> String {
 }
 
 /// Renders the effects that a confirmation is bound to.
-pub(super) fn render_effects(books: &dyn Connection, command: &Body, forecast: &Forecast) -> Markup {
+pub(super) fn render_effects(books: &dyn Connection, command: &Body, forecast: &Forecast) -> Html {
     let strings = &MessageCatalog::current().customer_pages;
     match forecast {
         Forecast::Preview(preview) => render_preview(books, command, preview),
@@ -51,7 +51,7 @@ fn rescheduled_loan(books: &dyn Connection, event: &LoanOperation) -> Option<Loa
     books.run_report(report_query::LoanPreview(request)).ok()?.pop()??.loan
 }
 
-fn render_preview(books: &dyn Connection, command: &Body, preview: &Preview) -> Markup {
+fn render_preview(books: &dyn Connection, command: &Body, preview: &Preview) -> Html {
     let staff = &MessageCatalog::current().staff_pages;
     let row = |posting: &Transfer| {
         [
@@ -82,7 +82,7 @@ fn open_instalments(loan: &LoanResponse) -> Vec<&InstalmentView> {
 }
 
 /// Renders a loan as it would be, next to what it is now, and its new schedule.
-fn render_loan_change(books: &dyn Connection, after: &LoanResponse) -> Markup {
+fn render_loan_change(books: &dyn Connection, after: &LoanResponse) -> Html {
     let (staff, strings) =
         (&MessageCatalog::current().staff_pages, &MessageCatalog::current().loan_servicing);
     let ledger = ledger_of(books, borrower_account(after));
@@ -132,7 +132,7 @@ fn render_loan_change(books: &dyn Connection, after: &LoanResponse) -> Markup {
 }
 
 /// Renders the balances of the accounts, and warnings about anything unusual.
-pub(super) fn render_context(books: &dyn Connection, command: &Body, forecast: &Forecast) -> Markup {
+pub(super) fn render_context(books: &dyn Connection, command: &Body, forecast: &Forecast) -> Html {
     let staff = &MessageCatalog::current().staff_pages;
     let afterwards: &[Account] =
         if let Forecast::Preview(preview) = forecast { &preview.accounts } else { &[] };
@@ -156,7 +156,7 @@ pub(super) fn render_context(books: &dyn Connection, command: &Body, forecast: &
 }
 
 /// Detects a first payment to a payee, a repayment of more than is owed, and a balance that would be locked up.
-fn find_warning(books: &dyn Connection, command: &Body, accounts: &[Account]) -> Option<Markup> {
+fn find_warning(books: &dyn Connection, command: &Body, accounts: &[Account]) -> Option<Html> {
     let strings = &MessageCatalog::current().customer_pages;
     if let Body::Transfers(transfers) = command {
         let [transfer] = &transfers[..] else { return None };

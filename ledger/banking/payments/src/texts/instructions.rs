@@ -12,6 +12,7 @@ use crate::encrypted::{self, StorePartWriter};
 use crate::ids::{FileIds, INITIATING_PARTY};
 use crate::item::{FileElement, PaymentFileFormat};
 use data_encoding::HEXLOWER;
+use digest_io::IoWrapper;
 use fen_book::payment_files::BatchAcceptanceMode;
 use sha2::{Digest as _, Sha256};
 use std::fs::{self, File};
@@ -78,10 +79,9 @@ impl InstructionTextWriter {
             return Ok(None);
         }
         let draft = self.temp_dir.path();
-        let mut texts = encrypted::read(&draft.join(FILE_NAMES[0]))?;
-        let mut hash = Sha256::new();
-        io::copy(&mut texts, &mut hash)?;
-        let content: [u8; 32] = hash.finalize().into();
+        let mut hash = IoWrapper(Sha256::new());
+        io::copy(&mut encrypted::read(&draft.join(FILE_NAMES[0]))?, &mut hash)?;
+        let content = hash.0.finalize();
         let hash_prefix =
             content.iter().take(8).fold(0, |hash_prefix: u128, byte| hash_prefix << 8 | u128::from(*byte));
         let key = u128::from(instruction_key_prefix()) << 64 | hash_prefix;

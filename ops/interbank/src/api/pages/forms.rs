@@ -6,7 +6,7 @@ use crate::config::ApiRole;
 use crate::engine::{OrderRequest, PaymentEngine};
 use crate::machine::PaymentPhase;
 use crate::payment::{PaymentKind, PaymentParty, PaymentRecord};
-use maud::{Markup, html};
+use maud::{Html, html};
 
 /// The fields of the order form: name, label, and whether the field is required.
 const ORDER_FIELDS: [(&str, &str, bool); 7] = [
@@ -23,7 +23,7 @@ pub(super) fn render_order_form(
     engine: &PaymentEngine,
     caller: &ApiCaller<'_>,
     fields: &FormFields,
-) -> Markup {
+) -> Html {
     html! {
         p { "Paid in " (engine.rules.scheme_profile.currency) " through " (engine.rules.scheme_profile.name) "." }
         form.order method="post" action="/new" {
@@ -57,7 +57,7 @@ pub(super) fn parse_order_form(fields: &FormFields) -> OrderRequest {
     }
 }
 
-fn render_select_field(label: &str, name: &str, options: &[(&str, &str)]) -> Markup {
+fn render_select_field(label: &str, name: &str, options: &[(&str, &str)]) -> Html {
     html! {
         label { (label) select name=(name) required {
             option value="" { "Choose" }
@@ -66,16 +66,16 @@ fn render_select_field(label: &str, name: &str, options: &[(&str, &str)]) -> Mar
     }
 }
 
-fn render_text_field(label: &str, name: &str) -> Markup {
+fn render_text_field(label: &str, name: &str) -> Html {
     html! { label { (label) input name=(name); } }
 }
 
-pub(super) fn render_operation_forms(caller: &ApiCaller<'_>, payment: &PaymentRecord) -> Markup {
+pub(super) fn render_operation_forms(caller: &ApiCaller<'_>, payment: &PaymentRecord) -> Html {
     let (state, follow_up) = (payment.state, &payment.follow_up);
     let is_unreturned = state.is_posted_to_settlement() && follow_up.latest_return_id.is_none();
     let (is_incoming, is_recalled) =
         (payment.kind == PaymentKind::Incoming, payment.unresolved_recall().is_some());
-    let mut forms: Vec<(&str, &str, Markup)> = Vec::new();
+    let mut forms: Vec<(&str, &str, Html)> = Vec::new();
     if state.phase == PaymentPhase::Held {
         if follow_up.approved_by.is_none() && payment.ordered_by.as_deref() != Some(caller.name()) {
             forms.push(("approve", "Approve", html! {}));

@@ -6,7 +6,7 @@ use crate::ids::PaymentId;
 use crate::payment::{PaymentKind, PaymentParty, PaymentRecord, now_ms, timestamp_from_ms};
 use crate::store::StoreTable;
 use crate::tracker::WorkList;
-use maud::{Markup, html};
+use maud::{Html, html};
 use serde_json::Value;
 
 const OVERVIEW_ROWS_MAX: usize = 10;
@@ -27,7 +27,7 @@ fn format_age(seconds: i64) -> String {
     }
 }
 
-fn render_status_badge(payment: &PaymentRecord) -> Markup {
+fn render_status_badge(payment: &PaymentRecord) -> Html {
     html! {
         span class={ "status " (payment.status_name()) } {
             (payment.status_name().replace('_', " "))
@@ -37,11 +37,11 @@ fn render_status_badge(payment: &PaymentRecord) -> Markup {
     }
 }
 
-fn payment_link(id: &str) -> Markup {
+fn payment_link(id: &str) -> Html {
     html! { a href={ "/payments/" (id) } { code { (id) } } }
 }
 
-fn message_link(hash: &str) -> Markup {
+fn message_link(hash: &str) -> Html {
     html! { a href={ "/messages/" (hash) } { "Message " code { (hash.get(..12).unwrap_or(hash)) } } }
 }
 
@@ -55,7 +55,7 @@ pub(super) fn payment_title(payment: &PaymentRecord) -> String {
     format!("{kind} of {}", payment.currency_amount())
 }
 
-fn render_payments_table(payments: &[PaymentRecord]) -> Markup {
+fn render_payments_table(payments: &[PaymentRecord]) -> Html {
     html! {
         table {
             tr { th { "Payment" } th { "Payer" } th { "Payee" } th { "Status" } th { "Age" } }
@@ -77,7 +77,7 @@ pub(super) fn render_payment_list(
     list: Option<WorkList>,
     name: &str,
     after: Option<PaymentId>,
-) -> Result<Markup, InterbankError> {
+) -> Result<Html, InterbankError> {
     let payments = engine.list_payments(list, after, LIST_ROWS_MAX)?;
     Ok(html! {
         (render_payments_table(&payments))
@@ -87,7 +87,7 @@ pub(super) fn render_payment_list(
     })
 }
 
-pub(super) fn render_overview(engine: &PaymentEngine) -> Result<Markup, InterbankError> {
+pub(super) fn render_overview(engine: &PaymentEngine) -> Result<Html, InterbankError> {
     let (status, currency) = (engine.status_json()?, &engine.rules.scheme_profile.currency);
     let rejected = engine.newest_records(StoreTable::RejectedMessages, OVERVIEW_ROWS_MAX)?;
     Ok(html! {
@@ -122,7 +122,7 @@ pub(super) fn render_overview(engine: &PaymentEngine) -> Result<Markup, Interban
     })
 }
 
-fn render_reconciliation(report: &Value) -> Markup {
+fn render_reconciliation(report: &Value) -> Html {
     html! {
         p {
             "Statement " (json_value_text(&report["statement"])) ": " (json_value_text(&report["matched"])) " entries matched, "
@@ -148,7 +148,7 @@ fn format_party(party: &PaymentParty) -> String {
     parts.into_iter().filter(|part| !part.is_empty()).collect::<Vec<_>>().join(", ")
 }
 
-pub(super) fn render_payment_details(engine: &PaymentEngine, payment: &PaymentRecord) -> Markup {
+pub(super) fn render_payment_details(engine: &PaymentEngine, payment: &PaymentRecord) -> Html {
     let (terms, follow_up) = (&payment.terms, &payment.follow_up);
     let recall = follow_up.recall.as_ref().map(|recall| {
         let status = format!("{:?}", recall.status).to_lowercase();
