@@ -96,7 +96,7 @@ impl<'a> Module<'a> {
                     && !["::", ".", "mod", "fn"].contains(&previous)
                     && rest.first() != Some(&":") =>
                 {
-                    let pairs = rest.chunks_exact(2).take_while(|pair| pair[0] == "::");
+                    let pairs = rest.as_chunks::<2>().0.iter().take_while(|pair| pair[0] == "::");
                     let path: Vec<&str> = [token].into_iter().chain(pairs.map(|pair| pair[1])).collect();
                     // A lowercase name on its own is a variable, unless it is called.
                     if path.len() > 1 || token.starts_with(char::is_uppercase) || rest.first() == Some(&"(") {

@@ -125,7 +125,7 @@ pub fn history_head(
 ) -> LedgerResult<HistoryHead> {
     loop {
         let sealed_chunks = past.journal().map_or(0, Journal::sealed_chunk_count);
-        let sealed = past.journal().map(Journal::segment_hashes).unwrap_or_default();
+        let sealed = past.journal().map_or_default(Journal::segment_hashes);
         let snapshot = past.look(move |book| {
             let tail_start = book.journal_tail().chunks().next().map_or(0, |chunk| chunk.number);
             // If a chunk was evicted after the hashes were read, read them again.

@@ -92,7 +92,7 @@ impl Ledger {
         let filter = *filter;
         match (self.look(move |book| history::tail_transfers(book, &filter))?, self.journal()) {
             (Some(part), Some(journal)) => history::account_transfers(journal, part, &filter),
-            (part, _) => Ok(part.map(history::TailPart::into_tail).unwrap_or_default()),
+            (part, _) => Ok(part.map_or_default(history::TailPart::into_tail)),
         }
     }
 
@@ -104,7 +104,7 @@ impl Ledger {
         let filter = *filter;
         match (self.look(move |book| history::tail_balances(book, &filter))?, self.journal()) {
             (Some(part), Some(journal)) => history::account_balances(journal, part, &filter),
-            (part, _) => Ok(part.map(history::TailPart::into_tail).unwrap_or_default()),
+            (part, _) => Ok(part.map_or_default(history::TailPart::into_tail)),
         }
     }
 

@@ -322,7 +322,7 @@ fn build_statement(
                     let first = before(record_range.start);
                     let last = if record_range.is_empty() { first.clone() } else { before(record_range.end) };
                     match (first, last) {
-                        (Ok(first), Ok(last)) => *bound_balances = Some(first).filter(|_| first == last),
+                        (Ok(first), Ok(last)) => *bound_balances = (first == last).then_some(first),
                         (Err(error), _) | (_, Err(error)) => errors.push(error_message(&error)),
                     }
                 }

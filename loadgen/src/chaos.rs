@@ -196,7 +196,7 @@ fn run_rounds(
     });
     let layout =
         LocalClusterLayout { is_plaintext: sandbox.is_none(), ip_assignment, ..loopback_layout(node_count)? };
-    let launchers = sandbox.as_ref().map(Sandbox::command_prefixes).unwrap_or_default();
+    let launchers = sandbox.as_ref().map_or_default(Sandbox::command_prefixes);
     let processes =
         LocalCluster::start_with_launchers(launchers, program, &layout.ensure_config_files(run_dir)?)?;
     let workload = Workload::plain(config.seed, 1_000, 20);

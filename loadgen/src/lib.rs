@@ -96,5 +96,5 @@ impl ProgressObserver for NoProgress {}
 
 /// Returns the name that an option's value has on the command line and in reports.
 pub(crate) fn value_name(value: &impl clap::ValueEnum) -> String {
-    value.to_possible_value().map(|value| value.get_name().to_owned()).unwrap_or_default()
+    value.to_possible_value().map_or_default(|value| value.get_name().to_owned())
 }

@@ -38,9 +38,8 @@ const DEBIAN_POSTGRESQL_DIR: &str = "/usr/lib/postgresql";
 /// Returns the directory containing `initdb` and `postgres`: the one on `$PATH`, or else that of the newest
 /// Debian package.
 pub(crate) fn postgres_bin_dir() -> Option<PathBuf> {
-    let on_path = std::env::var_os("PATH")
-        .map(|path| std::env::split_paths(&path).collect::<Vec<_>>())
-        .unwrap_or_default();
+    let on_path =
+        std::env::var_os("PATH").map_or_default(|path| std::env::split_paths(&path).collect::<Vec<_>>());
     let packaged =
         std::fs::read_dir(DEBIAN_POSTGRESQL_DIR).into_iter().flatten().flatten().map(|entry| entry.path());
     let mut packaged: Vec<PathBuf> = packaged.collect();

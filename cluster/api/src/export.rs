@@ -27,8 +27,8 @@ pub fn encode_export_request(request: &ExportRequest) -> wire::ExportRequest {
 /// Decodes the export request for one shard.
 pub fn decode_shard_export_request(message: &wire::ShardExportRequest) -> (ExportRequest, ExportPageRequest) {
     let request = message.asked.as_ref();
-    let ids = request.map(|request| &request.account_ids[..]).unwrap_or_default();
-    let ledgers = request.map(|request| &request.ledgers[..]).unwrap_or_default();
+    let ids = request.map_or_default(|request| &request.account_ids[..]);
+    let ledgers = request.map_or_default(|request| &request.ledgers[..]);
     let limit = request.map_or(0, |request| request.limit);
     let export = ExportRequest {
         period: decode_period(request.and_then(|request| request.period.as_ref())),

@@ -87,8 +87,8 @@ impl Finding {
     }
 
     fn to_metadata_item(&self) -> String {
-        let node = self.node.map(|node| format!(";node={node}")).unwrap_or_default();
-        let shard = self.shard.map(|shard| format!(";shard={shard}")).unwrap_or_default();
+        let node = self.node.map_or_default(|node| format!(";node={node}"));
+        let shard = self.shard.map_or_default(|shard| format!(";shard={shard}"));
         format!("{}{node}{shard}", self.code.name())
     }
 

@@ -257,7 +257,7 @@ impl Client {
     ) -> Result<StandingInstructionListing, ClientError> {
         let mut all = StandingInstructionListing::default();
         loop {
-            let after = all.found.last().map(|last| last.name.clone()).unwrap_or_default();
+            let after = all.found.last().map_or_default(|last| last.name.clone());
             let is_first = after.is_empty();
             let message = wire::StandingInstructionQuery {
                 after,

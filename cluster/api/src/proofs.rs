@@ -43,7 +43,7 @@ pub fn encode_tree_head(shard: u32, head: &HistoryHead) -> wire::MerkleTreeHead 
         identity: head.identity,
         business_date: head.business_date.map(BusinessDate::get),
         clock: head.clock.get(),
-        books: head.books.map(Vec::from).unwrap_or_default(),
+        books: head.books.map_or_default(Vec::from),
         ledgers: head.ledgers.iter().map(|(ledger, totals)| encode_ledger_totals(*ledger, totals)).collect(),
     }
 }
@@ -76,7 +76,7 @@ fn encode_merkle_path(path: &[TreeHash]) -> Vec<Vec<u8>> {
 }
 
 fn encode_root(hash: Option<TreeHash>) -> Vec<u8> {
-    hash.map(|hash| hash.bytes().to_vec()).unwrap_or_default()
+    hash.map_or_default(|hash| hash.bytes().to_vec())
 }
 
 /// Proves that a transfer or an operation is among the first records of a tree. The reply has no record if the tree lacks it.

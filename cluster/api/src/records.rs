@@ -176,7 +176,7 @@ pub fn unpack_transfers(bytes: &[u8]) -> Option<Vec<Transfer>> {
     if !bytes.len().is_multiple_of(RECORD_BYTES) {
         return None;
     }
-    bytes.chunks_exact(RECORD_BYTES).map(|record| Transfer::read_from_bytes(record).ok()).collect()
+    bytes.as_chunks::<RECORD_BYTES>().0.iter().map(|record| Transfer::read_from_bytes(record).ok()).collect()
 }
 
 /// The result of creating one account or transfer, in compact form: a timestamp and a status number.
@@ -207,13 +207,13 @@ pub fn unpack_results(bytes: &[u8]) -> Option<Vec<PackedResult>> {
     if !bytes.len().is_multiple_of(RESULT_BYTES) {
         return None;
     }
-    let result = |bytes: &[u8]| {
+    let result = |bytes: &[u8; RESULT_BYTES]| {
         let (timestamp, rest) = bytes.split_first_chunk::<8>()?;
         let (status, _zeros) = rest.split_first_chunk::<2>()?;
         let timestamp = Timestamp::new(u64::from_le_bytes(*timestamp));
         Some(PackedResult { timestamp, status: u16::from_le_bytes(*status) })
     };
-    bytes.chunks_exact(RESULT_BYTES).map(result).collect()
+    bytes.as_chunks::<RESULT_BYTES>().0.iter().map(result).collect()
 }
 
 /// Decodes the statuses of packed results. Returns `None` if this release does not know one.

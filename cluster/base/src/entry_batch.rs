@@ -195,9 +195,11 @@ pub fn entry_batch_origin(entry_batch: &[u8]) -> EntryBatchOrigin {
 
 /// Returns whether an entry batch only advances time.
 pub fn only_advances_time(entry_batch: &[u8]) -> bool {
-    let pulse = |header: &[u8]| header.first_chunk() == Some(&PULSE.to_le_bytes()) && header[4..8] == [0; 4];
+    let pulse = |header: &[u8; HEADER_BYTES]| {
+        header.first_chunk() == Some(&PULSE.to_le_bytes()) && header[4..8] == [0; 4]
+    };
     entry_batch.len().is_multiple_of(HEADER_BYTES)
-        && entry_batch.chunks_exact(HEADER_BYTES).skip(1).all(pulse)
+        && entry_batch.as_chunks::<HEADER_BYTES>().0.iter().skip(1).all(pulse)
 }
 
 /// Decodes the commands of an entry batch.

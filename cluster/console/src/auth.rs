@@ -177,7 +177,7 @@ async fn authenticate_and_run(
                 csrf_secret: seed.clone(),
                 flash_message: flash.clone(),
                 request_path,
-                parameters: Query::try_from_uri(request.uri()).map(|Query(all)| all).unwrap_or_default(),
+                parameters: Query::try_from_uri(request.uri()).map_or_default(|Query(all)| all),
                 is_form_response: *request.method() == Method::POST,
                 message_catalog: MessageCatalog::current(),
             };
@@ -362,8 +362,7 @@ async fn show_login_page(State(site): State<ConsoleState>, request: Request) -> 
     if request.extensions().get::<Session>().is_some() {
         return Redirect::to("/console/").into_response();
     }
-    let seed =
-        request.extensions().get::<FormTokenSeed>().map(FormTokenSeed::login_form_token).unwrap_or_default();
+    let seed = request.extensions().get::<FormTokenSeed>().map_or_default(FormTokenSeed::login_form_token);
     // If the browser presents a login that has ended, show the reason.
     let error =
         read_request_cookie(request.headers(), LOGIN_COOKIE).and_then(|_| site.authenticate(&request).err());
@@ -373,15 +372,13 @@ async fn show_login_page(State(site): State<ConsoleState>, request: Request) -> 
 
 /// Stores a bearer token in the browser if it is valid.
 async fn login_with_token(State(site): State<ConsoleState>, request: Request) -> Response {
-    let seed =
-        request.extensions().get::<FormTokenSeed>().map(FormTokenSeed::login_form_token).unwrap_or_default();
+    let seed = request.extensions().get::<FormTokenSeed>().map_or_default(FormTokenSeed::login_form_token);
     let connection = request.extensions().clone();
     let Ok(fields) = PostedForm::parse_unverified_fields(request).await else {
         return Error::invalid_form_token().into_response();
     };
-    let text = |name: &str| {
-        fields.iter().find(|(key, _)| key == name).map(|(_, value)| value.trim()).unwrap_or_default()
-    };
+    let text =
+        |name: &str| fields.iter().find(|(key, _)| key == name).map_or_default(|(_, value)| value.trim());
     if seed.is_empty() || text("form") != seed {
         let reason = MessageCatalog::current().errors.foreign_form;
         return (StatusCode::FORBIDDEN, login_page(&site, &seed, Some(reason))).into_response();

@@ -28,7 +28,7 @@ impl RecentCustomers {
     /// Returns a user's recently viewed customers, most recent first.
     pub(crate) fn for_user(&self, principal: &str) -> Vec<u64> {
         let all = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        all.get(principal).map(|recent| recent.iter().copied().collect()).unwrap_or_default()
+        all.get(principal).map_or_default(|recent| recent.iter().copied().collect())
     }
 }
 

@@ -130,7 +130,7 @@ fn restore_shard_in_memory(
         installed.map_err(io::Error::other)?;
     }
     let mut draft = store.begin_draft().map_err(io::Error::other)?;
-    for (page, bytes) in contents.pages.iter().zip(pages.chunks_exact(PAGE_BYTES)) {
+    for (page, bytes) in contents.pages.iter().zip(pages.as_chunks::<PAGE_BYTES>().0) {
         draft.put_page(page.id, bytes).map_err(io::Error::other)?;
     }
     draft.finish(&contents.header).map_err(io::Error::other)?;

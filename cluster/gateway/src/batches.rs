@@ -388,7 +388,7 @@ impl Gateway {
             let mut page: wire::StandingInstructionList =
                 self.read_from_directory(request, call.deadline).await?;
             let is_last = page.instructions.len() < limit;
-            query.after = page.instructions.last().map(|last| last.name.clone()).unwrap_or_default();
+            query.after = page.instructions.last().map_or_default(|last| last.name.clone());
             match &visibility {
                 FileVisibility::All => {}
                 FileVisibility::RestrictedToLedgers(scope) => {

@@ -33,7 +33,7 @@ impl Cluster for Gateway {
     async fn init(&self, request: Request<wire::InitClusterRequest>) -> RpcReply<wire::InitClusterReply> {
         let (message, call) = accept(request);
         let administrator = self.initialise(message, &call).await.map_err(to_grpc_status)?;
-        let administrator = administrator.map(|principal| principal.to_string()).unwrap_or_default();
+        let administrator = administrator.map_or_default(|principal| principal.to_string());
         Ok(Response::new(wire::InitClusterReply { administrator }))
     }
 

@@ -140,7 +140,7 @@ impl NodeConsoleHost {
             }
             let plan =
                 tokio::time::timeout_at(deadline, self.node_context.remaining_plan_steps(deadline)).await;
-            plan.ok().and_then(Result::ok).map(|plan| plan.steps).unwrap_or_default()
+            plan.ok().and_then(Result::ok).map_or_default(|plan| plan.steps)
         };
         let (results, plan, releases) =
             tokio::join!(join_all(requests), plan, self.node_context.fetch_node_releases());
@@ -199,7 +199,7 @@ impl Host for NodeConsoleHost {
             (true, Some(principal)) => directory.access_control.permissions(principal),
             (true, None) => return Err(AuthenticationError::Anonymous),
         };
-        let principal = caller.principal.as_ref().map(Principal::to_string).unwrap_or_default();
+        let principal = caller.principal.as_ref().map_or_default(Principal::to_string);
         let channel = self.build_user_channel(peer, headers);
         let options = ClientOptions::new(REQUEST_TIMEOUT, REQUEST_TIMEOUT, None);
         // A page blocks a thread, so it does not retry after `shard_unavailable`. The router has already waited for an

@@ -125,7 +125,7 @@ impl Gateway {
             Vec::new()
         } else {
             let request = wire::Ids::new(reservation_ids.iter().copied());
-            Box::pin(self.lookup_transfers(request, call)).await.map(|found| found.found).unwrap_or_default()
+            Box::pin(self.lookup_transfers(request, call)).await.map_or_default(|found| found.found)
         };
         let reservations: BTreeMap<u128, Transfer> = reservation_ids
             .into_iter()
@@ -141,7 +141,7 @@ impl Gateway {
             Vec::new()
         } else {
             let request = wire::Ids::new(account_ids.iter().copied());
-            self.lookup_positions(&request, call).await.map(|found| found.found).unwrap_or_default()
+            self.lookup_positions(&request, call).await.map_or_default(|found| found.found)
         };
         let accounts = found_by_id(
             &account_ids,

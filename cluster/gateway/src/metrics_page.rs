@@ -107,7 +107,7 @@ fn group_label(group: u32) -> String {
 
 /// Renders all metrics in the Prometheus text format.
 pub(crate) async fn render_prometheus_metrics(context: &NodeContext) -> String {
-    let rendered = RECORDER.get().and_then(Option::as_ref).map(PrometheusHandle::render).unwrap_or_default();
+    let rendered = RECORDER.get().and_then(Option::as_ref).map_or_default(PrometheusHandle::render);
     let mut gauges = GaugeWriter { node: context.node_id.0, prometheus_text: rendered };
     write_group_gauges(context, &mut gauges);
     write_shard_gauges(context, &mut gauges);

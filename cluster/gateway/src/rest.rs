@@ -622,7 +622,7 @@ async fn serve_report(
         Ok(query) => query,
         Err(invalid) => return error_response(&invalid),
     };
-    let path_id = path.iter().next().map(|(_, id)| id).unwrap_or_default();
+    let path_id = path.iter().next().map_or_default(|(_, id)| id);
     match route.parameters {
         ReportParameters::Query(_) => {
             let values = parameters.iter().filter_map(|parameter| {

@@ -35,8 +35,8 @@ mod transport;
 
 pub use authority::{CERTIFICATE_VALIDITY_DAYS, CertificateAuthority};
 pub use credentials::{
-    crypto_provider,
-    CertificateId, ClientAuth, Credentials, PemBundle, certificate_expiry, newest_crls, revoked_certificates,
+    CertificateId, ClientAuth, Credentials, PemBundle, certificate_expiry, crypto_provider, newest_crls,
+    revoked_certificates,
 };
 pub use error::NetError;
 pub use frame::{Frame, FrameBody, FrameKind, HEADER_BYTES, StreamKind};

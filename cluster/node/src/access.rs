@@ -200,9 +200,9 @@ impl NodeAccess {
         }
         let entry = AuditEntry {
             node: self.node,
-            principal: caller.principal.as_ref().map(Principal::to_string).unwrap_or_default(),
+            principal: caller.principal.as_ref().map_or_default(Principal::to_string),
             authentication_method: caller.auth_method.to_owned(),
-            source_address: caller.remote_ip.map(|from| from.to_string()).unwrap_or_default(),
+            source_address: caller.remote_ip.map_or_default(|from| from.to_string()),
             operation: notes.operation.map_or("", Operation::name).to_owned(),
             subject: abbreviate(&notes.target_description).into(),
             api_call: abbreviate(api_call).into(),
@@ -308,7 +308,7 @@ pub(crate) fn attach_caller(request: &PeerRequest) -> Cow<'_, PeerRequest> {
         return Cow::Borrowed(request);
     }
     let (caller, grants_version) =
-        identity.map(|identity| (identity.name().clone(), identity.grants_version())).unwrap_or_default();
+        identity.map_or_default(|identity| (identity.name().clone(), identity.grants_version()));
     let behalf = CallerContext { caller, grants_version, descriptions: descriptions.into() };
     Cow::Owned(PeerRequest::OnBehalfOf(behalf, Box::new(request.clone())))
 }

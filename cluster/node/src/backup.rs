@@ -224,7 +224,7 @@ impl BackupDirectory {
 
     /// Returns a file's name. Encryption binds a file's contents to this name.
     fn name(path: &Path) -> String {
-        path.file_name().map(|name| name.to_string_lossy().into_owned()).unwrap_or_default()
+        path.file_name().map_or_default(|name| name.to_string_lossy().into_owned())
     }
 
     /// Writes a file, encrypted if there is a key.

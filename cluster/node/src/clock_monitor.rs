@@ -90,7 +90,7 @@ async fn compare_peer_clocks(
     round: usize,
 ) -> bool {
     let (directory, local) = (router.directory(), router.node());
-    let mut watched = router.directory_group().map(|group| group.status().voters).unwrap_or_default();
+    let mut watched = router.directory_group().map_or_default(|group| group.status().voters);
     let is_directory_voter = watched.is_empty() || watched.contains(&local);
     if !is_directory_voter && !clocks.has_unaccepted_jump() {
         watched = voters_to_probe_in_round(watched, round);

@@ -140,11 +140,11 @@ fn create_identity_file(disk: &dyn Disk) -> io::Result<(Arc<dyn File>, u64)> {
 }
 
 fn decode_u64s(bytes: &[u8]) -> impl Iterator<Item = u64> {
-    bytes.chunks_exact(8).filter_map(|word| word.first_chunk().copied().map(u64::from_le_bytes))
+    bytes.as_chunks().0.iter().copied().map(u64::from_le_bytes)
 }
 
 fn decode_peer_starts(bytes: &[u8]) -> BTreeMap<u64, NodeStart> {
-    let peers = bytes.chunks_exact(PEER_RECORD_BYTES).filter_map(|peer| {
+    let peers = bytes.as_chunks::<PEER_RECORD_BYTES>().0.iter().filter_map(|peer| {
         let peer: Vec<u64> = decode_u64s(peer).collect();
         let start = NodeStart { data_dir_id: peer[1], start_counter: peer[2], nonce: peer[3] };
         (peer[0] != 0).then_some((peer[0], start))

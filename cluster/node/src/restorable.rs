@@ -125,7 +125,7 @@ impl NodeContext {
 
     /// Returns a health reply with only the fields that describe the backup and the archive.
     pub(crate) fn restorability_health(&self) -> wire::HealthReply {
-        let statuses = self.log_archiver.as_ref().map(LogArchiver::statuses_by_group).unwrap_or_default();
+        let statuses = self.log_archiver.as_ref().map_or_default(LogArchiver::statuses_by_group);
         let (now_ms, findings) =
             (self.shard_router.clocks().now() / 1_000_000, self.health_probe.restorability.findings.lock());
         let logs = statuses.into_iter().filter(|(group, _)| self.needs_archive(GroupId(*group)));
@@ -163,7 +163,7 @@ impl NodeContext {
         let scrub = scrub.clone();
         let checked =
             self.read_backup_files(readable, move |dir, name| dir.check_restorable(name, &mut scrub.lock()));
-        let fault = checked.await.err().map(|error| error.to_string()).unwrap_or_default();
+        let fault = checked.await.err().map_or_default(|error| error.to_string());
         self.health_probe.restorability.update(backup, |findings| {
             if !fault.is_empty() && fault != findings.backup_fault {
                 tracing::error!(%fault, "the latest backup cannot be restored");

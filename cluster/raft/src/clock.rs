@@ -115,7 +115,8 @@ impl HeartbeatTimer {
             let may_campaign =
                 is_voter && !is_leader && since_contact.is_none() && !self.leader_contact.backlog.is_full();
             // A replica that is blocked on its disk cannot store its own vote.
-            let may_campaign = *self.is_election_enabled.borrow_and_update() && may_campaign && !is_disk_stalled;
+            let may_campaign =
+                *self.is_election_enabled.borrow_and_update() && may_campaign && !is_disk_stalled;
             // Each call wakes the library.
             if self.raft.runtime_config().is_elect_enabled() != may_campaign {
                 self.raft.runtime_config().elect(may_campaign);

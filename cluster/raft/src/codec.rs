@@ -10,8 +10,7 @@ use bytes::{Buf, Bytes};
 use fen_net::FrameBody;
 use openraft::EntryPayload;
 use openraft::raft::{
-    AppendEntriesRequest, AppendError, AppendResult, TransferLeaderRequest, VoteRequest,
-    VoteResponse,
+    AppendEntriesRequest, AppendError, AppendResult, TransferLeaderRequest, VoteRequest, VoteResponse,
 };
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;

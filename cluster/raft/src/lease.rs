@@ -115,16 +115,9 @@ mod tests {
         advance(100).await;
         assert!(contact.record_idle_heartbeat() && contact.withholds_vote());
         let jitter: Vec<Duration> = (0..20)
-            .map(|_| {
-                contact
-                    .election_delay(DELAY_BOUNDS[0], DELAY_BOUNDS[1])
-                    .saturating_sub(TEST_LEASE)
-            })
+            .map(|_| contact.election_delay(DELAY_BOUNDS[0], DELAY_BOUNDS[1]).saturating_sub(TEST_LEASE))
             .collect();
-        assert!(
-            jitter.iter().all(|wait| (DELAY_BOUNDS[0]..DELAY_BOUNDS[1]).contains(wait)),
-            "{jitter:?}"
-        );
+        assert!(jitter.iter().all(|wait| (DELAY_BOUNDS[0]..DELAY_BOUNDS[1]).contains(wait)), "{jitter:?}");
         assert!(jitter.iter().any(|wait| *wait != jitter[0]), "{jitter:?}");
         advance(130).await;
         assert!(!contact.withholds_vote() && !contact.record_idle_heartbeat(), "the lease has expired");

@@ -383,7 +383,7 @@ mod tests {
         let mut stalled = log.stalled();
         disk.set_capacity(Some(disk.used_bytes()));
         let voting = tokio::spawn(async move {
-            for term in 1.. {
+            for term in 1..=u64::MAX {
                 log.save_vote(&Vote::new(term, 1)).await.unwrap();
             }
         });

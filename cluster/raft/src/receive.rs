@@ -14,9 +14,7 @@ use bytes::Bytes;
 use fen_net::{Frame, FrameBody, FrameKind, Hello, NodeId, ResponseQueue, Session, SessionFactory};
 use futures_util::{StreamExt, stream};
 use openraft::async_runtime::WatchReceiver;
-use openraft::raft::{
-    AppendEntriesRequest, AppendError, AppendResult, VoteRequest, VoteResponse,
-};
+use openraft::raft::{AppendEntriesRequest, AppendError, AppendResult, VoteRequest, VoteResponse};
 use parking_lot::RwLock;
 use std::collections::HashMap;
 use std::future::Future;
@@ -449,12 +447,9 @@ impl Replica {
         let has_leader = self.leader_contact.withholds_vote() || !self.heartbeat_activity.is_awake();
         let tail = self.log.tail();
         // Only the current leader can give up its lease.
-        let vote = tail.vote().filter(|vote| has_leader && request.leadership_transfer_from != Some(*vote))?;
-        Some(VoteResponse::new(
-            vote,
-            tail.purged_and_last_positions().1.map(LogPosition::log_id),
-            false,
-        ))
+        let vote =
+            tail.vote().filter(|vote| has_leader && request.leadership_transfer_from != Some(*vote))?;
+        Some(VoteResponse::new(vote, tail.purged_and_last_positions().1.map(LogPosition::log_id), false))
     }
 
     async fn handle_request(&self, frame_kind: FrameKind, message: Bytes) -> io::Result<FrameBody> {

@@ -70,8 +70,7 @@ impl StateMachine for HashingStateMachine {
             .lock()
             .unwrap()
             .as_ref()
-            .map(|state_snapshot| state_snapshot.meta.clone())
-            .unwrap_or_default()
+            .map_or_default(|state_snapshot| state_snapshot.meta.clone())
     }
     fn apply(
         &mut self,

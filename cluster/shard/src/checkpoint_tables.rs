@@ -54,7 +54,7 @@ pub(super) fn encode_cluster_table_pages(
     let mut pages: Vec<_> =
         paged(table::CROSS_SHARD_TABLE_ID, books.cross_shard_transfers().to_checkpoint_pages()).collect();
     let slot_ownership =
-        books.slot_ownership().map(slot_ownership::SlotOwnership::to_checkpoint_pages).unwrap_or_default();
+        books.slot_ownership().map_or_default(slot_ownership::SlotOwnership::to_checkpoint_pages);
     pages.extend(paged(slot_ownership::SLOT_OWNERSHIP_TABLE_ID, slot_ownership));
     if !books.grants().is_empty() {
         let grants = serde_json::to_vec(books.grants()).map_err(io::Error::other)?;

@@ -444,7 +444,7 @@ impl ShardReader<'_> {
             }
         }
         let message = |position: &Option<fen_book::AccountWithReservations>| {
-            position.as_ref().map(records::encode_account_position).unwrap_or_default()
+            position.as_ref().map_or_default(records::encode_account_position)
         };
         Ok(encode_protobuf(&wire::AccountsWithPendingTransfers {
             found: found.iter().map(message).collect(),

@@ -109,7 +109,7 @@ pub fn unwrap_command(command: &PackedCommand) -> (u16, &[u8]) {
 
 /// Returns the count of a command's slot check, if it has one.
 pub fn checked_slot_count(command: &PackedCommand) -> Option<u32> {
-    let body = Some(&command.body).filter(|_| command.kind == kind::SLOT_CHECKED)?;
+    let body = (command.kind == kind::SLOT_CHECKED).then_some(&command.body)?;
     SlotCheckedBody::decode(body).map(|checked| checked.slot_count)
 }
 

@@ -212,7 +212,7 @@ impl ShardSnapshot {
                     return Err(io::Error::other("too many pages requested for one chunk"));
                 }
                 let mut pages = vec![0; request.ids.len() * PAGE_BYTES];
-                for (id, page) in request.ids.iter().zip(pages.chunks_exact_mut(PAGE_BYTES)) {
+                for (id, page) in request.ids.iter().zip(pages.as_chunks_mut::<PAGE_BYTES>().0) {
                     self.read_page(contents::unpack_page_id(*id).ok_or_else(eof)?, page)?;
                 }
                 let size = pages.len() as u64;

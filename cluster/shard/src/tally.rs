@@ -32,8 +32,8 @@ impl SettledTransferChecksum {
     /// Adds the totals reported by another shard.
     pub fn add_reported_totals(&mut self, count: u64, checksum: &[u8]) {
         self.count += count;
-        for (sum, half) in self.hash_sum_halves.iter_mut().zip(checksum.chunks_exact(16)) {
-            *sum = sum.wrapping_add(half.first_chunk().map_or(0, |half| u128::from_le_bytes(*half)));
+        for (sum, half) in self.hash_sum_halves.iter_mut().zip(checksum.as_chunks::<16>().0) {
+            *sum = sum.wrapping_add(u128::from_le_bytes(*half));
         }
     }
 
@@ -43,8 +43,8 @@ impl SettledTransferChecksum {
         hasher.update(leg.get().to_le_bytes());
         hasher.update(amount.get().to_le_bytes());
         let hash: [u8; 32] = hasher.finalize().into();
-        for (sum, half) in self.hash_sum_halves.iter_mut().zip(hash.chunks_exact(16)) {
-            *sum = sum.wrapping_add(u128::from_le_bytes(half.try_into().expect("half of 32 bytes is 16")));
+        for (sum, half) in self.hash_sum_halves.iter_mut().zip(hash.as_chunks::<16>().0) {
+            *sum = sum.wrapping_add(u128::from_le_bytes(*half));
         }
         self.count += 1;
     }

@@ -118,7 +118,7 @@ impl TestCluster {
         let directory = tempfile::tempdir().unwrap();
         let addresses = addresses();
         let mut configs = Vec::new();
-        for (node_id, pair) in (1_u64..).zip(addresses.chunks_exact(2)) {
+        for (node_id, pair) in (1_u64..).zip(addresses.as_chunks::<2>().0) {
             let security = match ca {
                 None => SecurityConfig { plaintext: true, ..SecurityConfig::default() },
                 Some(ca) => certificates(directory.path(), node_id, ca),

@@ -33,7 +33,7 @@ fn check(world: &HistoryFixture, days: &[(i32, usize)]) {
         for id in [CASH_ACCOUNT, 9, DORMANT_ACCOUNT] {
             let number = u64::try_from(*posted).unwrap();
             let last = world.entries(id).into_iter().rev().find(|(at, ..)| *at < number);
-            let expected = last.map(|(_, _, balances)| balances).unwrap_or_default();
+            let expected = last.map_or_default(|(_, _, balances)| balances);
             let account = accounts.iter().find(|account| account.id == AccountId::new(id)).unwrap();
             assert_eq!(balances(account), expected, "account {id} on day {day}");
             let period = Period::Booked { first: BusinessDate::new(*day), last: BusinessDate::new(*day) };

@@ -37,7 +37,7 @@ fn check(world: &HistoryFixture) {
     let all: Vec<Transfer> = world.posted_transfers.iter().map(|(transfer, _)| *transfer).collect();
     let request = FeedRequest { limit: 5_000, ..FeedRequest::default() };
     let received = pages(&world.ledger, request);
-    assert!(transfers(&received) == all);
+    assert_eq!(transfers(&received), all);
     let changes: Vec<_> = received.iter().flat_map(|page| &page.changes).collect();
     let accounts = usize::try_from(DORMANT_ACCOUNT).unwrap();
     assert_eq!(changes.len(), accounts + all.len());
@@ -52,7 +52,7 @@ fn check(world: &HistoryFixture) {
     let code_pages =
         pages(&world.ledger, FeedRequest { code: Some(2), limit: 100_000, ..FeedRequest::default() });
     let expected: Vec<Transfer> = all.iter().filter(|transfer| transfer.code.get() == 2).copied().collect();
-    assert!(transfers(&code_pages) == expected);
+    assert_eq!(transfers(&code_pages), expected);
     let none = pages(
         &world.ledger,
         FeedRequest { product: Some(ProductNumber(7)), limit: 100, ..FeedRequest::default() },
@@ -116,7 +116,7 @@ fn feed_returns_every_change_once_in_order() {
         .filter(|(number, _)| !missing.contains(number))
         .map(|(_, (transfer, _))| *transfer)
         .collect();
-    assert!(transfers(&received) == rest);
+    assert_eq!(transfers(&received), rest);
 }
 
 /// Posts transfers with these ids between accounts 1 and 2.

@@ -22,7 +22,7 @@ impl HistoryFixture {
         };
         let before = |timestamp: Timestamp| {
             let last = all.iter().rev().find(|(_, transfer, _)| transfer.timestamp < timestamp);
-            last.map(|(_, _, balances)| *balances).unwrap_or_default()
+            last.map_or_default(|(_, _, balances)| *balances)
         };
         let expected: Vec<_> = all
             .iter()

@@ -76,7 +76,7 @@ impl ChaosFault {
 
     /// Returns all faults that this environment supports.
     fn all_supported(is_sandboxed: bool) -> impl Iterator<Item = Self> {
-        let clock = Some(Self::ClockAhead).filter(|_| has_faketime());
+        let clock = has_faketime().then_some(Self::ClockAhead);
         Self::FAULTS_WITHOUT_SANDBOX
             .into_iter()
             .chain(clock)

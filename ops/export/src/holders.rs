@@ -165,11 +165,9 @@ impl ExportSelection {
         })?;
         for ((customer, ledger, code), sum) in &sums {
             let record = records.get(customer);
-            let text = |field: fn(&CustomerResponse) -> String| {
-                TableCell::Text(record.map(field).unwrap_or_default())
-            };
+            let text = |field: fn(&CustomerResponse) -> String| TableCell::Text(record.map_or_default(field));
             let limit = |field: fn(&CustomerResponse) -> Option<MinorUnits<u128>>| {
-                TableCell::Text(record.and_then(field).map(|minor| minor.to_string()).unwrap_or_default())
+                TableCell::Text(record.and_then(field).map_or_default(|minor| minor.to_string()))
             };
             let [credit_balance, overdrawn] = split_by_sign(sum.balance);
             visit(vec![

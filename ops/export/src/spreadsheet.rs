@@ -123,7 +123,7 @@ fn format_date(date: BusinessDate) -> String {
 /// Formats the UTC date of a timestamp.
 fn calendar_day(timestamp: Timestamp) -> String {
     let days = i32::try_from(timestamp.get() / 86_400_000_000_000).ok();
-    days.and_then(Day::from_number).map(|day| day.to_string()).unwrap_or_default()
+    days.and_then(Day::from_number).map_or_default(|day| day.to_string())
 }
 
 /// Returns a ledger's alphabetic currency code, or its number if it is not a currency.

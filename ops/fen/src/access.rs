@@ -263,8 +263,7 @@ fn format_grants(grants: &[Given]) -> String {
         let ledger = scope.ledgers.first().copied().unwrap_or(0);
         amount.map_or(String::new(), |amount| unsigned_money(ledger, amount))
     };
-    let name =
-        |principal: &Option<Principal>| principal.as_ref().map(Principal::to_string).unwrap_or_default();
+    let name = |principal: &Option<Principal>| principal.as_ref().map_or_default(Principal::to_string);
     Table::of(grants)
         .text("who", |grant| &grant.principal)
         .text("role", |grant| {

@@ -124,7 +124,7 @@ fn list_account_loans(account: u128, connection: &dyn Connection, json: bool) ->
         .number(text!("cli-common-principal-owed"), |loan| money(loan.balances.principal))
         .number(text!("cli-common-past-due"), |loan| money(loan.overdue))
         .text(text!("cli-common-next-due"), |loan| loan.next_due_on.as_deref().unwrap_or_default())
-        .number(text!("cli-common-amount"), |loan| loan.next_due.map(money).unwrap_or_default());
+        .number(text!("cli-common-amount"), |loan| loan.next_due.map_or_default(money));
     print_text(&table.render())
 }
 
@@ -151,7 +151,7 @@ fn format_loan(loan: &LoanResponse, ledger: u32) -> String {
         account = loan.account_id,
         as_of = loan.as_of
     );
-    let price = print::format_rate_and_annual_cost(loan).map(|price| price + "\n").unwrap_or_default();
+    let price = print::format_rate_and_annual_cost(loan).map_or_default(|price| price + "\n");
     let state = translate_line!(
         "cli-loan-status-amounts-in-currency-price",
         status = format_status(loan),

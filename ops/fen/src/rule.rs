@@ -206,8 +206,7 @@ pub(crate) fn place_or_release_hold(arguments: &HoldArguments, json: bool) -> Re
             ),
         ),
         HoldCommand::Release { by, .. } => {
-            let exception =
-                formatted_amount.map(|left| translate!("cli-rule-except-left", left)).unwrap_or_default();
+            let exception = formatted_amount.map_or_default(|left| translate!("cli-rule-except-left", left));
             let held = translate!(
                 "cli-rule-hold-of-account",
                 reference = print::format_id(reference),
@@ -264,8 +263,7 @@ fn show_account_rules(id: u128, connection: &dyn Connection, json: bool) -> Resu
     let holds = holds.iter().map(|held| {
         let amount = held.held_minor_units().map_or_else(|| translate!("cli-rule-everything"), money);
         let awaiting = join_list(held.waits_for.iter().map(format_id).collect());
-        let awaiting =
-            awaiting.map(|names| translate!("cli-rule-awaiting-agreement-of", names)).unwrap_or_default();
+        let awaiting = awaiting.map_or_default(|names| translate!("cli-rule-awaiting-agreement-of", names));
         (
             translate!("cli-rule-hold-reference", reference = format_id(&held.reference)),
             Some(amount + &awaiting),

@@ -120,7 +120,7 @@ impl SanctionsListArguments {
             .text(text!("cli-screening-list"), |(_, hit)| {
                 let file =
                     self.files.iter().zip(screener.lists()).find(|(_, list)| list.hash == hit.list_hash);
-                file.map(|(path, _)| path.display().to_string()).unwrap_or_default()
+                file.map_or_default(|(path, _)| path.display().to_string())
             })
             .text(text!("cli-screening-words"), |(_, hit)| &hit.explanation)
             .render_or("")

@@ -167,7 +167,7 @@ fn convert_bounds<T: PartialOrd + Copy, U: PartialOrd + Copy>(
     request: Option<&Bounds<T>>,
     convert: impl Fn(T) -> U,
 ) -> Bounds<U> {
-    request.map(|request| request.map(convert)).unwrap_or_default()
+    request.map_or_default(|request| request.map(convert))
 }
 
 impl SearchPage {

@@ -196,7 +196,7 @@ fn describe_loan_posting(transfer: &Transfer, event: &str) -> String {
         .into_iter()
         .find_map(LoanComponent::of_account)
         .map(print::loan_component_name);
-    let part = part.map(|part| format!("{}{part}", text!("cli-common-list-separator"))).unwrap_or_default();
+    let part = part.map_or_default(|part| format!("{}{part}", text!("cli-common-list-separator")));
     // A day-end posting for all loans of a product belongs to no single loan.
     if transfer.user_data_128 == 0 {
         return translate!("cli-statement-loans-event-part", event, part);
@@ -291,7 +291,7 @@ fn format_statement(
 }
 
 fn requester_at(names: &[Option<String>], index: usize) -> String {
-    names.get(index).map(|name| format_requester(name.as_deref())).unwrap_or_default()
+    names.get(index).map_or_default(|name| format_requester(name.as_deref()))
 }
 
 fn statement_row(line: &StatementLine, account: &Account, remittances: &mut RemittanceStore) -> StatementRow {
@@ -365,7 +365,7 @@ fn loan_statement(
         })
         .text(text!("cli-common-requested-by"), |(index, _)| requester_at(&requester_names, index))
         .only_if(!requester_names.is_empty());
-    let price = print::format_rate_and_annual_cost(&loan_view).map(|price| price + "\n").unwrap_or_default();
+    let price = print::format_rate_and_annual_cost(&loan_view).map_or_default(|price| price + "\n");
     let state = i18n::display_name(&loan_view.state);
     let title = translate_line!(
         "cli-statement-loan-account-on",

@@ -64,9 +64,7 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
 
 fn format_text(turnovers: &Turnovers) -> String {
     Table::of(&turnovers.lines)
-        .text(text!("cli-common-date"), |line| {
-            line.date.map(report::format_business_date).unwrap_or_default()
-        })
+        .text(text!("cli-common-date"), |line| line.date.map_or_default(report::format_business_date))
         .text(text!("cli-common-ledger"), |line| print::currency(line.ledger))
         .text(text!("cli-common-code"), |line| line.code)
         .number(text!("cli-turnover-transfers"), |line| count(line.posted_count))

@@ -51,7 +51,7 @@ async fn wait_for_voters(client: &Client, group: u32, expected: &[u64]) {
     wait_until(&format!("the voters of group {group} should be {expected:?}"), async || {
         let status = client.status().await.unwrap();
         let found = status.groups.into_iter().find(|status| status.group == group);
-        let mut voters = found.map(|status| status.voters).unwrap_or_default();
+        let mut voters = found.map_or_default(|status| status.voters);
         voters.sort_unstable();
         voters == expected
     })

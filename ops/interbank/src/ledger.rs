@@ -198,7 +198,7 @@ impl SchemeLedger {
             debit_account_id: debit,
             credit_account_id: credit,
             amount: Amount::new(payment.terms.amount),
-            pending_id: pending.map(|pending| payment.transfer_id(pending)).unwrap_or_default(),
+            pending_id: pending.map_or_default(|pending| payment.transfer_id(pending)),
             // Links a return with its payment in the customer's statement.
             user_data_128: payment.follow_up.original_payment_id.unwrap_or(payment.id).get(),
             ledger: self.currency,
@@ -299,7 +299,7 @@ impl SchemeLedger {
         let code =
             if status == own_account_closed { reason::REASON_NOT_SPECIFIED } else { reason_code(status) };
         let reason = PaymentReason::new(code, format!("the ledger returned {status}"));
-        Ok((event, Some(reason).filter(|_| event != PaymentEvent::ActionSucceeded)))
+        Ok((event, (event != PaymentEvent::ActionSucceeded).then_some(reason)))
     }
 
     /// Returns one of the payment's transfers. A reservation is returned in any state. If the transfer does not exist,

@@ -75,7 +75,7 @@ impl From<&iso::Party> for PaymentParty {
     fn from(party: &iso::Party) -> Self {
         Self {
             name: party.name.clone().unwrap_or_default(),
-            account: party.account.as_ref().map(|account| account.id().to_owned()).unwrap_or_default(),
+            account: party.account.as_ref().map_or_default(|account| account.id().to_owned()),
             bank: party.agent.id().to_owned(),
             country: party.country.clone(),
             address: party.address.clone(),

@@ -106,6 +106,6 @@ impl PositionLimit {
 
     /// Returns the latest reading.
     pub(crate) fn latest_position(&self) -> SettlementPosition {
-        self.admission_state.lock().last_position_reading.map(|(_, position)| position).unwrap_or_default()
+        self.admission_state.lock().last_position_reading.map_or_default(|(_, position)| position)
     }
 }

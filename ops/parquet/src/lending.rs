@@ -29,7 +29,7 @@ impl ParquetRow for Vec<TableCell> {
     fn amounts(&self) -> (String, Vec<u128>) {
         let amount =
             |cell: &TableCell| if let TableCell::Amount(amount) = cell { Some(*amount) } else { None };
-        let id = self.first().map(ToString::to_string).unwrap_or_default();
+        let id = self.first().map_or_default(ToString::to_string);
         (format!("row {id}"), self.iter().filter_map(amount).collect())
     }
 

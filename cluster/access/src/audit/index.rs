@@ -133,7 +133,7 @@ pub(super) fn find_line_offsets_for_key(log_path: &Path, target_key: u32) -> io:
     let mut fences = vec![0; count.div_ceil(INDEX_ENTRIES_PER_BLOCK) * 4];
     index.read_exact_at(&mut fences, HEADER_BYTES)?;
     // The first match may be at the end of the block before the first fence that is at least the key.
-    let fences: Vec<u32> = fences.chunks_exact(4).map(read_u32).collect();
+    let fences: Vec<u32> = fences.as_chunks().0.iter().copied().map(u32::from_le_bytes).collect();
     let mut block = fences.partition_point(|fence| *fence < target_key).saturating_sub(1);
     let entries = HEADER_BYTES + fences.len() as u64 * 4;
     let mut found = Vec::new();
@@ -141,7 +141,8 @@ pub(super) fn find_line_offsets_for_key(log_path: &Path, target_key: u32) -> io:
         let length = INDEX_ENTRIES_PER_BLOCK.min(count - block * INDEX_ENTRIES_PER_BLOCK) * ENTRY_BYTES;
         let mut bytes = vec![0; length];
         index.read_exact_at(&mut bytes, entries + (block * INDEX_ENTRIES_PER_BLOCK * ENTRY_BYTES) as u64)?;
-        let line_entries = bytes.chunks_exact(ENTRY_BYTES).filter(|entry| read_u32(entry) == target_key);
+        let line_entries =
+            bytes.as_chunks::<ENTRY_BYTES>().0.iter().filter(|entry| read_u32(*entry) == target_key);
         found.extend(line_entries.map(|entry| read_u32(&entry[4..])));
         block += 1;
     }

@@ -122,11 +122,7 @@ fn render_last_hour_charts(messages: &Operators, cluster_report: &ClusterReport)
     }
 }
 
-fn render_operator_actions(
-    session: &Session,
-    messages: &Operators,
-    cluster_status: &ClusterStatus,
-) -> Html {
+fn render_operator_actions(session: &Session, messages: &Operators, cluster_status: &ClusterStatus) -> Html {
     let action = |title: &str, help: &str, address: &str, fields: &Html| {
         let form = render_post_form(session, address, fields);
         layout::render_action(title, &html! { @if !help.is_empty() { p.quiet { (help) } } (form) })

@@ -106,7 +106,7 @@ async fn load_account_view(session: &Session, account: AccountId) -> Result<Opti
     // Reservations of nothing only close accounts, and the bank's side has one for each.
     account_position.pendings.retain(|pending| !pending.amount.is_zero());
     let reservations = load_reservations(session, &account_position).await?;
-    let latest_entries = latest_entries.map(|(statement, _)| statement.lines).unwrap_or_default();
+    let latest_entries = latest_entries.map_or_default(|(statement, _)| statement.lines);
     Ok(Some(AccountView {
         account_position,
         statement,

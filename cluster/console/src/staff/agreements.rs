@@ -188,11 +188,7 @@ fn form_action_url(account: &str, kind: AgreementForm) -> String {
 }
 
 /// Renders the fields of a spending rule, prefilled with its current values.
-fn render_spending_rule_fields(
-    strings: &Staff,
-    context: &AccountContext<'_>,
-    input: FormInput<'_>,
-) -> Html {
+fn render_spending_rule_fields(strings: &Staff, context: &AccountContext<'_>, input: FormInput<'_>) -> Html {
     let rule = context.agreements.spending_restrictions.rule.as_ref();
     let sum = |getter: fn(&RuleResponse) -> Option<fen_workflows::loan::MinorUnits<u128>>| {
         let minor = rule.and_then(getter).map(|minor| minor.0);
@@ -426,8 +422,7 @@ pub(super) async fn handle_agreement_form(
     let lookup = session
         .query_ledger(move |books| Ok((books.account_position(id)?, AccountAgreements::load(books, id)?)));
     let (position, agreements) = &lookup.await?;
-    let (found, limit) =
-        position.as_ref().map(|position| (position.account, position.limit)).unwrap_or_default();
+    let (found, limit) = position.as_ref().map_or_default(|position| (position.account, position.limit));
     let (ledger, flags, overdraft_limit) = (found.ledger.get(), found.flags, limit.get());
     let deposit_products = &deposit_products::cached_deposit_products(session).await;
     let context =

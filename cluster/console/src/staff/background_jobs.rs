@@ -170,8 +170,7 @@ impl BackgroundJobs {
             match closed {
                 Ok(progress) => report_progress(&progress, None),
                 Err(error) => {
-                    let last_progress =
-                        jobs.day_end_job().map(|day_end_job| day_end_job.progress).unwrap_or_default();
+                    let last_progress = jobs.day_end_job().map_or_default(|day_end_job| day_end_job.progress);
                     report_progress(&last_progress, Some(JobState::Stopped(error.to_string())));
                 }
             }

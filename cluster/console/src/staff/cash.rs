@@ -58,7 +58,7 @@ pub(super) async fn cached_internal_accounts(
 ) -> (Vec<Account>, bool) {
     let found = session.cached_aggregate("the bank's own accounts", freshness, internal_accounts).await;
     let Ok(found) = found else { return (Vec::new(), false) };
-    (found.value_with_age.map(|(accounts, _)| accounts.to_vec()).unwrap_or_default(), found.is_refreshing)
+    (found.value_with_age.map_or_default(|(accounts, _)| accounts.to_vec()), found.is_refreshing)
 }
 
 /// Returns the bank's own accounts in a currency, and whether the first lookup is still running.

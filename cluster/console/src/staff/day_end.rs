@@ -77,7 +77,7 @@ fn render_day_end_preview(session: &Session, today: Option<BusinessDate>, files:
 
 fn render_day_end_form(session: &Session, today: Option<BusinessDate>, entered: &str) -> Html {
     let strings = &session.messages().staff_pages;
-    let today = today.map(show::format_business_date).unwrap_or_default();
+    let today = today.map_or_default(show::format_business_date);
     let initial = if entered.is_empty() { &today } else { entered };
     let fields = html! {
         (layout::render_required_field(strings.close_through, "through", "date", initial))
@@ -91,7 +91,7 @@ fn render_progress(strings: &Staff, closing: &DayEndJob) -> Html {
     let progress = &closing.progress;
     let (through, today) = (
         show::format_business_date(closing.last_date_to_close),
-        progress.business_date.map(show::format_business_date).unwrap_or_default(),
+        progress.business_date.map_or_default(show::format_business_date),
     );
     let (tone, message) = match (&closing.state, progress.rejection) {
         (Some(JobState::Running), _) if today.is_empty() => {

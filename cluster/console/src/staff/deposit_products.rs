@@ -24,7 +24,7 @@ pub(super) async fn cached_deposit_products(session: &Session) -> Vec<DepositPro
         .cached_aggregate("deposit products", FreshnessPolicy::UntilChanged, load_deposit_products)
         .await;
     let found = found.ok().and_then(|found| found.value_with_age);
-    found.map(|(found, _)| found.to_vec()).unwrap_or_default()
+    found.map_or_default(|(found, _)| found.to_vec())
 }
 
 /// Formats the rate, such as `0.35 %`, or the lowest and highest of several rates.

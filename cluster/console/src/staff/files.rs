@@ -178,11 +178,8 @@ pub(super) async fn files_page(session: Session) -> PageResult {
 
 pub(super) fn render_upload_form(session: &Session) -> Html {
     let strings = &session.messages().staff_pages;
-    let rules = session
-        .backend_host
-        .files_directory()
-        .map(|directory| rule_set_choices(&directory))
-        .unwrap_or_default();
+    let rules =
+        session.backend_host.files_directory().map_or_default(|directory| rule_set_choices(&directory));
     let fields = html! {
         label { span { (strings.file) } input type="file" name="file" required; }
         @if rules.len() > 1 { (layout::render_select(strings.rules, "rules", &rules, "")) }

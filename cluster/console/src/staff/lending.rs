@@ -110,7 +110,7 @@ fn disburse(books: &dyn Connection, form: &PostedForm) -> Result<Done, ActionErr
     };
     let outcome = check_outcome(disbursement.send(books)?)?;
     let loan = disbursement.loan.value;
-    let price = books.loan(LoanNumber(loan))?.map(|loan| show::format_loan_price(&loan)).unwrap_or_default();
+    let price = books.loan(LoanNumber(loan))?.map_or_default(|loan| show::format_loan_price(&loan));
     let message =
         fill!(strings.disbursed, sum = show::money(ledger, amount), account = show::name(account), price);
     Done::of(outcome, format!("/console/loans/{}", format_id(loan)), &message)

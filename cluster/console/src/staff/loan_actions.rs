@@ -359,6 +359,6 @@ pub(super) async fn handle_loan_action(
     };
     let found = session.query_ledger(move |books| load_loan(books, loan)).await?;
     Ok(rejected_page(&posted, kind.title(), &back, &error, |input| {
-        found.map(|view| render_loan_form(session, &view, kind, input)).unwrap_or_default()
+        found.map_or_default(|view| render_loan_form(session, &view, kind, input))
     }))
 }

@@ -90,7 +90,7 @@ fn render_portfolio(strings: &Staff, portfolio: &Portfolio, selected: Option<u12
     };
     let by_currency = totals_by_currency(portfolio.products.iter().filter(is_selected));
     html! {
-        p.quiet { (strings.as_of) " " (portfolio.as_of.map(show::format_business_date).unwrap_or_default()) }
+        p.quiet { (strings.as_of) " " (portfolio.as_of.map_or_default(show::format_business_date)) }
         @if by_currency.is_empty() { p { (strings.no_loans) } }
         @for totals in &by_currency { (render_totals(strings, totals)) }
         @if selected.is_none() && !portfolio.products.is_empty() {

@@ -1,7 +1,7 @@
 //! Requests to the cluster's access control, such as those about proposals.
 
-use crate::components::is_blank;
 use super::{review, show};
+use crate::components::is_blank;
 use crate::error::Error;
 use crate::i18n::MessageCatalog;
 use crate::posted::redirect_with_flash;

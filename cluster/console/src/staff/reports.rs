@@ -194,7 +194,7 @@ fn format_basis_points_as_percent(value: i128) -> String {
 
 /// Returns the date of a row: its month-end, or else the business date.
 fn report_row_date(month_end: Option<Day>, today: Option<Day>) -> String {
-    month_end.or(today).map(|day| day.to_string()).unwrap_or_default()
+    month_end.or(today).map_or_default(|day| day.to_string())
 }
 
 #[cfg(test)]

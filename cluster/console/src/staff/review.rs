@@ -40,7 +40,8 @@ pub(super) fn confirm(
     facts: &Html,
     context: impl FnOnce() -> Html,
 ) -> Result<(), Error> {
-    let (reviewed, current) = (posted.field_text(REVIEWED_FIELD), digest(facts.clone().into_string().as_bytes()));
+    let (reviewed, current) =
+        (posted.field_text(REVIEWED_FIELD), digest(facts.clone().into_string().as_bytes()));
     if reviewed == current {
         return Ok(());
     }

@@ -32,7 +32,7 @@ pub(super) async fn trial_balance_page(session: Session) -> PageResult {
     let labels = &session.messages().staff_pages;
     let as_of = session.date_parameter("as_of")?.map(BusinessDate::from);
     let date = session.query_ledger(|connection| Ok(connection.day_end_status()?.business_date)).await?;
-    let today = date.map(show::format_business_date).unwrap_or_default();
+    let today = date.map_or_default(show::format_business_date);
     if as_of.zip(date).is_some_and(|(requested, today)| requested > today) {
         return Err(Error::bad_request(fill!(labels.future_date, today)));
     }

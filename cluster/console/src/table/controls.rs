@@ -128,8 +128,10 @@ impl<'a> Table<'a> {
             (self.parameter("sort"), position.to_string(), format!("-{position}"));
         let order =
             (sort == ascending).then_some("ascending").or((sort == descending).then_some("descending"));
-        let (name, next) =
-            (Html::from_already_escaped(column.name.clone()), if sort == ascending { &descending } else { &ascending });
+        let (name, next) = (
+            Html::from_already_escaped(column.name.clone()),
+            if sort == ascending { &descending } else { &ascending },
+        );
         html! { th scope="col" class=[column.is_figure.then_some("figure")] aria-sort=[order] {
             @if self.has_controls && !column.name.is_empty() { a href=(self.address("sort", next)) { (name) } } @else { (name) }
         } }
@@ -161,7 +163,7 @@ fn filter_rows(rows: &mut Vec<Row<'_>>, filter: &str) {
 fn sort_rows(rows: &mut [Row<'_>], position: isize) {
     let Some(index) = position.unsigned_abs().checked_sub(1) else { return };
     let key = |row: &Row<'_>| {
-        let text = row.texts.get(index).map(|text| text.to_lowercase()).unwrap_or_default();
+        let text = row.texts.get(index).map_or_default(|text| text.to_lowercase());
         let number =
             text.trim_start_matches('(').split([' ', ')']).next().unwrap_or_default().replace(',', "");
         (number.parse().ok().filter(|number: &f64| number.is_finite()).unwrap_or(f64::MIN), text)

@@ -217,7 +217,7 @@ impl Gateway {
         let console = self.node_context.console_url.get();
         let console = console.ok_or_else(ServeError::still_starting)?;
         let principal =
-            caller.and_then(|caller| caller.principal.as_ref()).map(Principal::to_string).unwrap_or_default();
+            caller.and_then(|caller| caller.principal.as_ref()).map_or_default(Principal::to_string);
         let link = self
             .node_context
             .console_logins

@@ -27,7 +27,7 @@ impl HostNames {
         let advertised = config.advertise.client.as_deref().map(strip_port);
         let certificate = config.read_pem_credentials().ok().flatten();
         let certificate_names =
-            certificate.map(|pem| fen_net::certificate_names(&pem.certificate)).unwrap_or_default();
+            certificate.map_or_default(|pem| fen_net::certificate_names(&pem.certificate));
         let configured = config.client_limits.allowed_host_names.iter().map(String::as_str).chain(advertised);
         Arc::new(Self(
             configured

@@ -270,7 +270,7 @@ pub(super) fn handle_grant_role(page: JsonEndpointRequest<'_>) -> JsonEndpointRe
         let command = AccessCommand::Grant {
             principal: request.principal.0,
             role: request.role.0,
-            scope: request.scope.map(Into::into).unwrap_or_default(),
+            scope: request.scope.map_or_default(Into::into),
             person: request.person.map(|person| person.0),
         };
         execute(page, AccessRequest::GrantOrRevokeRole(command)).await
@@ -317,7 +317,7 @@ pub(super) fn query_audit_stream(page: JsonEndpointRequest<'_>) -> JsonEndpointR
         let who = page.query.parameter_text("who").map(str::parse::<Principal>).transpose();
         let who = who.map_err(|reason| invalid_field("who", reason))?;
         let query = AuditQuery {
-            principal: who.map(|who| who.to_string()).unwrap_or_default(),
+            principal: who.map_or_default(|who| who.to_string()),
             operation: filter("op"),
             earliest_time: filter("from"),
             latest_time: filter("to"),

@@ -250,7 +250,7 @@ impl<S: SnapshotSource> BackupFetcher<'_, S> {
             if chunk.content.len() != batch.len() * PAGE_BYTES {
                 return Err(malformed_chunk());
             }
-            for (page, bytes) in batch.iter().zip(chunk.content.chunks_exact(PAGE_BYTES)) {
+            for (page, bytes) in batch.iter().zip(chunk.content.as_chunks::<PAGE_BYTES>().0) {
                 if Sha256::digest(bytes)[..page.hash.len()] != page.hash {
                     return Err(corrupt_part_error(
                         part,

@@ -231,7 +231,7 @@ fn restore_all_nodes(
     let directory =
         stored.bootstrap_on_nodes(nodes).map_err(rejection_error)?.with_origin(manifest.origin_cluster_id());
     let standby_start_log_indexes =
-        standby.as_ref().map(|standby| standby.primary_log_indexes.clone()).unwrap_or_default();
+        standby.as_ref().map_or_default(|standby| standby.primary_log_indexes.clone());
     let directory = standby.into_iter().fold(directory, DirectoryBackup::into_standby);
     let (logs, progress) = (logs.as_ref(), BackupProgress::default());
     let mut job = RestoreJob {

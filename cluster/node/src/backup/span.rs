@@ -135,8 +135,7 @@ pub fn find_restorable_span(
     for name in backup_dir.list_backups()? {
         manifests.push((backup_dir.read_manifest(&name)?, name));
     }
-    let cluster =
-        manifests.last().map(|(manifest, _)| manifest.source_cluster_id.clone()).unwrap_or_default();
+    let cluster = manifests.last().map_or_default(|(manifest, _)| manifest.source_cluster_id.clone());
     let id = u128::from_str_radix(&cluster, 16).map_err(|_none| {
         BackupError::InvalidRequest(format!("{}: no completed backup found", backup_dir.path.display()))
     })?;

@@ -232,7 +232,7 @@ pub(super) async fn run_key_sync(context: &Arc<NodeContext>) {
             result = result.and(hand_over_keys(context).await);
             handover_due_at = poll_tick.deadline(KEY_HANDOVER_CHECK_INTERVAL);
         }
-        let error = result.err().map(|error| error.to_string()).unwrap_or_default();
+        let error = result.err().map_or_default(|error| error.to_string());
         if !error.is_empty() && error != last_error {
             tracing::warn!(fault = %error, "customer key maintenance failed; will retry");
         }

@@ -63,7 +63,7 @@ pub fn split_accounts_by_shard(
     let mut linked = Vec::with_capacity(targets.capacity());
     let groups: Vec<GroupId> = directory.shards.iter().map(|shard| GroupId(shard.group)).collect();
     let first = *groups.first().ok_or(BatchError::NotInitialised)?;
-    for (event, record) in records.chunks_exact(RECORD_BYTES).enumerate() {
+    for (event, record) in records.as_chunks::<RECORD_BYTES>().0.iter().enumerate() {
         if applied.contains(&event) {
             targets.push(EventDestination::NoShard);
             linked.push(false);
@@ -93,7 +93,7 @@ pub fn split_openings_by_shard(
     let groups: Vec<GroupId> = directory.shards.iter().map(|shard| GroupId(shard.group)).collect();
     let first = *groups.first().ok_or(BatchError::NotInitialised)?;
     let (mut targets, mut linked) = (Vec::new(), Vec::new());
-    for (event, record) in records.chunks_exact(size_of::<AccountOpening>()).enumerate() {
+    for (event, record) in records.as_chunks::<{ size_of::<AccountOpening>() }>().0.iter().enumerate() {
         if applied.contains(&event) {
             targets.push(EventDestination::NoShard);
             linked.push(false);
@@ -129,7 +129,7 @@ pub fn split_limit_changes_by_shard(
     let groups: Vec<GroupId> = directory.shards.iter().map(|shard| GroupId(shard.group)).collect();
     let first = *groups.first().ok_or(BatchError::NotInitialised)?;
     let mut targets = Vec::new();
-    for (event, record) in records.chunks_exact(size_of::<LimitChange>()).enumerate() {
+    for (event, record) in records.as_chunks::<{ size_of::<LimitChange>() }>().0.iter().enumerate() {
         let change = LimitChange::read_from_bytes(record).map_err(|_| BatchError::InvalidLimitRecordSize)?;
         targets.push(EventDestination::Shard(match home::home(change.account_id) {
             Home::Slot(slot) => directory.shard_of_slot(slot).ok_or(BatchError::NotInitialised)?,
@@ -144,7 +144,7 @@ pub fn split_limit_changes_by_shard(
 
 /// Returns the pending transfers referenced by requests to post or void chains.
 pub fn pending_ids_of_chain_ends(records: &[u8]) -> Vec<TransferId> {
-    let ends = records.chunks_exact(size_of::<ChainEnd>());
+    let ends = records.as_chunks::<{ size_of::<ChainEnd>() }>().0.iter();
     ends.filter_map(|record| ChainEnd::read_from_bytes(record).ok()).map(|end| end.pending_id).collect()
 }
 
@@ -165,8 +165,11 @@ pub fn split_chain_ends_by_shard(
 /// Returns the pending transfers that a batch resolves without naming an account, excluding those that the
 /// batch itself creates.
 pub fn pending_ids_to_locate(records: &[u8]) -> Vec<TransferId> {
-    let transfers =
-        records.chunks_exact(RECORD_BYTES).filter_map(|record| Transfer::read_from_bytes(record).ok());
+    let transfers = records
+        .as_chunks::<RECORD_BYTES>()
+        .0
+        .iter()
+        .filter_map(|record| Transfer::read_from_bytes(record).ok());
     let mut opened = BTreeSet::new();
     let mut to_find = Vec::new();
     for transfer in transfers {
@@ -229,7 +232,7 @@ pub fn split_transfers_by_shard(
         directory.shards.first().map(|shard| GroupId(shard.group)).ok_or(BatchError::NotInitialised)?;
     let mut events = Vec::with_capacity(records.len() / RECORD_BYTES);
     let mut opened: BTreeMap<TransferId, TransferRoute> = BTreeMap::new();
-    for record in records.chunks_exact(RECORD_BYTES) {
+    for record in records.as_chunks::<RECORD_BYTES>().0 {
         let transfer =
             Transfer::read_from_bytes(record).map_err(|_| BatchError::InvalidTransferRecordSize)?;
         let shard = |slot| directory.shard_of_slot(slot).ok_or(BatchError::NotInitialised);
@@ -362,7 +365,9 @@ impl SplitTransferBatch {
             self.unrouted_transfers.iter().filter(|unrouted| unrouted.failing_event_index.is_none());
         let mut events: BTreeSet<usize> = unrouted.map(|unrouted| unrouted.event_indexes.start).collect();
         for part in self.sub_batches_by_shard.values().filter(|part| part.is_cross_shard) {
-            for (record, event) in part.records.chunks_exact(RECORD_BYTES).zip(&part.original_event_indexes) {
+            for (record, event) in
+                part.records.as_chunks::<RECORD_BYTES>().0.iter().zip(&part.original_event_indexes)
+            {
                 if Transfer::read_from_bytes(record).is_ok_and(|one| one.flags.intersects(CROSS_SHARD_FLAG)) {
                     events.insert(*event);
                 }
@@ -486,7 +491,7 @@ pub fn reject_clearing_accounts(kind_number: u16, records: &[u8]) -> Result<(), 
         AccountId::new(bytes.map_or(0, |bytes| u128::from_le_bytes(*bytes)))
     };
     let offsets: &[usize] = if kind_number == kind::CREATE_ACCOUNTS { &[0] } else { &[16, 32] };
-    for (event, record) in records.chunks_exact(RECORD_BYTES).enumerate() {
+    for (event, record) in records.as_chunks::<RECORD_BYTES>().0.iter().enumerate() {
         if offsets.iter().any(|offset| is_clearing(id(record, *offset))) {
             return Err(BatchError::ReferencesClearingAccount { event_index: event });
         }
@@ -526,7 +531,7 @@ pub fn merge_results(events: usize, parts: &[(Vec<usize>, Bytes)]) -> Option<Byt
         if results.len() != indexes.len() * RESULT_BYTES {
             return None;
         }
-        for (event, result) in indexes.iter().zip(results.chunks_exact(RESULT_BYTES)) {
+        for (event, result) in indexes.iter().zip(results.as_chunks::<RESULT_BYTES>().0) {
             let current = merged.get_mut(*event)?;
             let rejected = |result: &[u8]| result[8..10] != [0, 0];
             if current.is_none_or(|current| !rejected(current) && rejected(result)) {

@@ -170,14 +170,11 @@ impl AuthorisationFacts for GatewayAuthorisationFacts<'_> {
     }
 
     fn reservation(&self, pending: TransferId) -> (LedgerCode, Amount) {
-        self.reservations.get(&pending).map(ReservationDetails::own_reserved_amount).unwrap_or_default()
+        self.reservations.get(&pending).map_or_default(ReservationDetails::own_reserved_amount)
     }
 
     fn linked_reservation_totals(&self, pending: TransferId) -> Vec<(LedgerCode, Amount)> {
-        self.reservations
-            .get(&pending)
-            .map(ReservationDetails::linked_reservation_amounts)
-            .unwrap_or_default()
+        self.reservations.get(&pending).map_or_default(ReservationDetails::linked_reservation_amounts)
     }
 
     fn daily_limit_usage(&self, _principal: &Principal, ledger: u32, kind: DailyTotalKind) -> u128 {

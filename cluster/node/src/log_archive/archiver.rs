@@ -200,7 +200,7 @@ impl LogArchiver {
         if result.is_ok() && group.id() == GroupId::DIRECTORY {
             result = self.probe_storage(&mut state).await;
         }
-        let error = result.err().map(|error| error.to_string()).unwrap_or_default();
+        let error = result.err().map_or_default(|error| error.to_string());
         if error != state.status.last_error {
             if error.is_empty() {
                 tracing::info!(group = group.id().0, "log archiving has resumed");

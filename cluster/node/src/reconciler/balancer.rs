@@ -203,7 +203,7 @@ impl ReconcilerRound<'_> {
     fn placed_node(&self, id: u64, clock_offsets_ms: &BTreeMap<u64, i64>) -> PlacedNode {
         let (directory, report) = (self.cluster_directory, self.balancer_timers.report(id));
         let state = self.balancer_timers.node_state(id, clock_offsets_ms);
-        let failed_groups = report.map(|disk| disk.failed_groups.clone()).unwrap_or_default();
+        let failed_groups = report.map_or_default(|disk| disk.failed_groups.clone());
         // A node learns of new replicas from its replica of the directory.
         let lacks_directory = failed_groups.contains(&GroupId::DIRECTORY.0);
         let is_excluded =
@@ -215,7 +215,7 @@ impl ReconcilerRound<'_> {
             is_disk_full: report.is_some_and(|disk| disk.is_full),
             disk: self.balancer_timers.disk_capacity(id, directory),
             failed_groups,
-            halted_groups: report.map(|disk| disk.halted_groups.clone()).unwrap_or_default(),
+            halted_groups: report.map_or_default(|disk| disk.halted_groups.clone()),
         }
     }
 

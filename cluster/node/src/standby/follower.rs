@@ -135,7 +135,7 @@ impl StandbyReplicator {
             let leads = self.router.directory_group().is_some_and(|group| group.status().is_leader);
             let error = if let Some(standby) = directory.standby.as_ref().filter(|_| leads) {
                 let result = self.run_round(standby, &directory).await;
-                let error = result.err().map(|error| error.to_string()).unwrap_or_default();
+                let error = result.err().map_or_default(|error| error.to_string());
                 self.report_progress(standby, &error).await;
                 error
             } else {

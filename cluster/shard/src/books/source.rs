@@ -459,7 +459,7 @@ impl ShardLedger {
             .ok_or_else(|| invalid_entry_error("a cross-shard payment must have a target"))?;
         if outcome.status == Status::Created {
             let balancing = TransferFlags::BALANCING_DEBIT;
-            let reservation = Some(requested.id).filter(|_| requested.flags.contains(balancing));
+            let reservation = requested.flags.contains(balancing).then_some(requested.id);
             let reservation = reservation.and_then(|id| self.storage.book().pendings().get(id));
             let amount = reservation.map_or(requested.amount, |pending| pending.transfer.amount);
             let requested = Transfer { amount, timestamp: outcome.timestamp, ..requested };

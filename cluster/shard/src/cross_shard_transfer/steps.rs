@@ -198,7 +198,7 @@ pub fn put_result(into: &mut BytesMut, result: PackedResult, disposition: EventD
 /// Decodes results with their dispositions. Returns `None` if they are malformed.
 pub fn decode_step_results(bytes: &[u8]) -> Option<Vec<(PackedResult, EventDisposition)>> {
     let plain = records::unpack_results(bytes)?;
-    let dispositions = bytes.chunks_exact(RESULT_BYTES).map(|result| match result[10] {
+    let dispositions = bytes.as_chunks::<RESULT_BYTES>().0.iter().map(|result| match result[10] {
         0 => Some(EventDisposition::Final),
         1 => Some(EventDisposition::InFlight),
         2 => Some(EventDisposition::AlreadyInFlight),

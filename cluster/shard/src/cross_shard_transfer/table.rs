@@ -476,7 +476,9 @@ impl CrossShardTable {
         if page.len() != PAGE_BYTES || count > TRANSFERS_PER_PAGE {
             return Err(corrupt());
         }
-        for record in page[PAGE_HEADER_BYTES..].chunks_exact(size_of::<CrossShardTransfer>()).take(count) {
+        for record in
+            page[PAGE_HEADER_BYTES..].as_chunks::<{ size_of::<CrossShardTransfer>() }>().0.iter().take(count)
+        {
             let entry = CrossShardTransfer::read_from_bytes(record).map_err(|_| corrupt())?;
             let last_stage = if entry.has_one_record() {
                 CrossShardStage::AwaitingTargetDecision

@@ -136,7 +136,7 @@ impl BatchBuilder {
     /// Appends a marker that names the caller of the following commands, if the caller has changed.
     fn append_caller_marker_if_changed(&mut self, principal: Option<LoggedIdentity>) {
         if principal != self.last_caller {
-            let body = principal.as_ref().map(LoggedIdentity::encode).unwrap_or_default();
+            let body = principal.as_ref().map_or_default(LoggedIdentity::encode);
             self.packer.add_command(&PackedCommand { kind: kind::SET_CALLER, body });
             self.waiters.push(None);
             self.last_caller = principal;

@@ -301,7 +301,7 @@ fn read_originals(past: &impl HistorySource, opened_at: Timestamp) -> Result<Ori
     for voided in reservations_voided_before(past, opened_at)?.chunks(RECORDS_PER_READ as usize) {
         let step_ids: Vec<TransferId> = voided.iter().copied().flat_map(hold_and_leg_ids).collect();
         let steps = lookup(past, &step_ids)?;
-        for (original, steps) in voided.iter().zip(steps.chunks_exact(2)) {
+        for (original, steps) in voided.iter().zip(steps.as_chunks::<2>().0) {
             if let [Some(hold), Some(leg)] = steps
                 && is_clearing(hold.credit_account_id)
                 && hold.credit_account_id == leg.debit_account_id

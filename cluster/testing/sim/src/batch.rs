@@ -116,7 +116,7 @@ pub fn run(budget: SeedBudget, from: Option<u64>, jobs: usize, kind: SeedFilter)
             }
             Ok(_unchanged) if seed == first && first_hash.is_some() => None,
             Ok(outcome) => {
-                first_hash = first_hash.or(Some(outcome.trace_hash).filter(|_| seed == first));
+                first_hash = first_hash.or((seed == first).then_some(outcome.trace_hash));
                 totals.add_outcome(outcome)
             }
             Err(message) => Some(message),

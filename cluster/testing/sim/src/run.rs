@@ -516,7 +516,7 @@ impl SimRun {
         oracle::check_replicas(&self.sim_cluster, &models, &self.accounts).await;
         let replay =
             |shard| (shard, self.sim_cluster.log_recorder.replay_shard_log(shard, &self.replica_digests));
-        let shards = self.cluster_directory().map(|directory| directory.shards.clone()).unwrap_or_default();
+        let shards = self.cluster_directory().map_or_default(|directory| directory.shards.clone());
         let replays: BTreeMap<_, _> = shards.iter().map(|shard| shard.group).map(replay).collect();
         if replays.is_empty() {
             self.trace.record_failure("no running node has the cluster directory");

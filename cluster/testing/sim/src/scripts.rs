@@ -404,8 +404,7 @@ pub fn run(seed: u64) -> ExitCode {
             return ExitCode::from(2);
         }
     };
-    let name =
-        |path: &Path| path.file_name().map(|name| name.to_string_lossy().into_owned()).unwrap_or_default();
+    let name = |path: &Path| path.file_name().map_or_default(|name| name.to_string_lossy().into_owned());
     let (mut failed, mut kills) = (0_u8, 0);
     for path in &scripts {
         if let Some((_, reason)) = SKIPPED_SCRIPTS.iter().find(|(skipped, _)| *skipped == name(path)) {

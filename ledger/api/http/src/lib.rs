@@ -61,7 +61,10 @@ impl<B: Body<Data: Send, Error: Into<BoxError>> + Send + Unpin + 'static> HttpCl
         identity: Option<(Vec<CertificateDer<'static>>, PrivateKeyDer<'static>)>,
         connect_timeout: Option<Duration>,
     ) -> Result<Self, rustls::Error> {
-        #[expect(deprecated, reason = "ring lacks post-quantum key exchange, but the alternative needs CMake")]
+        #[expect(
+            deprecated,
+            reason = "ring lacks post-quantum key exchange, but the alternative needs CMake"
+        )]
         let tls = ClientConfig::builder_with_provider(Arc::new(rustls::crypto::ring::default_provider()))
             .with_safe_default_protocol_versions()?
             .with_root_certificates(roots);

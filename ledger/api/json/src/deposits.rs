@@ -156,7 +156,7 @@ impl InterestTerms {
             withholding: taxes.next(),
             further_taxes: taxes.collect(),
             term: self.term.map(TryInto::try_into).transpose()?,
-            held_rates: self.early.as_ref().map(EarlyWithdrawal::sorted_held_rates).unwrap_or_default(),
+            held_rates: self.early.as_ref().map_or_default(EarlyWithdrawal::sorted_held_rates),
             early: self.early.map(Into::into),
             after_maturity: self.after_maturity.map(|after| deposits::AfterMaturity {
                 annual_rate: after.annual_rate.0,

@@ -76,7 +76,7 @@ fn status_name_of_result<T>(result: &Result<T, LoanStatus>) -> String {
 }
 
 fn format_optional_date_field(name: &str, date: Option<Day>) -> String {
-    date.map(|date| format!(",\"{name}\":\"{date}\"")).unwrap_or_default()
+    date.map_or_default(|date| format!(",\"{name}\":\"{date}\""))
 }
 
 #[derive(Deserialize, JsonSchema)]
@@ -120,7 +120,7 @@ impl PayoffQuoteRequest {
             on: self.settlement_date.or(today)?.to_string(),
             status: status_name_of_result(&result),
             payoff: MinorUnits(quote.map_or(0, |quote| quote.payoff.get())),
-            owed: quote.map(|quote| quote.owed).unwrap_or_default().to_response(),
+            owed: quote.map_or_default(|quote| quote.owed).to_response(),
             interest_paid_in_advance: MinorUnits(
                 quote.map_or(0, |quote| quote.interest_paid_in_advance.get()),
             ),

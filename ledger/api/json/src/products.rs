@@ -105,7 +105,7 @@ pub(crate) fn read_loan_product(object: Object) -> Result<Product, FieldError> {
         penalty_multiple: rules.penalty_multiple.map(|multiple| multiple.0).or(DEFAULT_PENALTY_MULTIPLE),
         collects: rules.auto_debit.unwrap_or_default(),
         collects_in_full: !rules.partial_collection.unwrap_or(true),
-        limits: rules.limits.map(Into::into).unwrap_or_default(),
+        limits: rules.limits.map_or_default(Into::into),
         funders: rules
             .funders
             .into_iter()
@@ -113,7 +113,7 @@ pub(crate) fn read_loan_product(object: Object) -> Result<Product, FieldError> {
             .map(|one| Funder { id: one.id.0, share: one.share.0 })
             .collect(),
         is_stopped: rules.stopped.unwrap_or_default(),
-        fees: rules.fees.map(Into::into).unwrap_or_default(),
+        fees: rules.fees.map_or_default(Into::into),
         holidays: rules.holidays.map(|holidays| Arc::new(holidays.into())),
         draws_max: rules.draws_max,
         line: rules.line.unwrap_or_default().0,

@@ -164,7 +164,7 @@ pub fn message_ids(language: Language, area: &str) -> Vec<String> {
 pub fn message_argument_names(id: &str) -> Vec<&'static str> {
     let message =
         file_for_message(Language::English, id).and_then(|file| file.parsed().bundle.get_message(id));
-    message.and_then(|message| message.value()).map(pattern_variables).unwrap_or_default()
+    message.and_then(|message| message.value()).map_or_default(pattern_variables)
 }
 
 impl Language {

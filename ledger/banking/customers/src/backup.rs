@@ -45,7 +45,7 @@ fn list_backups(dir: &Path, extension: &str) -> io::Result<Vec<(Timestamp, PathB
     let mut backups = Vec::new();
     for entry in fs::read_dir(dir)? {
         let path = entry?.path();
-        let name = path.file_name().map(|name| name.to_string_lossy().into_owned()).unwrap_or_default();
+        let name = path.file_name().map_or_default(|name| name.to_string_lossy().into_owned());
         let time = name.strip_prefix(FILE_PREFIX).and_then(|rest| rest.strip_suffix(extension));
         let time =
             time.and_then(|time| jiff::fmt::strtime::parse(TIME_FORMAT, time).ok()?.to_datetime().ok());

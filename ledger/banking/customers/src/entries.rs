@@ -93,7 +93,7 @@ impl EncryptedEntryStore {
                 drop(write_guard);
                 names = self.name_index.read().unwrap_or_else(PoisonError::into_inner);
             }
-            let rows = names.as_ref().map(|names| names.find(&query, limit)).unwrap_or_default();
+            let rows = names.as_ref().map_or_default(|names| names.find(&query, limit));
             let candidates =
                 rows.iter().filter_map(|row| table.entry_versions.get(usize::try_from(*row).ok()?));
             let mut found = Vec::new();

@@ -140,7 +140,7 @@ impl DocumentSource<'_> {
         let (period, direction) = (period_since_transfer(transfer), Direction::OldestFirst);
         let query =
             StatementQuery { account_id, period, direction, after: None, limit: LOAN_EVENT_POSTINGS_MAX };
-        let lines = self.connection.statement(query, None)?.map(|(page, _)| page.lines).unwrap_or_default();
+        let lines = self.connection.statement(query, None)?.map_or_default(|(page, _)| page.lines);
         let payment = merge_loan_event_lines(account_id, &lines)
             .into_iter()
             .find(|line| line.transfer.id == transfer.id);

@@ -192,7 +192,7 @@ impl DocumentSource<'_> {
             let info = remittance_texts
                 .as_mut()
                 .and_then(|remittance_texts| remittance_texts.remittance_for_statement_line(line));
-            let details = info.as_ref().map(|info| info.payer_texts.details.clone()).unwrap_or_default();
+            let details = info.as_ref().map_or_default(|info| info.payer_texts.details.clone());
             let mandate =
                 (!details.mandate_id.is_empty()).then(|| fill!(labels.mandate, mandate = details.mandate_id));
             let creditor = (!details.creditor_id.is_empty())

@@ -97,7 +97,7 @@ pub enum InputError {
     #[error("{0}: '{1}' is not a valid `fen export` value")]
     ExportValue(String, String),
     /// A line of a loan export cannot be read, for this reason.
-    #[error("not a valid `fen export` record{}", .0.as_ref().map(|reason| format!(": {reason}")).unwrap_or_default())]
+    #[error("not a valid `fen export` record{}", .0.as_ref().map_or_default(|reason| format!(": {reason}")))]
     ExportRecord(Option<Box<dyn std::error::Error + Send + Sync>>),
     /// An exported transfer could be between two shards.
     #[error("a transfer between two customers cannot be imported into a cluster with several shards")]
@@ -167,7 +167,7 @@ pub enum AccessError {
 
 /// An error that stops an import.
 #[derive(Debug, Error)]
-#[error("{}{}", self.message(), .help.as_ref().map(|help| format!("\n  help: {help}")).unwrap_or_default())]
+#[error("{}{}", self.message(), .help.as_ref().map_or_default(|help| format!("\n  help: {help}")))]
 pub struct ImportError {
     /// The cause of the error.
     pub cause: Box<ImportErrorCause>,
@@ -204,8 +204,8 @@ impl ImportError {
 
     /// Returns the place and the cause, without the remedy.
     pub fn message(&self) -> String {
-        let path = self.path.as_ref().map(|path| format!("{}: ", path.display())).unwrap_or_default();
-        let line = self.line.map(|line| format!("line {line}: ")).unwrap_or_default();
+        let path = self.path.as_ref().map_or_default(|path| format!("{}: ", path.display()));
+        let line = self.line.map_or_default(|line| format!("line {line}: "));
         format!("{path}{line}{}", self.cause)
     }
 }

@@ -52,7 +52,7 @@ fn first_rows(mapping: &Mapping, checked: &FirstPassResult) -> Result<Vec<[Strin
                 format_day_number(row.day),
                 checked.accounts.get(row.account_index).name.to_string(),
                 form.write(row.amount),
-                row.balance.map(|balance| form.write(balance)).unwrap_or_default(),
+                row.balance.map_or_default(|balance| form.write(balance)),
                 row.display_key().to_string(),
             ]
         }));

@@ -98,7 +98,7 @@ impl IndexedPayment {
         bytes
     }
 
-    fn read(bytes: &[u8]) -> Option<Self> {
+    fn read(bytes: &[u8; INDEX_ENTRY_BYTES]) -> Option<Self> {
         let (hash, rest) = bytes.split_first_chunk::<8>()?;
         let (amount, rest) = rest.split_first_chunk::<8>()?;
         let (position, rest) = rest.split_first_chunk::<4>()?;
@@ -226,7 +226,7 @@ impl<R: Read> IndexRunReader<R> {
             .take((ITEMS_PER_SORTED_RUN * INDEX_ENTRY_BYTES) as u64)
             .read_to_end(&mut self.bytes)?;
         self.is_exhausted = self.bytes.len() < ITEMS_PER_SORTED_RUN * INDEX_ENTRY_BYTES;
-        let items = self.bytes.chunks_exact(INDEX_ENTRY_BYTES);
+        let items = self.bytes.as_chunks::<INDEX_ENTRY_BYTES>().0.iter();
         let found = items.filter(|item| {
             item.first_chunk().is_some_and(|hash| filter.may_contain(u64::from_le_bytes(*hash)))
         });

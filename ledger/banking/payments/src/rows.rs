@@ -136,7 +136,7 @@ fn parse_receipt(
     let texts = item.payer_texts.get_or_insert_default();
     quoted.clone_into(&mut texts.reference);
     if !quoted.is_empty() {
-        texts.creditor.account = parse_id(quoted, rules).map(values::format_id).unwrap_or_default();
+        texts.creditor.account = parse_id(quoted, rules).map_or_default(values::format_id);
     }
     item
 }

@@ -365,7 +365,7 @@ impl PaymentFileRules {
     /// Returns the ids that earlier releases derived from an IBAN. Empty for any other name.
     pub(crate) fn legacy_iban_ids(&self, name: &str) -> Vec<u128> {
         let namespace = self.namespace_uuid().filter(|_| values::lenient_iban_account_id(name).is_some());
-        namespace.map(|namespace| legacy_ids(&namespace, &normalize_nfc(name))).unwrap_or_default()
+        namespace.map_or_default(|namespace| legacy_ids(&namespace, &normalize_nfc(name)))
     }
 
     /// Returns the flags of automatically opened accounts.

@@ -240,7 +240,7 @@ fn item_to_instruction(
         debit_account_id: AccountId::new(item.debit_account_id),
         credit_account_id: AccountId::new(if is_transfer { item.credit_account_id } else { 0 }),
         loan_id: if is_transfer { LoanNumber::ZERO } else { LoanNumber(item.loan_id) },
-        amount: Some(Amount::new(item.amount)).filter(|_| item.amount != AMOUNT_DUE_SENTINEL),
+        amount: (item.amount != AMOUNT_DUE_SENTINEL).then_some(Amount::new(item.amount)),
         ledger: LedgerCode::new(item.ledger),
         first_on: BusinessDate::from(first_on),
         every: recurrence.interval,

@@ -7,7 +7,7 @@ use encoding_rs::Encoding;
 /// empty if the file needs none. `start` is the beginning of the file.
 pub fn missing_byte_order_mark(start: &[u8], stated: Option<TextEncoding>) -> &'static [u8] {
     // The digits, delimiters and line endings of UTF-16 have a zero in every other byte.
-    let pairs = start.chunks_exact(2).take(2_048);
+    let pairs = start.as_chunks::<2>().0.iter().take(2_048);
     let zeros = |position: usize| pairs.clone().filter(|pair| pair[position] == 0).count();
     let is_high_byte = |high, low| zeros(high) * 8 > pairs.len() && zeros(low) * 10 < zeros(high);
     if Encoding::for_bom(start).is_some() {

@@ -343,7 +343,7 @@ impl Draft {
 
     /// Adds an event that is effective on a date, or else on the business date.
     fn add(&mut self, step: Step, on: Option<Day>, act: LoanAction) {
-        let effective_on = on.map(BusinessDate::from).unwrap_or_default();
+        let effective_on = on.map_or_default(BusinessDate::from);
         let operation =
             LoanOperation { id: self.event_id(self.number, step), loan_id: self.loan, effective_on, act };
         self.events.push(DraftEvent { step, operation, status: None });

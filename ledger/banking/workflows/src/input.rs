@@ -73,7 +73,7 @@ pub fn to_effective_date(on: Option<Day>) -> Result<BusinessDate, FieldError> {
 /// Returns the id of the account that pays, or zero if none is given: the ledger then uses the loan's own
 /// account.
 pub fn payer_account_id(account: Option<u128>) -> AccountId {
-    account.map(AccountId::new).unwrap_or_default()
+    account.map_or_default(AccountId::new)
 }
 
 /// Builds a disbursement of `minor` units. The product supplies the terms that are `None`.
@@ -100,11 +100,7 @@ pub fn build_charge_action(
     due_on: Option<Day>,
     default_due_on: Option<Day>,
 ) -> LoanAction {
-    LoanAction::Charge {
-        kind,
-        amount,
-        due_on: due_on.or(default_due_on).map(BusinessDate::from).unwrap_or_default(),
-    }
+    LoanAction::Charge { kind, amount, due_on: due_on.or(default_due_on).map_or_default(BusinessDate::from) }
 }
 
 /// Pairs the old and the new date of a due date that moves.

@@ -206,7 +206,7 @@ proptest! {
             interest(&Deposit {
                 opened_on: opened_on(),
                 through,
-                closed_on: Some(withdrawn_on).filter(|_| part.is_some() || through == withdrawn_on),
+                closed_on: (part.is_some() || through == withdrawn_on).then_some(withdrawn_on),
                 movements: vec![movement(opened_on(), amount)],
                 terms: DepositTerms { early: Some(early), ..terms.clone() },
             }).unwrap()

@@ -99,7 +99,7 @@ fn cost_in_hundredths(daily_discount: u128) -> u128 {
 
 /// Scales an amount to the finest unit in which the sum of all amounts still fits.
 fn scale_amount(amount: i128, turnover: u128) -> i128 {
-    let bits = u128::BITS - turnover.leading_zeros();
+    let bits = turnover.bit_width();
     if bits > SCALED_PAYMENT_BITS {
         amount >> (bits - SCALED_PAYMENT_BITS)
     } else {

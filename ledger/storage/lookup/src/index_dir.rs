@@ -254,7 +254,7 @@ impl Lookup {
         let indexed =
             self.current_open_index()?.map(|open| open.indexes_by_kind[position_of_kind(kind)].clone());
         let indexed = indexed.filter(|indexed| indexed.is_verified);
-        let runs = indexed.as_ref().map(|indexed| Arc::clone(&indexed.runs)).unwrap_or_default();
+        let runs = indexed.as_ref().map_or_default(|indexed| Arc::clone(&indexed.runs));
         let unvisited_runs = 0..runs.len();
         Ok(KeyPositions {
             lookup: self,

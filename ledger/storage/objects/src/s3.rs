@@ -214,7 +214,7 @@ mod tests {
         let environment = |name: &str| {
             variables.iter().find(|(known, _)| *known == name).map(|(_, value)| (*value).to_owned())
         };
-        S3Settings::read(&environment).err().map(|error| error.to_string()).unwrap_or_default()
+        S3Settings::read(&environment).err().map_or_default(|error| error.to_string())
     }
 
     #[test]

@@ -322,7 +322,8 @@ impl PerfectTree {
         );
         let mut levels = vec![leaves];
         while let Some(below) = levels.last().filter(|level| level.len() > 1) {
-            let above = below.chunks_exact(2).map(|pair| TreeHash::node(&pair[0], &pair[1])).collect();
+            let above =
+                below.as_chunks::<2>().0.iter().map(|pair| TreeHash::node(&pair[0], &pair[1])).collect();
             levels.push(above);
         }
         Self { levels }

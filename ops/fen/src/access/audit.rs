@@ -57,9 +57,9 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     // A response is limited in size. Zero requests the maximum.
     let limit = if arguments.limit == 0 { AUDIT_LINES_PER_NODE_MAX } else { arguments.limit }
         .min(AUDIT_LINES_PER_NODE_MAX - 1);
-    let date = |day: Option<Day>| day.map(|day| day.to_string()).unwrap_or_default();
+    let date = |day: Option<Day>| day.map_or_default(|day| day.to_string());
     let query = AuditQuery {
-        principal: arguments.who.as_ref().map(Principal::to_string).unwrap_or_default(),
+        principal: arguments.who.as_ref().map_or_default(Principal::to_string),
         operation: arguments.op.map_or("", Operation::name).to_owned(),
         earliest_time: date(arguments.from),
         latest_time: date(arguments.to),

@@ -114,7 +114,7 @@ pub(super) fn run_revoke(options: &RevokeCertificateArguments, json: bool) -> Re
         None => options.files.clone(),
     };
     let cluster_reply = if notifies_cluster { publish_crls(options, &crls)? } else { String::new() };
-    let crl = crls.first().map(|crl| crl.display().to_string()).unwrap_or_default();
+    let crl = crls.first().map_or_default(|crl| crl.display().to_string());
     let output = json!({"revoked": options.files.len(), "list": crl, "cluster_told": notifies_cluster});
     let text = if notifies_cluster {
         format!(

@@ -42,7 +42,7 @@ pub(super) fn run(options: &InitClusterArguments, json: bool) -> Result<Exit, Fa
         zones: configs.iter().map(|config| config.zone.clone().unwrap_or_default()).collect(),
         shards,
         replicas: options.replicas,
-        administrator: options.administrator.as_ref().map(Principal::to_string).unwrap_or_default(),
+        administrator: options.administrator.as_ref().map_or_default(Principal::to_string),
     };
     let administrator = Some(block_on(send(first, request))?.administrator).filter(|name| !name.is_empty());
     if json {

@@ -109,10 +109,7 @@ fn format_case_details(case: &CollectionCase, details: &CustomerDetails) -> Stri
         (text!("cli-collections-next-due"), format_next_due(case)),
         (text!("cli-collections-officer"), case.officer.clone()),
         (text!("cli-collections-branch"), case.branch.clone()),
-        (
-            text!("cli-collections-last-reminder"),
-            case.reminded_on.map(|day| day.0.to_string()).unwrap_or_default(),
-        ),
+        (text!("cli-collections-last-reminder"), case.reminded_on.map_or_default(|day| day.0.to_string())),
     ];
     print::labelled_texts(rows.into_iter().filter(|(_, value)| !value.is_empty()))
 }

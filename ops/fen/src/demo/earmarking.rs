@@ -155,7 +155,7 @@ fn run_receivable_scenario(connection: &dyn Connection) -> Result<String, Failur
     expect_status(&post_payment(connection, 82_004, CASH_ACCOUNT, BUYER_ACCOUNT, 100_000_000)?, "created")?;
     run_day_end_through(connection, due_on)?;
     let found = connection.run_report(report_query::Receivables(vec![RECEIVABLE_ID]))?.pop().flatten();
-    expect_status(&found.map(|found| found.outstanding.to_string()).unwrap_or_default(), "0")?;
+    expect_status(&found.map_or_default(|found| found.outstanding.to_string()), "0")?;
     Ok(format!(
         "{}A carmaker owes its seat supplier 1,000,000.00 by the end of March, and confirms it. The \
          supplier pays for its steel with\npart of that receivable, 400,000.00. The steelmaker sells \

@@ -193,8 +193,7 @@ fn format_closing_report(
     let retained = chart
         .accounts_with_number(&chart.retained_earnings_account)
         .next()
-        .map(|(_, account)| account.title())
-        .unwrap_or_default();
+        .map_or_default(|(_, account)| account.title());
     let summary = match posted_counts {
         None => translate_line!("cli-gl-nothing-was-posted"),
         Some((0, _)) => translate_line!("cli-gl-was-already-closed", year),

@@ -167,7 +167,7 @@ fn select_account(
     names.sort_unstable();
     names.dedup();
     let mut selected = all;
-    let first = selected.first().map(|statement| statement.account.clone()).unwrap_or_default();
+    let first = selected.first().map_or_default(|statement| statement.account.clone());
     let is_other =
         |statement: &BankStatement| !statement.belongs_to_account(&first) && statement.account != first;
     if let Some(name) = requested {

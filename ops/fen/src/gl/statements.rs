@@ -165,7 +165,7 @@ fn format_amount(ledger: u32, kind: AccountKind, sum: &DebitsAndCredits) -> Stri
 type ColumnAmounts<'a> = &'a [(usize, DebitsAndCredits)];
 
 fn column_amount(balances: ColumnAmounts<'_>, index: usize) -> DebitsAndCredits {
-    balances.iter().find(|(candidate, _)| *candidate == index).map(|(_, sum)| *sum).unwrap_or_default()
+    balances.iter().find(|(candidate, _)| *candidate == index).map_or_default(|(_, sum)| *sum)
 }
 
 /// Returns the rows for one kind of account, with an amount per column, and adds their totals to `totals`.
@@ -393,7 +393,7 @@ fn print_chart_account_detail(
             print::format_id(source_account.account.id.get())
         )
     };
-    let index = chart.accounts_with_number(number).next().map(|(index, _)| index).unwrap_or_default();
+    let index = chart.accounts_with_number(number).next().map_or_default(|(index, _)| index);
     let kind = chart.accounts[index].kind;
     if json {
         let line = |source_account: &DrillDownAccount| {

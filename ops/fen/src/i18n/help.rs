@@ -149,7 +149,7 @@ pub(super) fn value_help(command: &Command, parent: &str) -> Vec<(String, String
     reason = "clap may add error kinds; all others fall back to English"
 )]
 fn format_usage_error(error: &clap::Error) -> String {
-    let context = |kind| error.get(kind).map(ToString::to_string).unwrap_or_default();
+    let context = |kind| error.get(kind).map_or_default(ToString::to_string);
     let (argument, value) = (context(ContextKind::InvalidArg), context(ContextKind::InvalidValue));
     let mut out = match error.kind() {
         ErrorKind::InvalidValue if value.is_empty() => {

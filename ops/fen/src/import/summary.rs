@@ -359,12 +359,12 @@ fn format_loan_import_summary(summary: &LoanImportSummary, mode: LoanImportMode)
         format!(
             "{subject}: {}{}",
             status.replace('_', " "),
-            remedy.map(|remedy| format!("; {remedy}")).unwrap_or_default()
+            remedy.map_or_default(|remedy| format!("; {remedy}"))
         )
     }));
     if !summary.differences.is_empty() {
         let table = Table::of(&summary.differences)
-            .number("line", |row| row.line.map(|line| line.to_string()).unwrap_or_default())
+            .number("line", |row| row.line.map_or_default(|line| line.to_string()))
             .text("loan", |row| row.loan.as_deref().unwrap_or("all"))
             .text("figure", |row| &row.figure)
             .number("old system", |row| &row.stated)

@@ -335,7 +335,7 @@ fn describe_repayment(
         payoff = print::money(ledger, after.payoff.0),
         event = print::format_id(event),
         next_step = reverse_hint(event, books),
-        refund_hint = refund_hint.map(|refund_hint| format!("\n{refund_hint}")).unwrap_or_default()
+        refund_hint = refund_hint.map_or_default(|refund_hint| format!("\n{refund_hint}"))
     )
 }
 

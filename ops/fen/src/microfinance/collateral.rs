@@ -178,7 +178,7 @@ fn set_collateral_value(options: &CollateralValuationArguments, json: bool) -> R
     let read_message = || -> Result<String, Failure> {
         let items = fetch_account_loan_security(connection.as_ref(), owner)?.collateral;
         let item = items.iter().find(|item| item.collateral_id.0 == options.item);
-        Ok(item.map(|item| format_collateral(ledger, item)).unwrap_or_default().trim_end().to_owned())
+        Ok(item.map_or_default(|item| format_collateral(ledger, item)).trim_end().to_owned())
     };
     print_outcome_with_details(&outcome, &[], read_message, json)
 }

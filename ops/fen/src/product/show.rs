@@ -102,7 +102,7 @@ pub(super) fn describe_per_loan_term(term: &ProductTerm) -> String {
 
 /// Formats a term's value as TOML.
 pub(super) fn format_term_value(term: &ProductTerm) -> String {
-    term.value.as_ref().map(format_toml_value).unwrap_or_default()
+    term.value.as_ref().map_or_default(format_toml_value)
 }
 
 fn format_toml_value(value: &Value) -> String {

@@ -115,7 +115,7 @@ impl<'a> CardTransactionHistory<'a> {
     }
 
     pub(super) fn current_state(&self) -> CardTransaction {
-        self.entries.last().map(|(_, state)| *state).unwrap_or_default()
+        self.entries.last().map_or_default(|(_, state)| *state)
     }
 
     fn read_new_records(&mut self) -> Result<(), InterbankError> {

@@ -56,10 +56,8 @@ fn format_payment_summary(payment: &Value) -> String {
     let [id, kind, amount, currency, status] = ["id", "kind", "amount", "currency", "status"]
         .map(|key| terminal_safe_text(&payment[key]).replace('_', " "));
     let [from, to] = ["debtor", "creditor"].map(|role| terminal_safe_text(&payment[role]["name"]));
-    let age = payment["in_doubt_seconds"]
-        .as_i64()
-        .map(|seconds| format!(", sent {seconds} s ago"))
-        .unwrap_or_default();
+    let age =
+        payment["in_doubt_seconds"].as_i64().map_or_default(|seconds| format!(", sent {seconds} s ago"));
     let reason = payment.get("reason").filter(|reason| reason.is_object());
     let reason = reason.map(|reason| {
         format!(

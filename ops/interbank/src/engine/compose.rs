@@ -109,7 +109,7 @@ impl PaymentEngine {
         iso::Party {
             name: Some(party.name.clone()).filter(|name| !name.is_empty()),
             account: (!party.account.is_empty()).then(|| iso::AccountNumber::parse(&party.account)),
-            agent: bank.map(|bank| profile.agent_from_id(bank)).unwrap_or_default(),
+            agent: bank.map_or_default(|bank| profile.agent_from_id(bank)),
             country: party.country.clone(),
             address: party.address.clone(),
             address_parts: party.address_parts.clone(),

@@ -317,7 +317,7 @@ impl PaymentEngine {
             if is_known {
                 return Ok(());
             }
-            let code = reason.as_ref().map(|reason| format!(" {}", reason.code)).unwrap_or_default();
+            let code = reason.as_ref().map_or_default(|reason| format!(" {}", reason.code));
             let text =
                 format!("The clearing house reports {}{code}: {meaning} (pacs.002)", status.code.as_str());
             payment.add_message_to_history(text, source.hash);

@@ -175,7 +175,7 @@ impl PaymentEngine {
             payment.add_history_line(format!("Return {id} has settled"));
             self.answer_recall(edit, None);
         } else if sent.state.is_rejected() {
-            let code = sent.reason.map(|reason| reason.code).unwrap_or_default();
+            let code = sent.reason.map_or_default(|reason| reason.code);
             payment.follow_up.latest_return_id = None;
             payment.follow_up.returns_rejected = payment.follow_up.returns_rejected.saturating_add(1);
             payment.add_history_line(format!("Return {id} was rejected with {code}"));

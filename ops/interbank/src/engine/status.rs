@@ -42,7 +42,7 @@ impl PaymentEngine {
                 .take(limit)
                 .collect()
         } else {
-            let from = after.map(|id| [&id.to_bytes()[..], b"\0"].concat()).unwrap_or_default();
+            let from = after.map_or_default(|id| [&id.to_bytes()[..], b"\0"].concat());
             let keys = self.store.scan_keys(StoreTable::Payments, b"", &from, limit)?;
             keys.iter().filter_map(|key| PaymentId::from_store_key(key)).collect()
         };

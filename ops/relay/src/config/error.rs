@@ -8,7 +8,7 @@ use hyper::http::uri::InvalidUri;
 #[derive(Debug, thiserror::Error)]
 pub(super) enum RelayConfigError {
     /// `redacted` replaces the parser's error, which holds the text of the file.
-    #[error("{}{redacted}", line.map(|line| format!("line {line}: ")).unwrap_or_default())]
+    #[error("{}{redacted}", line.map_or_default(|line| format!("line {line}: ")))]
     Toml { line: Option<usize>, redacted: String },
     #[error("token: specify the file that contains the token, not the token")]
     TokenInsteadOfPath,

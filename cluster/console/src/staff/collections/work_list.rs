@@ -148,12 +148,7 @@ fn render_work_list_filters(session: &Session) -> Html {
     }
 }
 
-fn render_work_list(
-    session: &Session,
-    list: &WorkList,
-    contacts: &[CustomerDetails],
-    is_dues: bool,
-) -> Html {
+fn render_work_list(session: &Session, list: &WorkList, contacts: &[CustomerDetails], is_dues: bool) -> Html {
     let (staff, strings) = (&session.messages().staff_pages, &session.messages().debt_collection);
     let row = |(case, contact): (&CollectionCase, &CustomerDetails)| {
         let (loan, phone) = (format_id(case.loan_id.0), contact.get(DetailField::Phone));

@@ -43,7 +43,7 @@ pub(super) fn render_payment_file_check_page(
     html! {
         p.quiet { (file.format) }
         (render_key_metrics(&metrics))
-        @if !check.needs_review() && is_blank(&payee_check) { (layout::render_message(MessageSeverity::Success, &html! { p { (strings.no_errors) } })) }
+        @if !check.needs_review() && is_blank(payee_check) { (layout::render_message(MessageSeverity::Success, &html! { p { (strings.no_errors) } })) }
         (render_warnings(strings, check))
         (payee_check)
         (render_item_errors(strings, checked.invalid_item_count, strings.rejected_as_invalid, &checked.error_samples))

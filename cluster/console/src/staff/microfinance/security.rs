@@ -51,7 +51,7 @@ pub(super) async fn loan_collateral_page(session: Session, Path(loan_param): Pat
         (staff.loan, show::loan_link(LoanNumber(loan))),
         (staff.account, render_account_link(security.account_id)),
         (staff.past_due, amount(security.overdue)),
-        (strings.group_leader, leader.map(render_account_link).unwrap_or_default()),
+        (strings.group_leader, leader.map_or_default(render_account_link)),
         (strings.called_from_group, html! { @if leader.is_some() { (amount(security.group_called)) } }),
     ];
     let mut commands = vec![MicrofinanceForm::AddGuarantee, MicrofinanceForm::PledgeCollateral];

@@ -155,7 +155,7 @@ fn describe_loan(books: &dyn Connection, operation: &LoanOperation) -> Event {
     if let LoanAction::Disburse(opening) | LoanAction::OpenLine(opening) = act {
         let stored =
             books.products(vec![opening.product_id]).ok().and_then(|mut found| found.pop()??.product);
-        let fixed = stored.map(|product| product.terms).unwrap_or_default();
+        let fixed = stored.map_or_default(|product| product.terms);
         event.add_account(messages.debt_collection.borrower, opening.account_id);
         event.add(staff.product, Some(show::product_link(&opening.product_id.to_string())));
         event.add(staff.rate, opening.terms.rate.or(fixed.rate).map(format_rate));

@@ -98,7 +98,7 @@ fn render_loan_change(books: &dyn Connection, after: &LoanResponse) -> Html {
             (staff.rate, show::format_loan_price(loan)),
             (strings.open_instalments, open.len().to_string()),
             (staff.next_due, next.unwrap_or_default()),
-            (strings.last_due_on, open.last().map(|row| row.due_on.clone()).unwrap_or_default()),
+            (strings.last_due_on, open.last().map_or_default(|row| row.due_on.clone())),
             (strings.interest_to_pay, sum(|row| row.outstanding.interest.0)),
             (strings.total_to_pay, sum(|row| row.outstanding.total().0)),
         ]

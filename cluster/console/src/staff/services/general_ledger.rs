@@ -49,7 +49,7 @@ fn statements_json(statements: &[FinancialStatement]) -> Value {
 
 impl UserWorkflows {
     fn load_chart_of_accounts(&self) -> Result<Arc<Chart>, ServiceError> {
-        let settings = self.payment_files_directory.as_deref().map(BankSettings::read).unwrap_or_default();
+        let settings = self.payment_files_directory.as_deref().map_or_default(BankSettings::read);
         let missing = "the node's files directory has no readable chart.toml".to_owned();
         let reasons = [vec![missing], settings.load_errors].concat().join("; ");
         settings.chart_of_accounts.ok_or_else(|| ServiceError::invalid_request(reasons))

@@ -190,7 +190,7 @@ impl<'a> LostShardStepCollector<'a> {
 
     /// Returns a command's steps after the first round, of the transactions in which the lost shard takes part.
     fn steps_with_lost_shard(&self, command: &PackedCommand) -> Vec<(Step, Transaction)> {
-        let body = Some(&command.body).filter(|_| command.kind == kind::TRANSACTION_STEPS);
+        let body = (command.kind == kind::TRANSACTION_STEPS).then_some(&command.body);
         let mut steps = body.and_then(|body| decode_steps(body)).unwrap_or_default();
         steps.retain(|(_, transaction)| transaction.participants().contains(&self.lost_shard));
         steps

@@ -86,8 +86,7 @@ impl SimRun {
             MembershipChange::Upgrade => Some(OperatorRequest::Upgrade(wire::UpgradeRequest::default())),
             MembershipChange::Split { random } => self.split_request(random),
             MembershipChange::KillDuringSplit { random, delay_ms, down_ms } => {
-                let nodes =
-                    self.await_split(delay_ms).await.map(|shard| shard.desired_voters).unwrap_or_default();
+                let nodes = self.await_split(delay_ms).await.map_or_default(|shard| shard.desired_voters);
                 let node = nodes.get(random % nodes.len().max(1));
                 let Some(index) = self.sim_cluster.hosts.iter().position(|host| Some(&host.node_id) == node)
                 else {

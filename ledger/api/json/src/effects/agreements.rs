@@ -209,7 +209,7 @@ fn microfinance_effect(action: &Action, account: AccountId, ledger: u32) -> Effe
             return Effect::new(format!("cover policy of product {product_id}"), "current weights", weights);
         }
     };
-    let loan = action.loan_id().map(|id| format!("loan {id} of ")).unwrap_or_default();
+    let loan = action.loan_id().map_or_default(|id| format!("loan {id} of "));
     Effect::new(format!("{loan}account {account}"), before, after)
 }
 

@@ -14,7 +14,7 @@ fn owed_today(loan: &LoanResponse) -> i128 {
 
 /// Describes the terms that a reschedule changes.
 fn describe_reschedule(change: &Reschedule) -> String {
-    let date = |date: BusinessDate| date.day().map(|day| day.to_string()).unwrap_or_default();
+    let date = |date: BusinessDate| date.day().map_or_default(|day| day.to_string());
     let terms = [
         change.shift.map(|(from, to)| format!("due date {} moved to {}", date(from), date(to))),
         change.rate.map(|rate| format!("rate {rate} %")),

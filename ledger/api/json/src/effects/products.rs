@@ -34,7 +34,7 @@ fn product_terms_by_name(view: &ProductResponse) -> BTreeMap<String, Value> {
 /// product.
 pub fn product_effects(current: Option<&ProductResponse>, product: &Product) -> Vec<Effect> {
     let (is_new, ledger) = (current.is_none(), product.ledger.get());
-    let before = current.map(product_terms_by_name).unwrap_or_default();
+    let before = current.map_or_default(product_terms_by_name);
     let after = product_terms_by_name(&ProductResponse { product: product.clone(), version: 0 });
     let names: BTreeSet<&String> = before.keys().chain(after.keys()).collect();
     let changed = names.into_iter().filter(|name| before.get(*name) != after.get(*name));

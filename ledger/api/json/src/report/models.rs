@@ -105,7 +105,7 @@ impl From<&ModelPerformance> for ModelReport {
         let bands = decided.into_iter().map(|(band, decided)| {
             let (from, below) = model.scale.band_bounds(band);
             let text = |score: Option<Score>| score.map(|score| score.to_string());
-            let loans = model.bands.get(&band).map(LoansReport::from).unwrap_or_default();
+            let loans = model.bands.get(&band).map_or_default(LoansReport::from);
             BandReport { band, from: text(from), below: text(below), decided, loans }
         });
         Self {

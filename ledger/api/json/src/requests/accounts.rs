@@ -131,8 +131,8 @@ pub(super) struct SetRule {
 impl Request<OnAccount> for SetRule {
     fn build(self, account: OnAccount) -> Result<Operation, FieldError> {
         Ok(account.with(AgreementAction::SetRule(Box::new(SpendingRule {
-            payees: self.payees.map(List::into_vec).unwrap_or_default(),
-            payee_codes: self.payee_codes.map(List::into_vec).unwrap_or_default(),
+            payees: self.payees.map_or_default(List::into_vec),
+            payee_codes: self.payee_codes.map_or_default(List::into_vec),
             from: self.from.map(|day| day.0),
             until: self.until.map(|day| day.0),
             payment_max: self.payment_max.map(|max| max.0),
@@ -170,7 +170,7 @@ impl Request<OnAccount> for Hold {
         if amount.is_zero() {
             return Err(FieldError::new("amount", "must be greater than 0"));
         }
-        let released_by = self.released_by.map(List::into_vec).unwrap_or_default();
+        let released_by = self.released_by.map_or_default(List::into_vec);
         Ok(account.with(AgreementAction::Hold { reference: self.reference.0, amount, released_by }))
     }
 }

@@ -102,7 +102,7 @@ impl Request<NoFields> for RecordDecision {
             limit: self.limit.unwrap_or_default().0,
             annual_rate: self.annual_rate.map(|rate| rate.0),
             periods: self.periods,
-            shared: self.shared.map(List::into_vec).unwrap_or_default(),
+            shared: self.shared.map_or_default(List::into_vec),
             sandbox: self.sandbox.map(|Sandbox { approvals, amount, last_day }| ModelTrialLimits {
                 approvals,
                 amount: amount.0,

@@ -107,8 +107,7 @@ impl MappingDraft {
             seen.observe(cell);
         }
         let separators = seen.separators().unwrap_or_default();
-        let stem =
-            display_path.file_stem().map(|stem| stem.to_string_lossy().into_owned()).unwrap_or_default();
+        let stem = display_path.file_stem().map_or_default(|stem| stem.to_string_lossy().into_owned());
         warnings.extend(amount.ambiguous_sign_warning(&header, &sample_rows));
         warnings.extend(amount.duplicate_name_warning(&header));
         let mut draft = Self {

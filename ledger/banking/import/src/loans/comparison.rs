@@ -171,7 +171,7 @@ impl Comparison {
     fn write(&self, column: Column, value: i128) -> String {
         if column.is_date() {
             let day = i32::try_from(value).ok().filter(|day| *day != 0).and_then(Day::from_number);
-            return day.map(|day| day.to_string()).unwrap_or_default();
+            return day.map_or_default(|day| day.to_string());
         }
         if column.is_amount() { self.format.write(value) } else { value.to_string() }
     }

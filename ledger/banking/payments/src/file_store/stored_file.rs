@@ -301,7 +301,6 @@ impl StoredFile {
     fn read_repeated_id_hashes(&self, name: &str) -> Result<HashSet<u64>, FileStoreError> {
         let path = self.directory.join(name);
         let bytes = fs::read(&path).map_err(io_error_at(&path))?;
-        let chunks = bytes.chunks_exact(8);
-        Ok(chunks.map(|chunk| u64::from_le_bytes(chunk.try_into().unwrap_or_default())).collect())
+        Ok(bytes.as_chunks().0.iter().copied().map(u64::from_le_bytes).collect())
     }
 }

@@ -113,8 +113,7 @@ pub fn write_with_context<E>(
             iban = context
                 .payment_details
                 .remittance_for_statement_line(line)
-                .map(|details| own_account_name(details, credit))
-                .unwrap_or_default();
+                .map_or_default(|details| own_account_name(details, credit));
         }
         Ok(())
     })?;

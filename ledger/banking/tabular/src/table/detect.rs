@@ -5,7 +5,7 @@ use crate::name::canonical_name;
 use csv::{ReaderBuilder, StringRecord};
 
 /// Candidate delimiters. Ties go to the earliest, because a comma may also be a decimal separator.
-const CANDIDATE_DELIMITERS: [u8; 4] = [b';', b'\t', b'|', b','];
+const CANDIDATE_DELIMITERS: [u8; 4] = *b";\t|,";
 
 /// The number of rows examined. Title sections are shorter than this.
 const SAMPLED_ROWS_MAX: usize = 64;

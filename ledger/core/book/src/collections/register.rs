@@ -168,7 +168,7 @@ impl CollectionCaseRegister {
             }
             LoanLocation::InstalmentLoan(_) => CollectionCaseRecord::default(),
             LoanLocation::TakingsLoan(key) => {
-                self.takings_loan_cases.get(&key).map(|record| record.case).unwrap_or_default()
+                self.takings_loan_cases.get(&key).map_or_default(|record| record.case)
             }
         }
     }

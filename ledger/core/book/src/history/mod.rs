@@ -117,7 +117,7 @@ impl Book {
     /// Records an event on a receivable, under the receivable's id and with its debtor.
     fn record_receivable_event(&mut self, order: &AgreementOperation, id: u128, timestamp: Timestamp) {
         let found = self.receivables.find_claim_index(id).map(|at| self.receivables.claim_at(at));
-        let (account_id, ledger) = found.map(|claim| (claim.debtor, claim.ledger)).unwrap_or_default();
+        let (account_id, ledger) = found.map_or_default(|claim| (claim.debtor, claim.ledger));
         let order = AgreementOperation { account_id, ..order.clone() };
         self.write_non_money_record(&NonMoneyRecord {
             code: Code::new(AGREEMENT_CODE),

@@ -191,8 +191,7 @@ impl<'a> AnnouncedLoanRates<'a> {
 
     /// Returns the loan's last due date up to a day.
     fn last_due_date(&self, today: Day) -> Day {
-        let rows =
-            self.loan.replay_events(&self.loan.events, today).map(|state| state.rows).unwrap_or_default();
+        let rows = self.loan.replay_events(&self.loan.events, today).map_or_default(|state| state.rows);
         let due_dates = rows.iter().filter(|row| row.kind == RowKind::Instalment).map(|row| row.due_on);
         due_dates.filter(|day| *day <= today).max().unwrap_or(Day::MIN)
     }

@@ -63,8 +63,7 @@ fn minimums_and_widths(rows: &[u8], row_bytes: usize) -> (Vec<u8>, Vec<u8>) {
             (*min, *max) = (value.min(*min), value.max(*max));
         }
     }
-    let width =
-        |(min, max): (&u32, u32)| (u32::BITS - max.saturating_sub(*min).leading_zeros()).to_le_bytes()[0];
+    let width = |(min, max): (&u32, u32)| max.saturating_sub(*min).bit_width().to_le_bytes()[0];
     (minimums.as_bytes().to_vec(), minimums.iter().zip(maximums).map(width).collect())
 }
 

@@ -100,8 +100,7 @@ impl RecordedReservationTotals {
     pub(crate) fn recorded_balances(&self, account: AccountSlot, balances: Balances) -> Balances {
         let sum = self
             .find_position(account)
-            .map(|position| self.account_totals[position_to_usize(position)])
-            .unwrap_or_default();
+            .map_or_default(|position| self.account_totals[position_to_usize(position)]);
         Balances { debits_pending: sum.debits, credits_pending: sum.credits, ..balances }
     }
 }

@@ -120,7 +120,7 @@ impl Book {
 
     /// Checks that a party in this book can guarantee or pledge an amount for a loan on another shard.
     pub(super) fn check_security_party(&self, link: &SecurityLink, amount: Money) -> Result<(), Status> {
-        let ledger = self.loans.product(link.product_id).map(|product| product.ledger).unwrap_or_default();
+        let ledger = self.loans.product(link.product_id).map_or_default(|product| product.ledger);
         if let SecurityProviderRole::CollateralOwner(id) = link.role {
             self.check_collateral_item((link.provider_account, id), ledger, amount)
         } else {

@@ -127,8 +127,8 @@ impl TreeSplits {
         let (mut split_taken, mut leaf_taken) = (vec![false; splits], vec![false; splits + 1]);
         let mut positions = [Vec::with_capacity(splits), Vec::with_capacity(splits)];
         for split in 0..splits {
-            for (side, name) in ["left_child", "right_child"].into_iter().enumerate() {
-                let child = self.children[side][split];
+            let children = self.children.each_ref().map(|side| side[split]);
+            for (side, (name, child)) in ["left_child", "right_child"].into_iter().zip(children).enumerate() {
                 let index = SplitChild::from_child_number(child);
                 let taken = match index {
                     Some(SplitChild::Split(index)) if index > split => split_taken.get_mut(index),

@@ -235,7 +235,7 @@ impl FenwickTree {
 }
 
 const fn lowest_bit(number: usize) -> usize {
-    number & number.wrapping_neg()
+    number.isolate_lowest_one()
 }
 
 #[cfg(test)]

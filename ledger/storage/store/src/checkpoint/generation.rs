@@ -227,7 +227,7 @@ impl Generation {
         let read_result = self.page_file.read_once_at(stored, offset);
         read_result.map_err(CheckpointError::map_disk_error(PAGES_FILE_NAME, "reading"))?;
         let (mut rest, mut decoded) = (&*stored, Vec::with_capacity(run.len()));
-        for ((id, location), page) in run.iter().zip(pages.as_mut_slice().chunks_exact_mut(PAGE_BYTES)) {
+        for ((id, location), page) in run.iter().zip(pages.as_mut_slice().as_chunks_mut::<PAGE_BYTES>().0) {
             let page = location.verify_and_decode(&rest[..location.stored_bytes], page);
             decoded.push(page.ok_or_else(|| corrupt_page_error(*id, location))?);
             rest = &rest[location.slot_count() * SLOT_BYTES..];

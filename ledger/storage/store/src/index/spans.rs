@@ -23,7 +23,7 @@ pub(crate) struct IdSpans([IdSpan; ID_CLASS_COUNT]);
 
 #[inline]
 fn id_length_class(id: TransferId) -> usize {
-    u32_to_usize((u128::BITS - id.get().leading_zeros()) / BIT_LENGTHS_PER_ID_CLASS)
+    u32_to_usize(id.get().bit_width() / BIT_LENGTHS_PER_ID_CLASS)
 }
 
 /// Returns the lowest id of a class, or `None` after the last class.

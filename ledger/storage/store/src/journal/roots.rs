@@ -52,13 +52,13 @@ impl SegmentRootCache {
         if crc32c::crc32c(body).to_le_bytes() != *checksum || !entries.len().is_multiple_of(ENTRY_BYTES) {
             return None;
         }
-        let entry = |bytes: &[u8]| {
+        let entry = |bytes: &[u8; ENTRY_BYTES]| {
             let (number, hashes) = bytes.split_first_chunk::<4>()?;
             let (hash, root) = hashes.split_first_chunk::<32>()?;
             let root = root.first_chunk::<32>()?;
             Some((u32::from_le_bytes(*number), (SegmentHash::new(*hash), TreeHash::new(*root))))
         };
-        entries.chunks_exact(ENTRY_BYTES).map(entry).collect()
+        entries.as_chunks::<ENTRY_BYTES>().0.iter().map(entry).collect()
     }
 }
 

@@ -323,7 +323,7 @@ fn corrupt_block_does_not_hide_other_blocks() {
         let lines = journal.account_balances(AccountSlot::new(5), Some(2), &filter);
         let lines: Vec<_> = lines.flatten().collect();
         assert!(lines.iter().all(|line| statement.contains(line)), "every returned balance is correct");
-        assert!(lines.last().unwrap().0.number.get() / 65_536 == if reversed { 0 } else { 2 });
+        assert_eq!(lines.last().unwrap().0.number.get() / 65_536, if reversed { 0 } else { 2 });
     }
     for results in [
         journal.records_from(RecordNumber::ZERO).collect::<Vec<_>>(),

@@ -78,8 +78,8 @@ impl BlockSet {
                 set.insert(*block);
             }
         } else {
-            for (word, bytes) in set.bitmap_words.iter_mut().zip(bytes.chunks_exact(8)) {
-                *word = bytes.first_chunk::<8>().map_or(0, |bytes| u64::from_le_bytes(*bytes));
+            for (word, bytes) in set.bitmap_words.iter_mut().zip(bytes.as_chunks::<8>().0) {
+                *word = u64::from_le_bytes(*bytes);
             }
         }
         set

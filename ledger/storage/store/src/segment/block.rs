@@ -206,8 +206,7 @@ impl RecordBlock {
             extent.byte_range.start,
             u32_to_usize(extent.head_bytes),
         );
-        let (mut bytes, mut columns) =
-            recycled.map(|recycled| (recycled.bytes, recycled.columns)).unwrap_or_default();
+        let (mut bytes, mut columns) = recycled.map_or_default(|recycled| (recycled.bytes, recycled.columns));
         if bytes.len() < extent.length() + PADDING_BYTES {
             bytes.resize(extent.length() + PADDING_BYTES, 0);
         }

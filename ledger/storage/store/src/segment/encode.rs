@@ -209,7 +209,7 @@ impl<'a> SegmentEncoder<'a> {
     ) {
         let chunk = self.chunk;
         let mut rows = BlockRows::new();
-        for (number, records) in (0..=u8::MAX).zip(chunk.records.chunks_exact(RECORDS_PER_BLOCK)) {
+        for (number, records) in (0..=u8::MAX).zip(chunk.records.as_chunks::<RECORDS_PER_BLOCK>().0) {
             let first = usize::from(number) * RECORDS_PER_BLOCK;
             self.check_accounts(records, &self.record_account_indexes[first..]);
             directory.zone_map.add_records(records);

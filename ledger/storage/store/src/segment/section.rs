@@ -53,7 +53,7 @@ fn checksum(section: FileSection, number: u32, body: &[u8]) -> u32 {
         FileSection::RowGroup(index) => (8, index),
     };
     let mut identity = [0; 12];
-    for (slot, part) in identity.chunks_exact_mut(4).zip([kind, index, number]) {
+    for (slot, part) in identity.as_chunks_mut::<4>().0.iter_mut().zip([kind, index, number]) {
         slot.copy_from_slice(&part.to_le_bytes());
     }
     crc32c::crc32c_append(crc32c::crc32c(&identity), body)

@@ -19,11 +19,7 @@ const ORDER_FIELDS: [(&str, &str, bool); 7] = [
     ("loan", "Loan that this pays out (optional)", false),
 ];
 
-pub(super) fn render_order_form(
-    engine: &PaymentEngine,
-    caller: &ApiCaller<'_>,
-    fields: &FormFields,
-) -> Html {
+pub(super) fn render_order_form(engine: &PaymentEngine, caller: &ApiCaller<'_>, fields: &FormFields) -> Html {
     html! {
         p { "Paid in " (engine.rules.scheme_profile.currency) " through " (engine.rules.scheme_profile.name) "." }
         form.order method="post" action="/new" {

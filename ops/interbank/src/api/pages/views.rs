@@ -164,10 +164,7 @@ pub(super) fn render_payment_details(engine: &PaymentEngine, payment: &PaymentRe
         ("Recall", recall),
         ("Payment id", Some(payment.id.to_string())),
         ("Order id", payment.order_id.clone()),
-        (
-            "Transaction id",
-            Some(payment.references.transaction_id.clone()).filter(|_| !payment.kind.is_outgoing()),
-        ),
+        ("Transaction id", (!payment.kind.is_outgoing()).then(|| payment.references.transaction_id.clone())),
         ("End-to-end id", Some(terms.end_to_end_id.clone())),
         ("Settlement date", payment.references.settlement_date.clone()),
         ("Statement", payment.settlement_statement_id.clone()),

@@ -489,7 +489,9 @@ impl TestSchemeBank {
             end_to_end_id: id.to_owned(),
             transaction_id: id.to_owned(),
             amount: money_from_euro_cents(minor),
-            settlement_date: Some(timestamp_from_ms(now_ms()).to_zoned_datetime(jiff::tz::TimeZone::UTC).date()),
+            settlement_date: Some(
+                timestamp_from_ms(now_ms()).to_zoned_datetime(jiff::tz::TimeZone::UTC).date(),
+            ),
             debtor: party("Luc Martin", LUC_IBAN, "PSSTFRPP"),
             creditor: party("Ann Weber", &test_bank_iban(account), "COBADEFF"),
             remittance: Some(text.to_owned()),

@@ -63,7 +63,7 @@ fn to_money(Money(amount): Money) -> money::Money {
 impl From<MigratedAmounts> for Parts {
     fn from(MigratedAmounts { principal, interest, fees, penalties }: MigratedAmounts) -> Self {
         let [principal, interest, fees, penalties] =
-            [principal, interest, fees, penalties].map(|amount| amount.map(to_money).unwrap_or_default());
+            [principal, interest, fees, penalties].map(|amount| amount.map_or_default(to_money));
         Self { principal, interest, fees, penalties }
     }
 }
@@ -73,13 +73,13 @@ impl Request<NewLoan> for MigrateLoan {
         let stated = |MigratedInstalment { due_on, due, paid }| StatedInstalment {
             due_on: due_on.0,
             due: due.into(),
-            paid: paid.map(Parts::from).unwrap_or_default(),
+            paid: paid.map_or_default(Parts::from),
         };
         let owed = match (self.paid, self.principal, self.instalments, self.overdue) {
             (Some(paid), None, None, None) => Owed::AfterPayments(to_money(paid)),
             (None, Some(principal), None, overdue) => Owed::Balances {
                 principal: to_money(principal),
-                overdue: overdue.map(Parts::from).unwrap_or_default(),
+                overdue: overdue.map_or_default(Parts::from),
                 overdue_since: self.overdue_since.map(|date| date.0),
             },
             (None, None, Some(listed), None) => Owed::Instalments(listed.into_iter().map(stated).collect()),

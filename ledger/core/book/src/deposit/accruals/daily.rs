@@ -83,9 +83,7 @@ impl Deposits {
         let expired: Vec<AccrualKey> =
             self.accruals.groups.keys().filter(|key| is_expired(key)).copied().collect();
         for key in expired {
-            for index in
-                self.accruals.groups.remove(&key).map(|totals| totals.deposit_indices).unwrap_or_default()
-            {
+            for index in self.accruals.groups.remove(&key).map_or_default(|totals| totals.deposit_indices) {
                 let is_member =
                     self.accruals.is_in_accrual_totals(index) && self.record(index).opened_on == key.1;
                 if is_member && self.accrual_group_of(index) == key.0 {

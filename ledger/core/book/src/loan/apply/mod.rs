@@ -262,7 +262,7 @@ impl Book {
         let agreement = self.loans.register.agreement(slot);
         let in_full =
             self.loans.product_at_version(agreement.product_id, agreement.product_version).collects_in_full;
-        let borrower_slot = Some(self.loans.register.account_slot(slot)).filter(|_| account_id.is_zero());
+        let borrower_slot = account_id.is_zero().then_some(self.loans.register.account_slot(slot));
         let payer = borrower_slot.or_else(|| self.accounts.slot_of(*account_id));
         let available = payer.map_or(due, |payer| self.spendable_amount(payer));
         let is_partial = !in_full && available.is_positive() && available < due;

@@ -128,7 +128,7 @@ impl LoanPlanner<'_> {
         let before = existing.as_deref().map(opening_state).transpose()?;
         let after = if on == today { evaluation.clone() } else { opening_state(&loan)? };
         let (position_before, unbilled_before): (Position, UnbilledAccrual) =
-            before.map(|before| (before.position, before.unbilled_interest)).unwrap_or_default();
+            before.map_or_default(|before| (before.position, before.unbilled_interest));
 
         let [unbilled_before, unbilled] = [&unbilled_before, &after.unbilled_interest]
             .map(|unbilled| unbilled.without_balances_starting_after(on, self.loans.behaviour));
