@@ -261,8 +261,8 @@ fn open_rejects_locked_or_incompatible_directory() {
 /// Cargo builds the examples along with the tests.
 #[test]
 fn examples_run_and_are_idempotent() {
-    let programs = std::env::current_exe().unwrap();
-    let programs = programs.parent().and_then(|deps| deps.parent()).unwrap().join("examples");
+    let test = std::env::current_exe().unwrap();
+    let programs = test.ancestors().map(|dir| dir.join("examples")).find(|dir| dir.is_dir()).unwrap();
     let dir = tempfile::tempdir().unwrap();
     for (example, expected) in [("wallet", "shop: 4550 fen in, 0 fen out"), ("lender", "2026-04-02: ")] {
         for run in ["first", "second"] {

@@ -16,13 +16,10 @@ const NPM_TOOLS_DIR: &str = "target/node-tools";
 /// The example of `fen-api` that connects the Rust client to the conformance suite.
 pub(crate) const RUST_CONFORMANCE_DRIVER: &str = "conformance_driver";
 
-/// Each required program, an argument that makes it exit at once, and its Debian package.
-const TOOLCHAINS: [(&str, &str, &str); 4] = [
-    ("go", "version", "golang-go"),
-    ("node", "--version", "nodejs"),
-    ("npm", "--version", "npm"),
-    ("javac", "--version", "default-jdk-headless"),
-];
+/// Each required program, an argument that makes it exit at once, and its Debian package. Node.js is not
+/// installed, because Debian's is older than the library requires.
+const TOOLCHAINS: [(&str, &str, &str); 2] =
+    [("go", "version", "golang-go"), ("javac", "--version", "default-jdk-headless")];
 
 pub(crate) fn check_clients(arguments: &[String]) -> Result<(), ExitCode> {
     install_client_toolchains()?;
