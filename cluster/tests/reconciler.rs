@@ -49,12 +49,12 @@ pub(crate) async fn await_directory(
     router.directory()
 }
 
-/// Starts to remove a running voter from shard 1 while node 3 is down, and abandons the change after its first entry.
+/// Starts to remove both running voters from shard 1 while node 3 is down, and abandons the change after its first entry.
 async fn interrupt_change_of_voters(test_cluster: &TestCluster) {
     loop {
         if let Some(leader) = test_cluster.leader_of(1).filter(|leader| *leader != 2) {
             let proposer = router(test_cluster, leader).proposer(GroupId(1)).unwrap();
-            let voters = BTreeSet::from([NodeId(test_cluster.configs[leader].node_id), NodeId(3)]);
+            let voters = BTreeSet::from([NodeId(3)]);
             // Once both running nodes have the entry, no election can discard it.
             let replicated = async {
                 for index in 0..2 {

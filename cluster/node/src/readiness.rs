@@ -27,8 +27,7 @@ pub fn has_departed(context: &NodeContext) -> bool {
         && !router.proposers().iter().any(|proposer| is_active_voter(&proposer.group().status(), node))
 }
 
-/// Whether a replica has a leader and remains a voter. The joint configuration may be the last entry that a removed
-/// voter receives.
+/// Whether a replica has a leader and remains a voter.
 fn is_active_voter(status: &GroupStatus, node: NodeId) -> bool {
     status.leader.is_some() && status.next_voters.as_ref().unwrap_or(&status.voters).contains(&node)
 }

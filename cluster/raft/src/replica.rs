@@ -340,27 +340,24 @@ impl Replica {
         })
     }
 
-    /// Replaces the set of voters. All given nodes must already be replicas; other voters leave the group.
+    /// Replaces the set of voters. All given nodes must already be replicas. Other voters become learners, so
+    /// that they receive the entry that removes their vote.
     pub fn set_voters(&self, voters: BTreeSet<NodeId>) -> ReplicaFuture<'_, ()> {
         let voters = voters.into_iter().map(|node| node.0).collect();
-        self.change_membership(ChangeMembers::ReplaceAllVoters(voters), false)
+        self.change_membership(ChangeMembers::ReplaceAllVoters(voters))
     }
 
     /// Removes learners from the group.
     pub fn remove_learners(&self, learners: BTreeSet<NodeId>) -> ReplicaFuture<'_, ()> {
         let learners = learners.into_iter().map(|node| node.0).collect();
-        self.change_membership(ChangeMembers::RemoveNodes(learners), true)
+        self.change_membership(ChangeMembers::RemoveNodes(learners))
     }
 
-    /// Changes the membership. With `retain`, removed voters remain as learners.
-    fn change_membership(
-        &self,
-        change_membership: ChangeMembers<u64, Peer>,
-        retain: bool,
-    ) -> ReplicaFuture<'_, ()> {
+    fn change_membership(&self, change: ChangeMembers<u64, Peer>) -> ReplicaFuture<'_, ()> {
         Box::pin(async move {
             self.wake_and_await_quorum().await;
-            self.raft.change_membership(change_membership, retain).await.map(|_| ()).map_err(write_error)
+            let retain_as_learners = true;
+            self.raft.change_membership(change, retain_as_learners).await.map(|_| ()).map_err(write_error)
         })
     }
 

@@ -341,19 +341,24 @@ async fn new_replica_installs_snapshot_and_becomes_voter() {
 async fn interrupted_change_of_voters_is_reported_and_can_be_completed() {
     let mut nodes = bootstrap(1).await;
     propose(&nodes, b"first").await;
-    let mut second = Node::new(2).await;
-    second.start().await;
-    nodes[0].group().add_learner(second.id, second.peer()).await.unwrap();
-    second.stop().await;
-    let (group, voters) = (nodes[0].group(), BTreeSet::from([NodeId(1), NodeId(2)]));
+    // Adding only one voter needs no joint configuration.
+    let mut added = [Node::new(2).await, Node::new(3).await];
+    for node in &mut added {
+        node.start().await;
+        nodes[0].group().add_learner(node.id, node.peer()).await.unwrap();
+        node.stop().await;
+    }
+    let (group, voters) = (nodes[0].group(), BTreeSet::from([1, 2, 3].map(NodeId)));
     let joint = tokio::select! {
-        result = group.set_voters(voters.clone()) => panic!("committed without node 2: {result:?}"),
+        result = group.set_voters(voters.clone()) => panic!("committed without the new voters: {result:?}"),
         status = group.wait_for_status(TIMEOUT, |status| status.next_voters.is_some()) => status.unwrap(),
     };
     assert!(!joint.is_membership_committed);
 
-    second.start().await;
-    nodes.push(second);
+    for mut node in added {
+        node.start().await;
+        nodes.push(node);
+    }
     propose(&nodes, b"second").await;
     let group = nodes[leader(&nodes).await].group();
     let joint = group.wait_for_status(TIMEOUT, |status| status.is_membership_committed).await.unwrap();

@@ -34,7 +34,7 @@ pub async fn serve_membership_request<M: StateMachine>(
             if !status.is_membership_committed {
                 return Err(ServeError::conflict("a membership change is not committed yet"));
             }
-            // A change of voters takes two entries. A timeout or an election can interrupt it after the first.
+            // A change of several voters takes two entries. A timeout or an election can interrupt it after the first.
             if let Some(voters) = status.next_voters {
                 group.set_voters(voters).await?;
                 return Err(ServeError::conflict("an interrupted change of voters has just been completed"));
@@ -233,6 +233,7 @@ mod tests {
                 }
                 MembershipStep::SetVoters(nodes) => {
                     assert!(nodes.contains(&current.leader), "a leader never removes itself from the voters");
+                    current.learners.extend(&current.voters);
                     current.learners.retain(|node| !nodes.contains(node));
                     current.voters.clone_from(&nodes);
                     voters.push(nodes);

@@ -83,7 +83,7 @@ fn reports_object_not_found(response: &str, kind: &str) -> bool {
 
 fn classify(is_error: bool, response: &str) -> ObservedOutcome {
     let has = |all: &[&str]| all.iter().any(|phrase| response.contains(phrase));
-    if has(&["it waits as proposal", "/console/proposals#"]) {
+    if has(&["it waits as proposal", "Another user must approve it"]) {
         ObservedOutcome::AwaitsApproval
     } else if has(&["lacks the role", "does not reach", "not authenticated"]) {
         ObservedOutcome::Rejected

@@ -282,10 +282,10 @@ mod tests {
 
     #[tokio::test]
     async fn client_stalling_in_preface_or_header_is_disconnected() {
-        for request in [&b""[..], b"P", b"PRI * HTTP/2.0\r\n", b"GET /well HTTP/1.1\r\nhost: here and so on"]
-        {
+        for request in [&b""[..], b"P", b"PRI * HTTP/", b"GET /well HTTP/1.1\r\nhost: here and so on"] {
             assert_eq!(send_raw_request(request).await, "", "{}", request.escape_ascii());
         }
+        assert!(send_raw_request(b"PRI * HTTP/2.0\r\n").await.starts_with("HTTP/1.1 400"));
         assert!(send_raw_request(b"GET /well HTTP/1.1\r\nhost: x\r\n\r\n").await.ends_with("well"));
     }
 

@@ -166,9 +166,12 @@ async fn bank_account_is_listed_as_lost_until_every_shard_has_its_part() {
 
 #[tokio::test]
 async fn transfers_with_one_id_on_two_shards_are_each_listed_until_resubmitted() {
-    let sites = PrimaryAndStandbySites::diverged_with_two_shards().await;
+    let mut sites = PrimaryAndStandbySites::diverged_with_two_shards().await;
     let bank = BANK_ACCOUNT.to_string();
     for node in [PRIMARY_NODE, STANDBY_NODE] {
+        sites.nodes.kill(node);
+        super::edit_config(&sites.nodes, node, |text| format!("ids_unique_per_shard = true\n{text}"));
+        sites.nodes.start(node);
         let account = json!({"id": bank, "ledger": 156, "code": 1});
         sites.exec(node, &json!({"op": "create_accounts", "events": [account]}));
     }
