@@ -38,7 +38,8 @@ async fn await_replica(router: &ShardRouter, shard: u32, predicate: impl Fn(&Gro
             tokio::time::sleep(Duration::from_millis(10)).await;
         }
     };
-    tokio::time::timeout(TIMEOUT, reached).await.expect("the replica reaches the expected status");
+    let status = || router.proposer(GroupId(shard)).map(|proposer| proposer.group().status());
+    assert!(tokio::time::timeout(TIMEOUT, reached).await.is_ok(), "the replica stays at {:?}", status());
 }
 
 pub(crate) async fn await_directory(

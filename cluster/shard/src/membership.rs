@@ -35,9 +35,10 @@ pub async fn serve_membership_request<M: StateMachine>(
                 return Err(ServeError::conflict("a membership change is not committed yet"));
             }
             // A change of several voters takes two entries. A timeout or an election can interrupt it after the first.
-            if let Some(voters) = status.next_voters {
-                group.set_voters(voters).await?;
-                return Err(ServeError::conflict("an interrupted change of voters has just been completed"));
+            // It ends with the voters of both halves, because the leader may not be among the next voters.
+            if status.next_voters.is_some() {
+                group.set_voters(status.voters).await?;
+                return Err(ServeError::conflict("an interrupted change of voters has just been ended"));
             }
             return Ok(Bytes::from(group_status_to_wire(group.id(), &status).encode_to_vec()));
         }
