@@ -4,6 +4,7 @@
 //! Tested by `ops/fen/tests/statement.rs`.
 
 use crate::books::LedgerArguments;
+use crate::customer::open_customer_file;
 use crate::exit::{Exit, Failure, print_stdout, print_text};
 use crate::i18n;
 use crate::ids::{parse_day, parse_id_or_iban, parse_typed_id};
@@ -17,10 +18,10 @@ use fen_ledger::{
     Account, AccountId, Balances, Direction, EntryKind, LedgerCode, LoanNumber, Period, Statement,
     StatementLine, StatementQuery, Transfer, TransferFlags, TransferId,
 };
-use fen_payments::texts::RemittanceStore;
 use fen_terms::Day;
 use fen_workflows::calendar;
-use fen_workflows::files::payment_narrative;
+use fen_workflows::description::displayed_descriptions;
+use fen_workflows::files::{payment_narrative, to_narrative};
 use fen_workflows::formatting::{is_first_posting_of_loan_event, is_user_visible_id};
 use fen_workflows::loan::LoanComponent;
 
@@ -33,8 +34,8 @@ use fen_workflows::loan::LoanComponent;
   fen statement --loan 77 --data ./books
   fen statement --loan 77 --who --endpoint 127.0.0.1:7001 --certificates fen-dev
 
-A balance is credits minus debits, marked Cr or Dr. Amounts in brackets are reserved or released, and do not change it. Payments from payment files are
-shown with the payee's name and remittance information. For one of the bank's own accounts, a cluster shows all shards together.
+A balance is credits minus debits, marked Cr or Dr. Amounts in brackets are reserved or released, and do not change it. Payments are shown with their
+description, and those from payment files with the payee's name and remittance information. For one of the bank's own accounts, a cluster shows all shards together.
 Exits 1 if part of the history is corrupt: that part is reported, and the rest is printed.")]
 pub(crate) struct Arguments {
     /// The account: decimal, 0x hexadecimal or a UUID.
@@ -112,8 +113,14 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
         report::StatementResponse::new(&statement, next, &requester_names).to_json() + "\n"
     } else {
         let more = next.map(|next| translate_paragraph!("cli-statement-more-after-next", next));
-        format_statement(&statement, &requester_names, direction, &mut remittances)
-            + &more.unwrap_or_default()
+        let transfers: Vec<Transfer> = statement.lines.iter().map(|line| line.transfer).collect();
+        let descriptions = displayed_descriptions(Some(&*open_customer_file(&arguments.books)?), &transfers);
+        let narratives = statement.lines.iter().zip(descriptions).map(|(line, description)| {
+            let is_credit = line.transfer.credit_account_id == account_id;
+            payment_narrative(remittances.remittance_for_statement_line(line), is_credit)
+                .or_else(|| to_narrative(&description?))
+        });
+        format_statement(&statement, &requester_names, direction, narratives) + &more.unwrap_or_default()
     })?;
     Ok(if statement.faults.is_empty() { Exit::Success } else { Exit::Rejected })
 }
@@ -253,7 +260,7 @@ fn format_statement(
     statement: &Statement,
     requester_names: &[Option<String>],
     direction: Direction,
-    remittances: &mut RemittanceStore,
+    narratives: impl Iterator<Item = Option<String>>,
 ) -> String {
     let account = &statement.account;
     let balance_row = |name: &str, balances: Option<Balances>| StatementRow {
@@ -270,10 +277,11 @@ fn format_statement(
         Direction::OldestFirst => (opening, closing),
         Direction::NewestFirst => (closing, opening),
     };
-    let lines = statement.lines.iter().enumerate().map(|(index, line)| StatementRow {
-        requester: requester_at(requester_names, index),
-        ..statement_row(line, account, remittances)
-    });
+    let lines =
+        statement.lines.iter().zip(narratives).enumerate().map(|(index, (line, narrative))| StatementRow {
+            requester: requester_at(requester_names, index),
+            ..statement_row(line, account, narrative)
+        });
     let rows: Vec<StatementRow> = [above].into_iter().chain(lines).chain([below]).collect();
     let table = Table::of(&rows)
         .text(text!("cli-statement-booked"), |row| &row.booked_on)
@@ -294,22 +302,23 @@ fn requester_at(names: &[Option<String>], index: usize) -> String {
     names.get(index).map_or_default(|name| format_requester(name.as_deref()))
 }
 
-fn statement_row(line: &StatementLine, account: &Account, remittances: &mut RemittanceStore) -> StatementRow {
+fn statement_row(line: &StatementLine, account: &Account, narrative: Option<String>) -> StatementRow {
     let transfer = &line.transfer;
-    let reserves = TransferFlags::PENDING.with(TransferFlags::VOID_PENDING_TRANSFER);
+    let is_reserved_or_released =
+        transfer.flags.intersects(TransferFlags::PENDING.with(TransferFlags::VOID_PENDING_TRANSFER));
     let money = print::unsigned_money(account.ledger.get(), transfer.amount.get());
-    let amount = if transfer.flags.intersects(reserves) { format!("({money})") } else { money };
+    let amount = if is_reserved_or_released { format!("({money})") } else { money };
     let (debit, credit) = if transfer.debit_account_id == account.id {
         (amount, String::new())
     } else {
         (String::new(), amount)
     };
-    let is_credit = transfer.credit_account_id == account.id;
     StatementRow {
         booked_on: format_business_date(line.booked_on),
         value_on: format_business_date(line.value_on),
-        description: match payment_narrative(remittances.remittance_for_statement_line(line), is_credit) {
-            Some(reason) if fen_ledger::loan_posting(transfer).is_some() => {
+        description: match narrative {
+            // The text alone would not show what the line does.
+            Some(reason) if is_reserved_or_released || fen_ledger::loan_posting(transfer).is_some() => {
                 format!("{}: {reason}", describe_transfer(transfer))
             }
             Some(reason) => reason,

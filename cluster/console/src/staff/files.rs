@@ -37,6 +37,7 @@ use fen_payments::run_at_low_priority;
 use fen_payments::uploads::UploadDirectory;
 use fen_payments::values::currency_code;
 use fen_terms::shown::{count, decimal};
+use fen_workflows::description::displayed_descriptions;
 use fen_workflows::files::{
     DuplicatePolicy, FileSubmission, PaymentFiles, PaymentFilesError, named_payees, payment_narrative,
 };
@@ -114,10 +115,9 @@ pub(super) async fn counterparties_and_purposes(
         });
         Ok(purposes.collect())
     });
-    // Manual payments store their purpose in the customer file. If the lookup fails, the statement has less
-    // detail but is still correct.
-    let payments: Vec<u128> = lines.iter().map(|line| line.transfer.id.get()).collect();
-    let manual_purposes = session.query_customer_file(move |file| file.lookup_descriptions(&payments));
+    let transfers: Vec<_> = lines.iter().map(|line| line.transfer).collect();
+    let manual_purposes =
+        session.query_customer_file(move |file| Ok(displayed_descriptions(Some(file), &transfers)));
     let (file_purposes, manual_purposes) = tokio::join!(file_purposes, manual_purposes);
     let (file_purposes, manual_purposes) =
         (file_purposes?, manual_purposes.ok().flatten().unwrap_or_default());

@@ -22,6 +22,7 @@ use fen_book::{Account, Transfer, TransferFlags, TransferId};
 use fen_connection::Connection;
 use fen_customers::{CustomerRequest, payment_purpose_key};
 use fen_workflows::customer::customer_number;
+use fen_workflows::description::displayed_descriptions;
 use fen_workflows::files::{PaymentFiles, payment_narrative};
 use fen_workflows::formatting::{format_id, format_reference};
 use fen_workflows::order::{self, CommandOutcome};
@@ -179,8 +180,11 @@ pub(super) async fn transfer_page(session: Session, Path(raw_id): Path<String>) 
     let Some((transfer, reversal, state, file_purpose)) = found.await? else {
         return Err(Error::not_found(fill!(labels.no_payment, payment = raw_id)));
     };
-    let purpose =
-        session.query_customer_file(move |file| file.lookup_descriptions(&[number])).await.ok().flatten();
+    let purpose = session
+        .query_customer_file(move |file| Ok(displayed_descriptions(Some(file), &[transfer])))
+        .await
+        .ok()
+        .flatten();
     let purpose = purpose.unwrap_or_default().pop().flatten().or(file_purpose);
     let (details, requester) = tokio::join!(
         render_transfer_details(&session, &transfer, state),

@@ -4,7 +4,7 @@ use crate::error::DocumentError;
 use crate::model::{CustomerDocument, DocumentTable};
 use crate::postings::merge_loan_event_lines;
 use crate::source::{DocumentSource, format_account_number};
-use fen_book::{Account, AccountFlags, AccountId, Balances, Transfer, TransferFlags, TransferId};
+use fen_book::{Account, AccountFlags, AccountId, Balances, Transfer, TransferFlags};
 use fen_ledger::{
     BusinessDate, Direction, EntryKind, Period, Statement, StatementLine, StatementQuery, Timestamp,
 };
@@ -14,6 +14,7 @@ use fen_messages::message;
 use fen_terms::Day;
 use fen_terms::shown::{currency, money, unsigned_money};
 use fen_workflows::customer;
+use fen_workflows::description::displayed_descriptions;
 use fen_workflows::files::{PaymentFiles, payment_narrative};
 use fen_workflows::language::format_day;
 use fen_workflows::language::localize_term;
@@ -167,14 +168,8 @@ impl DocumentSource<'_> {
         let mut remittance_texts = self
             .payment_files_dir
             .map(|directory| PaymentFiles::new(self.connection, directory).remittance_store());
-        // A post without a description has that of its reservation.
-        let own_and_reserved =
-            |one: &Transfer| [one.id, if one.pending_id.is_zero() { one.id } else { one.pending_id }];
-        let ids: Vec<u128> =
-            lines.iter().flat_map(|line| own_and_reserved(&line.transfer)).map(TransferId::get).collect();
-        // If the lookup fails, the statement has less detail but is still correct.
-        let manual_purposes =
-            self.customers.and_then(|file| file.lookup_descriptions(&ids).ok()).unwrap_or_default();
+        let transfers: Vec<Transfer> = lines.iter().map(|line| line.transfer).collect();
+        let descriptions = displayed_descriptions(self.customers, &transfers);
         let counterparties: BTreeSet<u64> = lines
             .iter()
             .map(|line| customer::customer_number(counterparty_of(account, &line.transfer).get()))
@@ -205,8 +200,7 @@ impl DocumentSource<'_> {
                 is_customer_account(counterparty)
                     .then(|| self.unnamed_counterparty_label(counterparty, &internal_accounts))
             });
-            let purpose = file_purpose
-                .or_else(|| manual_purposes.chunks(2).nth(index)?.iter().flatten().next().cloned());
+            let purpose = file_purpose.or_else(|| descriptions[index].clone());
             let plain_kind = (!is_known && purpose.is_none()).then(|| labels.payment.to_owned());
             let parts = [self.describe_special_kind(transfer).or(plain_kind), name, purpose];
             parts.into_iter().chain([mandate, creditor]).flatten().collect::<Vec<_>>().join(", ")

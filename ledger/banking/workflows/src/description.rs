@@ -1,13 +1,27 @@
-//! Creates described transfers in an embedded ledger, whose customer file is outside its log. A cluster stores a description
-//! in its transfer's log entry instead.
+//! Payment descriptions: their lookup for display, and their storage in an embedded ledger, whose customer file is outside
+//! its log. A cluster stores a description in its transfer's log entry instead.
 
-use fen_book::{CreateTransferStatus as Status, TimestampedStatus, Transfer};
+use fen_book::{CreateTransferStatus as Status, TimestampedStatus, Transfer, TransferId};
 use fen_connection::{Connection, ConnectionError};
 use fen_customers::{
-    CustomerStore, EntryKind, build_payment_purpose_entry, description_keys, payment_purpose_key,
+    CustomerFile, CustomerStore, EntryKind, build_payment_purpose_entry, description_keys,
+    payment_purpose_key,
 };
 use fen_json::descriptions::Description;
 use std::collections::BTreeMap;
+
+/// Returns each transfer's description for display. A post or a void without one has that of its reservation. Without the
+/// customer file or the right to read it, a statement has no descriptions but is still correct.
+pub fn displayed_descriptions(
+    file: Option<&dyn CustomerFile>,
+    transfers: &[Transfer],
+) -> Vec<Option<String>> {
+    let ids = transfers.iter().flat_map(|one| [one.id, one.pending_id]).filter(|id| !id.is_zero());
+    let ids: Vec<u128> = ids.map(TransferId::get).collect();
+    let mut texts = file.and_then(|file| file.lookup_descriptions(&ids).ok()).unwrap_or_default().into_iter();
+    let mut next_text = |id: TransferId| if id.is_zero() { None } else { texts.next().flatten() };
+    transfers.iter().map(|one| next_text(one.id).or(next_text(one.pending_id))).collect()
+}
 
 /// Creates transfers, and stores the descriptions of those that are created. After a crash between the two steps, a retry
 /// stores the descriptions that are missing, but none that was erased.

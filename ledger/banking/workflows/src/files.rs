@@ -24,7 +24,7 @@ pub use payee_names::{NAMED_PAYEES_MAX, NamedPayees, named_payees};
 pub use report::{ReportFormat, utc_now};
 pub use submit::{DuplicatePolicy, FileSubmission, SubmittedFile};
 pub use suspense::{Clue, Receipt};
-pub use texts::{EraseRemittanceTextsResult, payment_narrative, to_single_line};
+pub use texts::{EraseRemittanceTextsResult, payment_narrative, to_narrative, to_single_line};
 
 use fen_book::payment_files::{BatchEntry, BatchFile, BatchOperation, BatchProgress, BatchStatus};
 use fen_connection::{ConnectionError, RemittanceNodes};

@@ -129,6 +129,20 @@ impl Bank {
         }
     }
 
+    fn check_statement_shows_texts_of_payments_and_their_reservations(&self) {
+        let mut reservation = transfer(601, (1007, BANK), 7, "Order\n17\u{1b}[2J");
+        reservation["flags"] = json!(["pending"]);
+        let post = json!({"id": 602, "pending_id": 601, "flags": ["post_pending_transfer"]});
+        for event in [transfer(600, (1007, 1008), 5, "Flowers"), reservation, post] {
+            assert_eq!(self.statuses("create_transfers", &[event]), ["created"]);
+        }
+        let statement = self.ok("statement 1007");
+        for (id, text) in [(600, "Flowers"), (601, "reserved: Order 17 [2J"), (602, "Order 17 [2J")] {
+            let line = statement.lines().find(|line| line.contains(&format!("  {id}  "))).unwrap();
+            assert!(line.contains(&format!("  {text}  ")), "{statement}");
+        }
+    }
+
     /// A node merges concurrent requests into one command.
     fn check_concurrent_payments_keep_their_texts(&self) {
         let endpoint = &self.location[1];
@@ -290,6 +304,7 @@ impl Bank {
 fn one_book_keeps_no_text_of_a_rejected_payment_or_an_erased_customer() {
     let bank = Bank::embedded();
     bank.check_only_a_created_transfer_stores_its_text();
+    bank.check_statement_shows_texts_of_payments_and_their_reservations();
     bank.check_erasure_leaves_nothing("backup later");
     // The backup is encrypted, so search what it restores.
     bank.nodes.run_ok(&["restore", "later", "--data", "restored", "--key", "books/backup.key"]);
@@ -304,6 +319,7 @@ fn one_book_keeps_no_text_of_a_rejected_payment_or_an_erased_customer() {
 async fn shards_keep_no_text_of_a_rejected_payment_or_an_erased_customer() {
     let mut bank = Bank::sharded();
     bank.check_only_a_created_transfer_stores_its_text();
+    bank.check_statement_shows_texts_of_payments_and_their_reservations();
     bank.check_concurrent_payments_keep_their_texts();
     bank.check_erasure_leaves_nothing("cluster backup later");
 

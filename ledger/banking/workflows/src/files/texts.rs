@@ -274,8 +274,12 @@ pub fn payment_narrative(written: Option<RemittanceInfo>, is_credit: bool) -> Op
     let texts = written?.payer_texts;
     let counterparty = if is_credit { texts.debtor.name } else { texts.creditor.name };
     let parts = [counterparty, texts.remittance.join(" "), texts.reference].into_iter();
-    let all = parts.filter(|part| !part.is_empty()).collect::<Vec<_>>().join(": ");
-    let all = to_single_line(&all);
+    to_narrative(&parts.filter(|part| !part.is_empty()).collect::<Vec<_>>().join(": "))
+}
+
+/// Shortens a payer's text to one line of a statement. Returns `None` if it is blank.
+pub fn to_narrative(text: &str) -> Option<String> {
+    let all = to_single_line(text);
     let truncated: String = all.chars().take(NARRATIVE_CHARACTERS_MAX).collect();
     Some(if truncated.len() < all.len() { truncated + "..." } else { truncated })
         .filter(|reason| !reason.is_empty())
