@@ -20,6 +20,7 @@ pub fn displayed_descriptions(
     let ids: Vec<u128> = ids.map(TransferId::get).collect();
     let mut texts = file.and_then(|file| file.lookup_descriptions(&ids).ok()).unwrap_or_default().into_iter();
     let mut next_text = |id: TransferId| if id.is_zero() { None } else { texts.next().flatten() };
+    // Not `or_else`: both texts must be consumed, or later transfers would get the wrong ones.
     transfers.iter().map(|one| next_text(one.id).or(next_text(one.pending_id))).collect()
 }
 
