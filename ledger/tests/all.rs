@@ -1,5 +1,5 @@
 //! All tests in this directory, built as one binary because each additional binary takes seconds to link. To
-//! run one file: `cargo test -p fen-ledger --test all FILE::`.
+//! run one file: `cargo test --workspace --test ledger FILE::`.
 //!
 //! `durable.rs` is a separate binary, because the processes that it starts would briefly inherit other tests' file locks.
 

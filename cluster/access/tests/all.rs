@@ -1,5 +1,5 @@
 //! All tests in this directory, built as one binary because each additional binary takes seconds to link. To
-//! run one file: `cargo test -p fen-access --test all FILE::`.
+//! run one file: `cargo test --workspace --test access FILE::`.
 
 #![allow(clippy::unwrap_used, reason = "tests report failures by panicking")]
 

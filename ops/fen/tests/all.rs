@@ -1,5 +1,5 @@
 //! All tests in this directory, built as one binary because each extra binary takes seconds to link. To run
-//! one file: `cargo test -p fen --test all FILE::`.
+//! one file: `cargo test --workspace --test cli FILE::`.
 
 #![allow(clippy::unwrap_used, reason = "tests report failures by panicking")]
 

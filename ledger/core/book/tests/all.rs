@@ -1,5 +1,5 @@
 //! All tests in this directory as one binary, because each additional binary takes seconds to link. To run
-//! one file: `cargo test -p fen-book --test all FILE::`.
+//! one file: `cargo test --workspace --test book FILE::`.
 
 #![allow(clippy::unwrap_used, reason = "tests report failures by panicking")]
 
