@@ -85,8 +85,7 @@ impl GatewayListener {
         let accepts_tokens = config.security.tokens.is_some();
         let client_auth =
             if accepts_tokens { fen_net::ClientAuth::Optional } else { fen_net::ClientAuth::Required };
-        let tls_acceptor =
-            credentials.map(|credentials| ClientAcceptor::with_credentials(credentials, client_auth));
+        let tls_acceptor = credentials.map(|credentials| ClientAcceptor::new(credentials, client_auth));
         let names = HostNames::from_config(config);
         let ledger = LedgerServer::new(gateway.clone())
             .max_decoding_message_size(MESSAGE_BYTES_MAX)

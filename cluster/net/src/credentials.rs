@@ -385,17 +385,14 @@ impl ParsedCredentials {
 
 /// Returns the expiry of the first certificate in PEM text, in Unix seconds.
 pub fn certificate_expiry(pem: &str) -> Option<i64> {
-    let der = CertificateDer::from_pem_slice(pem.as_bytes()).ok()?;
-    let (_, certificate) = x509_parser::parse_x509_certificate(&der).ok()?;
-    Some(certificate.validity().not_after.timestamp())
+    expiry(&CertificateDer::from_pem_slice(pem.as_bytes()).ok()?)
 }
 
 /// Returns the latest expiry among all certificates in PEM text, in Unix seconds.
 pub(crate) fn latest_certificate_expiry(pem: &str) -> Option<i64> {
-    let all = CertificateDer::pem_slice_iter(pem.as_bytes()).filter_map(Result::ok);
-    let expiry = |der: CertificateDer<'_>| {
-        let (_, certificate) = x509_parser::parse_x509_certificate(&der).ok()?;
-        Some(certificate.validity().not_after.timestamp())
-    };
-    all.filter_map(expiry).max()
+    CertificateDer::pem_slice_iter(pem.as_bytes()).filter_map(|der| expiry(&der.ok()?)).max()
+}
+
+fn expiry(der: &[u8]) -> Option<i64> {
+    Some(x509_parser::parse_x509_certificate(der).ok()?.1.validity().not_after.timestamp())
 }

@@ -33,6 +33,9 @@ const BACKOFF_MAX: Duration = Duration::from_millis(500);
 
 type PendingCalls = Arc<Mutex<HashMap<u64, ResponseSender>>>;
 
+/// The peer, its address and the kind of stream.
+type LinkKey = (NodeId, String, StreamKind);
+
 /// The channel that delivers a call's responses. A single response needs no queue, which is costly to allocate.
 enum ResponseSender {
     Single(oneshot::Sender<Frame>),
@@ -70,16 +73,12 @@ struct TooManyResponses;
 /// The pool of a node's outbound connections to its peers.
 #[derive(Clone)]
 pub struct LinkPool {
-    shared: Arc<LinkContext>,
-}
-
-struct LinkContext {
     cluster: ClusterId,
     local_node_id: NodeId,
     security: SecurityMode,
     transport: Arc<dyn Transport>,
     peer_versions: HandshakeContext,
-    links: Mutex<HashMap<(NodeId, String, StreamKind), Link>>,
+    links: Arc<Mutex<HashMap<LinkKey, Link>>>,
 }
 
 impl LinkPool {
@@ -95,57 +94,35 @@ impl LinkPool {
         local_node_id: NodeId,
         security: SecurityMode,
     ) -> Self {
-        let (peer_versions, links) = (HandshakeContext::default(), Mutex::default());
-        Self {
-            shared: Arc::new(LinkContext {
-                cluster,
-                local_node_id,
-                security,
-                transport,
-                peer_versions,
-                links,
-            }),
-        }
+        let (peer_versions, links) = Default::default();
+        Self { cluster, local_node_id, security, transport, peer_versions, links }
     }
 
     /// Returns a new pool that announces the given versions and identity. Existing connections are not
     /// carried over.
     #[must_use]
     pub fn with_handshake_context(&self, peer_versions: HandshakeContext) -> Self {
-        let LinkContext { cluster, local_node_id, .. } = *self.shared;
-        let (security, transport) = (self.shared.security.clone(), self.shared.transport.clone());
-        Self {
-            shared: Arc::new(LinkContext {
-                cluster,
-                local_node_id,
-                security,
-                transport,
-                peer_versions,
-                links: Mutex::default(),
-            }),
-        }
+        Self { peer_versions, links: Arc::default(), ..self.clone() }
     }
 
     /// Returns the versions and identity that this node announces.
     pub fn handshake_context(&self) -> &HandshakeContext {
-        &self.shared.peer_versions
+        &self.peer_versions
     }
 
     /// Returns the connection to a peer. It is established lazily, on the first send.
     pub fn link_to(&self, to: NodeId, address: &str, stream_kind: StreamKind) -> Link {
-        let mut links = self.shared.links.lock();
+        let mut links = self.links.lock();
         let link = links.entry((to, address.to_owned(), stream_kind));
-        link.or_insert_with(|| self.shared.start_link(to, address, stream_kind, false)).clone()
+        link.or_insert_with(|| self.start_link(to, address, stream_kind, false)).clone()
     }
 
     /// Returns a dedicated connection to exactly this address, ignoring the node's address in the cluster
     /// directory.
     pub fn link_to_address(&self, to: NodeId, address: &str, stream_kind: StreamKind) -> Link {
-        self.shared.start_link(to, address, stream_kind, true)
+        self.start_link(to, address, stream_kind, true)
     }
-}
 
-impl LinkContext {
     fn start_link(
         &self,
         to: NodeId,

@@ -11,7 +11,7 @@ const REPEATED_ERROR_LOG_INTERVAL: Duration = Duration::from_mins(1);
 const DISTINCT_ERRORS_MAX: usize = 1_000;
 
 /// Rate limiter for recurring errors.
-#[derive(Default)]
+#[derive(Default, Debug)]
 pub struct LogRateLimiter {
     last_report_by_error: Mutex<HashMap<String, (Instant, u64)>>,
 }

@@ -64,14 +64,8 @@ pub(crate) async fn wait_for_revocation(remote: Option<&RemoteIdentity>) -> NetE
 pub struct ClientAcceptor(Credentials, ClientAuth);
 
 impl ClientAcceptor {
-    /// Creates an acceptor from the same PEM inputs as [`SecurityMode::mutual_tls`]. Both sides present a certificate
-    /// issued by the CA, and negotiate HTTP/2 or HTTP/1.1.
-    pub fn new(ca: &str, certificate: &str, key: &str, callers: ClientAuth) -> Result<Self, NetError> {
-        Ok(Self(Credentials::new(PemBundle::of(ca, certificate, key))?, callers))
-    }
-
     /// Creates an acceptor with credentials that can be renewed while the node runs.
-    pub fn with_credentials(credentials: Credentials, callers: ClientAuth) -> Self {
+    pub fn new(credentials: Credentials, callers: ClientAuth) -> Self {
         Self(credentials, callers)
     }
 
@@ -88,16 +82,7 @@ impl ClientAcceptor {
 /// Maps an I/O error to a handshake error. With TLS 1.3, a client learns only after the handshake that its
 /// certificate was rejected.
 pub(crate) fn map_handshake_error(error: NetError) -> NetError {
-    match error {
-        NetError::Io(error) => handshake_error("the peer", error),
-        NetError::Unreachable { .. }
-        | NetError::Timeout { .. }
-        | NetError::MalformedFrame(_)
-        | NetError::FrameTooLarge { .. }
-        | NetError::Rejected(_)
-        | NetError::Overloaded
-        | NetError::SecurityCheckFailed(_) => error,
-    }
+    if let NetError::Io(error) = error { handshake_error("the peer", error) } else { error }
 }
 
 /// Converts a handshake failure into an error with an actionable message. `other` names the remote end.

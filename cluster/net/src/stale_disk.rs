@@ -120,7 +120,7 @@ fn stale_disk_message(node: NodeId, cause: &str) -> String {
 }
 
 /// The state of this node's disk, as advertised in its hellos.
-#[derive(Clone, Debug)]
+#[derive(Clone, Default, Debug)]
 pub(crate) struct LocalDisk {
     start_and_log_history: Option<Arc<dyn DiskHistory>>,
     /// The reason why the disk is stale, once that is known.
@@ -138,18 +138,6 @@ struct PeerStartRollbackState {
     previous_start: Option<NodeStart>,
     /// A start of the peer that was detected as stale before it participated in Raft.
     discarded_start: NodeStart,
-}
-
-impl Default for LocalDisk {
-    fn default() -> Self {
-        let (has_participated_in_raft, rollback_state_by_peer) = Default::default();
-        Self {
-            start_and_log_history: None,
-            stale_reason: Arc::new(watch::channel(None).0),
-            has_participated_in_raft,
-            rollback_state_by_peer,
-        }
-    }
 }
 
 impl LocalDisk {
@@ -307,12 +295,15 @@ mod tests {
         fn start_number(&self) -> u64 {
             self.0.start_counter
         }
+
         fn observed(&self, _peer: NodeId) -> ObservedDiskState {
             ObservedDiskState { latest_node_start: *self.1.lock(), raft_log_states: Vec::new() }
         }
+
         fn record_peer_start(&self, _peer: NodeId, start: NodeStart) {
             *self.1.lock() = start;
         }
+
         fn describe_state_missing_from_disk(&self, observed: &ObservedDiskState) -> Option<String> {
             (observed.latest_node_start.start_counter > self.0.start_counter)
                 .then(|| format!("start {}", observed.latest_node_start.start_counter))
